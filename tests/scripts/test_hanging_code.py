@@ -20,6 +20,7 @@ from tangleway.buying.errors import SellerUnavailableError
 from tangleway.pricing.own_seller import METHODS
 from tangleway.scripting.scenario_tables import OWN_CODE_KEYS
 from tests.support.patience import until
+from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
 from tests.support.project import ROOT
@@ -174,13 +175,13 @@ class Site:
 
     def start(self, *words):
         """Start a program like a terminal does, which interrupts all its processes."""
-        process = subprocess.Popen(
+        process = forked_process.start(
             [*map(str, words)],
             cwd=self.folder,
-            env=os.environ | {"PYTHONPATH": str(self.folder)},
+            env=os.environ
+            | {"PYTHONPATH": str(self.folder), forked_process.MAY_CUSTOMIZE_LATE: "1"},
             stdout=subprocess.PIPE,
             text=True,
-            process_group=0,
         )
         self.stack.callback(process.communicate)
         self.stack.callback(process.terminate)

@@ -14,6 +14,7 @@ import tangleway as tw
 from ledger_core import InputError, RefusedError
 from tangleway.buying.errors import SellerUnavailableError
 from tangleway.cli.example import examples_folder
+from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
 
@@ -30,7 +31,7 @@ def price_for(request):
 
 
 def start(stack, *words, **options):
-    process = subprocess.Popen(
+    process = forked_process.start(
         [*map(str, words)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, **options
     )
     stack.callback(process.communicate)

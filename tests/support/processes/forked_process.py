@@ -30,7 +30,7 @@ COMMAND = str(Path(sys.executable).with_name("tangleway"))
 ENTRY = "tests.support.processes.forked_program"
 
 MAY_CUSTOMIZE_LATE = "TESTS_MAY_CUSTOMIZE_LATE"
-"""Set this variable if `PYTHONPATH` only has a `sitecustomize` that also works after the fork."""
+"""Set this variable if `PYTHONPATH` only adds modules, or a `sitecustomize` that may run late."""
 
 LOADED = (
     "tangleway.cli.command",
@@ -141,7 +141,7 @@ class Template:
         return self.start(words, stdout=PIPE, stderr=errors, text=True)
 
     def start(self, words, *, stdin=DEVNULL, stdout=1, stderr=2, cwd=".", env=None, text=False):
-        """Start `COMMAND`, `python -m MODULE` or `python SCRIPT`, as `subprocess.Popen` would."""
+        """Start `COMMAND`, or Python with `-m`, `-c` or a script, as `subprocess.Popen` would."""
         program, *arguments = words = [os.fspath(word) for word in words]
         first = {COMMAND: [COMMAND], sys.executable: []}[program]
         variables = json.dumps(dict(os.environ if env is None else env))

@@ -9,6 +9,7 @@ import socket
 import sys
 import time
 from pathlib import Path
+from types import ModuleType
 
 import tangleway.basics.plain_structlog  # noqa: F401 (first, as in each program)
 from tangleway.supervision.forking import FORK_SERVER
@@ -33,12 +34,17 @@ def main(variables, program, *arguments):
         silence(0)
 
     sys.orig_argv = [sys.executable, program, *arguments]
-    if MAY_CUSTOMIZE_LATE in os.environ:  # Only now, or its parts would get it twice.
-        runpy.run_path(str(Path(sys.path[1], "sitecustomize.py")))
+    customize = Path(sys.path[1], "sitecustomize.py")
+    if MAY_CUSTOMIZE_LATE in os.environ and customize.exists():
+        runpy.run_path(str(customize))  # Only now, or its parts would get it twice.
 
     if program == "-m":
         sys.argv, sys.path[0] = list(arguments), str(Path.cwd())
         runpy.run_module(arguments[0], run_name="__main__", alter_sys=True)
+    elif program == "-c":
+        sys.argv, sys.path[0] = [program, *arguments[1:]], ""
+        sys.modules["__main__"] = module = ModuleType("__main__")
+        exec(arguments[0], vars(module))
     else:
         run_script(program, *arguments)
 
