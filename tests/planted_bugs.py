@@ -31,7 +31,28 @@ AREAS = {
         ("tangleway/runtime/accounts/*.py",),
         ("tests/unit/tangleway/runtime/accounts/test_*.py",),
     ),
-    "power": (("charger_agent/power/*.py",), ("tests/unit/charger_agent/power/test_*.py",)),
+    "bills": (
+        (
+            "tangleway/negotiation/*bill.py",
+            "tangleway/negotiation/rates.py",
+            "charger_agent/sale/*bill*.py",
+            "charger_agent/sale/start_fees.py",
+        ),
+        (
+            "tests/unit/tangleway/negotiation/test_*.py",
+            "tests/unit/charger_agent/sale/test_*.py",
+            "tests/unit/parking_agent/test_published_tariffs.py",
+            "tests/transcripts/test_*.py",
+        ),
+    ),
+    "refunds": (
+        ("tangleway/runtime/sessions/*refunds.py", "tangleway/kiosk/sales/refunds.py"),
+        ("tests/unit/**/test_*refund*.py", "tests/unit/tangleway/runtime/sessions/test_selling.py"),
+    ),
+    "power": (
+        ("charger_agent/power/*.py",),
+        ("tests/unit/charger_agent/power/test_*.py", "tests/unit/charger_agent/sale/test_*.py"),
+    ),
     "car": (
         ("vehicle_agent/real/*.py",),
         ("tests/unit/vehicle_agent/real/test_*.py", "tests/cars/test_*.py"),

@@ -14,14 +14,30 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, charger, open_shop
 from tests.support.town.town import Town
 
-pytestmark = pytest.mark.heavy
-
 SQUARE = car_park(pricing=SAME_PRICE)
 
 MONEY = 15_000
 """What a visitor's card holds, less than a charge may cost. [base units]"""
 
 
+async def test_a_stopped_charge_frees_its_reserve_while_the_site_is_offline() -> None:
+    town = Town(speed=1.0)
+    async with town.playing(1_000, step_s=0.25), town_kiosk(town, "mill") as at:
+        card = await at.cards.find(await at.cards.issue(MONEY))
+        async with open_shop(town, charger()):
+            await town.clock.sleep(5)
+            charge = await at.kiosk.begin("charge", card, await at.kiosk.quote("mill", "left"))
+            await charge.is_charging.wait()
+        assert await at.cards.balance(card) == 0
+
+        charge.stop()
+        await charge.is_reduced.wait()
+
+        assert charge.sale.reserved < MONEY / 2
+        assert await at.cards.balance(card) >= MONEY - charge.sale.reserved
+
+
+@pytest.mark.heavy
 async def test_one_tap_at_the_exit_gets_the_money_of_a_charge_and_of_a_stuck_payment() -> None:
     """Neither is enough alone. The charge's site is offline, so its money stays reserved."""
     town = Town(speed=1.0)
@@ -49,6 +65,7 @@ async def test_one_tap_at_the_exit_gets_the_money_of_a_charge_and_of_a_stuck_pay
         assert (await at.cards.book()).totals.difference == 0
 
 
+@pytest.mark.heavy
 async def test_no_page_calls_a_card_empty_whose_money_is_reserved(tmp_path: Path) -> None:
     town = Town(speed=1.0)
     async with (
