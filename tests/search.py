@@ -22,8 +22,8 @@ from tests.support.project import ROOT
 
 PROCESSES = 2
 
-SEEDS_PER_S_MAX = 20
-"""More than the quickest generator plays."""
+SEEDS_PER_S_MAX = 10
+"""About what the quickest generator plays. All seeds are collected first, which takes time."""
 
 FRESH_SEEDS = range(10**6, 10**9)
 """Above all seeds that were chosen by hand."""

@@ -7,6 +7,7 @@ from tangleway.lab.fakes import evcc
 from tests.charging_outages.buyers import command
 from tests.charging_outages.outlet import COUNTS_PER_CAR, play, price_of
 from tests.support.chargers.virtual_site import BEYOND_WH, NEAR_WH, ROUNDING_WH
+from tests.support.shares import slow_after
 
 WANTED_WH = 1_000
 
@@ -53,8 +54,9 @@ def test_a_charge_goes_on_when_its_device_is_back(device, off_s):
     check_one_exact_bill(play(device, scenario, wanted_wh=WANTED_WH))
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("device", ["goe", "openevse", "evcc", "everest", "keba", "vestel"])
+@pytest.mark.parametrize(
+    "device", slow_after(1, ["goe", "openevse", "evcc", "everest", "keba", "vestel"])
+)
 def test_a_charge_goes_on_after_three_hours(device, monkeypatch):
     monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of scenarios
     monkeypatch.setitem(evcc.OPTIONS, "car_percent", "0")

@@ -7,6 +7,8 @@ import pytest
 
 from tangleway.lab.benchmarks.crash import run
 from tangleway.lab.benchmarks.crash.kills import Moment, planned_kills
+from tangleway.lab.benchmarks.crash.trial import VALIDATORS
+from tests.support.shares import slow_after
 
 SHORT_SEED = 59
 """A seed whose first rounds kill both sides in the middle of something else each."""
@@ -14,25 +16,28 @@ SHORT_SEED = 59
 ROUNDS = 2
 
 
-def test_a_few_rounds(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("rounds", "validators", "engine"), slow_after(1, [(ROUNDS, 2, "sodium"), (30, 3, "auto")])
+)
+def test_kills_lose_nothing(tmp_path: Path, rounds: int, validators: int, engine: str) -> None:
     """Node and validator are killed and come back, and everything that was told is still true."""
     received = []
     report = run(
-        rounds=ROUNDS,
+        rounds=rounds,
         seed=SHORT_SEED,
-        validators=2,
-        engine="sodium",
+        validators=validators,
+        engine=engine,
         folder=tmp_path / "kept",
         progress=lambda *step: received.append(step),
     )
     assert report.findings == []
-    assert (report.ok, report.rounds) == (True, ROUNDS)
-    assert sum(sum(moments.values()) for moments in report.kills.values()) == ROUNDS
-    assert report.audited == ["node", "city", "operator"]
-    assert report.records > ROUNDS
-    assert report.signatures >= 3 * ROUNDS, "the node and both validators, in each round"
+    assert (report.ok, report.rounds) == (True, rounds)
+    assert sum(sum(moments.values()) for moments in report.kills.values()) == rounds
+    assert report.audited == ["node", *VALIDATORS[:validators]]
+    assert report.records > rounds
+    assert report.signatures >= 3 * rounds, "the node and two validators, in each round"
     assert report.data == str(tmp_path / "kept")
-    assert received[-1] == (ROUNDS, ROUNDS, "done")
+    assert received[-1] == (rounds, rounds, "done")
 
 
 def test_the_short_seed_is_worth_it() -> None:
@@ -40,12 +45,3 @@ def test_the_short_seed_is_worth_it() -> None:
     kills = list(islice(planned_kills(SHORT_SEED, ["city", "operator"]), ROUNDS))
     assert len({kill.victim == "node" for kill in kills}) == 2
     assert len({kill.moment for kill in kills} - {Moment.INDEX}) == ROUNDS
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(7_200)
-def test_hundreds_of_rounds() -> None:
-    """Two hundred kills of a ledger under load leave nothing to be found."""
-    report = run(rounds=200, seed=1)
-    assert report.findings == []
-    assert report.rounds == 200

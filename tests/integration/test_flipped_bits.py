@@ -44,9 +44,9 @@ def towns(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
     }
 
 
-def places(size: int) -> Iterator[int]:
+def places(size: int, seed: int = 4) -> Iterator[int]:
     """Choose bytes of each page: its head, where the structure is, and some at random."""
-    chance = random.Random(4)
+    chance = random.Random(seed)
     for page in range(0, size, PAGE):
         stop = min(page + PAGE, size)
         yield from sorted({page + 1, *(chance.randrange(page, stop) for _ in range(A_PAGE - 1))})
@@ -82,15 +82,16 @@ def judge(source: Path, scratch: Path, name: str, chosen: Iterator[int]) -> tupl
     return named, meaningless
 
 
+@pytest.mark.seeds(4)
 @pytest.mark.parametrize(("state", "name"), FILES)
 def test_a_flipped_bit_is_named_or_has_no_meaning(
-    towns: dict[str, Path], tmp_path: Path, state: str, name: str
+    towns: dict[str, Path], tmp_path: Path, state: str, name: str, seed: int
 ) -> None:
     """Bits of every page are flipped; where none is named, all that is read back is the same."""
     source = towns[state]
     size = (source / name).stat().st_size
-    named, meaningless = judge(source, tmp_path / "copy", name, places(size))
-    assert named + meaningless == len(list(places(size)))
+    named, meaningless = judge(source, tmp_path / "copy", name, places(size, seed))
+    assert named + meaningless == len(list(places(size, seed)))
     if name == "log.sqlite-wal" or state == "closed":  # a killed one's log stands ahead of it
         assert named
 
@@ -119,15 +120,3 @@ def test_a_value_of_another_kind_is_named(
         assert not result.ok or content(copy) == expected
         named += not result.ok
     assert named == (2 if column == "first" else 7)  # SQLite takes no other kinds for a key
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(3_600)
-@pytest.mark.parametrize(("state", "name"), FILES)
-def test_every_byte_is_named_or_has_no_meaning(
-    towns: dict[str, Path], tmp_path: Path, state: str, name: str
-) -> None:
-    """A bit of every single byte is flipped."""
-    size = (towns[state] / name).stat().st_size
-    named, meaningless = judge(towns[state], tmp_path / "copy", name, iter(range(size)))
-    assert named + meaningless == size

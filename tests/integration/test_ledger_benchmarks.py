@@ -40,7 +40,6 @@ def test_a_history_is_judged(
     assert found["verify.rate"] > 0
 
 
-@pytest.mark.slow
 def test_a_killed_node_serves_again(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -88,7 +88,7 @@ def test_a_town_sells_what_it_knows() -> None:
     assert "worth its price" in page_of(outcome.picture)
 
 
-@pytest.mark.parametrize("seed", slow_after(1, [1, 4, 5]))
+@pytest.mark.seeds(1)
 def test_channels_hold_in_trouble(seed: int) -> None:
     """Keys go to who pays and open what is said, whoever crashes or is cut off meanwhile."""
     scenario = load_scenario(find_scenario("air_and_bays"))

@@ -181,7 +181,6 @@ async def test_a_town_goes_on_when_its_past_is_pruned(tmp_path: Path) -> None:
         assert not any(one.alarms() for one in running.values())
 
 
-@pytest.mark.slow
 async def test_who_may_not_join_is_told_so(tmp_path: Path) -> None:
     """A validator from the genesis ends at a node that has pruned it; old parents still pass."""
     async with town(tmp_path) as place:

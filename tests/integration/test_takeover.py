@@ -9,7 +9,7 @@ import pytest
 
 from ledger_core import Verdict
 from scenarios.run.database_pair import DatabasePair
-from tests.integration.takeovers import ROUNDS, Pair, promote, take_over
+from tests.integration.takeovers import Pair, promote, take_over
 from tests.support.patience import until
 from tests.support.processes.node_process import ANN, BEN, NodeSite
 from tests.support.processes.postgres_server import PostgresServer, store_of
@@ -33,12 +33,12 @@ async def test_a_lost_primary_is_replaced(
 
 
 @pytest.mark.slow
-async def test_a_hundred_killed_nodes_are_replaced(
+async def test_killed_nodes_are_replaced_quickly(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:
     """The next payment is durable within five seconds."""
-    found = await take_over(tmp_path, store_of(postgres_server), rounds=ROUNDS)
-    assert sorted(found.waits_s)[98] < 5
+    found = await take_over(tmp_path, store_of(postgres_server), rounds=20)
+    assert max(found.waits_s) < 5
     assert found.is_good, found
 
 

@@ -3,13 +3,10 @@
 import json
 from pathlib import Path
 
-import pytest
-
 from scenarios.schema.loading import INCLUDED_SCENARIOS
 from tests.support.processes.running_command import run_command
 
 
-@pytest.mark.slow
 def test_a_scenario_on_fresh_accounts(tmp_path: Path) -> None:
     """The charger sees a stranger, all money is back at the end, and everybody's books agree."""
     reported = (INCLUDED_SCENARIOS / "one_charge.toml").read_text("utf-8")

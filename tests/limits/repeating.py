@@ -1,4 +1,4 @@
-"""Repeats a free action a thousand times: with one key, and with a new key each time.
+"""Repeats a free action up to a thousand times: with one key, and with a new key each time.
 
 A *key* stands for whatever is free and tells strangers apart at a door: an account, a connection,
 an address or a card. Where a row's number is above a thousand, its test lowers it.
@@ -14,8 +14,8 @@ from tangleway.basics.limits import Limit
 
 THOUSAND = 1_000
 
-SLOW_TIMEOUT_S = 3_600
-"""A thousand whole visits take several minutes of a core, and longer on a busy machine. [s]"""
+CHEAP_FROM = 50
+"""An action that every check repeats less often is costly, such as a whole visit."""
 
 TESTED: set[Limit] = set()
 """The rows that the imported modules test."""
@@ -40,16 +40,17 @@ def repeated(*rows: Limit, short: int = THOUSAND):
     """Mark a test of these rows, and give it each `flood`.
 
     Args:
-        short: The number of repetitions in everyday runs; then a thousand need `-m slow`.
+        short: The number of repetitions in every check. `make long` plays a thousand, or five
+            times as many if the action is costly.
     """
     TESTED.update(rows)
     floods = [
         pytest.param(
             Flood(times, keys),
             id=f"{times} times, {keys} keys",
-            marks=[pytest.mark.slow, pytest.mark.timeout(SLOW_TIMEOUT_S)] if times > short else [],
+            marks=[pytest.mark.slow] if times > short else [],
         )
-        for times in sorted({short, THOUSAND})
+        for times in sorted({short, THOUSAND if short >= CHEAP_FROM else 5 * short})
         for keys in (1, times)
     ]
     return pytest.mark.parametrize("flood", floods)

@@ -655,7 +655,6 @@ class KilowattHours(ChargePoint):
         return super().register(plug) // 1_000 * 1_000
 
 
-@pytest.mark.slow
 def test_slices_follow_a_coarse_register():
     """Without that, each sale ends before the register has moved once.
 

@@ -5,6 +5,7 @@ from contextlib import AsyncExitStack
 
 import pytest
 
+from tests.support.shares import slow_after
 from tests.support.town.cars import car
 from tests.support.town.shops import open_shop
 from tests.support.town.tasks import CHARGE, PARK, SHOPS
@@ -65,11 +66,10 @@ async def test_a_refused_question_changes_no_day() -> None:
         assert await check_day(place, usual)
 
 
-@pytest.mark.slow
-async def test_any_question_of_a_day_may_be_refused() -> None:
-    """Each in turn."""
+@pytest.mark.parametrize("step", slow_after(1, [26, 1]))
+async def test_any_question_of_a_day_may_be_refused(step: int) -> None:
     usual = await usual_day()
-    for place in range(1, QUESTIONS_MAX):
+    for place in range(step, QUESTIONS_MAX, step):
         if not await check_day(place, usual):
             return
     pytest.fail("the day did not end")

@@ -44,7 +44,6 @@ async def test_a_full_car_preheats_in_the_morning(site, idle_s):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-@pytest.mark.slow
 async def test_a_rest_outlasts_the_time_that_a_fast_charger_has_agreed_to(site):
     await site.charger(kw=350)
     driver = await site.driver(kw=50)

@@ -76,7 +76,7 @@ def test_a_crash_fails_each_visit_without_an_excuse():
     assert not any(each.is_reported or each.is_loss_accepted for each in found)
 
 
-@pytest.mark.parametrize("seed", [1, 2, 4, 5, 16, 120010])
+@pytest.mark.seeds(1, 2, 4, 5, 16, 120010)
 def test_all_visits_of_a_day_work(seed):
     day = generated_day(seed)
     assert [each for each in visits(day, play(day)) if each.fault] == []

@@ -70,13 +70,17 @@ NIGHTS = {
         [Stay(n, "member", 29.8 + n / 50, 30.9, 1.1, heats=n == 5) for n in range(1, 6)]
     ),
     "an afternoon at home": alone("member", 13, 18, 8, ready=31, named_kwh=20, **OWN),
-    "generated": generated_night(3),
 }
 
 
 @pytest.mark.parametrize("name", NIGHTS)
 def test_every_car_is_full_at_a_fair_price(name):
     played_rightly(NIGHTS[name])
+
+
+@pytest.mark.seeds(3)
+def test_a_generated_night_serves_every_car(seed):
+    played_rightly(generated_night(seed))
 
 
 @pytest.mark.parametrize(

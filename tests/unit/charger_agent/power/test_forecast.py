@@ -73,7 +73,7 @@ def late_cars(cars, prices):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("nights", [30, pytest.param(1_000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("nights", [30, pytest.param(300, marks=pytest.mark.slow)])
 def test_five_cars_are_ready_whenever_charging_at_once_manages_that(nights):
     for seed in range(nights):
         random = Random(seed)

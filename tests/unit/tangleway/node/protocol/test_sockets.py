@@ -225,7 +225,7 @@ def started(program: str, *words: str) -> "subprocess.Popen[str]":
     )
 
 
-@pytest.mark.slow
+@pytest.mark.heavy
 def test_a_deaf_process_outlives_its_server() -> None:
     """Full buffers, then a connection that breaks off, then time: the process is still there."""
     with started(FLOOD) as server:
