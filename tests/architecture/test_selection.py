@@ -1,5 +1,6 @@
 """The tools that choose tests: by changed files, by fresh seeds, and by what has not yet passed."""
 
+import re
 import shlex
 import shutil
 import subprocess
@@ -10,6 +11,7 @@ import pytest
 
 from tests.changed import changed_files, nearest_tests
 from tests.search import generators
+from tests.slow_only import LISTED
 from tests.support.project import ROOT
 
 TESTS = """
@@ -25,8 +27,10 @@ def test_plain(): assert not os.path.exists("trouble")
 def run_pytest(tmp_path):
     """Return a function that runs pytest with the plugins in a small project."""
     (tmp_path / "test_small.py").write_text(TESTS, "utf-8")
-    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p seeds -p resume", "utf-8")
-    for plugin in ("seeds.py", "resume.py"):
+    (tmp_path / "pytest.ini").write_text(
+        "[pytest]\naddopts = -p seeds -p resume -p slow_only", "utf-8"
+    )
+    for plugin in ("seeds.py", "resume.py", "slow_only.py"):
         shutil.copy(ROOT / "tests" / plugin, tmp_path)
 
     def run(*options):
@@ -53,6 +57,29 @@ def test_the_search_knows_every_generator():
     marks = sum(each.read_text("utf-8").count("mark.seeds(") for each in files)
 
     assert len(generators()) == marks > 0
+
+
+def test_a_function_with_only_slow_cases_must_be_listed(run_pytest, tmp_path):
+    tests = {
+        "listed": f"@slow\ndef {min(LISTED)}(): ...",
+        "mixed": "@mark.parametrize('n', [1, param(2, marks=slow)])\ndef test_mixed(n): ...",
+        "hidden": "@slow\ndef test_hidden(): ...",
+    }
+    for name, test in tests.items():
+        text = f"from pytest import mark, param\nslow = mark.slow\n{test}"
+        (tmp_path / f"test_{name}.py").write_text(text, "utf-8")
+
+    said = run_pytest("-m", "not slow")
+
+    assert set(re.findall(r"(\w+) has only slow cases", said)) == {"test_hidden"}
+    assert "1 error" in said
+
+
+def test_each_listed_slow_function_exists():
+    texts = (each.read_text("utf-8") for each in (ROOT / "tests").rglob("test_*.py"))
+    slow = "".join(text for text in texts if "mark.slow" in text)
+
+    assert [name for name in LISTED if f"def {name}(" not in slow] == []
 
 
 def test_a_long_run_resumes_unless_the_code_has_changed(run_pytest, tmp_path):
