@@ -54,20 +54,24 @@ check: lint architecture manual test second-tier plain  ## run the linters and b
 architecture: $(SETUP)
 	@$(BIN)/pytest -n 2 tests/architecture
 
-# Runs pytest ($1) with options ($2) in several processes ($3). If only tests in real time have
-# failed, the machine may have been too busy: they are named, and repeated alone.
+# Runs pytest ($1) with options ($2), and with more for its workers ($3). If only tests in real time
+# have failed, the machine may have been too busy: they are named, and repeated alone.
 REPEATED := .venv/repeated-tests
 define test_and_repeat
-rm -f $(REPEATED); $1 -n $3 $(BY_FILE) --repeat-list=$(REPEATED) $2 || \
+rm -f $(REPEATED); $1 $3 $(BY_FILE) --repeat-list=$(REPEATED) $2 || \
 	{ test -s $(REPEATED) && sed 's/^/REPEATED /' $(REPEATED) && $1 --last-failed $2; }
 endef
 
 # More processes than cores, because many tests wait.
 second-tier: $(SETUP)
-	@$(call test_and_repeat,$(BIN)/pytest,--tier second --ignore tests/architecture,5)
+	@$(call test_and_repeat,$(BIN)/pytest,--tier second --ignore tests/architecture,\
+		-n 5 --save-costs=.venv/costs.txt)
+
+FLOOD_S ?= 20
 
 long: $(SETUP)  ## run the slow tests; after an interruption, continue where they stopped
-	@$(BIN)/pytest -n 3 -m slow --ignore tests/windows --resume .venv/long-passed
+	@HYPOTHESIS_PROFILE=ci FLOOD_S=$(FLOOD_S) $(BIN)/pytest -n 3 --maxschedchunk 1 -m slow \
+		--ignore tests/windows --resume=.venv/long-passed
 
 MINUTES ?= 30
 
@@ -80,7 +84,10 @@ PLAIN_TESTS := tests/unit/ledger_core \
 	$(addprefix tests/integration/test_,engines.py validators.py)
 
 plain: $(SETUP)
-	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,-r fE $(PLAIN_TESTS),2)
+	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,-r fE $(PLAIN_TESTS),-n 2)
+
+# A run beside the second tier must not overwrite its list of failed tests.
+NO_CACHE := -p no:cacheprovider
 
 # Tests what users get: `make installed OTHER_PYTHON=python3.14`. The wheel and the quick tests each
 # get a temporary environment.
@@ -91,7 +98,7 @@ installed: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel and the quick t
 	@$(UV) build --quiet --wheel --out-dir build/wheel build/image
 	@$(OTHER_PYTHON) tests/installed/readme.py build/wheel/*.whl
 	@$(UV) run --quiet --isolated --frozen --extra fast --python $(OTHER_PYTHON) \
-		pytest -n 2 $(BY_FILE) --tier first
+		pytest -n 2 $(BY_FILE) $(NO_CACHE) --tier first
 
 # Tests the lower bounds in pyproject.toml, which are meant for the oldest supported Python.
 LOWEST_PYTHON ?= 3.11
@@ -104,14 +111,15 @@ lowest: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel with the lowest al
 # This needs micromamba, and Debian's packages wine, wine64 and binutils-mingw-w64-x86-64.
 windows: $(SETUP)  ## compare scripts under Wine with those on Linux
 	@UV=$(abspath $(UV)) tests/windows/set_up.sh .venv/windows
-	@WINDOWS_PYTHON="'$(CURDIR)/.venv/windows/python'" $(BIN)/pytest -m slow tests/windows
+	@WINDOWS_PYTHON="'$(CURDIR)/.venv/windows/python'" $(BIN)/pytest $(NO_CACHE) -m slow tests/windows
 
 # The first of the seeds that are played: `make rates SEED=9000` tries other days.
 SEED ?= 10000
 
-rates: $(SETUP)  ## measure how often ordinary days, nights and studies work (20 minutes)
+rates: $(SETUP)  ## measure how often ordinary days, nights, sites and studies work (an hour)
 	-$(BIN)/python -m tests.ordinary.days $(SEED) 200
 	-$(BIN)/python -m tests.ordinary.nights $(SEED) 60
+	-$(BIN)/python -m tests.ordinary.sites $(SEED) 200
 	-$(BIN)/python -m tests.ordinary.studies $(SEED) 500
 
 lint: $(SETUP)  ## check style, types and import rules

@@ -1,7 +1,7 @@
 """What each file of tests costs. A plugin of pytest.
 
 With several workers, the files that took longest start first, so that no worker ends late, and the
-run ends with a list of its costliest files. `--save-costs` records the times for later runs.
+run ends with a list of its costliest files. `--save-costs FILE` writes a new `costs.txt` there.
 """
 
 import os
@@ -20,7 +20,7 @@ FILES_SHOWN = 15
 
 
 def pytest_addoption(parser):
-    parser.addoption("--save-costs", action="store_true", help=f"update {RECORD.name}")
+    parser.addoption("--save-costs", type=Path, metavar="FILE", help=f"write a new {RECORD.name}")
 
 
 def pytest_configure(config):
@@ -32,6 +32,7 @@ class Costs:
     def __init__(self):
         self.wall_s, self.processor_s = Counter(), Counter()
         self._used_s = 0.0
+        self._ends_file = False
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items):
@@ -39,10 +40,14 @@ class Costs:
         items.sort(key=lambda test: -seconds[file_of(test)])
         self._used_s = used_s()
 
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_teardown(self, item, nextitem):
+        self._ends_file = nextitem is None or file_of(nextitem) != file_of(item)
+
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self):
         report = yield
-        if report.when == "teardown":
+        if report.when == "teardown" and self._ends_file:
             before_s, self._used_s = self._used_s, used_s()
             report.processor_s = max(0.0, self._used_s - before_s)
         return report
@@ -58,8 +63,8 @@ class Costs:
         for file, seconds in self.processor_s.most_common(FILES_SHOWN):
             terminalreporter.line(f"{seconds:6.0f} {self.wall_s[file]:6.0f}  {file}")
         terminalreporter.line(f"{self.processor_s.total():6.0f} {self.wall_s.total():6.0f}  in all")
-        if config.getoption("save_costs"):
-            save({**recorded(), **self.wall_s})
+        if target := config.getoption("save_costs"):
+            save({**recorded(), **self.wall_s}, target)
 
 
 def file_of(test):
@@ -71,13 +76,13 @@ def recorded():
     return Counter({file: int(seconds) for seconds, file in rows})
 
 
-def save(wall_s):
+def save(wall_s, target):
     lines = (
         f"{seconds:4.0f} {file}\n"
         for file, seconds in sorted(wall_s.items())
         if seconds >= LONG_S and (RECORD.parents[1] / file).exists()
     )
-    RECORD.write_text("".join(lines), "utf-8")
+    target.write_text("".join(lines), "utf-8")
 
 
 def used_s():
