@@ -141,6 +141,8 @@ def test_lengths_that_can_not_be_meant_are_refused(lines: list[Element], sentenc
     for order in (lines, lines[::-1]):
         with pytest.raises(ValueError, match=sentence):
             check_lengths(order)
+        with pytest.raises(ValueError, match=sentence):
+            Rate(elements=tuple(order))
 
 
 def test_hours_that_can_not_be_meant_are_refused() -> None:

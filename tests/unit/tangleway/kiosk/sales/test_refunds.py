@@ -7,6 +7,7 @@ from charger_agent import Pricing
 from ledger_core import UnavailableError, Verdict
 from tangleway.kiosk import PaymentServiceUnavailableError, PrepaidCards
 from tangleway.kiosk.sales import refunds
+from tangleway.runtime import DebtEntry, DebtKind, Refunds
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.sessions import buying
 from tests.support.kiosk.refunded_stays import parked_and_left, refund
@@ -198,3 +199,29 @@ async def test_an_unexpected_error_ends_no_refunds(
         monkeypatch.undo()
         while await at.cards.balance(card) != GRANT:
             await town.clock.sleep(1)
+
+
+async def test_a_refund_waits_for_the_return_of_an_advance_and_does_not_include_it() -> None:
+    town, pricing = Town(speed=1.0), Pricing(tariff=tariff(flat=900, energy=ENERGY_PRICE))
+    async with town.playing(limit_s=4_000, step_s=0.25):
+        async with open_shop(town, charger(pricing=pricing)), town_kiosk(town, "mill") as at:
+            live = await at.kiosk.begin("a", await at.card(), await at.kiosk.quote("mill", "left"))
+            await live.is_charging.wait()
+            live.stop()
+            await live.is_over.wait()
+            await town.clock.sleep(20)
+        (entry,) = [each for each in await town.entries("mill") if each.paid]
+        kept = town.balance("mill")
+
+        async with town.runtime(charger(pricing=pricing), "charger") as runtime:
+            desk, owed = Refunds(runtime), {"creditor": entry.partner, "amount": entry.paid - kept}
+            debt = DebtEntry(kind=DebtKind.REFUND, subject=entry.dialogue, **owed)
+            debt = await runtime.debts.save(debt)
+            with pytest.raises(UnavailableError, match="not final yet"):
+                await desk.give_back(entry, None, within_s=10)
+            await runtime.debts.close(debt)
+
+            given = await desk.give_back(entry, None, within_s=10)
+            await desk.close()
+
+    assert 0 == town.balance("mill") < given.amount == kept < entry.paid

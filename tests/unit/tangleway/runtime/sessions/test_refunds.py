@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable
 from copy import deepcopy
 
 import pytest
+from msgspec.structs import replace
 
 from ledger_core import InputError, Kind, RefusedError, Verdict
 from tangleway.negotiation import DialogueState, Service
@@ -98,6 +99,16 @@ async def test_gives_all_back_once(town: Town) -> None:
     assert (town.balance("anna"), town.balance("square")) == (GRANT, GRANT)
     (entry,) = await town.entries("square")
     assert await credited(town) == entry.paid
+
+
+async def test_an_unknown_session_gets_no_refund(town: Town) -> None:
+    async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
+        with pytest.raises(RefusedError, match="nothing was paid for this session"):
+            await refunds.give_back(replace(entry, dialogue="0" * 32), 10, within_s=WITHIN_S)
+
+    before = town.balance("anna")
+    await refunding(town, scenario)
+    assert town.balance("anna") == before
 
 
 async def test_two_hands_at_once_give_back_once(town: Town) -> None:
