@@ -18,7 +18,7 @@ from tangleway.wallet import encode_address
 from tests.support.ocpp.charge_point import CONNECTION_S, ChargePoint
 from tests.support.ocpp.memory_link import Endpoint, Street
 from tests.support.ocpp.ocpp_site import URL
-from tests.support.ocpp.plug import Plug
+from tests.support.ocpp.plug import TX, Plug
 from tests.support.patience import beside
 from tests.support.town import shops
 from tests.support.town.bad_luck import LONG_HOLDS
@@ -43,6 +43,7 @@ class ReaderStation(ChargePoint):
         self.cars: dict[int, str] = {}
         """The name of the car at each connector."""
         self.faults: set[int] = set()
+        self._remote_tags: set[str] = set()
 
     @property
     def now_s(self) -> float:
@@ -75,6 +76,7 @@ class ReaderStation(ChargePoint):
         await super().report_state(plug, state if is_usual else "")
 
     def remote_start(self, payload: dict) -> str:
+        self._remote_tags.add(payload["idTag"])
         is_faulted = payload["connectorId"] in self.faults
         return "Rejected" if is_faulted else super().remote_start(payload)
 
@@ -88,6 +90,8 @@ class ReaderStation(ChargePoint):
 
     async def _start_if_free(self, plug: Plug, tag: str) -> None:
         if plug.transaction is None and plug.number in set(self.cars) - self.faults:
+            if tag not in self._remote_tags:  # A remote start's limit is only for that start.
+                plug.profiles = [each for each in plug.profiles if each.purpose != TX]
             await self.start(plug, tag)
 
     def plug_in(self, number: int, car: str) -> None:
