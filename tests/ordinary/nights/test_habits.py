@@ -24,28 +24,44 @@ def test_a_card_charges_although_its_station_ends_the_held_transaction(driver):
     assert failures(night, play(night)) == []
 
 
-def short_night(night_seed, *, neighbour=None, **changes):
-    """Return a generated night with only its car at a station without limits, and one neighbour."""
+short_and_whole = pytest.mark.parametrize(
+    "is_whole", [False, pytest.param(True, marks=pytest.mark.slow)]
+)
+
+
+def night_of(night_seed, is_whole, *, neighbour=None, **changes):
+    """Return a generated night, or only its car at a station without limits and one neighbour."""
     night = generated_night(night_seed)
+    if is_whole:
+        return night
     (stay,) = (it for it in night.stays if "no_profiles" in night.habits.get(it.outlet, ()))
     night.stays = [replace(stay, **changes), *filter(None, [neighbour])]
     return night
 
 
-def test_a_restart_leaves_no_car_empty_at_a_station_without_limits():
-    night = short_night(142002, comes=24.4, kwh=4, named_kwh=4)
+@short_and_whole
+def test_a_restart_leaves_no_car_empty_at_a_station_without_limits(is_whole):
+    night = night_of(142002, is_whole, comes=24.4, kwh=4, named_kwh=4)
     assert failures(night, play(night)) == []
 
 
-def test_a_pause_that_hides_the_cable_is_no_departure():
+@short_and_whole
+def test_a_pause_that_hides_the_cable_is_no_departure(is_whole):
     neighbour = Stay(1, "member", 24.1, 24.9, 3)
-    night = short_night(142049, neighbour=neighbour, kwh=4, leaves=26, ready=26, heats=False)
-    assert failures(night, play(night)) == []
+    night = night_of(142049, is_whole, neighbour=neighbour, kwh=4, leaves=26, ready=26, heats=False)
+    # A full car cannot preheat while that station has the whole connection.
+    found = {(each.outlet, each.cause) for each in failures(night, play(night))}
+    assert found <= {(7, "no preheating")}
 
 
-def test_an_outage_in_a_pause_without_a_transaction_is_explained():
+@short_and_whole
+def test_an_outage_in_a_pause_without_a_transaction_is_explained(is_whole):
     """Another car may have come unseen, so the purchase may end; then staff must learn why."""
-    night = short_night(142024, neighbour=Stay(1, "member", 16.2, 18, 18), timer=18, leaves=19)
-    night.site_a = 16
-    outcome = play(night)[night.stays[0]]
+    night = night_of(
+        142024, is_whole, neighbour=Stay(1, "member", 16.2, 18, 18), timer=18, leaves=19
+    )
+    night.site_a = night.site_a if is_whole else 16
+    outcomes = play(night)
+    assert not is_whole or {each.outlet for each in failures(night, outcomes)} <= {3}
+    (outcome,) = (outcomes[each] for each in night.stays if each.outlet == 3)
     assert outcome.kwh > 3 or any("another car may have come" in each for each in outcome.alerts)
