@@ -24,6 +24,12 @@ def test_a_card_charges_although_its_station_ends_the_held_transaction(driver):
     assert failures(night, play(night)) == []
 
 
+def test_a_card_charges_although_that_end_also_hides_its_cable():
+    night = generated_night(160033)
+    night.stays = [replace(it, kwh=2, leaves=19) for it in night.stays if it.outlet == 4]
+    assert failures(night, play(night)) == []
+
+
 short_and_whole = pytest.mark.parametrize(
     "is_whole", [False, pytest.param(True, marks=pytest.mark.slow)]
 )

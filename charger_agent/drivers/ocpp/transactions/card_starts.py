@@ -273,7 +273,7 @@ class CardStarts:
 
         if await self._station.is_running(held.transaction.id):
             self._set_started(connector, held.transaction, held.start_wh)
-        elif held.has_ended_at_zero and connector.has_cable:
+        elif held.has_ended_at_zero:  # Some then report `Available`, although the cable is in.
             return False
         else:
             connector.give_up_start(StopReason.LOCAL if connector.has_cable else StopReason.CABLE)
