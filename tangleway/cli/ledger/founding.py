@@ -139,9 +139,6 @@ def new(
         if currency or validators or quorum is not None:
             raise SettingsError("--from keeps the currency and the validators: leave those out")
         _convert(source, place, name, machines=machines, store=store, broker=broker, newer=newer)
-        say(f"created {place}, which replaces {source}")
-        if is_machine(source):
-            say("move each machine's old folder away first: a copy on top of it does not start")
         made_here = []
 
     _say_next_steps(place, machines if _has_machines(machines, store) else (), made_here)
@@ -233,6 +230,10 @@ def _convert(
         copy_town(source, settings, draft / NODE, newer=newer or ())
         _write_public_files(draft, first, own_broker=bool(broker), others=others)
         _place_node(draft, machines, store)
+
+    say(f"created {place}, which replaces {source}")
+    if is_machine(source):
+        say("move each machine's old folder away first: a copy on top of it does not start")
     if not set(old.node.split(",")) <= set(first.node.split(",")):
         remark(
             f"tangleway: WARNING: devices know {old.node}, and learn only of further machines: give"
