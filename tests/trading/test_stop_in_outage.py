@@ -59,12 +59,15 @@ class Site:
         self.station.run()
         return self.station.plugs[1].delivered_wh * ENERGY_PRICE / 1_000
 
-    async def charge(self, card, *, time_s=60):
+    async def pay(self, card):
         kiosk = (await self.kiosk.running()).kiosk
+        shown = msgspec.structs.replace(await kiosk.quote("mill", "1"), by_cable=True)
+        return await kiosk.begin("charge", card, shown)
+
+    async def charge(self, card, *, time_s=60):
         self.station.plug_in(1, "anna")
         await self.town.clock.sleep(5)
-        shown = msgspec.structs.replace(await kiosk.quote("mill", "1"), by_cable=True)
-        live = await kiosk.begin("charge", card, shown)
+        live = await self.pay(card)
         await self.town.clock.sleep(time_s)
         return live
 
@@ -162,6 +165,25 @@ async def test_energy_after_the_stop_is_listed_for_staff_even_after_a_restart(fa
         assert site.town.balance("mill") == pytest.approx(site.due, abs=5)
         (alert,) = shortfalls_of(site.kiosk.current.kiosk, "mill").values()
         assert "less than the bill at outlet 1" in alert
+
+
+@pytest.mark.parametrize("plugs_first", [True, False])
+async def test_an_outage_before_the_first_meter_value_is_billed(plugs_first):
+    async with open_site() as (site, _, card):
+        if plugs_first:
+            live = await site.charge(card, time_s=4)
+        else:
+            live = await site.pay(card)
+            await site.town.clock.sleep(10)
+            site.station.plug_in(1, "anna")
+            await site.town.clock.sleep(4)
+        assert not live.purchases.energy_wh
+        await site.fail("station", 300)
+        await site.town.clock.sleep(360)
+        assert site.station.is_charging(1)
+        live.stop()
+        sale = await site.ended()
+        assert sale.paid == pytest.approx(site.due, abs=10)
 
 
 async def test_the_page_asks_the_driver_to_unplug(tmp_path):

@@ -1,7 +1,7 @@
 """Watches the device of a delivery that is paused, by a late voucher or by the device's silence.
 
-If the buyer has paid something and continues charges after outages, the sale waits for a silent
-device. Otherwise the delivery ends as a fault.
+If the buyer continues charges after outages, and has paid something or is the seller's own kiosk,
+the sale waits for a silent device. Otherwise the delivery ends as a fault.
 """
 
 from collections.abc import Awaitable, Callable
@@ -18,7 +18,7 @@ from tangleway.negotiation import (
     StopReason,
 )
 from tangleway.runtime.clock import Clock
-from tangleway.runtime.errors import DeliveryOverError, DeviceFailedError
+from tangleway.runtime.errors import DeliveryOverError, DeviceFailedError, DriverSilentError
 from tangleway.runtime.sessions.base_seller import BaseSeller
 from tangleway.runtime.sessions.meter_polling import Flow
 from tangleway.runtime.sessions.payment_collector import PaymentCollector
@@ -83,9 +83,7 @@ class PauseWatch:
 
     def pause_for_device(self, error: DeviceFailedError) -> bool:
         """Pause the delivery until its device answers again; return whether that is possible."""
-        if not (
-            self._dialogue.survives_silence and self._seller.awaits_device(self._dialogue.terms)
-        ):
+        if not (self._may_wait(error) and self._seller.awaits_device(self._dialogue.terms)):
             return False
         if not self.is_device_silent:
             self._log.warning("a device does not answer; its charge waits", reason=str(error))
@@ -94,6 +92,12 @@ class PauseWatch:
         self._flow.pause()
         self.start()
         return True
+
+    def _may_wait(self, error: DeviceFailedError) -> bool:
+        # A visitor's car charges on in an outage even before its first bill.
+        is_visitor = self._dialogue.lives_on and self._seller.is_own_kiosk(self._memory.partner)
+        is_outage = isinstance(error.__cause__, DriverSilentError)
+        return self._dialogue.survives_silence or (is_visitor and is_outage)
 
     async def _watch(self) -> None:
         """Read the device during a pause, which may last for days: its car may leave meanwhile."""
