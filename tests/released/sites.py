@@ -11,7 +11,6 @@ import tempfile
 from collections import defaultdict
 from pathlib import Path
 
-from tangleway.node.process import confirm_clock
 from tests.integration.whole_site import owner_in, wait_for
 from tests.released.stored import put_back, written
 from tests.support.processes.forked_process import template
@@ -85,9 +84,6 @@ def put_folders_back(record, folder, *, home, known_ports=()):
             text = content.replace(ROOT, str(home))
             file.write_text(re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda old: str(ports[old[0]]), text))
         file.chmod(0o600)
-    # A site's own ledger has no validator to confirm the time once the recording is a day old.
-    for ledger in folder.glob("**/data/ledger"):
-        confirm_clock(ledger)
     return facts
 
 

@@ -12,6 +12,7 @@ from charger_agent.staff.messages import QUARTER_US
 from ledger_core import RefusedError
 from tangleway.cli.site.finding import find_site
 from tangleway.dashboard.site_link import SiteLink
+from tangleway.node.process import confirm_clock
 from tests.integration.town_owners import TownOwners
 from tests.integration.whole_site import Owner
 from tests.released.sites import put_folders_back
@@ -33,11 +34,19 @@ def town(tmp_path, monkeypatch):
     owners.stop()
 
 
+def put_town_back(release, folder):
+    facts = put_folders_back(f"town_{release}.jsonl", folder, home=folder)
+    # A site's own ledger has no validator to confirm the time once the recording is a day old.
+    for ledger in folder.glob("**/data/ledger"):
+        confirm_clock(ledger)
+    return facts
+
+
 @pytest.mark.parametrize(
     ("release", "gantries"), [("7744058d", 0), ("c509a979", 1), ("38c4e5b8", 1), ("db993cd4", 1)]
 )
 def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release, gantries):
-    before = put_folders_back(f"town_{release}.jsonl", tmp_path, home=tmp_path)
+    before = put_town_back(release, tmp_path)
     of_the_shop = {
         proof
         for own in Path("state").glob("*/sellers/*/receipts/*.json")
@@ -70,7 +79,7 @@ def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release,
 
 @pytest.mark.parametrize("release", ["38c4e5b8", "db993cd4"])
 def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path, release):
-    put_folders_back(f"town_{release}.jsonl", tmp_path, home=tmp_path)
+    put_town_back(release, tmp_path)
     an_hour_ago_us = (time.time_ns() // 1000 // QUARTER_US - 4) * QUARTER_US  # Old ones expire.
     with closing(sqlite3.connect("mill/data/journal.db")) as journal, journal:
         journal.execute("UPDATE site_quarter SET start_us = ?", [an_hour_ago_us])
