@@ -16,8 +16,12 @@ def car(limit_a=0, since_s=0, **known):
     return PowerClaim(limit_w=10 * limit_a, switched_s=NOW_S - since_s, **usual | known)
 
 
-def switched(*, is_on):
-    return car(most_w=160, least_w=160, is_switched_on=is_on)
+def switched(*, is_on, **known):
+    return car(most_w=160, least_w=160, is_switched_on=is_on, **known)
+
+
+def offender():
+    return switched(is_on=False, is_offender=True)
 
 
 def idle(limit_a=0, since_s=1_000, **known):
@@ -46,13 +50,11 @@ CASES = {
     "switched on stays on": (20, [car(6, 10), switched(is_on=True)], [0, 16]),
     "the earlier of two stays on": (20, [switched(is_on=True), switched(is_on=True)], [16, 0]),
     "on above its share": (24, [car(), switched(is_on=True)], [8, 16]),
-    "off above its share": (30, [switched(is_on=False), car()], [0, 30]),
-    "switched on within its share": (32, [switched(is_on=False), car()], [16, 16]),
-    "the later of two stays off": (
-        40,
-        [switched(is_on=False), switched(is_on=False), car()],
-        [16, 0, 24],
-    ),
+    "switched on above its share": (22, [switched(is_on=False), car()], [16, 6]),
+    "switching on pauses no car": (21, [switched(is_on=False), car()], [0, 21]),
+    "an offender above its share": (30, [offender(), car()], [0, 30]),
+    "an offender within its share": (32, [offender(), car()], [16, 16]),
+    "the later of two stays off": (40, [offender(), offender(), car()], [16, 0, 24]),
     "a try ends a long turn": (10, [car(10, 4_000), idle()], [0, 10]),
     "a timer is tried first": (
         10,
