@@ -135,6 +135,21 @@ def test_a_charge_outlasts_a_restart_during_a_fault(driver, off_s):
     played_rightly(site(driver, Stay(1, 0), troubles=troubles, for_s=150))
 
 
+@pytest.mark.parametrize(("off_s", "power_w"), [(60, 11_040), (960, 0)])
+def test_a_charge_without_limits_outlasts_only_a_short_stop_of_the_site(off_s, power_w):
+    stop = Trouble("site restart", 1, 70, off_s, variant=True)
+    plan = site("ocpp16", Stay(1, 0), troubles=[stop], for_s=90, habits=("no limits",))
+    trace = play(plan).traces[1]
+    assert [trace.power_w(at_s) for at_s in (60, 100, stop.ends_s + 80)] == [11_040, 0, power_w]
+
+
+@pytest.mark.parametrize(("out_s", "power_w"), [(15, 5_520), (40, 0)])
+def test_a_purchase_that_waits_for_its_turn_outlasts_a_replug_but_no_next_car(out_s, power_w):
+    waiting, then = Stay(2, 40, leaves_s=180), Stay(2, 180 + out_s, plugs_first=True, pays=False)
+    plan = site("ocpp16", Stay(1, 0, leaves_s=230), waiting, then, site_a=8, for_s=100)
+    assert play(plan).traces[2].power_w(290) == power_w
+
+
 def test_a_dropped_transaction_blocks_no_outlet_after_a_restart():
     waits, restart = Stay(1, 30, pays=False), Trouble("site restart", 1, 70, 10, variant=True)
     plan = site("ocpp16", waits, troubles=[restart], for_s=100, habits=("drops refused start",))
