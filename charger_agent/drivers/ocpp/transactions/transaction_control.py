@@ -640,7 +640,11 @@ class TransactionControl:
             self._pausing = self._station.connection.start_task(self._pause_later)
 
     def end_pause(self) -> None:
-        """End a pause of which the station may not have been told yet."""
+        """End a pause. A stop that is under way goes on, and another transaction follows it."""
+        if self._connector.session.phase is not TransactionPhase.PAUSING:
+            self._cancel_pause()
+
+    def _cancel_pause(self) -> None:
         pausing, self._pausing = self._pausing, None
         if pausing is not None:
             pausing.cancel()
@@ -654,13 +658,15 @@ class TransactionControl:
         try:
             await self._clock.sleep(PAUSE_S / self._clock.speed)
         except asyncio.CancelledError:
-            # `end_pause` clears `_pausing` before it cancels this task. Otherwise the station is
+            # `_cancel_pause` clears `_pausing` before it cancels this. Otherwise the station is
             # offline, and continues by itself.
             if self._pausing is asyncio.current_task():
                 self._connector.session.is_enabled = False
             raise
         if not await self._pause_by_limit() and self._connector.transaction is not None:
             await self._stop_to_go_on()
+            session = self._connector.session
+            self._connector.gap.starts_again |= session.is_enabled and session.stopped is None
 
     async def _pause_by_limit(self) -> bool:
         """Set a limit of 0; return whether this stops the power."""
@@ -703,7 +709,7 @@ class TransactionControl:
 
     def end(self) -> None:
         """Stop all work for a session that ends."""
-        self.end_pause()
+        self._cancel_pause()
         self._bounds = None
         if self._starting is not None:
             self._starting.cancel()

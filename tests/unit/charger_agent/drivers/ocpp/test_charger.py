@@ -15,6 +15,7 @@ from charger_agent import (
     StopReason,
     UnknownDriverError,
 )
+from charger_agent.drivers.ocpp.transactions import transaction_control
 from charger_agent.drivers.ocpp.v16.charge_point import Ocpp16Charger
 from tests.support.ocpp.socket_point import NOW, TOKEN, Point, driver, open_driver, point_at
 from tests.support.patience import PATIENCE_S, until
@@ -95,6 +96,24 @@ async def test_a_pause_is_a_limit_of_nothing() -> None:
         assert periods(paused) == [(0, 0.0)]
         await charger.enable(True)
         assert periods((await profiles(point))[0])[0] == (0, 16.0)
+
+
+async def test_power_that_is_wanted_during_the_stop_of_a_pause_gets_a_new_transaction(monkeypatch):
+    monkeypatch.setattr(transaction_control, "PAUSE_S", 0)
+    async with open_driver(limits="none") as charger, point_at(charger) as point:
+        transaction = await begun(charger, point, power_w=22_000)
+        await point.state("Charging")
+        await charger.enable(False)
+        await point.until_asked("RemoteStopTransaction")
+        await charger.enable(True)
+        end = {"meterStop": 1_001, "timestamp": NOW, "reason": "Remote"}
+        await point.say("StopTransaction", transactionId=transaction, **end)
+        await point.state("Finishing")
+
+        status = asyncio.create_task(charger.status())
+        await point.until_asked("RemoteStartTransaction")
+        await point.start(meter=1_001)
+        assert (await status).enabled
 
 
 async def test_the_end_has_the_last_register() -> None:
