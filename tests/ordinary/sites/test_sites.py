@@ -150,6 +150,11 @@ def test_a_purchase_that_waits_for_its_turn_outlasts_a_replug_but_no_next_car(ou
     assert play(plan).traces[2].power_w(290) == power_w
 
 
+def test_a_reservation_from_before_a_restart_blocks_no_start():
+    stays, restart = (Stay(1, 0, leaves_s=130), Stay(2, 30)), Trouble("site restart", 1, 80, 30)
+    played_rightly(site("ocpp201", *stays, troubles=[restart], for_s=300, habits=("no limits",)))
+
+
 def test_a_dropped_transaction_blocks_no_outlet_after_a_restart():
     waits, restart = Stay(1, 30, pays=False), Trouble("site restart", 1, 70, 10, variant=True)
     plan = site("ocpp16", waits, troubles=[restart], for_s=100, habits=("drops refused start",))
