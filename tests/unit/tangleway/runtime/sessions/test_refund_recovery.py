@@ -1,0 +1,213 @@
+"""A refund is owed until it is final, and is paid and booked once, whatever the node loses."""
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+from structlog.testing import capture_logs
+
+from ledger_core import InputError, RefusedError, UnavailableError, Verdict
+from tangleway.negotiation import DialogueState
+from tangleway.node import Answer
+from tangleway.runtime import DebtKind, Entry, LedgerUnavailableError, PaymentRefusedError, Refunds
+from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
+from tangleway.runtime.discovery import public_id
+from tangleway.runtime.journal.journal import RECEIPT_NOTE, ReceiptNote, ReceiptState
+from tangleway.runtime.sessions.refunds import (
+    ATTEMPT_EVERY_S,
+    Refund,
+    check_refund_final,
+    keep_paying_refunds,
+    pay_saved_refund,
+)
+from tests.support.patience import beside
+from tests.support.town.ended_sales import MILL, paid_tolls, refunds_of, short_charge
+from tests.support.town.shops import TOLL, gate
+from tests.support.town.town import GRANT, Town, key_of
+
+ANNA = key_of("anna").public_key
+
+
+@pytest.fixture
+async def toll(town: Town) -> Entry:
+    (entry,) = await paid_tolls(town)
+    return entry
+
+
+def full_refund(toll: Entry) -> Refund:
+    paid_by = bytes.fromhex(toll.transactions[-1])
+    return Refund(dialogue=toll.dialogue, target=ANNA, paid_by=paid_by, amount=TOLL)
+
+
+async def still_owed(refunds: Refunds) -> list[int]:
+    """Return the amounts that are owed after a few attempts to pay them."""
+    await refunds.runtime.clock.sleep(3 * ATTEMPT_EVERY_S)
+    return [each.amount for each in await refunds.runtime.debts.open(DebtKind.REFUND)]
+
+
+async def memory_of(refunds: Refunds, entry: Entry) -> DialogueState:
+    return DialogueState.decode((await refunds.find(entry.dialogue)).snapshot)
+
+
+async def booked_refund(refunds: Refunds, entry: Entry):
+    accounts = SellerAccounts.of(await refunds.runtime.journal.notes(*ACCOUNT_NOTES))
+    return accounts.booked(entry, await memory_of(refunds, entry)).refund
+
+
+async def lose_latest_refund(town: Town, refunds: Refunds) -> None:
+    """Lose the ledger's last transaction, and give its sequence number to another."""
+    town.ledger.lose(len(town.ledger.records) - 1)
+    wallet = refunds.runtime.wallet
+    await wallet.void((await town.ledger.account(wallet.public_key)).next_sequence)
+
+
+async def test_a_refund_is_owed_until_it_is_final_and_is_reported_once(town, toll):
+    town.ledger.final_size, reported = len(town.ledger.records), []
+    async with refunds_of(town, gate()) as refunds:
+        refunds.runtime.sales.on_refund = reported.append
+        with capture_logs() as lines:
+            await refunds.give_back(toll, 100, within_s=5)
+            assert await still_owed(refunds) == [100]
+            town.ledger.final_size = None
+            assert await still_owed(refunds) == []
+            await refunds.close()
+        with pytest.raises(RefusedError, match="possible only once"):
+            await refunds.give_back(toll, 100, within_s=5)
+
+    assert [each.credited for each in reported] == [100]
+    assert [each["amount"] for each in lines if each["event"] == "a payment was refunded"] == [100]
+
+
+async def test_a_lost_refund_is_signed_again_and_keeps_its_date(town, toll):
+    town.ledger.final_size = len(town.ledger.records)
+    async with refunds_of(town, gate()) as refunds:
+        await refunds.give_back(toll, 100, within_s=5)
+        booked = await booked_refund(refunds, toll)
+        assert (booked.amount, booked.at_us) == (100, town.clock.now_us())
+        await lose_latest_refund(town, refunds)
+        town.ledger.final_size = None
+
+        assert await still_owed(refunds) == []
+        assert await booked_refund(refunds, toll) == booked
+    assert town.balance("anna") == GRANT - TOLL + 100
+
+
+async def test_a_closed_refund_is_owed_again_if_the_node_loses_it(town, toll):
+    async with refunds_of(town, gate()) as refunds:
+        await refunds.give_back(toll, 100, within_s=5)
+        assert await still_owed(refunds) == []
+        memory = await memory_of(refunds, toll)
+        await check_refund_final(refunds.runtime, memory)
+
+        await lose_latest_refund(town, refunds)
+        with pytest.raises(UnavailableError, match="has lost a refund"):
+            await check_refund_final(refunds.runtime, memory)
+        assert await still_owed(refunds) == []
+    assert town.balance("anna") == GRANT - TOLL + 100
+
+
+@pytest.mark.parametrize("is_other_network", [False, True])
+async def test_a_payment_that_the_ledger_lacks_is_not_refunded(town, toll, is_other_network):
+    if not is_other_network:
+        town.ledger.lose(len(town.ledger.records) - 1)
+    before, changes = town.balance("anna"), {"network_number": 8} if is_other_network else {}
+    async with refunds_of(town, gate(), **changes) as refunds:
+        with pytest.raises(RefusedError, match="does not have the payment for this session"):
+            await refunds.give_back(toll, None, within_s=5)
+        assert await still_owed(refunds) == []
+    assert town.balance("anna") == before
+
+
+async def test_a_refund_that_is_lost_with_its_payment_waits_for_that(town, toll):
+    town.ledger.final_size = size = len(town.ledger.records)
+    async with refunds_of(town, gate()) as refunds:
+        await refunds.give_back(toll, 100, within_s=5)
+        town.ledger.lose(size)
+        await lose_latest_refund(town, refunds)
+        await still_owed(refunds)
+        (debt,) = await refunds.runtime.debts.open(DebtKind.REFUND)
+    assert debt.obstacle.endswith("try again later")
+    assert town.balance("anna") == GRANT
+
+
+async def test_only_a_hopeless_refund_is_withdrawn(town, toll):
+    async with refunds_of(town, gate()) as refunds:
+        town.ledger.endpoint = [Answer(Verdict.INVALID_TARGET, None)]
+        with pytest.raises(PaymentRefusedError, match="INVALID_TARGET"):
+            await refunds.give_back(toll, 70, within_s=30)
+        town.ledger.endpoint = [Answer(Verdict.EXPIRED, None)]
+        await refunds.give_back(toll, 100, within_s=30)
+    assert town.balance("anna") == GRANT - TOLL + 100
+
+
+async def test_a_closed_desk_pays_nothing_until_it_resumes(town, toll):
+    town.ledger.offline = 10**6
+    async with refunds_of(town, gate()) as refunds:
+        with pytest.raises(LedgerUnavailableError):
+            await refunds.give_back(toll, None, within_s=1)
+        await refunds.close()
+        town.ledger.offline = 0
+        assert await still_owed(refunds) == [TOLL]
+        await refunds.resume()
+        assert await still_owed(refunds) == []
+    assert town.balance("anna") == GRANT
+
+
+async def test_an_open_session_gets_its_refund_but_writes_its_own_entry(town, toll):
+    async with refunds_of(town, gate()) as refunds:
+        runtime = refunds.runtime
+        for unpaid in (replace(toll, paid=0), replace(toll, ended=False)):
+            await runtime.journal.save(unpaid)
+            with pytest.raises(RefusedError, match="nothing was paid"):
+                await refunds.give_back(toll, None, within_s=5)
+
+        await runtime.debts.save(full_refund(toll).as_debt())
+        await pay_saved_refund(runtime, toll.dialogue)
+        assert town.balance("anna") == GRANT
+        assert (await still_owed(refunds), (await memory_of(refunds, toll)).credited) == ([TOLL], 0)
+
+        await runtime.journal.save(toll)
+        await pay_saved_refund(runtime, toll.dialogue)
+        assert (await still_owed(refunds), (await memory_of(refunds, toll)).credited) == ([], TOLL)
+
+
+async def test_a_refund_of_an_earlier_release_is_paid_even_without_its_session(town, toll):
+    saved = replace(full_refund(toll), dialogue="0" * 32)
+    await town.journals["gate"].note(f"refund/{saved.dialogue}", msgspec.msgpack.encode(saved))
+    async with refunds_of(town, gate()) as refunds, beside(keep_paying_refunds(refunds.runtime)):
+        assert await still_owed(refunds) == []
+    assert town.balance("anna") == GRANT
+
+
+async def test_a_damaged_debt_is_logged(town, toll):
+    async with refunds_of(town, gate()) as refunds:
+        await refunds.runtime.debts.save(replace(full_refund(toll).as_debt(), details=b"?"))
+        with capture_logs() as lines:
+            await refunds.resume()
+            assert await still_owed(refunds) == [TOLL]
+    assert [each["event"] for each in lines] == ["a payment was not refunded"]
+
+
+async def test_a_refund_after_an_advance_waits_for_the_receipt(town):
+    entry, energy_wh = await short_charge(town)
+    journal, name = town.journals["mill"], RECEIPT_NOTE + entry.dialogue
+    written = (await journal.notes(name))[name]
+    async with refunds_of(town, MILL) as refunds:
+        await journal.note(name, ReceiptNote(state=ReceiptState.DUE).encode())
+        with pytest.raises(UnavailableError, match="not final yet"):
+            await refunds.give_back(entry, 100, within_s=5)
+
+        await journal.note(name, written)
+        given = await refunds.give_back(entry, 100, within_s=5)
+    assert given.paid_by.hex() == entry.transactions[-2]
+    assert town.balance("anna") == GRANT - 2 * energy_wh + 100
+
+
+async def test_a_session_is_found_by_any_unique_beginning(town, toll):
+    async with refunds_of(town, gate()) as refunds:
+        for beginning in (toll.dialogue[:4], public_id(toll.dialogue)):
+            assert await refunds.find(beginning) == toll
+
+        twin = public_id(toll.dialogue)[:4].ljust(32, "0")
+        await refunds.runtime.journal.save(replace(toll, dialogue=twin))
+        with pytest.raises(InputError, match="2 sessions begin"):
+            await refunds.find(twin[:4])
