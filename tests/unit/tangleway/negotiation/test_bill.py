@@ -12,6 +12,7 @@ from tangleway.negotiation import (
     DialogueState,
     Element,
     ElementKind,
+    GrantedPower,
     ImplausibleError,
     Reading,
     Service,
@@ -28,6 +29,8 @@ from tangleway.negotiation.bill import (
     check_deposit,
     deposit_bill,
     deposit_for,
+    is_fully_charged,
+    with_reading,
 )
 from tests.support.dialogues.bills import KEPT, RESERVED, TERMS_KEPT
 from tests.support.dialogues.cast import NOW_US, START_BY_US, TERMS, TOLL, chunks, reading
@@ -249,3 +252,59 @@ def test_a_buyer_believes_nothing_else(deposit: Chunk, words: str) -> None:
     """Too dear, for too long, for energy, from registers that are not at zero, or for nothing."""
     with pytest.raises(ImplausibleError, match=words):
         check_deposit(TERMS_KEPT, deposit, reserved_s_max=600)
+
+
+def test_messages_and_capacity_count_from_the_first_reading() -> None:
+    first = Reading(at_us=0, messages=3, capacity_wh=20)
+    last = Reading(at_us=0, messages=10, capacity_wh=50)
+    assert last.since(first) == Usage(messages=7, capacity_wh=30)
+
+
+def test_a_feeder_grants_at_most_the_highest_booked_power() -> None:
+    booked = Booking(first_quarter=0, powers_w=(500, 1_000))
+    limits = msgspec.structs.replace(TERMS.limits, capacity=booked)
+    terms = msgspec.structs.replace(TERMS, service=Service.CAPACITY, limits=limits)
+    check_chunk(terms, Bill(), granting(power_w=1_000))
+    with pytest.raises(ImplausibleError, match="1001 W are granted, but only 1000 W are booked"):
+        check_chunk(terms, Bill(), granting(power_w=1_001))
+
+
+def granting(**grant: int) -> Chunk:
+    end = msgspec.structs.replace(A, grant=GrantedPower(lasts_s=60, **grant))
+    return Chunk(start=A, end=end, cost=0)
+
+
+def test_the_latest_grant_names_the_free_energy() -> None:
+    grants = (granting(power_w=0, **each) for each in ({}, {"credited_wh": 5}, {"credited_wh": 8}))
+    bill = Bill(chunks=tuple(grants))
+    assert [bill.until(count).credited_wh for count in range(4)] == [0, 0, 5, 8]
+
+
+def test_an_amount_pays_for_whole_chunks_and_the_free_ones_after_them() -> None:
+    bill = Bill(chunks=chunks(A, B, B, C))
+    assert [bill.chunks_worth(each) for each in (200_000, 200_001, 400_000)] == [2, 0, 3]
+
+
+@pytest.mark.parametrize(
+    ("ordered_wh", "energy_wh", "is_full"),
+    [(1_000, 980, True), (1_000, 979, False), (10, 0, False), (0, 500, False)],
+)
+def test_a_charge_may_end_20_wh_early(ordered_wh: int, energy_wh: int, is_full: bool) -> None:
+    limits = msgspec.structs.replace(TERMS.limits, energy_wh_max=ordered_wh)
+    assert is_fully_charged(msgspec.structs.replace(TERMS, limits=limits), energy_wh) is is_full
+
+
+def test_only_a_plausible_reading_extends_a_bill() -> None:
+    bill = Bill(chunks=chunks(A, B))
+    assert with_reading(TERMS, bill, C) == Bill(chunks=chunks(A, B, C))
+    with pytest.raises(ImplausibleError, match="a meter register fell"):
+        with_reading(TERMS, bill, A)
+    with pytest.raises(ImplausibleError, match="only 0 Wh are booked"):
+        with_reading(TERMS, bill, msgspec.structs.replace(C, capacity_wh=1))
+
+
+def test_a_pause_does_not_hide_a_later_burst_of_energy() -> None:
+    """At 3,600 W, a second brings one Wh."""
+    steps = ((0, 0), (0, 100), (12, 110), (24, 120), (25, 130))
+    readings = [reading(energy_wh, time_s) for energy_wh, time_s in steps]
+    assert Bill(chunks=chunks(*readings)).densest(3_600) == (readings[1], readings[3])

@@ -199,3 +199,101 @@ def test_who_stays_on_pays_what_one_stay_costs(paid_s: int) -> None:
     for more_s in (2, 600, 3_000, 30_000):
         before, after = whole.cost(Usage(time_s=paid_s)), whole.cost(Usage(time_s=paid_s + more_s))
         assert rest.cost(Usage(time_s=more_s)) == after - before
+
+
+def test_hours_include_their_first_minute_but_not_their_end() -> None:
+    day, night = Hours(from_time="06:30", until_time="22:00"), NIGHT
+    minutes = (359, 360, 389, 390, 1_319, 1_320)
+    assert [each for each in minutes if day.covers(Day.MONDAY, each)] == [390, 1_319]
+    assert [each for each in minutes if night.covers(Day.MONDAY, each)] == [359, 1_320]
+
+
+def test_a_holiday_without_a_rate_is_an_ordinary_day() -> None:
+    monday, moment = Rate(days=(Day.MONDAY,)), dt.datetime(2026, 5, 4, tzinfo=dt.UTC)
+    assert rate_at([monday], moment, [moment.date()]) == monday
+
+
+def test_two_rates_may_not_name_the_same_day() -> None:
+    with pytest.raises(ValueError, match="two rates apply on a sunday at 00:00"):
+        check_hours([Rate(days=(Day.SUNDAY,)), Rate(days=(Day.SATURDAY, Day.SUNDAY))])
+
+
+def test_a_later_band_may_have_the_same_fee_or_a_lower_hourly_price() -> None:
+    check_lengths([flat(2, until_s=60), flat(2, from_s=60)])
+    check_lengths([hourly(2, until_s=60), hourly(1, from_s=60)])
+
+
+def test_a_break_with_prices_is_refused() -> None:
+    with pytest.raises(ValueError, match="a rate with pauses = true is free"):
+        Rate(pauses=True, elements=(flat(1),))
+
+
+BANDS = (hourly(600, until_s=7_200), hourly(60, from_s=7_200))
+BY_HOUR = (hourly(600, step=3_600),)
+NOON = Rate(from_time="12:00", until_time="13:00", pauses=True)
+
+
+def morning(*elements: Element, **changes: Any) -> Rate:
+    return Rate(until_time="12:00", elements=elements, **changes)
+
+
+def afternoon(*elements: Element, **changes: Any) -> Rate:
+    return Rate(from_time="13:00", elements=elements, **changes)
+
+
+STAYS = {
+    "a begun step is completed": ([morning(*BY_HOUR)], {2: 1_200, 3: 2_200}),
+    "a free step is not": ([morning(hourly(0, step=3_600))], {1.5: 0, 2: 500}),
+    "steps count from their band": (
+        [morning(hourly(600, step=3_600, from_s=2_700))],
+        {0.75: 0, 1.75: 600, 2.75: 1_600},
+    ),
+    "a step ends with its band": (
+        [morning(hourly(600, step=3_600, until_s=6_300))],
+        {1.75: 1_200, 2.75: 2_200},
+    ),
+    "a band after the rate's end": (
+        [morning(flat(50, from_s=5_400), hourly(600, from_s=5_400), flat(7))],
+        {0: 7, 2.5: 1_007},
+    ),
+    "a maximum is reached": ([morning(*BY_HOUR, maximum=1_200)], {2: 1_200}),
+    "a maximum is exceeded": ([morning(*BY_HOUR, maximum=700)], {1: 600, 1.01: 700, 2: 1_200}),
+    "a fee above the maximum": ([morning(flat(900), maximum=700)], {0: 700, 2: 1_200}),
+    "a rate goes on after a break": (
+        [morning(*BANDS, maximum=1_290), NOON, afternoon(*BANDS, maximum=1_290)],
+        {1.5: 900, 2.5: 900, 3: 1_200, 4: 1_260, 6: 1_290},
+    ),
+    "a step goes on after a break": (
+        [morning(*BY_HOUR), NOON, afternoon(*BY_HOUR)],
+        {3: 1_200, 3.01: 1_800},
+    ),
+    "another rate after a break": ([morning(*BANDS), NOON, afternoon(flat(5))], {2.5: 900, 4: 905}),
+    "a ticket until a time": ([morning(flat(5), ends_time="14:15")], {3.75: 5, 4.75: 1_005}),
+    "a ticket for a duration": ([morning(flat(5), lasts_s=3_600)], {1: 5, 2: 10, 3: 1_010}),
+    "a rate begins days later": (
+        [Rate(days=(Day.THURSDAY,), elements=(flat(5),))],
+        {61.5: 61_500, 70: 61_505},
+    ),
+}
+
+
+@pytest.mark.parametrize(("rates", "by_hours"), STAYS.values(), ids=STAYS)
+def test_the_price_of_a_stay_from_half_past_ten_on_a_monday(rates, by_hours) -> None:
+    begins = dt.datetime(2026, 3, 2, 10, 30, tzinfo=BERLIN)
+    tariff = laid_along(USUAL, rates, begins=begins, stay_s=round(max(by_hours) * S_PER_HOUR))
+    assert costs(tariff, *by_hours) == list(by_hours.values())
+
+
+def test_a_fee_within_the_grace_is_due_only_after_it() -> None:
+    early = Element(kind=ElementKind.PARKING_TIME, price=3_600, until_s=600)
+    lines = (flat(500, until_s=3_900), flat(900, from_s=3_900), early)
+    tariff = with_grace(Tariff(elements=lines), booked_s=3_600, grace_s=600)
+    assert [tariff.cost(Usage(time_s=3_600, idle_s=each)) for each in (600, 601)] == [500, 900]
+
+
+def test_a_second_agreement_repeats_no_fee_but_keeps_the_price_of_overstay() -> None:
+    overstay = Element(kind=ElementKind.PARKING_TIME, price=3_600)
+    whole = Tariff(elements=(flat(500), overstay), minimum=600)
+    assert beyond(whole, 0) == whole
+    assert beyond(whole, 60).cost(Usage(time_s=60, idle_s=7)) == 7
+    assert costs(beyond(Tariff(elements=(flat(500),)), 60), 1) == [0]
