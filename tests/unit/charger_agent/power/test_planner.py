@@ -171,3 +171,15 @@ def test_a_planned_start_that_takes_nothing_is_an_alert(hour, got_wh, is_idle, a
     visit.meter.add(got_wh)
     garage.site.resting = {"1", "2"} if is_idle else set()
     assert list(garage.planner.alerts) == alerts
+
+
+def test_a_slow_car_of_unknown_phases_may_need_the_whole_connection():
+    """Its 3.7 kW may be 16 A on one phase, so its 3.3 hours add to its neighbour's 1.1."""
+    garage = Garage(11_000)
+    slow = garage.come(power_w=0)
+    slow.power_w = 3_667
+    garage.planner.decide()
+    garage.now_s = slow.meter.at_s = 30
+    garage.planner.decide()
+    cars = (slow, garage.come("2"))
+    assert garage.start_h(min(cars, key=garage.planner.waits_until_us)) == 12 - 3.3 - 1.1 - 1

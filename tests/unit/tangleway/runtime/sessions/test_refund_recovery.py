@@ -211,3 +211,13 @@ async def test_a_session_is_found_by_any_unique_beginning(town, toll):
         await refunds.runtime.journal.save(replace(toll, dialogue=twin))
         with pytest.raises(InputError, match="2 sessions begin"):
             await refunds.find(twin[:4])
+
+
+async def test_a_refund_without_session_and_payment_is_not_paid(town, toll):
+    unknown = replace(full_refund(toll), dialogue="0" * 32, paid_by=b"x" * 32)
+    async with refunds_of(town, gate()) as refunds:
+        await refunds.runtime.debts.save(unknown.as_debt())
+        await pay_saved_refund(refunds.runtime, unknown.dialogue)
+        (debt,) = await refunds.runtime.debts.open(DebtKind.REFUND)
+    assert "does not have the payment for this session" in debt.obstacle
+    assert town.balance("anna") == GRANT - TOLL
