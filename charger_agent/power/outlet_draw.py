@@ -9,6 +9,8 @@ The first answer is a lower limit in the device, a *trim*: some cars draw more t
 a new reading still shows the excess much later, the outlet is an *offender*, which is stopped when
 it does harm: see `backstop`. A reading that only repeats the one before proves nothing, but an
 overload of the site is stopped after `OVERLOAD_S` even without a new one.
+
+Without currents, a small excess may only be a high voltage. It gets a trim, but never a stop.
 """
 
 import math
@@ -75,7 +77,7 @@ class OutletDraw:
         self._earlier: list[tuple[int, float]] = []  # higher limits from before, each with its end
         self._load_w = 0
         self._last_within = first
-        self._above_since_s = math.inf
+        self._above_since_s = self._high_since_s = math.inf
         self._is_excess_proved = False
         self._new_at_s = first.at_s  # when a value last differed from the one before
         self._offered_w, self._offered_at_s = 0, clock.story_s()
@@ -90,7 +92,10 @@ class OutletDraw:
         self.value, self.is_on, self._load_w = value, limit_w is not None, self._load_of(value)
 
         was_proved, self._is_excess_proved = self._is_excess_proved, False
-        if self._is_above(self._limit_since_w(value.at_s - EXCEEDS_S)):
+        recent_w = self._limit_since_w(value.at_s - EXCEEDS_S)
+        is_high = self._is_high(recent_w)
+        self._high_since_s = min(self._high_since_s, value.at_s) if is_high else math.inf
+        if self._is_above(recent_w):
             self._above_since_s = min(self._above_since_s, self._clock.story_s())
             # An outlet that is off counts no energy, so its register cannot confirm the excess.
             is_certain = value.current_a is not None or not self.is_on
@@ -104,7 +109,7 @@ class OutletDraw:
     def _update_trim(self, *, is_new: bool) -> None:
         """Raise the trim for an excess; once the car has followed, fit it to what it draws."""
         has_followed = self._offered_w and self.value.at_s >= self._offered_at_s + IGNORES_S
-        if self._exceeds:
+        if self._exceeds or self.value.at_s >= self._high_since_s + 2 * EXCEEDS_S:
             above_w = self._offered_w if has_followed and is_new else self.limit_w
             excess_a = math.ceil((self._load_w - above_w) / self._ampere_w)
             trim_w = (excess_a if excess_a <= TRIM_MAX_A else 1) * self._ampere_w
@@ -184,8 +189,17 @@ class OutletDraw:
         if self._load_w <= limit_w or self.value.power_w <= IDLE_DRAW_W:
             return False
         if self.value.current_a is not None and whole_ampere_w(self._driver):
-            return self._load_w > limit_w * (1 + CURRENT_ERROR) + CURRENT_ERROR_A * self._ampere_w
+            return self._load_w > self._with_error_w(limit_w)
         return self._load_w > metered_w_max(limit_w) + IDLE_DRAW_W
+
+    def _is_high(self, limit_w: int) -> bool:
+        """Return whether the power is above a limit, although a high voltage could explain that."""
+        if min(self._load_w, self.value.power_w) <= limit_w or not phases_of(self._driver):
+            return False
+        return self._load_w > self._with_error_w(limit_w) and not self._is_above(limit_w)
+
+    def _with_error_w(self, limit_w: int) -> float:
+        return limit_w * (1 + CURRENT_ERROR) + CURRENT_ERROR_A * self._ampere_w
 
     def _does_register_agree(self) -> bool:
         """Return whether the energy register also shows that the limit was exceeded.

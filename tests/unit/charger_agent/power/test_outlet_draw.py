@@ -67,3 +67,12 @@ def test_the_last_value_counts_for_three_minutes_after_lower_limits(after_s, fad
     draw.record_limit(10 * A)
     clock.advance(after_s)
     assert draw.fading_w == fading_a * A
+
+
+@pytest.mark.parametrize(("voltage_v", "trim_a"), [(240, 0), (253, 2)])
+def test_an_excess_that_may_be_a_high_voltage_is_trimmed_but_never_stopped(voltage_v, trim_a):
+    draw, clock = watched()
+    for at_s in range(1_000, 1_200, 10):
+        draw.add(OutletLoad(at_s, 3 * 16 * voltage_v, 3 * at_s), 16 * A)
+        clock.advance(10)
+    assert (draw.trim_w, draw.is_offender, draw.is_overdue) == (trim_a * A, False, False)
