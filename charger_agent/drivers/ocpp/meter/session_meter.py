@@ -1,9 +1,9 @@
 """Computes the energy of one transaction from its station's registers and power values."""
 
 import math
-from collections import deque
 from dataclasses import dataclass
 
+from charger_agent.drivers.ocpp.meter.mean_power import MeanPower
 from charger_agent.drivers.plausibility import (
     COARSE_WH,
     MeterJudge,
@@ -40,9 +40,6 @@ its power, for this long. Some meters are read once a minute, and their power is
 
 STILL_S = 15.0
 """How long after its last change a register's pace is no longer that of the present. [s]"""
-
-MEAN_S = 30.0
-"""The shortest time over which a register's rise shows a power: in a second, 1 Wh is 3.6 kW. [s]"""
 
 FIRST_MOVE_S = 5.0
 """Longest normal delay between a transaction's start and the first change of its energy register.
@@ -144,7 +141,7 @@ class SessionMeter:
         self._move_interval_s, self._moves_without_power = 0.0, 0
         self._power_w: int | None = None
         self._pace_w = math.inf
-        self._moves = deque([(at_s, 0.0)])  # times and counted energies, for at least `MEAN_S`
+        self._mean_power = MeanPower()
         self._implausible_count = 0
 
     @property
@@ -170,10 +167,7 @@ class SessionMeter:
         is_moving = self._power_at_s - self._moved_at_s <= min(GAP_S, 1.5 * self._move_interval_s)
         # The first value of a rest still has the energy from before it.
         is_proven = self._moves_without_power > bool(self._total_by_power_wh)
-        from_s, from_wh = self._moves[0]
-        if not (is_moving and is_proven and from_s < self._moved_at_s):
-            return 0.0
-        return (self._counted_wh - from_wh) * S_PER_HOUR / (self._moved_at_s - from_s)
+        return self._mean_power.power_w if is_moving and is_proven else 0.0
 
     @property
     def register_wh(self) -> float:
@@ -401,9 +395,7 @@ class SessionMeter:
             grown_wh = register.energy_wh - self._counted_wh
             self._move_interval_s = at_s - self._moved_at_s
             self._pace_w = grown_wh * S_PER_HOUR / self._move_interval_s
-            self._moves.append((at_s, register.energy_wh))
-            while self._moves[1][0] <= at_s - MEAN_S:
-                self._moves.popleft()
+            self._mean_power.add(grown_wh, self._move_interval_s)
         self._moves_without_power = 0 if self._power_w else self._moves_without_power + 1
         self._counted_wh, self._moved_at_s = register.energy_wh, at_s
         self._uncounted_by_power_wh = self._uncounted_s = 0.0
