@@ -70,7 +70,7 @@ second-tier: $(SETUP)
 FLOOD_S ?= 20
 
 long: $(SETUP)  ## run the slow tests; after an interruption, continue where they stopped
-	@HYPOTHESIS_PROFILE=ci FLOOD_S=$(FLOOD_S) $(BIN)/pytest -n 3 --maxschedchunk 1 -m slow \
+	@HYPOTHESIS_PROFILE=ci FLOOD_S=$(FLOOD_S) $(BIN)/pytest -n 4 --maxschedchunk 1 -m slow \
 		--ignore tests/windows --resume=.venv/long-passed
 
 MINUTES ?= 30
