@@ -193,10 +193,10 @@ class OutletDraw:
         return self._load_w > metered_w_max(limit_w) + IDLE_DRAW_W
 
     def _is_high(self, limit_w: int) -> bool:
-        """Return whether the power is above a limit, although a high voltage could explain that."""
+        """Return whether the power is a little above a limit, whatever the register shows."""
         if min(self._load_w, self.value.power_w) <= limit_w or not phases_of(self._driver):
             return False
-        return self._load_w > self._with_error_w(limit_w) and not self._is_above(limit_w)
+        return self._with_error_w(limit_w) < self._load_w <= limit_w + TRIM_MAX_A * self._ampere_w
 
     def _with_error_w(self, limit_w: int) -> float:
         return limit_w * (1 + CURRENT_ERROR) + CURRENT_ERROR_A * self._ampere_w
