@@ -36,7 +36,7 @@ def alerts(record):
     return {row.alert for rows in record.shown.values() for row in rows.values()} - {""}
 
 
-FIXED = (161043, 161062, 161096, 162001, 162003, 162024, 162092, 163093)
+FIXED = (161043, 161062, 161096, 162001, 162003, 162024, 162092, 163093, 164159)
 KNOWN_LIMITS = {
     163050: "the power shown can be far off",
     163166: "can pay for a car that plugs in",

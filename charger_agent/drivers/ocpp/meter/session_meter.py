@@ -358,6 +358,8 @@ class SessionMeter:
         grow faster than the outlet can deliver.
         """
         tolerance_wh = COARSE_WH + step_wh
+        if register is self._main_register and self._uncounted_s <= GAP_S:
+            tolerance_wh += self._uncounted_by_power_wh  # A slow meter has repeated its last value.
         grown_wh = value_wh - register.last_wh
         grown_wh_max = self._judge.possible_wh(at_s - register.at_s) + tolerance_wh
         energy_wh = value_wh - register.offset_wh
