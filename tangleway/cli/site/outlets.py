@@ -57,5 +57,8 @@ def close(
 def resume(
     outlet: OutletName, *, reason: Reason = "", site: SitePath = None, json: Json = False
 ) -> int:
-    """Put a closed outlet back into service."""
+    """Put a closed outlet back into service.
+
+    This also clears its faults, and dismisses its shortfalls.
+    """
     return act(site, "resume", target=outlet, reason=reason, json=json)
