@@ -11,7 +11,8 @@ ambiguous, the user is asked, with the column's name; nothing is guessed.
 - `left_out` accounts for the rows that are no valid sessions;
 - `clocks` converts all to the same time zone.
 
-Energy communities read the files of their meters with the same parts.
+Energy communities read the files of their meters with the same parts. The names here serve our
+own packages, and are not public.
 """
 
 from tangleway.table_readers.clocks import (

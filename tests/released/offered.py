@@ -25,10 +25,14 @@ FOLDERS = (
 )
 """The folders of the packages whose names are public."""
 
+INNER = ("tangleway/table_readers",)
+"""Exceptions to `FOLDERS`. No release has offered them."""
+
 PACKAGES = sorted(
     ".".join(file.parent.relative_to(ROOT).parts)
     for folder in FOLDERS
     for file in ROOT.glob(f"{folder}/__init__.py")
+    if file.parent.relative_to(ROOT).as_posix() not in INNER
 )
 
 KINDS = {
