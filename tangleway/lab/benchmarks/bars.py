@@ -55,7 +55,7 @@ PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
     "site.processor_s": RatioLimit(3, "at most"),
     "site.syncs": RatioLimit(1, "at most"),
     "site.written_mb": RatioLimit(4, "at most"),
-    "study.day_s": RatioLimit(2, "at most"),
+    "study.day_s": RatioLimit(1.5, "at most"),
     "study.stays_s": RatioLimit(5, "at most"),
     "study.replay": RatioLimit(8),
     "study.replay_large": RatioLimit(8),
