@@ -6,6 +6,7 @@ The record comes only from the emulated devices, the kiosk's pages and the staff
 import asyncio
 import re
 from dataclasses import replace
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import msgspec
@@ -14,6 +15,7 @@ from msgspec.structs import replace as changed
 
 from charger_agent import ChargerSettings
 from charger_agent.agent import ChargerDeviceHost
+from charger_agent.drivers.ocpp.connection.listener import StationListener
 from charger_agent.staff import SiteCommand, SiteReply, SiteView, site_socket
 from ledger_core import TOKEN
 from tangleway.buying import CardBuyer
@@ -71,7 +73,7 @@ class Stage:
 
     def __init__(self, site, plan, record, say):
         self.site, self.plan, self.record, self.say = site, plan, record, say
-        self.bays, self._people = {}, {}
+        self.bays, self._people, self._listeners = {}, {}, []
         self._file = site.folder / "staff.db"
 
     async def play(self):
@@ -149,6 +151,7 @@ class Stage:
         self.say("BEGINS", trouble)
         if trouble.kind == "site restart":
             await end_tasks(*[self._kiosk_task] * trouble.variant, self._seller_task)
+            await self._close_ports()
         elif trouble.kind == "node down":
             self.site.town.ledger.offline = 10**9
         for bay in bays:
@@ -283,6 +286,7 @@ class Stage:
         for name, value in (RARER | ROUTINE).items():
             enter(patch(name, value))
         enter(patch("tangleway.runtime.Telemetry.publish", lambda *_, **__: None))
+        enter(patch("charger_agent.drivers.ocpp.charger.StationListener", self._new_listener))
         enter(patch.object(CardBuyer, "open", lambda *_, **__: self.buyer(CardBuyer, "kiosk")))
 
         folder = plan.driver if plan.is_ocpp else "ocpp16"
@@ -329,7 +333,22 @@ class Stage:
     def _start(self, *, with_kiosk):
         self._seller_task = self.site.beside(self._sell())
         if with_kiosk:
-            self._kiosk_task = self.site.beside(run_kiosk(self.site.kiosk))
+            self._kiosk_task = self.site.beside(self._run_kiosk())
+
+    async def _run_kiosk(self):
+        while self.site.town.ledger.offline:  # The real `CardBuyer.open` waits for the node.
+            await wait(1)
+        await run_kiosk(self.site.kiosk)
+
+    def _new_listener(self, *arguments, **keys):
+        self._listeners.append(StationListener(*arguments, **keys))
+        return self._listeners[-1]
+
+    async def _close_ports(self):
+        """Close what an interrupted shutdown has left open, as the end of a process does."""
+        for listener in self._listeners:
+            for identity in listener.identities:
+                await listener.leave(SimpleNamespace(identity=identity))
 
     async def _sell(self):
         host, journal = ChargerDeviceHost(self._settings), await SqlJournal.open(self._file)
