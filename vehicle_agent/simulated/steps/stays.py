@@ -81,6 +81,10 @@ STUCK_MAX = 3
 """Maximum number of agreements that a car makes with a car park that does not let it out. After
 that, the driver must call for help."""
 
+OVERDUE_S = 7_200.0
+"""How long after its stay a car renews agreements that end without letting it out. Later ones count
+towards `STUCK_MAX`. [real s]"""
+
 RENEW_PAUSE_MAX_S = 60.0
 """The longest pause after an agreement that has ended at once and left the car inside. Without
 pauses, a car park that sends wrong bills would keep the car making agreements. [real s]"""
@@ -165,6 +169,7 @@ class ParkingStays:
             UnavailableError: The node was offline for too long.
         """
         was_inside, failed_exits, pause_s = False, 0, 0.0
+        overdue_at_s = max(until_s, self._clock.story_s()) + OVERDUE_S * self._clock.speed
         while (stay := visit.stay) is not None:
             self._car.report("getting out of the car park")
             left_s = max(0.0, until_s - self._clock.story_s())
@@ -179,10 +184,10 @@ class ParkingStays:
 
             was_inside, began_s = True, physics_s(self._clock)
             await self._use_agreement(visit, session, left_s=left_s)
-            # An agreement that has ended is simply renewed; one that stays open means being stuck.
+            # An agreement that has ended is renewed for a while; an open one means being stuck.
             memory = session.memory
             is_still_open = memory.started is not None and not memory.ended
-            if is_still_open and not memory.has_left:
+            if (is_still_open or self._clock.story_s() > overdue_at_s) and not memory.has_left:
                 failed_exits += 1
             if failed_exits == STUCK_MAX:
                 raise LockedInError("the car park does not end the parking session")
