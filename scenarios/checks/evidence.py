@@ -34,6 +34,8 @@ class Side:
     is_sellers_fault: bool = False
     """Whether the dialogue ended through the seller's fault, so that the buyer owes nothing
     more."""
+    has_obstacle: bool = False
+    """Whether a trouble of the seller's device had paused the delivery when it ended."""
     agreed: Mapping[str, object] = field(default_factory=dict)
     """The signed terms; empty if there are none."""
     slice_amount: int = 0

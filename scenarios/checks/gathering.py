@@ -277,6 +277,7 @@ def side_of(cast: Cast, agent: Agent, entry: Entry) -> Side:
         state=StateName(entry.state),
         reason=entry.reason,
         is_sellers_fault=memory.stopped in SELLERS_FAULTS,
+        has_obstacle=bool(memory.obstacle),
         agreed=entry.agreed,
         slice_amount=_integer_or_zero(entry.agreed.get("slice_amount")),
         start_cost=memory.terms.tariff.cost(Usage()) if memory.terms else 0,

@@ -63,7 +63,7 @@ def paid_for_delivery(evidence: RunEvidence) -> Finding:
     faults = [
         f"{short_id(side.partner)} paid {side.agent} {format_amount(side.paid)} for nothing"
         for side in sales
-        if side.paid and not side.quantity and side.is_sellers_fault
+        if side.paid and not side.quantity and (side.is_sellers_fault or side.has_obstacle)
     ]
     return finding_of("paid_for_delivery", faults, f"{len(sales)} sales")
 

@@ -13,6 +13,8 @@ SCENARIO = Path(__file__).with_name("devices.toml")
 
 SILENT = Path(__file__).with_name("silent.toml")
 
+EARLY_FAULT = Path(__file__).with_name("early_fault.toml")
+
 
 @pytest.mark.parametrize("seed", [1, 2, 4])
 def test_odd_devices(seed):
@@ -29,7 +31,6 @@ def test_odd_devices(seed):
         [
             (1, "forgets_phases", "wires_kept"),
             (2, "trusts_switches", "limits_kept"),
-            (15, "keeps_fees", "paid_for_delivery"),
         ],
     ),
 )
@@ -46,3 +47,10 @@ def test_a_silent_wallbox_that_goes_on_is_counted(mistake):
     outcome = simulate(load_scenario(SILENT), 1, plant=Plant(**{mistake: True} if mistake else {}))
     found = {each.name for each in outcome.findings if not each.ok}
     assert found == ({"limits_kept", "wires_kept"} if mistake else set())
+
+
+@pytest.mark.parametrize("keeps_fees", [False, True])
+def test_a_fee_is_not_kept_if_the_car_gives_up_during_a_fault(keeps_fees):
+    outcome = simulate(load_scenario(EARLY_FAULT), 1, plant=Plant(keeps_fees=keeps_fees))
+    found = {each.name for each in outcome.findings if not each.ok}
+    assert found == ({"paid_for_delivery"} if keeps_fees else set())
