@@ -1,5 +1,7 @@
 """Long outages of a node that prunes, among forgers and old disks: every seller is paid."""
 
+from pathlib import Path
+
 import pytest
 
 from scenarios import find_scenario, load_scenario
@@ -11,7 +13,6 @@ from tests.support.shares import slow_after
 PLANTS = {
     "judges_by_arrival": (43,),
     "believes_forgeries": (1, 6, 116),
-    "keeps_made_up_lines": (7,),
     "forgets_pruned_ids": (10,),
 }
 """Planted faults, and seeds of which one finds each."""
@@ -38,3 +39,11 @@ def test_a_planted_fault_is_found(scenario: Scenario, name: str) -> None:
         for seed in PLANTS[name]
         for each in failures(simulate(scenario, seed, plant=plant))
     )
+
+
+@pytest.mark.parametrize("is_planted", [False, True])
+def test_forged_signatures_leave_room_for_a_late_validator(is_planted: bool) -> None:
+    scenario = load_scenario(Path(__file__).with_name("late_validator.toml"))
+    outcome = simulate(scenario, 1, plant=Plant(keeps_made_up_lines=is_planted))
+    (finding,) = (each for each in outcome.findings if each.name == "snapshots_signed")
+    assert finding.ok is not is_planted
