@@ -82,8 +82,8 @@ STUCK_MAX = 3
 that, the driver must call for help."""
 
 OVERDUE_S = 7_200.0
-"""How long after its stay a car renews agreements that end without letting it out. Later ones count
-towards `STUCK_MAX`. [real s]"""
+"""How long after its stay a car tries to get out, however the car park fails. After that, the
+driver must call for help. [real s]"""
 
 RENEW_PAUSE_MAX_S = 60.0
 """The longest pause after an agreement that has ended at once and left the car inside. Without
@@ -174,7 +174,9 @@ class ParkingStays:
             self._car.report("getting out of the car park")
             left_s = max(0.0, until_s - self._clock.story_s())
             budget = await self._price_max(visit, stay, left_s=left_s) - visit.cost
-            session = await self._agree(stay, left_s=self.bookable_s(left_s), budget=budget)
+            session = await self._agree(
+                stay, left_s=self.bookable_s(left_s), budget=budget, by_s=overdue_at_s
+            )
 
             if (ending := ending_of(session.memory)) in EXIT_OPENS:
                 if ending is Ending.PAYS_LATER:
@@ -289,7 +291,13 @@ class ParkingStays:
         return budget if cost_max is None else min(budget, cost_max)
 
     async def _agree(
-        self, stay: CarParkStay, *, left_s: float, budget: int, place: str = ""
+        self,
+        stay: CarParkStay,
+        *,
+        left_s: float,
+        budget: int,
+        place: str = "",
+        by_s: float = math.inf,
     ) -> BuyerSession:
         """Return a dialogue in which the time is agreed, or which has ended with `EXIT_OPENS`.
 
@@ -297,6 +305,7 @@ class ParkingStays:
             left_s: The time to book; 0 to leave. [simulated s]
             budget: The highest price. [base units]
             place: `PAID_LATER` to pay only a promise, which opens no exit.
+            by_s: The time after which the car does not ask again. [simulated s]
 
         Raises:
             LockedInError: The car park neither sells more time nor lets the car out.
@@ -325,6 +334,8 @@ class ParkingStays:
 
             if session is not None and session.memory.reason:
                 reason = session.memory.reason
+            if self._clock.story_s() > by_s:
+                break
             await self._clock.sleep(ASK_AGAIN_S)
         raise LockedInError(reason)
 
