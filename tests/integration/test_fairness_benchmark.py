@@ -15,7 +15,6 @@ def test_every_flood_has_its_figures(tmp_path: Path, monkeypatch: pytest.MonkeyP
     tried = (FloodKind.SINGLES, FloodKind.PAYLOADS, FloodKind.DEAF_READERS)
     monkeypatch.setattr(fairness, "QUICK_KINDS", tried)
     monkeypatch.setattr(fairness, "QUICK_S", 0.1)
-    monkeypatch.setattr(fairness, "LEAD_S", 0.1)
     received: list[tuple[int, int, str]] = []
     options = Options(
         runs=1,

@@ -35,6 +35,14 @@ from tests.support.town.town import key_of
 CROSSING = Cfp(service=Service.TOLL, needs=Needs())
 
 
+def step_s(flood):
+    """Return a step of the clock with which a burst takes the seller a few seconds at most.
+
+    The seller answers a fixed number of frames in each step, however long that is.
+    """
+    return min(0.25, 25 / flood.keys)
+
+
 @repeated(limits.WAITING_FRAMES, short=100)
 async def test_calls_leave_nothing_behind(flood, town, monkeypatch) -> None:
     """An offer from before the flood can still be accepted."""
@@ -78,7 +86,7 @@ async def test_calls_of_cars_that_claim_to_be_inside(flood, town, monkeypatch) -
     """They displace no offer to a car that is really inside, and leave no debt in memory."""
     lower(monkeypatch, offers, "OFFERS_TO_PARKED_CARS", 20)
     claim = Cfp(service=Service.PARK, needs=PARK, stay=b"", returns_offer=True)
-    async with street(town, car_park()) as (shop, anna, strangers):
+    async with street(town, car_park(), step_s=step_s(flood)) as (shop, anna, strangers):
         entry = await anna.agree(Service.PARK, PARK)
         assert await entry.begin(0)
         await town.clock.sleep(2)
@@ -204,7 +212,7 @@ async def test_only_money_on_hold_spares_a_connection(town, monkeypatch) -> None
 @repeated(limits.WAITING_CANCELLATIONS, short=100)
 async def test_cancellations_of_nothing(flood, town, monkeypatch) -> None:
     lower(monkeypatch, unused_holds, "WAITING_CANCELLATIONS", 10)
-    async with street(town, charger()) as (shop, anna, strangers):
+    async with street(town, charger(), step_s=step_s(flood)) as (shop, anna, strangers):
         for owner in flood.owners():
             await strangers.talk(key(owner)).send(Cancel(reason="", hold=bytes(32)))
 
@@ -215,7 +223,7 @@ async def test_cancellations_of_nothing(flood, town, monkeypatch) -> None:
 @repeated(limits.STRANGERS_LOG_LINES, short=100)
 async def test_frames_that_mean_nothing(flood, town) -> None:
     with capture_logs() as lines:
-        async with street(town, charger()) as (_, anna, strangers):
+        async with street(town, charger(), step_s=step_s(flood)) as (_, anna, strangers):
             for owner in flood.owners():
                 await strangers.talk(key(owner)).connection.send(b"nothing")
             assert await charges(anna)
