@@ -3,7 +3,7 @@
 The year has an upgrade, a lost machine, an older copy of the kiosk, a full disk, stolen keys, and a
 refund in January for a stay in December. All programs are real processes. The disk is a tmpfs that
 only the year's own processes can see, so this module runs as a program. No clock is changed: the
-stay of New Year's Eve is dated back in the car park's journal.
+stay of New Year's Eve is dated back in the car park's journal, and on its receipt.
 """
 
 import asyncio
@@ -162,11 +162,21 @@ def date_back_the_stay(shop: Shop) -> dt.date:
     """Stop the car park, and move its sale to the last New Year's Eve; return that day."""
     shop.stop("parking")
     eve = dt.datetime(dt.datetime.now(dt.UTC).year - 1, 12, 31, 12, tzinfo=dt.UTC)
+    times = {"at": round(eve.timestamp() * 1e6), "text": f"{eve.isoformat()} UTC"}
     with closing(sqlite3.connect(shop.folder / "journal.db")) as journal, journal:
         journal.execute(
-            "UPDATE dialogue SET opened_at_us = :at, changed_at_us = :at WHERE paid > 0",
-            {"at": round(eve.timestamp() * 1e6)},
+            "UPDATE dialogue SET opened_at_us = :at, changed_at_us = :at WHERE paid > 0", times
         )
+
+    def date_back_the_receipt() -> int:
+        with closing(sqlite3.connect(shop.folder / "kiosk-data/receipts/issued.db")) as book, book:
+            return book.execute(
+                "UPDATE document SET dated_us = :at, dated = :text, started = :text, ended = :text"
+                " WHERE service = 'park'",
+                times,
+            ).rowcount
+
+    asyncio.run(until(date_back_the_receipt, "the stay's receipt"))
     return eve.date()
 
 
