@@ -69,9 +69,16 @@ second-tier: $(SETUP)
 
 FLOOD_S ?= 20
 
+# Their slow cases need Wine, and run in `make windows`.
+WINDOWS_TESTS := tests/windows tests/integration/test_other_systems.py
+
+# They time a node under a flood, so no other test may run beside them.
+TIMED_TESTS := $(addprefix tests/integration/test_,fairness_benchmark.py flooded_finality.py)
+
 long: $(SETUP)  ## run the slow tests; after an interruption, continue where they stopped
+	@FLOOD_S=$(FLOOD_S) $(BIN)/pytest -m slow $(TIMED_TESTS)
 	@HYPOTHESIS_PROFILE=ci FLOOD_S=$(FLOOD_S) $(BIN)/pytest -n 4 --maxschedchunk 1 -m slow \
-		--ignore tests/windows --resume=.venv/long-passed
+		$(addprefix --ignore=,$(TIMED_TESTS) $(WINDOWS_TESTS)) --resume=.venv/long-passed
 
 MINUTES ?= 30
 
@@ -111,7 +118,7 @@ lowest: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel with the lowest al
 # This needs micromamba, and Debian's packages wine, wine64 and binutils-mingw-w64-x86-64.
 windows: $(SETUP)  ## compare scripts under Wine with those on Linux
 	@UV=$(abspath $(UV)) tests/windows/set_up.sh .venv/windows
-	@WINDOWS_PYTHON="'$(CURDIR)/.venv/windows/python'" $(BIN)/pytest $(NO_CACHE) -m slow tests/windows
+	@WINDOWS_PYTHON="'$(CURDIR)/.venv/windows/python'" $(BIN)/pytest $(NO_CACHE) -m slow $(WINDOWS_TESTS)
 
 # The first of the seeds that are played: `make rates SEED=9000` tries other days.
 SEED ?= 10000

@@ -1,7 +1,7 @@
 """The commands for buyers and owners work without Unix, against a site that runs on Linux.
 
-Usually they run in a Python from which Unix is taken away. With `-m slow`, they also run in the
-command that `WINDOWS_PYTHON` names, such as `.venv/windows/python` after `make windows`.
+Usually they run in a Python from which Unix is taken away. `make windows` also runs them under Wine,
+in the command that `WINDOWS_PYTHON` names.
 """
 
 import json
