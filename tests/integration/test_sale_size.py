@@ -273,6 +273,6 @@ async def test_a_site_shrinks_an_old_journal_when_it_starts(old_run):
 
 @pytest.mark.slow
 def test_a_year_of_sales_is_small_and_starts_quickly(tmp_path):
-    size, start_s = year_of_sales.measure(tmp_path)
+    size, start_s, empty_s = year_of_sales.measure(tmp_path)
     assert size < year_of_sales.SALES * 10_000
-    assert start_s < 2
+    assert start_s < 2 * empty_s

@@ -157,18 +157,23 @@ def start_s(folder: Path) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def measure(folder: Path) -> tuple[int, float]:
-    """Build the year in a folder, and return its size and the time for a start. [bytes, s]"""
+def measure(folder: Path) -> tuple[int, float, float]:
+    """Build the year; return its size, and the times of its start and a new site's. [bytes, s]"""
     with running_site(folder):
         asyncio.run(buy(folder, CHARGES_WH))
     copy_sales(folder / "data", SALES - len(CHARGES_WH))
-    return size_on_disk(folder / "data"), median(start_s(folder) for _ in range(3))
+    size = size_on_disk(folder / "data")
+
+    with tempfile.TemporaryDirectory() as empty:
+        pairs = [(start_s(folder), start_s(Path(empty))) for _ in range(3)]
+    full_s, empty_s = map(median, zip(*pairs, strict=True))
+    return size, full_s, empty_s
 
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as place:
-        size, seconds = measure(Path(place))
+        size, seconds, empty_s = measure(Path(place))
     sys.stdout.write(
         f"{SALES:,} sales: {size / 1e6:.0f} MB, or {size / SALES:,.0f} bytes each;"
-        f" a start takes {seconds:.2f} s\n"
+        f" a start takes {seconds:.2f} s, and {empty_s:.2f} s without sales\n"
     )
