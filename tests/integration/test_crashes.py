@@ -16,6 +16,7 @@ SHORT_SEED = 59
 ROUNDS = 2
 
 
+@pytest.mark.timeout(1_800)
 @pytest.mark.parametrize(
     ("rounds", "validators", "engine"), slow_after(1, [(ROUNDS, 2, "sodium"), (30, 3, "auto")])
 )
