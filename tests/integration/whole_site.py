@@ -102,7 +102,17 @@ class Owner:
             return run_here(*shlex.split(command))
 
     def do(self, command):
-        done = self.attempt(command)
+        """Run a command that must succeed. A refund just after its sale may have to wait."""
+        attempts = [self.attempt(command)]
+
+        def is_answered():
+            if is_early := "payment is not final yet" in attempts[-1].stderr:
+                attempts.append(self.attempt(command))
+            return not is_early
+
+        if not is_answered():
+            wait_for(is_answered, "a final payment")
+        done = attempts[-1]
         assert done.returncode == 0, f"{command}\n{done.stdout}{done.stderr}"
         return done.stdout
 
