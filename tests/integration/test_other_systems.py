@@ -1,7 +1,7 @@
 """The commands for buyers and owners work without Unix, against a site that runs on Linux.
 
-Usually they run in a Python from which Unix is taken away. `make windows` also runs them under Wine,
-in the command that `WINDOWS_PYTHON` names.
+Usually they run in a Python from which Unix is taken away. `make windows` also runs them under
+Wine, in the command that `WINDOWS_PYTHON` names.
 """
 
 import json
