@@ -7,6 +7,7 @@ import pytest
 from tests.ordinary.days.judge import Bill, Outcome, crashed_visits, visits
 from tests.ordinary.days.plan import CarPlan, Day, generated_day
 from tests.ordinary.days.stage import play
+from tests.support.known_limits import failing
 
 BILLS = [Bill("bridge", 2.5), Bill("square", 2), Bill("mill", 0.8, 2, 2_000)]
 WAITS_S = {"bridge": 1, "entry": 1, "exit": 1}
@@ -76,7 +77,14 @@ def test_a_crash_fails_each_visit_without_an_excuse():
     assert not any(each.is_reported or each.is_loss_accepted for each in found)
 
 
-@pytest.mark.seeds(1, 2, 4, 5, 16, 120010)
+KNOWN_FAILURES = (
+    *failing("mix up their cables", 87838396, 87838409, 87838413),
+    *failing("leaves most gantries unpaid", 87838408, 87838417),
+    *failing("a barrier without a camera", 87838412),
+)
+
+
+@pytest.mark.seeds(1, 2, 4, 5, 16, 120010, *KNOWN_FAILURES)
 def test_all_visits_of_a_day_work(seed):
     day = generated_day(seed)
     assert [each for each in visits(day, play(day)) if each.fault] == []

@@ -9,6 +9,7 @@ from tangleway.runtime import end_tasks
 from tests.ordinary.nights.garage import badge_of, play
 from tests.ordinary.nights.judge import failures, is_counted_apart, worth
 from tests.ordinary.nights.plan import Night, Outage, Stay, generated_night
+from tests.support.known_limits import failing
 from tests.visits.virtual_time import wait
 
 OWN = {"has_own_outlet": True, "taps_s": None}
@@ -78,7 +79,13 @@ def test_every_car_is_full_at_a_fair_price(name):
     played_rightly(NIGHTS[name])
 
 
-@pytest.mark.seeds(3)
+KNOWN_FAILURES = (
+    *failing("Idle fees can be too low", 87838395),
+    *failing("far less than its share", 162021, 162024),
+)
+
+
+@pytest.mark.seeds(3, *KNOWN_FAILURES)
 def test_a_generated_night_serves_every_car(seed):
     played_rightly(generated_night(seed))
 

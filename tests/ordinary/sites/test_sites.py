@@ -4,6 +4,7 @@ from itertools import pairwise
 
 import pytest
 
+from tests.ordinary.sites.failed_seeds import FIXED, KNOWN_FAILURES
 from tests.ordinary.sites.judge import failures
 from tests.ordinary.sites.plan import WELDED, Device, Plan, Stay, Trouble, generated_plan
 from tests.ordinary.sites.stage import play
@@ -36,18 +37,7 @@ def alerts(record):
     return {row.alert for rows in record.shown.values() for row in rows.values()} - {""}
 
 
-FIXED = (161043, 161062, 161096, 162001, 162003, 162024, 162092, 163093, 164159)
-KNOWN_LIMITS = {
-    163050: "the power shown can be far off",
-    163166: "can pay for a car that plugs in",
-    163194: "can end a visitor's purchase",
-}
-KNOWN_FAILURES = [
-    pytest.param(seed, marks=pytest.mark.xfail(reason=why)) for seed, why in KNOWN_LIMITS.items()
-]
-
-
-@pytest.mark.seeds(0, 4, 160033, 160052, 160109, 160116, *FIXED, *KNOWN_FAILURES)
+@pytest.mark.seeds(0, 4, *FIXED, *KNOWN_FAILURES)
 def test_a_generated_site_recovers(seed):
     played_rightly(generated_plan(seed))
 
