@@ -277,7 +277,7 @@ def test_a_year_of_sales_is_small_and_starts_quickly(tmp_path, request):
     size, start_s, empty_s = year_of_sales.measure(tmp_path)
     assert size < year_of_sales.SALES * 10_000
 
-    if empty_s > 1.5:  # This processor needs most of the limit without any sales.
-        assert start_s < 2 * empty_s
+    # A slow processor needs most of the limit without any sales.
+    if 1.5 < empty_s < 3 and 2 <= start_s < 2 * empty_s:
         request.applymarker(known_limit("a year of sales needs more than two seconds to start"))
     assert start_s < 2
