@@ -16,7 +16,7 @@ import structlog
 from jinja2 import Environment
 
 from tests.ordinary.sites.cable import story_s
-from tests.ordinary.sites.judge import Failure, failures
+from tests.ordinary.sites.judge import Accepted, Failure, findings, outcome
 from tests.ordinary.sites.plan import AMPERE_W, STATIONS, Device, Plan, generated_plan
 from tests.ordinary.sites.stage import play
 
@@ -72,7 +72,7 @@ def played_aloud(plan):
     return record
 
 
-def failures_in_child(plan, *, is_verbose):
+def findings_in_child(plan, *, is_verbose):
     """Play in a child process, so that seeds share no state, and a busy loop ends."""
     reader, writer = os.pipe()
     if child := os.fork():
@@ -80,17 +80,18 @@ def failures_in_child(plan, *, is_verbose):
         with os.fdopen(reader) as pipe:
             text = pipe.read()
         os.waitpid(child, 0)
-        return [Failure(*each) for each in json.loads(text or '[["crash", 0, "a busy loop"]]')]
+        rows = json.loads(text or '[[false, "crash", 0, "a busy loop"]]')
+        return [(Accepted if is_accepted else Failure)(*each) for is_accepted, *each in rows]
 
     signal.setitimer(signal.ITIMER_VIRTUAL, PROCESSOR_MAX_S)
     try:
         with ExitStack() as stack:
             stack.enter_context(redirect_stdout(io.StringIO()))
             stack.enter_context(redirect_stderr(io.StringIO()))
-            found = failures(plan, played_aloud(plan) if is_verbose else play(plan))
+            found = findings(plan, played_aloud(plan) if is_verbose else play(plan))
     except BaseException:  # noqa: BLE001 (the child must never return)
         found = [Failure("crash", 0, traceback.format_exc()[-3_000 if is_verbose else -300 :])]
-    os.write(writer, json.dumps(found).encode())
+    os.write(writer, json.dumps([[isinstance(it, Accepted), *it] for it in found]).encode())
     os._exit(0)
 
 
@@ -107,23 +108,25 @@ def main():
     seeds = [*range(options.first_seed, options.first_seed + options.count), *options.more_seeds]
     if len(seeds) > 2:
         warm_up()
-    held, causes = 0, Counter()
+    outcomes, causes = Counter(), Counter()
     for seed in seeds:
         plan = generated_plan(seed, is_imperfect=not options.perfect, is_troubled=not options.calm)
         began_s = sum(os.times()[2:4])
         if options.verbose:
             say(plan)
-        found = failures_in_child(plan, is_verbose=options.verbose)
-        held += not found
+        found = findings_in_child(plan, is_verbose=options.verbose)
+        outcomes[outcome(found)] += 1
         causes.update({each.cause for each in found})
 
         took_s, kinds = sum(os.times()[2:4]) - began_s, [each.kind for each in plan.troubles]
-        say(f"site {seed} {'FAILS' if found else 'holds'}: {plan.driver}, {took_s:.1f} s,", kinds)
+        say(f"site {seed} is {outcome(found)}: {plan.driver}, {took_s:.1f} s,", kinds)
         for each in found:
-            say(f"    {each.cause} at outlet {each.outlet}: {each.detail}")
+            kind = "accepted: " * isinstance(each, Accepted)
+            say(f"    {kind}{each.cause} at outlet {each.outlet}: {each.detail}")
     say("sites with each cause:", dict(sorted(causes.items())))
-    say(f"{held} of {len(seeds)} sites hold; to see one: {COMMAND} SEED 1 --verbose")
-    return int(held < len(seeds))
+    counts = ", ".join(f"{outcomes[each]} {each}" for each in ("right", "accepted", "wrong"))
+    say(f"of {len(seeds)} sites: {counts}; to see one: {COMMAND} SEED 1 --verbose")
+    return int(outcomes["wrong"] > 0)
 
 
 if __name__ == "__main__":

@@ -1,12 +1,14 @@
-"""Judges a play by guarantees 5 and 8 of the threat model, with none of the product's code.
+"""Judges a play by guarantees 5, 8 and 10 of the threat model, with none of the product's code.
 
-A case that the threat model accepts holds only if the remedy that is named there works.
+A play is right, accepted or wrong. A case that the threat model accepts is `Accepted` only if the
+remedy that is named there has worked. Everything else that a check finds is a `Failure`.
 """
 
 from itertools import pairwise
 from typing import NamedTuple
 
 from tests.ordinary.sites.plan import AMPERE_W, PRICE
+from tests.ordinary.sites.swaps import KNOWS_NO_CARS, OUTAGES, accepted_swap
 
 OVERLOAD_S = 120
 """Guarantee 5. The age of a meter's values is added."""
@@ -21,8 +23,6 @@ UNPAID_WH = 100
 USUAL_FORM = ("TxProfile", 7, "Absolute")
 """One level below the emulator's highest, as the manual says."""
 
-OUTAGES = ("link down", "messages lost", "reboot", "site restart")
-KNOWS_NO_CARS = {"own", "alfen"}
 OF_LIMITS = ("limits refused", "limits ignored")
 
 
@@ -32,9 +32,24 @@ class Failure(NamedTuple):
     detail: str
 
 
-def failures(plan, record):
+class Accepted(Failure):
+    """A case that the threat model accepts, and whose remedy was given."""
+
+
+def findings(plan, record):
     checks = (_overloads, _starved_cars, _unsold_outlets, _bills, _alerts, _shown_powers, _profiles)
     return [each for check in checks for each in check(plan, record)]
+
+
+def failures(plan, record):
+    return [each for each in findings(plan, record) if not isinstance(each, Accepted)]
+
+
+def outcome(found):
+    """Return whether a play with these findings is right, accepted or wrong."""
+    if not found:
+        return "right"
+    return "accepted" if all(isinstance(each, Accepted) for each in found) else "wrong"
 
 
 def _judged_s(plan):
@@ -102,12 +117,13 @@ def _starved_cars(plan, record):
         gets_power = visit.later_wh is None or visit.later_wh > STARTED_WH
         if visit.is_running and unlimited and takes_turns and gets_power:
             continue
-        if not visit.is_running and _may_end(plan, stay) and gets_power:
-            continue
-        if _has_overloaded(plan, record, stay.outlet) and rows[stay.outlet].alert:
-            continue
         told = f"row: {rows[stay.outlet].text}; page: {visit.page}"
-        yield Failure("no power", stay.outlet, f"{mean_a:.1f} of {fair_a:.1f} A; {told}")
+        if not visit.is_running and _may_end(plan, stay) and gets_power:
+            yield Accepted("pays again", stay.outlet, told)
+        elif _has_overloaded(plan, record, stay.outlet) and rows[stay.outlet].alert:
+            yield Accepted("needs its whole rating", stay.outlet, told)
+        else:
+            yield Failure("no power", stay.outlet, f"{mean_a:.1f} of {fair_a:.1f} A; {told}")
 
 
 def _may_end(plan, stay):
@@ -117,10 +133,8 @@ def _may_end(plan, stay):
         troubles = plan.troubles_at(stay.outlet, *kinds)
         return any(each.for_s > seconds and each.ends_s > stay.comes_s for each in troubles)
 
-    # An own driver knows no refusals: an error means that its wallbox is offline.
-    unreachable = (*OUTAGES, *(("limits refused", "starts refused") * (plan.driver == "own")))
     knows_no_cars = plan.driver in KNOWS_NO_CARS
-    return (knows_no_cars and lasted(12, *unreachable)) or lasted(900, "reboot", "fault")
+    return (knows_no_cars and lasted(12, *OUTAGES)) or lasted(900, "reboot", "fault")
 
 
 def _has_overloaded(plan, record, outlet):
@@ -146,9 +160,13 @@ def _bills(plan, record):
     for stay, visit in record.visits.items():
         due = _got_wh(record, stay) * PRICE / 1_000
         unpaid_wh[stay.outlet] += (due - visit.paid) * 1_000 / PRICE
-        if _is_swapped(plan, stay):
-            continue
-        if visit.held - due > 5:
+        is_too_much = max(visit.held, visit.paid) - due > ROUNDING
+        if is_too_much and (case := accepted_swap(plan, record, stay)):
+            if visit.paid - visit.refunded - due > ROUNDING:
+                yield Failure("no refund", stay.outlet, f"{visit.paid - due:.2f} €; {case}")
+            else:
+                yield Accepted("swap", stay.outlet, f"{visit.refunded:.2f} € refunded; {case}")
+        elif visit.held - due > 5:
             yield Failure("money held", stay.outlet, f"{visit.held - due:.2f} € of {stay}")
         elif visit.paid - due > 5:
             yield Failure("money held", stay.outlet, f"{visit.paid - due:.2f} € in the end")
@@ -165,18 +183,6 @@ def _bills(plan, record):
         if energy_wh - record.unsold_wh[outlet] > allowed_wh:
             detail = f"{energy_wh:.0f} Wh, of which {record.unsold_wh[outlet]} are recorded"
             yield Failure("unpaid energy", outlet, detail)
-
-
-def _is_swapped(plan, stay):
-    """Return whether the next car came while a reboot or fault hid the cable."""
-    # Other wallboxes recognise a car by its energy, or end the charge after a reboot.
-    hiding = ("reboot", "fault") if plan.is_ocpp else ("fault",)
-    return (plan.is_ocpp or plan.driver in KNOWS_NO_CARS) and any(
-        each.at_s <= stay.leaves_s < other.comes_s <= each.ends_s
-        for each in plan.troubles_at(stay.outlet, *hiding)
-        for other in plan.stays
-        if stay.leaves_s and other.outlet == stay.outlet
-    )
 
 
 # What staff see.

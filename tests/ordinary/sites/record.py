@@ -61,6 +61,8 @@ class Visit:
     """What has left the card at the judgement, if the car has left. [€]"""
     paid: float = 0
     """What has left the card in the end. [€]"""
+    refunded: float = 0
+    """What has come back to the card after staff have refunded the excess of that. [€]"""
     later_wh: float | None = None
     """What a car without power gets after the others have left, if necessary by paying again."""
 

@@ -28,7 +28,7 @@ from tests.harm_search.shortcuts import shortcuts
 from tests.ordinary.nights.garage import Garage
 from tests.ordinary.nights.staffed_garage import RARER
 from tests.ordinary.sites.cable import story_s
-from tests.ordinary.sites.plan import AMPERE_W, Stay
+from tests.ordinary.sites.plan import AMPERE_W, PRICE, Stay
 from tests.ordinary.sites.record import Record, Row, Visit
 from tests.ordinary.sites.stations import StationBay
 from tests.ordinary.sites.wallboxes import WALLBOXES
@@ -186,10 +186,13 @@ class Stage:
         self.say("shown:", *map(tuple, rows.values()), *self.record.other_alerts)
 
     async def _show(self, target=""):
-        question = msgspec.json.encode(SiteCommand(verb="show", target=target))
+        return msgspec.convert((await self._command(verb="show", target=target)).facts, SiteView)
+
+    async def _command(self, **fields):
+        question = msgspec.json.encode(SiteCommand(**fields))
         socket = site_socket(self._file, self.site.name)
-        answer = await ask_agent_async(socket, question, within_s=9)
-        return msgspec.convert(msgspec.json.decode(answer, type=SiteReply).facts, SiteView)
+        answer = await ask_agent_async(socket, question, within_s=30)
+        return msgspec.json.decode(answer, type=SiteReply)
 
     async def _take_stock(self):
         await self._note_rows(self.plan.story_s + self.plan.heals_s)
@@ -267,6 +270,7 @@ class Stage:
         await wait(90)
         for stay, visit in record.visits.items():
             visit.paid = await self._spent(stay)
+            await self._refund_excess(stay)
 
         for number, bay in self.bays.items():
             bay.cable.pass_time()
@@ -276,6 +280,20 @@ class Stage:
                 record.forms[number] += [first for first, *_ in bay.forms.values()]
                 record.tried_forms.update(*bay.forms.values())
                 record.lost_profiles |= set() if bay.has_owners_profile else {number}
+
+    async def _refund_excess(self, stay):
+        """Let a driver who has paid too much show the receipt to staff, who refund the excess."""
+        visit, phone = self.record.visits[stay], self._people[stay].phone
+        got_wh = self.record.traces[stay.outlet].between_wh(visit.plugged_s, visit.unplugged_s)
+        if (excess := round(visit.paid - got_wh * PRICE / 1_000, 2)) < 0.02:
+            return
+        await phone.open()
+        if link := phone.link("receipt"):
+            ids = " ".join(re.findall(r"\b[0-9a-f]{12}\b", await phone.open(link)))
+            reply = await self._command(verb="refund", target=ids, amount=f"{excess:.2f}")
+            self.say(stay.outlet, "staff:", reply.text)
+            await wait(30)
+            visit.refunded = visit.paid - await self._spent(stay)
 
     # The site.
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.ordinary.sites.judge import failures
+from tests.ordinary.sites.judge import failures, findings, outcome
 from tests.ordinary.sites.plan import AMPERE_W, PRICE, Device, Plan, Stay, Trouble, generated_plan
 from tests.ordinary.sites.record import Form, Record, Row, Trace, Visit
 
@@ -85,6 +85,37 @@ def test_an_accepted_end_holds_only_if_paying_again_works(later_wh, found):
     record.visits[STAYS].is_running, record.visits[STAYS].later_wh = False, later_wh
     assert causes(record, outage, driver="own") == found
     assert causes(record, outage) == ["no power"]
+
+
+def swapped(*, out_s, got_a, refunded):
+    """Return the record of a driver who has paid 1 € for the next car."""
+    record, next_car = observed(), Stay(2, 300 + out_s, leaves_s=900)
+    record.traces[2] = trace = Trace((0, got_a * AMPERE_W), (300, 0), (400, 9_000), (800, 0))
+    record.shown[180][2] = Row(got_a * AMPERE_W)
+    paid = trace.energy_wh(900) * PRICE / 1_000
+    record.visits[LEAVES] = Visit(0, 300, held=paid, paid=paid, refunded=refunded)
+    record.visits[next_car] = Visit(next_car.comes_s, 900)
+    return record, replace(PLAN, stays=[*PLAN.stays, next_car], site_a=32)
+
+
+@pytest.mark.parametrize(
+    ("trouble", "out_s", "got_a", "refunded", "expected"),
+    [
+        (Trouble("fault", 2, 290, 100), 60, 10, 0.4, "accepted"),
+        (Trouble("fault", 2, 290, 100), 60, 10, 0.3, "wrong"),
+        (Trouble("fault", 2, 290, 30), 60, 10, 0.4, "wrong"),
+        (Trouble("link down", 2, 290, 100), 60, 10, 0.4, "wrong"),
+        (Trouble("node down", 2, 290, 100), 25, 0, 0.4, "accepted"),
+        (Trouble("node down", 2, 290, 100), 45, 0, 0.4, "wrong"),
+        (Trouble("node down", 2, 290, 100), 25, 10, 0.4, "wrong"),
+        (Trouble("link down", 2, 0, 310), 90, 0, 0.4, "accepted"),
+    ],
+)
+def test_a_swap_is_accepted_only_if_it_was_hidden_and_is_refunded(
+    trouble, out_s, got_a, refunded, expected
+):
+    record, plan = swapped(out_s=out_s, got_a=got_a, refunded=refunded)
+    assert outcome(findings(replace(plan, troubles=[trouble]), record)) == expected
 
 
 def test_generated_cars_never_share_an_outlet():
