@@ -54,4 +54,5 @@ async def test_the_page_follows_the_meter_between_two_vouchers(site):
         shown_wh = 1000 * float(re.search(r"Energy\s+([\d.]+)\s*kWh", driver.phone.text)[1])
         assert -10 <= driver.got_wh - shown_wh <= 50  # An interval has 31 Wh.
         assert re.search(r"Power\s+1[01]", driver.phone.text)
+        assert re.search(r"(?s)Charging.*Price now: 0\.\d\d", driver.phone.text)
     await driver.leave()

@@ -55,9 +55,13 @@ def rate_text(kind: ElementKind, price: int, words: Wording) -> str:
 
 
 def present_rate(tariff: Tariff, at_us: int, words: Wording) -> str:
-    """Return what a kWh costs at a time, if that price changes; otherwise an empty text."""
-    price = tariff.at(at_us).price(ElementKind.ENERGY)
-    return rate_text(ElementKind.ENERGY, price, words) if tariff.schedule else ""
+    """Return what a running charge costs at a time: the price of a kWh, and that of its time."""
+    now = tariff.at(at_us)
+    timed = (each for each in now.elements if each.kind is ElementKind.TIME and each.price)
+    texts = [_with_conditions(each, Service.CHARGE, words) for each in timed]
+    if (price := now.price(ElementKind.ENERGY)) or tariff.schedule or not texts:
+        texts.insert(0, rate_text(ElementKind.ENERGY, price, words))
+    return " + ".join(texts)
 
 
 def _with_conditions(element: Element, service: Service, words: Wording) -> str:
