@@ -1,8 +1,8 @@
 """Records a town on three machines, with a gate and a card: its folders, and its database.
 
 Copy this file into a release's source, and run `python -m tests.released.machines FILE` there. The
-servers' own files are large and belong to one version of them, so the database is an SQL dump. The
-town's keys and passwords are only for tests, and protect nothing.
+servers' own files are large and belong to one version of them, so the database is an SQL dump, and
+etcd's head is a text. The town's keys and passwords are only for tests, and protect nothing.
 """
 
 import json
@@ -11,13 +11,15 @@ import re
 import subprocess
 import sys
 import tempfile
-from contextlib import ExitStack, chdir, suppress
+from contextlib import ExitStack, chdir, closing, suppress
 from pathlib import Path
 
 import psycopg
 
 from tangleway.cli.ledger.known_sellers import KnownSellers
-from tangleway.settings import read_table
+from tangleway.node import NodeSettings
+from tangleway.node.store import HEAD, Etcd
+from tangleway.settings import load, read_table
 from tests.integration.town_machines import NOT_AS_ROOT, PORTS, Machines
 from tests.integration.town_owners import TownOwners
 from tests.integration.whole_site import wait_for
@@ -43,8 +45,14 @@ def start_town(owners, machines):
 
 def store_of(machines, number):
     """Return the address of one machine's database."""
-    store = read_table(machines.folder(number) / "node.toml")["store"]
+    store = read_table(machines.folder(number) / "node.toml")["store"].replace(
+        "verify-full", "require"
+    )
     return re.sub("@[^/]+", f"@127.0.0.1:{machines.ports[number] + PORTS - 1}", store)
+
+
+def etcd_of(machines, number):
+    return closing(Etcd(load(machines.folder(number) / "node.toml", NodeSettings).etcd))
 
 
 def recorded_machines(folder):
@@ -68,9 +76,12 @@ def recorded_machines(folder):
             wait_for(KnownSellers(machines.folder(number)).all, "the gate on each machine")
 
         owners.stop()
+        with etcd_of(machines, 1) as etcd:
+            head = etcd.get(HEAD).value
         dumping = ["pg_dump", "--inserts", store_of(machines, machines.primary())]
         dump = subprocess.run(dumping, check=True, stdout=subprocess.PIPE, text=True).stdout
         facts = {"ports": list(machines.ports.values()), "dump": re.sub(r"(?m)^\\.*", "", dump)}
+        facts["head"] = head
 
     return {"facts": facts} | {
         str(each.relative_to(folder)): as_json(each, folder)
@@ -125,6 +136,9 @@ def put_machines_back(record, machines, *, postgres):
         with psycopg.connect(store_of(machines, 1)) as database:
             database.execute("SET synchronous_commit = local")  # There is no replica yet.
             database.execute(facts["dump"])
+        if "head" in facts:  # 0.6.0 had none.
+            with etcd_of(machines, 1) as etcd:
+                assert etcd.swap(HEAD, facts["head"], unchanged={HEAD: 0})
 
 
 def _is_initialised(machines):

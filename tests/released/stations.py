@@ -72,7 +72,7 @@ class Broken:
 class Forecourt:
     """The stations of the case "VERSION, FORM", and their town."""
 
-    def __init__(self, case):
+    def __init__(self, case, *, habits=()):
         version, form = case.split(", ")
         loop, kind = asyncio.get_running_loop(), KINDS[version]
         clock = SimulatedClock(loop, began_us=BEGAN_US, began_simulated_s=0, speed=1)
@@ -80,7 +80,7 @@ class Forecourt:
         with patch("tests.support.town.town.ManualClock", lambda **_: clock):
             self.town = Town()
         self.street = Street()
-        self.left = kind(self.street, "left", clock)
+        self.left = type("Station", (*habits, kind), {})(self.street, "left", clock)
         self.right = type("Station", (Broken, kind), {})(self.street, "right", clock)
         self.left.plugs[1] = Choosy(1, car_w=2 * SITE_W)
         self.left.plug.follows = FORMS[form]

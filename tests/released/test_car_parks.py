@@ -21,7 +21,8 @@ LISTED = {"in doubt", "presumed gone", "said left, claimed", "slipped in, with c
 """The cases that leave something for staff to check."""
 
 LISTED_BY_RELEASE = {
-    f"said left, counted at {release}" for release in ("c509a979", "38c4e5b8", "db993cd4")
+    f"said left, counted at {release}"
+    for release in ("c509a979", "38c4e5b8", "db993cd4", "105a37eb")
 }
 """These releases have themselves saved an entry for staff."""
 

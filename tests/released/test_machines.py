@@ -12,6 +12,7 @@ from tests.integration.town_owners import owners_in
 from tests.integration.whole_site import wait_for
 from tests.released.machines import put_machines_back, start_town
 from tests.support.processes.running_command import run_here
+from tests.support.shares import slow_after
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -23,7 +24,7 @@ def show_logs(home):
         print(log, *log.read_text().splitlines()[-12:], sep="\n")  # noqa: T201 (shown if it fails)
 
 
-@pytest.mark.parametrize("release", ["db993cd4"])
+@pytest.mark.parametrize("release", slow_after(1, ["105a37eb", "db993cd4"]))
 def test_all_keep_their_money_and_trade_again(release, server_program, monkeypatch):
     *_, postgres = map(server_program, ("mosquitto", "etcd", "patroni", "postgres"))
     with (

@@ -23,6 +23,7 @@ from tests.released.towns import (
     car_pays_toll_and_energy,
     member_charges,
 )
+from tests.support.shares import slow_after
 
 
 @pytest.fixture
@@ -43,7 +44,10 @@ def put_town_back(release, folder):
 
 
 @pytest.mark.parametrize(
-    ("release", "gantries"), [("7744058d", 0), ("c509a979", 1), ("38c4e5b8", 1), ("db993cd4", 1)]
+    ("release", "gantries"),
+    slow_after(
+        2, [("7744058d", 0), ("105a37eb", 1), ("c509a979", 1), ("38c4e5b8", 1), ("db993cd4", 1)]
+    ),
 )
 def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release, gantries):
     before = put_town_back(release, tmp_path)
@@ -77,7 +81,7 @@ def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release,
         town.type(f"receipt verify {proof} --policy street/policy.toml")
 
 
-@pytest.mark.parametrize("release", ["38c4e5b8", "db993cd4"])
+@pytest.mark.parametrize("release", slow_after(1, ["105a37eb", "38c4e5b8", "db993cd4"]))
 def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path, release):
     put_town_back(release, tmp_path)
     an_hour_ago_us = (time.time_ns() // 1000 // QUARTER_US - 4) * QUARTER_US  # Old ones expire.
