@@ -89,22 +89,26 @@ def test_a_failure_that_nobody_awaits_stops_the_loop(loop: VirtualLoop) -> None:
     assert loop.time() == 1
 
 
-def test_sets_keep_tasks_in_one_order(loop: VirtualLoop) -> None:
+def test_sets_keep_tasks_in_one_order() -> None:
     """A task's place in a set does not depend on where in memory it lies."""
+    kept = []
 
     async def nothing() -> None:
         """Do nothing."""
 
     async def order() -> list[int]:
-        tasks = [asyncio.create_task(nothing()) for _ in range(5)]
+        tasks = [asyncio.create_task(nothing()) for _ in range(50)]
+        kept.extend(tasks)  # The next run's tasks cannot get the same addresses.
         numbers = [tasks.index(task) for task in set(tasks)]
         await asyncio.gather(*tasks)
         return numbers
 
-    orders = {tuple(sorted(loop.run_until_complete(order()))) for _ in range(3)}
-    assert orders == {(0, 1, 2, 3, 4)}
-    first, second = (sorted(loop.run_until_complete(order())) for _ in range(2))
-    assert first == second
+    orders = set()
+    for _ in range(5):
+        loop = VirtualLoop()
+        orders.add(tuple(loop.run_until_complete(order())))
+        loop.end()
+    assert len(orders) == 1
 
 
 def test_ending_cancels_what_is_left() -> None:
