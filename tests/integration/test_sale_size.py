@@ -32,7 +32,6 @@ from tangleway.runtime.journal.sql_journal import read_sessions
 from tests.integration import year_of_sales
 from tests.integration.year_of_sales import rows
 from tests.released.stored import STORED, put_back
-from tests.support.known_limits import known_limit
 from tests.support.town.journal_growth import CountingJournal
 from tests.support.town.memory_ledger import POLICY
 from tests.support.town.purchases import kept
@@ -273,11 +272,7 @@ async def test_a_site_shrinks_an_old_journal_when_it_starts(old_run):
 
 
 @pytest.mark.slow
-def test_a_year_of_sales_is_small_and_starts_quickly(tmp_path, request):
+def test_a_year_of_sales_is_small_and_starts_quickly(tmp_path):
     size, start_s, empty_s = year_of_sales.measure(tmp_path)
     assert size < year_of_sales.SALES * 10_000
-
-    # A slow processor needs most of the limit without any sales.
-    if 1.5 < empty_s < 3 and 2 <= start_s < 2 * empty_s:
-        request.applymarker(known_limit("a year of sales needs more than two seconds to start"))
-    assert start_s < 2
+    assert start_s <= 1.5 * empty_s
