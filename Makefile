@@ -21,8 +21,8 @@ unexport VIRTUAL_ENV PYTHONPATH PYTHONHOME
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-changed check architecture second-tier plain long search installed \
-	lowest windows lint manual pictures rates format translations audit clean python
+.PHONY: help setup demo test test-changed check architecture second-tier plain slow long search \
+	wheel installed lowest windows lint manual pictures rates format translations audit clean python
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-12s %s\n", $$1, $$2}' Makefile
@@ -75,7 +75,10 @@ WINDOWS_TESTS := tests/windows tests/integration/test_other_systems.py
 # They time a node under a flood, so no other test may run beside them.
 TIMED_TESTS := $(addprefix tests/integration/test_,fairness_benchmark.py flooded_finality.py)
 
-long: $(SETUP)  ## run the slow tests; after an interruption, continue where they stopped
+long: slow  ## before a release: the slow tests, other versions of Python and libraries, and Wine
+	@.ci/run release
+
+slow: $(SETUP)  ## run the slow tests; after an interruption, continue where they stopped
 	@FLOOD_S=$(FLOOD_S) $(BIN)/pytest -m slow $(TIMED_TESTS)
 	@HYPOTHESIS_PROFILE=ci FLOOD_S=$(FLOOD_S) $(BIN)/pytest -n 4 --maxschedchunk 1 -m slow \
 		$(addprefix --ignore=,$(TIMED_TESTS) $(WINDOWS_TESTS)) --resume=.venv/long-passed
@@ -100,10 +103,13 @@ NO_CACHE := -p no:cacheprovider
 # get a temporary environment.
 OTHER_PYTHON ?= $(PYTHON)
 
-installed: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel and the quick tests on OTHER_PYTHON
+wheel: | python $(filter .uv/bin/uv,$(UV))  ## try the README's commands from a wheel on OTHER_PYTHON
 	@rm -rf build/wheel build/image && $(OTHER_PYTHON) tests/installed/image_files.py build/image
 	@$(UV) build --quiet --wheel --out-dir build/wheel build/image
-	@$(OTHER_PYTHON) tests/installed/readme.py build/wheel/*.whl
+	@$(OTHER_PYTHON) tests/installed/readme.py build/wheel/*.whl $(README_OPTIONS)
+
+installed: README_OPTIONS := --examples
+installed: wheel  ## also try all examples and the quick tests on OTHER_PYTHON
 	@$(UV) run --quiet --isolated --frozen --extra fast --python $(OTHER_PYTHON) \
 		pytest -n 2 $(BY_FILE) $(NO_CACHE) --tier first
 
@@ -113,7 +119,7 @@ LOWEST_PYTHON ?= 3.11
 lowest: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel with the lowest allowed dependencies
 	@rm -rf build/wheel && $(UV) build --quiet --wheel --out-dir build/wheel
 	@$(UV) run --quiet --no-project --isolated --python $(LOWEST_PYTHON) \
-		python tests/installed/readme.py build/wheel/*.whl $(abspath $(UV))
+		python tests/installed/readme.py build/wheel/*.whl --lowest=$(abspath $(UV))
 
 # This needs micromamba, and Debian's packages wine, wine64 and binutils-mingw-w64-x86-64.
 windows: $(SETUP)  ## compare scripts under Wine with those on Linux

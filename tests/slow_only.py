@@ -25,35 +25,67 @@ EXCEPTIONS = {
         "test_no_layout_differs_from_libsodium",
     ),
     "They play a scenario in real time that every check simulates": (
+        "test_air_and_bays",
+        "test_commute",
         "test_four_operators",
         "test_power_cut_live",
         "test_villains_live",
     ),
     "They wait for restarts or timeouts of a whole network of real processes": (
         "test_a_charger_with_its_own_key_file_keeps_its_files",
+        "test_a_converted_town_serves_old_cards_after_a_node_has_frozen",
         "test_a_lost_primary_rejoins_and_replaces_the_next_one",
+        "test_a_paused_primary_that_wakes_after_its_successors_loss_erases_nothing",
         "test_a_quorum_that_stands_no_death",
         "test_a_released_kiosk_moves_with_its_credit_and_its_refunds",
+        "test_a_town_goes_on_without_the_nodes_operator",
         "test_a_year_ends_with_equal_books",
         "test_all_devices_follow_two_takeovers",
         "test_both_ledgers_survive_a_corrected_clock",
         "test_both_ledgers_survive_a_new_key_a_restore_and_a_takeover",
         "test_it_starts_and_sells_without_one_half_of_the_town",
+        "test_members_take_a_new_password_and_others_lose_the_broker",
         "test_random_troubles_of_three_machines_lose_nothing",
+        "test_real_people",
+        "test_the_statement_agrees_with_the_sellers_and_the_supply",
+        "test_two_nodes",
+        "test_what_one_machine_is_told_survives_its_loss",
+    ),
+    "They repeat with another author's station what every check does with ours": (
+        "test_the_credit_runs_out",
+        "test_the_link_is_cut",
+        "test_the_start_is_not_acknowledged",
+    ),
+    "They play the demo once more": ("test_the_demo_sells_each_service",),
+    "They restart a real site several times, for something that owners rarely do": (
+        "test_a_lost_book_stops_the_start_and_a_rebuilt_one_replaces_no_backup",
+        "test_a_site_begins_anew_on_purpose_with_a_new_series",
+        "test_a_site_takes_its_sales_and_cards_to_a_networks_ledger",
+        "test_a_site_that_leaves_with_ledger_keeps_its_journal",
+    ),
+    "They simulate many hours, and every check plays a shorter case of the same kind": (
+        "test_channels_hold_in_trouble",
+        "test_parks_overnight_which_costs_more_than_a_charge_may",
+        "test_pays_two_hours_by_bank_card",
+        "test_the_mixed_city_keeps_its_books",
+    ),
+    "They need a Python for Windows under Wine": (
+        "test_it_is_a_virtual_environment_in_which_live_agents_recommend_wsl",
+        "test_simulations_replays_and_sweeps_give_the_same_rows",
+        "test_the_command_gives_the_same_digest",
+        "test_the_example_writes_the_same_csv",
+        "test_workers_end_with_their_caller",
     ),
 }
 """The functions that only `make long` runs, by reason."""
 
 LISTED = {name for names in EXCEPTIONS.values() for name in names}
 
-OWN_STEP = "tests/windows/"
-"""`.ci/run` runs these slow tests in a step of their own."""
-
 
 @pytest.hookimpl(wrapper=True, trylast=True)  # It must see the cases of both tiers.
 def pytest_pycollect_makeitem(collector, name):
     cases = yield
-    if cases and isinstance(cases, list) and not collector.nodeid.startswith(OWN_STEP):
+    if cases and isinstance(cases, list):
         is_slow = all(case.get_closest_marker("slow") for case in cases)
         if is_slow and name not in LISTED:
             raise collector.CollectError(

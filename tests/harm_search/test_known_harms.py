@@ -15,14 +15,23 @@ from tests.harm_search.known import known_harms
 from tests.harm_search.outcome import Harm, Outcome, Victim
 from tests.harm_search.plan import Choice, Plan
 from tests.harm_search.trials import Trial, honest_twin
+from tests.support.shares import slow_after
 
 BY_TWIN = attrgetter("scene", "variant")
 """Scripts with the same honest twin are played in one test, so that the twin is played once."""
 
 KNOWN_BY_TWIN = [
-    pytest.param(list(known), id=f"{scene}, variant {variant}")
-    for (scene, variant), known in groupby(sorted(known_harms(), key=BY_TWIN), key=BY_TWIN)
+    case
+    for _, of_scene in groupby(sorted(known_harms(), key=BY_TWIN), key=attrgetter("scene"))
+    for case in slow_after(
+        1,
+        [
+            pytest.param(list(known), id=f"{scene}, variant {variant}")
+            for (scene, variant), known in groupby(of_scene, key=BY_TWIN)
+        ],
+    )
 ]
+"""Every check plays one variant of each scene."""
 
 
 @pytest.mark.parametrize("known", KNOWN_BY_TWIN)

@@ -1,12 +1,10 @@
-"""Installs the wheel as the README says, and runs the README's commands and all example scripts.
+"""Installs the wheel as the README says, and runs the demo and what the README shows.
 
 `python tests/installed/readme.py WHEEL` uses the Python that runs it, and needs only the standard
 library. Everything happens in a temporary folder, so nothing can come from the checkout.
-
-With the path of uv as a second argument, it installs the lowest allowed version of each dependency,
-and runs only the demo and what the README shows.
 """
 
+import argparse
 import os
 import pty
 import re
@@ -122,12 +120,12 @@ def trade_a_car_wash():
     return {"car_wash.py", "buy_wash.py"}
 
 
-def main(wheel, uv=""):
+def main(wheel, uv, *, with_examples):
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
         install(wheel, folder, uv)
         run("tangleway demo")
         run_readme_code()
-        if uv:
+        if not with_examples:
             with ExitStack() as programs:
                 follow_readme(programs)
             return
@@ -144,4 +142,9 @@ def main(wheel, uv=""):
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]).resolve(), *sys.argv[2:])
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("wheel", type=Path)
+    parser.add_argument("--examples", action="store_true", help="also run all example scripts")
+    parser.add_argument("--lowest", metavar="UV", help="install the lowest allowed dependencies")
+    given = parser.parse_args()
+    main(given.wheel.resolve(), given.lowest, with_examples=given.examples)

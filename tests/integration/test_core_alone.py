@@ -52,6 +52,7 @@ def python(tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_the_demo_sells_each_service(python, tmp_path):
     python("-m", "tangleway", "demo", "--headless", "--json", "result.json", "--data", "run")
     result = json.loads((tmp_path / "result.json").read_text())

@@ -33,6 +33,7 @@ from tests.integration.charging_street import (
 from tests.integration.mill import card_of
 from tests.integration.whole_site import released_sources
 from tests.support.processes.servers import NETWORK, PATIENCE_S
+from tests.support.shares import slow_after
 
 PROJECT = Path(__file__).parents[2]
 
@@ -72,7 +73,7 @@ outlets = [{ name = "1", power_w_max = 11000 }, { name = "2", power_w_max = 1100
 """
 
 
-@pytest.fixture(scope="module", params=VERSIONS)
+@pytest.fixture(scope="module", params=slow_after(1, VERSIONS))
 def sources(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Return a folder with the sources of an earlier version, which Python compiles only once."""
     return released_sources(request.param, tmp_path_factory.mktemp("sources"))

@@ -24,6 +24,7 @@ from tests.integration.charging_street import (
 from tests.integration.python_station import python_station
 from tests.support.processes.foreign_station import ForeignStation, foreign_station
 from tests.support.processes.servers import free_port, mosquitto
+from tests.support.shares import slow_after
 
 CAR_W = 11_000
 """What the car at the plug draws. [W]"""
@@ -124,7 +125,9 @@ async def settled(scene: Scene) -> list[Entry]:
     return sold
 
 
-@pytest.mark.parametrize("plugs_first", [True, False], ids=["plugged", "plugs-later"])
+@pytest.mark.parametrize(
+    "plugs_first", slow_after(1, [False, True]), ids=["plugs-later", "plugged"]
+)
 async def test_a_whole_session(scene: Scene, plugs_first: bool) -> None:
     """Negotiated, started, metered, paid per slice, stopped by the car, settled."""
     if plugs_first:
@@ -154,6 +157,7 @@ async def test_the_cable_is_pulled(scene: Scene) -> None:
     assert scene.station.all("ended")[0]["reason"] == "EVDisconnected"
 
 
+@pytest.mark.slow
 async def test_the_link_is_cut(scene: Scene) -> None:
     """Nothing flows unpaid while nobody hears the station, and what flowed is paid once."""
     scene.station.tell("plug", watts=CAR_W)
@@ -166,6 +170,7 @@ async def test_the_link_is_cut(scene: Scene) -> None:
     await settled(scene)
 
 
+@pytest.mark.slow
 async def test_the_start_is_not_acknowledged(scene: Scene) -> None:
     """The start comes again: it is the same transaction, and it is paid once."""
     scene.station.tell("lose", action=scene.version.start)
@@ -175,6 +180,7 @@ async def test_the_start_is_not_acknowledged(scene: Scene) -> None:
     assert len(await settled(scene)) == 1
 
 
+@pytest.mark.slow
 async def test_the_credit_runs_out(scene: Scene) -> None:
     """The car has agreed to less than it takes: the station is stopped for that reason."""
     scene.station.tell("plug", watts=CAR_W)

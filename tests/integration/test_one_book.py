@@ -121,6 +121,7 @@ def test_a_released_site_keeps_both_receipts_no_1_and_goes_on_with_one_series(
     assert cars in refusal(owner, "receipt show 1", 2)
 
 
+@pytest.mark.slow
 def test_a_lost_book_stops_the_start_and_a_rebuilt_one_replaces_no_backup(
     owner, released, set_clock
 ):
@@ -168,6 +169,7 @@ def test_a_lost_folder_stops_the_start_and_stays_in_the_backup(owner, name):
     assert owner.sales() == sales
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("released")
 def test_a_site_begins_anew_on_purpose_with_a_new_series(owner):
     shutil.rmtree(owner.folder / "data")

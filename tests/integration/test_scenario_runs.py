@@ -85,6 +85,7 @@ def check_session_receipt(run: Path, agent: str, dialogue: str) -> None:
     assert (refused.returncode, json.loads(refused.stdout)["ok"]) == (6, False)
 
 
+@pytest.mark.slow
 def test_air_and_bays(tmp_path: Path) -> None:
     """Sensors sell to cars and to a city, each a process, and the report says what it was worth."""
     result, printed = played("air_and_bays", tmp_path)
@@ -93,6 +94,7 @@ def test_air_and_bays(tmp_path: Path) -> None:
     assert "parking with data about free bays" in printed
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(540)  # The scenario's own time limit is 420 s.
 def test_real_people(tmp_path: Path) -> None:
     """Cars charge by phone, card, car id and request, while each process is killed once."""
@@ -102,6 +104,7 @@ def test_real_people(tmp_path: Path) -> None:
     assert killed == {"node", "mill", "kiosk", "anna"}
 
 
+@pytest.mark.slow
 def test_commute(tmp_path: Path) -> None:
     """Cars charge, park and pay tolls, each agent in a process of its own."""
     result, printed = played("commute", tmp_path)
@@ -179,6 +182,7 @@ def check_result(result: dict[str, Any]) -> None:
     assert supply["minted"] == supply["balances"] + supply["holds"] == 10**12
 
 
+@pytest.mark.slow
 def test_two_nodes(tmp_path: Path, server_program: Callable[[str], Path]) -> None:
     """The active node is killed, then the database's primary; all is paid, and proved by files."""
     server_program("postgres")
@@ -191,6 +195,7 @@ def test_two_nodes(tmp_path: Path, server_program: Callable[[str], Path]) -> Non
     assert (verified.returncode, "valid" in verified.stdout) == (0, True)
 
 
+@pytest.mark.slow
 def test_a_town_goes_on_without_the_nodes_operator(tmp_path: Path) -> None:
     result, _ = played("lost_operator", tmp_path)
     assert all(finding["ok"] for finding in result["invariants"])

@@ -28,6 +28,7 @@ from tangleway.runtime.sessions.payment_collector import PaymentCollector
 from tangleway.runtime.sessions.receipts import LONGEST_PAUSE_S
 from tests.integration.simulated_failures import failures
 from tests.integration.town_without_till import town_without_till
+from tests.support.shares import slow_after
 
 TROUBLE = TroubleTable(
     over_s=1_200,
@@ -106,7 +107,7 @@ def test_a_lie_at_the_very_end_is_tried() -> None:
     assert "false signatures by toll-operator refused" in details["lies_are_refused"]
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", slow_after(1, [1, 2, 3]))
 def test_crashing_validators_sign_one_history(town: Scenario, seed: int) -> None:
     """Whenever they crash: one tree for each size, nothing forgotten, and all is final at last."""
     outcome = simulate(town, seed)
@@ -114,7 +115,7 @@ def test_crashing_validators_sign_one_history(town: Scenario, seed: int) -> None
     assert sum(" crash " in line for line in outcome.told) == 13
 
 
-@pytest.mark.parametrize("seed", [7, 8, 11])
+@pytest.mark.parametrize("seed", slow_after(1, [7, 8, 11]))
 def test_wrong_days_and_old_copies_cost_nothing(town: Scenario, seed: int) -> None:
     """Clocks are off by days, disks are those of an earlier time, the node's with most others'."""
     outcome = simulate(msgspec.structs.replace(town, trouble=YESTERDAY), seed)

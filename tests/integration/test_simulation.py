@@ -21,7 +21,7 @@ from tests.integration.town_without_till import town_without_till
 from tests.support.patience import PATIENCE_S, until
 from tests.support.processes.process_watch import watch_process
 from tests.support.processes.running_command import run_here, running_command
-from tests.support.shares import one_in, slow_after
+from tests.support.shares import slow_after
 
 TROUBLE = TroubleTable(
     over_s=1_200,
@@ -88,6 +88,7 @@ def test_a_town_sells_what_it_knows() -> None:
     assert "worth its price" in page_of(outcome.picture)
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(1)
 def test_channels_hold_in_trouble(seed: int) -> None:
     """Keys go to who pays and open what is said, whoever crashes or is cut off meanwhile."""
@@ -117,7 +118,7 @@ def test_a_world_that_has_ended_leaves_memory() -> None:
     assert not [each for each in gc.get_objects() if type(each) is World and each not in earlier]
 
 
-@pytest.mark.seeds(1, 2, 3)
+@pytest.mark.seeds(*slow_after(1, [1, 2, 3]))
 def test_a_town_in_trouble_keeps_its_books(town: Scenario, seed: int) -> None:
     """Crashes, cuts, storms and wrong clocks cost nobody a token."""
     outcome = simulate(town, seed)
@@ -125,13 +126,14 @@ def test_a_town_in_trouble_keeps_its_books(town: Scenario, seed: int) -> None:
     assert len(outcome.told) == 30
 
 
-@pytest.mark.parametrize("seed", one_in(4, [3, 7, 10, 11]))
+@pytest.mark.parametrize("seed", slow_after(1, [3, 7, 10, 11]))
 def test_clocks_wrong_by_an_hour_cost_nothing_and_end(town: Scenario, seed: int) -> None:
     """While somebody's clock is always wrong by up to an hour, no token is lost and all ends."""
     wrong = TroubleTable(over_s=1_500, wrong_hours=25, storms=2)
     assert not failures(simulate(msgspec.structs.replace(town, trouble=wrong), seed))
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(152)  # It has found idle time that nobody saw coming.
 def test_the_mixed_city_keeps_its_books(seed: int) -> None:
     """Fifty cars in an hour in which everything goes wrong: all that must hold does."""

@@ -161,6 +161,7 @@ async def restore_town(machines, number, backup, *, store=""):
     return said
 
 
+@pytest.mark.slow
 async def test_a_paused_primary_that_wakes_after_its_successors_loss_erases_nothing(
     machines, server_program
 ):
@@ -194,6 +195,7 @@ async def test_a_paused_primary_that_wakes_after_its_successors_loss_erases_noth
     assert machines.ask(third, "SHOW is_superuser") == [("off",)]
 
 
+@pytest.mark.slow
 async def test_a_converted_town_serves_old_cards_after_a_node_has_frozen(
     machines, start, postgres_server
 ):
@@ -254,6 +256,7 @@ async def freeze_serving_node(machines):
     await until(lambda: machines.node_of(former) != frozen)
 
 
+@pytest.mark.slow
 async def test_what_one_machine_is_told_survives_its_loss(machines, start, postgres_server):
     await do(f"ledger new street {machines.options} --store", store_of(postgres_server))
     machines.start(1)

@@ -99,6 +99,7 @@ def take_over_while_the_old_node_answers(month, monkeypatch):
         assert town.facts(f"wallet show --card {card}.toml")["balance"] == euros * EURO
 
 
+@pytest.mark.slow
 def test_the_statement_agrees_with_the_sellers_and_the_supply(town, monkeypatch):
     town.found("city")
     town.type(GATE)
@@ -150,6 +151,7 @@ def test_the_statement_agrees_with_the_sellers_and_the_supply(town, monkeypatch)
     assert not any("Müller".encode() in each.read_bytes() for each in [*public, Path("anna.toml")])
 
 
+@pytest.mark.slow
 def test_members_take_a_new_password_and_others_lose_the_broker(town):
     town.found()
     town.type(GATE)

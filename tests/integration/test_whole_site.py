@@ -177,6 +177,7 @@ def test_a_backup_brings_back_the_whole_site(owner, tmp_path):
     assert "to bill" in owner.do("sessions export --by member")
 
 
+@pytest.mark.slow
 def test_a_site_takes_its_sales_and_cards_to_a_networks_ledger(owner, tmp_path):
     owner.create()
     owner.start()
@@ -293,6 +294,7 @@ def test_the_units_command_starts_a_site():
         assert owner.stop() == 0
 
 
+@pytest.mark.slow
 def test_a_site_that_leaves_with_ledger_keeps_its_journal(owner):
     with new_shop(owner.folder) as shop:
         shop.start(START_SITE)

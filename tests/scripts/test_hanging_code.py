@@ -24,6 +24,7 @@ from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
 from tests.support.project import ROOT
+from tests.support.shares import slow_after
 
 SITE_FUNCTIONS = {
     "control": "the control function did not return within 10 s",
@@ -224,7 +225,7 @@ def stack(tmp_path, monkeypatch):
         yield stack
 
 
-@pytest.mark.parametrize("function", SITE_FUNCTIONS)
+@pytest.mark.parametrize("function", slow_after(2, SITE_FUNCTIONS))
 def test_a_site_follows_its_limit_uses_its_default_and_exits(stack, tmp_path, function):
     (tmp_path / "hang").touch()
     site = Site(stack, tmp_path, function)

@@ -15,7 +15,7 @@ from tests.visits.virtual_time import HOUR, MINUTE, wait
 visit = partial(stage.visit, drivers=["ocpp16"])  # No station takes part.
 
 
-@pytest.mark.parametrize("minutes", slow_after(2, [4, 115, 60]))
+@pytest.mark.parametrize("minutes", slow_after(1, [4, 115, 60]))
 @visit(usual=4)
 async def test_parks_and_pays_at_the_exit(site, minutes):
     await site.car_park()
@@ -25,6 +25,7 @@ async def test_parks_and_pays_at_the_exit(site, minutes):
     await driver.leave()
 
 
+@pytest.mark.slow
 @visit(usual=4)
 async def test_parks_overnight_which_costs_more_than_a_charge_may(site):
     await site.car_park(has_sensors=False)
@@ -34,7 +35,7 @@ async def test_parks_overnight_which_costs_more_than_a_charge_may(site):
     await driver.leave()
 
 
-@pytest.mark.parametrize("minutes", [30, 90])
+@pytest.mark.parametrize("minutes", slow_after(1, [30, 90]))
 @visit(usual=4)
 async def test_pays_on_foot_and_reaches_the_exit_eight_minutes_later(site, minutes):
     await site.car_park()
@@ -57,6 +58,7 @@ async def test_enters_with_money_for_one_hour(site):
     await driver.leave()
 
 
+@pytest.mark.slow
 @visit(usual=6)
 async def test_pays_two_hours_by_bank_card(site):
     await site.car_park(bank=True)
@@ -85,12 +87,15 @@ async def test_sees_the_total_of_two_payments_on_one_receipt(site, bank):
 
 @pytest.mark.parametrize(
     ("pricing", "euros"),
-    [
-        ({"grace_s": 600}, 15),
-        ({"longest_s": 2 * HOUR}, 18),
-        ({"elements": {"step": HOUR}}, 18),
-        ({"elements": {"from_s": HOUR}}, 9),
-    ],
+    slow_after(
+        1,
+        [
+            ({"grace_s": 600}, 15),
+            ({"longest_s": 2 * HOUR}, 18),
+            ({"elements": {"step": HOUR}}, 18),
+            ({"elements": {"from_s": HOUR}}, 9),
+        ],
+    ),
     ids=["grace", "two hours at most", "started hours", "first hour free"],
 )
 @visit(usual=4)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.support.shares import slow_after
 from tests.visits.habit_stage import (
     Watch,
     alerts_of,
@@ -113,14 +114,14 @@ SHARING = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("name", SHARING)
+@pytest.mark.parametrize("name", slow_after(12, SHARING))
 @visit(usual=4, drivers=["ocpp16"])
 async def test_cars_get_their_shares(site, name):
     habit, more = SHARING[name]
     await check_shares(site, habit, **more)
 
 
-@pytest.mark.parametrize("habits", ["", "drops_while_suspended", "level_zero"])
+@pytest.mark.parametrize("habits", slow_after(1, ["drops_while_suspended", "", "level_zero"]))
 @visit(usual=4, drivers=["ocpp201"])
 async def test_cars_that_wake_slowly_get_their_shares(site, habits):
     await check_shares(site, having(habits), timer_s=8)

@@ -17,7 +17,7 @@ import pytest
 from tangleway.cli.example import examples_folder
 from tests.support.project import ON_CI
 
-pytestmark = pytest.mark.slow  # They have their own step in `.ci/run`.
+pytestmark = pytest.mark.slow
 
 WINDOWS_PYTHON = shlex.split(os.environ.get("WINDOWS_PYTHON", ""))
 
