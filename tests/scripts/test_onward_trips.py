@@ -118,3 +118,38 @@ def test_a_follower_pays_a_leader_without_a_place_on_the_way(goods, follower_km,
     assert driven_km(run) == follower_km
     assert [(sale["owner"], sale["paid"]) for sale in run.sales] == [("leader", 0.1)] * 2
     assert not run.warnings
+
+
+TOP_UP = {"step": "charge", "energy_wh": "1 kWh", "budget": "2"}
+STAY = {"step": "park", "duration_s": 600, "budget": "2", "within_m": 5_000}
+
+
+@pytest.mark.parametrize(
+    ("steps", "detour_m", "km"),
+    [
+        ([TOP_UP], 1_000, 1),
+        ([BUY], 1_000, 1),
+        ([STAY | {"near": "km2"}], 2_000, 2),
+        ([TOP_UP, drive(0)], 2_000, 2),
+        ([TOP_UP, drive(2)], 0, 2),
+        ([TOP_UP, STAY | {"near": "km2"}], 0, 2),
+    ],
+)
+def test_a_detour_has_only_the_distance_that_the_car_drives(steps, detour_m, km):
+    offers = []
+
+    def policy(offer, _conditions):
+        offers.append(offer)
+        return offer.price
+
+    hub = {"name": "hub", "place": "km1", "outlets": 1, "site_power_w": "22 kW"}
+    hourly = {"tariff": {"elements": [{"kind": "time", "price": "1"}]}}
+    tables = {
+        "charger": [hub | {"pricing": pricing()}],
+        "shop": [{"name": "lead", "place": "km1", "item": "slipstream", "price": "0.10"}],
+        "car_park": [{"name": "yard", "place": "km2", "bays": 1, "pricing": hourly}],
+    }
+
+    run = tw.simulate(road(2, 1, {"itinerary": steps, "policy": policy}, **tables))
+
+    assert (offers[0].detour_m, driven_km(run)) == (detour_m, km)

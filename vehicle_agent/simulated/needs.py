@@ -218,17 +218,6 @@ def ignored_step_keys(step: Step, battery: BatteryModel) -> Iterator[str]:
         yield "a charge with sells uses only the highest power of battery.curve: make it flat"
 
 
-def destination_after(itinerary: Sequence[Step], index: int, *, here: str) -> str:
-    """Return the next destination after a step of the itinerary, or `here` if there is none.
-
-    The detour to a charger or car park is computed with it.
-    """
-    for step in itinerary[index + 1 :]:
-        if isinstance(step, Drive):
-            return step.to
-    return here
-
-
 def departure_after(itinerary: Sequence[Step], index: int) -> float:
     """Return the earliest departure after a step, or 0 if no drive follows it. [simulated s]"""
     following = next(iter(itinerary[index + 1 :]), None)

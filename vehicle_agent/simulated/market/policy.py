@@ -56,7 +56,8 @@ class Offer(msgspec.Struct, frozen=True, kw_only=True):
     detour_s: float = 0.0
     """The additional driving time. [simulated s]"""
     detour_m: float = 0.0
-    """The additional distance that this offer causes, including the walk from a car park. [m]"""
+    """The additional distance on the way to the next destination, or without one the distance to
+    the seller. It includes the walk from a car park. [m]"""
     toll: int = 0
     """The tolls on the way to the seller, and on to the next destination. [base units]"""
 

@@ -25,12 +25,10 @@ class PurchaseRequest:
     """The place near which sellers are searched."""
     within_m: float
     """The largest distance from `near`, in a straight line. [m]"""
-    onward: str
-    """The car's next destination, to compute detours."""
+    onward: str | None
+    """The car's next destination, to compute detours and tolls; None if it plans no drive."""
     conditions: OfferConditions
     """The conditions for any offer."""
-    drives_on: bool = False
-    """Whether a drive to `onward` is planned, so that its tolls count."""
     overstay_s: float = 0
     """How much longer than booked the car will park. [simulated s]"""
     waits_until_s: float = -math.inf

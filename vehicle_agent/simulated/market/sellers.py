@@ -123,7 +123,7 @@ class NearbySellers:
             at_s = self._clock.story_s()
             way = chosen[here, place] = await choose_way(here, place, at_s=at_s)
             at_s += way.route.duration_s + request.needs.time_s
-            if request.drives_on and len(places) > 1:
+            if request.onward is not None and len(places) > 1:
                 with contextlib.suppress(InputError):
                     onward = await choose_way(place, request.onward, at_s=at_s)
                     chosen.setdefault((place, request.onward), onward)
@@ -137,14 +137,17 @@ class NearbySellers:
         chosen = self._chosen_ways.get((origin, destination))
         return chosen or Way(self._car.roads.route(origin, destination))
 
-    def detour(self, via: str, destination: str) -> tuple[float, float, int]:
+    def detour(self, via: str, destination: str | None) -> tuple[float, float, int]:
         """Return the added length [m] and time [simulated s] of a visit, and all its tolls."""
         there = self.way(self._car.place, via)
+        one_way = there.route.length_m, there.route.duration_s, there.toll
+        if destination is None:
+            return one_way
         try:
             onward = self.way(via, destination)
             direct = self._car.roads.route(self._car.place, destination)
-        except InputError:  # No road leads onwards, or none from here: count the whole distance.
-            return there.route.length_m, there.route.duration_s, there.toll
+        except InputError:  # No road leads onwards, or none from here.
+            return one_way
         return (
             max(0.0, there.route.length_m + onward.route.length_m - direct.length_m),
             max(0.0, there.route.duration_s + onward.route.duration_s - direct.duration_s),

@@ -66,7 +66,6 @@ class BuyStep:
             near=self._car.place,
             within_m=step.within_m,
             onward=self._context.next_destination,
-            drives_on=self._context.drives_on,
             conditions=OfferConditions(budget=await self._context.prepare_budget(step.budget)),
             limited_by=self._context.budget.limited_by,
         )

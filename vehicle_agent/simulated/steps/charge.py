@@ -145,7 +145,6 @@ class ChargeStep:
             near=self._car.place,
             within_m=step.within_m,
             onward=self._context.next_destination,
-            drives_on=self._context.drives_on,
             conditions=OfferConditions(
                 budget=await self._context.prepare_budget(budget), time_left_s=left_s
             ),

@@ -9,7 +9,7 @@ from vehicle_agent.budget import Budget, Expenses
 from vehicle_agent.errors import EmptyAccountError
 from vehicle_agent.settings import VehicleSettings
 from vehicle_agent.simulated.car import Car
-from vehicle_agent.simulated.needs import Drive, Itinerary, destination_after
+from vehicle_agent.simulated.needs import Drive, Itinerary, Park
 from vehicle_agent.simulated.node_outage import outlast_outage
 from vehicle_agent.simulated.progress import ProgressStore
 from vehicle_agent.simulated.steps.stays import wait_for_end
@@ -51,13 +51,14 @@ class StepContext:
         return self.settings.steps[now.step :] if now.chosen is None else (now.chosen, *now.queued)
 
     @property
-    def drives_on(self) -> bool:
-        """Whether one of the later steps is a drive."""
-        return any(isinstance(step, Drive) for step in self.steps_left[1:])
-
-    @property
-    def next_destination(self) -> str:
-        return destination_after(self.steps_left, 0, here=self.car.place)
+    def next_destination(self) -> str | None:
+        """Where the car will drive or park after this step; None if no later step says so."""
+        for step in self.steps_left[1:]:
+            if isinstance(step, Drive):
+                return step.to
+            if isinstance(step, Park) and step.near:
+                return step.near
+        return None
 
     async def prepare_budget(self, wanted: int) -> int:
         """Wait for the node, then return how much of a sum may be spent. [base units]

@@ -146,7 +146,6 @@ class ParkStep:
             near=step.near or self._car.place,
             within_m=step.within_m,
             onward=self._context.next_destination,
-            drives_on=self._context.drives_on,
             conditions=OfferConditions(budget=await self._context.prepare_budget(budget)),
             limited_by=self._context.budget.limited_by,
             overstay_s=0 if booked_s < left_s else step.overstay_s,
