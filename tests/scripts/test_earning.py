@@ -10,10 +10,12 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import tangleway as tw
+from scenarios.schema.demo_keys import demo_key
 from tangleway.cli.example import examples_folder
 from tangleway.runtime import SaleHistory
 from tangleway.runtime.sessions import sale_history
-from tests.support.depot import depot, pricing, van
+from tangleway.wallet import encode_address
+from tests.support.depot import depot, outlets, pricing, read, van
 from tests.support.project import ROOT
 
 BUY = {"step": "buy", "item": "wash", "budget": "3"}
@@ -91,6 +93,80 @@ def test_a_full_car_park_looks_full():
     for hour, occupancy in seen.items():
         stays = (min(it["end_h"], hour) - max(it["start_h"], hour - 1) for it in run.sales)
         assert occupancy == pytest.approx(sum(max(0, each) for each in stays) / 2, abs=0.005)
+
+
+def once_a_day(request):
+    return 0 if any(sale.address == request.address for sale in request.sales(request.at_s)) else 2
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(
+    ("hook", "fault", "tolls"),
+    [
+        (once_a_day, [], [2, 0, 0, 0, 2]),
+        (None, [{"kill": "gate", "at_s": "09:30", "away_s": 60}], [2, 2, 1, 0, 2]),
+    ],
+    ids=["once a day", "the guide's cap, across a restart"],
+)
+def test_a_gate_caps_what_each_account_pays_in_a_day(hook, fault, tolls):
+    places = {"west": [0, 0], "ring": [2_500, 9_000], "east": [5_000, 0]}
+    trips = [
+        {"step": "drive", "to": ("east", "west")[number % 2], "depart_s": at}
+        for number, at in enumerate(["08:00", "09:00", "10:00", "11:00", "01:00"])
+    ]
+    prices = {"classes": {"car": "2"}, "hook": hook or run_guide("def capped_toll")["capped_toll"]}
+    scenario = town(
+        {"name": "car", "count": 2, "place": "west", "policy": "fastest", "itinerary": trips},
+        place=[{"name": name, "position_m": at} for name, at in places.items()],
+        road=[{"ends": ends} for ends in (["west", "east"], ["west", "ring"], ["ring", "east"])],
+        toll_gate=[{"name": "gate", "road": ["west", "east"], "at_m": 2_500, "pricing": prices}],
+        fault=fault,
+    )
+
+    run = tw.simulate(scenario)
+
+    assert {step["km"] for step in run.steps} == {5}
+    assert [round(step["paid"], 2) for step in run.steps] == tolls * 2
+
+
+def test_a_shop_rewards_only_the_buyer_who_has_come_before():
+    class Loyal(tw.Seller):
+        item = "wash"
+
+        def quote(self, request):
+            return 1 if any(each.address == request.address for each in request.sales(3600)) else 2
+
+    cars = [
+        {"name": "a", "itinerary": [BUY] * 2},
+        {"name": "b", "starts_s": 600, "itinerary": [BUY]},
+    ]
+
+    run = tw.simulate(town(*cars, shop=[shop(seller=Loyal)]))
+
+    assert [step["paid"] for step in run.steps] == [2, 1, 2]
+
+
+@pytest.mark.heavy
+def test_a_kiosks_sales_match_no_buyer():
+    seen = []
+
+    def price(request):
+        seen[:] = request.sales(86_400)
+
+    cars = [
+        van(name, step={"energy_wh": "1 kWh"}, starts_s=900 * n) for n, name in enumerate("abc")
+    ]
+    town = depot(*cars, outlets=outlets(7, 7, 7), pricing=pricing(hook=price))
+    scenario = read(depot(*cars)).story
+    a, b = (
+        encode_address(demo_key(scenario, name).public_key, network=scenario.network.name)
+        for name in "ab"
+    )
+    town["charger"][0]["pricing"]["kiosks"] = [a]
+
+    tw.simulate(town)
+
+    assert [sale.address for sale in seen] == ["", b]
 
 
 @pytest.mark.parametrize("seconds", [-1, 1e9, float("nan"), "1 h", dt.timedelta(hours=1)])
