@@ -178,6 +178,21 @@ def test_single_phase_cars_share_the_wire_of_their_wallboxes(rotations, kwh):
     assert sum(step["kwh"] for step in steps) == pytest.approx(kwh, rel=0.01)
 
 
+@pytest.mark.parametrize(("site_kw", "kwh", "is_warned"), [(22, 12, True), (44, 22, False)])
+def test_a_study_warns_if_the_reserve_on_other_wires_limits_cars(site_kw, kwh, is_warned, recwarn):
+    rotated = [
+        {"name": each, "power_w_max": "22 kW", "phase_rotation": each}
+        for each in ("RST", "STR", "TRS")
+    ]
+    cars = {"car.count": 3, "car.phases": 1, "step.leaves_s": "09:00"}
+    site = {"site.outlets": rotated, "site.site_power_w": 1_000 * site_kw}
+
+    steps = tw.simulate(scenario(cars | site)).steps
+
+    assert sum(step["kwh"] for step in steps) == pytest.approx(kwh, rel=0.01)
+    assert ["on the other wires" in str(each.message) for each in recwarn] == [True] * is_warned
+
+
 def test_the_command_shows_doubts_and_alerts(tmp_path):
     file = tmp_path / "story.toml"
     file.write_text(dump(scenario({"top.title": "A town", "car.funds": 100})))
