@@ -13,8 +13,13 @@ from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 SKIPPED_EVENT = "a step is left out"
 """The `event` in a log of a step that a vehicle gave up. Unlike its `text`, it never changes."""
 
-REPEATED_MIN = 50
-"""A step that is given up so often is the likely reason why a scenario does not end."""
+REPEATED_MIN = 3
+"""A function that keeps choosing a step that was given up so often is the likely reason why a
+scenario does not end."""
+
+STILL_REPEATED_H = 6
+"""How long ago that step may last have been given up: twice a car's longest pause between tries.
+[simulated h]"""
 
 LINES_MAX = 10
 """Maximum number of steps that a terminal shows, because a city has a thousand vehicles."""
@@ -71,11 +76,12 @@ def steps_given_up(count: int) -> str:
     return f"{count:,} {'step was' if count == 1 else 'steps were'} given up"
 
 
-def most_repeated(steps: Sequence[SkippedStep]) -> str:
-    """Return a sentence on the step that a vehicle has given up again and again, if any has."""
-    for (vehicle, kind), count in Counter((it.vehicle, it.kind) for it in steps).most_common(1):
-        if count >= REPEATED_MIN:
-            last = next(it for it in reversed(steps) if (it.vehicle, it.kind) == (vehicle, kind))
+def most_repeated(steps: Sequence[SkippedStep], *, end_hour: float) -> str:
+    """Return a sentence on the step that a vehicle has given up again and again until the end."""
+    latest = {(each.vehicle, each.kind): each for each in steps}
+    for (vehicle, kind), count in Counter((it.vehicle, it.kind) for it in steps).most_common():
+        last = latest[vehicle, kind]
+        if count >= REPEATED_MIN and last.hour >= end_hour - STILL_REPEATED_H:
             return f"{vehicle} gave up the step {kind} {count:,} times ({last.reason})"
     return ""
 

@@ -118,6 +118,18 @@ def test_a_repeated_refusal_is_slowed_down_and_named_first():
     assert hours[-1] - hours[-2] == pytest.approx(3, abs=0.02)
 
 
+def test_a_function_that_repeats_an_unaffordable_parking_step_is_told_that_reason():
+    park = {"step": "park", "duration_s": "1 h", "budget": "0.50"}
+    hourly = {"tariff": {"elements": [{"kind": "time", "price": "2"}]}}
+    kerb = {"name": "kerb", "place": "yard", "bays": 1, "pricing": hourly}
+    scenario = town({"itinerary": lambda _: park}, charger=[], car_park=[kerb], time_limit_s=30)
+
+    with pytest.raises(CheckFailedError, match=r"park \d+ times \(.*the budget is 0.5") as caught:
+        tw.simulate(scenario)
+
+    assert "time_limit_s" not in str(caught.value)
+
+
 def test_a_car_can_wait_for_a_lower_price():
     class Cheaper(tw.Seller):
         item = "wash"
