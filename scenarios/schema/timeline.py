@@ -72,7 +72,7 @@ def spell_times(scenario: Table) -> dict[str, object]:
                 if at_s == begins_s - begins_s % S_PER_MINUTE:  # "08:00" in a run from 08:00:30.
                     at_s = begins_s
                 after_s = earliest_s + (at_s - begins_s - earliest_s) % S_PER_DAY
-                if has_just_passed(after_s - earliest_s):
+                if has_just_passed(after_s - earliest_s, now_s=begins_s + earliest_s):
                     passed[moment.path] = moment.value
             elif (local := local_time(moment.value, zone)) is not None:
                 after_s = int((local - midnight).total_seconds()) - begins_s

@@ -60,7 +60,7 @@ def checked_scenario(
             NAMED_FUNCTIONS.add(value.partition(":")[2])
         return os.fspath(value) if isinstance(value, os.PathLike) else value
 
-    path = Path("story")
+    path = Path("scenario")
     if not isinstance(scenario, Mapping):
         path = scenarios.find_scenario(os.fspath(scenario))
         scenario = file_table(path)

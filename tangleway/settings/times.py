@@ -16,9 +16,14 @@ JUST_PASSED_S = 2 * S_PER_HOUR
 """A time of day that passed less than this ago was probably missed, and does not mean tomorrow."""
 
 
-def has_just_passed(wait_s: float) -> bool:
-    """Return whether a time of day that comes again after this wait has probably been missed."""
-    return wait_s > S_PER_DAY - JUST_PASSED_S
+def has_just_passed(wait_s: float, *, now_s: float) -> bool:
+    """Return whether a time of day that comes again after this wait has probably been missed.
+
+    Args:
+        now_s: When the wait begins, from any midnight.
+    """
+    is_tomorrow = now_s % S_PER_DAY + wait_s >= S_PER_DAY
+    return is_tomorrow and wait_s > S_PER_DAY - JUST_PASSED_S
 
 
 def day_s(value: object) -> int | None:

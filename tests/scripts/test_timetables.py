@@ -7,7 +7,7 @@ import pytest
 
 import tangleway as tw
 from ledger_core import InputError
-from tests.support.depot import depot, read, van
+from tests.support.depot import depot, outlets, pricing, read, van
 
 
 def line(*departures, as_function=False, begins_at="2026-06-01 08:00", **keys):
@@ -96,6 +96,18 @@ def test_other_times_in_a_list_have_no_warning(town):
     assert read(town).settings_warnings == ()
 
 
+@pytest.mark.parametrize("as_function", [False, True], ids=["list", "function"])
+def test_the_end_of_the_first_day_has_no_warning(as_function):
+    run = tw.simulate(line("23:59", as_function=as_function, begins_at="00:00"))
+
+    assert (run.steps[0]["start_h"], run.warnings) == (pytest.approx(24 - 1 / 60, abs=0.001), ())
+
+
+def test_an_error_in_a_table_names_the_scenario():
+    with pytest.raises(InputError, match=r"^scenario: "):
+        read(line("25:00"))
+
+
 @pytest.mark.parametrize("begins_at", ["08:00", "2026-06-02 08:00"])
 def test_a_functions_date_must_be_within_the_scenario(begins_at):
     with pytest.raises(InputError, match="give begins_at a date"):
@@ -128,3 +140,25 @@ def test_a_functions_step_warns_of_a_key_without_effect():
 
     with pytest.warns(UserWarning, match="van: stays_s has no effect"):
         tw.simulate(depot(van(itinerary=lambda car: None if car.step else step)))
+
+
+def test_cars_that_leave_when_full_pass_on_their_outlet_and_keep_their_departure():
+    def car(name, kwh, leaves, starts):
+        step = {"energy_wh": 1_000 * kwh, "leaves_s": leaves, "leaves_when_full": True}
+        return van(name, step=step, starts_s=starts)
+
+    cars = [
+        car("full", 11, "12:00", "08:00"),
+        car("short", 22, "10:00", "08:10"),
+        car("unserved", 11, "09:30", "08:20"),
+    ]
+    cheap_later = [{"from_hour": 11, "until_hour": 12, "percent": 25}]
+    prices = pricing({"kind": "parking_time", "price": "3"}, follows_clock=True, hours=cheap_later)
+
+    run = tw.simulate(depot(*cars, outlets=outlets(11), pricing=prices))
+
+    assert {row["vehicle"]: (row["end_h"], row["kwh"], row["paid"]) for row in run.steps} == {
+        "full": pytest.approx((9, 11, 4.4), rel=0.02),
+        "short": pytest.approx((10, 11, 4.4), rel=0.02),
+        "unserved": pytest.approx((9.5, 0, 0), rel=0.02),
+    }

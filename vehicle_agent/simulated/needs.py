@@ -83,6 +83,8 @@ class Charge(
     leaves_s: StorySeconds | None = None
     """The departure. Until then the car waits for an outlet and keeps it, full or not; then it goes
     with what it has. [simulated s]"""
+    leaves_when_full: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether the car leaves before `leaves_s` if it has its energy. It then charges at once."""
     stays_s: StorySeconds = 0
     """How long the car keeps its outlet at least, if it has no `leaves_s`. With a long stay,
     charging can wait for the sun or for cheap hours. [simulated s]"""
@@ -96,6 +98,8 @@ class Charge(
     def __post_init__(self) -> None:
         if self.sells and self.leaves_s is None:
             raise ValueError("a charge with sells needs leaves_s")
+        if self.leaves_when_full and (self.sells or self.stays_s):
+            raise ValueError("a charge with sells or stays_s stays: delete leaves_when_full")
         if (self.to_percent is None) == (self.energy_wh is None):
             raise ValueError("a charge needs either to_percent or energy_wh")
 

@@ -179,7 +179,7 @@ class OwnItinerary:
         """Return the moment that a time of day or a date names; else None. [simulated s]"""
         if (at_s := day_s(value)) is not None:
             minute_s = earliest_s // S_PER_MINUTE * S_PER_MINUTE
-            if has_just_passed(wait_s := (at_s - minute_s) % S_PER_DAY):
+            if has_just_passed(wait_s := (at_s - minute_s) % S_PER_DAY, now_s=minute_s):
                 self._car.alerts[f"passed {key}"] = (
                     f"its itinerary function returned {key} = {value} shortly after that time, so"
                     " it means the next day: write the time with its date"

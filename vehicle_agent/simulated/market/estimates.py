@@ -104,12 +104,14 @@ class OfferEstimator:
             needs = msgspec.structs.replace(needs, phases=msgspec.UNSET)
         power_w = expected_power_w(terms, needs) or battery.model.power_w_max
         stay_s = request.car.stays_s if request.car else 0
+        if not (math.isinf(request.leaves_s) or request.leaves_when_full):
+            stay_s = round(request.leaves_s - arrives_s)
         accepts_ready_by = advert.details.get("ready_by", terms.tariff.schedule is not None)
         usage = expected_charge(
             terms,
             needs,
             battery_s=math.ceil(battery.time_to_charge_s(needs.energy_wh, power_w_limit=power_w)),
-            stay_s=stay_s if math.isinf(request.leaves_s) else round(request.leaves_s - arrives_s),
+            stay_s=stay_s,
             free_s=round(request.ready_by_s - arrives_s) if accepts_ready_by else 0,
         )
         return msgspec.structs.replace(usage, reserved_s=reserved_s)

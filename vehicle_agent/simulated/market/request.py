@@ -54,6 +54,8 @@ class PurchaseRequest:
     """The visit whose earlier agreements have delivered a part of the charge, if any."""
     leaves_s: float = math.inf
     """When the car stops asking, however patient its driver is. [simulated s]"""
+    leaves_when_full: bool = False
+    """Whether a full car leaves before `leaves_s`."""
     car: CarDetails | None = None
     """What sellers learn about the car's stay."""
 

@@ -156,6 +156,7 @@ class ChargeStep:
             ready_by_now=ready_by_now if is_new_stay and stay_s else None,
             rest_of=visit if visit.energy_wh else None,
             leaves_s=math.inf if step.leaves_s is None else step.leaves_s,
+            leaves_when_full=bool(step.leaves_when_full),
             car=CarDetails(
                 queues=True,
                 stays_s=math.ceil(stay_s) if is_new_stay else 0,

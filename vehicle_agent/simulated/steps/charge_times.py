@@ -29,6 +29,8 @@ class ChargeTimes:
 
     def stay_left_s(self, step: Charge) -> float:
         """Return how much longer a car stays; `stays_s` counts from plugging in. [simulated s]"""
+        if step.leaves_when_full:
+            return 0.0
         now_s, visit = self._clock.story_s(), self._progress.visit
         if step.leaves_s is not None:
             return max(0.0, step.leaves_s - now_s)
@@ -39,6 +41,8 @@ class ChargeTimes:
 
     def unplugs_s(self, step: Charge) -> float:
         """Return when a charged car departs; never after a last step without time. [simulated s]"""
+        if step.leaves_when_full:
+            return self._clock.story_s()
         if step.leaves_s is not None:
             return step.leaves_s
         if step.stays_s:
