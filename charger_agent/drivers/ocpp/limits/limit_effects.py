@@ -37,6 +37,9 @@ FLOWS_W = 100
 """The lowest power that counts as charging, even for an almost full car; less only supplies its
 electronics. [W]"""
 
+STARTS_A = 10
+"""The current with which all cars start. One that rests below it may only lack a higher limit."""
+
 VOLTAGE_SHARE = 30
 """A limit in amperes of direct current is sent again when the voltage has changed by one part in
 this number."""
@@ -68,6 +71,9 @@ class LimitEffects:
     fresh value stays above it, or if no power flows while the station reports that it withholds it.
     When the meter agrees, the usual way is tested again, and the other one is saved only if that
     fails again. So a late station, meter or car changes nothing.
+
+    A station that drops limits while its car rests reports nothing wrong. So a higher limit that
+    does not wake a car from a low one is sent once in the next way, too.
 
     Args:
         send_again: Sends the limit once more, in the present way.
@@ -102,6 +108,8 @@ class LimitEffects:
         self._disagreed_since_us = 0  # the start of what the present search is for
         self._comparison: _Comparison | None = None
         self._has_failed_again = False  # whether the usual way has failed its second test
+        self._flowing_w = 0  # the limit with which the car has last taken power
+        self._resting_w: int | None = None  # the limit that a resting car has surely been offered
 
     @property
     def needs_values(self) -> bool:
@@ -111,7 +119,8 @@ class LimitEffects:
     @property
     def is_settled(self) -> bool:
         """Whether `check` has nothing to do until the station's next message."""
-        return not self.needs_values and self._seen_resume_us == self._connector.state.resumed_at_us
+        has_seen_resume = self._seen_resume_us == self._connector.state.resumed_at_us
+        return has_seen_resume and not (self.needs_values or self._may_lack_higher_limit)
 
     @property
     def is_start_delayed(self) -> bool:
@@ -134,6 +143,12 @@ class LimitEffects:
             self._delayed_since_us = self._delayed_since_us or self._clock.now_us()
         if not self._station.takes_limits:
             return
+        if not connector.is_car_resting:
+            self._resting_w = None
+        elif self._resting_w is None:
+            self._resting_w = min(connector.allowed_w, self._flowing_w or connector.allowed_w)
+        if not connector.state.draws_no_power:
+            self._flowing_w = connector.allowed_w
 
         has_resumed = seen_us != connector.state.resumed_at_us
         if self._has_voltage_drifted or (has_resumed and self._may_have_lost_limit):
@@ -142,6 +157,8 @@ class LimitEffects:
             await self._correct_excess()
         elif self._detect_withheld_power():
             await self._send_in_next_way(is_excess=False)
+        elif self._may_lack_higher_limit:
+            await self._repeat_unanswered_rise()
         elif self._is_repeat_due:
             self._sent_at_us = self._clock.now_us()
             await self._send_again()
@@ -248,6 +265,22 @@ class LimitEffects:
         if known.is_way_proven and not (self._comparison or self._disagreed_since_us):
             withheld_s = max(withheld_s, DELAY_MAX_S)  # Its way has worked, so it may be late.
         return seen_us - since_us > withheld_s * US_PER_S
+
+    @property
+    def _may_lack_higher_limit(self) -> bool:
+        """Whether a car rests at a low limit, and the station may have dropped a higher one."""
+        connector, resting_w = self._connector, self._resting_w
+        if resting_w is None or resting_w >= STARTS_A * connector.ampere_w:
+            return False
+        has_next_way = self._limits.profiles.sets_default
+        return has_next_way and connector.is_car_resting and connector.allowed_w > resting_w
+
+    async def _repeat_unanswered_rise(self) -> None:
+        """Send a higher limit in the next way and then as before: a full car changes no form."""
+        connector = self._connector
+        if self._clock.now_us() - connector.power_changed_at_us > DISAGREES_S * US_PER_S:
+            self._resting_w = connector.allowed_w
+            await self._limits.test_way(connector, self._limits.profiles.way_of(connector))
 
     @property
     def _does_power_flow(self) -> bool:
