@@ -151,6 +151,11 @@ class OutletMeter:
         """The value of the driver's register up to which energy is billed. [Wh]"""
         return self.to_driver_wh(self.energy_wh)
 
+    @property
+    def counted_wh(self) -> int:
+        """The latest plausible value of the driver's register. [Wh]"""
+        return self.to_driver_wh(self._raw_wh)
+
     def to_driver_wh(self, billed_wh: int) -> int:
         """Convert a value of the billed register to one of the driver's register. [Wh]"""
         return billed_wh - self._offset_wh
@@ -332,7 +337,7 @@ class OutletMeter:
     @property
     def _step_wh(self) -> int:
         """The register's step: 1000 if all values are multiples of 1000, otherwise 100. [Wh]"""
-        values_wh = (self._driver_opening_wh, self.to_driver_wh(self._raw_wh))
+        values_wh = (self._driver_opening_wh, self.counted_wh)
         for step_wh in STEPS_WH:
             if min(values_wh) > 0 and not any(value_wh % step_wh for value_wh in values_wh):
                 return step_wh

@@ -23,14 +23,28 @@ class OutletLoad(NamedTuple):
     """The current of the busiest phase; None if it is unknown. [A]"""
 
 
+class RegisterValue(NamedTuple):
+    """A value of an outlet's energy register, for the outlet's account."""
+
+    energy_wh: float
+    transaction: str = ""
+    """The transaction without a sale that ends with this value, if there is one."""
+    ended_at_us: int = 0
+    """When that transaction has ended. [µs since 1970]"""
+    is_guests: bool = False
+    """Whether a guest has taken the energy up to this value, so that a back end bills it."""
+    follows_wh: float | None = None
+    """For a value that newer ones have overtaken: up to where these have covered it. [Wh]"""
+
+
 class UnsoldEnergy(NamedTuple):
     """Energy that an outlet has delivered without a sale."""
 
     transaction: str
-    """Empty if it has flowed outside of any transaction."""
+    """The latest transaction in which it has flowed; empty if none is known."""
     energy_wh: int
     ended_at_us: int
-    """When the transaction has ended. [µs since 1970]"""
+    """When that has ended, or else when the energy was recorded. [µs since 1970]"""
 
 
 class OverbilledEnergy(NamedTuple):
@@ -83,8 +97,12 @@ class StationOutlet(Protocol):
         """The most that a limit allows after `STEP_DOWN_S`; None if limits stay. [W]"""
 
     @property
+    def register_values(self) -> deque[RegisterValue]:
+        """The register's values, with or without a sale; the outlet's account removes them."""
+
+    @property
     def unsold_energy(self) -> deque[UnsoldEnergy]:
-        """The latest transactions without a sale; their reader removes them."""
+        """What the outlet's account has recorded as unsold; its reader removes it."""
 
     @property
     def has_unsold_transaction(self) -> bool:

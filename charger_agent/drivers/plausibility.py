@@ -139,6 +139,8 @@ class PlausibleRegister:
         self._raw_since_s = 0.0  # when the raw value last changed
         # The raw value before the meter's latest restart. If it returns, that was a wrong value.
         self._fell_from_wh: float | None = None
+        # The latest step that was refused twice, and its time. It may be taken back, too.
+        self._skipped_wh = self._skipped_s = 0.0
 
         self.energy_wh = 0
         """The register's value, which never decreases. [Wh]"""
@@ -237,6 +239,9 @@ class PlausibleRegister:
             from_wh, self._fell_from_wh = 0.0, from_wh
         elif self._has_old_value_again(raw_wh, raw_wh - from_wh, within_s=within_s):
             from_wh, self._fell_from_wh = self._fell_from_wh or 0.0, None
+        elif self._takes_back_skipped_step(raw_wh, from_wh, within_s=within_s):
+            from_wh, within_s = from_wh - self._skipped_wh, within_s + self._skipped_s
+            self._skipped_wh = 0.0
 
         if objection := self._judge.objection(from_wh, raw_wh, within_s=within_s):
             raise DriverImplausibleError(objection)
@@ -262,7 +267,10 @@ class PlausibleRegister:
         try:
             return self.take(raw_wh, at_s=at_s, has_restarted=has_restarted)
         except DriverImplausibleError:
+            self._skipped_wh = raw_wh - (self._raw_wh or 0.0)
+            self._skipped_s, pending_wh = at_s - self._raw_since_s, self._backlog.energy_wh
             self.begin(raw_wh, at_s=at_s)
+            self._backlog.energy_wh = pending_wh
             raise
 
     def may_have_begun_anew(self, raw_wh: float, *, at_s: float) -> bool:
@@ -281,6 +289,13 @@ class PlausibleRegister:
         if self._fell_from_wh is None or step_wh <= possible_wh + 1:
             return False
         return 0 <= raw_wh - self._fell_from_wh <= possible_wh + COARSE_WH
+
+    def _takes_back_skipped_step(self, raw_wh: float, from_wh: float, *, within_s: float) -> bool:
+        """Return whether an impossible step only ends a series of wrong values."""
+        if not self._skipped_wh or not self._judge.objection(from_wh, raw_wh, within_s=within_s):
+            return False
+        right_wh, within_s = from_wh - self._skipped_wh, within_s + self._skipped_s
+        return not self._judge.objection(right_wh, raw_wh, within_s=within_s)
 
     def _mean_w(self, step_wh: float, elapsed_s: float) -> int:
         if elapsed_s <= 0:

@@ -192,6 +192,8 @@ class ChargingSeller(BaseSeller):
             places=self._places,
             handle_status=self._handle_status,
         )
+        self.energy = self._parts.energy
+        """Where each outlet's energy has gone."""
         self._outlet_watch = OutletWatch(
             settings,
             ports,
@@ -392,6 +394,7 @@ class ChargingSeller(BaseSeller):
             return
 
         visit, had_outlet = delivery.visit, delivery.visit.has_outlet
+        self.energy.record_sale(visit)
         self._offers.start_fees.record_sale(terms, visit.meter.delivered_wh)
         try:
             if had_outlet and not visit.meter.has_delivered:  # No start has used the reservation.
@@ -442,6 +445,8 @@ class ChargingSeller(BaseSeller):
             if outlet.state is not PlaceState.OCCUPIED:
                 await self.power.watch_unsold(name, status)
             await self._record_cable(outlet, status)
+            if outlet.state is not PlaceState.OCCUPIED:
+                await self.energy.watch(name, status, has_sale=lambda: self._has_sale(name))
         if outlet.state is not PlaceState.OCCUPIED:
             await catch_up(driver, self._parts.pending_commands[name], self._ports)
 
@@ -528,6 +533,9 @@ class ChargingSeller(BaseSeller):
     def _visits(self) -> list[ChargingVisit]:
         """The state of each sale that uses an outlet."""
         return [each.visit for each in self._deliveries.values() if each.visit.has_outlet]
+
+    def _has_sale(self, name: str) -> bool:
+        return any(each.visit.outlet.name == name for each in self._deliveries.values())
 
     def _sees_no_car(self, name: str) -> bool:
         outlet = self.site.outlets.get(name)  # It may have been removed since the sale began.

@@ -66,7 +66,7 @@ class QuarterLog:
         self._running_wh -= delivered_wh(sale)
 
     def add_unsold(self, energy_wh: int) -> None:
-        """Count energy that a station has delivered without a sale."""
+        """Count energy that an outlet has delivered without a sale."""
         self._unsold_wh += energy_wh
 
     def sample(self, outlets: Sequence[OutletView]) -> None:

@@ -146,9 +146,18 @@ class LostStops:
             excess_wh = round(billed.until_wh - stop_wh)
             self._overbilled.put_nowait(OverbilledEnergy(billed.token, excess_wh))
         else:
-            connector.sold_until_wh.append((transaction, billed.until_wh))
-            self._station.unsold.record_energy(
-                connector, transaction, start_wh=None, stop_wh=stop_wh, dated_us=dated_us
+            # The next transaction's start usually contains the energy that this one has added.
+            is_latest = [*connector.sold_transactions][-1:] in ([], [transaction])
+            follows_wh = None
+            if connector.transaction is not None or not is_latest:
+                follows_wh = max(billed.until_wh, connector.meter.start_wh or 0)
+            self._station.unsold.report_end(
+                connector,
+                transaction,
+                start_wh=None,
+                stop_wh=stop_wh,
+                dated_us=dated_us,
+                follows_wh=follows_wh,
             )
         return True
 

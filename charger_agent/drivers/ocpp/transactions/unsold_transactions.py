@@ -21,7 +21,7 @@ from charger_agent.drivers.ocpp.limits.power_limits import StationLimits
 from charger_agent.drivers.ocpp.transactions.self_starts import SWITCH_OFF
 from charger_agent.drivers.ocpp.transactions.sessions import GuestTransaction, StationTransaction
 from charger_agent.errors import StartRefusedError
-from charger_agent.station_outlet import UnsoldEnergy
+from charger_agent.station_outlet import RegisterValue
 from tangleway.runtime import DriverRefusedError, DriverSilentError
 
 END_BY_ITSELF_S = 3.0
@@ -57,6 +57,10 @@ class _Station(Protocol):
     connection: StationConnection
     connectors: dict[int, Connector]
     limits: StationLimits
+
+    @property
+    def proxy(self) -> object | None:
+        """The link to the operator's own back end, if there is one."""
 
     @property
     def takes_limits(self) -> bool:
@@ -166,7 +170,7 @@ class UnsoldTransactions:
             transaction not in sold and not is_over and await self._station.is_running(transaction)
         )
 
-    def record_energy(
+    def report_end(
         self,
         connector: Connector,
         transaction: str,
@@ -174,22 +178,30 @@ class UnsoldTransactions:
         start_wh: float | None,
         stop_wh: float | None,
         dated_us: int | None,
+        follows_wh: float | None = None,
     ) -> None:
-        """Keep for staff what an ended transaction has delivered outside of any sale.
+        """Give the outlet's account the register at the end of a transaction without a session.
 
         Args:
-            start_wh: The register at its start; None if others may have billed it. [Wh]
+            start_wh: The register at its start, if that is known. [Wh]
             dated_us: Its end by the station's clock. [µs since 1970]
+            follows_wh: See `RegisterValue`.
         """
-        start_wh = dict(connector.sold_until_wh).get(transaction, start_wh)
-        if start_wh is None or stop_wh is None or not 1 <= stop_wh - start_wh <= BATTERY_WH_MAX:
+        if not stop_wh:
             return
+        is_guests = self.is_guests(connector, transaction)
+        if connector.transaction is None:  # Otherwise this end is late, and its start is covered.
+            connector.meter.add_to_account(start_wh, is_guests=is_guests)
         ended_at_us = self._clock.now_us() - self._station.connection.waited_us(dated_us)
-        unsold = UnsoldEnergy(transaction, round(stop_wh - start_wh), ended_at_us)
-        connector.unsold_energy.append(unsold)
-        self._log.warning(
-            "energy has flowed without a sale", id=transaction, energy_wh=unsold.energy_wh
-        )
+        value = RegisterValue(stop_wh, transaction, ended_at_us, is_guests, follows_wh)
+        connector.meter.values.append(value)
+        connector.has_news.set()
+
+    def is_guests(self, connector: Connector, transaction: str) -> bool:
+        """Return whether a back end bills a transaction; without one, what flows now."""
+        if not transaction or self._station.proxy is None:
+            return connector.serves_back_end
+        return transaction not in connector.sold_transactions
 
     # --- free charging
 

@@ -1,0 +1,68 @@
+"""Compares an outlet's energy register with its measured power, in both directions.
+
+The register is what is billed, and the site cannot know which of the two is wrong. So a
+disagreement ends no sale: it only raises an alert. A register that stands still is another matter,
+see `OutletMeter`.
+"""
+
+import math
+
+from ledger_core.units import S_PER_HOUR
+
+LAG_S = 95.0
+"""How far a meter's power and its register may be apart in time: it may be read once a minute, and
+its power may be 30 s older. A register that has stood still for longer is not compared. [s]"""
+
+TOLERANCE = 0.2
+"""The part of the energy by which a healthy register and its power may differ."""
+
+AGREES_S = 900.0
+"""After this much charging time, a comparison that has found nothing withdraws the alert. [s]"""
+
+
+class RegisterCheck:
+    """The comparison at one outlet. Times are simulated seconds."""
+
+    def __init__(self) -> None:
+        self.alert = ""
+        """The latest disagreement, for staff; empty if there is none."""
+        self._at_s, self._power_w = -math.inf, 0
+        self.begin_again()
+
+    def begin_again(self) -> None:
+        """Drop the energy that was compared so far, but keep the alert."""
+        self._by_register_wh = self._by_power_wh = 0.0
+        self._highest_w = 0
+        self._rose_at_s, self._disagrees_since_s = -math.inf, math.inf
+
+    def add(self, rise_wh: float, power_w: int, *, at_s: float) -> None:
+        """Process the register's rise since the last call, and the power that is measured now."""
+        if at_s - self._rose_at_s > LAG_S:
+            self.begin_again()
+        else:
+            self._by_power_wh += (self._power_w + power_w) / 2 * (at_s - self._at_s) / S_PER_HOUR
+            self._by_register_wh += rise_wh
+            self._highest_w = max(self._highest_w, power_w)
+        self._at_s, self._power_w = at_s, power_w
+        if rise_wh:
+            self._rose_at_s = at_s
+            self._compare(at_s)
+
+    def _compare(self, at_s: float) -> None:
+        counted_wh, expected_wh = self._by_register_wh, self._by_power_wh
+        allowed_wh = TOLERANCE * expected_wh + self._highest_w * LAG_S / S_PER_HOUR
+        is_complete = expected_wh >= self._highest_w * AGREES_S / S_PER_HOUR > 0
+        if not expected_wh or abs(counted_wh - expected_wh) <= allowed_wh:
+            self._disagrees_since_s = math.inf
+            if is_complete:
+                self.alert = ""
+                self.begin_again()
+            return
+
+        self._disagrees_since_s = min(self._disagrees_since_s, at_s)
+        if at_s - self._disagrees_since_s > LAG_S:  # By now, a late power would have caught up.
+            self.alert = self.alert or (
+                f"its meter has counted {counted_wh:.0f} Wh, but its power shows {expected_wh:.0f}"
+                " Wh, so bills may be wrong: have the meter and its units checked"
+            )
+            self.begin_again()

@@ -1,0 +1,55 @@
+"""Keeps the energy accounts of a site's outlets in the file of its journal."""
+
+from sqlalchemy import select
+from sqlmodel import Field
+
+from charger_agent.sale.energy_accounts import SavedAccount
+from charger_agent.staff.events import StaffRow
+from charger_agent.staff.running_site import RunningSite
+
+
+class AccountRow(StaffRow, table=True):
+    """The `SavedAccount` of an outlet."""
+
+    __tablename__ = "site_energy_account"
+
+    outlet: str = Field(primary_key=True)
+    register_wh: float
+    skipped_wh: float
+    moved_at_us: int
+    balance_wh: float
+    dialogue: bytes
+    billed_wh: int
+
+
+ACCOUNTS = StaffRow.metadata.tables["site_energy_account"]
+
+
+class StoredAccounts:
+    """Loads and saves the accounts. Save them in one commit with the events of their records."""
+
+    def __init__(self, site: RunningSite) -> None:
+        self._journal = site.journal
+        self._accounts = site.seller.energy.by_outlet
+
+    async def open(self) -> None:
+        """Continue the accounts of the last run."""
+        query = select(ACCOUNTS)
+        for name, *values in await self._journal.transact(lambda file: file.execute(query).all()):
+            if account := self._accounts.get(name):
+                account.restore(SavedAccount(*values))
+
+    @property
+    def is_due(self) -> bool:
+        return not all(each.is_saved for each in self._accounts.values())
+
+    async def save(self) -> None:
+        """Store the accounts that have changed."""
+        rows = []
+        for name, account in self._accounts.items():
+            if not account.is_saved and (saved := account.saved) is not None:
+                rows.append({"outlet": name, **saved._asdict()})
+            account.is_saved = True
+        if rows:
+            statement = ACCOUNTS.insert().prefix_with("OR REPLACE")
+            await self._journal.transact(lambda file: file.execute(statement, rows).close())
