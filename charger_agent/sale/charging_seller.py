@@ -341,6 +341,7 @@ class ChargingSeller(BaseSeller):
             waits_until_us=self.planner.waits_until_us(visit) if self._is_planned else 0,
             is_stalled_by_buyer=delivery.is_stalled_by_buyer,
             power_w=0 if cable_of(self.drivers[terms.place]) else int(visit.power_w),
+            is_power_estimated=visit.is_power_estimated,
             has_unread_outage=delivery.has_unread_outage,
         )
 

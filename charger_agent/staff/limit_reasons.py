@@ -25,6 +25,8 @@ LIMIT_TEXTS = {
     LimitKind.CAR: "the car takes no more",
 }
 
+ESTIMATED = "the power is an estimate: the charger reports only its energy"
+
 OWN_LIMITS = {LimitKind.STATION, LimitKind.CAR}
 """The limits that bind a car from which the site withholds nothing."""
 
@@ -45,6 +47,8 @@ def with_binding_limit(site: RunningSite, view: OutletView) -> OutletView:
     limit = power.binding_limit(name, view.power_w)
     if waits_for_turn and limit.bottleneck is None:
         return view
+    if view.is_power_estimated and limit.kind is LimitKind.CAR:  # An estimate cannot show that.
+        return replace(view, why="; ".join(filter(None, (ESTIMATED, view.why))), reserved_w=None)
     text = _limit_text(power.site, name, limit)
     if waits_for_turn:
         why = f"waits its turn: {text}{kept_share_note(site, name)}"
@@ -53,13 +57,12 @@ def with_binding_limit(site: RunningSite, view: OutletView) -> OutletView:
         note = control.note(name) if control and limit.kind in OWN_LIMITS else ""
         is_slower = limit.kind not in OWN_LIMITS and _uses_one_phase(power.site, name)
         notes = (
-            "one-phase car" * is_slower,
+            "one-phase car" * (is_slower and not view.is_power_estimated),
             view.why,
             note if name not in power.site.caps_w else "",
         )
-        why = "; ".join(
-            filter(None, (f"{view.power_w / W_PER_KW:.1f} of {rated} kW: {text}", *notes))
-        )
+        drawn = f"{'about ' * view.is_power_estimated}{view.power_w / W_PER_KW:.1f}"
+        why = "; ".join(filter(None, (f"{drawn} of {rated} kW: {text}", *notes)))
     return replace(view, why=why, limited_by=str(limit.kind))
 
 

@@ -101,6 +101,8 @@ class OutletView(msgspec.Struct, frozen=True, kw_only=True):
     is_closed: bool = False
     """Whether staff have closed it, even if its last sale still runs."""
     power_w: int = 0
+    is_power_estimated: bool = False
+    """Whether the power is calculated from the register, because the device measures none."""
     energy_wh: int = 0
     cost: int = 0
     """[base units]"""

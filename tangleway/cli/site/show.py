@@ -88,7 +88,7 @@ def _outlet_lines(view: SiteView) -> list[str]:
 
 def _outlet_row(outlet: OutletView, *, now_us: int) -> tuple[str, ...]:
     figures = (
-        f"{outlet.power_w / W_PER_KW:.1f}",
+        f"{'~' * outlet.is_power_estimated}{outlet.power_w / W_PER_KW:.1f}",
         kwh_text(outlet.energy_wh),
         currency_in_use().sum_digits(outlet.cost),
     )

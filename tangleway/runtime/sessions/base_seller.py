@@ -65,6 +65,8 @@ class DeliveryState(NamedTuple):
     """The power that the device measures, for the buyer to show; 0 if it is unknown. [W]"""
     fed_wh: int = 0
     """The energy that a site has taken from the car, and has paid or owes. [Wh]"""
+    is_power_estimated: bool = False
+    """Whether `power_w` is calculated from the energy, because the device measures none."""
 
 
 @with_released_seller_methods
