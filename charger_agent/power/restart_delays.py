@@ -5,46 +5,37 @@ repeatedly stays off for a while, and the others share its power. The rule only 
 share can always fall to 0 at once.
 """
 
-from typing import NamedTuple
+import math
 
-DELAYS_S = (0.0, 120.0, 240.0)
-"""How long a car stays off after its first, its second and each further pause. The longest leaves
-it time for its fair share within ten minutes after a trouble. [simulated s]"""
+REPEATED_WITHIN_S = 600.0
+"""A pause is a repeated one if the same car's last pause began within this time. [simulated s]"""
 
-FORGOTTEN_AFTER_S = 600.0
-"""A pause counts as the first again if the one before is this long ago. [simulated s]"""
+DELAY_S = 240.0
+"""How long a car stays off after a repeated pause. That leaves it time for its fair share within
+ten minutes after a trouble. [simulated s]"""
 
 SAME_PAUSE_S = 1.0
 """Shares can change several times before a device has followed. [simulated s]"""
-
-
-class _Pauses(NamedTuple):
-    number: int
-    latest_at_s: float
-
-    @property
-    def until_s(self) -> float:
-        return self.latest_at_s + DELAYS_S[min(self.number, len(DELAYS_S)) - 1]
 
 
 class RestartDelays:
     """The recent pauses of each outlet's car. Times are simulated seconds."""
 
     def __init__(self) -> None:
-        self._pauses: dict[str, _Pauses] = {}
+        self._paused_at_s: dict[str, float] = {}
+        self._until_s: dict[str, float] = {}
 
     def record_pause(self, name: str, now_s: float) -> None:
         """Record that the site takes the power from a car that wants some."""
-        before = self._pauses.get(name)
-        if before is None or now_s - before.latest_at_s > FORGOTTEN_AFTER_S:
-            self._pauses[name] = _Pauses(1, now_s)
-        elif now_s - before.latest_at_s > SAME_PAUSE_S:
-            self._pauses[name] = _Pauses(before.number + 1, now_s)
+        if SAME_PAUSE_S < now_s - self._paused_at_s.get(name, -math.inf) < REPEATED_WITHIN_S:
+            self._until_s[name] = now_s + DELAY_S
+        self._paused_at_s[name] = now_s
 
     def forget(self, name: str) -> None:
         """Give an outlet's next sale a fresh start."""
-        self._pauses.pop(name, None)
+        self._paused_at_s.pop(name, None)
+        self._until_s.pop(name, None)
 
-    def until_s(self, now_s: float) -> dict[str, float]:
-        """Return the outlets that must stay off now, each with the end of its delay."""
-        return {name: it.until_s for name, it in self._pauses.items() if now_s < it.until_s}
+    def delayed(self, now_s: float) -> frozenset[str]:
+        """Return the outlets that must stay off now."""
+        return frozenset(name for name, until_s in self._until_s.items() if now_s < until_s)

@@ -68,6 +68,7 @@ def waits_its_turn(site: RunningSite, view: OutletView) -> bool:
         return site.seller.overview.has_guest(name)
     is_suspected = not visit.is_on and power.suspicions.alert(name)
     has_own_reason = name in power.site.switched or power.site.claims[name].is_resting
+    has_own_reason |= name in power.site.delayed
     return power.waits_for_turn(visit) and not (is_suspected or has_own_reason)
 
 
@@ -172,6 +173,8 @@ def _guest_state(site: RunningSite, outlet: Outlet, *, power_w: int) -> tuple[Ou
 def _why_no_share(site: RunningSite, name: str) -> str:
     """Return why a car that asks for power has none of the site's."""
     shared = site.seller.site
+    if name in shared.delayed:
+        return "the car was paused repeatedly, so it stays off for up to four minutes"
     if name in shared.switched:
         return "the charger follows no limits, so the car waits until its whole rating is free"
     if shared.claims[name].is_resting:
