@@ -7,6 +7,7 @@ search for faults (`tests/search.py`) or to repeat one.
 
 import shlex
 import time
+from collections import Counter
 
 import pytest
 
@@ -41,6 +42,7 @@ class ChosenSeeds:
         self._end_s = time.monotonic() + (seconds or float("inf"))
         self._commands = {}
         self._played = 0
+        self._outcomes = Counter()
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items):
@@ -57,12 +59,17 @@ class ChosenSeeds:
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item):
         report = yield
+        if report.when == "call":  # A judge may record that the threat model accepts its case.
+            outcome = dict(item.user_properties).get("outcome", "right")
+            self._outcomes["wrong" if report.failed else outcome] += 1
         if report.failed:
             words = (".venv/bin/pytest", "-m", "", item.nodeid, "--seeds", str(seed_of(item)))
             self._commands[item.nodeid] = shlex.join(words)
         return report
 
     def pytest_terminal_summary(self, terminalreporter):
+        counts = (f"{self._outcomes[each]} {each}" for each in ("right", "accepted", "wrong"))
+        terminalreporter.line(f"seeds: {', '.join(counts)}")
         for command in self._commands.values():
             terminalreporter.line(f"repeat: {command}")
 

@@ -82,7 +82,7 @@ class EnergyAccount:
             driver_wh: The latest `MeterValue.energy_wh`, for a driver that names no other register.
         """
         if self._station is None:
-            value_wh = getattr(self._driver, "register_wh", driver_wh)
+            value_wh = getattr(self._driver, "raw_register_wh", driver_wh)
             return 0.0 if value_wh is None else self._add(RegisterValue(value_wh))
         values = self._station.register_values
         return sum(self._add(values.popleft()) for _ in range(len(values)))

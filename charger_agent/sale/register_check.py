@@ -13,7 +13,7 @@ LAG_S = 95.0
 """How far a meter's power and its register may be apart in time: it may be read once a minute, and
 its power may be 30 s older. A register that has stood still for longer is not compared. [s]"""
 
-TOLERANCE = 0.2
+TOLERANCE = 0.15
 """The part of the energy by which a healthy register and its power may differ."""
 
 AGREES_S = 900.0

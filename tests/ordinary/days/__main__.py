@@ -34,6 +34,8 @@ def show_rates(found):
     for source in SOURCES:
         show_rate(f"  with {source}", [not each.fault for each in counted if each.source == source])
     show_rate("failures with a true line", [each.is_reported for each in counted if each.fault])
+    outcomes = [each.outcome for each in every]
+    say(", ".join(f"{outcomes.count(each)} {each}" for each in ("right", "accepted", "wrong")))
     say(f"losses beyond the threat model: {sum(not each.is_loss_accepted for each in every)}")
     say(f"largest loss: {max((each.lost for each in every), default=0):.2f}")
 
@@ -48,7 +50,8 @@ def show_rates(found):
 
 
 def described(visit):
-    words = [visit.car, visit.service, visit.fault, *["not told"] * (not visit.is_reported)]
+    words = [visit.car, visit.service, visit.fault, visit.outcome]
+    words += ["not told"] * (not visit.is_reported)
     return ", ".join(words + [f"{visit.lost:.2f} lost"] * (not visit.is_loss_accepted))
 
 

@@ -7,7 +7,7 @@ import pytest
 from tests.ordinary.days.judge import Bill, Outcome, crashed_visits, visits
 from tests.ordinary.days.plan import CarPlan, Day, generated_day
 from tests.ordinary.days.stage import play
-from tests.support.known_limits import failing
+from tests.support.shares import slow_after
 
 BILLS = [Bill("bridge", 2.5), Bill("square", 2), Bill("mill", 0.8, 2, 2_000)]
 WAITS_S = {"bridge": 1, "entry": 1, "exit": 1}
@@ -77,17 +77,18 @@ def test_a_crash_fails_each_visit_without_an_excuse():
     assert not any(each.is_reported or each.is_loss_accepted for each in found)
 
 
-KNOWN_FAILURES = (
-    *failing("mix up their cables", 87838396, 87838409, 87838413),
-    *failing("leaves most gantries unpaid", 87838408, 87838417),
-    *failing("a barrier without a camera", 87838412),
-)
-
-
-@pytest.mark.seeds(1, 2, 4, 5, 16, 120010, *KNOWN_FAILURES)
+@pytest.mark.seeds(*slow_after(3, (1, 2, 4, 5, 16, 120010)))
 def test_all_visits_of_a_day_work(seed):
     day = generated_day(seed)
     assert [each for each in visits(day, play(day)) if each.fault] == []
+
+
+@pytest.mark.parametrize(
+    "seed", slow_after(1, (87838412, 87838396, 87838409, 87838413, 87838408, 87838417))
+)
+def test_a_day_with_mixed_cables_or_without_a_camera_or_position_is_accepted(seed):
+    day = generated_day(seed)
+    assert [each for each in visits(day, play(day)) if each.outcome == "wrong"] == []
 
 
 def test_three_agents_with_each_others_cables_all_reach_their_goal():

@@ -118,7 +118,10 @@ class Meter:
     @property
     def power_w(self):
         at_s = self._read_s() - self._device.lag_s
-        return self._cable.power_w if at_s == story_s() else self._cable.trace.power_w(at_s)
+        if at_s != story_s():
+            return self._cable.trace.power_w(at_s)
+        self._cable.trace.measured_w.setdefault(at_s, set()).add(power_w := self._cable.power_w)
+        return power_w
 
 
 class Bay:

@@ -7,6 +7,7 @@ remedy that is named there has worked. Everything else that a check finds is a `
 from itertools import pairwise
 from typing import NamedTuple
 
+from tests.ordinary.sites.energy_judge import energy_faults, interruption_faults
 from tests.ordinary.sites.plan import AMPERE_W, PRICE
 from tests.ordinary.sites.swaps import KNOWS_NO_CARS, OUTAGES, accepted_swap
 
@@ -17,8 +18,6 @@ FAIR = 0.6
 STARTED_WH = 20
 ROUNDING = 0.02
 """[€]"""
-UNPAID_WH = 100
-"""What a site may give away at the end of a charge."""
 
 USUAL_FORM = ("TxProfile", 7, "Absolute")
 """One level below the emulator's highest, as the manual says."""
@@ -37,7 +36,8 @@ class Accepted(Failure):
 
 
 def findings(plan, record):
-    checks = (_overloads, _starved_cars, _unsold_outlets, _bills, _alerts, _shown_powers, _profiles)
+    checks = (_overloads, _starved_cars, _unsold_outlets, _bills, _energy)
+    checks += (_alerts, _shown_powers, _profiles)
     return [each for check in checks for each in check(plan, record)]
 
 
@@ -156,10 +156,8 @@ def _unsold_outlets(plan, record):
 
 
 def _bills(plan, record):
-    unpaid_wh = dict.fromkeys(plan.devices, 0)
     for stay, visit in record.visits.items():
         due = _got_wh(record, stay) * PRICE / 1_000
-        unpaid_wh[stay.outlet] += (due - visit.paid) * 1_000 / PRICE
         is_too_much = max(visit.held, visit.paid) - due > ROUNDING
         if is_too_much and (case := accepted_swap(plan, record, stay)):
             if visit.paid - visit.refunded - due > ROUNDING:
@@ -173,16 +171,10 @@ def _bills(plan, record):
         elif visit.paid - due > ROUNDING:
             yield Failure("bill too high", stay.outlet, f"by {visit.paid - due:.2f} € for {stay}")
 
-    for outlet, energy_wh in unpaid_wh.items():
-        trace, device = record.traces[outlet], plan.devices[outlet]
-        cars = sum(each.outlet == outlet for each in record.visits)
-        allowed_wh = cars * (UNPAID_WH + device.reads_s * plan.outlet_a * AMPERE_W / 3_600)
-        # The site cannot know what has flowed while the device told it nothing.
-        for each in plan.troubles_at(outlet, *OUTAGES, "frozen meter"):
-            allowed_wh += trace.between_wh(each.at_s - plan.sample_s, each.ends_s)
-        if energy_wh - record.unsold_wh[outlet] > allowed_wh:
-            detail = f"{energy_wh:.0f} Wh, of which {record.unsold_wh[outlet]} are recorded"
-            yield Failure("unpaid energy", outlet, detail)
+
+def _energy(plan, record):
+    for each in (*energy_faults(plan, record), *interruption_faults(plan, record)):
+        yield Failure(*each)
 
 
 # What staff see.
@@ -201,16 +193,29 @@ def _alerts(plan, record):
 
 
 def _shown_powers(plan, record):
-    """An outlet's row has a power that has lately flowed, unless its device has told nothing."""
+    """An outlet's row has a power that has lately flowed, unless its device has told nothing.
+
+    An estimate may be off if the row marks it, and concludes nothing about the car from it.
+    """
     for outlet, trace in record.traces.items():
         age_s = max(120, 2 * plan.sample_s * plan.is_ocpp + plan.devices[outlet].age_s)
-        unseen = plan.troubles_at(outlet, *OUTAGES, "frozen meter")
+        unseen, is_accepted = plan.troubles_at(outlet, *OUTAGES, "frozen meter"), False
         for at_s, rows in record.shown.items():
+            if rows[outlet].is_estimate and "the car" in rows[outlet].text:
+                yield Failure("estimate believed", outlet, rows[outlet].text)
+                break
             if any(each.at_s <= at_s <= each.ends_s + age_s for each in unseen):
                 continue
             true_w, shown_w = trace.powers_w(at_s - age_s, at_s), rows[outlet].power_w
+            measured = (w for s, w in trace.measured_w.items() if at_s - age_s <= s <= at_s)
+            true_w = [*set().union(*measured), *true_w]
             if not 0.95 * min(true_w) - 300 <= shown_w <= 1.05 * max(true_w) + 300:
                 detail = f"{shown_w} W instead of {true_w[-1]} at {at_s} s; {rows[outlet].text}"
+                if rows[outlet].is_estimate:
+                    if not is_accepted:
+                        yield Accepted("estimated power", outlet, detail)
+                    is_accepted = True
+                    continue
                 yield Failure("wrong power", outlet, detail)
                 break
 

@@ -10,6 +10,8 @@ class Trace:
 
     def __init__(self, *steps):
         self._times_s, self._steps = [-1e9], [(0, 0.0)]
+        self.measured_w = {}
+        """What a meter has read at each time. Two limits in one instant leave no step for it."""
         for at_s, power_w in steps:
             self.add(at_s, power_w)
 
@@ -45,6 +47,7 @@ class Row(NamedTuple):
     power_w: int
     text: str = ""
     alert: str = ""
+    is_estimate: bool = False
 
 
 @dataclass

@@ -179,7 +179,9 @@ class Stage:
         view = await self._show()
         alerts = {name: each.text for each in view.alerts for name in each.about}
         self.record.shown[at_s] = rows = {
-            int(it.name): Row(it.power_w, f"{it.state}, {it.why}", alerts.pop(it.name, ""))
+            int(it.name): Row(
+                it.power_w, f"{it.state}, {it.why}", alerts.pop(it.name, ""), it.is_power_estimated
+            )
             for it in view.outlets
         }
         self.record.other_alerts = [f"{name}: {text}" for name, text in alerts.items()]

@@ -76,6 +76,12 @@ class NoLimits:
         super().__init__(setup)
 
 
+class FullAfterPause:
+    def __init__(self, setup):
+        setup.options["habits"] += ",full_after_pause"
+        super().__init__(setup)
+
+
 class NoPowerValues:
     """Always reports 0 W while its register rises, as shiv3/ocpp-cp-simulator does in 2.0.1."""
 
@@ -183,6 +189,7 @@ HABITS = {
     "prepares after boot": PreparesAfterBoot,
     "drops refused start": DropsRefusedStart,
     "full after repeat": FullAfterRepeat,
+    "full after pause": FullAfterPause,
 }
 
 

@@ -46,7 +46,13 @@ def add_to(visit, **euros):
         (lambda it: None, []),
         (lambda it: add_to(it.visits[STAYS], paid=0.03), ["bill too high"]),
         (lambda it: add_to(it.visits[LEAVES], held=40), ["money held"]),
-        (lambda it: add_to(it.visits[STAYS], paid=-0.1), ["unpaid energy"]),
+        (lambda it: add_to(it.visits[STAYS], paid=-0.1), ["unaccounted energy"]),
+        (lambda it: it.unsold_wh.update({1: 250}), ["false unsold energy"]),
+        (lambda it: it.shown[180].update({2: Row(700, is_estimate=True)}), []),
+        (
+            lambda it: it.shown[180].update({2: Row(700, "the car takes no more", "", True)}),
+            ["estimate believed"],
+        ),
         (lambda it: (add_to(it.visits[STAYS], paid=-0.1), it.unsold_wh.update({1: 250})), []),
         (lambda it: it.shown[180].update({2: Row(0)}), ["wrong power"]),
         (lambda it: it.shown[1_200].update({2: Row(0, alert="does not start")}), ["alert"]),
@@ -73,6 +79,17 @@ def test_a_planted_error_is_found(plant, found):
 def test_an_overload_must_end_while_the_site_can_act(seconds, kind, found):
     record = observed(((0, 13), (seconds, 10)))
     assert causes(record, Trouble(kind, 1, 0, 100)) == found
+
+
+def test_no_outage_excuses_energy():
+    add_to((record := observed()).visits[STAYS], paid=-0.1)
+    assert causes(record, Trouble("link down", 1, 100, 300)) == ["unaccounted energy"]
+
+
+@pytest.mark.parametrize(("count", "found"), [(3, []), (4, ["interrupted"])])
+def test_a_car_that_is_switched_off_again_and_again_is_found(count, found):
+    pauses = [step for n in range(count) for step in ((20 + 30 * n, 0), (25 + 30 * n, 10))]
+    assert causes(observed(((0, 10), *pauses))) == found
 
 
 def test_a_paid_car_without_a_fair_share_is_found():

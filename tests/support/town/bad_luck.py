@@ -88,6 +88,8 @@ class Scenario:
         self.town, self.clock, self.chance = town, town.clock, random.Random(seed)
         structlog.configure(processors=[self._note_log_line])
         self.has_sensors = seed % 3 > 0
+        self.outcome = ""
+        """Whether it is right or accepted, once the judge has found nothing wrong."""
         self.entry, self.exit = Lane(town.clock), Lane(town.clock)
         QueuedGate.lanes = {"entry": self.entry, "exit": self.exit}
         camera = CameraSettings(driver=QUEUE_CAMERA, options={"has_faults": seed % 2 > 0})

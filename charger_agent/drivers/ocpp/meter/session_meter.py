@@ -138,7 +138,7 @@ class SessionMeter:
         self.is_stopped_by_estimate = False
         """Whether the site has stopped it because the power, not the register, showed the order."""
         self._uncounted_s = 0.0  # how long power was reported since a register last moved
-        self._move_interval_s, self._moves_without_power = 0.0, 0
+        self._moves_without_power = 0
         self._power_w: int | None = None
         self._pace_w = math.inf
         self._mean_power = MeanPower()
@@ -164,7 +164,7 @@ class SessionMeter:
     @property
     def rising_w(self) -> float:
         """The pace of a register that rises although its station reports no power; else 0. [W]"""
-        is_moving = self._power_at_s - self._moved_at_s <= min(GAP_S, 1.5 * self._move_interval_s)
+        is_moving = self._power_at_s - self._moved_at_s <= GAP_S
         # The first value of a rest still has the energy from before it.
         is_proven = self._moves_without_power > bool(self._total_by_power_wh)
         return self._mean_power.power_w if is_moving and is_proven else 0.0
@@ -395,9 +395,9 @@ class SessionMeter:
         self._estimate_late_energy(register.energy_wh, at_s)
         if at_s > self._moved_at_s:
             grown_wh = register.energy_wh - self._counted_wh
-            self._move_interval_s = at_s - self._moved_at_s
-            self._pace_w = grown_wh * S_PER_HOUR / self._move_interval_s
-            self._mean_power.add(grown_wh, self._move_interval_s)
+            interval_s = at_s - self._moved_at_s
+            self._pace_w = grown_wh * S_PER_HOUR / interval_s
+            self._mean_power.add(grown_wh, interval_s)
         self._moves_without_power = 0 if self._power_w else self._moves_without_power + 1
         self._counted_wh, self._moved_at_s = register.energy_wh, at_s
         self._uncounted_by_power_wh = self._uncounted_s = 0.0

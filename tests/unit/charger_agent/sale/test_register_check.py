@@ -1,0 +1,36 @@
+"""A register that disagrees with its power raises an alert, and a slow meter does not."""
+
+import random
+
+import pytest
+
+from charger_agent.sale.register_check import RegisterCheck
+
+
+def alerts(check, powers_w, *, factor=1.0, reads_s=10, lag_s=0, from_s=0):
+    """Return the alert after each value of a meter; `powers_w` has one power for each 10 s."""
+    found, shown_wh = [], 0.0
+    for index in range(len(powers_w)):
+        read = index - index % (reads_s // 10)
+        register_wh = factor * sum(powers_w[:read]) / 360
+        power_w = powers_w[max(0, read - lag_s // 10)]
+        check.add(register_wh - shown_wh, power_w, at_s=from_s + 10 * index)
+        shown_wh = register_wh
+        found.append(check.alert)
+    return found
+
+
+@pytest.mark.parametrize("factor", [0.5, 0.7, 1.4, 2])
+def test_a_wrong_factor_is_found_and_a_right_charge_withdraws_the_alert(factor):
+    check = RegisterCheck()
+    assert "bills may be wrong" in alerts(check, [5_500] * 120, factor=factor)[-1]
+    assert alerts(check, [5_500] * 120, from_s=2_000)[-1] == ""
+
+
+def test_a_slow_and_late_meter_raises_no_alert_while_the_power_changes():
+    chance = random.Random(1)
+    for _ in range(30):
+        steps_w = chance.choices((0, 4_140, 6_900, 22_000), k=12)
+        powers_w = [each for each in steps_w for _ in range(chance.randint(6, 20))]
+        flaws = {"reads_s": chance.choice((10, 30, 60)), "lag_s": chance.choice((0, 30))}
+        assert not any(alerts(RegisterCheck(), powers_w, factor=1.05, **flaws)), (powers_w, flaws)
