@@ -121,6 +121,7 @@ class SimpleCharger(ControlledCharger):
         self._worker = SerialDaemonExecutor()
         self._sent_a = 0
         self._sent_at_s = -math.inf
+        self._last_connection: tuple[float, ConnectionState] | None = None
 
     # --- what a subclass writes
 
@@ -149,6 +150,11 @@ class SimpleCharger(ControlledCharger):
     def least_limit_w(self) -> int:
         """The lowest power with which a car charges."""
         return CURRENT_MIN_A * self._ampere_w
+
+    @property
+    def last_connection(self) -> tuple[float, ConnectionState] | None:
+        """When the wallbox was last read, and its state then. [simulated s]"""
+        return self._last_connection
 
     async def open(self) -> None:
         """Switch the power off: an agent that has failed may have left it on."""
@@ -225,6 +231,7 @@ class SimpleCharger(ControlledCharger):
                 f"read() of {self._driver_name} returned {type(reading).__name__}: return a"
                 " ChargerReading"
             )
+        self._last_connection = self._now_s(), _connection_state(reading)
         if reading.fault:
             self._enabled = False
         if not reading.has_car:

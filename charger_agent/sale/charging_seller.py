@@ -56,7 +56,7 @@ from charger_agent.power.control import OwnControl
 from charger_agent.power.limit_check import unkept_limits
 from charger_agent.power.planner import Planner, WaitingHours
 from charger_agent.power.site_power import SitePower
-from charger_agent.sale.cable_search import check_cable, find_cable, record_unplugging
+from charger_agent.sale.cable_search import OTHER_CABLE, check_cable, find_cable
 from charger_agent.sale.coming_prices import ComingPrices
 from charger_agent.sale.delivery import REPLUG, OutletDelivery, SiteParts
 from charger_agent.sale.device_commands import (
@@ -87,6 +87,7 @@ from ledger_core.units import US_PER_S
 from tangleway.basics.add_ons import load_add_on
 from tangleway.capacity import QuarterClock
 from tangleway.negotiation import (
+    CarDetails,
     Cause,
     Cfp,
     CodedReason,
@@ -116,6 +117,8 @@ from tangleway.runtime import (
     DriverFaultedError,
     DriverRefusedError,
     DriverSilentError,
+    JournalDamagedError,
+    JournalUnavailableError,
     MeterPace,
     PlaceAccess,
     PlaceOffers,
@@ -201,6 +204,7 @@ class ChargingSeller(BaseSeller):
             suspicions=self.power.suspicions,
             drivers=self.drivers,
             handle_status=self._handle_status,
+            handle_failure=self._handle_failure,
         )
 
         self.quarters = QuarterClock(ports.clock, settings.clock, zone=settings.pricing.time_zone)
@@ -281,6 +285,13 @@ class ChargingSeller(BaseSeller):
         served_in = b"" if bought is None else bought.dialogue
         return SeenCar(plugged_in_s, None, served_in, self.power.must_wait(terms.place), alone_s)
 
+    def plug_in_at(self, place: str, call: Cfp) -> int:
+        """Return the plug-in that a purchase at an outlet is bound to; 0 if there is none yet."""
+        if (plug_in := self._parts.plug_ins.get(place)) is None:
+            return 0
+        is_own = plug_in.continues(_named_plug_in(call), has_charged=call.is_rest)
+        return plug_in.number if is_own else plug_in.binding_number
+
     def reserve_or_refuse(self, terms: Terms) -> Refusal | None:
         """Reserve the agreed outlet until the latest arrival, or return a refusal."""
         return self._reservations.reserve_or_refuse(terms)
@@ -343,6 +354,7 @@ class ChargingSeller(BaseSeller):
             power_w=0 if cable_of(self.drivers[terms.place]) else int(visit.power_w),
             is_power_estimated=visit.is_power_estimated,
             has_unread_outage=delivery.has_unread_outage,
+            plug_in=delivery.named_plug_in,
         )
 
     async def show(self, memory: DialogueState) -> None:
@@ -389,6 +401,7 @@ class ChargingSeller(BaseSeller):
     async def free(self, terms: Terms, state: State) -> None:
         """Free an outlet after its sale; if its device had trouble, take it out of service."""
         self._reservations.since_s.pop(terms.dialogue, None)
+        self._reservations.plug_ins.pop(terms.dialogue, None)
         call = self._calls.pop(terms.dialogue, None)
         if (delivery := self._deliveries.pop(terms.dialogue, None)) is None:
             await self._reservations.cancel(terms)
@@ -429,6 +442,7 @@ class ChargingSeller(BaseSeller):
             await self._handle_status(name, status)
         except (DriverError, DriverRefusedError, OSError) as error:
             fault = str(error)
+            await self._handle_failure(name)
             raise
         finally:
             if fault:
@@ -452,24 +466,30 @@ class ChargingSeller(BaseSeller):
             await catch_up(driver, self._parts.pending_commands[name], self._ports)
 
     async def _record_cable(self, outlet: Outlet, status: ChargerStatus) -> None:
-        suspicions, now_us = self.power.suspicions, self._clock.now_us()
         is_electrical = is_electrical_fault(self.drivers[outlet.name], status)
-        suspicions.record_status(outlet.name, fault_of(status), is_electrical=is_electrical)
-        if status.connection is ConnectionState.FAULTED:
-            return  # A fault says nothing about the cable.
-        await self._parts.between_bills.see(outlet, status)
-        has_cable = status.connection is not ConnectionState.AVAILABLE
-        if not has_cable:
+        self.power.suspicions.record_status(
+            outlet.name, fault_of(status), is_electrical=is_electrical
+        )
+        plug_in = self._parts.plug_ins[outlet.name]
+        await plug_in.see_and_recognise(status)
+        if status.connection is not ConnectionState.FAULTED:  # A fault hides the cable.
+            await self._parts.between_bills.see(outlet, status, is_same_car=plug_in.is_seen)
+        if status.connection is ConnectionState.AVAILABLE:
             self.power.forget_cable(outlet.name)
-            record_unplugging(outlet, self._places, now_us=now_us)
-        if not status.is_cable_assumed:  # Buyers know their car by the time of its cable.
-            await self._places.see(outlet, has_car=has_cable)
+        await plug_in.save(is_cable_assumed=status.is_cable_assumed)
         self._reservations.shorten(outlet)
+
+    async def _handle_failure(self, name: str) -> None:
+        """Process a failed call to the device of an outlet that has no running sale."""
+        self._parts.plug_ins[name].see_failure()
+        await self._parts.plug_ins[name].save()
 
     async def _find_or_begin_delivery(self, terms: Terms) -> OutletDelivery:
         if (delivery := self._deliveries.get(terms.dialogue)) is None:
             self.site.outlets[terms.place].occupy(terms.dialogue)
-            delivery = self._new_delivery(terms)
+            delivery, call = self._new_delivery(terms), self._calls.get(terms.dialogue)
+            agreed = _named_plug_in(call) or self._reservations.plug_ins.get(terms.dialogue, 0)
+            delivery.begin(agreed, is_rest=call is not None and call.is_rest)
             await delivery.carry_over()
         return delivery
 
@@ -553,6 +573,8 @@ class ChargingSeller(BaseSeller):
         """
         restored = await self.power.restore_limits()
         await self._places.load()
+        for plug_in in self._parts.plug_ins.values():
+            plug_in.load()
         await self.overview.coming_prices.open()
         await self._outlet_watch.open_all()
         await asyncio.gather(*map(self.power.forget_old_limit_if_online, restored))
@@ -594,6 +616,9 @@ class ChargingSeller(BaseSeller):
     async def close(self) -> None:
         """Stop the power everywhere, and close the devices."""
         await self._reservations.close()
+        with contextlib.suppress(JournalDamagedError, JournalUnavailableError):
+            for plug_in in self._parts.plug_ins.values():
+                await plug_in.save_time()
         await self.power.close()
         await close_all(self.drivers.values(), clock=self._clock)
         await self.overview.coming_prices.close()
@@ -731,18 +756,28 @@ class ChargingOffers:
 
     def _with_found_cable(self, call: Cfp, buyer: bytes) -> Needs | Refusal:
         """Return a request's needs, with the outlet if its car searches one; or else a refusal."""
-        if call.car is None or call.car.plugged_s is None:
+        if call.car is None:
+            return call.needs
+        if call.needs.place:  # This comes before all other refusals, which would hide the cable.
+            return self._why_cable_is_gone(call.needs.place, call.car, call.is_rest) or call.needs
+        if call.car.plugged_s is None:
             return call.needs
         outlets, places = self.parts.site.outlets.values(), self.parts.places
-        if call.needs.place:  # This comes before all other refusals, which would hide the cable.
-            named = self.parts.site.outlets.get(call.needs.place)
-            refusal = check_cable(call, buyer, outlet=named, places=places) if named else None
-            return refusal or call.needs
         places.expire(outlets, self.parts.clock.story_s())
         found = find_cable(call.car, buyer, outlets=outlets, places=places)
         if isinstance(found, Refusal):
             return found
         return msgspec.structs.replace(call.needs, place=found.name)
+
+    def _why_cable_is_gone(self, name: str, car: CarDetails, has_charged: bool) -> Refusal | None:
+        """Return a refusal if an outlet no longer has the cable that a request describes."""
+        if (outlet := self.parts.site.outlets.get(name)) is None:
+            return None
+        if car.plug_in:
+            return self.parts.plug_ins[name].refusal_for(car.plug_in, has_charged=has_charged)
+        if car.waited_s and self.parts.plug_ins[name].has_missed_cable(car.waited_s):
+            return OTHER_CABLE
+        return check_cable(car, outlet=outlet, places=self.parts.places) if car.plugged_s else None
 
     def _outlet_to_offer(self, memory: DialogueState, call: Cfp) -> Outlet | Refusal:
         """Return the outlet that a buyer names, or the best free one, or else a refusal."""
@@ -918,18 +953,22 @@ class OutletReservations:
         self._tasks: set[asyncio.Task[None]] = set()
         self.since_s: dict[bytes, float] = {}
         """When each dialogue's outlet was reserved. [simulated s]"""
+        self.plug_ins: dict[bytes, int] = {}
+        """The plug-in for which each dialogue was agreed; 0 if there was none."""
 
     def reserve_or_refuse(self, terms: Terms) -> Refusal | None:
         """Reserve the agreed outlet until the latest arrival, or return a refusal."""
         outlet = self._parts.site.outlets.get(terms.place)
         if outlet is None:
             return Refusal(f"outlet {terms.place!r} no longer exists", Cause.NO_SUCH_PLACE)
+        self.plug_ins.setdefault(terms.dialogue, self._parts.plug_ins[outlet.name].binding_number)
         if self._places.yields(outlet) or self.sale_giving_way(outlet, terms.buyer):
             return None  # Others have kept the power from its car: the first to start gets it.
         outlet.release(terms.buyer)  # See `keep_for_staying_car`.
         try:
             outlet.reserve(terms.dialogue, until_s=kept_until_s(self._clock, terms))
         except PlaceTakenError as error:
+            del self.plug_ins[terms.dialogue]
             return Refusal.of(str(error))
 
         self.shorten(outlet)
@@ -993,6 +1032,11 @@ class OutletReservations:
                         await self._clock.sleep(FREE_CHECK_INTERVAL_S)
         if outlet.state is PlaceState.FREE:
             outlet.reserve(terms.dialogue, until_s=kept_until_s(self._clock, terms))
+
+
+def _named_plug_in(call: Cfp | None) -> int:
+    """Return the plug-in that a buyer's purchase is bound to already; 0 if there is none."""
+    return call.car.plug_in if call is not None and call.car is not None else 0
 
 
 def _named_phases(needs: Needs) -> int:

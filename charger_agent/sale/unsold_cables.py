@@ -7,8 +7,8 @@ from pathlib import Path
 import msgspec
 
 from charger_agent.sale.overview import SiteOverview
+from charger_agent.sale.plug_in import TAP_REPORT_US
 from ledger_core import UnavailableError
-from ledger_core.units import US_PER_S
 from tangleway.basics.staff_link import UnsoldCables
 from tangleway.runtime import PlaceState, physics_s
 from tangleway.runtime.links import ask_agent_async
@@ -18,10 +18,6 @@ CABLE_CHECK_INTERVAL_S = 5.0
 
 UNSOLD_REPEAT_S, OUTLETS_REPEAT_S = 30.0, 600.0
 """The interval of unchanged reports with cables, and of those that only name outlets. [real s]"""
-
-TAP_REPORT_US = 15 * US_PER_S
-"""OCPP 1.6 reports a tap like a cable, as `Preparing`. A cable that appears up to this long after a
-tap is left to that card: the station starts by itself, and may refuse a remote start. [µs]"""
 
 KIOSK_TIMEOUT_S = 30.0
 """How long the kiosk may take, because it asks the site for prices. [real s]"""
@@ -51,7 +47,7 @@ def _unsold_cables_s(overview: SiteOverview) -> dict[str, int]:
             continue
         station = overview.parts.power.stations.get(name)
         if station is not None and car.since_us < station.unused_tap_us + TAP_REPORT_US:
-            continue
+            continue  # The station starts for that card by itself, and may refuse a remote start.
         age_s = places.present_s(name) or 0
         if age_s >= CABLE_CHECK_INTERVAL_S and not car.purchases and not overview.has_guest(name):
             ages_s[name] = age_s

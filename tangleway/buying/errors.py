@@ -39,6 +39,8 @@ class OfferRefusedError(RefusedError):
     """The seller's reason as a code, for example `EXIT_IS_FREE`."""
     cause: Cause | None = None
     """Why the seller has refused, to word it for people; None if it has sent no such code."""
+    plug_in = 0
+    """The plug-in that the site has named at the ordered outlet, or 0; see `Refuse.plug_in`."""
 
 
 class OverLimitError(OfferRefusedError):

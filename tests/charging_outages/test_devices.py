@@ -26,7 +26,7 @@ def test_the_nights_play_each_device_that_tells_cars_apart():
 
 def test_the_manual_says_for_each_register_map_whether_a_charge_goes_on():
     rows = re.findall(
-        r"^\| Modbus: (.*) \| .* \| (goes on|ends) \|$", MANUAL.read_text(), re.MULTILINE
+        r"^\| Modbus: (.*) \| .* \| (goes on|ends after 15 s) \|$", MANUAL.read_text(), re.MULTILINE
     )
     named = {name: end == "goes on" for names, end in rows for name in re.findall(r"\w+", names)}
     assert named == MAPS

@@ -8,6 +8,7 @@ import secrets
 from collections import deque
 from contextlib import suppress
 from enum import Enum, auto
+from typing import NamedTuple
 
 import msgspec
 
@@ -47,6 +48,11 @@ from tangleway.runtime import Advert
 QUOTE_S = 5.0
 """How long the kiosk caches a seller's price or refusal. Without this, visitors who reload a page
 would flood the seller with requests. [real s]"""
+
+CABLE_REPORT_S = 2.0
+"""How long sales that wait at the same outlet share a site's answer about their cable. [real s]"""
+
+NO_DETAILS = CarDetails()
 
 QUESTIONS_MAX = 4
 """Maximum number of prices for which a seller is asked at the same time."""
@@ -97,6 +103,15 @@ STATUS_BY_ENDING = {
 """The statuses that a car park reports without an offer."""
 
 
+class CableReport(NamedTuple):
+    """What a site says about the cable of a sale."""
+
+    plug_in: int = 0
+    """The cable's plug-in; 0 if the site names none."""
+    why_gone: Cause | None = None
+    """`NO_CABLE` or `OTHER_CAR_CAME`; None if the cable is in, may come back, or is unknown."""
+
+
 class SellerOffers:
     """Asks the sellers of a kiosk for prices and offers.
 
@@ -117,6 +132,9 @@ class SellerOffers:
             self._clock, kept_s=QUOTE_S, at_once=len(sellers)
         )
         self._prices: dict[str, SharedAnswers[tuple[str, int, str, str], ShownPrice]] = {}
+        self._cable_reports = SharedAnswers[tuple[str, CarDetails, bool], CableReport](
+            self._clock, kept_s=CABLE_REPORT_S, at_once=QUESTIONS_MAX * len(sellers)
+        )
         for seller in sellers:
             self.add(seller)
         self.sellers = tuple(self._sellers)
@@ -125,6 +143,7 @@ class SellerOffers:
     async def aclose(self) -> None:
         """Cancel the open requests."""
         await self._adverts.aclose()
+        await self._cable_reports.aclose()
         for prices in self._prices.values():
             await prices.aclose()
 
@@ -180,29 +199,37 @@ class SellerOffers:
             shown = await ask()
         return shown
 
-    async def why_cable_is_gone(
-        self, quote: ShownPrice, *, by_us: int, is_rest: bool
-    ) -> Cause | None:
-        """Ask a site about the cable that was plugged in by a time, even if it sells nothing now.
+    async def cable_report(
+        self, quote: ShownPrice, car: CarDetails, *, by_us: int, is_rest: bool
+    ) -> CableReport:
+        """Ask a site about a sale's cable, even if it sells nothing now.
 
         Args:
+            car: The plug-in that the sale is bound to, or how long it has waited for one.
+            by_us: Without a plug-in: when the cable must have come. [µs since the Unix epoch]
             is_rest: Whether the kiosk has bought energy for that cable.
-
-        Returns:
-            `NO_CABLE` or `OTHER_CAR_CAME`; None if that cable is still in, or if this is unknown.
         """
-        age_s = max(0, (self._clock.now_us() - by_us) // US_PER_S - CABLE_SLACK_S)
+        if not car.plug_in:
+            age_s = max(0, (self._clock.now_us() - by_us) // US_PER_S - CABLE_SLACK_S)
+            car = msgspec.structs.replace(car, plugged_s=(age_s, CABLE_AGE_MAX_S))
         order = self.order(quote.seller, quote.place, time_s=0, at_most=None)
-        car = CarDetails(plugged_s=(age_s, CABLE_AGE_MAX_S))
         order = msgspec.structs.replace(order, car=car, is_rest=is_rest)
+        try:
+            return await self._cable_reports.get(
+                (quote.outlet, car, is_rest), lambda: self._ask_about_cable(order)
+            )
+        except TanglewayError:
+            return CableReport()
+
+    async def _ask_about_cable(self, order: PurchaseOrder) -> CableReport:
         try:
             offer = await self._buyer.price(order)
         except OfferRefusedError as error:
-            return error.cause if error.cause in {Cause.NO_CABLE, Cause.OTHER_CAR_CAME} else None
-        except TanglewayError:
-            return None
+            if error.cause in {Cause.NO_CABLE, Cause.OTHER_CAR_CAME}:
+                return CableReport(why_gone=error.cause)
+            return CableReport(plug_in=error.plug_in)
         await self._buyer.decline(offer, only_asked("the kiosk has only asked"))
-        return None
+        return CableReport(plug_in=offer.deal.memory.plug_in)
 
     async def exit_price(self, seller: str, stay: str) -> ShownPrice:
         """Return what a car inside a car park has to pay to leave; see `quote`."""
@@ -370,7 +397,13 @@ class SellerOffers:
                 return
 
     async def affordable_offer(
-        self, buyer: CardBuyer, quote: ShownPrice, reserved: int, *, is_rest: bool = False
+        self,
+        buyer: CardBuyer,
+        quote: ShownPrice,
+        reserved: int,
+        *,
+        is_rest: bool = False,
+        cable: CarDetails = NO_DETAILS,
     ) -> PricedOffer:
         """Return a seller's offer whose price for the visitor is at most the reserved amount.
 
@@ -378,6 +411,7 @@ class SellerOffers:
 
         Args:
             is_rest: Whether it continues a charge, whose start fee is then not due again.
+            cable: What describes the cable of a charge; see `cable_report`.
         """
         time_s = 0 if quote.stay else quote.time_s
         expected_debt = await owed_max(self._buyer.runtime, quote.seller)
@@ -391,13 +425,14 @@ class SellerOffers:
             )
             if quote.service is Service.CHARGE:
                 energy_wh = _energy_to_order_wh(quote, reserved)
+                car = msgspec.structs.replace(cable, expected_wh=quote.expected_wh)
                 order = msgspec.structs.replace(
                     order,
                     energy_wh=energy_wh,
                     priced_at_us=quote.shown_us,
                     ready_by_us=quote.ready_by_us,
                     minimum_wh=quote.minimum_wh,
-                    car=CarDetails(expected_wh=quote.expected_wh) if quote.expected_wh else None,
+                    car=None if car == NO_DETAILS else car,
                     may_rest=True,
                 )
             elif quote.is_open_ended:

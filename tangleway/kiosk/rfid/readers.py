@@ -136,7 +136,10 @@ class CardReaders:
             is_tap = not (presented.is_car or presented.has_started)
             # A member who needs no tap may still tap out of habit.
             starting_us = PLUG_IN_US if live in untapped else DOUBLE_TAP_US
-            if is_tap and presented.read_us > live.sale.began_us + starting_us:
+            if (
+                is_tap
+                and presented.read_us > max(live.sale.began_us, live.sale.plugged_us) + starting_us
+            ):
                 live.stop()
             is_own_start = presented.has_started and live.sale.quote.place in presented.outlets
             return IdEffect.PAYS if is_own_start else IdEffect.IS_IN_USE
@@ -209,4 +212,5 @@ def _has_its_cable(sale: VisitorSale, presented: PresentedId) -> bool:
         return False
     if not presented.plugged_before_s:  # Sites of earlier releases report no cables.
         return set(presented.outlets) <= {sale.quote.place}
-    return 0 < presented.cable_us(sale.quote.place) <= sale.cable_by_us + PLUG_SLACK_US
+    by_us = max(sale.cable_by_us, sale.plugged_us)  # A replug may have come after the window.
+    return 0 < presented.cable_us(sale.quote.place) <= by_us + PLUG_SLACK_US

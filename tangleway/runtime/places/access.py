@@ -504,6 +504,8 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     since_us: int
     """Since when the car is known to be there. [µs since the Unix epoch]"""
+    seen_us: int = 0
+    """For an outlet: when the site last saw the car, at least; 0 if unknown. [µs since 1970]"""
     payer: str = msgspec.field(default="", name="buyer")
     """The account that has last paid for the car, hexadecimal; empty if nobody has."""
     claimed_until_us: int | None = None

@@ -67,6 +67,8 @@ class DeliveryState(NamedTuple):
     """The energy that a site has taken from the car, and has paid or owes. [Wh]"""
     is_power_estimated: bool = False
     """Whether `power_w` is calculated from the energy, because the device measures none."""
+    plug_in: int = 0
+    """The plug-in that a charge is bound to, or 0; see `Propose.plug_in`."""
 
 
 @with_released_seller_methods
@@ -112,6 +114,10 @@ class BaseSeller(ABC):
     def seen_car(self, terms: Terms) -> SeenCar:
         """Return what an offer tells of the car at its place, so that a buyer knows its own."""
         return SeenCar()
+
+    def plug_in_at(self, place: str, call: Cfp) -> int:
+        """Return `Propose.plug_in` for a request at a place; 0 to omit it."""
+        return 0
 
     def reserve_or_refuse(self, terms: Terms) -> Refusal | None:
         """Reserve the place that the terms name, or return a refusal."""

@@ -38,8 +38,12 @@ def _hiding_troubles(plan, stay, got_wh):
     if not plan.is_ocpp:  # After an outage, a wallbox recognises its car or ends the charge.
         return plan.troubles_at(stay.outlet, "fault") if plan.driver in KNOWS_NO_CARS else []
     # Only a transaction shows a change afterwards. A station without limits has none in a pause.
-    has_no_transaction = plan.has(stay.outlet, "no limits") or got_wh < 1
-    return plan.troubles_at(stay.outlet, "fault", *(OUTAGES if has_no_transaction else ["reboot"]))
+    kinds = {"fault", "reboot"}
+    if plan.has(stay.outlet, "no limits") or got_wh < 1:
+        kinds.update(OUTAGES)
+    if plan.has(stay.outlet, "boots on reconnect"):  # Without its messages, that is a reboot.
+        kinds.add("messages lost")
+    return plan.troubles_at(stay.outlet, *kinds)
 
 
 def _covers(troubles, from_s, to_s):

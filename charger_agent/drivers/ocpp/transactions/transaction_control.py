@@ -150,6 +150,7 @@ class TransactionControl:
 
         self._value_requested_at_us = 0
         self._last_start_request_us = 0
+        self._started_empty_at_us = 0  # when the station last accepted a start without a cable
         self._ordered_at_us = 0  # when a start or stop was last requested; a refused start aside
         self._refused_s = math.inf  # since when the station refuses limits
         self._retry_at_s = 0.0  # when a refused limit is sent again
@@ -268,13 +269,16 @@ class TransactionControl:
     async def _request_start(self) -> None:
         self._last_start_request_us = self._clock.now_us()
         self._connector.session.may_be_busy = self._may_be_busy
-        before_us, self._ordered_at_us = self._ordered_at_us, self._clock.now_us()
+        before_us = self._ordered_at_us, self._started_empty_at_us
+        self._ordered_at_us = self._last_start_request_us
+        if not self._connector.has_cable:
+            self._started_empty_at_us = self._last_start_request_us
         try:
             # The answer may be lost even if the request arrived: only the start itself counts.
             with contextlib.suppress(DriverSilentError):
                 await self._station.start(self._connector)
         except DriverRefusedError:
-            self._ordered_at_us = before_us
+            self._ordered_at_us, self._started_empty_at_us = before_us
             raise
 
     async def check_start(self) -> None:
@@ -350,6 +354,17 @@ class TransactionControl:
         """Whether the station may still be working on an earlier start or stop."""
         busy_s = self._station.plug_in_s + START_S  # The cable may come in the last second.
         return self._clock.now_us() < self._ordered_at_us + busy_s * US_PER_S
+
+    @property
+    def is_cable_assumed(self) -> bool:
+        """Whether only a start shows a car: OCPP 1.6 answers one with `Preparing`, like a cable."""
+        connector, asked_us = self._connector, self._started_empty_at_us
+        if connector.transaction is not None:
+            return False
+        if not connector.has_cable:
+            return connector.is_awaited and connector.state.connection is ConnectionState.AVAILABLE
+        is_answer = 0 <= connector.state.plugged_at_us - asked_us < QUEUE_S * US_PER_S
+        return is_answer and self._meter.began_at_us < asked_us and self._may_be_busy
 
     @property
     def may_have_started(self) -> bool:

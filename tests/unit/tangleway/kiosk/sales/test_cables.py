@@ -225,6 +225,23 @@ async def test_a_waiting_sale_outlives_the_kiosk(town: Town, shop: Shop) -> None
         await until_charging(at, at.kiosk.live("a"))
 
 
+@pytest.mark.parametrize(("out_s", "is_served"), [(10, True), (60, False)])
+async def test_a_cable_that_came_while_the_kiosk_was_off_binds_the_sale(
+    town: Town, shop: Shop, out_s: int, is_served: bool
+) -> None:
+    async with town_kiosk(town, "mill") as at:
+        await pay(at, "a")
+        await town.clock.sleep(90)
+    await plug(shop)
+    await plug(shop, is_in=False)
+    await town.clock.sleep(out_s)
+    await plug(shop)
+    async with town_kiosk(town, "mill") as at:
+        live = at.kiosk.live("a")
+        await town.clock.sleep(40)
+        assert (live.is_charging.is_set(), live.is_over.is_set()) == (is_served, not is_served)
+
+
 async def test_a_card_that_pays_elsewhere_ends_its_waiting_sale(town: Town, shop: Shop) -> None:
     async with town_kiosk(town, "mill") as at:
         wrong = await pay(at, "wrong", card := await at.card())

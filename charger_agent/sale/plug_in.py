@@ -1,0 +1,407 @@
+"""Decides whether an outlet still has the same car. Nothing else at a site decides that.
+
+A *plug-in* is the time in which one cable is in an outlet. It begins when the device confirms a
+cable, and its *number* is the time of that. Its record is the outlet's `Occupancy`. It ends only on
+evidence:
+
+- the device reports an empty outlet, or that the car has left;
+- the device's register counts for another car;
+- the outlet was *unseen* for too long, and no register shows the same car afterwards. A wallbox may
+  be unreachable for `CAR_CHANGE_S`. A station, or a fault, may hide the cable for
+  `HIDDEN_CABLE_MAX_S`.
+
+A refused command, a pause, a restart of the site and the end of an agreement are no evidence.
+
+A purchase is *bound* to the first plug-in that the site names to its buyer. Until energy has
+flowed, it also pays for a *replug*: a cable that comes within `REPLUG_S` after the last one was
+seen.
+"""
+
+import contextlib
+import math
+from enum import Enum, auto
+from typing import Protocol
+
+from charger_agent.drivers import (
+    CAR_CHANGE_S,
+    ChargerDriver,
+    ChargerStatus,
+    ConnectionState,
+    cable_of,
+    counts_energy_per_car,
+    session_of,
+    session_token,
+)
+from charger_agent.sale.cable_search import OTHER_CABLE, record_unplugging
+from charger_agent.site import Outlet
+from charger_agent.station_outlet import station_of
+from charger_agent.suspicions import HIDDEN_CABLE_MAX_S
+from ledger_core.units import US_PER_S
+from tangleway.basics.python_versions import runtime_checkable
+from tangleway.negotiation import Cause, DialogueState, Refusal, StopReason
+from tangleway.runtime import DEVICE_ERRORS, DeviceCallQueue, DevicePorts, PlaceAccess, PlaceState
+
+REPLUG_S = 30.0
+"""How long a driver may take to pull a cable and plug it in again. [real s]"""
+
+PREVIOUS_CAR_S = 300
+"""A car that has charged, and came earlier than this, may be the previous driver's. [real s]"""
+
+TAP_REPORT_US = 15 * US_PER_S
+"""OCPP 1.6 reports a tap like a cable, as `Preparing`, within this time. [µs]"""
+
+READING_FRESH_S = 3.0
+"""How old a driver's reading may be to show that only a command has failed. [real s]"""
+
+SAVE_US = 300 * US_PER_S
+"""How often the record of a car without a sale gets the time at which it was seen. [µs]"""
+
+CABLE_PULLED = Refusal("the cable was pulled: plug it in, and pay again", Cause.NO_CABLE)
+
+
+class PlugInEnd(Enum):
+    """Why a plug-in has ended."""
+
+    UNPLUGGED = auto()
+    """The device has reported that the car has left."""
+    OTHER_CAR = auto()
+    """The device counts for another car, or has lost its count."""
+    UNKNOWN_CAR = auto()
+    """Another car may have come unseen."""
+
+
+@runtime_checkable
+class _ReportsConnection(Protocol):
+    """A driver that may know its device's state although a call has failed, as for a command."""
+
+    @property
+    def last_connection(self) -> tuple[float, ConnectionState] | None:
+        """When the device has last reported its state, and that state. [simulated s]"""
+
+
+class PlugIn:
+    """The plug-in of one outlet. A simulated outlet has none: its sale connects its car."""
+
+    def __init__(
+        self, outlet: Outlet, driver: ChargerDriver, *, places: PlaceAccess, ports: DevicePorts
+    ) -> None:
+        self._outlet, self._name = outlet, outlet.name
+        self._driver, self._station = driver, station_of(driver)
+        self._reporting = driver if isinstance(driver, _ReportsConnection) else None
+        self._places = places
+        self._clock, self._log = ports.clock, ports.log
+
+        self._number = self._first_number = 0  # The first is that before any replugs.
+        self._earlier_number = 0  # the latest before that first one
+        self._may_be_tap = False
+        self._end: PlugInEnd | None = None
+        self._is_end_saved = True
+        self._replug_by_s = -math.inf
+        self._sale = b""  # the dialogue that uses the outlet
+        self._is_sale_bound = False
+
+        self._is_unseen = False
+        self._answered_s = self._cable_seen_s = ports.clock.story_s()
+        self._shows_cable = False
+        self._stopped: StopReason | None = None
+        self._may_recognise = False  # whether a register may show the same car after any gap
+        self._device_wh: float | None = None
+
+    # What the site knows.
+
+    @property
+    def end(self) -> PlugInEnd | None:
+        """Why the latest plug-in has ended; None while it lasts, and if there was none."""
+        if self._end is None and self._number and self._is_overdue and not self._may_recognise:
+            return PlugInEnd.UNKNOWN_CAR
+        return self._end
+
+    @property
+    def number(self) -> int:
+        """The number of the present plug-in; 0 if there is none."""
+        return 0 if self.end else self._number
+
+    @property
+    def is_seen(self) -> bool:
+        """Whether there is a plug-in, and its device has confirmed it since the last gap."""
+        return bool(self.number) and not self._is_unseen
+
+    @property
+    def binding_number(self) -> int:
+        """The number to which a new purchase is bound; 0 if only energy would show whose it is."""
+        car = self._places.get(self._name)
+        if car is None or not self.is_seen:
+            return 0
+        is_old = (self._places.present_s(self._name) or 0) > PREVIOUS_CAR_S
+        has_charged = car.payer and (car.purchases or self._sale)
+        return 0 if self._follows_unused_tap or (is_old and has_charged) else self._number
+
+    @property
+    def cannot_tell_car(self) -> bool:
+        """Whether the outlet is unseen for so long that its device will not know the car."""
+        return self._is_overdue and not self._may_recognise
+
+    def continues(self, number: int, *, has_charged: bool) -> bool:
+        """Return whether a purchase that is bound to a number pays for the present plug-in."""
+        first = self._number if has_charged else self._first_number
+        return 0 < first <= number <= self.number
+
+    def refusal_for(self, number: int, *, has_charged: bool) -> Refusal | None:
+        """Return why a purchase that is bound to a number is over; None if it may go on."""
+        if self._outlet.is_closed and self._outlet.state is PlaceState.FAULTED:
+            return OTHER_CABLE  # No purchase waits until staff open the outlet again.
+        may_replug = self._clock.story_s() <= self._replug_by_s and not has_charged
+        awaits_replug = may_replug and self._first_number <= number <= self._number
+        if awaits_replug or self.continues(number, has_charged=has_charged):
+            return None
+        is_empty = not self.number and self.end in {None, PlugInEnd.UNPLUGGED}
+        return CABLE_PULLED if is_empty else OTHER_CABLE
+
+    def has_missed_cable(self, waited_s: int) -> bool:
+        """Return whether a plug-in has begun within some time, and is over. [real s]"""
+        is_over = (
+            not (self.number or self._may_be_tap) and self._clock.story_s() > self._replug_by_s
+        )
+        number = self._number if is_over else self._earlier_number
+        return number > self._clock.now_us() - waited_s * US_PER_S
+
+    @property
+    def _follows_unused_tap(self) -> bool:
+        tap_us = self._station.unused_tap_us if self._station else 0
+        return abs(self._number - tap_us) < TAP_REPORT_US
+
+    @property
+    def _is_overdue(self) -> bool:
+        """Whether the outlet is unseen for so long that only a register can show the same car."""
+        if not self._is_unseen:
+            return False
+        now_s, speed = self._clock.story_s(), self._clock.speed
+        unreachable_max_s = HIDDEN_CABLE_MAX_S if self._station else CAR_CHANGE_S
+        return (
+            now_s - self._answered_s > unreachable_max_s * speed
+            or now_s - self._cable_seen_s > HIDDEN_CABLE_MAX_S * speed
+        )
+
+    # Evidence. These calls save nothing; `save` follows them.
+
+    def see(self, status: ChargerStatus) -> None:
+        """Process a status of the device."""
+        if cable_of(self._driver):
+            return
+        before, self._stopped = self._stopped, status.stopped
+        if self._station and (self._sale or status.stopped):  # Its register is its session's.
+            self._may_recognise = status.stopped is None
+        if status.stopped is not before:
+            self.see_stop(status.stopped)
+        self._see_connection(status.connection)
+
+    def see_stop(self, reason: StopReason | None) -> None:
+        """Process why the device has ended a session."""
+        if reason is StopReason.CABLE:
+            self.finish(PlugInEnd.UNPLUGGED)
+        elif reason is StopReason.RESTART:
+            self.finish(PlugInEnd.OTHER_CAR)
+
+    def see_failure(self) -> None:
+        """Process a failed call. The outlet is unseen, unless only a command has failed."""
+        if cable_of(self._driver):
+            return
+        report = self._reporting.last_connection if self._reporting else None
+        at_s, connection = report or (-math.inf, ConnectionState.FAULTED)
+        if at_s >= self._clock.story_s() - READING_FRESH_S * self._clock.speed:
+            self._see_connection(connection)
+            return
+        if not self._is_unseen and connection is not ConnectionState.AVAILABLE:
+            self._answered_s = max(self._answered_s, at_s)  # The gap begins with that report.
+        self._is_unseen, self._shows_cable = True, False
+
+    def _see_connection(self, connection: ConnectionState) -> None:
+        if connection is ConnectionState.AVAILABLE:
+            self.finish(PlugInEnd.UNPLUGGED)
+        self._is_unseen |= connection is ConnectionState.FAULTED
+        self._shows_cable = connection in {ConnectionState.CONNECTED, ConnectionState.CHARGING}
+
+        if connection is not ConnectionState.FAULTED and not (self.number or self._is_sale_bound):
+            self._end_gap()  # There is no car to recognise.
+        if not self._is_overdue:
+            self._answered_s = self._clock.story_s()
+            if self._shows_cable or not self._is_unseen:
+                self._cable_seen_s = self._answered_s
+
+    def see_register(self, device_wh: float | None, *, follows_gap: bool) -> bool:
+        """Process the device's register for its car; return whether it counts for the same car.
+
+        Args:
+            follows_gap: Whether the car has had no power, or was unseen, since the last value.
+        """
+        before_wh, self._device_wh = self._device_wh, device_wh
+        has_fallen = before_wh is not None and (device_wh or 0) < before_wh
+        if follows_gap and has_fallen:
+            self.finish(PlugInEnd.OTHER_CAR)
+            return False
+        if device_wh is None and self._is_overdue:
+            self.finish(PlugInEnd.UNKNOWN_CAR)
+            return not follows_gap
+
+        if self._shows_cable:
+            self._end_gap()
+        return True
+
+    def see_register_after_restart(self, device_wh: float | None, memory: DialogueState) -> bool:
+        """Like `see_register`, for the first value of a sale that a restart has interrupted."""
+        saved = self._places.saved_register(self._name, memory.dialogue)
+        has_counted_on = bool(saved and device_wh is not None and device_wh >= saved.device_wh)
+        station = self._station
+        if has_counted_on or (station and station.runs_session(session_token(memory.dialogue))):
+            return self.see_register(device_wh or 0.0, follows_gap=False)
+        if not self._is_sale_bound:  # It has waited for a cable, or has a simulated car.
+            return cable_of(self._driver) is not None
+        if saved and saved.device_wh and not station:
+            self.finish(PlugInEnd.OTHER_CAR)
+            return False
+        self._device_wh = None
+        return self.see_register(None, follows_gap=True)
+
+    async def see_and_recognise(self, status: ChargerStatus) -> None:
+        """Like `see`, but after a gap also read the register, unless a sale does that."""
+        has_gap = self._clock.story_s() - self._answered_s > CAR_CHANGE_S * self._clock.speed
+        self.see(status)
+        if self._is_sale_bound or not (self.number and self._shows_cable):
+            return
+        if not self._may_recognise:
+            self._end_gap()
+        elif has_gap or self._is_unseen:
+            with contextlib.suppress(*DEVICE_ERRORS):  # Otherwise the gap goes on.
+                value = await DeviceCallQueue(self._clock, self._log).call(self._driver.meter)
+                # A register that belongs to a session may have ended with it.
+                is_cars = value.device_wh is not None or not session_of(self._driver)
+                if not self._is_sale_bound:
+                    self.see_register(value.device_wh, follows_gap=is_cars and not self._station)
+
+    def finish(self, end: PlugInEnd) -> None:
+        """End the present plug-in, if there is one."""
+        if not self._number or self._end is not None:
+            return
+        self._end, self._is_end_saved = end, False
+        if end is PlugInEnd.UNPLUGGED:
+            self._replug_by_s = self._unplugged_s() + REPLUG_S * self._clock.speed
+
+    def _finish_if_overdue(self) -> None:
+        if (end := self.end) is not None:
+            self.finish(end)
+
+    def _end_gap(self) -> None:
+        self._finish_if_overdue()
+        self._is_unseen = False
+        self._answered_s = self._cable_seen_s = self._clock.story_s()
+
+    def _unplugged_s(self) -> float:
+        """Return the earliest time at which the cable can have been pulled. [simulated s]"""
+        seen_s = self._cable_seen_s if self._is_unseen else self._clock.story_s()
+        reported_us = self._station.stopped_at_us if self._station else 0
+        return min(seen_s, self._story_s(reported_us)) if reported_us > self._number else seen_s
+
+    # A sale.
+
+    def begin_sale(self, dialogue: bytes) -> None:
+        """Record that a sale uses the outlet, and reads the device's register from now on."""
+        self._finish_if_overdue()
+        self._sale, self._is_sale_bound = dialogue, False
+        self._may_recognise, self._device_wh = counts_energy_per_car(self._driver), None
+
+    def bind_sale(self) -> int:
+        """Return the number for the sale, or 0. No further plug-in begins until that sale ends."""
+        self._is_sale_bound |= bool(self.number)
+        return self.number
+
+    def restore_sale(self, memory: DialogueState) -> int:
+        """Like `bind_sale`, for a sale that a restart has interrupted. Its plug-in may be over."""
+        if memory.latest is not None and not memory.obstacle and self._is_unseen:
+            seen_s = max(self._cable_seen_s, self._story_s(memory.latest.at_us))
+            self._answered_s = self._cable_seen_s = seen_s
+        self._sale, self._may_recognise = memory.dialogue, counts_energy_per_car(self._driver)
+        number = memory.plug_in or self._number
+        self._is_sale_bound = bool(number)
+        return number
+
+    async def end_sale(self, dialogue: bytes) -> None:
+        """Record that a sale no longer uses the outlet."""
+        if dialogue == self._sale:
+            await self.save_end()
+            self._sale, self._is_sale_bound = b"", False
+
+    # The record.
+
+    def load(self) -> None:
+        """Continue the plug-in of the saved record; its device has yet to confirm it."""
+        if (car := self._places.get(self._name)) is None or cable_of(self._driver):
+            return
+        self._number = self._first_number = car.since_us
+        self._is_unseen, self._may_recognise = True, car.register is not None
+        self._device_wh = car.register.device_wh if car.register else None
+        if car.seen_us or not self._station:  # Earlier releases saved no such time.
+            self._answered_s = self._cable_seen_s = self._story_s(car.seen_us or car.since_us)
+
+    async def save(self, *, is_cable_assumed: bool = False) -> None:
+        """Bring the outlet's record up to date, and begin a plug-in for a new cable."""
+        await self.save_end()
+        if self._is_sale_bound or cable_of(self._driver):
+            return
+        if self.number:
+            await self.save_time(older_than_us=SAVE_US)
+        elif self._shows_cable and not is_cable_assumed:
+            await self._begin()
+        elif not (self._shows_cable or self._is_unseen):
+            car = self._places.get(self._name)
+            if car is not None and car.last_bill is None:  # `BetweenBills` closes that first.
+                await self._places.see(self._outlet, has_car=False)
+
+    async def _begin(self) -> None:
+        is_replug = self._clock.story_s() <= self._replug_by_s
+        await self._places.see(self._outlet, has_car=True)
+        if (car := self._places.get(self._name)) is None or self.number:
+            return  # Another status has come meanwhile.
+
+        if not (is_replug or self._may_be_tap):
+            self._earlier_number = self._number
+        # After a doubt, the record has stayed, and may have the time of that doubt.
+        self._number, self._end, self._replug_by_s = car.since_us, None, -math.inf
+        self._first_number = self._first_number if is_replug else self._number
+        self._may_be_tap = self._follows_unused_tap
+        if not self._sale:
+            self._may_recognise, self._device_wh = False, None
+
+    async def save_end(self) -> None:
+        """Close the record of a plug-in that has ended.
+
+        The record stays if the car may be the same, or if its last bill is open. It then counts as
+        that of a new cable, for which nobody has bought.
+        """
+        self._finish_if_overdue()
+        was_saved, self._is_end_saved = self._is_end_saved, True
+        if was_saved or (car := self._places.get(self._name)) is None:
+            return
+
+        now_us = self._clock.now_us()
+        record_unplugging(self._outlet, self._places, now_us=now_us)
+        if self._end is PlugInEnd.UNKNOWN_CAR or car.last_bill is not None:
+            await self._places.update(
+                self._name, since_us=now_us, seen_us=0, purchases={}, register=None
+            )
+        else:
+            await self._places.see(self._outlet, has_car=False)
+
+    async def save_time(self, *, older_than_us: int = 0) -> None:
+        """Save when the car was last seen, so that the next start knows how long its gap was."""
+        car, clock = self._places.get(self._name), self._clock
+        if car is None or not self.number:
+            return
+        ago_s = (clock.story_s() - self._answered_s) / clock.speed
+        seen_us = clock.now_us() - round(ago_s * US_PER_S)
+        if seen_us > max(car.seen_us, car.since_us) + older_than_us:
+            await self._places.update(self._name, seen_us=seen_us)
+
+    def _story_s(self, at_us: int) -> float:
+        """Convert a past time. If the clock was set back, the gap is at least that long."""
+        ago_s = abs(self._clock.now_us() - at_us) / US_PER_S
+        return self._clock.story_s() - ago_s * self._clock.speed

@@ -1,0 +1,72 @@
+"""A purchase pays for one plug-in: it outlasts troubles, and never gets to the next car."""
+
+import pytest
+
+from charger_agent.sale.charging_seller import ChargingSeller
+from charger_agent.sale.delivery import OutletDelivery
+from tests.ordinary.sites.judge import findings, outcome
+from tests.ordinary.sites.plan import Stay, Trouble
+from tests.ordinary.sites.scripted import played_rightly, site
+from tests.ordinary.sites.stage import play
+from tests.support.shares import slow_after
+
+pytestmark = pytest.mark.heavy
+
+
+def unserved(driver, trouble, *, plugs_first):
+    """Return a plan whose first driver gets nothing, and leaves a minute before the next comes."""
+    first = Stay(1, 0, leaves_s=100, plugs_first=plugs_first, late_s=600)
+    troubles = [Trouble(trouble, 1, 8, 110)] if trouble else []
+    return site(driver, first, Stay(1, 160, plugs_first=True), troubles=troubles, for_s=90)
+
+
+@pytest.mark.parametrize(
+    ("driver", "trouble", "plugs_first"),
+    slow_after(
+        3,
+        [
+            ("ocpp16", "", False),
+            ("ocpp201", "starts refused", False),
+            ("alfen", "limits refused", False),
+            ("ocpp16", "node down", False),
+            ("keba", "node down", True),
+            ("goe", "starts refused", True),
+            ("own", "starts refused", False),
+        ],
+    ),
+)
+def test_a_visitor_who_gets_nothing_pays_for_no_other_car(driver, trouble, plugs_first):
+    plan = unserved(driver, trouble, plugs_first=plugs_first)
+    record = play(plan)
+    assert findings(plan, record) == []
+    assert [record.visits[each].paid > 0 for each in plan.stays] == [False, True]
+
+
+@pytest.mark.parametrize("driver", slow_after(2, ["alfen", "own", "keba", "goe"]))
+def test_a_minute_of_refused_commands_ends_no_purchase(driver):
+    stays, refusals = (Stay(1, 0), Stay(2, 70)), Trouble("limits refused", 1, 60, 60)
+    plan = site(driver, *stays, troubles=[refusals], for_s=300)
+    record = played_rightly(plan)
+    assert record.visits[stays[0]].is_running
+
+
+def test_a_restart_during_a_pause_ends_no_purchase():
+    waiting, restart = Stay(2, 40), Trouble("site restart", 1, 120, 30)
+    stays = Stay(1, 0, leaves_s=200), waiting
+    plan = site("ocpp16", *stays, troubles=[restart], site_a=17, for_s=180, habits=("no limits",))
+    assert played_rightly(plan).visits[waiting].is_running
+
+
+def test_staff_refund_a_swap_behind_a_fault():
+    stays = Stay(1, 0, leaves_s=70), Stay(1, 115, plugs_first=True)
+    plan = site("ocpp16", *stays, troubles=[Trouble("fault", 1, 60, 70)], for_s=60)
+    assert outcome(findings(plan, play(plan))) == "accepted"
+
+
+@pytest.mark.parametrize(("out_s", "is_served"), [(15, True), (50, False)])
+def test_a_site_that_names_no_plug_ins_still_allows_only_a_replug(out_s, is_served, monkeypatch):
+    monkeypatch.setattr(ChargingSeller, "plug_in_at", lambda *_: 0)
+    monkeypatch.setattr(OutletDelivery, "named_plug_in", 0)
+    first = Stay(1, 0, leaves_s=60, plugs_first=True, late_s=600)
+    plan = site("ocpp16", first, Stay(1, 60 + out_s, plugs_first=True, pays=False), for_s=60)
+    assert (play(plan).visits[first].paid > 0) is is_served

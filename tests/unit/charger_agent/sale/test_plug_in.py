@@ -1,0 +1,150 @@
+"""A plug-in ends only on evidence, and a purchase pays only for the one that it is bound to."""
+
+import pytest
+
+from tangleway.negotiation import CarDetails, Cause, Cfp, Needs, Service, cause_of
+from tangleway.runtime import DeliveryOverError
+from tests.unit.charger_agent.outlet_bench import POWER_W, Bench, billed_wh
+
+
+def named(bench, **call):
+    """Return the plug-in that the site names to a buyer."""
+    return bench.trade.plug_in_at("1", Cfp(service=Service.CHARGE, needs=Needs(), **call))
+
+
+def why_over(bench, plug_in, *, has_charged=False):
+    """Return why the site refuses a bound purchase for good; None if it may go on."""
+    answer = bench.ask("anna", car=CarDetails(plug_in=plug_in), is_rest=has_charged)
+    if not isinstance(answer, str):
+        bench.trade.site.outlets["1"].release(answer.dialogue)
+    cause = cause_of(answer) if isinstance(answer, str) else None
+    return cause if cause in {Cause.NO_CABLE, Cause.OTHER_CAR_CAME} else None
+
+
+async def plug_in(bench):
+    await bench.wait(1)
+    bench.device.plug_in()
+    await bench.wait(2)
+    assert named(bench)
+    return named(bench)
+
+
+@pytest.mark.parametrize(
+    ("out_s", "has_charged", "while_out", "afterwards"),
+    [
+        (25, False, None, None),
+        (35, False, Cause.NO_CABLE, Cause.OTHER_CAR_CAME),
+        (5, True, Cause.NO_CABLE, Cause.OTHER_CAR_CAME),
+    ],
+)
+async def test_only_a_quick_replug_before_any_energy_continues_a_purchase(
+    out_s, has_charged, while_out, afterwards
+):
+    async with Bench() as bench:
+        first = await plug_in(bench)
+        bench.device.has_car = False
+        await bench.wait(out_s)
+        assert why_over(bench, first, has_charged=has_charged) is while_out
+
+        assert await plug_in(bench) != first
+        assert why_over(bench, first, has_charged=has_charged) is afterwards
+
+
+async def test_a_cable_that_was_pulled_during_a_fault_allows_no_replug():
+    async with Bench() as bench:
+        first = await plug_in(bench)
+        bench.device.fault = "too hot"
+        await bench.wait(60)
+        bench.device.fault, bench.device.has_car = "", False
+        await bench.wait(5)
+        await plug_in(bench)
+        assert why_over(bench, first) is Cause.OTHER_CAR_CAME
+
+
+@pytest.mark.parametrize(
+    ("trouble", "for_s", "lasts"),
+    [
+        ("is_silent", 10, True),
+        ("is_silent", 20, False),
+        ("fault", 880, True),
+        ("fault", 920, False),
+        ("restart", 10, True),
+        ("restart", 20, False),
+    ],
+)
+async def test_a_wallbox_without_a_register_keeps_its_plug_in_for_a_time(trouble, for_s, lasts):
+    async with Bench(counts_energy_per_car=False) as bench:
+        first = await plug_in(bench)
+        await bench.wait(60)
+        if trouble == "restart":
+            await bench.restart(off_s=for_s)
+        else:
+            setattr(bench.device, trouble, "yes")
+            await bench.wait(for_s)
+            setattr(bench.device, trouble, "")
+        await bench.wait(2)
+        assert why_over(bench, first) is (None if lasts else Cause.OTHER_CAR_CAME)
+
+
+@pytest.mark.parametrize("is_other_car", [False, True])
+async def test_a_register_decides_after_an_outage_that_has_outlasted_a_sale(is_other_car):
+    async with Bench() as bench:
+        first = await plug_in(bench)
+        await bench.wait(10, sale := await bench.start())
+        await bench.stop(sale)
+        bench.device.is_silent = True
+        await bench.wait(1_000)
+        if is_other_car:
+            bench.device.plug_in()
+        bench.device.is_silent = False
+        await bench.wait(2)
+        assert bool(why_over(bench, first, has_charged=True)) is is_other_car
+
+
+async def test_a_charge_at_a_wallbox_without_a_register_outlasts_a_quick_restart():
+    async with Bench(counts_energy_per_car=False) as bench:
+        await plug_in(bench)
+        await bench.wait(10, sale := await bench.start())
+        bench.device.is_on = False
+        await bench.restart(off_s=5)
+        bench.trade.restore(sale)
+        await bench.trade.deliver(sale.terms, POWER_W)
+        await bench.wait(10, sale)
+        assert billed_wh(sale) == bench.device.total_wh == 200
+
+
+async def test_an_agreement_gives_nothing_to_a_car_that_came_before_its_start():
+    async with Bench() as bench:
+        await plug_in(bench)
+        sale = bench.ask("anna")
+        bench.device.has_car = False
+        await bench.wait(40)
+        await plug_in(bench)
+        await bench.trade.arrived(sale)
+        with pytest.raises(DeliveryOverError, match="the cable was pulled"):
+            await bench.trade.deliver(sale.terms, POWER_W)
+        assert not bench.device.is_on
+
+
+async def test_a_sale_that_waits_for_its_cable_names_it_before_any_energy():
+    async with Bench() as bench:
+        bench.device.is_full = True
+        await bench.wait(5, sale := await bench.start())
+        assert not bench.trade.delivery_state(sale.terms).plug_in
+
+        bench.device.plug_in()
+        await bench.wait(1, sale)
+        assert bench.trade.delivery_state(sale.terms).plug_in == named(bench) > 0
+
+
+@pytest.mark.parametrize("has_charged", [False, True])
+async def test_a_car_that_charged_long_ago_binds_no_new_purchase(has_charged):
+    """The next driver may pay while that car is still being unplugged."""
+    async with Bench() as bench:
+        first = await plug_in(bench)
+        if has_charged:
+            await bench.wait(10, sale := await bench.start())
+            await bench.stop(sale)
+        await bench.wait(310)
+        assert named(bench) == (0 if has_charged else first)
+        assert named(bench, car=CarDetails(plug_in=first), is_rest=True) == first
