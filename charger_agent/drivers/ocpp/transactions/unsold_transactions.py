@@ -11,6 +11,7 @@ one alert with the setting to change.
 
 import asyncio
 import contextlib
+import math
 from functools import partial
 from typing import Protocol
 
@@ -78,6 +79,12 @@ class _Station(Protocol):
     async def unpaid_transactions(self, connector: Connector) -> list[str]:
         """Return the transactions at a connector that nobody pays for."""
 
+    async def end_unknown_transaction(self, connector: Connector) -> bool:
+        """End a transaction whose start message was lost; return whether one has ended."""
+
+    async def forget_lost_transaction(self, connector: Connector, *, refused_s: float) -> None:
+        """Forget a transaction that the station seems not to know."""
+
 
 class UnsoldTransactions:
     """The transactions of one station that belong to no session."""
@@ -132,11 +139,14 @@ class UnsoldTransactions:
         before = connector.transaction if connector else None
         is_unpaid = partial(self._is_unpaid, transaction, connector, before=before)
         self._log.warning("ending a transaction without a paid session", id=transaction)
+        refused_s = math.inf
         try:
             while True:
                 try:
                     await self._station.request_stop(transaction)
                 except (DriverSilentError, DriverRefusedError) as error:
+                    if isinstance(error, DriverRefusedError):
+                        refused_s = min(refused_s, self._clock.story_s())
                     self._log.info(
                         "the station does not end a transaction", id=transaction, reason=str(error)
                     )
@@ -146,6 +156,8 @@ class UnsoldTransactions:
                 if connector is not None:
                     connector.unpaid_transaction = transaction
                 await self._clock.sleep(STOP_AGAIN_S - END_REPORT_S)
+                if connector is not None and await is_unpaid():
+                    await self._station.forget_lost_transaction(connector, refused_s=refused_s)
                 if not await is_unpaid():
                     return
         finally:
@@ -291,6 +303,12 @@ async def start_instead_of_unpaid(station: _Station, connector: Connector) -> No
         except DriverRefusedError as error:
             unpaid = await station.unpaid_transactions(connector)
             had_unpaid |= bool(unpaid) or "TxInProgress" in str(error)
+            if (
+                not had_unpaid
+                and attempts_left
+                and await station.end_unknown_transaction(connector)
+            ):
+                continue
             if not had_unpaid:  # The refusal has another cause.
                 if connector.has_cable:
                     raise StartRefusedError(str(error)) from error
