@@ -82,6 +82,10 @@ class StationOutlet(Protocol):
         """What flows; None if that is unknown."""
 
     @property
+    def withholds_power(self) -> bool:
+        """Whether the station reports that it withholds power that its limit allows."""
+
+    @property
     def has_guest(self) -> bool: ...
 
     @property

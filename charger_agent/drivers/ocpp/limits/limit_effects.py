@@ -7,6 +7,7 @@ from charger_agent.drivers.ocpp.connector import CHARGING_W_MIN, Connector
 from charger_agent.drivers.ocpp.limits.limit_ways import LimitWay
 from charger_agent.drivers.ocpp.limits.power_limits import StationLimits
 from charger_agent.drivers.ocpp.limits.station_profiles import LimitedStation
+from charger_agent.station_outlet import OutletLoad
 from ledger_core.units import US_PER_S
 from tangleway.runtime import DriverFaultedError
 
@@ -36,6 +37,9 @@ for a random time of up to ten minutes; one more is for the car and its first va
 FLOWS_W = 100
 """The lowest power that counts as charging, even for an almost full car; less only supplies its
 electronics. [W]"""
+
+FOLLOWS_A = 2
+"""How far a car's current may be from a limit that it uses in full."""
 
 STARTS_A = 10
 """The current with which all cars start. One that rests below it may only lack a higher limit."""
@@ -73,7 +77,8 @@ class LimitEffects:
     fails again. So a late station, meter or car changes nothing.
 
     A station that drops limits while its car rests reports nothing wrong. So a higher limit that
-    does not wake a car from a low one is sent once in the next way, too.
+    does not wake a car from a low one is sent once in the next way, too. A higher limit is also
+    repeated while the car still draws exactly the earlier one.
 
     Args:
         send_again: Sends the limit once more, in the present way.
@@ -108,6 +113,9 @@ class LimitEffects:
         self._disagreed_since_us = 0  # the start of what the present search is for
         self._comparison: _Comparison | None = None
         self._has_failed_again = False  # whether the usual way has failed its second test
+        self._reached_w = 0  # the latest limit that the car has used in full
+        self._load: OutletLoad | None = None
+        self._load_changed_us = 0  # when a value last differed from the one before
         self._flowing_w = 0  # the limit with which the car has last taken power
         self._resting_w: int | None = None  # the limit that a resting car has surely been offered
 
@@ -149,6 +157,7 @@ class LimitEffects:
             self._resting_w = min(connector.allowed_w, self._flowing_w or connector.allowed_w)
         if not connector.state.draws_no_power:
             self._flowing_w = connector.allowed_w
+        self._record_load()
 
         has_resumed = seen_us != connector.state.resumed_at_us
         if self._has_voltage_drifted or (has_resumed and self._may_have_lost_limit):
@@ -165,6 +174,22 @@ class LimitEffects:
         elif self._meter.current_value_at_us > self._sent_at_us:
             await self._learn_from_agreement()
 
+    def _record_load(self) -> None:
+        before, load = self._load, self._meter.load
+        self._load = load
+        if load is not None and (before is None or load[1:] != before[1:]):  # apart from the time
+            self._load_changed_us = self._meter.current_value_at_us
+        if self._draws(self._connector.allowed_w):
+            self._reached_w = self._connector.allowed_w
+
+    def _draws(self, limit_w: int) -> bool:
+        """Return whether the car takes all of a limit, and no more."""
+        load, ampere_w = self._meter.load, self._connector.ampere_w
+        if load is None or load.power_w < FLOWS_W:
+            return False
+        load_w = load.current_a * ampere_w if load.current_a else load.power_w
+        return abs(load_w - limit_w) <= FOLLOWS_A * ampere_w
+
     def record_forced_stop(self) -> None:
         """Raise the alert if the site ends a transaction that still exceeds its limit."""
         if self._meter.excess_since_us:
@@ -177,8 +202,9 @@ class LimitEffects:
         latest_us = max(self._sent_at_us, connector.power_changed_at_us)
         is_due = self._clock.now_us() - latest_us > SEND_AGAIN_S * US_PER_S
         is_withheld = connector.state.withheld_since_us and connector.allowed_w >= CHARGING_W_MIN
+        is_stuck = self._reached_w < connector.allowed_w and self._draws(self._reached_w)
         return is_due and bool(
-            self._meter.excess_since_us or (is_withheld and not self._does_power_flow)
+            self._meter.excess_since_us or is_stuck or (is_withheld and not self._does_power_flow)
         )
 
     @property
@@ -225,6 +251,8 @@ class LimitEffects:
                 f" {connector.allowed_w} W are allowed: have its limits checked"
             )
 
+        if self._comparison:  # A slow meter repeats a reading from before the latest limit.
+            value_us = min(value_us, self._load_changed_us)
         is_new = self._repeated_excess_us != began_us
         has_resumed = 0 <= began_us - connector.state.resumed_at_us < RESUMED_S * US_PER_S
         has_lasted = value_us - max(began_us, self._sent_at_us) > self._patience_s * US_PER_S
