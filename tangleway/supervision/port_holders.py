@@ -28,7 +28,8 @@ def port_holder(port: int, *, system: Path = Path("/proc")) -> str | None:
 
 def _program(process: Path) -> str:
     """Return the name of a process's program. The parts of a site run as modules of Python."""
-    if (process / "cmdline").read_bytes().split(b"\0")[1:3] == [b"-m", b"charger_agent"]:
+    # A forked process has spaces between its arguments.
+    if b" -m charger_agent " in (process / "cmdline").read_bytes().replace(b"\0", b" "):
         return "tangleway charger"
     return (process / "comm").read_text().strip()
 

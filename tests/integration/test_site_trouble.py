@@ -19,6 +19,7 @@ pytestmark = pytest.mark.timeout(600)
 
 MACHINE = """
 import errno, pathlib, shutil, socket, sys, types
+from tangleway.node.process import clock
 
 def bind(self, address, real=socket.socket.bind):
     if address[0] == "127.0.0.2":
@@ -27,13 +28,15 @@ def bind(self, address, real=socket.socket.bind):
 
 socket.socket.bind = bind
 free_mb = pathlib.Path(__file__).with_name("free_mb")
-if "tangleway.node" in sys.orig_argv:
-    from tangleway.node.process import clock
 
-    clock.LONG_GAP_US = 1
-    clock.LongGap.__init__.__kwdefaults__["synchronised"] = lambda: False
-else:
-    shutil.disk_usage = lambda _: types.SimpleNamespace(free=free_mb.stat().st_size * 10**6)
+def disk_usage(folder, real=shutil.disk_usage):
+    if "tangleway.node" in sys.orig_argv:
+        return real(folder)
+    return types.SimpleNamespace(free=free_mb.stat().st_size * 10**6)
+
+shutil.disk_usage = disk_usage
+clock.LONG_GAP_US = 1
+clock.LongGap.__init__.__kwdefaults__["synchronised"] = lambda: False
 """
 """A machine without a time server and 127.0.0.2, on which each stop counts as days. The size of a
 file is its free space."""

@@ -20,7 +20,7 @@ from statistics import median
 from tangleway.buying import CardBuyer, PurchaseOrder, read_card
 from tangleway.runtime import ClockSettings
 from tests.support.patience import until
-from tests.support.processes.running_command import COMMAND, END_S, run_command
+from tests.support.processes.running_command import END_S, run_command
 
 SALES = 36_500
 """A hundred sales a day."""
@@ -40,6 +40,9 @@ CUSTOMERS = 2_000
 
 AFTER_READY_S = 3.0
 """How long a site is watched after it is ready, for the work that it does in the background."""
+
+WITHOUT_FORK = "import os; from tangleway.cli.command import main; del os.fork; main()"
+"""The command on a system that cannot fork, where the charger's own time covers its whole start."""
 
 SITE = f"""
 name = "mill"
@@ -64,7 +67,11 @@ taxes = [{{ name = "VAT", percentage = "19", account_number = "DE123456789" }}]
 def running_site(folder: Path) -> Iterator["subprocess.Popen[str]"]:
     """Run `site run` in a folder, from the moment at which the site is open."""
     (folder / "site.toml").write_text(SITE, "utf-8")
-    site = subprocess.Popen([COMMAND, "site", "run", folder], stdout=subprocess.PIPE, text=True)
+    site = subprocess.Popen(
+        [sys.executable, "-c", WITHOUT_FORK, "site", "run", folder],
+        stdout=subprocess.PIPE,
+        text=True,
+    )
     try:
         assert site.stdout is not None
         assert any("is open" in line for line in site.stdout), "the site has not started"

@@ -14,6 +14,7 @@ from tangleway.runtime import run_until_first_done
 from tangleway.supervision.child import Part
 from tangleway.supervision.errors import ProcessFailedError
 from tangleway.supervision.events import ProcessDied, ProcessEvent, ProcessReady
+from tangleway.supervision.forking import ForkServer
 from tangleway.supervision.keeper import Keeper, is_hopeless
 from tangleway.supervision.part_logs import PartLog
 
@@ -44,6 +45,7 @@ class PartRunner:
         self._logs: dict[str, PartLog] = {}
         self._started: set[str] = set()
         self._keepers: dict[str, Keeper] = {}
+        self._server: ForkServer | None = None
 
     def frozen_s(self, name: str) -> float:
         """Return for how long a part has sent no heartbeat."""
@@ -74,6 +76,9 @@ class PartRunner:
             code = EXIT_CODES[await signals.get()]
 
         async with AsyncExitStack() as running:
+            self._server = ForkServer.of_command()
+            if self._server is not None:
+                running.push_async_callback(self._server.close)
             try:
                 await run_until_first_done(
                     serve(running), self._pass_on_warnings(), until_stopped()
@@ -89,7 +94,11 @@ class PartRunner:
         keepers = list[Keeper]()
         for part in parts:
             keeper = Keeper(
-                replace(part, has_heartbeat=True), folder=self._folder, tell=self._report
+                replace(part, has_heartbeat=True),
+                folder=self._folder,
+                tell=self._report,
+                server=self._server,
+                forks_restarts=False,  # A restart loads a driver or a version that has changed.
             )
             keeper.log_path = self._log_folder / f"{part.name}.log"
             self._logs[part.name] = PartLog(part.name, keeper.log_path)

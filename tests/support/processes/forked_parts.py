@@ -1,4 +1,7 @@
-"""Lets the runners of sites, networks and scenarios fork their parts from a template."""
+"""Lets runners fork their parts from a template, where the product starts new programs.
+
+These are `ledger run`, `--with-ledger`, and runners inside a test's own process.
+"""
 
 import asyncio
 import sys

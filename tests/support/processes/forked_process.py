@@ -22,7 +22,9 @@ from queue import SimpleQueue
 from subprocess import DEVNULL, PIPE, STDOUT
 from typing import IO
 
-from tangleway.supervision.forking import FORK_SERVER, MESSAGE_SIZE_MAX
+from tangleway.cli.running.shared_modules import SCENARIO, SITE
+from tangleway.supervision import fork_server
+from tangleway.supervision.fork_server import MESSAGE_SIZE_MAX, ForkRequest
 
 COMMAND = str(Path(sys.executable).with_name("tangleway"))
 """The command that is installed beside this Python."""
@@ -33,24 +35,22 @@ MAY_CUSTOMIZE_LATE = "TESTS_MAY_CUSTOMIZE_LATE"
 """Set this variable if `PYTHONPATH` only adds modules, or a `sitecustomize` that may run late."""
 
 LOADED = (
+    ENTRY,
+    *SCENARIO,
+    *SITE,
     "tangleway.cli.command",
     "tangleway.cli.fake",
     "tangleway.cli.ledger.run",
     "tangleway.cli.processes",
     "tangleway.cli.run",
-    "tangleway.cli.site.run",
     "tangleway.kiosk.process",
     "tangleway.lab.fakes.ocpp_station",
     "tangleway.node.server",
-    "tangleway.node.validator.process",
-    "tangleway.runtime.journal.sql_journal",
     "tangleway.runtime.links.broker",
     "charger_agent.agent",
     "charger_agent.drivers.ocpp.charger",
     "parking_agent.agent",
     "vehicle_agent.simulated.agent",
-    "scenarios.run.runner",
-    "sqlalchemy.dialects.sqlite",
     "tests.support.processes.loaded_engines",
 )
 """What the programs load only when they run."""
@@ -144,18 +144,14 @@ class Template:
         """Start `COMMAND`, or Python with `-m`, `-c` or a script, as `subprocess.Popen` would."""
         program, *arguments = words = [os.fspath(word) for word in words]
         first = {COMMAND: [COMMAND], sys.executable: []}[program]
-        variables = json.dumps(dict(os.environ if env is None else env))
-        wanted = {
-            "module": ENTRY,
-            "arguments": [variables, *first, *arguments],
-            "folder": str(Path(cwd).absolute()),
-        }
+        variables = dict(os.environ if env is None else env)
+        request = ForkRequest(Path(program).name, ENTRY, [*first, *arguments], str(cwd), variables)
         with ExitStack() as sent, self._asking:
             kind = "t" if text else "b"
             output = _ends_of(stdout, f"r{kind}", sent)
             errors = (None, output[1]) if stderr == STDOUT else _ends_of(stderr, f"r{kind}", sent)
             ours, theirs = zip(output, errors, _ends_of(stdin, f"w{kind}", sent), strict=True)
-            socket.send_fds(self._channel, [json.dumps(wanted).encode()], theirs)
+            socket.send_fds(self._channel, [request.encode()], theirs)
             pid, end = self._forked.get()
         assert pid, "the template is gone; it has said why"
         return ForkedProcess(words, pid, end, *ours)
@@ -201,7 +197,7 @@ def template():
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with theirs:
         theirs.set_inheritable(True)
-        words = [sys.executable, FORK_SERVER, str(theirs.fileno()), ENTRY, ",".join(LOADED)]
+        words = [sys.executable, "-m", fork_server.__name__, str(theirs.fileno()), ",".join(LOADED)]
         variables = os.environ | {"PYTHONPATH": str(Path(__file__).parents[3])}
         quiet = [(os.POSIX_SPAWN_OPEN, number, os.devnull, os.O_RDWR, 0) for number in (0, 1)]
         return Template(os.posix_spawn(sys.executable, words, variables, file_actions=quiet), ours)

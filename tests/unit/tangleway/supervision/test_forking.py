@@ -1,5 +1,6 @@
 """Processes forked from one that has loaded their modules: the same to whoever started them."""
 
+import asyncio
 import os
 import signal
 from collections.abc import AsyncIterator
@@ -8,12 +9,16 @@ from pathlib import Path
 import pytest
 
 from tangleway.supervision.child import Child, Part, child_environment
+from tangleway.supervision.events import ProcessReady
 from tangleway.supervision.forking import ForkServer
+from tangleway.supervision.keeper import Keeper
+from tests.costs import children_of
+from tests.support.patience import until
 
 PROGRAM = """
-import os, signal, sys
-loaded_by = os.getpid()
+import os, signal, sys, driver
 if __name__ == "__main__":
+    print(driver.VERSION)
     print(os.getcwd(), os.getpgid(0) == os.getpid(), *sys.argv[1:])
     print('{"event": "ready"}')
     print("a complaint", file=sys.stderr)
@@ -38,6 +43,7 @@ def part(*configurations: str) -> Part:
 async def server(tmp_path: Path) -> AsyncIterator[ForkServer]:
     """Return a server that has loaded the program."""
     (tmp_path / "actor.py").write_text(PROGRAM)
+    (tmp_path / "driver.py").write_text("VERSION = 'first'")
     server = await ForkServer.start(
         ["actor"], folder=tmp_path, environment=child_environment(os.environ)
     )
@@ -77,3 +83,43 @@ async def test_without_a_server(tmp_path: Path, server: ForkServer) -> None:
     assert await child.ended() == -signal.SIGKILL
     alone = await start(tmp_path, part(), server)
     assert await alone.ended() == 3
+
+
+@pytest.mark.parametrize("forks_restarts", [True, False])
+async def test_only_a_new_program_loads_changed_code(
+    tmp_path: Path, server: ForkServer, forks_restarts: bool
+) -> None:
+    events = asyncio.Queue()
+    keeper = Keeper(
+        part("a.toml"),
+        folder=tmp_path,
+        tell=events.put_nowait,
+        server=server,
+        forks_restarts=forks_restarts,
+    )
+    keeper.log_path = tmp_path / "log"
+    await keeper.start()
+    await events.get()
+
+    (tmp_path / "driver.py").write_text("VERSION = 'the second'")
+    keeper.strike(0.01)
+    while not isinstance(await events.get(), ProcessReady):
+        pass
+    await keeper.stop()
+    assert ("the second" in keeper.log_path.read_text()) != forks_restarts
+
+
+async def test_a_cancelled_start_leaves_the_server_usable(
+    tmp_path: Path, server: ForkServer
+) -> None:
+    """Ctrl+C may come while the server forks; it must still report the ends of the others."""
+    first = await start(tmp_path, part("a.toml"), server)
+    os.kill(server.process_id, signal.SIGSTOP)
+    with pytest.raises(TimeoutError):
+        await asyncio.wait_for(start(tmp_path, part("b.toml"), server), 0.05)
+    os.kill(server.process_id, signal.SIGCONT)
+
+    assert await (await start(tmp_path, part(), server)).ended() == 3
+    first.stop()
+    assert await first.ended() == -signal.SIGTERM
+    await until(lambda: not children_of(server.process_id), "the end of the unwanted process")
