@@ -193,6 +193,9 @@ class PlugIn:
             self._may_recognise = status.stopped is None
         if status.stopped is not before:
             self.see_stop(status.stopped)
+            is_back = self._is_unseen and status.connection is not ConnectionState.FAULTED
+            if self._station and is_back and status.stopped is StopReason.FAULT:
+                self.finish(PlugInEnd.UNKNOWN_CAR)  # Its driver knows how long it was off.
         self._see_connection(status.connection)
 
     def see_stop(self, reason: StopReason | None) -> None:
