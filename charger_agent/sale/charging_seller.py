@@ -289,8 +289,10 @@ class ChargingSeller(BaseSeller):
         """Return the plug-in that a purchase at an outlet is bound to; 0 if there is none yet."""
         if (plug_in := self._parts.plug_ins.get(place)) is None:
             return 0
-        is_own = plug_in.continues(_named_plug_in(call), has_charged=call.is_rest)
-        return plug_in.number if is_own else plug_in.binding_number
+        if plug_in.continues(_named_plug_in(call), has_charged=call.is_rest):
+            return plug_in.number
+        paid_us = self._clock.now_us() - (call.car.waited_s if call.car else 0) * US_PER_S
+        return plug_in.binding_number(came_us=min(paid_us, call.priced_at_us or paid_us))
 
     def reserve_or_refuse(self, terms: Terms) -> Refusal | None:
         """Reserve the agreed outlet until the latest arrival, or return a refusal."""
@@ -961,7 +963,7 @@ class OutletReservations:
         outlet = self._parts.site.outlets.get(terms.place)
         if outlet is None:
             return Refusal(f"outlet {terms.place!r} no longer exists", Cause.NO_SUCH_PLACE)
-        self.plug_ins.setdefault(terms.dialogue, self._parts.plug_ins[outlet.name].binding_number)
+        self.plug_ins.setdefault(terms.dialogue, self._parts.plug_ins[outlet.name].binding_number())
         if self._places.yields(outlet) or self.sale_giving_way(outlet, terms.buyer):
             return None  # Others have kept the power from its car: the first to start gets it.
         outlet.release(terms.buyer)  # See `keep_for_staying_car`.

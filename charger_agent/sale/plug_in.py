@@ -44,8 +44,8 @@ from tangleway.runtime import DEVICE_ERRORS, DeviceCallQueue, DevicePorts, Place
 REPLUG_S = 30.0
 """How long a driver may take to pull a cable and plug it in again. [real s]"""
 
-PREVIOUS_CAR_S = 300
-"""A car that has charged, and came earlier than this, may be the previous driver's. [real s]"""
+PREVIOUS_CAR_US = 300 * US_PER_S
+"""A cable that came earlier than this before a buyer may be the previous driver's. [µs]"""
 
 TAP_REPORT_US = 15 * US_PER_S
 """OCPP 1.6 reports a tap like a cable, as `Preparing`, within this time. [µs]"""
@@ -126,15 +126,15 @@ class PlugIn:
         """Whether there is a plug-in, and its device has confirmed it since the last gap."""
         return bool(self.number) and not self._is_unseen
 
-    @property
-    def binding_number(self) -> int:
-        """The number to which a new purchase is bound; 0 if only energy would show whose it is."""
-        car = self._places.get(self._name)
-        if car is None or not self.is_seen:
-            return 0
-        is_old = (self._places.present_s(self._name) or 0) > PREVIOUS_CAR_S
-        has_charged = car.payer and (car.purchases or self._sale)
-        return 0 if self._follows_unused_tap or (is_old and has_charged) else self._number
+    def binding_number(self, *, came_us: int = 0) -> int:
+        """Return the number to which a new purchase is bound; 0 if only energy would bind it.
+
+        Args:
+            came_us: When the buyer came, if that was earlier. [µs since the Unix epoch]
+        """
+        oldest_us = (came_us or self._clock.now_us()) - PREVIOUS_CAR_US
+        is_buyers = self._number >= oldest_us and not self._follows_unused_tap
+        return self._number if self.is_seen and is_buyers else 0
 
     @property
     def cannot_tell_car(self) -> bool:

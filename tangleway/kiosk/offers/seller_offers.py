@@ -213,7 +213,9 @@ class SellerOffers:
             age_s = max(0, (self._clock.now_us() - by_us) // US_PER_S - CABLE_SLACK_S)
             car = msgspec.structs.replace(car, plugged_s=(age_s, CABLE_AGE_MAX_S))
         order = self.order(quote.seller, quote.place, time_s=0, at_most=None)
-        order = msgspec.structs.replace(order, car=car, is_rest=is_rest)
+        order = msgspec.structs.replace(
+            order, car=car, is_rest=is_rest, priced_at_us=quote.shown_us
+        )
         try:
             return await self._cable_reports.get(
                 (quote.outlet, car, is_rest), lambda: self._ask_about_cable(order)

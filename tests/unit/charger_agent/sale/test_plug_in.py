@@ -137,14 +137,12 @@ async def test_a_sale_that_waits_for_its_cable_names_it_before_any_energy():
         assert bench.trade.delivery_state(sale.terms).plug_in == named(bench) > 0
 
 
-@pytest.mark.parametrize("has_charged", [False, True])
-async def test_a_car_that_charged_long_ago_binds_no_new_purchase(has_charged):
-    """The next driver may pay while that car is still being unplugged."""
+async def test_a_cable_from_long_before_the_buyer_binds_no_purchase():
+    """The next driver may pay while the previous car is still being unplugged."""
     async with Bench() as bench:
         first = await plug_in(bench)
-        if has_charged:
-            await bench.wait(10, sale := await bench.start())
-            await bench.stop(sale)
         await bench.wait(310)
-        assert named(bench) == (0 if has_charged else first)
+        assert named(bench) == 0
+        assert named(bench, car=CarDetails(waited_s=60)) == first
+        assert named(bench, priced_at_us=first) == first
         assert named(bench, car=CarDetails(plug_in=first), is_rest=True) == first
