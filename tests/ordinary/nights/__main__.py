@@ -12,6 +12,7 @@ from tests.ordinary.nights.judge import (
     Failure,
     at_once,
     failures,
+    findings,
     is_counted_apart,
     overloads,
     worth,
@@ -60,6 +61,7 @@ def show_rates(totals, found):
     counts = Counter(failure.cause for _, failure in found)
     served, saved = totals["stays"] - counts["short battery"], totals["at once"] - totals["paid"]
     say(f"\nstays served: {served} of {totals['stays']} ({served / (totals['stays'] or 1):.1%})")
+    say(f"cases that the threat model accepts: {totals['accepted']}")
     say(f"visitors refused during an outage, counted apart: {totals['apart']}")
     say(f"{totals['members']} overnight members save {saved / (totals['at once'] or 1):.1%}")
     say(f"preheated: {totals['preheating'] - counts['no preheating']} of {totals['preheating']}")
@@ -99,6 +101,7 @@ def main():
             outcomes, own = {}, [Failure("crash", 0, repr(error))]
         else:
             own = failures(night, outcomes)
+            totals["accepted"] += len(findings(night, outcomes)) - len(own)
         totals.update(totals_of(night, outcomes))
         found += [(seed, each) for each in own]
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.ordinary.nights.bay import CableValue
 from tests.ordinary.nights.garage import Outcome
-from tests.ordinary.nights.judge import failures
+from tests.ordinary.nights.judge import Accepted, failures, findings
 from tests.ordinary.nights.plan import Night, Stay
 
 STAY = Stay(1, "member", 22, 25, 11, ready=24)
@@ -40,6 +40,13 @@ def outcome(kwh=11, amperes=16, then_offered_a=16, idle_h=1):
 )
 def test_a_planted_error_is_found(planted, causes):
     assert [each.cause for each in failures(NIGHT, {STAY: planted})] == causes
+
+
+@pytest.mark.parametrize(("site_a", "is_accepted"), [(16, True), (32, False)])
+def test_only_a_station_that_needs_the_whole_connection_excuses_an_idle_fee(site_a, is_accepted):
+    night = replace(NIGHT, site_a=site_a, habits={1: ("no_profiles",)})
+    [found] = findings(night, {STAY: replace(outcome(idle_h=0), paid=11 * NIGHT.price(22))})
+    assert (found.cause, isinstance(found, Accepted)) == ("missing fee", is_accepted)
 
 
 @pytest.mark.parametrize(("kwh", "causes"), [(10, []), (8.9, ["short battery"])])
