@@ -120,6 +120,11 @@ class EnergyAccount:
 
     # The other side: bills and records.
 
+    def note_sale(self, dialogue: bytes) -> None:
+        """Remember a running sale, so that its bill is found if a crash follows its end."""
+        if dialogue != self._dialogue:
+            self._dialogue, self._billed_wh, self.is_saved = dialogue, 0, False
+
     def bill(self, dialogue: bytes, energy_wh: int) -> None:
         """Deduct all the energy of a sale that ends, or that a shutdown interrupts."""
         self.count()
@@ -212,6 +217,7 @@ class EnergyAccounts:
         """Count a sale's reading, and compare the register with the power."""
         if (account := self.by_outlet.get(visit.outlet.name)) is None:
             return
+        account.note_sale(visit.terms.dialogue)
         rise_wh = account.count(driver_wh)
         if visit.is_power_estimated:
             account.check.begin_again()

@@ -5,7 +5,9 @@ from sqlmodel import Field
 
 from charger_agent.sale.energy_accounts import SavedAccount
 from charger_agent.staff.events import StaffRow
+from charger_agent.staff.outlet_states import delivered_wh
 from charger_agent.staff.running_site import RunningSite
+from tangleway.negotiation import DialogueState
 
 
 class AccountRow(StaffRow, table=True):
@@ -37,7 +39,17 @@ class StoredAccounts:
         query = select(ACCOUNTS)
         for name, *values in await self._journal.transact(lambda file: file.execute(query).all()):
             if account := self._accounts.get(name):
-                account.restore(SavedAccount(*values))
+                account.restore(saved := SavedAccount(*values))
+                if (energy_wh := await self._final_wh(saved.dialogue)) > saved.billed_wh:
+                    account.bill(saved.dialogue, energy_wh)  # A crash has come before its save.
+
+    async def _final_wh(self, dialogue: bytes) -> int:
+        """Return the energy of a sale whose delivery is over; otherwise 0."""
+        entry = await self._journal.session(dialogue.hex())
+        if entry is None or not entry.snapshot:
+            return 0
+        sale = DialogueState.decode(entry.snapshot)
+        return delivered_wh(sale) if sale.final or sale.ended else 0
 
     @property
     def is_due(self) -> bool:

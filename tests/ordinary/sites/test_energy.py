@@ -1,13 +1,16 @@
 """Where a site's energy goes, odd registers, estimated power, and cars that are switched often."""
 
 import math
+from dataclasses import replace
 
 import pytest
 
-from tests.ordinary.sites import cable
+from charger_agent.staff.stored_accounts import StoredAccounts
+from tests.ordinary.sites import cable, scripted
 from tests.ordinary.sites.energy_judge import restarts_s
 from tests.ordinary.sites.judge import failures
-from tests.ordinary.sites.plan import PRICE, WELDED, Device, Plan, Stay, Trouble
+from tests.ordinary.sites.plan import PRICE, WELDED, Stay, Trouble
+from tests.ordinary.sites.scripted import played_rightly
 from tests.ordinary.sites.stage import play
 from tests.support.shares import slow_after
 
@@ -16,16 +19,9 @@ pytestmark = pytest.mark.heavy
 LIFETIME_WH = 2_345_678
 
 
-def site(driver, *stays, troubles=(), outlet_a=16, site_a=16, until_s=240, **flaws):
-    devices = {each.outlet: Device(**flaws) for each in stays}
-    times = {"story_s": 0, "heals_s": until_s}
-    return Plan(driver, outlet_a, site_a, devices, list(stays), list(troubles), **times)
-
-
-def played_rightly(plan):
-    record = play(plan)
-    assert failures(plan, record) == []
-    return record
+def site(driver, *stays, until_s=240, **more):
+    """Return a plan that is judged at a given time."""
+    return replace(scripted.site(driver, *stays, **more), story_s=0, heals_s=until_s)
 
 
 def alerts(record):
@@ -120,7 +116,13 @@ def test_energy_that_flows_while_the_site_is_off_is_recorded(driver):
     assert record.unsold_wh[1] == pytest.approx(record.traces[1].between_wh(70, 200), abs=30)
 
 
-def test_a_healthy_site_records_no_unsold_energy():
-    stays = Stay(1, 0, leaves_s=100), Stay(1, 150)
-    record = played_rightly(site("ocpp201", *stays, troubles=[Trouble("site restart", 1, 60, 10)]))
+@pytest.mark.parametrize("is_saved", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_a_restart_after_a_sale_makes_none_of_its_energy_unsold(is_saved, monkeypatch):
+    async def save(accounts, usual=StoredAccounts.save):
+        if is_saved or not 95 < cable.story_s() < 115:  # as if the site crashed at the sale's end
+            await usual(accounts)
+
+    monkeypatch.setattr(StoredAccounts, "save", save)
+    stays, restart = (Stay(1, 0, leaves_s=100), Stay(1, 150)), Trouble("site restart", 1, 110, 10)
+    record = played_rightly(site("ocpp201", *stays, troubles=[restart], until_s=360))
     assert (record.unsold_wh, alerts(record)) == ({1: 0}, set())
