@@ -46,10 +46,10 @@ class StoredAccounts:
     async def _final_wh(self, dialogue: bytes) -> int:
         """Return the energy of a sale whose delivery is over; otherwise 0."""
         entry = await self._journal.session(dialogue.hex())
-        if entry is None or not entry.snapshot:
-            return 0
+        if entry is None or entry.ended:
+            return entry.quantity if entry else 0
         sale = DialogueState.decode(entry.snapshot)
-        return delivered_wh(sale) if sale.final or sale.ended else 0
+        return delivered_wh(sale) if sale.final else 0
 
     @property
     def is_due(self) -> bool:

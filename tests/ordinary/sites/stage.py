@@ -70,6 +70,8 @@ async def until(at_s):
 
 class Stage:
     buyer = Garage.buyer
+    stores_sales = False
+    """Whether sales go into the site's own file, as in the product; memory is faster."""
 
     def __init__(self, site, plan, record, say):
         self.site, self.plan, self.record, self.say = site, plan, record, say
@@ -372,8 +374,9 @@ class Stage:
 
     async def _sell(self):
         host, journal = ChargerDeviceHost(self._settings), await SqlJournal.open(self._file)
+        own = journal if self.stores_sales else None
         try:
-            async with self.site.town.runtime(self._settings, "charger") as runtime:
+            async with self.site.town.runtime(self._settings, "charger", journal=own) as runtime:
                 shared = {name: getattr(runtime, name) for name in ("clock", "random", "log")}
                 async with host.open(EarlyPorts(runtime.key_pair, journal=journal, **shared)):
                     await host.agent(replace(runtime, currency=EURO)).run()

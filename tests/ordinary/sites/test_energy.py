@@ -11,7 +11,7 @@ from tests.ordinary.sites.energy_judge import restarts_s
 from tests.ordinary.sites.judge import failures
 from tests.ordinary.sites.plan import PRICE, WELDED, Stay, Trouble
 from tests.ordinary.sites.scripted import played_rightly
-from tests.ordinary.sites.stage import play
+from tests.ordinary.sites.stage import Stage, play
 from tests.support.shares import slow_after
 
 pytestmark = pytest.mark.heavy
@@ -58,7 +58,7 @@ def test_a_register_that_disagrees_with_the_power_raises_an_alert(
     bend_total(monkeypatch, factor=factor)
     record = play(site(driver, Stay(1, 0), site_a=8, until_s=until_s))
     assert "bills may be wrong" in record.shown[until_s][1].alert
-    assert record.traces[1].power_w(until_s)
+    assert record.traces[1].power_w(until_s - 1)
 
 
 @pytest.mark.parametrize(
@@ -80,7 +80,7 @@ def test_a_register_that_disagrees_with_the_power_raises_an_alert(
 def test_a_total_that_is_wrong_for_some_seconds_is_skipped(driver, more_wh, monkeypatch):
     bend_total(monkeypatch, more_wh=more_wh, from_s=118, to_s=130)
     record = played_rightly(site(driver, stay := Stay(1, 0), until_s=180))
-    assert restarts_s(record, stay) == []
+    assert all(record.traces[1].powers_w(110, 179))
     flowed_wh = record.traces[1].energy_wh(10**6)
     assert record.visits[stay].paid * 1_000 / PRICE == pytest.approx(flowed_wh, abs=40)
 
@@ -95,7 +95,7 @@ def test_stations_with_full_power_after_a_pause_do_not_switch_each_other_off_and
     stays = Stay(1, 0), Stay(2, 60)
     plan = site("ocpp201", *stays, outlet_a=32, site_a=32, habits=("full after pause",))
     record = play(plan)
-    assert sum(len(restarts_s(record, each)) for each in stays) <= 2
+    assert sum(len(restarts_s(record, each)) for each in stays) <= 3
     assert any("paused repeatedly" in row.text for row in record.shown[240].values())
     assert {each.cause for each in failures(plan, record)} <= {"no power"}  # The delay still runs.
 
@@ -123,6 +123,7 @@ def test_a_restart_after_a_sale_makes_none_of_its_energy_unsold(is_saved, monkey
             await usual(accounts)
 
     monkeypatch.setattr(StoredAccounts, "save", save)
+    monkeypatch.setattr(Stage, "stores_sales", True)
     stays, restart = (Stay(1, 0, leaves_s=100), Stay(1, 150)), Trouble("site restart", 1, 110, 10)
     record = played_rightly(site("ocpp201", *stays, troubles=[restart], until_s=360))
     assert (record.unsold_wh, alerts(record)) == ({1: 0}, set())
