@@ -56,6 +56,7 @@ def test_a_planted_error_is_found(planted, faults):
 )
 def test_a_true_line_names_the_cause_during_the_visit(line, is_true):
     (visit,) = failed(percent=50, is_asleep=True, lines=[line])
+    assert visit.outcome == ("accepted" if is_true else "wrong")
     assert visit.is_reported is is_true
 
 
@@ -84,7 +85,7 @@ def test_all_visits_of_a_day_work(seed):
 
 
 @pytest.mark.parametrize(
-    "seed", slow_after(1, (87838412, 87838396, 87838409, 87838413, 87838408, 87838417))
+    "seed", slow_after(1, (87838413, 87838396, 87838409, 87838412, 87838408, 87838417))
 )
 def test_a_day_with_mixed_cables_or_without_a_camera_or_position_is_accepted(seed):
     day = generated_day(seed)

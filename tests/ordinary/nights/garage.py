@@ -56,7 +56,7 @@ class Outcome:
     is_refused: bool = False
     """Whether the page has refused the visitor twice."""
     has_used_up_amount: bool = False
-    """Whether its last sale has cost the whole agreed amount."""
+    """Whether one of its sales has cost the whole agreed amount."""
     has_preheated: bool = False
     """Whether the car was full, and has asked for power to preheat."""
     alerts: set = field(default_factory=set)
@@ -190,7 +190,7 @@ class Garage:
                     outcome.billed_kwh += entry.quantity / 1000
                     outcome.billed_idle_h += sale.bill.usage.idle_s / 3600
                     outcome.is_open |= not entry.ended
-                    outcome.has_used_up_amount = entry.paid >= 0.99 * sale.terms.limits.amount_max
+                    outcome.has_used_up_amount |= entry.paid >= 0.99 * sale.terms.limits.amount_max
                     outcome.lines.append(
                         f"{time_of_day(began)} to {time_of_day(_hour_of(entry.changed_at_us))}:"
                         f" a sale of {entry.quantity} Wh, {entry.state}: {entry.reason}"
