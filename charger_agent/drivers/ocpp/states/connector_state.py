@@ -55,6 +55,11 @@ class ConnectorState:
         elif self.connection is ConnectionState.CHARGING:
             self.connection = ConnectionState.CONNECTED
 
+    def assume_no_transaction(self) -> None:
+        """Store that a transaction is over, although the station has not reported that."""
+        self.store_flow(is_charging=False)
+        self.is_idle = True
+
     def forget(self) -> None:
         """Treat the state as unknown until the station reports it again."""
         self.connection, self.fault, self.reported_at_us = None, "", 0
