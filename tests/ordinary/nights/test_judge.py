@@ -49,6 +49,14 @@ def test_only_a_station_that_needs_the_whole_connection_excuses_an_idle_fee(site
     assert (found.cause, isinstance(found, Accepted)) == ("missing fee", is_accepted)
 
 
+@pytest.mark.parametrize(("others_a", "is_accepted"), [(16, True), (10, False)])
+def test_no_preheating_is_accepted_only_while_others_have_the_power(others_a, is_accepted):
+    other = Outcome([CableValue(24, 0, others_a, 0), CableValue(26, 0, 0, 0)])
+    outcomes = {STAY: replace(outcome(), has_preheated=True), Stay(2, "nobody", 24, 26, 1): other}
+    [found] = findings(NIGHT, outcomes)
+    assert (found.cause, isinstance(found, Accepted)) == ("no preheating", is_accepted)
+
+
 @pytest.mark.parametrize(("kwh", "causes"), [(10, []), (8.9, ["short battery"])])
 def test_a_member_who_leaves_early_is_owed_the_minimum_charge(kwh, causes):
     stay = replace(STAY, kwh=20, ready=31)
