@@ -1,4 +1,4 @@
-"""A Gymnasium environment with four outlets, and a policy that learns when to charge."""
+"""A Gymnasium environment with four outlets, and a policy that learns when to charge and sell."""
 
 import gymnasium as gym
 import numpy as np
@@ -9,18 +9,19 @@ USUAL_PRICES = np.array([0.2] * 6 + [0.4] * 5 + [0.15] * 5 + [0.4] * 8)
 
 
 class Charging(gym.Env):
-    """An episode is a random working day. An action is each outlet's share of 11 kW."""
+    """An episode is a random working day. An action is each outlet's signed share of 11 kW."""
 
     def __init__(self):
-        self.action_space = gym.spaces.Box(0, 1, (4,))
+        self.action_space = gym.spaces.Box(-1, 1, (4,))
         self.observation_space = gym.spaces.Box(-1, 1, (4, 3))
 
     def reset(self, seed=None, options=None):
         super().reset(seed=seed)
         cars = enumerate(self.np_random.uniform([6, 13, 5], [10, 19, 25], (4, 3)))
         day = [{"outlet": n, "arrival": a, "departure": d, "kwh": kwh} for n, (a, d, kwh) in cars]
+        day = [car | {"spare_kwh": 15} for car in day]  # Each battery may fall by 15 kWh.
         prices = USUAL_PRICES + self.np_random.normal(0, 0.05, 24)
-        self.site = tw.ReplaySite(day, limit_kw=22, prices=prices)
+        self.site = tw.ReplaySite(day, limit_kw=22, prices=prices, round_trip_percent=85)
         return self.observe(), {}
 
     def step(self, action):
@@ -29,7 +30,7 @@ class Charging(gym.Env):
         return self.observe(), reward, self.site.state is None, False, {}
 
     def observe(self):
-        """For each car that needs energy: 1, its spare time, and what waiting could save a kWh."""
+        """For each car: 1, its spare time, and what waiting could save a kWh."""
         seen, state = np.zeros((4, 3), np.float32), self.site.state
         for car in state.cars if state else ():
             spare_h = car.leaves_in_s / 3600 - car.missing_wh / car.power_w_max
@@ -43,7 +44,7 @@ def mean_reward(weights, days):
     for day in days:
         seen, done = env.reset(seed=day)[0], False
         while not done:
-            seen, reward, done, _, _ = env.step(seen @ weights > 0)
+            seen, reward, done, _, _ = env.step(np.sign(seen @ weights))
             total += reward
     return total / len(days)
 

@@ -40,6 +40,8 @@ class ReplaySite:
         limit_kw: float | None = None,
         max_kw: float | None = None,
         prices: object = None,
+        selling_prices: object = None,
+        round_trip_percent: float = 100,
         building_kw: object = 0,
         control: Callable[[SiteState], Mapping[str, float]] | str | None = None,
         control_every_s: int = QUARTER_S,
@@ -59,6 +61,8 @@ class ReplaySite:
                 limit_kw=limit_kw,
                 max_kw=max_kw,
                 prices=prices,
+                selling_prices=selling_prices,
+                round_trip_percent=round_trip_percent,
                 building_kw=building_kw,
                 control=control,
                 control_every_s=control_every_s,
@@ -98,7 +102,8 @@ class ReplaySite:
         """Play one step, and return its power, cost and missing energy.
 
         Args:
-            watts: The highest power by outlet. Other outlets follow `control`, or charge at once.
+            watts: The highest power by outlet; negative to sell. Other outlets follow `control`, or
+                charge at once.
             other_kw: Further load during this step, such as a battery's; negative if it supplies.
 
         Raises:
@@ -111,6 +116,8 @@ class ReplaySite:
             raise InputError("the replay has ended: call step only while state is not None")
         other_w = round(W_PER_KW * inputs.number(other_kw, "other_kw"))
         row = self._rules.step({} if watts is None else watts, other_w=other_w)
+        if self._rules.rename_warning:
+            self._warn([self._rules.rename_warning])
         if self.state is None:  # A learning loop may never ask for the result.
             self._warn(self._study.outcome_warnings(self._rules))
         return row
@@ -148,5 +155,6 @@ class ReplaySite:
 
     def _warn(self, sentences: Iterable[str]) -> None:
         for sentence in sentences:
-            self._warnings += (sentence,)
-            warn(sentence, stacklevel=3)
+            if sentence not in self._warnings:
+                self._warnings += (sentence,)
+                warn(sentence, stacklevel=3)

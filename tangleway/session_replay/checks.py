@@ -42,11 +42,21 @@ def power_warnings(site: PastSite, *, max_w: int) -> Iterator[str]:
         max_w: The argument `max_kw`; 0 if it is not given. [W]
     """
     sessions = site.sessions
-    if max_w and looks_like_watts(max_w, median(each.energy_wh for each in sessions)):
+    usable_wh = (each.energy_wh + (each.spare_wh or 0) for each in sessions)
+    if max_w and looks_like_watts(max_w, median(usable_wh)):
         yield f"max_kw is {max_w / 1_000:g}, which looks like watts: write it in kW"
     if site.has_estimated_powers and may_be_too_low(sessions):
         yield f"{NO_CHARGING_TIMES}: set max_kw"
-    if max_w or not site.past.has_own_layout or site.past.has_measured_powers:
+    if not site.past.has_own_layout:
+        return
+    if site.past.has_measured_powers:
+        if faster := sum(0 < each.power_w_max < site.power_w(each) for each in sessions):
+            yield (
+                f"column {site.past.columns['max_kw']!r} is read as a measurement, so {faster} of"
+                f" {len(sessions)} sessions exceed it: name it max_kw to make it a limit"
+            )
+        return
+    if max_w:
         return
     too_fast = sum(
         not each.power_w_max
@@ -84,11 +94,11 @@ def load_warnings(site: PastSite, *, cars_peak_w: float) -> Iterator[str]:
         yield f"building_kw reaches {extreme_w / 1_000:g}, which looks like watts: write it in kW"
 
 
-def price_warnings(per_kwh: Sequence[float]) -> Iterator[str]:
+def price_warnings(per_kwh: Sequence[float], what: str = "prices") -> Iterator[str]:
     """Yield a warning about prices whose unit nothing names."""
     if (usual := median(map(abs, per_kwh))) >= PER_KWH_MAX:
         yield (
-            f"prices are around {usual:.0f}, which looks like cents or a price per MWh: check that"
+            f"{what} are around {usual:.0f}, which looks like cents or a price per MWh: check that"
             " they are for one kWh"
         )
 

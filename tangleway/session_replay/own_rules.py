@@ -3,11 +3,18 @@
 The functions get the same objects as at a charging site, and the same code checks their answers.
 Unlike the command's strategies, this distributes the power again at every event, unless the
 replay has steps.
+
+Negative watts make a `SellingCar` sell. The site's limit applies to the net flow, in both
+directions.
 """
 
 import math
-from collections.abc import Callable, Sequence
+from array import array
+from collections.abc import Callable, Container, Sequence
+from dataclasses import replace
+from functools import partial
 from itertools import accumulate
+from operator import add
 
 from charger_agent import (
     RANK_AGAIN_S,
@@ -26,6 +33,7 @@ from tangleway.session_replay.playing import (
     PluggedCar,
     SharedPower,
 )
+from tangleway.session_replay.selling import SellingCar, SellingTerms
 from tangleway.table_readers import PastSession
 
 PRICES_SHOWN = 2 * QUARTERS_A_DAY
@@ -39,6 +47,7 @@ class OwnRules(SharedPower):
 
     Args:
         per_kwh: The price of each quarter hour of the site's past, and of `PRICES_SHOWN` more.
+        selling: The terms for cars that sell; None if no session has spare energy.
         midnight_s: The midnight before the first arrival. [s since 1970]
         every_s: The interval at which `control` is called. [s]
         step_s: The power of a full car is only passed on at multiples of this; 0 for at once. [s]
@@ -49,6 +58,7 @@ class OwnRules(SharedPower):
         site: PastSite,
         *,
         per_kwh: Sequence[float],
+        selling: SellingTerms | None,
         midnight_s: int,
         control: Callable[[SiteState], object] | None,
         every_s: int,
@@ -59,15 +69,23 @@ class OwnRules(SharedPower):
         self._every_s, self._sharing, self._step_s = every_s, sharing, step_s
         self._midnight_s = midnight_s
         self._per_kwh = tuple(per_kwh)
-        self._charges: list[tuple[str, float, float, int]] | None = [] if any(per_kwh) else None
+        self._selling = selling
+        has_prices = any(per_kwh) or (selling is not None and any(selling.per_kwh))
+        self._charges: list[tuple[str, float, float, int]] | None = [] if has_prices else None
         """Each period of constant power, if energy has a price: car, start, end and power. [W]"""
         self._changes_by_quarter = len(set(site.others_w)) > 1
         self._caps_w: dict[str, int] = {}
         self._control_at_s = math.inf
         self._at_outlet: dict[str, PluggedCar] = {}
-        """The cars that are not full yet, by outlet, in the order of their arrival."""
+        """The cars that are not full yet or may sell, by outlet, in the order of their arrival."""
+        self._renamed: dict[str, str] = {}
+        """For those that found their outlet taken: the name in the table, by their new one."""
+        self.rename_warning = ""
+        """A sentence on the first watts that have missed such a car; empty if none have."""
         self._known_outlets = {session.outlet for session in site.sessions}
-        self._control = ControlFunction(control, self._known_outlets) if control else None
+        self._control = None
+        if control:
+            self._control = ControlFunction(control, self._known_outlets, has_sellers=bool(selling))
         self.outlets: dict[str, str] = {}
         """The outlet of each car that has arrived, by the car's name."""
         self.cars: list[PluggedCar] = []
@@ -75,16 +93,20 @@ class OwnRules(SharedPower):
     @property
     def warnings(self) -> list[str]:
         """Probable mistakes of the `control` function."""
-        if self._control is None:
-            return []
-        if not any(self._outcome.quarters_wh) and 0 in self._caps_w.values():
-            return ["no car has charged: check when the control function returns 0"]
-        return [self._control.warning] if self._control.warning else []
+        warning = self._control.warning if self._control else ""
+        if 0 in self._caps_w.values() and not (any(self.quarters_wh) or any(self.sold_wh)):
+            warning = "no car has charged: check when the control function returns 0"
+        return list(filter(None, [warning, self.rename_warning]))
 
     @property
     def quarters_wh(self) -> Sequence[float]:
-        """The cars' energy in each quarter hour so far. [Wh]"""
+        """The cars' energy in each quarter hour so far, less what they have sold. [Wh]"""
         return self._outcome.quarters_wh
+
+    @property
+    def sold_wh(self) -> Sequence[float]:
+        """The energy that cars have sold in each quarter hour so far. [Wh]"""
+        return self._sold.quarters_wh
 
     @property
     def others_w(self) -> Sequence[float]:
@@ -92,59 +114,84 @@ class OwnRules(SharedPower):
         return self._site.others_w
 
     def costs(self) -> dict[str, float]:
-        """Return the cost of each car's energy after the replay, by the car's name."""
+        """Return the cost of each car's energy after the replay, less its earnings, by its name."""
         costs = dict.fromkeys(self.outlets, 0.0)
         if self._charges is None:
             return costs
-        prices = self._site.paid_prices(self._per_kwh, self._outcome, self.others_w)
+        bought_wh = array("d", map(add, self.quarters_wh, self.sold_wh))
+        bought = replace(self._outcome, quarters_wh=bought_wh)
+        buying = self._price_integral(self._site.paid_prices(self._per_kwh, bought, self.others_w))
+        selling = self._price_integral(self._selling.per_kwh if self._selling else ())
+        for name, since_s, until_s, power_w in self._charges:
+            integral = buying if power_w > 0 else selling
+            costs[name] += power_w * (integral(until_s) - integral(since_s)) / WS_PER_KWH
+        return costs
+
+    def _price_integral(self, prices: Sequence[float]) -> Callable[[float], float]:
+        """Return a function that sums the prices of quarter hours over each second up to a time."""
         sums = [0.0, *accumulate(prices)]
 
-        def price_integral(time_s: float) -> float:
+        def integral(time_s: float) -> float:
             quarter, inside_s = divmod(time_s, QUARTER_S)
             at = int(quarter) - self._site.first_quarter
             return sums[at] * QUARTER_S + prices[at] * inside_s
 
-        for name, since_s, until_s, power_w in self._charges:
-            costs[name] += (
-                power_w * (price_integral(until_s) - price_integral(since_s)) / WS_PER_KWH
-            )
-        return costs
+        return integral
 
     def _plug_in(self, session: PastSession) -> None:
-        car = self._add_car(session)
+        if self._selling and session.spare_wh is not None:
+            car = self._add_car(session, partial(SellingCar, round_trip=self._selling.round_trip))
+        else:
+            car = self._add_car(session)
         outlet = session.outlet or car.name
         while outlet in self._at_outlet:  # Many files name only the garage or the customer.
             outlet = f"{outlet}#{car.name}"
+        if session.outlet not in {"", outlet}:
+            self._renamed[outlet] = session.outlet
         self._known_outlets.add(outlet)
         self.outlets[car.name], self._at_outlet[outlet] = outlet, car
         self.cars.append(car)
         self._distribute_at_s = self._control_at_s = self._now_s
 
     def _end_demand(self, car: PluggedCar) -> None:
-        if self._wanting.pop(car.name, None) is not None:
-            del self._at_outlet[self.outlets[car.name]]
-            if self._control or self._is_power_scarce:
-                now_s, step_s = self._now_s, self._step_s
-                due_s = math.ceil(now_s / step_s) * step_s if step_s else now_s
-                self._distribute_at_s = min(self._distribute_at_s, due_s)
-                self._control_at_s = min(self._control_at_s, due_s)
+        if car.name not in self._wanting:
+            return
+        now_s, step_s = self._now_s, self._step_s
+        if car.session.spare_wh is None or now_s >= car.session.end_s:  # Else it may still sell.
+            outlet = self.outlets[car.name]
+            del self._wanting[car.name], self._at_outlet[outlet]
+            if outlet in self._renamed:
+                del self._renamed[outlet]
+        if self._selling and abs(self._load_w + self._used_w()) > self._site.limit_w:
+            # This car has balanced the flow of others, which cannot wait for the next step.
+            self._set_net_powers({name: each.share_w for name, each in self._at_outlet.items()})
+        if self._control or self._is_power_scarce:
+            due_s = math.ceil(now_s / step_s) * step_s if step_s else now_s
+            self._distribute_at_s = min(self._distribute_at_s, due_s)
+            self._control_at_s = min(self._control_at_s, due_s)
 
     def _set_power(self, car: PluggedCar, power_w: int) -> None:
         if power_w == car.share_w:
             return
         if self._charges is not None and car.share_w:
             self._charges.append((car.name, car.since_s, self._now_s, car.share_w))
+        if self._selling and isinstance(car, SellingCar):
+            self._selling_w += min(0, car.share_w) - min(0, power_w)
+            if car.share_w < 0:
+                car.drained_wh += car.wants_wh(self._now_s) - car.left_wh
         super()._set_power(car, power_w)
 
     def _stop_nearly_full_cars(self) -> None:
         """Whole watts can leave a fraction of a watt-hour, which functions would see as 0."""
         now_s = self._now_s
         for car in [car for car in self._at_outlet.values() if car.wants_wh(now_s) < ENOUGH_WH]:
-            self._set_power(car, 0)
-            self._end_demand(car)
+            if car.session.spare_wh is None:
+                self._set_power(car, 0)
+                self._end_demand(car)
 
-    def _room_w(self) -> int:
-        return self._site.room_w(self._quarter)
+    def _used_w(self) -> int:
+        """Return the power that other consumers use now. [W]"""
+        return self._site.used_w(self._quarter)
 
     def _current_caps_w(self) -> dict[str, int]:
         return self._caps_w
@@ -155,7 +202,7 @@ class OwnRules(SharedPower):
         self._distribute_at_s = math.inf
         if not cars:
             return
-        room_w = self._room_w()
+        room_w = max(0, self._site.limit_w - self._used_w())
         if self._control:
             if now_s >= self._control_at_s:
                 self._ask_control(self._control, room_w)
@@ -168,12 +215,52 @@ class OwnRules(SharedPower):
             name: cap_w if (cap_w := caps_w.get(name, car.power_w)) < car.power_w else car.power_w
             for name, car in cars.items()
         }
+        if self._selling:
+            self._set_net_powers(asked_w)
+            return
         self._is_power_scarce = sum(asked_w.values()) > room_w
         if self._is_power_scarce:
             asked_w = self._shares_w(asked_w, room_w)
         for name, car in cars.items():
             if (power_w := asked_w.get(name, 0)) != car.share_w:
                 self._set_power(car, power_w)
+
+    def _set_net_powers(self, asked_w: dict[str, int]) -> None:
+        """Give the cars as much of these powers as their batteries and the net flow allow. [W]"""
+        buying_w, selling_w = {}, {}
+        for name, power_w in asked_w.items():
+            car = self._at_outlet[name]
+            possible_w = max(0, power_w)
+            if isinstance(car, SellingCar):
+                possible_w = car.possible_w(power_w, self._now_s)
+            if possible_w > 0:
+                buying_w[name] = possible_w
+            elif possible_w < 0:
+                selling_w[name] = -possible_w
+
+        limit_w, used_w = self._site.limit_w, self._used_w()
+        import_room_w = max(0, limit_w - used_w + sum(selling_w.values()))
+        export_room_w = max(0, limit_w + used_w + sum(buying_w.values()))
+        self._is_power_scarce = True
+        if sum(buying_w.values()) > import_room_w:
+            buying_w = self._shares_w(buying_w, import_room_w)
+        elif sum(selling_w.values()) > export_room_w:
+            selling_w = share_power(selling_w, limit_w=export_room_w)
+        else:
+            self._is_power_scarce = False
+        for name, car in self._at_outlet.items():
+            self._set_power(car, buying_w.get(name, 0) - selling_w.get(name, 0))
+
+    def _check_renamed(self, named: Container[str], *, source: str) -> None:
+        """Warn if watts name the outlet of a renamed car, but omit that car."""
+        for renamed, outlet in self._renamed.items():
+            if outlet in named and renamed not in named:
+                self.rename_warning = (
+                    f"{source} watts for outlet {outlet!r}, which miss the car that is called"
+                    f" {renamed!r} because its session overlaps another one there: use car.outlet,"
+                    " or give each session its own outlet"
+                )
+                return
 
     def _ask_control(self, control: ControlFunction, room_w: int) -> None:
         time_s = self._now_s - self._midnight_s
@@ -182,6 +269,10 @@ class OwnRules(SharedPower):
         if isinstance(answer := control.ask(state), Exception):
             raise answer
         self._caps_w = answer
+        if self._renamed and not self.rename_warning:
+            # A function that has named an occupied outlet may have omitted other cars on purpose.
+            occupied = self._at_outlet.keys() - self._renamed.keys()
+            self._check_renamed(answer.keys() - occupied, source="control returned")
 
     def _site_state(self, room_w: int, *, next_call_at_s: float) -> SiteState:
         now_s, at = self._now_s, self._quarter - self._site.first_quarter
@@ -228,4 +319,6 @@ class OwnRules(SharedPower):
             delivered_wh=delivered_wh,
             missing_wh=wanted_wh - delivered_wh if wanted_wh > delivered_wh else 0,
             power_w_max=car.power_w,
+            spare_wh=0 if session.spare_wh is None else round(car.spare_wh(now_s)),
+            sells_at=math.inf if session.spare_wh is None else 0.0,
         )

@@ -1,6 +1,7 @@
 """Plays a replay one step at a time, with the watts and the further load that a script sets."""
 
 import copy
+from collections.abc import Mapping
 from typing import Any, Self
 
 from charger_agent import SiteState, WattsCheck
@@ -17,7 +18,8 @@ class SteppedRules(OwnRules):
 
     def __init__(self, site: PastSite, **arguments: Any) -> None:  # noqa: ANN401 (passed on)
         super().__init__(site, **arguments)
-        self._check = WattsCheck(self._known_outlets, is_returned=False)
+        has_sellers = self._selling is not None
+        self._check = WattsCheck(self._known_outlets, is_returned=False, has_sellers=has_sellers)
         self._step_caps_w: dict[str, int] = {}
         self._other_w = 0
         self._other_wh = [0.0] * site.quarters
@@ -33,7 +35,8 @@ class SteppedRules(OwnRules):
     def __deepcopy__(self, memo: dict[int, Any]) -> Self:
         """Share the input and the cars that have left, which would be slow to copy."""
         twin = memo[id(self)] = copy.copy(self)
-        memo.update({id(each): each for each in (self._site, self._per_kwh, self.state)})
+        shared = (self._site, self._per_kwh, self._selling, self.state)
+        memo.update({id(each): each for each in shared})
         for flat in (self._charges, self._other_wh, self._known_outlets, self.outlets):
             memo[id(flat)] = copy.copy(flat)
         plugged = {id(car): copy.copy(car) for _, _, car in self._leaving}
@@ -68,7 +71,7 @@ class SteppedRules(OwnRules):
         energy_wh = sum(self._site.used_w(quarter) * hours for quarter, hours in parts)
         return round(energy_wh * S_PER_HOUR / self.state.next_call_s, DIGITS)
 
-    def step(self, watts: object, *, other_w: int) -> dict[str, float]:
+    def step(self, watts: Mapping[str, float], *, other_w: int) -> dict[str, float]:
         """Play the next step, and return its row. Invalid watts change nothing.
 
         Args:
@@ -76,22 +79,31 @@ class SteppedRules(OwnRules):
         """
         assert self.state is not None, "the replay has not ended"
         self._step_caps_w = self._check.checked(watts, self.state)
+        if not self.rename_warning:
+            self._check_renamed(watts, source="step got")
         state, since_s, until_s = self.state, self._now_s, self._step_end_s
         others_w, missed_wh = self.building_w + other_w, self._outcome.missed_wh
-        earlier_wh = self.quarters_wh[self._quarter - self._site.first_quarter]
+        at = self._quarter - self._site.first_quarter
+        earlier_wh, sold_earlier_wh = self.quarters_wh[at], self.sold_wh[at]
 
         self._other_w, self._distribute_at_s = other_w, since_s
         self._play_until(until_s)
 
-        cars_wh = cost = grid_cost = 0.0
+        cars_wh = sold_wh = cost = grid_cost = 0.0
         for quarter, hours in quarters_of(since_s, until_s):
             at = quarter - self._site.first_quarter
             part_wh, earlier_wh = self.quarters_wh[at] - earlier_wh, 0.0
+            sold_part_wh, sold_earlier_wh = self.sold_wh[at] - sold_earlier_wh, 0.0
             grid_wh = part_wh + (self._site.others_w[at] + other_w) * hours
             self._other_wh[at] += other_w * hours
             cars_wh += part_wh
             cost += self._book_cost(quarter)
             grid_cost += self._per_kwh[at] * max(0.0, grid_wh) / WH_PER_KWH
+            if self._selling:
+                per_wh = self._selling.per_kwh[at] / WH_PER_KWH
+                sold_wh += sold_part_wh
+                cost -= per_wh * sold_part_wh
+                grid_cost -= per_wh * min(sold_part_wh, max(0.0, -grid_wh))
 
         cars_w = cars_wh * S_PER_HOUR / state.next_call_s
         grid_w = round(cars_w + others_w)
@@ -106,6 +118,7 @@ class SteppedRules(OwnRules):
             "building_kw": others_w / W_PER_KW,
             "grid_kw": (cars_w + others_w) / W_PER_KW,
             "grid_cost": grid_cost,
+            "sold_kwh": sold_wh / WH_PER_KWH,
         }
         return {key: round(value, DIGITS) + 0.0 for key, value in row.items()}  # Never -0.0.
 
@@ -118,10 +131,11 @@ class SteppedRules(OwnRules):
         self._stop_nearly_full_cars()
         self.state = None
         if until_s < self._site.until_s:
-            self.state = self._site_state(super()._room_w(), next_call_at_s=self._step_end_s)
+            room_w = self._site.room_w(self._quarter)
+            self.state = self._site_state(room_w, next_call_at_s=self._step_end_s)
 
     def _book_cost(self, quarter: int) -> float:
-        """Return how much the cost of a quarter hour has grown since the previous step.
+        """Return how much the cost of a quarter hour's charging has grown since the last step.
 
         The tables offset a surplus within a whole quarter hour, so a short step may correct the
         cost of the steps before it.
@@ -129,14 +143,14 @@ class SteppedRules(OwnRules):
         at, past_s = quarter - self._site.first_quarter, self._now_s - quarter * QUARTER_S
         is_over = past_s >= QUARTER_S or self.state is None
         building_wh = self._site.others_w[at] * (QUARTER_S if is_over else past_s) / S_PER_HOUR
-        cars_wh = self.quarters_wh[at]
+        cars_wh = self.quarters_wh[at] + self.sold_wh[at]
         price = paid_price(self._per_kwh[at], cars_wh, others_wh=building_wh + self._other_wh[at])
         cost, booked = price * cars_wh / WH_PER_KWH, self._quarter_cost
         self._quarter_cost = 0.0 if is_over else cost
         return cost - booked
 
-    def _room_w(self) -> int:
-        return max(0, self._site.limit_w - self._site.used_w(self._quarter) - self._other_w)
+    def _used_w(self) -> int:
+        return self._site.used_w(self._quarter) + self._other_w
 
     def _current_caps_w(self) -> dict[str, int]:
         return self._caps_w | self._step_caps_w

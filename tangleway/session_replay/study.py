@@ -16,9 +16,11 @@ from tangleway.session_replay import checks, inputs
 from tangleway.session_replay.file_options import in_python_terms, table_options
 from tangleway.session_replay.own_rules import PRICES_SHOWN, OwnRules
 from tangleway.session_replay.playing import ENOUGH_WH, QUARTER_S, PastSite
+from tangleway.session_replay.selling import SellingCar, SellingTerms
 from tangleway.session_replay.tables import is_table, row_labels, table_of
 from tangleway.session_replay.time_series import QuarterValues
 from tangleway.table_readers import (
+    EnergyPrices,
     PastSessions,
     PlaceClock,
     TableOptions,
@@ -39,6 +41,14 @@ NO_LIMIT_W = 10**12
 
 HOURS_IN_UTC = (
     'the local time zone is unknown, so hours are in UTC: set time_zone, such as "Europe/Oslo"'
+)
+
+ROUND_TRIP_MIN = 10
+"""A lower `round_trip_percent` is probably a share such as 0.9, or the loss. [%]"""
+
+NO_SELLERS = (
+    "selling_prices and round_trip_percent have no effect, because no car sells: give sessions a"
+    " column spare_kwh"
 )
 
 REPEATED_LABELS = (
@@ -63,6 +73,8 @@ class ReplayStudy:
         limit_kw: float | None,
         max_kw: float | None,
         prices: object,
+        selling_prices: object,
+        round_trip_percent: float,
         building_kw: object,
         control: object,
         control_every_s: int,
@@ -82,7 +94,8 @@ class ReplayStudy:
         try:
             options = table_options({} if columns is None else columns, dates, decimal)
             with refusing_excess("sessions"):
-                past = read_sessions(table_of(sessions, "sessions"), options, with_payments=False)
+                table = table_of(sessions, "sessions")
+                past = read_sessions(table, options, with_payments=False, with_selling=True)
             past, market = _on_one_clock(past, prices, options, zone=str(time_zone or ""))
             site = PastSite(past, limit_w=limit_w, cap_w=power_w or _default_w(past))
             self._has_estimated_powers = site.has_estimated_powers
@@ -93,9 +106,12 @@ class ReplayStudy:
             span_s = (past.sessions[0].start_s, max(each.end_s for each in past.sessions))
             values = QuarterValues(site, span_s, options, whole_days=whole_days)
             site.others_w = _building_w(building_kw, values, options, quarters=site.quarters)
-            self._has_prices = prices is not None
+            self._has_prices = self._has_costs = prices is not None
             given = market or (prices if self._has_prices else 0)
             self._per_kwh = values.of(given, "prices", count=site.quarters + PRICES_SHOWN)
+            self._selling = self._selling_terms(
+                selling_prices, values, percent=round_trip_percent, options=options
+            )
         except InputError as error:
             raise InputError(in_python_terms(str(error))) from None
 
@@ -105,19 +121,47 @@ class ReplayStudy:
         self._labels = row_labels(sessions)
         self._warnings += values.warnings
         self._warnings += () if market else checks.price_warnings(self._per_kwh)
-        is_controlled = is_stepped or bool(control)
-        self._warnings += checks.announcement_warnings(past) if is_controlled or sharing else ()
+        self._check_input(values, is_controlled=is_stepped or bool(control))
+
+    def _check_input(self, values: QuarterValues, *, is_controlled: bool) -> None:
+        """Add the warnings about announced values, the time zone and the rows' labels."""
+        past = self._site.past
+        if is_controlled or self._sharing:
+            self._warnings += checks.announcement_warnings(past)
         if past.is_zoned and not past.zone and (is_controlled or values.uses_local_time):
             self._warnings.append(HOURS_IN_UTC)
 
         if self._labels and len(set(self._labels)) < len(self._labels):
             self._warnings.append(REPEATED_LABELS)
 
+    def _selling_terms(
+        self, prices: object, values: QuarterValues, *, percent: float, options: TableOptions
+    ) -> SellingTerms | None:
+        """Return the terms of `selling_prices` and `round_trip_percent`; None if no car sells."""
+        site = self._site
+        percent = inputs.number(percent, "round_trip_percent", least=ROUND_TRIP_MIN, most=100)
+        per_kwh = self._per_kwh
+        if is_table(prices):
+            table = table_of(prices, "selling_prices")
+            market = read_prices(table, options, is_zoned=site.past.is_zoned)
+            per_kwh = values.of(_timed(market), "selling_prices", count=site.quarters)
+        elif prices is not None:
+            per_kwh = values.of(prices, "selling_prices", count=site.quarters)
+            self._warnings += checks.price_warnings(per_kwh, "selling_prices")
+
+        if any(each.spare_wh is not None for each in site.sessions):
+            self._has_costs |= prices is not None
+            return SellingTerms(per_kwh=tuple(per_kwh), round_trip=percent / 100)
+        if prices is not None or percent < 100:
+            self._warnings.append(NO_SELLERS)
+        return None
+
     def start(self, kind: type[Rules]) -> Rules:
         """Return the site at the beginning of the replay."""
         return kind(
             self._site,
             per_kwh=self._per_kwh,
+            selling=self._selling,
             midnight_s=self._midnight_s,
             control=self._control,
             every_s=self._every_s,
@@ -139,7 +183,7 @@ class ReplayStudy:
 
     def outcome_warnings(self, rules: OwnRules) -> tuple[str, ...]:
         """Return the warnings that are only known after the replay."""
-        peak_w = max(rules.quarters_wh) * S_PER_HOUR / QUARTER_S
+        peak_w = max(map(abs, rules.quarters_wh)) * S_PER_HOUR / QUARTER_S
         warnings = checks.load_warnings(self._site, cars_peak_w=peak_w)
         return (*map(in_python_terms, warnings), *rules.warnings)
 
@@ -184,6 +228,9 @@ class ReplayStudy:
         for car in sorted(rules.cars, key=lambda car: car.session.row or 0):
             session = car.session
             missing_wh = car.left_wh if car.left_wh >= ENOUGH_WH else 0.0
+            drained_wh, sold_wh = 0.0, 0.0
+            if isinstance(car, SellingCar):
+                drained_wh, sold_wh = car.drained_wh, car.drained_wh * car.round_trip
             charged_s = max(car.since_s, session.start_s)
             rows.append(
                 {
@@ -194,9 +241,10 @@ class ReplayStudy:
                     "departure_h": self._hour(session.end_s),
                     "max_kw": car.power_w / 1_000,
                     "wanted_kwh": round(session.energy_wh) / 1_000,
-                    "kwh": round(session.energy_wh - missing_wh) / 1_000,
+                    "kwh": round(session.energy_wh - missing_wh + drained_wh) / 1_000,
                     "missing_kwh": round(missing_wh) / 1_000,
-                    "cost": round(costs[car.name], 6) if self._has_prices else None,
+                    "cost": round(costs[car.name], 6) if self._has_costs else None,
+                    "sold_kwh": round(sold_wh) / 1_000,
                 }
             )
         return rows
@@ -231,16 +279,21 @@ def _on_one_clock(
         if past.is_zoned and not (market.is_zoned or zone or past.zone or market.zone):
             zone, notes = "UTC", (*notes, HOURS_IN_UTC)
         past, market = on_one_clock(past, market, zone)
-        return priced(past, market), TimedValues(
-            times_s=market.times_s,
-            values=market.per_kwh,
-            is_zoned=market.is_zoned,
-            notes=notes,
-        )
+        return priced(past, market), replace(_timed(market), zone="", notes=notes)
     if zone := zone or past.zone:
         PlaceClock(zone)  # Checks the name.
         past = sessions_in_utc(past, PlaceClock(past.zone or zone))
     return replace(past, zone=zone), None
+
+
+def _timed(market: EnergyPrices) -> TimedValues:
+    return TimedValues(
+        times_s=market.times_s,
+        values=market.per_kwh,
+        is_zoned=market.is_zoned,
+        zone=market.zone,
+        notes=market.notes,
+    )
 
 
 def _default_w(past: PastSessions) -> int:

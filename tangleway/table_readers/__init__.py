@@ -8,7 +8,7 @@ ambiguous, the user is asked, with the column's name; nothing is guessed.
 - `columns` finds the right columns by their names and contents;
 - `times` and `numbers` read a whole column in the one format that fits all of it;
 - `sessions`, `prices` and `timed_values` define the needed columns, and their usual names;
-- `left_out` accounts for the rows that are no valid sessions;
+- `left_out` accounts for the rows that are no valid sessions, and `ignored_columns` for columns;
 - `clocks` converts all to the same time zone.
 
 Energy communities read the files of their meters with the same parts. The names here serve our
@@ -36,6 +36,7 @@ from tangleway.table_readers.session_columns import (
     CLOCK_COLUMNS,
     PAYMENT_COLUMNS,
     SESSION_COLUMNS,
+    SPARE_ENERGY,
 )
 from tangleway.table_readers.sessions import read_sessions
 from tangleway.table_readers.sheets import WORKBOOKS, table_text
@@ -54,6 +55,7 @@ from tangleway.table_readers.zones import PlaceClock, named_zone
 COLUMN_NAMES = (
     *(each.name for each in (*SESSION_COLUMNS, CHARGING_TIME, *PAYMENT_COLUMNS, *CLOCK_COLUMNS)),
     *(each.name for each in (*PRICE_COLUMNS, CLOCK_COLUMN, LOAD_COLUMN)),
+    SPARE_ENERGY.name,
     "series",
 )
 """The possible names for `--column`."""

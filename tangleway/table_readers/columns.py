@@ -80,6 +80,11 @@ class WantedColumn(msgspec.Struct, frozen=True, kw_only=True):
         return _count_matches(words_of(name), self.never) > 0
 
 
+def matches_patterns(name: str, patterns: str) -> bool:
+    """Return whether a column's name matches any of these patterns (see `WantedColumn`)."""
+    return _count_matches(words_of(name), patterns) > 0
+
+
 def _word_expression(part: str) -> str:
     """Return a regular expression for one word of a pattern (see `WantedColumn`).
 

@@ -30,6 +30,8 @@ class PastSession(msgspec.Struct, frozen=True, gc=False):
     """The energy that the driver has asked for. [Wh]"""
     charging_s: int = 0
     """How long power has flowed; 0 if it is unknown. [s]"""
+    spare_wh: float | None = None
+    """How far the battery may fall below its level at arrival; None if the car never sells. [Wh]"""
 
     @property
     def is_too_large(self) -> bool:

@@ -75,7 +75,7 @@ OWN_NAMES = {"start": "arrival", "end": "departure", "energy": "kwh"}
 PARTS = """
     solar, *sonne, zonne, =sol, =pv, green, grun, =grid, *netz, reseau, =rete, battery, =bat, akku,
     *speicher, discharg, *entlad, =mid, request, target, =max, avg, average, loss, saving, reactive,
-    estimat, remain, announc, planned, expect, desired, capacit, efficien, =km, mile
+    estimat, remain, announc, planned, expect, desired, capacit, efficien, =km, mile, =spare
 """
 """Words that show that a column does not contain the charged energy, but only a part of it, a
 limit, or another quantity."""
@@ -242,7 +242,7 @@ SESSION_COLUMNS = (
             =max =kw, ^maxkw;
             max power, peak power, peak =kw, =pmax, max *leistung, max puissance, max vermogen
         """,
-        never="=site, grid, request, =preq, time",
+        never="=site, grid, request, =preq, time, *discharg, *entlad, =v =2 =g, export, =sell",
         holds=is_number,
         is_needed=False,
         in_doubt="first",
@@ -285,6 +285,15 @@ SESSION_COLUMNS = (
     ),
 )
 """The columns of sessions, without their payments."""
+
+SPARE_ENERGY = WantedColumn(
+    name="spare_kwh",
+    about="how far a car's battery may be drawn down",
+    words="=spare =kwh, =spare =wh, ^sparekwh",
+    holds=is_number,
+    is_needed=False,
+    in_doubt="tell",
+)
 
 PAYMENT_COLUMNS = (
     WantedColumn(

@@ -26,6 +26,7 @@ from tangleway.table_readers.columns import (
 from tangleway.table_readers.energies import EnergyColumn, energy_fault
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.hours import are_hours, spread_sample
+from tangleway.table_readers.ignored_columns import ignored_column_notes
 from tangleway.table_readers.left_out import LeftOutRow, RowAccount, RowFault
 from tangleway.table_readers.numbers import likely_decimal
 from tangleway.table_readers.outlets import OutletColumn
@@ -38,9 +39,11 @@ from tangleway.table_readers.session_columns import (
     OWN_NAMES,
     PAYMENT_COLUMNS,
     SESSION_COLUMNS,
+    SPARE_ENERGY,
     START,
 )
 from tangleway.table_readers.sheets import read_sheet
+from tangleway.table_readers.spare_energies import SpareColumn
 from tangleway.table_readers.stays import Stays, holds_days, stay_columns
 from tangleway.table_readers.tables import TableOptions, TextTable
 from tangleway.table_readers.times import duration_s, is_time
@@ -55,12 +58,16 @@ SPAN_S_MAX = 20 * 8_766 * S_PER_HOUR
 """The longest period of a table: 20 years. A longer one has wrong times, and would fill the memory
 of a replay. [s]"""
 
-OPTIONAL_OWN_NAMES = ("max_kw", "outlet", "announced_departure", "announced_kwh")
+OPTIONAL_OWN_NAMES = ("max_kw", "outlet", "announced_departure", "announced_kwh", "spare_kwh")
 """Further columns of our own layout. Their names are also their purposes."""
 
 
 def read_sessions(
-    table: str | TextTable, options: TableOptions | None = None, *, with_payments: bool = True
+    table: str | TextTable,
+    options: TableOptions | None = None,
+    *,
+    with_payments: bool = True,
+    with_selling: bool = False,
 ) -> PastSessions:
     """Return the sessions of a table, or of a file's text: OCPI's CDRs, other JSON, or a table.
 
@@ -76,6 +83,7 @@ def read_sessions(
     options = replace(options, columns=own_columns | options.columns)
     wanted = (*SESSION_COLUMNS, *(PAYMENT_COLUMNS if with_payments else ()))
     wanted += (CHARGING_TIME,) if CHARGING_TIME.name in options.columns else ()
+    wanted += (SPARE_ENERGY,) if with_selling else ()
     columns = _find_needed_columns(sheet, wanted, options)
 
     found = _SessionCollector(sheet, columns.positions, options, has_own_layout=bool(own_columns))
@@ -83,6 +91,10 @@ def read_sessions(
         if any(row):
             found.add(number, row)
     sessions, stays = found.finish(), found.stays
+    left_unused = [each for each in wanted if options.columns.get(each.name) == ""]
+    ignored = ignored_column_notes(
+        sheet, used=columns.positions.values(), left_unused=left_unused, is_export=not own_columns
+    )
     return PastSessions(
         sessions=sessions,
         has_lengths=stays.has_lengths,
@@ -95,7 +107,7 @@ def read_sessions(
         is_zoned=stays.is_zoned,
         zone=stays.zone,
         currency=found.payments.currency,
-        notes=(*_sheet_notes(sheet), *columns.notes, *found.notes(sessions)),
+        notes=(*_sheet_notes(sheet), *columns.notes, *ignored, *found.notes(sessions)),
     )
 
 
@@ -196,6 +208,12 @@ class _SessionCollector:
         self._announced = None
         if (column := positions.get("announced_kwh")) is not None:
             self._announced = questions.try_to(lambda: energy_column({"energy": column}))
+        self._spare = None
+        if "spare_kwh" in positions:
+            at = positions["spare_kwh"]
+            self._spare = questions.try_to(
+                lambda: SpareColumn(sheet, at, energy_column({"energy": at}))
+            )
         decimal = options.decimal or (energy.decimal if energy else "")
         if (payment := find_payment_column(sheet, positions, decimal=decimal)) is not None:
             positions["paid"] = payment
@@ -237,17 +255,20 @@ class _SessionCollector:
             self.left_out.append(LeftOutRow(number, energy_wh or 0.0, fault))
             return
 
+        spare_wh = self._spare.read(row) if self._spare else None
+        usable_wh = (energy_wh or 0.0) + (spare_wh or 0.0)
         session = PastSession(
             start_s,
             end_s,
             energy_wh or 0.0,
             self._outlet.read(row),
             self.payments.read(row),
-            self.power.read(row, energy_wh) if self.power and energy_wh else 0,
+            self.power.read(row, usable_wh) if self.power and usable_wh else 0,
             number,
             self.stays.announced_end_s(row) if self._announces_end else None,
             _positive(self._announced.read(row)) if self._announced else None,
             max(0, round(self._charging_s(row) or 0)) if self._charging_s else 0,
+            spare_wh,
         )
         if reason := self._fault_of(session, has_energy=energy_wh is not None):
             self.left_out.append(session.left_out(reason))
@@ -280,7 +301,8 @@ class _SessionCollector:
             return RowFault.REVERSED if end_s < start_s else RowFault.TOO_SHORT
         if end_s - start_s > STAY_S_MAX:
             return RowFault.TOO_LONG
-        if energy_wh < 1:
+        only_sells = has_energy and energy_wh >= 0 and (session.spare_wh or 0) >= 1
+        if energy_wh < 1 and not only_sells:
             return RowFault.NOTHING_CHARGED if has_energy else RowFault.NO_ENERGY
         if not self._is_export:
             return None
@@ -351,6 +373,7 @@ class _SessionCollector:
         of_times = session_notes.date_notes if self.stays.has_dates else session_notes.hour_notes
         yield from (*of_layout(sessions), *of_times(sessions))
         yield from self.power.notes() if self.power else ()
+        yield from self._spare.notes() if self._spare else ()
         if self.stays.mixes_zones:
             yield "only some times have a time zone, so some may be misread: write all alike"
         if self.stays.unreadable:

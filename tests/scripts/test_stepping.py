@@ -133,8 +133,9 @@ def test_a_step_tells_its_power_cost_and_missing_energy():
         "building_kw": -4,
         "grid_kw": 6,
         "grid_cost": 1.2,
+        "sold_kwh": 0,
     }
-    assert list(last.values()) == [9.5, 20, 10, 4, 35, 2, 22, 4.4]
+    assert list(last.values()) == [9.5, 20, 10, 4, 35, 2, 22, 4.4, 0]
     assert site.state is None
 
 

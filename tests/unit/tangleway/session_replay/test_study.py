@@ -32,6 +32,7 @@ def test_cars_share_what_the_building_leaves():
         "kwh": 20,
         "missing_kwh": 2,
         "cost": 5,
+        "sold_kwh": 0,
     }
     assert run.power[0] == {"hour": 8, "time": None, "kw": 10, "building_kw": 2, "price": 0.4}
 

@@ -1,0 +1,109 @@
+"""A replay uses, or names in a warning, whatever would change its power or energy."""
+
+import warnings
+
+import pytest
+
+import tangleway as tw
+from tangleway.table_readers import read_sessions
+
+CAR = {"arrival": 8, "departure": 9, "kwh": 5}
+EXPORTED = {"Start": "2027-01-04 08:00", "End": "2027-01-04 09:00", "Energy": 5, "MaxPower": 7}
+
+HEADINGS = {
+    "control function, or use tw.simulate": "phases,phase,phase_rotation,n_phases,Phasen,ev_phases",
+    "does not model batteries": "soc,SoC arrival,initial_soc,capacity_kwh,batteryCapacity,min_soc",
+    "column max_kw": "power_kw,min_kw,kW,Power (W),max_current,amps,voltage,charging_rate,p_max",
+    "round_trip_percent": "efficiency,eta,discharge_efficiency,losses,round_trip_percent",
+    "spare_kwh": "v2g,V2G,is_v2g,max_discharge_kw,bidirectional,sells,selling_price,export_kw",
+    "the energy in kwh": "energy_needed,min_kwh,demand",
+}
+
+
+def warnings_of(row, **arguments):
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore")
+        return tw.replay([row], **arguments).warnings
+
+
+@pytest.mark.parametrize(("remedy", "headings"), HEADINGS.items())
+def test_an_unused_column_about_physics_is_named(remedy, headings):
+    for heading in headings.split(","):
+        [warning] = warnings_of(CAR | {heading: 1})
+
+        assert f"ignoring column {heading!r}" in warning
+        assert remedy in warning
+
+
+def test_columns_of_one_topic_share_a_warning():
+    [warning] = warnings_of(CAR | {"soc": 0.95, "capacity_kwh": 40})
+
+    assert "columns 'soc', 'capacity_kwh'" in warning
+
+
+def test_labels_and_columns_without_effect_are_silent():
+    labels = "user,vehicle,model,note,battery_id,consumer,feedback,price_per_kwh,energy_cost,seller"
+    row = CAR | dict.fromkeys(labels.split(","), 1) | {"soc": None, "v2g": False}
+
+    assert warnings_of(row) == ()
+    assert warnings_of(CAR | {"max_kw": 3}, columns={"max_kw": ""}) == ()
+
+
+def test_an_exports_readings_are_silent():
+    readings = """SoC Start (%),SOC arrival,start_battery_level,Avg. power (kW),Preq_max (W),
+        Energy capacity (Wh),Efficiency_WhKm,connector_power_type,Battery (kWh),Voltage"""
+    row = EXPORTED | {each.strip(): 1 for each in readings.split(",")} | {"Discharged": 0}
+
+    assert warnings_of(row) == ()
+
+
+@pytest.mark.parametrize("heading", ["Phases", "V2G", "Min power (kW)", "soc", "capacity_kwh"])
+def test_an_exports_settings_are_named(heading):
+    [warning] = warnings_of(EXPORTED | {heading: 1})
+
+    assert f"ignoring column {heading!r}" in warning
+
+
+def test_a_power_that_is_taken_for_a_measurement_warns_if_a_session_exceeds_it():
+    [warning] = warnings_of(CAR | {"max_power": 3.7})
+
+    assert "'max_power' is read as a measurement" in warning
+    assert warnings_of(CAR | {"max_power": 7}) == ()
+
+
+def test_the_command_names_the_spare_energy_that_its_strategies_ignore():
+    [note] = read_sessions("arrival,departure,kwh,spare_kwh\n8,9,5,10").notes
+
+    assert "ignoring column 'spare_kwh'" in note
+
+
+OVERLAPPING = [
+    {"arrival": 8, "departure": 8.05, "kwh": 0.5, "outlet": "a"},
+    {"arrival": 8.1, "departure": 12, "kwh": 30, "outlet": "a"},
+]
+
+
+def test_a_step_warns_once_if_it_misses_a_renamed_car():
+    site = tw.ReplaySite(OVERLAPPING)
+
+    with pytest.warns(UserWarning, match="outlet 'a', which miss the car that is called 'a#2'"):
+        site.step({"a": 2_000})
+    while site.state:
+        site.step({"a": 2_000})
+
+    assert len(site.result().warnings) == 1
+
+
+def test_a_control_function_warns_if_it_misses_a_renamed_car():
+    with pytest.warns(UserWarning, match="control returned watts for outlet 'a', which miss"):
+        tw.replay(OVERLAPPING, step_s=900, control=lambda _: {"a": 2_000})
+
+
+def test_watts_for_the_present_cars_have_no_warning():
+    site = tw.ReplaySite(OVERLAPPING)
+    while site.state:
+        site.step({car.outlet: 2_000 for car in site.state.cars})
+
+    run = tw.replay(OVERLAPPING, step_s=900, control=lambda site: {site.cars[0].outlet: 2_000})
+
+    assert site.result().warnings == run.warnings == ()
