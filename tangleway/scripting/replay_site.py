@@ -116,8 +116,8 @@ class ReplaySite:
             raise InputError("the replay has ended: call step only while state is not None")
         other_w = round(W_PER_KW * inputs.number(other_kw, "other_kw"))
         row = self._rules.step({} if watts is None else watts, other_w=other_w)
-        if self._rules.rename_warning:
-            self._warn([self._rules.rename_warning])
+        if self._rules.names.warning:
+            self._warn([self._rules.names.warning])
         if self.state is None:  # A learning loop may never ask for the result.
             self._warn(self._study.outcome_warnings(self._rules))
         return row

@@ -4,7 +4,7 @@
 - `unshared` simulates them without a power limit, so that no car affects another;
 - `ways` defines the strategies: charge at once, charge when energy is cheap, or book capacity;
 - `own_rules` lets a user's `control` or `sharing` function distribute the power;
-- `selling` has the battery of a car that such a function may discharge;
+- `outlet_names` names the cars for it, and `selling` has the batteries that it may discharge;
 - `study` does the work of `tangleway.replay`, whose arguments `tables`, `time_series`,
   `file_options` and `inputs` read, and `checks` warns about;
 - `estimates` finds the power of outlets if the table lacks it;

@@ -10,7 +10,7 @@ directions.
 
 import math
 from array import array
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import accumulate
@@ -25,6 +25,7 @@ from charger_agent import (
     share_power,
 )
 from ledger_core.units import S_PER_HOUR
+from tangleway.session_replay.outlet_names import OutletNames
 from tangleway.session_replay.playing import (
     ENOUGH_WH,
     QUARTER_S,
@@ -78,14 +79,10 @@ class OwnRules(SharedPower):
         self._control_at_s = math.inf
         self._at_outlet: dict[str, PluggedCar] = {}
         """The cars that are not full yet or may sell, by outlet, in the order of their arrival."""
-        self._renamed: dict[str, str] = {}
-        """For those that found their outlet taken: the name in the table, by their new one."""
-        self.rename_warning = ""
-        """A sentence on the first watts that have missed such a car; empty if none have."""
-        self._known_outlets = {session.outlet for session in site.sessions}
+        self.names = OutletNames(session.outlet for session in site.sessions)
         self._control = None
         if control:
-            self._control = ControlFunction(control, self._known_outlets, has_sellers=bool(selling))
+            self._control = ControlFunction(control, self.names.known, has_sellers=bool(selling))
         self.outlets: dict[str, str] = {}
         """The outlet of each car that has arrived, by the car's name."""
         self.cars: list[PluggedCar] = []
@@ -96,7 +93,7 @@ class OwnRules(SharedPower):
         warning = self._control.warning if self._control else ""
         if 0 in self._caps_w.values() and not (any(self.quarters_wh) or any(self.sold_wh)):
             warning = "no car has charged: check when the control function returns 0"
-        return list(filter(None, [warning, self.rename_warning]))
+        return list(filter(None, [warning, self.names.warning]))
 
     @property
     def quarters_wh(self) -> Sequence[float]:
@@ -143,12 +140,7 @@ class OwnRules(SharedPower):
             car = self._add_car(session, partial(SellingCar, round_trip=self._selling.round_trip))
         else:
             car = self._add_car(session)
-        outlet = session.outlet or car.name
-        while outlet in self._at_outlet:  # Many files name only the garage or the customer.
-            outlet = f"{outlet}#{car.name}"
-        if session.outlet not in {"", outlet}:
-            self._renamed[outlet] = session.outlet
-        self._known_outlets.add(outlet)
+        outlet = self.names.assign(session.outlet, car=car.name, taken=self._at_outlet)
         self.outlets[car.name], self._at_outlet[outlet] = outlet, car
         self.cars.append(car)
         self._distribute_at_s = self._control_at_s = self._now_s
@@ -160,8 +152,7 @@ class OwnRules(SharedPower):
         if car.session.spare_wh is None or now_s >= car.session.end_s:  # Else it may still sell.
             outlet = self.outlets[car.name]
             del self._wanting[car.name], self._at_outlet[outlet]
-            if outlet in self._renamed:
-                del self._renamed[outlet]
+            self.names.renamed.pop(outlet, None)
         if self._selling and abs(self._load_w + self._used_w()) > self._site.limit_w:
             # This car has balanced the flow of others, which cannot wait for the next step.
             self._set_net_powers({name: each.share_w for name, each in self._at_outlet.items()})
@@ -251,17 +242,6 @@ class OwnRules(SharedPower):
         for name, car in self._at_outlet.items():
             self._set_power(car, buying_w.get(name, 0) - selling_w.get(name, 0))
 
-    def _check_renamed(self, named: Container[str], *, source: str) -> None:
-        """Warn if watts name the outlet of a renamed car, but omit that car."""
-        for renamed, outlet in self._renamed.items():
-            if outlet in named and renamed not in named:
-                self.rename_warning = (
-                    f"{source} watts for outlet {outlet!r}, which miss the car that is called"
-                    f" {renamed!r} because its session overlaps another one there: use car.outlet,"
-                    " or give each session its own outlet"
-                )
-                return
-
     def _ask_control(self, control: ControlFunction, room_w: int) -> None:
         time_s = self._now_s - self._midnight_s
         self._control_at_s = self._midnight_s + (time_s // self._every_s + 1) * self._every_s
@@ -269,10 +249,10 @@ class OwnRules(SharedPower):
         if isinstance(answer := control.ask(state), Exception):
             raise answer
         self._caps_w = answer
-        if self._renamed and not self.rename_warning:
+        if self.names.renamed and not self.names.warning:
             # A function that has named an occupied outlet may have omitted other cars on purpose.
-            occupied = self._at_outlet.keys() - self._renamed.keys()
-            self._check_renamed(answer.keys() - occupied, source="control returned")
+            occupied = self._at_outlet.keys() - self.names.renamed.keys()
+            self.names.check(answer.keys() - occupied, source="control returned")
 
     def _site_state(self, room_w: int, *, next_call_at_s: float) -> SiteState:
         now_s, at = self._now_s, self._quarter - self._site.first_quarter

@@ -19,7 +19,7 @@ class SteppedRules(OwnRules):
     def __init__(self, site: PastSite, **arguments: Any) -> None:  # noqa: ANN401 (passed on)
         super().__init__(site, **arguments)
         has_sellers = self._selling is not None
-        self._check = WattsCheck(self._known_outlets, is_returned=False, has_sellers=has_sellers)
+        self._check = WattsCheck(self.names.known, is_returned=False, has_sellers=has_sellers)
         self._step_caps_w: dict[str, int] = {}
         self._other_w = 0
         self._other_wh = [0.0] * site.quarters
@@ -37,7 +37,7 @@ class SteppedRules(OwnRules):
         twin = memo[id(self)] = copy.copy(self)
         shared = (self._site, self._per_kwh, self._selling, self.state)
         memo.update({id(each): each for each in shared})
-        for flat in (self._charges, self._other_wh, self._known_outlets, self.outlets):
+        for flat in (self._charges, self._other_wh, self.names.known, self.outlets):
             memo[id(flat)] = copy.copy(flat)
         plugged = {id(car): copy.copy(car) for _, _, car in self._leaving}
         memo.update(plugged)
@@ -79,8 +79,7 @@ class SteppedRules(OwnRules):
         """
         assert self.state is not None, "the replay has not ended"
         self._step_caps_w = self._check.checked(watts, self.state)
-        if not self.rename_warning:
-            self._check_renamed(watts, source="step got")
+        self.names.check(watts, source="step got")
         state, since_s, until_s = self.state, self._now_s, self._step_end_s
         others_w, missed_wh = self.building_w + other_w, self._outcome.missed_wh
         at = self._quarter - self._site.first_quarter

@@ -139,7 +139,12 @@ class ReplayStudy:
     ) -> SellingTerms | None:
         """Return the terms of `selling_prices` and `round_trip_percent`; None if no car sells."""
         site = self._site
-        percent = inputs.number(percent, "round_trip_percent", least=ROUND_TRIP_MIN, most=100)
+        percent = inputs.number(percent, "round_trip_percent", most=100)
+        if percent < ROUND_TRIP_MIN:
+            raise InputError(
+                f"round_trip_percent must be at least {ROUND_TRIP_MIN}, not {percent:g}: for losses"
+                " of a tenth, write 90"
+            )
         per_kwh = self._per_kwh
         if is_table(prices):
             table = table_of(prices, "selling_prices")

@@ -81,8 +81,8 @@ BATTERIES = _Topic(
         batt, =bat, akku, accu =kwh, *capacit, *kapazit, =cap, *ladestand, *ladezustand, curve
     """,
     reason=(
-        "a replay does not model batteries: give the energy that each car takes in kwh, or use"
-        " tw.simulate"
+        "a replay knows only how far a battery may rise and fall: give that as kwh and, for a car"
+        " that sells, spare_kwh, or use tw.simulate"
     ),
 )
 POWERS = _Topic(

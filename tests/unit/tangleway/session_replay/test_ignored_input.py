@@ -12,7 +12,7 @@ EXPORTED = {"Start": "2027-01-04 08:00", "End": "2027-01-04 09:00", "Energy": 5,
 
 HEADINGS = {
     "control function, or use tw.simulate": "phases,phase,phase_rotation,n_phases,Phasen,ev_phases",
-    "does not model batteries": "soc,SoC arrival,initial_soc,capacity_kwh,batteryCapacity,min_soc",
+    "how far a battery may": "soc,SoC arrival,initial_soc,capacity_kwh,batteryCapacity,min_soc",
     "column max_kw": "power_kw,min_kw,kW,Power (W),max_current,amps,voltage,charging_rate,p_max",
     "round_trip_percent": "efficiency,eta,discharge_efficiency,losses,round_trip_percent",
     "spare_kwh": "v2g,V2G,is_v2g,max_discharge_kw,bidirectional,sells,selling_price,export_kw",
