@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 import psycopg
 from psycopg import sql
-from psycopg.conninfo import make_conninfo
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from tangleway.cli.ledger.machines.database_files import CERTIFICATE, POSTGRESQL, Login, read_login
 from tangleway.cli.ledger.machines.machine import DATABASE, TownMachine, member_name, store_of
@@ -29,7 +29,7 @@ _STATE = sql.SQL(
     "SELECT NOT pg_is_in_recovery(), (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()"
     " ELSE pg_current_wal_flush_lsn() END - '0/0')::bigint,"
     " (SELECT json_object_agg(application_name, replay_lsn - '0/0') FROM pg_stat_replication"
-    " WHERE state <> 'startup' AND replay_lsn IS NOT NULL)"
+    " WHERE state <> 'startup' AND replay_lsn IS NOT NULL), current_setting('primary_conninfo')"
 )
 
 
@@ -46,6 +46,8 @@ class ServerState(NamedTuple):
     """The end of its write-ahead log. [bytes]"""
     replicas: dict[str, int]
     """Up to which position each member that it feeds has replayed that log."""
+    upstream: str | None = None
+    """The member that Patroni has told it to follow; empty if there is none."""
 
 
 class DatabaseServers:
@@ -96,9 +98,17 @@ class DatabaseServers:
 
     def state(self, member: str) -> ServerState | None:
         with suppress(psycopg.Error):
-            [(is_primary, position, replicas)] = self.session(member).execute(_STATE)
-            return ServerState(is_primary, position, replicas or {})
+            [(is_primary, position, replicas, source)] = self.session(member).execute(_STATE)
+            return ServerState(is_primary, position, replicas or {}, self._member_at(source))
         return None
+
+    def _member_at(self, address: str) -> str:
+        parts = conninfo_to_dict(address)
+        place = str(parts.get("host")).strip("[]").lower(), str(parts.get("port"))
+        for member, host in self._hosts.items():
+            if (host.name.strip("[]").lower(), str(host.port + POSTGRESQL)) == place:
+                return member
+        return ""
 
     def end(self, member: str, *, limit: int = POSITION_MAX) -> Boundary | None:
         """Return the end of the last batch that begins before a position."""

@@ -8,10 +8,6 @@ from tangleway.cli.ledger.machines.database_servers import Boundary
 UNCOMPARED = (
     "the first start of this version needs all machines: start ledger run there, or read its log"
 )
-DIVERGED = (
-    "their databases contain different transactions, so the town has stopped: move"
-    " database/postgresql away on each machine whose history shall not count"
-)
 
 
 class FirstHead(NamedTuple):
@@ -21,6 +17,15 @@ class FirstHead(NamedTuple):
     members: tuple[str, ...] = ()
     has_diverged: bool = False
     """Whether their databases differ; otherwise they could not be compared."""
+
+
+def diverged_problem(ends: Mapping[str, Boundary | None]) -> str:
+    """Return the alert about databases that differ, with the sizes by which a person chooses."""
+    sizes = ", ".join(f"{member} has {end.size}" for member, end in ends.items() if end)
+    return (
+        f"their databases contain different transactions ({sizes}), so the town has stopped: move"
+        " database/postgresql away on each machine whose history shall not count"
+    )
 
 
 def choose_first_head(

@@ -16,7 +16,7 @@ from typing import NamedTuple, Self
 from ledger_core import UnavailableError
 from tangleway.cli.ledger.machines.database_roles import create_roles
 from tangleway.cli.ledger.machines.database_servers import Boundary, DatabaseServers, ServerState
-from tangleway.cli.ledger.machines.first_head import DIVERGED, UNCOMPARED, choose_first_head
+from tangleway.cli.ledger.machines.first_head import UNCOMPARED, choose_first_head, diverged_problem
 from tangleway.cli.ledger.machines.repeating import repeat
 from tangleway.cli.ledger.machines.replica_copy import ReplicaCopy
 from tangleway.cli.running.part_runner import emit, warn
@@ -39,6 +39,19 @@ RESTART_S = 45.0
 UNFINISHED_S = 45.0
 """How long a new town may have no primary before its database is created again. [s]"""
 
+FAILED_LEADER_S = 45.0
+"""How long after its first attempt a leader without a primary is replaced; it has restarted its
+Patroni by then. [s]"""
+
+UNPROMOTED_S, NO_PRIMARY_S = 30.0, 100.0
+"""People hear of a leader that is not promoted after the first, and of a town that finds no such
+leader after the second. [s]"""
+
+NOT_PROMOTED = (
+    "its database has all payments, but does not become the primary, so the town has stopped: read"
+    " logs/patroni.log there, and restart its ledger run"
+)
+STALE_PATRONI = "restarting Patroni; versions before 3.3.8 and 4.0.7 can miss a change of leader"
 BRING_BACK = (
     "no other machine has all payments, so the town has stopped: bring this one back, and read"
     " logs/patroni.log there"
@@ -54,8 +67,10 @@ class DatabaseTrouble(NamedTuple):
 LACKS_HEAD = DatabaseTrouble("lacks acknowledged transactions", 2.0)
 IS_MISSING = DatabaseTrouble("is missing", 8.0)
 IS_SILENT = DatabaseTrouble("is silent", 40.0)
-"""The troubles of the primary. Patroni is quicker if it can solve the last two."""
+IS_NOT_PROMOTED = DatabaseTrouble("is not promoted", 15.0)
+"""The troubles of the primary. Patroni is quicker if it can solve the last three."""
 
+FOLLOWS_ANOTHER = DatabaseTrouble("does not know the new primary", 6.0)
 NOT_FOLLOWING = DatabaseTrouble("cannot follow the primary", 8.0)
 NOT_RUNNING = DatabaseTrouble("does not start", 20.0)
 """The troubles of this machine's replica."""
@@ -85,7 +100,9 @@ class HeadKeeper:
         self._seen: dict[object, float] = {}
         self._seen_before: dict[object, float] = {}
         self._replayed: int | None = None
-        self._next_copy_s = 0.0
+        self._next_copy_s = self._next_restart_s = 0.0
+        self._candidates: dict[str, float] = {}  # Since when each has led without being promoted.
+        self._restarted_for = ""  # The leader for whose sake the replica's Patroni was restarted.
         self._is_stopped = threading.Event()
         self.is_etcd_ready = False
         """Whether etcd names its real version. An earlier Patroni would use a wrong API forever."""
@@ -104,6 +121,12 @@ class HeadKeeper:
     def _run(self) -> None:
         with closing(self._etcd), closing(self._servers):
             repeat(self.look, POLL_INTERVAL_S, until=self._is_stopped)
+
+    @property
+    def awaits_promotion(self) -> bool:
+        """Whether a new leader may still become the primary; if it does not, it is reported."""
+        since_s = list(self._candidates.values())  # Another thread changes them.
+        return bool(since_s) and self._clock() - min(since_s) < FAILED_LEADER_S
 
     def look(self) -> None:
         """Look at the town once, and act if it is time to.
@@ -125,20 +148,45 @@ class HeadKeeper:
 
         primary = self._servers.state(leader.value) if leader.value else None
         has_head = primary and self._servers.has(leader.value, head)
-        if primary and has_head:
-            self.problems = {}
-            if primary.is_primary and leader.value == self._own:
-                create_roles(self._servers)
-            elif primary.is_primary:
-                self._keep_following(leader.value, primary, head)
+        if not (primary and primary.is_primary and has_head):
+            self._find_primary(head, leader, has_head=has_head)
             return
+        self.problems, self._candidates, self._next_restart_s = {}, {}, 0.0
+        if leader.value == self._own:
+            create_roles(self._servers)
+        else:
+            self._keep_following(leader.value, primary, head)
 
-        trouble = LACKS_HEAD if has_head is False else IS_SILENT if leader.value else IS_MISSING
+    def _find_primary(self, head: LedgerHead, leader: EtcdKey, *, has_head: bool | None) -> None:
+        """Act in a town without a primary that has the head.
+
+        Args:
+            has_head: Whether the leader's database has it; None if that does not answer.
+        """
+        if has_head is None:
+            trouble = IS_SILENT if leader.value else IS_MISSING
+        else:
+            trouble = IS_NOT_PROMOTED if has_head else LACKS_HEAD
         is_due = self._has_lasted((trouble, leader.value), trouble.patience_s)
-        if not self._servers.has(self._own, head):
-            self._name_complete_copy(head)
-        elif is_due and leader.value != self._own:
-            self._take_over(head, leader, trouble)
+        if has_head:
+            self._candidates.setdefault(leader.value, self._clock())
+        self._name_cause(head)
+
+        if leader.value == self._own:
+            if trouble is IS_NOT_PROMOTED and is_due and self._clock() >= self._next_restart_s:
+                self._restart_patroni(f"this machine's database {trouble.name}")
+        elif self._servers.has(self._own, head):
+            # A leader that fails may also give up its key and take it again, time after time.
+            last_s = max(self._candidates.values(), default=self._clock())
+            if self._clock() - last_s >= FAILED_LEADER_S and self._own not in self._candidates:
+                self._take_over(head, leader, IS_NOT_PROMOTED)
+            elif is_due and trouble is not IS_NOT_PROMOTED:
+                self._take_over(head, leader, trouble)
+
+    def _restart_patroni(self, problem: str) -> None:
+        warn(f"{problem}: {STALE_PATRONI}")
+        self._while_stopped(lambda: None)
+        self._next_restart_s = self._clock() + RESTART_S
 
     def _has_lasted(self, fact: object, patience_s: float) -> bool:
         """Note that this look has found a fact; return whether all looks for some time have."""
@@ -158,10 +206,17 @@ class HeadKeeper:
         ):
             warn(f"the primary {trouble.name}: this machine's database takes over")
 
-    def _name_complete_copy(self, head: LedgerHead) -> None:
-        answers = {member: self._servers.has(member, head) for member in self._servers.members}
-        if any(answers.values()):
+    def _name_cause(self, head: LedgerHead) -> None:
+        """Report the machines because of which the town has no primary."""
+        servers, is_long = self._servers, self._has_lasted("no primary", NO_PRIMARY_S)
+        failed = [e for e, at_s in self._candidates.items() if self._clock() - at_s >= UNPROMOTED_S]
+        if not (failed or is_long) and servers.has(self._own, head):  # Lost machines answer slowly.
             self.problems = {}
+            return
+        answers = {member: servers.has(member, head) for member in servers.members}
+        if complete := [member for member, has in answers.items() if has]:
+            named = [each for each in complete if each in failed] or (complete if is_long else [])
+            self.problems = {tuple(named): NOT_PROMOTED} if named else {}
         elif silent := tuple(
             member for member, has in answers.items() if has is None and not self._is_empty(member)
         ):
@@ -171,7 +226,13 @@ class HeadKeeper:
 
     def _keep_following(self, leader: str, primary: ServerState, head: LedgerHead) -> None:
         if self._is_following(primary):
-            self._next_copy_s = 0.0
+            self._next_copy_s, self._restarted_for = 0.0, ""
+            return
+        own = self._servers.state(self._own)
+        if own and own.upstream not in {leader, None} and self._restarted_for != leader:
+            if self._has_lasted((FOLLOWS_ANOTHER, leader), FOLLOWS_ANOTHER.patience_s):
+                self._restarted_for = leader  # If that does not help, a copy will.
+                self._restart_patroni(f"this machine's replica {FOLLOWS_ANOTHER.name}")
             return
         end = self._servers.end(self._own)
         if end is None and self._is_empty(self._own):  # Patroni makes the first copy.
@@ -235,7 +296,7 @@ class HeadKeeper:
         if is_new and not leader.value:
             self._restart_founding()
         elif has_diverged:
-            self._report(members, DIVERGED, after_s=5)
+            self._report(members, diverged_problem(ends), after_s=5)
         elif head is None:
             self._report(members, UNCOMPARED, after_s=ALERT_S)
         elif is_settled:

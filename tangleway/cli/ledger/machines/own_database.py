@@ -62,6 +62,10 @@ class OwnDatabase:
         has_lost = has_ledger(self._data) and not has_database(self._folder)
         return self._keeper.is_etcd_ready and (self._keeper.knows_database or not has_lost)
 
+    @property
+    def awaits_promotion(self) -> bool:
+        return self._keeper.awaits_promotion
+
     def problems(self) -> dict[str, str]:
         """Return why the town stands still, by the machines that a person must look after."""
         names = dict(

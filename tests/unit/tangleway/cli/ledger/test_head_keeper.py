@@ -18,6 +18,12 @@ from tangleway.node.store import HEAD, EtcdKey, HeadWriter, LedgerHead, claim_he
 
 A, B, C = "machine-1", "machine-2", "machine-3"
 
+DIVERGED = (
+    "their databases contain different transactions (machine-1 has 2, machine-2 has 4, machine-3"
+    " has 3), so the town has stopped: move database/postgresql away on each machine whose history"
+    " shall not count"
+)
+
 
 def end_of(log):
     """A log is a text with a letter for each transaction, and is its own digest."""
@@ -60,13 +66,20 @@ class Town:
     replicas: dict[str, int] = field(default_factory=dict)
     events: list[str] = field(default_factory=list)
     during_copy: object = lambda: None
+    is_promoted: bool = True
+    upstream: str | None = None
+    restarts_s: list[int] = field(default_factory=list)
     now_s = 0
     own, members, has = C, (A, B, C), DatabaseServers.has
 
     def state(self, member):
-        return (
-            ServerState(member == self.primary, 9, self.replicas) if member in self.logs else None
-        )
+        is_primary = member == self.primary and self.is_promoted
+        state = ServerState(is_primary, 9, self.replicas, self.upstream)
+        return state if member in self.logs else None
+
+    def while_stopped(self, action):
+        self.restarts_s.append(self.now_s)
+        action()
 
     def end(self, member, *, limit=None):
         return end_of(self.logs[member][:limit]) if member in self.logs else None
@@ -99,7 +112,12 @@ def play(tmp_path):
         if head is not None:
             HeadWriter(keys, LedgerHead.read(keys)).write(*end_of(head))
         keeper = HeadKeeper(
-            keys, town, town, while_stopped=lambda do: do(), data=tmp_path, clock=lambda: town.now_s
+            keys,
+            town,
+            town,
+            while_stopped=town.while_stopped,
+            data=tmp_path,
+            clock=lambda: town.now_s,
         )
         for town.now_s in range(seconds):
             keeper.look()
@@ -124,6 +142,37 @@ def test_a_complete_database_replaces_a_primary_without_the_head(play, logs, pri
     town = Town(logs, primary)
     assert play(town, patience_s + 1, head="abc").leader == C
     assert town.events == []
+
+
+def test_a_leader_that_is_not_promoted_restarts_its_patroni_and_is_named(play):
+    logs = {B: "abc", C: "abc"}
+    assert play(Town(logs, C, is_promoted=False), 30, head="abc").problems == {}
+    town = Town(logs, C, is_promoted=False)
+    assert play(town, 120, head="abc").problems == {(C,): head_keeper.NOT_PROMOTED}
+    assert (town.restarts_s, town.events) == ([15, 60, 105], [])
+
+
+@pytest.mark.parametrize(("own", "leader"), [("abc", C), ("ab", B)])
+def test_only_a_complete_database_replaces_a_leader_that_is_not_promoted(play, own, leader):
+    town = Town({B: "abc", C: own}, B, is_promoted=False)
+    assert play(town, 45, head="abc").leader == B
+    found = play(town, 46, head="abc")
+    assert (found.leader, found.problems) == (leader, {(B,): head_keeper.NOT_PROMOTED})
+    assert town.restarts_s == []
+
+
+def test_a_complete_database_that_never_leads_is_named(play):
+    found = play(Town({B: "abc", C: "ab"}), 101, head="abc")
+    assert found.problems == {(B,): head_keeper.NOT_PROMOTED}
+
+
+@pytest.mark.parametrize(("upstream", "restarts_s"), [(B, [6, 15]), ("", [6, 15]), (A, [8])])
+def test_a_patroni_that_has_missed_the_new_primary_is_restarted_before_a_copy(
+    play, upstream, restarts_s
+):
+    town = Town({A: "abc", C: "abc"}, A, upstream=upstream)
+    play(town, 50, head="abc")
+    assert (town.restarts_s, town.events) == (restarts_s, ["copy", "adopt"])
 
 
 @pytest.mark.parametrize(
@@ -176,7 +225,7 @@ def test_a_replica_stays_if_the_town_has_changed_during_its_copy(play, mishap):
     [
         ({A: "ab", B: "abcd", C: "abc"}, (), "abcd", {}),
         ({A: "ab", C: "abc"}, (), None, {(B,): first_head.UNCOMPARED}),
-        ({A: "ab", B: "abcd", C: "abx"}, (), None, {(B, C): first_head.DIVERGED}),
+        ({A: "ab", B: "abcd", C: "abx"}, (), None, {(B, C): DIVERGED}),
         ({A: "ab", B: "abcd"}, (C,), "abcd", {}),  # as the remedy says
     ],
 )
