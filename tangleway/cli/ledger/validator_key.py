@@ -11,14 +11,16 @@ from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.cli.ledger.new import write_validator
 from tangleway.cli.ledger.operators import VALIDATOR_PORT, check_name, operator_at
 from tangleway.cli.running.joining import (
+    moved_node,
     own_host,
     read_invitation,
     refuse_other_network,
     save_invitation,
 )
 from tangleway.cli.terminal.lines import remark, say
-from tangleway.node import FollowedNode
-from tangleway.settings import read_key, write_key
+from tangleway.node import FollowedNode, ValidatorSettings
+from tangleway.settings import load, read_key, write_key
+from tangleway.settings.editing import change_settings
 
 verbs = typer.Typer(rich_markup_mode=None)
 
@@ -71,6 +73,8 @@ def join_as_validator(name: str, file: Path) -> Path:
     config, public = folder / "validator.toml", folder / f"{name}.pub"
     refuse_other_network(folder, invitation)
     if config.exists():
+        data = Path(load(config, ValidatorSettings).data)
+        change_settings(config, moved_node(config, invitation, table="node", data=data))
         save_invitation(folder, invitation)  # A takeover uses its broker's password.
         return config
     if not public.exists():

@@ -13,11 +13,11 @@ from tangleway.cli.files.network_folder import POLICY
 from tangleway.cli.ledger.new import create_folder_atomically
 from tangleway.cli.terminal.lines import remark
 from tangleway.node import write_policy
-from tangleway.node.operators import INVITATION, Invitation
+from tangleway.node.operators import INVITATION, Invitation, SavedNetwork, joined_operators
 from tangleway.runtime import is_loopback
 from tangleway.runtime.links import host_towards
 from tangleway.settings import read_table, write_key
-from tangleway.settings.editing import change_settings
+from tangleway.settings.editing import changed_text, read_text, replace_text
 
 
 def read_invitation(path: Path) -> Invitation:
@@ -83,16 +83,61 @@ def write_membership(folder: Path, invitation: Invitation) -> None:
 
 
 def join_again(config: Path, invitation: Invitation) -> None:
-    """Give a member the broker and the operators of a later invitation.
+    """Give a seller the addresses and the broker's password of a later invitation.
 
-    Its node and policy stay, because it follows takeovers from there.
+    Its node's key and its policy stay, because it follows takeovers from there.
     """
-    change_settings(config, {"broker.url": invitation.operators[0].broker})
+    changes = {"broker.url": invitation.operators[0].broker} | moved_node(
+        config, invitation, table="ledger", data=config.parent
+    )
+    before = text = read_text(config)
+    if earlier := Invitation.in_folder(config.parent):  # Unless the owner has changed that line.
+        text = text.replace(listen_line(earlier), listen_line(invitation))
+    if (text := changed_text(text, changes, name=config)) != before:
+        replace_text(config, text)
     save_invitation(config.parent, invitation)
+
+
+def moved_node(
+    config: Path, invitation: Invitation, *, table: str, data: Path
+) -> dict[str, object]:
+    """Return the changes of a member's settings if an invitation has a new address for its node.
+
+    Services repeat `--join` at each start, so an address that the owner has set stays until the
+    network's changes.
+
+    Args:
+        table: The table of the settings that names the node.
+        data: The folder in which the member saves what it learns about its network.
+    """
+    own, endpoint = read_table(config).get(table), invitation.operators[0].node
+    if not isinstance(own, dict) or own.get("endpoint") == endpoint:
+        return {}
+    if str(own.get("node_key")).lower() != invitation.trusted.log.public_key.hex():
+        return {}
+    # The invitation may have been copied into the folder, or saved by an earlier release.
+    reached = {each.node for each in SavedNetwork.read(data).operators}
+    is_left_behind = own.get("endpoint") in reached and endpoint not in reached
+    if not (is_left_behind or _has_new_address(config.parent, invitation)):
+        remark(f"{config} keeps its own {table}.endpoint; the invitation has {endpoint}")
+        return {}
+    remark(f"{config} now names the node at {endpoint}")
+    return {f"{table}.endpoint": endpoint, f"{table}.publish": None}
+
+
+def _has_new_address(folder: Path, invitation: Invitation) -> bool:
+    earlier = Invitation.in_folder(folder)
+    return earlier is None or earlier.operators[0].node != invitation.operators[0].node
 
 
 def save_invitation(folder: Path, invitation: Invitation) -> None:
     try:
+        # After a takeover, a device has its node's addresses from here, not from its settings.
+        saved = SavedNetwork.read(folder)
+        is_present_node = saved.node_key == invitation.trusted.log.public_key.hex()
+        if is_present_node and _has_new_address(folder, invitation):
+            operators = joined_operators(invitation.public_operators, saved.operators)
+            msgspec.structs.replace(saved, ordering=operators[0], operators=operators).save(folder)
         if Invitation.in_folder(folder) != invitation:
             invitation.save(folder)
     except OSError as error:

@@ -38,7 +38,8 @@ def join(
     """Let a site sell to the cars of a network.
 
     A site with a kiosk keeps its own ledger, and serves its visitors and members without the
-    internet. After a change of the broker's password, repeat this with the new invitation.
+    internet. After a change of the network's addresses or password, repeat this with the new
+    invitation.
     """
     layout, invitation = find_layout(folder), read_invitation(file)
     check_currency(layout.currency, invitation)
