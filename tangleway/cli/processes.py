@@ -15,7 +15,12 @@ from typer import Argument, Option
 
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
 from tangleway.basics.process_options import CONFIGS
-from tangleway.cli.arguments.options import JoinFile, LocationText
+from tangleway.cli.arguments.options import (
+    AcceptNodeCopy,
+    AcceptValidatorCopy,
+    JoinFile,
+    LocationText,
+)
 
 Files = Annotated[list[Path] | None, Argument(metavar="[FILE]...", help=CONFIGS)]
 Several = Annotated[
@@ -79,17 +84,29 @@ def find_modules_here() -> None:
 
 
 @verbs.command(epilog="Example: tangleway node node.toml")
-def node(files: Files = None, *, config: Several = None) -> int:
+def node(
+    files: Files = None, *, config: Several = None, accept_copy: AcceptNodeCopy = False
+) -> int:
     """Run a ledger node: it orders and stores transactions.
 
     For a network's folder, use `ledger run`, which adds the broker, restarts and alerts.
     """
-    return _run("node", "tangleway.node.__main__", [_single_file(files, config)])
+    file = _single_file(files, config)
+    if accept_copy:
+        from tangleway.cli.ledger.accepting import accept_node_copy
+
+        accept_node_copy(file)
+    return _run("node", "tangleway.node.__main__", [file])
 
 
 @verbs.command(epilog="Example: tangleway validator validator.toml")
 def validator(
-    files: Files = None, *, config: Several = None, name: JoinName = None, join: JoinFile = None
+    files: Files = None,
+    *,
+    config: Several = None,
+    name: JoinName = None,
+    join: JoinFile = None,
+    accept_copy: AcceptValidatorCopy = False,
 ) -> int:
     """Run a validator: it checks a node's ledger and cosigns it."""
     if join or name:
@@ -97,6 +114,10 @@ def validator(
 
         files = [join_as_validator(*_name_and_invitation(name, join, others=files or config))]
     file = _single_file(files, config)
+    if accept_copy:
+        from tangleway.cli.ledger.accepting import accept_validator_copy
+
+        accept_validator_copy(file)
     code: int = import_module("tangleway.node.validator").main(["--config", str(file)])
     return code
 

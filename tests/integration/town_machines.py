@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 
 import psycopg
+from psycopg import sql
 
 from ledger_core import UnavailableError
 from tangleway.cli.ledger.machines.head_keeper import LEADER
@@ -75,6 +76,10 @@ class Machines:
     def __init__(self, town, *, engine="auto", command=COMMAND):
         self.town, self._engine, self._running = town, engine, {}
         self.command = command
+        self.move()
+
+    def move(self):
+        """Choose new ports, for the next folders."""
         self.ports = {number: machine_ports() for number in self.numbers}
         self.options = " ".join(f"--host 127.0.0.1:{port}" for port in self.ports.values())
 
@@ -151,7 +156,8 @@ class Machines:
 
     def ask(self, number, query):
         """Return the rows of a query as the node's user; no rows if the server does not answer."""
-        url = store_of(self.folder(number)).by_server()[number - 1].url
+        servers = store_of(self.folder(number)).by_server()
+        url = servers[min(number, len(servers)) - 1].url
         login = {"user": url.username, "password": url.password, "dbname": url.database}
         with (
             suppress(psycopg.OperationalError),
@@ -159,6 +165,13 @@ class Machines:
         ):
             return server.execute(query).fetchall()
         return []
+
+    def log(self, number):
+        """Return the records in a machine's database; none if its server does not answer."""
+        schema = store_of(self.folder(number)).schema
+        query = sql.SQL("SELECT records FROM {}.batch ORDER BY first")
+        rows = self.ask(number, query.format(sql.Identifier(schema)))
+        return b"".join(records for (records,) in rows)
 
     def primary(self, among=numbers):
         """Return the machine whose server accepts writes; None if there is none."""

@@ -62,11 +62,7 @@ class Payer:
 
     async def check(self, *, among):
         """Check that some machines' databases have each acknowledged payment once, in its place."""
-        query = "SELECT records FROM street.batch ORDER BY first"
-
-        def log_of(number):
-            return b"".join(records for (records,) in self._machines.ask(number, query))
-
+        log_of = self._machines.log
         end = (max(self.acknowledged.values()) + 1) * RECORD_BYTES
         for number in among:
             await until(lambda number=number: len(log_of(number)) >= end, "replication")

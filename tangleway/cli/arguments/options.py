@@ -65,6 +65,22 @@ def user_name(environment: Mapping[str, str]) -> str:
 JoinFile = Annotated[
     Path | None, Option("--join", metavar="FILE", help="Join the network of this invitation.")
 ]
+AcceptNodeCopy = Annotated[
+    bool,
+    Option(
+        "--accept-copy",
+        help="Serve a restored or moved ledger without waiting for validators. Payments that only"
+        " they have are lost. Give it once, if they are lost.",
+    ),
+]
+AcceptValidatorCopy = Annotated[
+    bool,
+    Option(
+        "--accept-copy",
+        help="Sign with restored or moved data without waiting for the other validators. If it has"
+        " signed more since, it may help to make a second history final. Give it once.",
+    ),
+]
 LocationText = Annotated[
     str | None,
     Option("--location", metavar="LAT,LON", help="Where it is, like 48.1371,11.5754, for cars."),

@@ -46,13 +46,18 @@ from tangleway.cli.ledger.operators import (
     with_broker,
     write_invitation,
 )
+from tangleway.cli.ledger.rejoining import rejoining_steps
 from tangleway.cli.terminal.check_output import log_to_stderr
-from tangleway.cli.terminal.lines import remark, say
+from tangleway.cli.terminal.lines import say
 from tangleway.node import read_genesis
 from tangleway.node.operators import INVITATION, Invitation
 from tangleway.node.protocol import OperatorAddress
 from tangleway.settings import SettingsError, read_key, write_key
 from tangleway.wallet import address_prefix
+
+TOWN_SNAPSHOT_EVERY = 32_768
+"""Transactions between two snapshots of a new network. After the loss of a database's primary, each
+node replays up to so many. Existing networks keep their number, since validators sign by it."""
 
 Hosts = Annotated[
     list[str] | None,
@@ -134,18 +139,24 @@ def new(
             _place_node(draft, machines, store)
         owned = "all the money" if money else "all tokens"
         say(f"created {place}: keep {place / TREASURY} on another machine, it has {owned}")
-        made_here = [each.key.name for each in joining if each.key_pair]
+        _say_starts(
+            place, machines, store, validators=[each.key.name for each in joining if each.key_pair]
+        )
     else:
         if currency or validators or quorum is not None:
             raise SettingsError("--from keeps the currency and the validators: leave those out")
-        _convert(source, place, name, machines=machines, store=store, broker=broker, newer=newer)
-        made_here = []
+        old = _convert(
+            source, place, name, machines=machines, store=store, broker=broker, newer=newer
+        )
+        _say_starts(place, machines, store)
+        say(*rejoining_steps(place, former=old))
 
-    _say_next_steps(place, machines if _has_machines(machines, store) else (), made_here)
 
-
-def _say_next_steps(place: Path, machines: Sequence[Host], validators: Sequence[str]) -> None:
-    if not machines:
+def _say_starts(
+    place: Path, machines: Sequence[Host], store: str | None, *, validators: Sequence[str] = ()
+) -> None:
+    if not _has_machines(machines, store):
+        machines = ()
         say(f"start node and broker: tangleway ledger run {place}")
     for number, machine in enumerate(machines, 1):
         own = member_name(number)
@@ -175,6 +186,7 @@ def _write_network(
         log=log_key(name, node_key.public_key),
         validators=tuple(each.key for each in joining),
         quorum=quorum_size(len(joining)) if quorum is None else quorum,
+        snapshot_every=TOWN_SNAPSHOT_EVERY,
     )
     record = first_record(treasury, network=new_network_number())
     write_key(folder / TREASURY, treasury)
@@ -199,14 +211,19 @@ def _convert(
     store: str | None,
     broker: str | None,
     newer: Sequence[Path] | None,
-) -> None:
-    """Write new folders for an existing town, with its keys, password and ledger."""
+) -> OperatorAddress:
+    """Write new folders for an existing town, and return its former addresses.
+
+    Its keys, password and ledger stay.
+    """
     # A new network does not load the code for databases.
     from tangleway.cli.ledger.machines.converting import copy_town, retiring
+    from tangleway.node.audit import find_ledger
 
     log_to_stderr()
     if place.exists():
         raise SettingsError(f"{place} exists: name another folder with --folder")
+    copies = [find_ledger(each) for each in newer or ()]  # Before the town is paused.
     with retiring(source) as settings, create_folder_atomically(place) as draft:
         if settings.network != name:
             raise SettingsError(f"{source} is the network {settings.network}: give that name")
@@ -227,18 +244,16 @@ def _convert(
             policy=earlier.trusted,
             currency=Currency(settings.currency),
         )
-        copy_town(source, settings, draft / NODE, newer=newer or ())
+        copy_town(source, settings, draft / NODE, newer=copies)
         _write_public_files(draft, first, own_broker=bool(broker), others=others)
         _place_node(draft, machines, store)
 
     say(f"created {place}, which replaces {source}")
     if is_machine(source):
-        say("move each machine's old folder away first: a copy on top of it does not start")
-    if not set(old.node.split(",")) <= set(first.node.split(",")):
-        remark(
-            f"tangleway: WARNING: devices know {old.node}, and learn only of further machines: give"
-            " them the new invitation, and renew the cards"
+        say(
+            "stop each ledger run, and move its old folder away first: a copy on top does not start"
         )
+    return old
 
 
 def _write_public_files(

@@ -2,6 +2,7 @@
 
 import asyncio
 import errno
+import time
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Annotated
@@ -20,9 +21,12 @@ from tangleway.cli.arguments.alert_options import (
     check_alert_options,
 )
 from tangleway.cli.arguments.linux_only import check_system
+from tangleway.cli.arguments.options import AcceptNodeCopy
 from tangleway.cli.files.in_use import is_ledger_in_use
 from tangleway.cli.files.network_folder import AGENTS, POLICY, write_broker
 from tangleway.cli.files.site_folder import NODE_SETTINGS
+from tangleway.cli.ledger.accepting import accept_node_copy
+from tangleway.cli.ledger.copy_alerts import CopyAlert
 from tangleway.cli.ledger.machines.machine import RETIRED, TownMachine, no_node_advice
 from tangleway.cli.ledger.machines.restoring import is_restored, rebuilding_command
 from tangleway.cli.ledger.operators import (
@@ -39,6 +43,7 @@ from tangleway.cli.watching.alert_service import AlertService, serving_metrics
 from tangleway.node import NodeSettings
 from tangleway.node.cosigning import read_changes, save_change
 from tangleway.node.operators import Invitation
+from tangleway.node.store import noted_doubts
 from tangleway.runtime import (
     BrokerSettings,
     SystemClock,
@@ -63,6 +68,7 @@ def run(
     notify: Notify = "",
     notify_after: NotifyAfter = NOTIFY_AFTER_S,
     prometheus: Prometheus = "",
+    accept_copy: AcceptNodeCopy = False,
 ) -> int:
     """Run a network's node and broker.
 
@@ -86,11 +92,15 @@ def run(
         raise InputError(f"cannot use {error.filename} ({error.strerror}): {advice}") from error
     inner = node_folder(folder).absolute()
     recipient = Recipient(invitation.network, notify, notify_after)
-    if machine := TownMachine.in_folder(inner):
+    machine = TownMachine.in_folder(inner)
+    if accept_copy:
+        accept_node_copy(inner / NODE_SETTINGS, clears_server=machine is None)
+    if machine is not None:
         # A single machine does not load this.
         from tangleway.cli.ledger.machines.machine_runner import MachineRunner
 
-        code = asyncio.run(MachineRunner(inner, machine, recipient).run(prometheus))
+        runner = MachineRunner(inner, machine, recipient, accepts_copy=accept_copy)
+        code = asyncio.run(runner.run(prometheus))
     else:
         code = asyncio.run(_run_alone(folder, inner, recipient, prometheus=prometheus))
     emit(f"{invitation.network} has stopped")
@@ -103,11 +113,14 @@ async def _run_alone(folder: Path, inner: Path, recipient: Recipient, *, prometh
     faults = RunnerFaults(inner, ledger=data, notify_after_s=recipient.after_s)
     runner = PartRunner(inner, logs=inner / "logs", observe=faults.observe)
     service = AlertService(recipient, NotificationBook(folder, "town"), SystemClock())
-    is_open = asyncio.Event()
+    is_open, copy_alert = asyncio.Event(), CopyAlert(folder)
+
+    def problems() -> dict[str, str]:
+        return faults.present() | copy_alert.present(noted_doubts(data), time.monotonic())
 
     async def serve(running: AsyncExitStack) -> None:
         running.enter_context(serving_metrics(prometheus, [service]))
-        watch = watch_town(folder, service, faults.present, is_open=is_open)
+        watch = watch_town(folder, service, problems, is_open=is_open)
         await run_until_first_done(run_parts(running), watch)
 
     async def run_parts(running: AsyncExitStack) -> None:

@@ -33,6 +33,6 @@ from .policies import (
     read_policy as read_policy,
     write_policy as write_policy,
 )
-from .restore_guard import OldCopyGuard as OldCopyGuard
+from .restore_guard import ALL_WITHIN_US as ALL_WITHIN_US, OldCopyGuard as OldCopyGuard
 from .start_proofs import START_ID_SIZE as START_ID_SIZE, sign_start as sign_start
 from .tree import Tree as Tree

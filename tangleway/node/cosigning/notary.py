@@ -160,6 +160,11 @@ class Notary:
         self.proved_names: set[str] = set()
         """The validators that have sent a start proof. For the others, only this machine's clock
         says that a signature is new."""
+        self.on_longer_ledger: (
+            Callable[[Sequence[str], int, CheckpointMismatchError], None] | None
+        ) = None
+        """Gets the validators with a longer ledger, its size, and the error that ends the node.
+        If it returns, their signatures are only refused."""
 
     @property
     def latest(self) -> Pending:
@@ -296,6 +301,16 @@ class Notary:
                 f"{', '.join(wrong)}: set it, then start the node again."
             )
         return bool(self.policy.validators) and len(self._ahead_us) - len(wrong) >= needed
+
+    def old_copy_error(self, names: Sequence[str], size: int) -> CheckpointMismatchError:
+        """Return the error about validators that have signed a longer log, of `size` records."""
+        signers = ", ".join(names)
+        return CheckpointMismatchError(
+            f"This ledger is an old copy: it ends at {self._tree.size} transactions, but this node"
+            f" has signed {size}, as {signers} confirms. Restore a newer copy, or that of {signers}"
+            " (see --newer in tangleway ledger new --help).",
+            position=self._tree.size,
+        )
 
     def close(self) -> None:
         """Save the latest final checkpoint.
@@ -458,13 +473,10 @@ class Notary:
             return
         if checkpoint.size > self._tree.size:
             names = [key.name for key in self.policy.validators if note.signatures_of(key)]
-            signers = ", ".join(names) or "a validator"
-            raise CheckpointMismatchError(
-                f"This ledger is an old copy: it ends at {self._tree.size} transactions, but this"
-                f" node has signed {checkpoint.size}, as {signers} confirms. Restore a newer copy,"
-                f" or that of {signers} (see tangleway ledger import --help).",
-                position=self._tree.size,
-            )
+            error = self.old_copy_error(names, checkpoint.size)
+            if self.on_longer_ledger is None:
+                raise error
+            self.on_longer_ledger(names, checkpoint.size, error)
 
     def _own_checkpoint(self, note: Note) -> Checkpoint:
         """Return a note's checkpoint if it belongs to this log."""

@@ -3,7 +3,7 @@
 A node's data may have been copied here, perhaps from a backup. Then the node may already have
 signed more records than its log contains. If it continued, accounts could spend the same money
 again. So it accepts nothing until its validators have answered. If a validator has signed a longer
-ledger, the data is an old copy, and the node ends.
+ledger, the data is an old copy, and the node never serves it.
 
 Not every copy can be detected: a disk that was restored from its own snapshot looks unchanged. So
 each start asks the validators, for two seconds. Only signatures made since the start count, because
@@ -41,7 +41,6 @@ class OldCopyGuard:
             its name.
         clock: Returns the time. [µs]
         on_confirmed: Called once, when enough validators have answered.
-        place: The file that an operator deletes to confirm the copy.
         is_empty: Whether the ledger contains only the genesis, although the network is older.
         is_copy: Whether anything indicates a copy. If nothing does, the ledger continues after a
             short wait.
@@ -59,8 +58,7 @@ class OldCopyGuard:
         sizes: Mapping[str, int],
         *,
         clock: Callable[[], int],
-        on_confirmed: Callable[[], None],
-        place: object = "home.is",
+        on_confirmed: Callable[[], None] = lambda: None,
         is_empty: bool = False,
         is_copy: bool = True,
         proved: Collection[str] | None = None,
@@ -85,7 +83,7 @@ class OldCopyGuard:
                 message="The node serves once validators have signed its change, and run again.",
             )
         elif is_copy:
-            self._warn(is_empty=is_empty, place=place)
+            self._warn(is_empty=is_empty)
 
     def may_continue(self) -> bool:
         """Return whether the ledger may continue."""
@@ -103,15 +101,15 @@ class OldCopyGuard:
                 )
         return self._may_continue
 
-    def _warn(self, *, is_empty: bool, place: object) -> None:
+    def _warn(self, *, is_empty: bool) -> None:
         """Tell the operator why a node with a copied ledger does not start yet."""
         self._log.warning(
             "copy",
             message=(WAS_EMPTY if is_empty else WAS_COPIED)
             + (
                 f"The node accepts nothing until {self._needed} of its validators have answered"
-                f" how many transactions they know. If there is no newer copy, delete {place} and"
-                " start again."
+                " how many transactions they know. If they are lost, start it with --accept-copy,"
+                " which gives up any later payments."
                 if self._number
                 else "There are no validators that could tell whether a newer copy exists."
             ),

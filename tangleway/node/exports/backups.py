@@ -16,7 +16,7 @@ from tangleway.node.errors import ExportError, NoLedgerError
 from tangleway.node.exports.exporting import Progress, entries_with_payloads
 from tangleway.node.log import DatabaseLog, LogEntry, LogReading
 from tangleway.node.snapshots import SnapshotFolder
-from tangleway.node.store import DataDirectory, Stores, has_ledger, open_stores
+from tangleway.node.store import DataDirectory, Doubt, DoubtReason, Stores, has_ledger, open_stores
 
 ENTRIES_AT_ONCE = 64
 """Maximum number of batches written in one transaction: at most 64 MiB, and usually much less."""
@@ -81,6 +81,8 @@ async def restore(
     with ExitStack() as stack:
         directory = stack.enter_context(DataDirectory(data))
         stores = stack.enter_context(open_stores(directory, store, schema=schema))
+        # First, so that no replica and no interrupted restore has the ledger without the mark.
+        stores.copy_mark(directory).add(Doubt(DoubtReason.COPIED))
         done = await _copy(backup, stores, directory.snapshots, progress=progress)
         directory.mark_as_copy()
         return done

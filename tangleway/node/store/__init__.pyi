@@ -1,3 +1,10 @@
+from .copy_mark import (
+    CopyMark as CopyMark,
+    Doubt as Doubt,
+    DoubtReason as DoubtReason,
+    longest_ledgers as longest_ledgers,
+    noted_doubts as noted_doubts,
+)
 from .data_directory import (
     UNFINISHED as UNFINISHED,
     DataDirectory as DataDirectory,
@@ -29,6 +36,7 @@ from .opening import (
     open_state as open_state,
 )
 from .port import Stores as Stores
+from .postgres_copy_mark import clear_doubts as clear_doubts, read_doubts as read_doubts
 from .postgres_database import (
     SERVES as SERVES,
     SILENT_S as SILENT_S,

@@ -20,8 +20,10 @@ UNFINISHED = "unfinished"
 """Name of the file that marks a directory with an unfinished import; the other files there are
 ignored."""
 
-PROMOTED = b"promoted"
-"""The content of `home.is` after a replica's promotion."""
+HOME_IS = "home.is"
+
+COPIED, PROMOTED = b"elsewhere", b"promoted"
+"""The contents of `home.is` after a restore, and after a replica's promotion."""
 
 RESERVE = "reserve"
 """Name of the file that keeps disk space for pruning: deleting data needs some, too."""
@@ -90,10 +92,15 @@ class DataDirectory:
         """Whether no node has ever run here."""
         return not self._home.exists()
 
+    @property
+    def is_confirmed_by_hand(self) -> bool:
+        """Whether an operator has deleted `home.is`. Ask this before `is_copy`, which writes it."""
+        return not self.is_new and not self.home_is.exists()
+
     def mark_as_copy(self) -> None:
         """Record that this directory is a copy, and may lack the latest signed records."""
         self._home.touch()
-        write_whole(self.home_is, b"elsewhere")
+        write_whole(self.home_is, COPIED)
 
     def mark_as_promoted(self) -> None:
         """Record that a replica has replaced the ledger's server, which makes the ledger a copy."""
@@ -156,11 +163,8 @@ class DataDirectory:
 
     @property
     def home_is(self) -> Path:
-        """The file that shows whether this directory is a copy.
-
-        An operator deletes it to confirm that the copy is the latest one.
-        """
-        return self.path / "home.is"
+        """The file that shows whether this directory is a copy."""
+        return self.path / HOME_IS
 
     @property
     def log(self) -> Path:

@@ -6,6 +6,8 @@ from typing import Self
 from tangleway.node.cosigning import CheckpointStore
 from tangleway.node.index import Index
 from tangleway.node.log import DatabaseLog
+from tangleway.node.store.copy_mark import CopyMark
+from tangleway.node.store.data_directory import DataDirectory
 
 
 class Stores(ABC):
@@ -31,6 +33,10 @@ class Stores(ABC):
     @abstractmethod
     def remove_index(self) -> None:
         """Remove the closed look-up indexes, so that they are rebuilt from the log."""
+
+    def copy_mark(self, directory: DataDirectory) -> CopyMark:
+        """Return the ledger's copy mark, for the node with this data directory."""
+        return CopyMark(directory)
 
     def serve(self) -> None:  # noqa: B027 (files need nothing)
         """Mark that the node now answers requests."""

@@ -26,7 +26,7 @@ from tangleway.node.errors import (
 )
 from tangleway.node.store.database import FAILURES, Database, let_go, reason
 from tangleway.node.store.postgres_lag import FOR_REPLICA, LagWatch
-from tangleway.node.store.store_url import StoreAddress
+from tangleway.node.store.store_url import PATRONI_ADVICE, StoreAddress
 from tangleway.node.store.tables import BATCH, BEGINNING, CHECKPOINT, INDEX_PAGE, PAYLOAD
 
 if TYPE_CHECKING:
@@ -252,6 +252,7 @@ class PostgresDatabase(Database):
     def __init__(self, engine: Engine, address: StoreAddress) -> None:
         super().__init__(engine, place=address.place)
         self._lag: LagWatch | None = None
+        self._has_patroni = address.has_patroni
         # This needs the driver, which is known to be installed once there is an engine.
         from tangleway.node.store.postgres_deadline import limit_calls
 
@@ -299,11 +300,26 @@ class PostgresDatabase(Database):
         """Mark the session as one that queries the server every second.
 
         If it is silent for longer, another node may end it and take over.
+
+        Raises:
+            StoreUnavailableError: The server cannot be used.
         """
         name = serving_name(os.getpid())
-        self.session.execute(
-            text("SELECT set_config('application_name', :name, false)"), {"name": name}
-        )
+        with self.reporting_failures():
+            self.session.execute(
+                text("SELECT set_config('application_name', :name, false)"), {"name": name}
+            )
+
+    @contextmanager
+    def reporting_failures(self) -> Iterator[None]:
+        """Raise `StoreUnavailableError` instead of the driver's errors in a block."""
+        try:
+            yield
+        except FAILURES as error:
+            raise self.lost(error) or StoreUnavailableError(
+                f"{self.place} cannot be used ({first_line(error)}): repair the server, then start"
+                " again."
+            ) from error
 
     @contextmanager
     def writing(self) -> Iterator[Connection]:
@@ -329,6 +345,10 @@ class PostgresDatabase(Database):
             return None
         if self._lag is not None and self._lag.trouble:
             return StoreUnavailableError(f"{self.place}: {self._lag.trouble}")
+        if self._has_patroni:
+            return StoreUnavailableError(
+                f"{self.place} is offline ({first_line(error)}): {PATRONI_ADVICE}"
+            )
         if self.deadline.missed_s:
             return StoreUnavailableError(
                 f"{self.place} has not answered for {self.deadline.missed_s:g} s: restart the"

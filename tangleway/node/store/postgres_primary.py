@@ -18,7 +18,7 @@ from sqlalchemy.exc import DBAPIError
 from tangleway.basics.whole_files import write_whole
 from tangleway.node.errors import LogWriteError, StoreError, StoreUnavailableError
 from tangleway.node.store.postgres_database import PostgresDatabase
-from tangleway.node.store.store_url import StoreAddress
+from tangleway.node.store.store_url import PATRONI_ADVICE, StoreAddress
 
 PRIMARY_WAIT_S = 30.0
 """If several servers are named, this is how long to wait until a replica has become the primary
@@ -138,7 +138,12 @@ def _connect_to_latest(
         attempts = [pool.submit(_connect_if_writable, connect, server) for server in addresses]
     found = [attempt.result() for attempt in attempts if attempt.exception() is None]
     if not found:
-        raise _no_primary_error([attempt.exception() for attempt in attempts])
+        error = _no_primary_error([attempt.exception() for attempt in attempts])
+        if addresses[0].has_patroni and isinstance(error, StoreUnavailableError):
+            raise StoreUnavailableError(
+                f"None of {len(addresses)} PostgreSQL servers accepts writes: {PATRONI_ADVICE}"
+            ) from error
+        raise error
 
     found.sort(key=lambda server: server[0].number)
     timeline, database = found.pop()

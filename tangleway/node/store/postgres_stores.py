@@ -6,8 +6,10 @@ from tangleway.node.cosigning import CheckpointStore
 from tangleway.node.errors import StoreUnavailableError
 from tangleway.node.index import Index
 from tangleway.node.log import PostgresLog
+from tangleway.node.store.data_directory import DataDirectory
 from tangleway.node.store.database import FAILURES, reason
 from tangleway.node.store.port import Stores
+from tangleway.node.store.postgres_copy_mark import PostgresCopyMark
 from tangleway.node.store.postgres_database import PostgresDatabase
 from tangleway.node.store.tables import INDEX_PAGE
 
@@ -28,6 +30,9 @@ class PostgresStores(Stores):
         """The schema's database."""
         self._log = PostgresLog(database)
         super().__init__(self._log, CheckpointStore(database.shared()))
+
+    def copy_mark(self, directory: DataDirectory) -> PostgresCopyMark:
+        return PostgresCopyMark(directory, self.database)
 
     def serve(self) -> None:
         """Mark this node's session, so that a standby expects a query from it every second."""

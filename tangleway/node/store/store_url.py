@@ -82,6 +82,8 @@ _SEVERAL = re.compile(r"(\w+://(?:[^:/]*(?::[^@]*)?@)?)([^/?@]*,[^/?@]*)(/[^?]*)
 """Pattern of a URL with several servers: the part before them, the servers, the database, and the
 rest."""
 
+PATRONI_ADVICE = "wait until the town has a new primary, or an alert names the cause."
+
 PORT = "5432"
 """PostgreSQL's usual port, used if the URL has none."""
 
@@ -94,6 +96,8 @@ class StoreAddress:
     """The URL for the driver; it is never shown, since it may contain a password."""
     schema: str
     """The schema with the tables."""
+    has_patroni: bool = False
+    """Whether it is a town's own database, whose replicas must never be promoted by hand."""
     place: str = field(init=False)
     """The store's name in error messages and logs."""
 
@@ -116,6 +120,7 @@ class StoreAddress:
             StoreAddress(
                 url=self.url.set(query={**self.url.query, "host": host, "port": port or PORT}),
                 schema=self.schema,
+                has_patroni=self.has_patroni,
             )
             for host, port in self.servers
         ]

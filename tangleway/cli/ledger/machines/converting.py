@@ -25,7 +25,7 @@ from tangleway.node import NodeSettings, PruneSettings, read_policy
 from tangleway.node.audit import audit, find_ledger, open_log
 from tangleway.node.cosigning import read_changes, save_change
 from tangleway.node.exports import back_up
-from tangleway.node.store import Etcd, claim_head, noted_store
+from tangleway.node.store import Etcd, LedgerHead, claim_head, noted_store
 from tangleway.settings import dump, load
 
 
@@ -61,16 +61,19 @@ def copy_town(old: Path, settings: NodeSettings, node: Path, *, newer: Sequence[
     """Add a town's ledger, memory and limits to the folder of its new node.
 
     Args:
-        newer: Folders with other copies of the ledger, which may be longer.
+        newer: Data directories with other copies of the ledger, which may be longer.
     """
     inner, data, ledger = node_folder(old), Path(settings.data), node / "data"
     if newer or is_restored(data):
-        _copy_longest([data, *map(find_ledger, newer)], ledger, trusted=inner)
+        _copy_longest([data, *newer], ledger, trusted=inner)
     else:
         asyncio.run(back_up(data, ledger, progress=AuditProgress("copied")))
     if settings.etcd is not None and not is_restored(data):  # A loss would become permanent.
         with closing(Etcd(settings.etcd)) as etcd, closing(open_log(ledger)) as log:
-            claim_head(etcd, log, place="The town's database")
+            if newer:  # The old database would lack that head, and raise alerts.
+                LedgerHead.read(etcd).check(log, place="The longest copy")
+            else:
+                claim_head(etcd, log, place="The town's database")
 
     for note in read_changes(inner):
         save_change(node, note)

@@ -27,6 +27,10 @@ CUT_OFF = (
     " another machine serves, and repair its network"
 )
 NO_DATABASE = "it reaches no database that accepts payments: check its network, and the servers"
+NOT_IMPORTED = (
+    "it has not copied the town's ledger into the database yet: check that ledger run runs there,"
+    " and read its output"
+)
 NOBODY_SERVES = "no machine's node serves: read logs/node.log"
 
 
@@ -49,6 +53,8 @@ class MachineAlerts:
         """Whether two other machines have outvoted this one's clock, and none has agreed since."""
 
     def observe(self, view: TownView) -> None:
+        if view.at_s - self._viewed_s > VIEWS_MIN:  # The nodes need some time after an outage.
+            self._served_s = max(self._served_s, view.at_s - OUTAGE_S + VIEWS_MIN)
         self._viewed_s = view.at_s
         if view.holder.startswith(SERVES):
             self._served_s = view.at_s
@@ -77,11 +83,19 @@ class MachineAlerts:
         witnesses = (number for number, each in view.reports.items() if each.reaches_silent)
         self._is_first_witness = min(witnesses, default=0) == self._machine.number
 
-    def of_standby(self, now_s: float) -> dict[str, str]:
-        """Return the problems that the serving machine may be unable to report."""
+    def of_standby(self, now_s: float, *, awaits_import: bool = False) -> dict[str, str]:
+        """Return the problems that the serving machine may be unable to report.
+
+        Args:
+            awaits_import: Whether the database still lacks the ledger of a converted town.
+        """
         own = self._machine.name_of(self._machine.number)
         if now_s - self._served_s > OUTAGE_S:
-            return {own: NO_DATABASE if now_s - self._viewed_s > VIEWS_MIN else NOBODY_SERVES}
+            if now_s - self._viewed_s > VIEWS_MIN:
+                return {own: NO_DATABASE}
+            return (
+                {self._machine.name_of(1): NOT_IMPORTED} if awaits_import else {own: NOBODY_SERVES}
+            )
         cut_off = {name: each for name, each in self.of_town.items() if name in self._cut_off}
         return cut_off if self._is_first_witness else {}
 

@@ -76,14 +76,15 @@ class MachineNode:
         """
         node = await running.enter_async_context(AsyncExitStack())
         while True:
-            while not revision() or not self._has_ledger():  # noqa: ASYNC110 (a thread writes them)
+            while not revision() or not self.has_ledger():  # noqa: ASYNC110 (a thread writes them)
                 await asyncio.sleep(POLL_INTERVAL_S)
             self.revision = revision()
             await run_until_first_done(self._run(node), self._until_changed(revision))
             await node.aclose()
             self.revision, self._process_id, self._serves_since_s = "", None, None
 
-    def _has_ledger(self) -> bool:
+    def has_ledger(self) -> bool:
+        """Return whether the node may start: a converted town's ledger comes from machine 1."""
         is_waiting = self._machine.is_converted and self._machine.number > 1
         return not is_waiting or (self._folder / IMPORTED).exists()
 

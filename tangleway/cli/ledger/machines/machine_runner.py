@@ -19,6 +19,8 @@ from tangleway.basics.alerts import fault_alerts
 from tangleway.basics.command_name import install_advice
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.cli.files.site_folder import NODE_SETTINGS
+from tangleway.cli.ledger.accepting import known_losses
+from tangleway.cli.ledger.copy_alerts import CopyAlert
 from tangleway.cli.ledger.dialing import AT_ONCE_MAX, TIMEOUT_S
 from tangleway.cli.ledger.known_sellers import KnownSellers
 from tangleway.cli.ledger.machines.database_poller import DatabasePoller
@@ -39,7 +41,7 @@ from tangleway.cli.watching.alert_service import AlertService, serving_metrics
 from tangleway.dashboard.model import RUNNER, Model
 from tangleway.node import NodeSettings
 from tangleway.node.operators import serve_machines
-from tangleway.node.store import SILENT_S, PostgresDatabase
+from tangleway.node.store import SERVES, SILENT_S, PostgresDatabase, clear_doubts
 from tangleway.runtime import SystemClock, end_tasks, is_loopback, run_until_first_done
 from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.runtime.links import shakes_hands
@@ -63,17 +65,29 @@ RETRY_S = 5.0
 class MachineRunner:
     """Runs everything in a machine's folder.
 
+    Args:
+        accepts_copy: Whether to remove the ledger's copy mark once, when a node has taken the lock.
+
     Raises:
         InputError: The folder is invalid, or a program that it needs cannot run here.
     """
 
-    def __init__(self, folder: Path, machine: TownMachine, recipient: Recipient) -> None:
+    def __init__(
+        self,
+        folder: Path,
+        machine: TownMachine,
+        recipient: Recipient,
+        *,
+        accepts_copy: bool = False,
+    ) -> None:
+        self._accepts_copy = accepts_copy
         self._folder, self._machine, self._recipient = folder, machine, recipient
         self._database = _own_database(folder, machine)  # First, since it may change the settings.
         self._settings = load(folder / NODE_SETTINGS, NodeSettings, environment={})
         self._store = store_of(folder)
         self._node = MachineNode(folder, machine)
         self._alerts = MachineAlerts(machine, now_s=time.monotonic())
+        self._copy_alert = CopyAlert(folder, place=machine.name_of(machine.number))
         # It gets no deaths of the node, which ends with each primary. A missing node has its alert.
         self._faults = RunnerFaults(
             folder, ledger=Path(self._settings.data), notify_after_s=recipient.after_s
@@ -131,6 +145,10 @@ class MachineRunner:
 
     def _exchange_files(self, database: PostgresDatabase) -> None:
         send_clock(database, self._store, self._machine.number)
+        if self._accepts_copy and self._view is not None and self._view.holder.startswith(SERVES):
+            for warning in known_losses(clear_doubts(database)):
+                warn(warning)
+            self._accepts_copy = False
         with suppress(LockHeldError), closing(ProcessLock(self._folder / LOCK)):
             exchange_files(self._folder, database, schema=self._store.schema)
             self._revision = revision_of(self._folder)
@@ -174,7 +192,9 @@ class MachineRunner:
                 await asyncio.sleep(RETRY_S)
 
         def faults() -> dict[str, str]:
-            return self._faults.present() | self._alerts.of_town
+            doubts = self._view.doubts if self._view else ()
+            of_ledger = self._copy_alert.present(doubts, time.monotonic())
+            return self._faults.present() | self._alerts.of_town | of_ledger
 
         self._services.append(service)
         broker = asyncio.create_task(keep_broker())
@@ -222,7 +242,11 @@ class MachineRunner:
 
     def _problems_of_standby(self) -> dict[str, str]:
         causes = self._database.problems() if self._database else {}
-        return causes or self._alerts.of_standby(time.monotonic())
+        if not causes and self._database and self._database.awaits_promotion:
+            return {}
+        return causes or self._alerts.of_standby(
+            time.monotonic(), awaits_import=not self._node.has_ledger()
+        )
 
     def _alert_service(self, name: str) -> AlertService:
         return AlertService(self._recipient, NotificationBook(self._folder, name), SystemClock())

@@ -13,7 +13,14 @@ import msgspec
 from sqlalchemy import text
 
 from tangleway.cli.ledger.machines.machine import member_name
-from tangleway.node.store import SILENT_S, PostgresDatabase, StoreAddress, lock_holder
+from tangleway.node.store import (
+    SILENT_S,
+    Doubt,
+    PostgresDatabase,
+    StoreAddress,
+    lock_holder,
+    read_doubts,
+)
 
 _Value = TypeVar("_Value")
 
@@ -64,6 +71,8 @@ class TownView:
     """The members with a current copy of the database; None if somebody else operates it."""
     clocks_s: dict[int, int] = field(default_factory=dict)
     """How far each machine's clock is ahead of the server's, by their numbers."""
+    doubts: frozenset[Doubt] = frozenset()
+    """The ledger's copy mark."""
 
 
 def send_report(database: PostgresDatabase, address: StoreAddress, own: MachineReport) -> None:
@@ -103,6 +112,7 @@ def read_view(
         reports=read_reports(database, address),
         copies=_copies(database, address) if has_own_database else None,
         clocks_s=dict(_read_names(database, f"{_prefix(address)}clock ", tuple[int, int])),
+        doubts=read_doubts(database.session),
     )
 
 

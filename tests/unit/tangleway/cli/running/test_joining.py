@@ -1,5 +1,6 @@
 """Joining a network with its invitation: the files, and the mistakes."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -11,8 +12,12 @@ from tangleway.cli.ledger.new import new_network_number
 from tangleway.cli.running.joining import read_invitation
 from tangleway.cli.running.parking_settings import join_as_car_park
 from tangleway.cli.running.toll_settings import TollOptions, join_as_toll_gate
+from tangleway.node import read_policy, write_policy
+from tangleway.node.operators import SavedNetwork
+from tangleway.node.store import DataDirectory, open_stores
 from tangleway.runtime import BrokerSettings
 from tangleway.settings import load, read_key, read_table
+from tangleway.settings.editing import change_settings
 from tests.support.processes.running_command import run_here
 
 pytestmark = pytest.mark.heavy
@@ -60,6 +65,66 @@ def test_members_that_join_again_take_the_new_password():
     park, new = load(file, ParkingSettings), read_invitation(INVITATION).operators[0].broker
     assert park.broker.url == read_table("mill/site.toml")["broker"]["url"] == new != old
     assert (park.bays, park.pricing.tariff.elements[0].price) == (40, 3_000_000)
+
+
+def move_street():
+    done = run_here("ledger", "new", "street", "--from", "street", "--folder", "new", "--host", "a")
+    assert done.returncode == 0, done.stderr
+    return Path("new/invitation.toml")
+
+
+@pytest.fixture
+def _with_ledger():
+    with DataDirectory(Path("street/node/data")) as directory:
+        open_stores(directory, None).close()
+
+
+@pytest.mark.usefixtures("_with_ledger")
+def test_members_that_join_again_take_the_new_addresses():
+    join_as_car_park("square", INVITATION, price="2", bays=40, location="1,2")
+    assert run_here("site", "new", "mill", "--emulated", "--join", INVITATION).returncode == 0
+    new = move_street()
+
+    join_as_car_park("square", new, price=None, bays=None, location=None)
+    assert run_here("site", "join", "mill", new).returncode == 0
+    for table in map(read_table, ("square/parking.toml", "mill/site.toml")):
+        assert (table["ledger"]["endpoint"], table["listen"]) == ("tcp://a:5600", "tcp://0.0.0.0:*")
+        assert table["broker"]["url"].endswith("@a:5602")
+
+
+@pytest.mark.usefixtures("_with_ledger")
+def test_a_gate_that_has_followed_a_takeover_keeps_its_first_node_and_moves_with_the_present_one():
+    config = join_as_toll_gate("bridge", INVITATION, TollOptions(price="1"))
+    change_settings(config, {"ledger.node_key": "ab" * 32})
+    present = read_invitation(INVITATION)
+    key = present.trusted.log.public_key.hex()
+    SavedNetwork(node_key=key, ordering=present.public_operators[0]).save(config.parent)
+
+    join_as_toll_gate("bridge", move_street(), TollOptions())
+    assert read_table(config)["ledger"]["endpoint"] == "tcp://127.0.0.1:5600"
+    assert SavedNetwork.read(config.parent).ordering.node == "tcp://a:5600"
+
+
+@pytest.mark.usefixtures("_with_ledger")
+@pytest.mark.parametrize(
+    ("own", "expected"), [("tcp://tunnel:1", "tcp://tunnel:1"), (None, "tcp://a:5600")]
+)
+def test_a_saved_invitation_replaces_the_networks_former_address_but_not_the_owners(own, expected):
+    config = join_as_toll_gate("bridge", INVITATION, TollOptions(price="1"))
+    SavedNetwork(operators=read_invitation(INVITATION).public_operators).save(config.parent)
+    change_settings(config, {"ledger.endpoint": own} if own else {})
+    read_invitation(move_street()).save(config.parent)
+
+    join_as_toll_gate("bridge", Path("bridge/invitation.toml"), TollOptions())
+    assert read_table(config)["ledger"]["endpoint"] == expected
+
+
+@pytest.mark.usefixtures("_with_ledger")
+def test_only_a_new_network_gets_frequent_snapshots():
+    policy = read_policy("street/node/policy.toml")
+    assert policy.snapshot_every == 32_768
+    write_policy("street/node/policy.toml", replace(policy, snapshot_every=262_144))
+    assert read_invitation(move_street()).trusted.snapshot_every == 262_144
 
 
 def test_an_invitation_has_the_password_and_not_the_founders_file():
