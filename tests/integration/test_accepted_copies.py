@@ -4,13 +4,15 @@ import asyncio
 import re
 import shutil
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from ledger_core import KeyPair, UnavailableError
 from tangleway.cli.files.network_folder import KnownNetwork
-from tangleway.node import LedgerClient, read_policy
+from tangleway.node import LedgerClient, read_policy, write_policy
+from tangleway.node.snapshots import SnapshotFolder
 from tangleway.node.store import DataDirectory
 from tangleway.settings import read_key
 from tangleway.wallet import Teller
@@ -68,6 +70,8 @@ async def test_a_town_whose_validator_is_lost_serves_once_any_machine_accepts_th
         node = start("node", "old/node/node.toml")
         await asyncio.to_thread(read_until, node, '"serving"')
         stop(node)
+        file = Path("old/node/policy.toml")
+        write_policy(file, replace(read_policy(file), snapshot_every=2))
         words = ("--from", "old", *machines.options.split(), "--store", store_of(postgres_server))
         await do("ledger", "new", "street", *words)
         machines.start(1)
@@ -78,6 +82,8 @@ async def test_a_town_whose_validator_is_lost_serves_once_any_machine_accepts_th
         start("ledger", "run", "street/machine-2", "--accept-copy")
         assert await pay() == 1
         assert machines.brokers() == [1]
+        # The standby stores snapshots too, or it would replay the whole log after a failover.
+        await until(lambda: SnapshotFolder(machines.folder(2) / "data/snapshots").sizes == [2])
 
 
 @pytest.mark.slow

@@ -139,9 +139,7 @@ def new(
             _place_node(draft, machines, store)
         owned = "all the money" if money else "all tokens"
         say(f"created {place}: keep {place / TREASURY} on another machine, it has {owned}")
-        _say_starts(
-            place, machines, store, validators=[each.key.name for each in joining if each.key_pair]
-        )
+        _say_starts(place, machines, store, joining=joining)
     else:
         if currency or validators or quorum is not None:
             raise SettingsError("--from keeps the currency and the validators: leave those out")
@@ -153,7 +151,11 @@ def new(
 
 
 def _say_starts(
-    place: Path, machines: Sequence[Host], store: str | None, *, validators: Sequence[str] = ()
+    place: Path,
+    machines: Sequence[Host],
+    store: str | None,
+    *,
+    joining: Sequence[NewValidator] = (),
 ) -> None:
     if not _has_machines(machines, store):
         machines = ()
@@ -161,7 +163,7 @@ def _say_starts(
     for number, machine in enumerate(machines, 1):
         own = member_name(number)
         say(f"copy {place / own} to {machine.name}, and start it there: tangleway ledger run {own}")
-    for each in validators:
+    for each in (validator.key.name for validator in joining if validator.key_pair):
         say(f"and {each}: tangleway validator --config {place / each / 'validator.toml'}")
     say(f"sellers and validators join with {place / INVITATION}")
 

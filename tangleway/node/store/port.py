@@ -18,6 +18,11 @@ class Stores(ABC):
         checkpoints: The signed checkpoints; they are closed together with this object.
     """
 
+    is_shared = False
+    """Whether standby nodes may take the ledger over."""
+    has_followed = False
+    """Whether another node has served this ledger until now, without a copy mark."""
+
     def __init__(self, log: DatabaseLog, checkpoints: CheckpointStore) -> None:
         self.log = log
         self.checkpoints = checkpoints
