@@ -2,21 +2,27 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from itertools import islice
 
 from parking_agent.drivers import SensorSetup, VehicleSensor, load_sensor
+from parking_agent.drivers.push_sensor import PushSensor
 from parking_agent.drivers.sensing import last_value_of
 from parking_agent.settings import SensorSettings
 from tangleway.runtime import DEVICE_ERRORS, DeviceCallQueue, DevicePorts
 
 POLL_INTERVAL_S = 1.0
-"""Interval between checks of a bay. [real s]"""
+"""Shortest interval between checks of a bay. [real s]"""
+
+NEWS_WAIT_S = 15.0
+"""Longest wait for a sensor that reports its own changes: its value may have expired. [real s]"""
 
 FAULTS_MAX = 5
 """How many faulty sensors a status names: if their gateway fails, all have the same fault."""
 
-SeeBay = Callable[[str, bool], Awaitable[None]]
-"""Receives the name of a bay, and whether its sensor sees a car."""
+SeeBay = Callable[[str, bool], Awaitable[bool]]
+"""Receives the name of a bay, and whether its sensor sees a car. Returns False if it needs the next
+value even if that is the same."""
 
 
 class BaySensors:
@@ -71,7 +77,8 @@ class BaySensors:
 
     async def _monitor_bay(self, bay: str, sensor: VehicleSensor, see: SeeBay) -> None:
         calls = DeviceCallQueue(self._ports.clock, self._ports.log)
-        is_open = False
+        news = sensor.news if isinstance(sensor, PushSensor) else None
+        is_open, is_settled = False, True
         logged = ""
         try:
             while True:
@@ -79,7 +86,9 @@ class BaySensors:
                     if not is_open:
                         await calls.call(sensor.open)
                         is_open = True
-                    await see(bay, await calls.call(sensor.vehicle_present))
+                    if news is not None:
+                        news.clear()
+                    is_settled = await see(bay, await calls.call(sensor.vehicle_present))
                     self.unknown.discard(bay)
                     logged = ""
                 except DEVICE_ERRORS as error:
@@ -88,5 +97,9 @@ class BaySensors:
                         logged = str(error)
                         self._ports.log.warning("a bay sensor has failed", bay=bay, reason=logged)
                 await self._ports.clock.sleep(POLL_INTERVAL_S)
+                if news is not None and is_open and is_settled:
+                    with suppress(TimeoutError):
+                        async with self._ports.clock.timeout(NEWS_WAIT_S):
+                            await news.wait()
         finally:
             await sensor.close()

@@ -4,6 +4,7 @@ Reservation and occupation work in the same way for all kinds of places: see
 `tangleway.runtime.places.places`. Times are arguments, in simulated seconds.
 """
 
+import asyncio
 import math
 from dataclasses import dataclass, field
 
@@ -85,6 +86,8 @@ class ParkingVisit:
     """Whether the bill of the stay has begun: its first meter reading was taken."""
     is_ledger_slow: bool = False
     """Whether the ledger has not answered the payment in time, so that the voucher must do."""
+    news: asyncio.Event = field(default_factory=asyncio.Event, compare=False)
+    """Set if something has happened to the car since the latest reading."""
 
     @property
     def is_late_payment(self) -> bool:

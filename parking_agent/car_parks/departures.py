@@ -19,6 +19,10 @@ BAY_LEFT_S = 10
 """How long a bay's sensor must see no car before that counts: a driver who only moves the car is
 back sooner, and two cars need longer to change places. [real s]"""
 
+ASSIGN_EVERY_S = 1
+"""Shortest interval at which unchanged empty bays are given to cars without one: each time, all
+cars and bays are searched. [real s]"""
+
 DRIVE_OUT_S = 180
 """How long a car may take from its bay to the exit, where it pays for that time, too. After that,
 it is presumed gone. [real s]"""
@@ -39,7 +43,7 @@ class Departures:
         self._billing = billing
         self._barriers = barriers
         self.way_out = WayOut(self._exit_ports(), barriers.exit_barrier, barriers.rules)
-        self._started_us = site.now_us()
+        self._started_us = self._assigned_us = site.now_us()
 
     def _exit_ports(self) -> ExitPorts:
         return ExitPorts(
@@ -108,28 +112,36 @@ class Departures:
         else:
             await self.note_unknown_exit(None, is_paid=True)
 
-    async def record_occupancy(self, name: str, has_car: bool) -> None:
-        """Record what the sensor of a bay sees.
+    async def record_occupancy(self, name: str, has_car: bool) -> bool:
+        """Record what the sensor of a bay sees; return whether that settles the bay's state.
 
         A car has left unless it is seen again within `BAY_LEFT_S`, even if the agent or the sensor
         fails meanwhile.
         """
         bay, now_us = self._site.car_park.bays[name], self._site.now_us()
-        emptied_us = self._site.stays.site.emptied_us
+        emptied_us, had_car = self._site.stays.site.emptied_us, self._site.access.has_car(name)
         if name in emptied_us:
             if has_left := now_us >= emptied_us[name] + BAY_LEFT_S * US_PER_S:
                 await self._note_bay_left(bay, emptied_us[name])
             if has_left or has_car:
                 del emptied_us[name]
                 await self._site.save_all()
-        elif not has_car and self._site.access.has_car(name):
+        elif had_car and not has_car:
             emptied_us[name] = now_us
             await self._site.save_all()
 
         await self._site.access.see(bay, has_car=has_car)
         self._site.access.keep_briefly(bay)
-        if not has_car:
+        if has_car and not had_car:  # Its sale claims the bay for its buyer.
+            for parked in self._site.cars:
+                if parked.bay == name:
+                    self._site.sales.wake(parked)
+        elif not has_car and (
+            had_car or abs(now_us - self._assigned_us) >= ASSIGN_EVERY_S * US_PER_S
+        ):
+            self._assigned_us = now_us
             self._site.assign_bays()
+        return name not in emptied_us
 
     async def _note_bay_left(self, bay: Bay, at_us: int) -> None:
         """Stop the bill of the car that has driven off a bay, and free that bay."""

@@ -171,14 +171,21 @@ class ParkingSite:
         task.add_done_callback(self._tasks.discard)
 
     async def save(self, parked: ParkedCar) -> None:
-        """Save a car's state; if this fails, only log it, so that the car can still leave."""
+        """Save a car's state; if this fails, only log it, so that the car can still leave.
+
+        Each change of a car is saved, so this also wakes its sale.
+        """
+        self.sales.wake(parked)
         try:
             await self.stays.save(parked)
         except UnavailableError as error:
             self._log_unsaved(error)
 
     async def save_all(self, cars: Iterable[ParkedCar] = ()) -> None:
-        """Save the site's record together with some cars; if this fails, only log it."""
+        """Save the site's record together with some cars, like `save`."""
+        cars = tuple(cars)
+        for parked in cars:
+            self.sales.wake(parked)
         try:
             await self.stays.save_all(cars)
         except UnavailableError as error:

@@ -78,6 +78,11 @@ class ParkingSales:
         visits = ((dialogue, sale.visit) for dialogue, sale in self._sales.items())
         return {key: visit for key, visit in visits if visit and visit.parked is parked}
 
+    def wake(self, parked: ParkedCar) -> None:
+        """Have a car's visits read now, instead of when their bills are due."""
+        for visit in self.visits_of(parked).values():
+            visit.news.set()
+
     def is_being_paid(self, parked: ParkedCar) -> bool:
         """Return whether an open dialogue pays for a stay's time or for its promise."""
         return bool(self.visits_of(parked))

@@ -36,6 +36,7 @@ class SiteBarriers:
         self.exit_settings = next(iter(settings.ways_out.values()))
         self.entry_cameras = self._cameras_of(self.entry, settings.ways_in)
         self.exit_cameras = self._cameras_of(self.exit, settings.ways_out)
+        self.exit_cameras.on_vehicle = self._wake_cars_at_exit
 
         self.way_in = self._new_way_in()
         self.rules = PassRules(site.stays)
@@ -109,6 +110,10 @@ class SiteBarriers:
         sightings = self.exit_cameras.sightings()
         matches = (car for each in sightings for car in self.rules.cars_matching(each))
         return [car for car in matches if not car.has_left]
+
+    def _wake_cars_at_exit(self) -> None:
+        for parked in self.cars_at_exit:
+            self._site.sales.wake(parked)
 
     def is_seen_at_exit(self, parked: ParkedCar) -> bool:
         """Return whether a camera at the exit sees the plate of this stay, and of no other."""

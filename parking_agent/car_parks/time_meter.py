@@ -37,6 +37,7 @@ class TimeMeter:
             DeliveryOverError: The car has left, or the exit's camera sees it.
         """
         visit = self._visit_of(terms)
+        visit.news.clear()
         if visit.is_late_payment:
             return self._reading(visit, at_s=self._site.clock.story_s())
         if visit.parked.is_presumed_gone:
@@ -55,11 +56,16 @@ class TimeMeter:
         return now_s if ends_us is None else min(now_s, self._site.steady_time.story_s(ends_us))
 
     def news(self, terms: Terms) -> asyncio.Event | None:
-        """Let a scenario's stay with large slices go unread until its bill is due."""
-        settings = self._site.settings
-        is_quiet = settings.slice_amount and self._site.clock.speed > 1
-        sees_cars = settings.bay_sensors or any(each.camera for each in settings.ways_out.values())
-        return asyncio.Event() if is_quiet and not sees_cars else None
+        """Return the event that wakes a sale before its bill is due; None to poll its time.
+
+        In a scenario, slices of `slice_s` pass too quickly to wait for news. A lost ticket becomes
+        a stay with a voucher, which is no news of its car.
+        """
+        visit = self._site.sales.get(terms.dialogue).visit
+        if visit is None or visit.parked.ticket is not None:
+            return None
+        has_time = self._site.clock.speed <= 1 or self._site.settings.slice_amount
+        return visit.news if has_time else None
 
     def _end_at_exit(self, visit: ParkingVisit) -> None:
         """End the agreement of a car that pays by itself, once the exit's camera sees it.

@@ -86,6 +86,8 @@ class PushSensor(BrokerDevice, ABC):
         self._unadmitted_vehicles = 0
         self._contradiction = ""
         self._logged: set[str] = set()
+        self.news = asyncio.Event()
+        """Set by each message that is stored; its reader clears it."""
         self.link.listen(topic, self._handle_message)
 
     async def open(self) -> None:
@@ -205,7 +207,9 @@ class PushSensor(BrokerDevice, ABC):
         if sent_us is None:
             return False
         is_newest = self._presence.note(is_present, said_us=sent_us, now_us=self._clock.now_us())
-        if not is_newest:
+        if is_newest:
+            self.news.set()
+        else:
             self._log_ignored(message, "it is older than the last one")
         return is_newest
 

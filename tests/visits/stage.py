@@ -216,7 +216,6 @@ class Site:
 
     async def car_park(self, *, has_sensors=True, pricing=(), settings=(), **kiosk):
         """Open the example's car park, with some changes of its `pricing` or other `settings`."""
-        self.stack.enter_context(rarer(POLL_MAX_S=2.0))
         example = load("examples/gates/parking.toml", ParkingSettings)
         prices = changed(example.pricing, **dict(pricing))
         settings = changed(example, pricing=prices, **dict(settings))
