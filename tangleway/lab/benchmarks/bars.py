@@ -55,6 +55,7 @@ PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
     "site.processor_s": RatioLimit(3, "at most"),
     "site.syncs": RatioLimit(1, "at most"),
     "site.written_mb": RatioLimit(4, "at most"),
+    "start.processor_s": RatioLimit(0.6, "at most"),
     "study.day_s": RatioLimit(1.5, "at most"),
     "study.stays_s": RatioLimit(5, "at most"),
     "study.replay": RatioLimit(8),
@@ -91,6 +92,11 @@ MEANINGS: Mapping[str, str] = {
     "site.syncs": "the same: syncs",
     "site.written_mb": "the same: written to disk, with its kiosk",
     "site.large_s": "a site with 250 charging cars, for each car and hour: processor time",
+    "start.processor_s": "`site run`, until the site is open: processor time",
+    "start.memory_mb": "the same: memory of all its processes (PSS)",
+    "idle.car_park_percent": "100 parked cars, with cameras and bay sensors: share of one core",
+    "idle.kiosk_percent": "the same: their kiosk",
+    "idle.charger_percent": "100 idle OCPP outlets: share of one core",
     "study.day_s": "a simulated day of 100 cars: processor time",
     "study.large_s": "a simulated day of 1,000 cars: processor time",
     "study.large_mb": "a simulated day of 1,000 cars: resident memory",
@@ -125,7 +131,7 @@ EXTRAS: Mapping[str, tuple[str, ...]] = {
         *("signatures.cached", "signatures.new", "validator.", "node.", "growth.", "verify."),
         *("restart.", "reconnect.", "peers.node_on_postgresql"),
     ),
-    "kiosk": ("site.",),
+    "kiosk": ("site.", "start.", "idle."),
     "postgres": ("peers.node_on_postgresql",),
 }
 """The results that need each extra, by the start of their names."""

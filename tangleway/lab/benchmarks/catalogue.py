@@ -33,6 +33,18 @@ def _run_site(options: Options) -> list[Result]:
     return charging_site.run(options)
 
 
+def _run_start(options: Options) -> list[Result]:
+    from tangleway.lab.benchmarks import whole_site  # the same
+
+    return whole_site.run_start(options)
+
+
+def _run_idle(options: Options) -> list[Result]:
+    from tangleway.lab.benchmarks import whole_site  # the same
+
+    return whole_site.run_idle(options)
+
+
 def _run_cars(options: Options) -> list[Result]:
     from tangleway.lab.benchmarks import cars  # the same
 
@@ -52,6 +64,8 @@ CATALOGUE: dict[str, Callable[[Options], list[Result]]] = {
     "toll": toll.run,
     "cars": _run_cars,
     "site": _run_site,
+    "start": _run_start,
+    "idle": _run_idle,
     "study": study.run,
     "fairness": fairness.run,
     "channels": channels.run,

@@ -233,7 +233,7 @@ class _SystemStarter:
         self._load = load
 
     async def bare_system(self, folder: Path) -> _LoadedSystem:
-        (address,) = _free_addresses(1)
+        (address,) = free_addresses(1)
         command = (sys.executable, "-P", bare_csms.__file__, address.partition(":")[2], "bare.db")
         pid = await self._start(folder / "bare system.log", *command)
         return _LoadedSystem([pid], self._stations(address, self._load.cars[1]))
@@ -252,7 +252,7 @@ class _SystemStarter:
         await making.wait()  # If it fails, the kiosk says so.
         kiosk = await self._start(folder / "kiosk.log", *TANGLEWAY, "kiosk", "run", "kiosk.toml")
 
-        codes = [await asyncio.to_thread(_new_card, folder) for _ in range(cars)]
+        codes = [await asyncio.to_thread(new_card, folder / "kiosk-data") for _ in range(cars)]
         return _LoadedSystem(
             [site, kiosk], self._stations(stations, cars), f"http://{pages}", codes
         )
@@ -282,7 +282,7 @@ class _SystemStarter:
 
 def _write_settings(folder: Path, cars: int, *, sample_s: int) -> tuple[str, str]:
     """Write the files of a site and its kiosk; return the addresses for stations and phones."""
-    node, events, broker, stations, pages = _free_addresses(5)
+    node, events, broker, stations, pages = free_addresses(5)
     site = SITE_SETTINGS.format(
         power_w=cars * OUTLET_W,
         node=node,
@@ -299,13 +299,15 @@ def _write_settings(folder: Path, cars: int, *, sample_s: int) -> tuple[str, str
     return stations, pages
 
 
-def _new_card(folder: Path) -> str:
+def new_card(kiosk_data: Path) -> str:
+    """Let a running kiosk make a prepaid card, and return its code."""
     request = msgspec.json.encode(NewCard(amount=CARD_TOKENS * TOKEN))
-    answer = ask_agent(folder / "kiosk-data" / "kiosk.sock", request, within_s=READY_S)
+    answer = ask_agent(kiosk_data / "kiosk.sock", request, within_s=READY_S)
     return msgspec.json.decode(answer, type=DeskAnswer).code
 
 
-def _free_addresses(count: int) -> list[str]:
+def free_addresses(count: int) -> list[str]:
+    """Return unused addresses on this machine, as `host:port`."""
     with ExitStack() as stack:
         servers = [
             stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)

@@ -83,8 +83,11 @@ class MeteredPrograms:
                 self._environment |= {"LD_PRELOAD": str(library), "SYNC_COUNTS": str(folder)}
 
     @asynccontextmanager
-    async def running(self, log: Path, *command: str) -> AsyncIterator[int]:
+    async def running(self, log: Path, *command: str, until: str = '"ready"') -> AsyncIterator[int]:
         """Run a program in the folder of its log; yield its process id when it is ready.
+
+        Args:
+            until: The text with which the program reports that it is ready.
 
         Raises:
             NotReadyError: The program has ended, or took too long.
@@ -100,7 +103,7 @@ class MeteredPrograms:
             )
         try:
             deadline_s = time.monotonic() + READY_S
-            while '"ready"' not in (text := await asyncio.to_thread(log.read_text, "utf-8")):
+            while until not in (text := await asyncio.to_thread(log.read_text, "utf-8")):
                 if process.returncode is not None or time.monotonic() > deadline_s:
                     last_line = text.strip().rpartition("\n")[2]
                     raise NotReadyError(f"the {log.stem} has not started: {last_line}")
