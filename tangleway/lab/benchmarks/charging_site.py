@@ -233,7 +233,7 @@ class _SystemStarter:
         self._load = load
 
     async def bare_system(self, folder: Path) -> _LoadedSystem:
-        (address,) = free_addresses(1)
+        (address,) = _free_addresses(1)
         command = (sys.executable, "-P", bare_csms.__file__, address.partition(":")[2], "bare.db")
         pid = await self._start(folder / "bare system.log", *command)
         return _LoadedSystem([pid], self._stations(address, self._load.cars[1]))
@@ -282,7 +282,7 @@ class _SystemStarter:
 
 def _write_settings(folder: Path, cars: int, *, sample_s: int) -> tuple[str, str]:
     """Write the files of a site and its kiosk; return the addresses for stations and phones."""
-    node, events, broker, stations, pages = free_addresses(5)
+    node, events, broker, stations, pages = _free_addresses(5)
     site = SITE_SETTINGS.format(
         power_w=cars * OUTLET_W,
         node=node,
@@ -306,8 +306,7 @@ def new_card(kiosk_data: Path) -> str:
     return msgspec.json.decode(answer, type=DeskAnswer).code
 
 
-def free_addresses(count: int) -> list[str]:
-    """Return unused addresses on this machine, as `host:port`."""
+def _free_addresses(count: int) -> list[str]:
     with ExitStack() as stack:
         servers = [
             stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)

@@ -23,13 +23,13 @@ from tangleway.lab.benchmarks.charging_site import (
     MEGABYTE,
     RETRY_S,
     TANGLEWAY,
-    free_addresses,
     new_card,
 )
 from tangleway.lab.benchmarks.metered_programs import MeteredPrograms
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 from tangleway.lab.benchmarks.site_process import READY_S
+from tangleway.supervision.ports import choose_ports
 
 CARS, CARS_QUICK = 100, 3
 
@@ -165,7 +165,7 @@ async def _open_site(
     bays: int = 0,
 ) -> AsyncIterator[_OpenSite]:
     """Write a new site into a folder, and run it."""
-    broker, stations, pages = free_addresses(3)
+    broker, stations, pages = (f"127.0.0.1:{port}" for port in choose_ports(0, 0, 0))
     rows = ", ".join(map(OUTLET_SETTINGS.format, range(1, outlets + 1)))
     text = SITE_SETTINGS.format(outlets=rows, broker=broker, stations=stations, pages=pages)
     if bays:
