@@ -16,7 +16,7 @@ from parking_agent.drivers.mqtt_sensor import MqttSensor
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import SensorSettings
 from tangleway.devices import DeviceMessage
-from tangleway.negotiation.exposure import METER_LATEST_S
+from tangleway.negotiation.exposure import METER_LATEST_S, RARE_CHUNK_S
 from tests.support.parking.camera_park import CAMERA
 from tests.visits import stage
 from tests.visits.virtual_time import MINUTE, wait, wait_until
@@ -71,6 +71,10 @@ class CarPark:
         assert [each.bay for each in self.seller.cars] == list(self.sensors)
         return self
 
+    @property
+    def bills(self):
+        return [sale.memory.bill for sale in self.seller._site.sales._sales.values() if sale.visit]
+
     def show(self, plate, barrier):
         getattr(self.seller._barriers, f"{barrier}_cameras")._lanes[barrier].camera.plate = plate
 
@@ -90,12 +94,15 @@ async def test_parked_cars_and_their_sensors_are_rarely_read(site):
     await wait(MINUTE)
 
     park.reads.clear()
+    chunks = [len(bill.chunks) for bill in park.bills]
     before = [each.reads for each in park.sensors.values()]
     await wait(10 * MINUTE)
     assert park.reads.keys() == park.sensors.keys()
     assert max(park.reads.values()) <= 10 * MINUTE / METER_LATEST_S + 2
     for sensor, earlier in zip(park.sensors.values(), before, strict=True):
         assert sensor.reads - earlier <= 10 * MINUTE / NEWS_WAIT_S
+    for bill, earlier in zip(park.bills, chunks, strict=True):
+        assert 0 < len(bill.chunks) - earlier <= 10 * MINUTE / RARE_CHUNK_S
 
     park.sensors["bay-1"].send("free")
     await wait(BAY_LEFT_S + 2)

@@ -33,8 +33,11 @@ from tangleway.supervision.ports import choose_ports
 
 CARS, CARS_QUICK = 100, 3
 
-WATCHED_S, WATCHED_QUICK_S = 42.0, 3.0
-"""The length of a run: three of the intervals at which a parked car is billed. [s]"""
+WATCHED_S, WATCHED_QUICK_S = 126.0, 3.0
+"""The length of a run: the interval at which each parked car is billed. [s]"""
+
+SETTLE_S = 20.0
+"""The time after the last arrival in which cars still get their first bills. [s]"""
 
 WITHOUT_FORK = "import os; from tangleway.cli.command import main; del os.fork; main()"
 """The command on a system that cannot fork, where each process loads its own modules."""
@@ -141,7 +144,7 @@ async def _measure_idle(folder: Path, options: Options) -> dict[str, list[float]
     options.progress(0, options.runs, "the cars arrive")
     async with _open_site(programs, folder, command=TANGLEWAY, outlets=cars, bays=cars) as site:
         visits = await _fill(site, folder, cars)
-        await asyncio.sleep(watched_s / 2)  # until the starts are over
+        await asyncio.sleep(min(watched_s, SETTLE_S))  # until the starts are over
         for done in range(options.runs):
             options.progress(done, options.runs, "all cars are parked")
             before = {part: programs.cost(site.parts[part]) for part in percents}
