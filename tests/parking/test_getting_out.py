@@ -117,10 +117,10 @@ def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch):
         assert len(bench.exits) == 1
         bench.world.network.join("square", "node")
 
-    bench = play(car("anna", 30), car("ben", 30, after_s=24), story=scenario)
+    bench = play(car("anna", 26), car("ben", 30, after_s=24), story=scenario)
     bench.check()
-    assert bench.exits[0] - bench.entries[0] == pytest.approx(30, abs=15)
-    assert bench.bills[0] == about(30)
+    assert bench.exits[0] - bench.entries[0] == pytest.approx(26, abs=15)
+    assert bench.bills[0] == about(26)
     assert len(bench.bills) == len(bench.entries) == 2, "the next car parks when the node is back"
 
 
@@ -383,9 +383,9 @@ def test_who_signs_for_a_debt_leaves_without_a_node(restarts):
     """Its agreement has ended, so it owes: it promises that in writing, leaves, and pays later."""
 
     def debt(bench):
-        """What it owes: it had paid some ten seconds of twenty, and overstay is twice as dear."""
+        """What it owes: it had paid 14 seconds of twenty, and overstay is twice as dear."""
         overstay_s = bench.exits[0] - bench.entries[0] - 20
-        return pytest.approx(HOUR * (10 + 2 * overstay_s) / 3_600, rel=0.05)
+        return pytest.approx(HOUR * (6 + 2 * overstay_s) / 3_600, rel=0.05)
 
     async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=60)
@@ -408,7 +408,7 @@ def test_who_signs_for_a_debt_leaves_without_a_node(restarts):
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (1, 1)
     assert bench.trade.status["promised"] == 0
-    assert bench.bills == [about(10), debt(bench)]
+    assert bench.bills == [about(14), debt(bench)]
 
 
 def test_the_bay_of_a_car_that_pays_later_is_free():

@@ -9,6 +9,7 @@ from unittest.mock import patch
 
 import pytest
 
+from ledger_core import TOKEN
 from parking_agent import BarrierSettings
 from parking_agent.car_parks.bay_sensors import NEWS_WAIT_S
 from parking_agent.car_parks.departures import BAY_LEFT_S
@@ -16,8 +17,10 @@ from parking_agent.drivers.mqtt_sensor import MqttSensor
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import SensorSettings
 from tangleway.devices import DeviceMessage
+from tangleway.negotiation import Needs, Service, Usage
 from tangleway.negotiation.exposure import METER_LATEST_S, RARE_CHUNK_S
 from tests.support.parking.camera_park import CAMERA
+from tests.support.town.shopper import shopper
 from tests.visits import stage
 from tests.visits.virtual_time import MINUTE, wait, wait_until
 
@@ -127,3 +130,23 @@ async def test_an_event_wakes_the_sale_of_its_car(site, event):
             await park.seller.note_left(park.seller.cars[1], is_let_out=True)
     await wait(1.5)
     assert park.reads["bay-2"]
+
+
+@visit()
+async def test_a_rarely_billed_car_learns_at_once_that_its_booked_time_is_over(site):
+    """The buyer of a long stay then renews it, before the price for overstay applies."""
+    await site.car_park(has_sensors=False, settings={"slice_s": 300})
+    await site.town.grant("anna", 20 * TOKEN)
+    same = {"ledger": site.agent._settings.ledger, "network": "pilot"}
+    async with shopper(site.town, **same) as anna:
+        [advert] = await anna.runtime.discovery.find("car_park", within_s=5)
+        session = anna.desk.ask(Service.PARK, Needs(time_s=200), advert, takes_readings=True)
+        assert await session.offer()
+        assert await session.accept()
+        assert await session.begin(0)
+
+        await wait(100)
+        assert session.memory.bill.usage.stay_s < 20 < 80 < session.shown_bill.usage.stay_s
+        await wait(103)
+        assert session.memory.bill.usage == Usage(time_s=200)
+        await session.stop("the test is over")
