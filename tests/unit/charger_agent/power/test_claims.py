@@ -109,3 +109,14 @@ def test_a_pause_lasts_until_the_car_takes_power_again(readings, is_running):
         flowed_at_s = 10 * number if reading.endswith("+") else None
         pause.update(10 * number, offered_w=int(reading[:-1]), enough_w=10, flowed_at_s=flowed_at_s)
     assert pause.is_running is is_running
+
+
+@pytest.mark.parametrize("is_blocked", [False, True])
+def test_a_probe_stays_due_if_slow_neighbours_have_left_it_no_room(is_blocked):
+    claim = PowerClaim(most_w=32, least_w=6, is_resting=True)
+    claim.grant(10, 900)
+    claim.grant(0, 915, is_blocked=is_blocked)
+    assert claim.is_try_due(920, since_s=claim.switched_s) == is_blocked
+    claim.grant(10, 920)
+    claim.grant(0, 1_200, is_blocked=is_blocked)
+    assert not claim.is_try_due(1_205, since_s=claim.switched_s)
