@@ -139,6 +139,11 @@ class OutletDraw:
         return self._load_w if self._exceeds else min(self._load_w, self.limit_w)
 
     @property
+    def metered_load_w(self) -> int:
+        """The load by the latest meter value alone."""
+        return self._load_w
+
+    @property
     def exceeding_w(self) -> int:
         """A load that exceeds the limit, in whole amperes because of its ripple; otherwise 0."""
         return math.ceil(self._load_w / self._ampere_w) * self._ampere_w if self._exceeds else 0

@@ -24,6 +24,7 @@ from scenarios.schema.actor_settings import (
 from scenarios.schema.behaviours import HONEST, MEDDLES, StrangerSettings
 from scenarios.schema.programs import OTHER_SELLERS
 from scenarios.schema.visits import VisitorsSettings
+from tangleway.capacity import MeterSettings
 from tangleway.extra_settings.channels import ReaderSettings
 from tangleway.extra_settings.grid import FeederSettings
 from tangleway.extra_settings.till import TillSettings
@@ -225,6 +226,17 @@ class Meddler(Member, frozen=True, kw_only=True, forbid_unknown_fields=True):
     behaviour: str = MEDDLES
 
 
+class ScenarioMeter(MeterSettings, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The settings of a building's meter in a scenario, which is not expected to be slow."""
+
+    valid_for_s: Annotated[float, msgspec.Meta(gt=0, le=3_600)] = 60.0
+    """Time without a value after which the meter counts as silent. [simulated s]"""
+
+
+OWN_TYPES: dict[object, object] = {MeterSettings | None: ScenarioMeter | None}
+"""The types of settings that have other defaults in a scenario."""
+
+
 def _default_argument(field: msgspec.structs.FieldInfo) -> tuple[Any, ...]:
     """Return a field's default in the form for `msgspec.defstruct`; empty if it has none."""
     if field.default is not msgspec.NODEFAULT:
@@ -248,7 +260,7 @@ def _table_class(
     """
     taken = provided.union(added.__struct_fields__, AgentSettings.__struct_fields__)
     own = [
-        (field.name, field.type, *_default_argument(field))
+        (field.name, OWN_TYPES.get(field.type, field.type), *_default_argument(field))
         for field in msgspec.structs.fields(settings)
         if field.name not in taken
     ]

@@ -79,6 +79,7 @@ class OperatorLink:
 
     async def run(self) -> None:
         """Run the driver until cancelled."""
+        self._expect_heartbeat(self._clock.story_s())
         run_driver = partial(self._driver.run, self)
         await keep_running(run_driver, clock=self._clock, log=self._log)
 
@@ -114,10 +115,16 @@ class OperatorLink:
             self._log.warning(fault)
         self.fault = fault
 
+    def _expect_heartbeat(self, since_s: float) -> None:
+        self._capacity.expect_answer(CapacitySource.OPERATOR, since_s + self._rules.heartbeat_s)
+
     def _schedule_limits(self) -> None:
         """Schedule the limits that will apply if the grid operator sends nothing more."""
         limits = expected_limits(self._status, self._clock.story_s(), self._rules)
         self._capacity.schedule(CapacitySource.OPERATOR, limits)
+        # Heartbeats alone do not end the failsafe limit, so they do not end its alert either.
+        if self._status.state in {OperatorState.UNLIMITED, OperatorState.LIMITED}:
+            self._expect_heartbeat(self._status.heard_s)
         if self._status.state is not self._logged_state:
             self._logged_state = self._status.state
             self._log.info(

@@ -15,6 +15,7 @@ from ledger_core import currency_in_use
 from ledger_core.units import ceil_div
 from tangleway.capacity import CapacityInterval, CapacitySource, ImportCapacity, QuarterClock
 from tangleway.negotiation import BOOKED_W_MAX, Booking, DialogueState, ElementKind, Needs, Service
+from tangleway.negotiation.messages import ReasonDetail
 from tangleway.runtime import (
     BuyerSession,
     BuyerSessions,
@@ -44,6 +45,10 @@ RETRY_DELAY_S = 300.0
 SHORTAGE_VALID_FOR_S = 1_800.0
 """If a feeder has too little capacity for a quarter hour, this quarter hour counts as sold out for
 this long. [simulated s]"""
+
+ANSWER_GRACE_S, ANSWER_GRACE_MIN_S = 30.0, 2.0
+"""How long after the end of a lease a feeder may take to renew it, or to end its booking, before it
+counts as silent. [simulated s, real s]"""
 
 STEP_W = 1_000
 """Least power that is worth a booking. [W]"""
@@ -109,6 +114,8 @@ class CapacityBuyer:
         self._quarters = QuarterClock(clock, runtime.settings.clock)
         self._buyer_sessions: dict[bytes, BuyerSession] = {}
         self._retry_at_s = -math.inf
+        self._is_unanswered = False
+        """Whether the feeder has left the latest request for capacity unanswered."""
         self._shortages: dict[int, tuple[int, float]] = {}
         """By quarter hour: the available power, and until when that is assumed. [W, simulated s]"""
         self._spare_since_s: dict[bytes, float] = {}
@@ -130,6 +137,9 @@ class CapacityBuyer:
                     may_ask = self._runtime.clock.story_s() >= self._retry_at_s
                     if may_ask and (wanted := self._missing_booking()):
                         await self._book(sessions, wanted, group)
+                    elif may_ask:
+                        self._is_unanswered = False  # The site no longer waits for it.
+                    self._expect_answer()
                     await self._runtime.clock.sleep_story(CHECK_INTERVAL_S)
             finally:
                 await self._end_bookings()
@@ -222,6 +232,8 @@ class CapacityBuyer:
         needs = Needs(capacity=wanted, guaranteed_w=settings.minimum_w)
         offers = await sessions.call(Service.CAPACITY, needs, adverts)
         self._retry_at_s = runtime.clock.story_s() + RETRY_DELAY_S
+        is_silent = sessions.refusal_details.get(settings.feeder) is ReasonDetail.NO_ANSWER
+        self._is_unanswered = not offers and (not adverts or is_silent or sessions.unanswered > 0)
 
         # Remember shortages, so that cars that stay long can avoid them.
         # Only feeders with the configured name were asked: usually one.
@@ -247,6 +259,7 @@ class CapacityBuyer:
     async def _follow_booking(self, session: BuyerSession) -> None:
         """Apply the power that a booking grants, until it ends."""
         async for _ in session.progress():
+            self._is_unanswered = False
             self._apply_grants()
         self._buyer_sessions.pop(session.memory.dialogue, None)
         self._apply_grants()
@@ -265,3 +278,15 @@ class CapacityBuyer:
             limit_w -= power_w
             start_s = end_s
         self._capacity.schedule(CapacitySource.BOOKED, intervals, guaranteed_w=minimum_w)
+        self._expect_answer()
+
+    def _expect_answer(self) -> None:
+        """Let the feeder count as silent after an unanswered request, or an expired lease.
+
+        A feeder that answers reports the end of each lease, even if the booking ends with it.
+        """
+        grants = [granted(session.memory) for session in self._buyer_sessions.values()]
+        expires_s = min((end_s for power_w, end_s in grants if power_w), default=math.inf)
+        grace_s = max(ANSWER_GRACE_S, ANSWER_GRACE_MIN_S * self._runtime.clock.speed)
+        due_s = -math.inf if self._is_unanswered else expires_s + grace_s
+        self._capacity.expect_answer(CapacitySource.BOOKED, due_s)

@@ -22,7 +22,7 @@ async def test_a_silent_meter_is_told_once_and_leaves_what_is_safe() -> None:
         meter = BuildingMeter(settings, capacity, setup=setup, outlets_w=lambda: 0)
         following = asyncio.create_task(meter.run())
         seen = []
-        for wait_s in (0, 3_610, 150, 800):
+        for wait_s in (0, 3_610, 250, 700):
             await pass_turns()
             await clock.advance(wait_s)
             seen.append(capacity.power_w())

@@ -1,11 +1,23 @@
 """The grid operator's limits hold by the rules of EEBus, whatever happens to the link."""
 
+import asyncio
 import math
+import random
 
 import pytest
 from hypothesis import given, strategies as st
 
-from tangleway.capacity import CapacityInterval, OperatorLimitState, OperatorRules, OperatorState
+from tangleway.capacity import (
+    CapacityInterval,
+    CapacitySource,
+    ConnectionSetup,
+    ImportCapacity,
+    OperatorLimitState,
+    OperatorLink,
+    OperatorRules,
+    OperatorSettings,
+    OperatorState,
+)
 from tangleway.capacity.operator_limits import (
     advance_to,
     after_heartbeat,
@@ -13,6 +25,7 @@ from tangleway.capacity.operator_limits import (
     allowed_w,
     expected_limits,
 )
+from tangleway.runtime import ManualClock, end_tasks, pass_turns
 
 RULES = OperatorRules(guaranteed_w=4_200, failsafe_w=10_000, autonomous_w=6_000)
 FAILSAFE, AUTONOMOUS = OperatorState.FAILSAFE, OperatorState.AUTONOMOUS
@@ -84,3 +97,22 @@ def test_whatever_is_heard_the_minimum_is_kept_and_silence_is_never_unlimited(ev
         assert power_w is None or power_w >= RULES.guaranteed_w
         assert power_w is not None or now_s < word.heard_s + RULES.heartbeat_s
         assert plan[-1].power_w is not None
+
+
+async def test_an_operator_counts_as_silent_until_it_sets_a_limit_again() -> None:
+    clock = ManualClock()
+    capacity = ImportCapacity(100_000, clock=clock)
+    options = {"outages": [{"at_s": 100, "for_s": 1e9}]}
+    setup = ConnectionSetup(options=options, clock=clock, random=random.Random(1))
+    link = OperatorLink(OperatorSettings(driver="simulated"), capacity, setup=setup)
+    running = asyncio.create_task(link.run())
+    await pass_turns()
+    await clock.advance(150)
+    assert not capacity.silent_sources
+
+    await clock.advance(80)
+    link.beat()
+    assert capacity.silent_sources == {CapacitySource.OPERATOR: 4_200}
+    link.say(None)
+    assert not capacity.silent_sources
+    await end_tasks(running)

@@ -1,0 +1,102 @@
+"""Separates a building's load from that of its cars, phase by phase.
+
+Each phase has its own fuse, so the busiest phase decides. Its power is multiplied by the number of
+phases, so that it can be compared with the power of the connection.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple, Self
+
+PHASES = 3
+
+
+class PhasePowers(float):
+    """A meter's value for each phase. As a number, it is the busiest one, counted for all. [W]"""
+
+    phases_w: tuple[float, ...]
+
+    def __new__(cls, phases_w: Sequence[float]) -> Self:
+        power = super().__new__(cls, len(phases_w) * max(phases_w))
+        power.phases_w = tuple(phases_w)
+        return power
+
+
+def phases_of(power_w: float) -> tuple[float, ...]:
+    """Return the phases of a meter's value; a plain number has only one entry. [W]"""
+    return power_w.phases_w if isinstance(power_w, PhasePowers) else (power_w,)
+
+
+class CarDraw(NamedTuple):
+    """The power that one outlet draws."""
+
+    power_w: float
+    phases: tuple[int, ...] = (PHASES,)
+    """The numbers of phases that its car may be using, the lowest first."""
+    wires: tuple[int, ...] = ()
+    """The meter's phases to which the outlet's are connected, from 0; empty if unknown."""
+
+
+@dataclass(frozen=True)
+class SiteDraw:
+    """The power that all outlets draw."""
+
+    cars: tuple[CarDraw, ...] = ()
+    is_alone: bool = False
+    """Whether only one outlet wants power, so that no other car can get a part of its share."""
+
+    @cached_property
+    def power_w(self) -> float:
+        return sum(car.power_w for car in self.cars)
+
+    @cached_property
+    def load_w(self) -> float:
+        """The load on the busiest phase if all cars use it, counted for all phases. [W]"""
+        return sum(car.power_w * PHASES / car.phases[0] for car in self.cars)
+
+
+class OutletReading(NamedTuple):
+    """What a site knows about its outlets at one moment."""
+
+    measured: SiteDraw
+    """What their meters show, which may be a minute old."""
+    possible: SiteDraw
+    """The most that they can be drawing: a car may use a new limit before its meter shows it."""
+
+    @classmethod
+    def of(cls, power_w: float) -> Self:
+        """Return the reading of outlets that have exact meters, and load all phases equally."""
+        draw = SiteDraw((CarDraw(power_w),) if power_w else ())
+        return cls(draw, draw)
+
+
+def building_load_w(grid_w: Sequence[float], outlets: SiteDraw) -> float:
+    """Return the building's load on its busiest phase, counted for all phases. [W]
+
+    Args:
+        grid_w: The power of each phase at the connection. With only a sum, the building counts as
+            loading its phases equally. [W]
+    """
+    if len(grid_w) != PHASES:
+        return len(grid_w) * max(grid_w) - outlets.power_w
+
+    left_w = list(grid_w)
+    for car in sorted(outlets.cars, key=lambda car: (not car.wires, -car.power_w)):
+        # Without currents, the meter shows best how many phases a car uses.
+        guesses = {count: _without_car(left_w, car, count) for count in reversed(car.phases)}
+        count = min(guesses, key=lambda count: max(guesses[count]))
+        if outlets.is_alone and len(outlets.cars) == 1:
+            # It may add what the busiest phase has left, whichever phase it uses.
+            return PHASES * (max(left_w) - car.power_w / count)
+        left_w = guesses[count]
+    return PHASES * max(left_w)
+
+
+def _without_car(phases_w: Sequence[float], car: CarDraw, count: int) -> list[float]:
+    """Subtract a car from its `count` phases; from the busiest ones if they are unknown. [W]"""
+    wires = car.wires or sorted(range(PHASES), key=lambda wire: -phases_w[wire])
+    return [
+        power_w - car.power_w / count * (wire in wires[:count])
+        for wire, power_w in enumerate(phases_w)
+    ]

@@ -1,0 +1,98 @@
+"""The controller behind a building's meter: it decides how much power the outlets may have.
+
+The building's load is the meter's value less the outlets' power. But the two are measured at
+different times, so a car that has just started may be in one and not yet in the other. The load
+is therefore only known as a range, and there are three rules:
+
+1. Raise the limit to what has *surely* been free during the last two minutes.
+2. Lower it at once to what *may* be free. Between the two, leave it alone.
+3. If the meter shows an overload, take the excess from what the cars are drawing.
+
+The controller believes every value that it gets. See `meter_checks` for those that it should not.
+"""
+
+from collections import deque
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import takewhile
+from typing import NamedTuple
+
+from tangleway.capacity.building_load import OutletReading, SiteDraw, building_load_w
+
+SETTLES_S = 125.0
+"""How long a meter may need to show a change: a value each minute that is a minute old.
+[simulated s]"""
+
+MERGED_S = 1.0
+"""Values that follow each other more quickly are remembered as one. [simulated s]"""
+
+HARMLESS_SHARE = 1.1
+"""A load that a fuse carries for an hour, as a multiple of its rating. A breaker holds 1.13
+(IEC 60898-1)."""
+
+
+class _Sample(NamedTuple):
+    """A value of the meter, with what was known about the outlets when it arrived."""
+
+    at_s: float
+    outlets: OutletReading
+    building_w: float
+    """The building's load, if the outlets' meters were up to date. [W]"""
+    total_w: float
+    """The load of building and cars on the busiest phase, counted for all phases. [W]"""
+
+
+class FreePower:
+    """The power that a building leaves for the outlets.
+
+    Args:
+        connection_w: The power of the grid connection. [W]
+    """
+
+    def __init__(self, connection_w: int) -> None:
+        self._connection_w = connection_w
+        self._samples: deque[_Sample] = deque()
+        self.limit_w = 0.0
+        """The limit for all outlets together; never more than the connection. [W]"""
+
+    def add(self, at_s: float, grid_w: Sequence[float], outlets: OutletReading) -> None:
+        """Update the limit with the meter's value for each phase. [simulated s, W]"""
+        building_w = building_load_w(grid_w, outlets.measured)
+        total_w = len(grid_w) * max(grid_w)
+        if len(grid_w) == 1:  # A sum hides that a single-phase car loads its phase threefold.
+            total_w = building_w + outlets.measured.load_w
+        self._remember(_Sample(at_s, outlets, building_w, total_w))
+
+        surely_free_w = self._connection_w - max(each.building_w for each in self._samples)
+        maybe_free_w = self._connection_w - building_load_w(grid_w, self._highest_draw())
+        limit_w = min(max(self.limit_w, surely_free_w), maybe_free_w)
+        self.limit_w = max(0.0, min(limit_w, self._connection_w))
+
+    def hold_below(self, limit_w: float) -> None:
+        """Keep the limit at most this high for the next two minutes. [W]"""
+        self.limit_w = min(self.limit_w, limit_w)
+        self._samples[-1] = self._samples[-1]._replace(building_w=self._connection_w - self.limit_w)
+
+    def _remember(self, sample: _Sample) -> None:
+        samples = self._samples
+        if len(samples) > 1 and sample.at_s < samples[-2].at_s + MERGED_S:
+            sample = sample._replace(building_w=max(sample.building_w, samples.pop().building_w))
+        samples.append(sample)
+        # A value holds until the next one, so the last one before the two minutes counts, too.
+        while len(samples) > 1 and samples[1].at_s <= sample.at_s - SETTLES_S:
+            samples.popleft()
+
+    def _highest_draw(self) -> SiteDraw:
+        """Return the most that the cars may contribute to the meter's latest value.
+
+        A late meter still shows an overload after the cars have given way. So the highest draw
+        since the overload began counts, or the same excess would be taken from them again.
+        """
+        newest_first = reversed(self._samples)
+        overload = list(takewhile(lambda each: each.total_w > self._connection_w, newest_first))
+        if overload and overload[0].total_w > HARMLESS_SHARE * self._connection_w:
+            draws = [each.outlets.measured for each in overload]
+        else:
+            draws = [each.outlets.possible for each in overload or self._samples]
+        highest = max(draws, key=lambda draw: draw.load_w)
+        return replace(highest, is_alone=self._samples[-1].outlets.measured.is_alone)

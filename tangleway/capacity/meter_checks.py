@@ -1,0 +1,201 @@
+"""Checks a building's meter against the only load that the site knows: its own cars.
+
+`RepeatCheck` finds a frozen meter, whose value stays the same although the cars' power changes.
+`DirectionCheck` finds a reversed meter or clamp, whose value falls when a car starts.
+"""
+
+import math
+from collections import deque
+from typing import NamedTuple
+
+from tangleway.capacity.free_power import HARMLESS_SHARE, SETTLES_S
+
+VISIBLE_W = 1_000
+"""A change of the cars' power that every meter shows. [W]"""
+
+BALANCED_W = 100
+"""A home battery can hold the meter this close to 0, whatever the cars do. [W]"""
+
+RIPPLE_W, RIPPLES, CHANGES_KEPT = 50, 3, 8
+"""A meter shows the ripple of its load if three of its last eight changes were below 50 W."""
+
+REPEATS_MAX = 2
+"""How often such a meter may repeat a value by chance while cars charge."""
+
+SAMPLED_S = 65.0
+"""A change that lasts this long cannot fall between two values of a meter. [simulated s]"""
+
+MATCH_SHARE = 0.1
+"""How closely the meter's change must match that of the cars to count as theirs."""
+
+MATCH_S = 10.0
+"""How long it must match, so that a passing cloud does not count. [simulated s]"""
+
+PHASE_SHARE = 0.2
+"""A phase that has at least this part of the cars' change is one that they use."""
+
+VALUES_MAX = 1_250
+"""The most values that a check keeps: two minutes of ten each second."""
+
+FOLLOWS, UNKNOWN, REVERSED = 1, 0, -2
+"""The scores of a meter's direction. A matching change adds 1, and an opposite one subtracts 1."""
+
+
+class MeterValue(NamedTuple):
+    """A value of the meter, and the cars' measured power when it arrived. [simulated s, W]"""
+
+    at_s: float
+    phases_w: tuple[float, ...]
+    cars_w: float
+
+
+def _forget_old(values: deque[MeterValue]) -> None:
+    """Keep the values of the last two minutes, and the one before."""
+    while len(values) > 1 and values[1].at_s <= values[-1].at_s - SETTLES_S:
+        values.popleft()
+
+
+class RepeatCheck:
+    """Decides whether a meter's value is stale: it repeats although it must have changed."""
+
+    def __init__(self) -> None:
+        self._changes: deque[MeterValue] = deque(maxlen=VALUES_MAX)  # each new value
+        self._sizes_w: deque[float] = deque(maxlen=CHANGES_KEPT)
+        self._repeats = 0
+        self._cars_w = 0.0  # the cars' power that belongs to the latest value
+        self._recent_swing_w = 0.0
+        self._stale_since_s = math.inf
+
+    def is_stale(self, value: MeterValue, *, is_sent: bool = True) -> bool:
+        """Check the meter's latest value.
+
+        Args:
+            is_sent: Whether the meter has just sent it; otherwise it has sent nothing newer.
+        """
+        if not self._changes or value.phases_w != self._changes[-1].phases_w:
+            self._add_change(value)
+            return False
+
+        self._repeats += is_sent
+        if abs(sum(value.phases_w)) <= BALANCED_W:
+            return False
+        if self._have_cars_changed(value) or self._lacks_ripple(value):
+            self._stale_since_s = min(self._stale_since_s, value.at_s)
+        elif value.at_s < self._stale_since_s + SAMPLED_S:
+            self._stale_since_s = math.inf
+        return self._stale_since_s < math.inf
+
+    def _add_change(self, value: MeterValue) -> None:
+        if self._changes:
+            self._sizes_w.append(abs(sum(value.phases_w) - sum(self._changes[-1].phases_w)))
+        self._changes.append(value)
+        _forget_old(self._changes)
+        sums_w = [sum(each.phases_w) for each in self._changes]
+        self._recent_swing_w = max(sums_w) - min(sums_w)
+        self._repeats, self._cars_w, self._stale_since_s = 0, value.cars_w, math.inf
+
+    def _have_cars_changed(self, value: MeterValue) -> bool:
+        """Return whether the cars' power has changed in a way that the meter has not shown."""
+        first = self._changes[-1]
+        # The outlets' meters may be the slower ones, and only now show what the meter already has.
+        is_catching_up = value.at_s < first.at_s + SETTLES_S
+        if is_catching_up and abs(value.cars_w - first.cars_w) <= self._recent_swing_w + VISIBLE_W:
+            self._cars_w = value.cars_w
+        return abs(value.cars_w - self._cars_w) > VISIBLE_W
+
+    def _lacks_ripple(self, value: MeterValue) -> bool:
+        """Return whether a meter that used to show small changes shows none while cars charge."""
+        shows_ripple = sum(size_w < RIPPLE_W for size_w in self._sizes_w) >= RIPPLES
+        return shows_ripple and value.cars_w > VISIBLE_W and self._repeats > REPEATS_MAX
+
+
+class DirectionCheck:
+    """Learns whether a negative value is an export, or an import at a reversed meter.
+
+    Each start, stop or larger change of the cars is a test. One change that the meter follows
+    proves its direction, until the next test fails. The sun can come out just as a car starts, so
+    only a second failed test counts as a reversed meter.
+
+    Args:
+        connection_w: The power of the grid connection. [W]
+    """
+
+    def __init__(self, connection_w: int) -> None:
+        self._connection_w = connection_w
+        self._values: deque[MeterValue] = deque(maxlen=VALUES_MAX)
+        self._match: tuple[bool, float] | None = None  # whether the meter follows, and since when
+        self._impossible_at_s = self._cars_on_at_s = -math.inf
+        self.score = UNKNOWN
+        self.has_large_roof = False
+        """Whether the building has exported more than the connection's power, without any car."""
+        self.opposed_phases: tuple[int, ...] = ()
+        """The phases that have moved against the cars in the latest failed test, from 1."""
+
+    def may_be_export(self, at_s: float) -> bool:
+        """Return whether nothing speaks against taking a negative value for an export."""
+        return self.score > REVERSED and at_s >= self._impossible_at_s + SETTLES_S
+
+    def add(self, value: MeterValue, *, may_cars_draw: bool) -> bool:
+        """Process a value; return whether the meter has just failed a test."""
+        if may_cars_draw:
+            self._cars_on_at_s = value.at_s
+        is_right = False if self._begins_impossible_export(value) else self._test_change(value)
+        if is_right is None:
+            return False
+
+        self.score = max(REVERSED, min(FOLLOWS, self.score + (1 if is_right else -1)))
+        self._values, self._match = deque([value], VALUES_MAX), None
+        return not is_right
+
+    def _begins_impossible_export(self, value: MeterValue) -> bool:
+        """Return whether the meter begins to show more export than the fuse would carry."""
+        export_w = -len(value.phases_w) * min(value.phases_w)
+        if export_w <= HARMLESS_SHARE * self._connection_w or self.has_large_roof:
+            return False
+        if value.at_s >= self._cars_on_at_s + SETTLES_S:
+            self.has_large_roof, self._impossible_at_s = True, -math.inf
+            return False
+
+        is_new = value.at_s >= self._impossible_at_s + SETTLES_S
+        self._impossible_at_s, self.opposed_phases = value.at_s, ()
+        return is_new
+
+    def _test_change(self, value: MeterValue) -> bool | None:
+        """Return whether the meter has followed a change of the cars; None if that is unclear."""
+        if self._values and len(self._values[-1].phases_w) != len(value.phases_w):
+            self._values.clear()
+        self._values.append(value)
+        _forget_old(self._values)
+
+        before = self._values[0]
+        opposed = opposed_phases(before, value)
+        # A value that stays positive does no harm, so a falling one is the building's own.
+        if opposed is None or (opposed and min(*before.phases_w, *value.phases_w) >= 0):
+            self._match = None
+            return None
+
+        is_right = not opposed
+        if self._match is None or self._match[0] != is_right:
+            self._match = is_right, value.at_s
+        if value.at_s < self._match[1] + MATCH_S:
+            return None
+        self.opposed_phases = opposed or self.opposed_phases
+        return is_right
+
+
+def opposed_phases(
+    before: MeterValue, after: MeterValue, *, match_share: float = MATCH_SHARE
+) -> tuple[int, ...] | None:
+    """Return the phases that have moved against the cars, from 1.
+
+    Returns:
+        None if the cars have hardly changed, or the meter has changed by another amount.
+    """
+    step_w = after.cars_w - before.cars_w
+    if abs(step_w) <= VISIBLE_W or len(before.phases_w) != len(after.phases_w):
+        return None
+    pairs = zip(before.phases_w, after.phases_w, strict=True)
+    shares = [(after_w - before_w) / step_w for before_w, after_w in pairs]
+    if abs(sum(map(abs, shares)) - 1) > match_share:
+        return None
+    return tuple(phase for phase, share in enumerate(shares, 1) if share < -PHASE_SHARE)

@@ -1,0 +1,51 @@
+"""Saves what a site has learned about its meter's direction, for its next start."""
+
+import contextlib
+import hashlib
+
+import msgspec
+
+from tangleway.capacity.meter_checks import FOLLOWS, DirectionCheck
+from tangleway.runtime import Journal, JournalDamagedError, JournalUnavailableError
+
+DIRECTION_NOTE = "meter_direction"
+"""The journal key of a `_Knowledge`."""
+
+
+class _Knowledge(msgspec.Struct, frozen=True):
+    meter: str
+    """A hash of the settings of the meter to which it applies."""
+    follows_cars: bool = False
+    has_large_roof: bool = False
+
+
+class SavedDirection:
+    """A `DirectionCheck` in the journal. It is forgotten when the meter's settings change.
+
+    A failed test is not saved, because the usual repair, turning a clamp, changes no setting.
+    """
+
+    def __init__(self, check: DirectionCheck, journal: Journal, settings: msgspec.Struct) -> None:
+        self._check = check
+        self._journal = journal
+        text = msgspec.json.encode(settings, order="sorted", enc_hook=str)
+        self._meter = hashlib.sha256(text).hexdigest()
+        self._saved = _Knowledge(self._meter)
+
+    async def restore(self) -> None:
+        """Load what an earlier run has learned. Without that, the next car tests the meter."""
+        with contextlib.suppress(msgspec.DecodeError, JournalDamagedError, JournalUnavailableError):
+            if note := (await self._journal.notes(DIRECTION_NOTE)).get(DIRECTION_NOTE):
+                self._saved = msgspec.json.decode(note, type=_Knowledge)
+        if self._saved.meter == self._meter:
+            self._check.has_large_roof = self._saved.has_large_roof
+            if self._saved.follows_cars:
+                self._check.score = FOLLOWS
+
+    async def save(self) -> None:
+        """Save the knowledge if it has changed."""
+        known = _Knowledge(self._meter, self._check.score == FOLLOWS, self._check.has_large_roof)
+        if known != self._saved:
+            with contextlib.suppress(JournalDamagedError, JournalUnavailableError):  # Sales notice.
+                await self._journal.note(DIRECTION_NOTE, msgspec.json.encode(known))
+                self._saved = known

@@ -1,0 +1,267 @@
+"""The limit behind a meter that may be late, frozen or reversed. The fuse has 25 A."""
+
+import asyncio
+import random
+from collections import deque
+from contextlib import asynccontextmanager
+
+import pytest
+
+from tangleway.capacity import BuildingMeter, ConnectionSetup, ImportCapacity, MeterSettings
+from tangleway.capacity.building_load import (
+    CarDraw,
+    OutletReading,
+    PhasePowers,
+    SiteDraw,
+    building_load_w,
+)
+from tangleway.capacity.saved_direction import DIRECTION_NOTE
+from tangleway.runtime import ManualClock, MemoryJournal, end_tasks, pass_turns
+
+VOLTS, A = 230, 690
+STEP_S = 5
+
+
+class OwnMeter:
+    """A driver whose values the test passes to the `BuildingMeter` itself."""
+
+    def __init__(self, setup):
+        pass
+
+    async def run(self, receive):
+        await asyncio.Event().wait()
+
+
+class House:
+    """A building, and a three-phase car that takes whole amperes up to `wants_a`."""
+
+    def __init__(self, building_a, *, journal=None, **settings):
+        self.building_a, self.wants_a, self.car_a = building_a, 0, 0
+        self.signs, self.lag_s, self.noise_w = (1, 1, 1), 0, 9
+        self.shown = PhasePowers
+        self.cars_a, self.fuse_a, self.was_silent = [], [], False
+        self._history, self._noise = deque(), random.Random(1)
+
+        self.clock = ManualClock()
+        self.capacity = ImportCapacity(25 * A, clock=self.clock)
+        self.meter = BuildingMeter(
+            MeterSettings(driver=f"{__name__}:OwnMeter", **settings),
+            self.capacity,
+            setup=ConnectionSetup(options={}, clock=self.clock, random=random.Random(1)),
+            outlets_w=lambda: self.car_a * A,
+            read_outlets=self._read_outlets,
+            journal=journal,
+        )
+
+    def _read_outlets(self):
+        measured = OutletReading.of(self.car_a * A).measured
+        possible = OutletReading.of(max(self.car_a, *self.cars_a[-25:], 0) * A).measured
+        return OutletReading(measured, possible)
+
+    @property
+    def limit_a(self):
+        return self.capacity.power_w() // A
+
+    async def run_for(self, seconds):
+        for _ in range(seconds // STEP_S):
+            self.car_a = min(self.wants_a, self.limit_a) if self.limit_a >= 6 else 0
+            self.cars_a.append(self.car_a)
+            self.fuse_a.append(self.building_a + self.car_a)
+            self._history.appendleft(self.fuse_a[-1])
+            grid_w = VOLTS * self._history[min(self.lag_s // STEP_S, len(self._history) - 1)]
+            noise_w = self._noise.randint(-self.noise_w, self.noise_w)
+            value = self.shown([round(sign * grid_w) + noise_w for sign in self.signs])
+            if value is not None:
+                self.meter.receive(value)
+            await self.clock.advance(STEP_S)
+            self.was_silent |= bool(self.capacity.silent_sources)
+
+
+@asynccontextmanager
+async def house(building_a, **keys):
+    site = House(building_a, **keys)
+    running = asyncio.create_task(site.meter.run())
+    await pass_turns()
+    try:
+        yield site
+    finally:
+        await end_tasks(running)
+
+
+@pytest.mark.parametrize("shown", [PhasePowers, sum], ids=["phases", "a plain number"])
+@pytest.mark.parametrize("lag_s", [0, 60])
+async def test_an_overload_is_taken_from_the_car_once_and_returned_after_two_minutes(shown, lag_s):
+    async with house(8.5) as site:
+        site.shown, site.lag_s, site.wants_a = shown, lag_s, 32
+        await site.run_for(200)
+        site.building_a = 14.5
+        await site.run_for(lag_s + STEP_S)
+        assert site.limit_a == 10
+
+        await site.run_for(200)
+        site.building_a = 8.5
+        await site.run_for(lag_s + 120)
+        assert site.limit_a == 10
+        await site.run_for(15)
+        assert site.limit_a == 16
+        assert set(site.cars_a[1:]) == {10, 16}
+
+
+async def test_a_limit_from_before_a_silence_does_not_return():
+    async with house(8.5) as site:
+        site.wants_a = 32
+        await site.run_for(60)
+        site.shown, site.building_a = lambda _: None, 17.5
+        await site.run_for(160)
+        assert (site.limit_a, site.was_silent) == (0, True)
+        site.shown = PhasePowers
+        await site.run_for(STEP_S)
+        assert (site.limit_a, site.capacity.silent_sources) == (7, {})
+
+
+@pytest.mark.parametrize(
+    ("noise_w", "first_a", "then_a"),
+    [(9, 10, 10), (0, 0, 10), (0, 6, 12), (0, 12, 0)],
+    ids=["no more ripple", "a car starts", "it takes more", "it stops"],
+)
+async def test_a_frozen_meter_counts_as_silent(noise_w, first_a, then_a):
+    async with house(12, silent_w=1_000) as site:
+        site.noise_w, site.wants_a = noise_w, first_a
+        await site.run_for(200)
+        frozen = PhasePowers([round(VOLTS * (12 + first_a)) + noise_w * 2] * 3)
+        site.shown, site.wants_a = lambda _: frozen, then_a
+        await site.run_for(180)
+        assert site.capacity.power_w() == 1_000
+        await site.run_for(90)
+        assert list(site.capacity.silent_sources.values()) == [1_000]
+        assert max(site.fuse_a) <= 25
+
+
+@pytest.mark.parametrize("habit", ["constant load", "home battery", "only changes", "slow gateway"])
+async def test_a_healthy_meter_that_repeats_itself_is_believed(habit):
+    async with house(3, valid_for_s=400 if habit == "only changes" else 30) as site:
+        sent = [(0, None)]
+
+        def when_due(phases_w):
+            now_s, (sent_s, value) = site.clock.story_s(), sent[-1]
+            is_news = habit == "only changes" and value != PhasePowers(phases_w)
+            if not value or is_news or now_s >= sent_s + (300 if habit == "only changes" else 60):
+                sent.append((now_s, PhasePowers(phases_w)))
+            elif habit == "only changes":
+                return None
+            return sent[-1][1]
+
+        ways = {"constant load": PhasePowers, "home battery": lambda _: PhasePowers([10] * 3)}
+        site.noise_w, site.shown = 0, ways.get(habit, when_due)
+        site.lag_s = 60 * (habit != "only changes")
+        await site.run_for(200)
+        site.wants_a = 16
+        await site.run_for(900)
+        assert set(site.cars_a[40:]) == {16}
+        assert (site.was_silent, site.meter.fault) == (False, "")
+
+
+@pytest.mark.parametrize(
+    ("signs", "remedy", "building_a"),
+    [
+        ((-1, -1, -1), "`inverted`, or turn", 12),
+        ((-1, -1, -1), "`inverted`, or turn", 21),
+        ((1, -1, 1), "clamps on L2,", 12),
+    ],
+)
+async def test_a_reversed_meter_is_harmless_and_named_until_it_is_turned(signs, remedy, building_a):
+    async with house(building_a) as site:
+        site.signs, site.wants_a = signs, 32
+        await site.run_for(300)
+        assert remedy in site.meter.fault
+        assert sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 40
+        assert max(site.fuse_a) <= 27
+
+        site.signs, site.building_a, site.wants_a = (1, 1, 1), 5, 0
+        await site.run_for(300)
+        site.wants_a = 16
+        await site.run_for(30)
+        assert (site.meter.fault, site.car_a) == ("", 16)
+
+
+async def test_the_sun_that_comes_out_as_a_car_starts_is_no_reversed_meter():
+    async with house(-2) as site:
+        await site.run_for(200)
+        site.building_a, site.wants_a = -22, 10
+        await site.run_for(400)
+        assert (site.meter.fault, site.limit_a) == ("", 25)
+
+
+async def learned_direction(journal, building_a=-22):
+    async with house(building_a, journal=journal) as site:
+        await site.run_for(10)
+        assert site.limit_a == 6
+        site.wants_a = 32
+        await site.run_for(30)
+        assert site.limit_a == 25  # An export never adds to the connection.
+
+
+@pytest.mark.parametrize("building_a", [-22, -40])
+@pytest.mark.parametrize(("settings", "limit_a"), [({}, 25), ({"options": {"inverted": 1}}, 6)])
+async def test_the_direction_outlasts_a_restart_but_no_new_settings(building_a, settings, limit_a):
+    await learned_direction(journal := MemoryJournal(), building_a)
+    async with house(building_a, journal=journal, **settings) as site:
+        await site.run_for(STEP_S)
+        assert site.limit_a == limit_a
+
+
+async def test_a_damaged_note_is_only_forgotten():
+    journal = MemoryJournal()
+    await journal.note(DIRECTION_NOTE, b"{")
+    await learned_direction(journal)
+
+
+@pytest.mark.parametrize("building_a", [5, 12])
+async def test_the_next_car_finds_a_meter_that_was_turned_around(building_a):
+    await learned_direction(journal := MemoryJournal())
+    async with house(building_a, journal=journal) as site:
+        site.signs = (-1, -1, -1)
+        await site.run_for(200)
+        site.wants_a = 20
+        await site.run_for(300)
+        assert site.meter.fault
+        assert sum(each > 25.1 for each in site.fuse_a) <= 1
+
+
+async def test_a_meter_without_the_outlets_is_believed_once_it_has_shown_an_import():
+    async with house(-15.5, counts_outlets=False) as site:
+        await site.run_for(10)
+        assert site.limit_a == 9
+        site.building_a = 1
+        await site.run_for(10)
+        site.building_a = -15.5
+        await site.run_for(140)
+        assert site.limit_a == 25
+
+
+ONE, TWO_KW = (1,), 2_000
+
+
+@pytest.mark.parametrize(
+    ("grid_w", "cars", "is_alone", "phase_w"),
+    [
+        ((2_500, 500, 500), [CarDraw(TWO_KW, ONE)], False, 500),
+        ((2_500, 2_500, 500), [CarDraw(TWO_KW, ONE)] * 2, False, 500),
+        ((2_500, 2_400, 500), [CarDraw(TWO_KW, ONE)], False, 2_400),
+        ((2_500, 2_400, 500), [CarDraw(TWO_KW, ONE)], True, 500),
+        ((2_500, 3_000, 500), [CarDraw(TWO_KW, ONE, (0, 1, 2))], False, 3_000),
+        ((2_500, 2_500, 2_500), [CarDraw(6_000, (2, 3))], True, 500),
+        ((3_500,), [CarDraw(TWO_KW, ONE)], True, 500),
+    ],
+    ids=[
+        "a single-phase car",
+        "two on different phases",
+        "an oven on another phase",
+        "which a lone car may ignore",
+        "a known rotation",
+        "an outlet without currents",
+        "a sum",
+    ],
+)
+def test_the_buildings_load_is_counted_phase_by_phase(grid_w, cars, is_alone, phase_w):
+    assert building_load_w(grid_w, SiteDraw(tuple(cars), is_alone)) == 3 * phase_w
