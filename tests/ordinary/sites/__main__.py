@@ -18,7 +18,9 @@ from jinja2 import Environment
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.judge import Failure, failures
 from tests.ordinary.sites.plan import AMPERE_W, STATIONS, Device, Plan, generated_plan
-from tests.ordinary.sites.stage import play
+from tests.ordinary.sites.supply_judge import judged
+from tests.ordinary.sites.supply_plan import with_limits
+from tests.ordinary.sites.supply_stage import play
 
 COMMAND = "python -m tests.ordinary.sites"
 
@@ -87,7 +89,7 @@ def failures_in_child(plan, *, is_verbose):
         with ExitStack() as stack:
             stack.enter_context(redirect_stdout(io.StringIO()))
             stack.enter_context(redirect_stderr(io.StringIO()))
-            found = failures(plan, played_aloud(plan) if is_verbose else play(plan))
+            found = judged(plan, played_aloud(plan) if is_verbose else play(plan), failures)
     except BaseException:  # noqa: BLE001 (the child must never return)
         found = [Failure("crash", 0, traceback.format_exc()[-3_000 if is_verbose else -300 :])]
     os.write(writer, json.dumps(found).encode())
@@ -102,6 +104,7 @@ def main():
     parser.add_argument("--verbose", action="store_true", help="show currents, pages and the log")
     parser.add_argument("--perfect", action="store_true", help="give the devices no flaws")
     parser.add_argument("--calm", action="store_true", help="leave out the troubles")
+    parser.add_argument("--limits", action="store_true", help="add a building, circuits and more")
     options = parser.parse_args()
 
     seeds = [*range(options.first_seed, options.first_seed + options.count), *options.more_seeds]
@@ -110,6 +113,7 @@ def main():
     held, causes = 0, Counter()
     for seed in seeds:
         plan = generated_plan(seed, is_imperfect=not options.perfect, is_troubled=not options.calm)
+        plan = with_limits(plan, seed) if options.limits else plan
         began_s = sum(os.times()[2:4])
         if options.verbose:
             say(plan)
