@@ -13,8 +13,8 @@ from tangleway.capacity.free_power import HARMLESS_SHARE, SETTLES_S
 VISIBLE_W = 1_000
 """A change of the cars' power that every meter shows. [W]"""
 
-BALANCED_W = 100
-"""A home battery can hold the meter this close to 0, whatever the cars do. [W]"""
+COARSE_W, ROUNDING_W = 100, 2
+"""The step of a coarse meter, and the error of a sum of whole watts. [W]"""
 
 RIPPLE_W, RIPPLES, CHANGES_KEPT = 50, 3, 8
 """A meter shows the ripple of its load if three of its last eight changes were below 50 W."""
@@ -77,7 +77,7 @@ class RepeatCheck:
             return False
 
         self._repeats += is_sent
-        if abs(sum(value.phases_w)) <= BALANCED_W:
+        if self._may_be_balanced(value):
             return False
         if self._have_cars_changed(value) or self._lacks_ripple(value):
             self._stale_since_s = min(self._stale_since_s, value.at_s)
@@ -94,6 +94,17 @@ class RepeatCheck:
         self._recent_swing_w = max(sums_w) - min(sums_w)
         self._repeats, self._cars_w, self._stale_since_s = 0, value.cars_w, math.inf
 
+    def _may_be_balanced(self, value: MeterValue) -> bool:
+        """Return whether a home battery or a roof may hold the value, whatever the cars do."""
+        if not any(value.phases_w):  # Some meters show every export as 0.
+            return True
+        total_w = abs(sum(value.phases_w))
+        return not self._shows_ripple and (total_w <= ROUNDING_W or total_w == COARSE_W)
+
+    @property
+    def _shows_ripple(self) -> bool:
+        return sum(size_w < RIPPLE_W for size_w in self._sizes_w) >= RIPPLES
+
     def _have_cars_changed(self, value: MeterValue) -> bool:
         """Return whether the cars' power has changed in a way that the meter has not shown."""
         first = self._changes[-1]
@@ -105,8 +116,7 @@ class RepeatCheck:
 
     def _lacks_ripple(self, value: MeterValue) -> bool:
         """Return whether a meter that used to show small changes shows none while cars charge."""
-        shows_ripple = sum(size_w < RIPPLE_W for size_w in self._sizes_w) >= RIPPLES
-        return shows_ripple and value.cars_w > VISIBLE_W and self._repeats > REPEATS_MAX
+        return self._shows_ripple and value.cars_w > VISIBLE_W and self._repeats > REPEATS_MAX
 
 
 class DirectionCheck:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from tangleway.capacity.building_load import OutletReading, SiteDraw, building_load_w
 from tangleway.capacity.free_power import FreePower
 from tangleway.capacity.meter_checks import (
-    BALANCED_W,
+    COARSE_W,
     FOLLOWS,
     REVERSED,
     VISIBLE_W,
@@ -96,13 +96,14 @@ class CheckedReading:
     def _test_direction(self, value: MeterValue, outlets: OutletReading) -> None:
         direction = self.direction
         has_failed = direction.add(value, may_cars_draw=outlets.possible.power_w > 0)
-        if not self._counts_outlets and min(value.phases_w) > BALANCED_W:
+        if not self._counts_outlets and min(value.phases_w) > COARSE_W:
             direction.score = FOLLOWS  # No car can test this meter, but it has shown an import.
 
         is_open = REVERSED < direction.score < FOLLOWS and value.cars_w > VISIBLE_W
         if not is_open or self._open_since_s == math.inf:
             self._open_since_s = value.at_s
-        is_due = value.at_s >= self._open_since_s + self._retest_s and min(value.phases_w) < 0
+        matters = self._as_shown.limit_w > self._as_import.limit_w + VISIBLE_W
+        is_due = matters and value.at_s >= self._open_since_s + self._retest_s
         if is_open and (has_failed or is_due):
             self._open_since_s = value.at_s
             self._retest_s = min(RETEST_MAX_S, self._retest_s * (2 if is_due else 1))

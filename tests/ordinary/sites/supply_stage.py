@@ -119,7 +119,6 @@ class SuppliedStage(stage.Stage):
                 power_w_max=self.bays[number].cable.rated_w,
                 options=outlet.options | DRIVER_OPTIONS.get(kind, {}),
                 phase_rotation=supply.rotations.get(number, ""),
-                circuit="row" * (number in supply.circuit),
             )
 
     def _start(self, **keys):
@@ -138,6 +137,10 @@ class SuppliedStage(stage.Stage):
             power_w = supply.circuit_a * ampere_w
             row = CircuitSettings(name="row", power_w_max=power_w, phases=supply.phases)
             settings["circuits"] = (row,)
+            settings["outlets"] = tuple(
+                changed(each, circuit="row" * (int(each.name) in supply.circuit))
+                for each in self._settings.outlets
+            )
         if supply.building:
             by_phase = supply.building.by_phase
             paths = {"phase_paths": ["l1", "l2", "l3"]} if by_phase else {"path": "sum"}

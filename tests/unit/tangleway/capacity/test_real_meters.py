@@ -20,6 +20,8 @@ from tangleway.runtime import ManualClock, MemoryJournal, end_tasks, pass_turns
 
 VOLTS, A = 230, 690
 STEP_S = 5
+BALANCED_W = (600, -300, -200)
+"""What a coarse meter shows while a home battery holds the sum at 0."""
 
 
 class OwnMeter:
@@ -137,6 +139,17 @@ async def test_a_frozen_meter_counts_as_silent(noise_w, first_a, then_a):
         assert max(site.fuse_a) <= 25
 
 
+@pytest.mark.parametrize(
+    ("ripple_s", "frozen_w"), [(0, (30, 30, 20)), (60, (900, -450, -450)), (60, BALANCED_W)]
+)
+async def test_a_fine_meter_that_freezes_near_0_is_not_taken_for_a_battery(ripple_s, frozen_w):
+    async with house(0) as site:
+        await site.run_for(ripple_s)
+        site.shown, site.wants_a = lambda _: PhasePowers(frozen_w), 16
+        await site.run_for(270)
+        assert (site.car_a, site.was_silent) == (0, True)
+
+
 @pytest.mark.parametrize("habit", ["constant load", "home battery", "only changes", "slow gateway"])
 async def test_a_healthy_meter_that_repeats_itself_is_believed(habit):
     async with house(3, valid_for_s=400 if habit == "only changes" else 30) as site:
@@ -151,7 +164,7 @@ async def test_a_healthy_meter_that_repeats_itself_is_believed(habit):
                 return None
             return sent[-1][1]
 
-        ways = {"constant load": PhasePowers, "home battery": lambda _: PhasePowers([10] * 3)}
+        ways = {"constant load": PhasePowers, "home battery": lambda _: PhasePowers(BALANCED_W)}
         site.noise_w, site.shown = 0, ways.get(habit, when_due)
         site.lag_s = 60 * (habit != "only changes")
         await site.run_for(200)
