@@ -14,7 +14,7 @@ from typing import Literal, NamedTuple
 from tangleway.capacity import MeterSettings
 from tangleway.capacity.building_meter import reversal_remedy
 from tangleway.capacity.free_power import SETTLES_S
-from tangleway.capacity.meter_checks import VISIBLE_W, MeterValue, opposed_phases
+from tangleway.capacity.meter_checks import VISIBLE_W, GridValue, opposed_phases
 from tangleway.runtime import Clock
 
 FIRST_VALUE_WAIT_S = 65.0
@@ -39,7 +39,7 @@ VALUES_MAX = 10_000
 Verdict = Literal["ok", "warning", "failed", "skipped"]
 
 
-class Finding(NamedTuple):
+class MeterFinding(NamedTuple):
     """One result about the meter, with the fields of a `Check`."""
 
     name: str
@@ -54,12 +54,12 @@ class MeterTrial:
     def __init__(self, settings: MeterSettings, clock: Clock) -> None:
         self._settings = settings
         self._clock = clock
-        self._values: deque[MeterValue] = deque(maxlen=VALUES_MAX)
-        self._results: list[Finding] = []
+        self._values: deque[GridValue] = deque(maxlen=VALUES_MAX)
+        self._results: list[MeterFinding] = []
 
     def record(self, phases_w: tuple[float, ...]) -> None:
         """Record a value that the meter has just sent. [W]"""
-        self._values.append(MeterValue(self._clock.story_s(), phases_w, cars_w=0))
+        self._values.append(GridValue(self._clock.story_s(), phases_w, cars_w=0))
 
     async def await_value(self) -> None:
         """Wait until the meter has sent a value, or seems to be silent."""
@@ -95,9 +95,7 @@ class MeterTrial:
         else:
             self._results = [_direction(opposed, charging), self._lag(stopped_s, stop)]
 
-    async def _await_start(
-        self, idle: MeterValue, car_w: Callable[[], Awaitable[int]]
-    ) -> MeterValue:
+    async def _await_start(self, idle: GridValue, car_w: Callable[[], Awaitable[int]]) -> GridValue:
         """Return the meter's value once it has shown the car for a while, or the time is up."""
         now_s = differed_at_s = self._clock.story_s()
         until_s = now_s + SETTLES_S + STEADY_S
@@ -110,9 +108,7 @@ class MeterTrial:
                 return latest
             await self._clock.sleep_story(POLL_S)
 
-    async def _await_stop(
-        self, charging: MeterValue, opposed: tuple[int, ...]
-    ) -> MeterValue | None:
+    async def _await_stop(self, charging: GridValue, opposed: tuple[int, ...]) -> GridValue | None:
         """Return the first value that shows the end of the charge; None if none does in time."""
         until_s = self._clock.story_s() + SETTLES_S
         while self._clock.story_s() < until_s:
@@ -122,62 +118,66 @@ class MeterTrial:
             await self._clock.sleep_story(POLL_S)
         return None
 
-    def _lag(self, stopped_s: float, stop: MeterValue) -> Finding:
+    def _lag(self, stopped_s: float, stop: GridValue) -> MeterFinding:
         """Report the lag, which lies between the last value with the charge and the next one."""
         before_s = max(each.at_s for each in self._values if each.at_s < stop.at_s)
         least_s, most_s = max(0.0, before_s - stopped_s), max(0.0, stop.at_s - stopped_s)
         text = f"it showed the end of the charge after {most_s:.0f} s"
         if least_s <= FAST_S:
-            return Finding("building_lag", "ok", text, most_s)
+            return MeterFinding("building_lag", "ok", text, most_s)
         remedy = "switch off its averaging, or read it without a gateway or cloud"
-        return Finding("building_lag", "warning", f"{text}, so overloads last: {remedy}", most_s)
+        return MeterFinding(
+            "building_lag", "warning", f"{text}, so overloads last: {remedy}", most_s
+        )
 
     @property
-    def findings(self) -> list[Finding]:
+    def findings(self) -> list[MeterFinding]:
         """All results so far."""
         if not self._values:
             text = "it has sent no value: check its power, its network and its options"
             reports_rarely = self._settings.valid_for_s > MeterSettings().valid_for_s
-            return [Finding("building_interval", "warning" if reports_rarely else "failed", text)]
+            return [
+                MeterFinding("building_interval", "warning" if reports_rarely else "failed", text)
+            ]
         return [self._interval(), *(self._results or [self._untested_direction()])]
 
-    def _interval(self) -> Finding:
+    def _interval(self) -> MeterFinding:
         gaps_s = [after.at_s - before.at_s for before, after in pairwise(self._values)]
         waited_s = self._clock.story_s() - self._values[0].at_s
         if not gaps_s and waited_s <= FAST_S:
-            return Finding("building_interval", "skipped", "it has sent only one value so far")
+            return MeterFinding("building_interval", "skipped", "it has sent only one value so far")
 
         interval_s = statistics.median(gaps_s or [waited_s])
         text = f"a value every {interval_s:.1f} s" if gaps_s else f"one value in {waited_s:.0f} s"
         if interval_s <= FAST_S:
-            return Finding("building_interval", "ok", text, interval_s)
+            return MeterFinding("building_interval", "ok", text, interval_s)
         text += (
             ", so the breaker may trip before the site sees a load: set 10 s or less, unless the"
             " meter reports each change at once"
         )
-        return Finding("building_interval", "warning", text, interval_s)
+        return MeterFinding("building_interval", "warning", text, interval_s)
 
-    def _untested_direction(self) -> Finding:
+    def _untested_direction(self) -> MeterFinding:
         text = f"it shows {sum(self._values[-1].phases_w):.0f} W from the grid"
         if self._settings.counts_outlets:
             text += "; its direction and lag need a test charge: plug in a car and run this again"
         else:
             text += " without the outlets, so no car can test it: compare that with its display"
-        return Finding("building_direction", "skipped", text)
+        return MeterFinding("building_direction", "skipped", text)
 
 
-def _direction(opposed: tuple[int, ...], charging: MeterValue) -> Finding:
+def _direction(opposed: tuple[int, ...], charging: GridValue) -> MeterFinding:
     charge = f"a charge of {charging.cars_w:.0f} W"
     if not opposed:
-        return Finding("building_direction", "ok", f"it rose and fell with {charge}")
+        return MeterFinding("building_direction", "ok", f"it rose and fell with {charge}")
     remedy = reversal_remedy(opposed, len(charging.phases_w))
-    return Finding("building_direction", "failed", f"it fell with {charge}: {remedy}")
+    return MeterFinding("building_direction", "failed", f"it fell with {charge}: {remedy}")
 
 
-def _not_followed(idle: MeterValue, charging: MeterValue) -> Finding:
+def _not_followed(idle: GridValue, charging: GridValue) -> MeterFinding:
     text = (
         f"it did not follow a charge of {charging.cars_w:.0f} W, and went from"
         f" {sum(idle.phases_w):.0f} to {sum(charging.phases_w):.0f} W: check `unit` and"
         " `counts_outlets`, or run this again with a steady building and no home battery"
     )
-    return Finding("building_direction", "warning", text)
+    return MeterFinding("building_direction", "warning", text)

@@ -24,7 +24,9 @@ def read_outlets(site: Site, powers_w: Mapping[str, int], now_s: float) -> Outle
             limit_w = max(limit_w, claim.limit_w)
         if limit_w > (site.draws[name].load_w if name in measured and name in site.draws else 0):
             phases = site.outlets[name].wiring.phases
-            possible[name] = _on_wires(site, name, max(limit_w, powers_w.get(name, 0)), (phases,))
+            possible[name] = _on_wires(
+                site, name, max(limit_w, powers_w.get(name, 0)), phases=(phases,)
+            )
 
     is_alone = sum(map(bool, site.demands_w.values())) == 1
     return OutletReading(
@@ -36,16 +38,16 @@ def _measured(site: Site, name: str, power_w: float) -> CarDraw:
     outlet, draw = site.outlets[name], site.draws.get(name)
     phases = outlet.wiring.phases
     if draw is None or not draw.is_on or not draw.metered_load_w:
-        return _on_wires(site, name, power_w, (phases,))
+        return _on_wires(site, name, power_w, phases=(phases,))
 
     fewest = max(1, min(phases, round(phases * power_w / draw.metered_load_w)))
     most = phases if draw.value.current_a is None else fewest
     # A slow meter still shows the power from before a lower limit.
     power_w *= draw.load_w / draw.metered_load_w
-    return _on_wires(site, name, power_w, tuple(range(fewest, most + 1)))
+    return _on_wires(site, name, power_w, phases=tuple(range(fewest, most + 1)))
 
 
-def _on_wires(site: Site, name: str, power_w: float, phases: tuple[int, ...]) -> CarDraw:
+def _on_wires(site: Site, name: str, power_w: float, *, phases: tuple[int, ...]) -> CarDraw:
     if site.wires.phases != PHASES:
         return CarDraw(power_w)  # On a supply with one phase, no load is uneven.
     return CarDraw(power_w, phases, tuple(map(WIRES.index, site.outlets[name].wiring.rotation)))

@@ -41,7 +41,7 @@ FOLLOWS, UNKNOWN, REVERSED = 1, 0, -2
 """The scores of a meter's direction. A matching change adds 1, and an opposite one subtracts 1."""
 
 
-class MeterValue(NamedTuple):
+class GridValue(NamedTuple):
     """A value of the meter, and the cars' measured power when it arrived. [simulated s, W]"""
 
     at_s: float
@@ -49,7 +49,7 @@ class MeterValue(NamedTuple):
     cars_w: float
 
 
-def _forget_old(values: deque[MeterValue]) -> None:
+def _forget_old(values: deque[GridValue]) -> None:
     """Keep the values of the last two minutes, and the one before."""
     while len(values) > 1 and values[1].at_s <= values[-1].at_s - SETTLES_S:
         values.popleft()
@@ -59,14 +59,14 @@ class RepeatCheck:
     """Decides whether a meter's value is stale: it repeats although it must have changed."""
 
     def __init__(self) -> None:
-        self._changes: deque[MeterValue] = deque(maxlen=VALUES_MAX)  # each new value
+        self._changes: deque[GridValue] = deque(maxlen=VALUES_MAX)  # each new value
         self._sizes_w: deque[float] = deque(maxlen=CHANGES_KEPT)
         self._repeats = 0
         self._cars_w = 0.0  # the cars' power that belongs to the latest value
         self._recent_swing_w = 0.0
         self._stale_since_s = math.inf
 
-    def is_stale(self, value: MeterValue, *, is_sent: bool = True) -> bool:
+    def is_stale(self, value: GridValue, *, is_sent: bool = True) -> bool:
         """Check the meter's latest value.
 
         Args:
@@ -85,7 +85,7 @@ class RepeatCheck:
             self._stale_since_s = math.inf
         return self._stale_since_s < math.inf
 
-    def _add_change(self, value: MeterValue) -> None:
+    def _add_change(self, value: GridValue) -> None:
         if self._changes:
             self._sizes_w.append(abs(sum(value.phases_w) - sum(self._changes[-1].phases_w)))
         self._changes.append(value)
@@ -94,7 +94,7 @@ class RepeatCheck:
         self._recent_swing_w = max(sums_w) - min(sums_w)
         self._repeats, self._cars_w, self._stale_since_s = 0, value.cars_w, math.inf
 
-    def _may_be_balanced(self, value: MeterValue) -> bool:
+    def _may_be_balanced(self, value: GridValue) -> bool:
         """Return whether a home battery or a roof may hold the value, whatever the cars do."""
         if not any(value.phases_w):  # Some meters show every export as 0.
             return True
@@ -105,7 +105,7 @@ class RepeatCheck:
     def _shows_ripple(self) -> bool:
         return sum(size_w < RIPPLE_W for size_w in self._sizes_w) >= RIPPLES
 
-    def _have_cars_changed(self, value: MeterValue) -> bool:
+    def _have_cars_changed(self, value: GridValue) -> bool:
         """Return whether the cars' power has changed in a way that the meter has not shown."""
         first = self._changes[-1]
         # The outlets' meters may be the slower ones, and only now show what the meter already has.
@@ -114,7 +114,7 @@ class RepeatCheck:
             self._cars_w = value.cars_w
         return abs(value.cars_w - self._cars_w) > VISIBLE_W
 
-    def _lacks_ripple(self, value: MeterValue) -> bool:
+    def _lacks_ripple(self, value: GridValue) -> bool:
         """Return whether a meter that used to show small changes shows none while cars charge."""
         return self._shows_ripple and value.cars_w > VISIBLE_W and self._repeats > REPEATS_MAX
 
@@ -132,7 +132,7 @@ class DirectionCheck:
 
     def __init__(self, connection_w: int) -> None:
         self._connection_w = connection_w
-        self._values: deque[MeterValue] = deque(maxlen=VALUES_MAX)
+        self._values: deque[GridValue] = deque(maxlen=VALUES_MAX)
         self._match: tuple[bool, float] | None = None  # whether the meter follows, and since when
         self._impossible_at_s = self._cars_on_at_s = -math.inf
         self.score = UNKNOWN
@@ -145,7 +145,7 @@ class DirectionCheck:
         """Return whether nothing speaks against taking a negative value for an export."""
         return self.score > REVERSED and at_s >= self._impossible_at_s + SETTLES_S
 
-    def add(self, value: MeterValue, *, may_cars_draw: bool) -> bool:
+    def add(self, value: GridValue, *, may_cars_draw: bool) -> bool:
         """Process a value; return whether the meter has just failed a test."""
         if may_cars_draw:
             self._cars_on_at_s = value.at_s
@@ -157,7 +157,7 @@ class DirectionCheck:
         self._values, self._match = deque([value], VALUES_MAX), None
         return not is_right
 
-    def _begins_impossible_export(self, value: MeterValue) -> bool:
+    def _begins_impossible_export(self, value: GridValue) -> bool:
         """Return whether the meter begins to show more export than the fuse would carry."""
         export_w = -len(value.phases_w) * min(value.phases_w)
         if export_w <= HARMLESS_SHARE * self._connection_w or self.has_large_roof:
@@ -170,7 +170,7 @@ class DirectionCheck:
         self._impossible_at_s, self.opposed_phases = value.at_s, ()
         return is_new
 
-    def _test_change(self, value: MeterValue) -> bool | None:
+    def _test_change(self, value: GridValue) -> bool | None:
         """Return whether the meter has followed a change of the cars; None if that is unclear."""
         if self._values and len(self._values[-1].phases_w) != len(value.phases_w):
             self._values.clear()
@@ -194,7 +194,7 @@ class DirectionCheck:
 
 
 def opposed_phases(
-    before: MeterValue, after: MeterValue, *, match_share: float = MATCH_SHARE
+    before: GridValue, after: GridValue, *, match_share: float = MATCH_SHARE
 ) -> tuple[int, ...] | None:
     """Return the phases that have moved against the cars, from 1.
 

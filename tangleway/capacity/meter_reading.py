@@ -16,7 +16,7 @@ from tangleway.capacity.meter_checks import (
     REVERSED,
     VISIBLE_W,
     DirectionCheck,
-    MeterValue,
+    GridValue,
     RepeatCheck,
 )
 
@@ -80,7 +80,7 @@ class CheckedReading:
             is_sent: Whether the meter has just sent it; otherwise it has sent nothing newer.
         """
         outlets = outlets if self._counts_outlets else OutletReading.of(0)
-        value = MeterValue(at_s, phases_w, outlets.measured.power_w)
+        value = GridValue(at_s, phases_w, outlets.measured.power_w)
         if self._repeats.is_stale(value, is_sent=is_sent):
             return None
 
@@ -93,7 +93,7 @@ class CheckedReading:
         """Start again from what is surely free, because the outlets have had another limit."""
         self._as_shown.limit_w = self._as_import.limit_w = 0.0
 
-    def _test_direction(self, value: MeterValue, outlets: OutletReading) -> None:
+    def _test_direction(self, value: GridValue, outlets: OutletReading) -> None:
         direction = self.direction
         has_failed = direction.add(value, may_cars_draw=outlets.possible.power_w > 0)
         if not self._counts_outlets and min(value.phases_w) > COARSE_W:
