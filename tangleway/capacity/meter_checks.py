@@ -37,7 +37,7 @@ PHASE_SHARE = 0.2
 VALUES_MAX = 1_250
 """The most values that a check keeps: two minutes of ten each second."""
 
-FOLLOWS, UNKNOWN, REVERSED = 1, 0, -2
+FOLLOWS, UNKNOWN, REVERSED, SURELY_REVERSED = 1, 0, -2, -3
 """The scores of a meter's direction. A matching change adds 1, and an opposite one subtracts 1."""
 
 
@@ -47,6 +47,8 @@ class GridValue(NamedTuple):
     at_s: float
     phases_w: tuple[float, ...]
     cars_w: float
+    is_settled: bool = False
+    """Whether the cars' power had been steady for so long that even a late meter showed it."""
 
 
 def _forget_old(values: deque[GridValue]) -> None:
@@ -124,7 +126,7 @@ class DirectionCheck:
 
     Each start, stop or larger change of the cars is a test. One change that the meter follows
     proves its direction, until the next test fails. The sun can come out just as a car starts, so
-    only a second failed test counts as a reversed meter.
+    it takes two failed tests to call a meter reversed, and three if it has ever shown an import.
 
     Args:
         connection_w: The power of the grid connection. [W]
@@ -135,25 +137,40 @@ class DirectionCheck:
         self._values: deque[GridValue] = deque(maxlen=VALUES_MAX)
         self._match: tuple[bool, float] | None = None  # whether the meter follows, and since when
         self._impossible_at_s = self._cars_on_at_s = -math.inf
+        self._steady_w, self._steady_since_s = 0.0, -math.inf
+        self.has_shown_import = False
         self.score = UNKNOWN
         self.has_large_roof = False
         """Whether the building has exported more than the connection's power, without any car."""
         self.opposed_phases: tuple[int, ...] = ()
         """The phases that have moved against the cars in the latest failed test, from 1."""
 
+    @property
+    def is_reversed(self) -> bool:
+        return self.score <= (SURELY_REVERSED if self.has_shown_import else REVERSED)
+
+    def is_settled(self, at_s: float) -> bool:
+        """Return whether the meter has had time to show the cars' latest change."""
+        return at_s >= self._steady_since_s + SETTLES_S
+
     def may_be_export(self, at_s: float) -> bool:
         """Return whether nothing speaks against taking a negative value for an export."""
-        return self.score > REVERSED and at_s >= self._impossible_at_s + SETTLES_S
+        return not self.is_reversed and at_s >= self._impossible_at_s + SETTLES_S
 
     def add(self, value: GridValue, *, may_cars_draw: bool) -> bool:
         """Process a value; return whether the meter has just failed a test."""
         if may_cars_draw:
             self._cars_on_at_s = value.at_s
+        if abs(value.cars_w - self._steady_w) > VISIBLE_W:
+            self._steady_w, self._steady_since_s = value.cars_w, value.at_s
+        value = value._replace(is_settled=self.is_settled(value.at_s))
+        self.has_shown_import |= min(value.phases_w) > COARSE_W
+
         is_right = False if self._begins_impossible_export(value) else self._test_change(value)
         if is_right is None:
             return False
 
-        self.score = max(REVERSED, min(FOLLOWS, self.score + (1 if is_right else -1)))
+        self.score = max(SURELY_REVERSED, min(FOLLOWS, self.score + (1 if is_right else -1)))
         self._values, self._match = deque([value], VALUES_MAX), None
         return not is_right
 
@@ -177,10 +194,11 @@ class DirectionCheck:
         self._values.append(value)
         _forget_old(self._values)
 
-        before = self._values[0]
+        before = next((each for each in self._values if each.is_settled), self._values[0])
         opposed = opposed_phases(before, value)
-        # A value that stays positive does no harm, so a falling one is the building's own.
-        if opposed is None or (opposed and min(*before.phases_w, *value.phases_w) >= 0):
+        # A late meter may still be showing the previous change, and a positive value does no harm.
+        can_fail = before.is_settled and min(*before.phases_w, *value.phases_w) < 0
+        if opposed is None or (opposed and not can_fail):
             self._match = None
             return None
 

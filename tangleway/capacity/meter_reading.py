@@ -11,9 +11,7 @@ from typing import NamedTuple
 from tangleway.capacity.building_load import OutletReading, SiteDraw, building_load_w
 from tangleway.capacity.free_power import FreePower
 from tangleway.capacity.meter_checks import (
-    COARSE_W,
     FOLLOWS,
-    REVERSED,
     VISIBLE_W,
     DirectionCheck,
     GridValue,
@@ -67,8 +65,7 @@ class CheckedReading:
         self._as_shown = FreePower(connection_w)
         self._as_import = FreePower(connection_w)
         self._repeats = RepeatCheck()
-        self._open_since_s = math.inf  # since when cars charge without a test of the direction
-        self._retest_s = RETEST_S
+        self._retest_at_s, self._retest_s = math.inf, RETEST_S
         self.direction = DirectionCheck(connection_w)
 
     def add(
@@ -94,21 +91,22 @@ class CheckedReading:
         self._as_shown.limit_w = self._as_import.limit_w = 0.0
 
     def _test_direction(self, value: GridValue, outlets: OutletReading) -> None:
+        """Check the meter's direction, and change the cars' power if that needs another test."""
         direction = self.direction
-        has_failed = direction.add(value, may_cars_draw=outlets.possible.power_w > 0)
-        if not self._counts_outlets and min(value.phases_w) > COARSE_W:
-            direction.score = FOLLOWS  # No car can test this meter, but it has shown an import.
+        if direction.add(value, may_cars_draw=outlets.possible.power_w > 0):
+            self._retest_at_s = value.at_s
+        if not self._counts_outlets and direction.has_shown_import:
+            direction.score = FOLLOWS  # No car can test this meter.
 
-        is_open = REVERSED < direction.score < FOLLOWS and value.cars_w > VISIBLE_W
-        if not is_open or self._open_since_s == math.inf:
-            self._open_since_s = value.at_s
-        matters = self._as_shown.limit_w > self._as_import.limit_w + VISIBLE_W
-        is_due = matters and value.at_s >= self._open_since_s + self._retest_s
-        if is_open and (has_failed or is_due):
-            self._open_since_s = value.at_s
-            self._retest_s = min(RETEST_MAX_S, self._retest_s * (2 if is_due else 1))
+        costs_power = self._as_shown.limit_w > self._as_import.limit_w + VISIBLE_W
+        if direction.score == FOLLOWS or direction.is_reversed or value.cars_w <= VISIBLE_W:
+            self._retest_at_s = math.inf
+        elif value.at_s >= self._retest_at_s and direction.is_settled(value.at_s):
+            self._retest_at_s, self._retest_s = math.inf, min(RETEST_MAX_S, 2 * self._retest_s)
             for free in (self._as_shown, self._as_import):
                 free.hold_below(self._test_limit_w(outlets.measured))
+        elif costs_power:
+            self._retest_at_s = min(self._retest_at_s, value.at_s + self._retest_s)
 
     def _test_limit_w(self, draw: SiteDraw) -> float:
         """Return a limit that halves the cars' power; if a smaller step shows, one without a pause.

@@ -187,7 +187,7 @@ async def test_a_reversed_meter_is_harmless_and_named_until_it_is_turned(signs, 
         site.signs, site.wants_a = signs, 32
         await site.run_for(300)
         assert remedy in site.meter.fault
-        assert sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 40
+        assert sum(each > 25.1 for each in site.fuse_a) * STEP_S <= 150
         assert max(site.fuse_a) <= 27
 
         site.signs, site.building_a, site.wants_a = (1, 1, 1), 5, 0
@@ -236,7 +236,7 @@ async def test_the_next_car_finds_a_meter_that_was_turned_around(building_a):
         site.signs = (-1, -1, -1)
         await site.run_for(200)
         site.wants_a = 20
-        await site.run_for(300)
+        await site.run_for(600)
         assert site.meter.fault
         assert sum(each > 25.1 for each in site.fuse_a) <= 1
 
