@@ -15,6 +15,7 @@ from collections import deque
 from collections.abc import Sequence
 from dataclasses import replace
 from itertools import takewhile
+from operator import attrgetter
 from typing import NamedTuple
 
 from tangleway.capacity.building_load import OutletReading, SiteDraw, building_load_w
@@ -22,6 +23,9 @@ from tangleway.capacity.building_load import OutletReading, SiteDraw, building_l
 SETTLES_S = 125.0
 """How long a meter may need to show a change: a value each minute that is a minute old.
 [simulated s]"""
+
+OUTLET_DELAY_S = 90.0
+"""How long an outlet's own meter may need to show a change. [simulated s]"""
 
 MERGED_S = 1.0
 """Values that follow each other more quickly are remembered as one. [simulated s]"""
@@ -64,7 +68,7 @@ class FreePower:
         self._remember(_Sample(at_s, outlets, building_w, total_w))
 
         surely_free_w = self._connection_w - max(each.building_w for each in self._samples)
-        maybe_free_w = self._connection_w - building_load_w(grid_w, self._highest_draw())
+        maybe_free_w = self._connection_w - self._lowest_building_w(grid_w)
         limit_w = min(max(self.limit_w, surely_free_w), maybe_free_w)
         self.limit_w = max(0.0, min(limit_w, self._connection_w))
 
@@ -82,17 +86,25 @@ class FreePower:
         while len(samples) > 1 and samples[1].at_s <= sample.at_s - SETTLES_S:
             samples.popleft()
 
-    def _highest_draw(self) -> SiteDraw:
-        """Return the most that the cars may contribute to the meter's latest value.
+    def _lowest_building_w(self, grid_w: Sequence[float]) -> float:
+        """Return the building's load if the cars are as much of the meter's value as can be. [W]"""
+        draws, is_alone = self._draws_in_value(), self._samples[-1].outlets.measured.is_alone
+        # A single-phase car has the higher current, and a three-phase one the higher power.
+        highest = (max(draws, key=attrgetter(size)) for size in ("load_w", "power_w"))
+        return min(building_load_w(grid_w, replace(each, is_alone=is_alone)) for each in highest)
 
-        A late meter still shows an overload after the cars have given way. So the highest draw
-        since the overload began counts, or the same excess would be taken from them again.
+    def _draws_in_value(self) -> list[SiteDraw]:
+        """Return each draw of the cars that the meter's latest value may contain.
+
+        A late meter still shows an overload after the cars have given way. So all draws since the
+        overload began count, or the same excess would be taken from the cars again.
         """
         newest_first = reversed(self._samples)
         overload = list(takewhile(lambda each: each.total_w > self._connection_w, newest_first))
-        if overload and overload[0].total_w > HARMLESS_SHARE * self._connection_w:
-            draws = [each.outlets.measured for each in overload]
-        else:
-            draws = [each.outlets.possible for each in overload or self._samples]
-        highest = max(draws, key=lambda draw: draw.load_w)
-        return replace(highest, is_alone=self._samples[-1].outlets.measured.is_alone)
+        if not overload:
+            return [each.outlets.possible for each in self._samples]
+
+        # A slight overload can wait until the outlets' meters show whether a car has started.
+        is_slight = overload[0].total_w <= HARMLESS_SHARE * self._connection_w
+        can_wait = is_slight and overload[0].at_s < overload[-1].at_s + OUTLET_DELAY_S
+        return [each.outlets.possible if can_wait else each.outlets.measured for each in overload]
