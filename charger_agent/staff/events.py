@@ -182,6 +182,22 @@ def events_since(
     return _select(file, and_(EVENTS.c.kind == kind, EVENTS.c.at_us >= since_us), count)
 
 
+def payers_between(file: Connection, times_us: range) -> dict[str, tuple[str, str]]:
+    """Return each sale's payer and its reason to end, by its id; any journal may be asked."""
+    if not inspect(file).has_table(EVENTS.name):
+        return {}
+    row = EVENTS.c
+    is_within = and_(row.kind == SiteEventKind.SALE, row.at_us.between(times_us[0], times_us[-1]))
+    found = file.execute(select(row.receipt, row.who, row.reason, row.text).where(is_within))
+    return {receipt: (who, reason or text) for receipt, who, reason, text in found.all()}
+
+
+def latest_sale_event(file: Connection) -> int | None:
+    """Return when the latest sale was recorded; any journal may be asked. [µs since 1970]"""
+    latest = select(func.max(EVENTS.c.at_us)).where(EVENTS.c.kind == SiteEventKind.SALE)
+    return file.execute(latest).scalar() if inspect(file).has_table(EVENTS.name) else None
+
+
 def revenue_between(file: Connection, since_us: int, until_us: int) -> int:
     """Return the sum of the sales that ended in a period. [base units]"""
     row = EVENTS.c

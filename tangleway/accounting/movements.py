@@ -7,6 +7,7 @@ document, or none yet, counts as the journal has it.
 
 import datetime as dt
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -88,12 +89,16 @@ class IssuedDocuments:
     """The documents in some books, by session. Those of the exported days are read at once."""
 
     def __init__(self, books: Sequence[ReceiptBook], days: Days) -> None:
-        self._sales = [(book, book.sales_by_session()) for book in books]
+        self._books = books
         self._periods = max((book.tax_periods() for book in books), key=len, default=())
         self._found: dict[str, dict[int, SaleDocument]] = {}
         for book in books:
             self._add(book.with_dates(days.times_us))
         self.sessions_of_days = list(self._found)
+
+    @cached_property
+    def _sales(self) -> list[tuple[ReceiptBook, dict[str, str]]]:
+        return [(book, book.sales_by_session()) for book in self._books]
 
     def of_session(self, dialogue: str) -> list[SaleDocument]:
         """Return a session's receipt and credit notes; nothing if it has none."""

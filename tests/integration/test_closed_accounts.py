@@ -5,66 +5,34 @@ import datetime as dt
 import json
 import re
 from pathlib import Path
-from zoneinfo import ZoneInfo
 
 import openpyxl
 import pytest
 from msgspec.structs import replace
 
 from charger_agent import ChargerSettings
-from ledger_core import TOKEN, Currency, parse_records, using_currency
+from ledger_core import TOKEN, Currency, using_currency
 from tangleway.cli.example import examples_folder
 from tangleway.cli.files.own_sales import own_sellers
-from tangleway.negotiation import DialogueState, Service
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import ManualClock, SqlJournal
 from tangleway.runtime.accounts import (
     SalesBook,
-    SellerPeriod,
     chosen_zone,
     save_period,
     with_chosen_utc,
 )
 from tangleway.settings import load
+from tests.integration.dated_sales import AMSTERDAM, SQUARE, at, refund, sell
 from tests.integration.exported_sales import SETTINGS, entry_of
 from tests.released.stored import STORED, put_back
 from tests.support.kiosk.refunded_stays import parked_and_left, refund as refund_latest_stay
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.processes.owners_business import SITE
 from tests.support.processes.running_command import run_here
-from tests.support.records.sold import PARKED, reading, sold
+from tests.support.records.sold import reading, sold
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import Town
-
-AMSTERDAM = ZoneInfo("Europe/Amsterdam")
-
-SQUARE = SellerPeriod(
-    name="square", key=b"s" * 32, network="street", network_number=7, time_zone=AMSTERDAM.key
-)
-
-
-def at(time: str) -> int:
-    """Return a time on Amsterdam's clocks, unless it has an offset. [µs since 1970]"""
-    moment = dt.datetime.fromisoformat(time)
-    return round(moment.replace(tzinfo=moment.tzinfo or AMSTERDAM).timestamp() * 1e6)
-
-
-async def sell(journal, letter: bytes, paid: int, ended: str, *, began: str = "") -> None:
-    entry = entry_of(sold(Service.PARK, PARKED, dialogue=letter * 16, paid=paid))
-    changes = {"changed_at_us": at(ended), "opened_at_us": at(began or ended)}
-    await journal.save(replace(entry, paid=paid, transactions=("hold", "settle"), **changes))
-
-
-async def refund(journal, letter: bytes, amount: int, time: str, *, is_released=False) -> None:
-    """Save a refund as the seller does; earlier releases have its date only in the credit note."""
-    entry = await journal.session((letter * 16).hex())
-    memory, note = DialogueState.decode(entry.snapshot), parse_records(bytes(256)).copy()
-    note["issued_at"] = at(time) if is_released else 0
-    memory.credited, memory.credit_note = amount, note.tobytes()
-    book = SalesBook(journal, ManualClock(now_us=at(time)))
-    await journal.save(
-        replace(entry, snapshot=memory.encode(), transactions=(*entry.transactions, "credit")),
-        notes={} if is_released else book.refund_notes(memory),
-    )
 
 
 def export(data: Path, *options: object, form: str = "csv") -> str:

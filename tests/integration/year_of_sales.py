@@ -5,6 +5,7 @@ buyers have accounts, as cars do. Ledger and logs are not counted.
 """
 
 import asyncio
+import datetime as dt
 import os
 import sqlite3
 import subprocess
@@ -134,6 +135,8 @@ def copy_sales(data: Path, count: int) -> None:
 
             own = dict.fromkeys(("running_number", "number"), len(sales) + 1 + number)
             own |= {"sale": dialogue, "sessions": dialogue, "dated_us": at_us}
+            time_text = f"{dt.datetime.fromtimestamp(at_us / 1e6, dt.UTC).isoformat()} UTC"
+            own |= dict.fromkeys(("dated", "started", "ended"), time_text)
             insert("document", documents[sale["dialogue"]] | own)
 
             receipt = data / "receipts" / f"{dialogue}.json"

@@ -27,6 +27,7 @@ OPTIONS: dict[tuple[str, ...], tuple[str, ...]] = {
     ("doctor",): ("--site",),
     ("receipt", "show"): ("--data",),
     ("sessions", "export"): ("--data",),
+    ("sessions", "list"): ("--data",),
     ("sessions", "shrink"): ("--data",),
     ("sessions", "blocked"): ("--data",),
 }

@@ -105,15 +105,20 @@ def members_near(paths: Iterable[Path | None]) -> dict[str, str]:
     Raises:
         InputError: There is no kiosk.
     """
-    folders = {each.parent.resolve() for path in filter(None, paths) for each in _kiosks_of(path)}
-    journals = [each / JOURNAL for each in sorted(folders) if (each / JOURNAL).is_file()]
-    if not journals:
+    if not (journals := kiosk_journals(paths)):
         raise InputError(
             "--by member needs the site's kiosk: name the site's settings file with --data, and set"
             " kiosk_socket in it"
         )
     members_by_dialogue = load_add_on("kiosk", "members").members_by_dialogue
     return {key: name for each in journals for key, name in members_by_dialogue(each).items()}
+
+
+def kiosk_journals(paths: Iterable[Path | None]) -> list[Path]:
+    """Return the journals of the kiosks at or beside some paths."""
+    folders = {each.parent.resolve() for path in filter(None, paths) for each in _kiosks_of(path)}
+    journals = (each / JOURNAL for each in sorted(folders))
+    return [each for each in journals if os.path.isfile(each)]  # noqa: PTH113 (never raises)
 
 
 def _kiosks_of(path: Path) -> Iterator[Path]:

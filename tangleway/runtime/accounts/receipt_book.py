@@ -12,6 +12,7 @@ import datetime as dt
 from collections.abc import Sequence
 from decimal import Decimal
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Self
 
 import msgspec
@@ -51,6 +52,8 @@ BOOK_FILE = "issued.db"
 
 SERIES_LETTERS = "BCDFGHJKLMNPQRSTVWXZ"
 """Three of these tell apart the series that begin on one day, which cannot know each other."""
+
+_KINDS = {str(each): each for each in ElementKind}
 
 TaxPeriods = Sequence[tuple[int, tuple[TaxSettings, ...]]]
 """The start of each period with its taxes, oldest first. [µs since 1970]"""
@@ -215,7 +218,8 @@ def _rows_of(file: Connection, table: Table, *columns: str) -> Sequence[Row[Any]
 def _select(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocument]:
     whole_rows = select(*document_columns(file).values())
     rows = file.execute(whole_rows.where(condition).order_by(DOCUMENTS.c.row_order))
-    return [_document_of(each) for each in rows]
+    names = list(rows.keys())  # A row's own attributes are much slower.
+    return [_document_of(SimpleNamespace(**dict(zip(names, each, strict=True)))) for each in rows]
 
 
 def _add(file: Connection, document: SaleDocument) -> SaleDocument:
@@ -251,8 +255,8 @@ def _insert(file: Connection, document: SaleDocument) -> None:
     file.execute(insert(DOCUMENTS).values(values))
 
 
-def _document_of(row: Any) -> SaleDocument:  # noqa: ANN401 (SQLAlchemy's rows have no types)
-    decode, kinds = msgspec.json.decode, {str(each): each for each in ElementKind}
+def _document_of(row: SimpleNamespace) -> SaleDocument:
+    decode, kinds = msgspec.json.decode, _KINDS
     content = SalesReceipt(
         number=row.receipt_id,
         seller=row.seller,

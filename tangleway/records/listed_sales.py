@@ -1,0 +1,115 @@
+"""The rows of a list of sales, as the dashboard and `sessions list` show them, and their sums."""
+
+import datetime as dt
+from collections import Counter
+from collections.abc import Iterable
+from typing import NamedTuple, Self
+
+import msgspec
+
+SALE, REFUND = "sale", "refund"
+
+PLACE_NOUNS = {"charge": "outlet", "park": "bay"}
+
+
+def place_text(service: str, place: str) -> str:
+    """Return a place with its kind, such as `outlet 2`, unless its name starts with that."""
+    noun = PLACE_NOUNS.get(service, "")
+    return place if not place or place.lower().startswith(noun) else f"{noun} {place}"
+
+
+class ListedSale(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+    """One row of a seller's accounts, with its customer. Money is in base units."""
+
+    kind: str
+    """`sale` or `refund`; `debt`, `lost` or `difference` for money that is on no document."""
+    began: dt.datetime
+    """In the site's time zone, like `ended`."""
+    ended: dt.datetime
+    """The time at which it counts."""
+    number: str
+    """The running number of its receipt or credit note; empty if it has none yet."""
+    receipt: str
+    """The id of the receipt; a refund has that of its sale."""
+    sessions: tuple[str, ...]
+    """The short ids of all sessions on that receipt."""
+    seller: str
+    service: str
+    place: str
+    """The outlet, bay or gate."""
+    buyer: str
+    """A member's name, a card's public number, or the start of an account's key."""
+    quantity: int
+    unit: str
+    price: int | None
+    """The agreed price of a kWh, an hour or a crossing; None if it has followed the clock."""
+    amount: int
+    """Rounded as on the receipt; negative for a refund."""
+    refunded: int
+    """What has been refunded for a sale until now, on whichever day."""
+    currency: str
+    """Empty for tokens."""
+    reason: str
+    """Why a charge has ended, if its site has recorded that."""
+
+    @property
+    def energy_wh(self) -> int:
+        return self.quantity if self.unit == "Wh" else 0
+
+    @property
+    def place_text(self) -> str:
+        return place_text(self.service, self.place)
+
+    @property
+    def stage(self) -> str:
+        """What has become of it, in a word or two."""
+        if self.kind != SALE:
+            return self.kind
+        if self.refunded:
+            return "refunded" if self.refunded >= self.amount else "reduced"
+        return "paid" if self.amount else "free"
+
+
+class ListedDays(NamedTuple):
+    """The rows of some days, oldest first."""
+
+    rows: list[ListedSale]
+    missing: int
+    """Number of sales whose journal entry and receipt are both missing."""
+
+
+class OpenSale(NamedTuple):
+    """A sale that has been agreed, and has not ended."""
+
+    receipt: str
+    seller: str
+    service: str
+    state: str
+    place: str
+    unit: str
+    quantity: int
+    billed: int
+    """[base units]"""
+    opened_us: int
+    """[µs since 1970]"""
+
+
+class SalesSum(NamedTuple):
+    """The totals of some rows. Money of different currencies is never added up."""
+
+    sales: int
+    energy_wh: int
+    revenue: Counter[str]
+    """Sales less refunds, by currency. [base units]"""
+    refunded: Counter[str]
+    """By currency. [base units]"""
+
+    @classmethod
+    def of(cls, rows: Iterable[ListedSale]) -> Self:
+        sales, energy_wh, revenue, refunded = 0, 0, Counter[str](), Counter[str]()
+        for row in rows:
+            sales += row.kind == SALE
+            energy_wh += row.energy_wh
+            revenue[row.currency] += row.amount
+            refunded[row.currency] -= min(0, row.amount)
+        return cls(sales, energy_wh, revenue, refunded)
