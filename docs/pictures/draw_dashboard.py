@@ -10,6 +10,8 @@ from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.replaying import ReplayViewer
 from tangleway.runtime import SystemClock
+from tests.support.patience import until
+from tests.unit.tangleway.dashboard.still_site import settled_picture
 
 SIZE = (120, 35)
 """Size of the terminal: columns and rows."""
@@ -46,10 +48,11 @@ def draw(folder: Path) -> None:
     asyncio.run(draw_screen(DashboardApp(viewer, start="map"), title="tangleway dashboard"))
 
 
-async def draw_screen(app: DashboardApp, *, title: str, name: str = "") -> None:
+async def draw_screen(
+    app: DashboardApp, *, title: str, name: str = "", has_sales: bool = False
+) -> None:
     """Write `dashboard_<name>.svg`, by default with the name of the screen."""
     async with app.run_test(size=SIZE) as pilot:
-        await pilot.pause()
-        app.update_content()
-        await pilot.pause()
+        await until(lambda: app.viewer.shown.booked or not has_sales, "the journal's sales")
+        await settled_picture(pilot)
         save_svg(f"dashboard_{name or app.pane.NAME}.svg", app.export_screenshot(title=title))

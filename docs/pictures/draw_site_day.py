@@ -9,6 +9,9 @@ from pathlib import Path
 from charger_agent.staff import SiteHistory, SiteView
 from docs.pictures.draw_dashboard import draw_screen
 from ledger_core import TOKEN, RefusedError, using_currency
+from tangleway.accounting.sales_files import SalesFiles
+from tangleway.accounting.sales_list import SalesList
+from tangleway.records.listed_sales import ListedSale
 from tests.ordinary.nights.plan import Night, Outage, Stay
 from tests.ordinary.nights.staffed_garage import StaffedGarage, watch
 from tests.unit.tangleway.dashboard.still_site import site_app
@@ -63,13 +66,14 @@ def draw(_: Path) -> None:
     """Write `dashboard_site.svg`."""
     os.environ["TZ"] = "UTC"
     time.tzset()
-    view, history = simulate()
     with using_currency(EURO):
-        asyncio.run(draw_screen(site_app(view, history), title="tangleway dashboard", name="site"))
+        view, history, sales = simulate()
+        app = site_app(view, history, sales=sales)
+        asyncio.run(draw_screen(app, title="tangleway dashboard", name="site", has_sales=True))
 
 
-def simulate() -> tuple[SiteView, SiteHistory]:
-    """Return what the site answers at the end of the day."""
+def simulate() -> tuple[SiteView, SiteHistory, list[ListedSale]]:
+    """Return what the site answers at the end of the day, and the sales in its journal."""
     loads_w = [1_000 * each for each in BUILDING_KW[FIRST_H:] + BUILDING_KW[:FIRST_H]]
     orders = [{"at_s": 20 * 3_600, "limit_w": 10_000}, {"at_s": 22.9 * 3_600}]
     return watch(
@@ -84,7 +88,7 @@ def simulate() -> tuple[SiteView, SiteHistory]:
     )
 
 
-async def _last_hour(garage: StaffedGarage) -> tuple[SiteView, SiteHistory]:
+async def _last_hour(garage: StaffedGarage) -> tuple[SiteView, SiteHistory, list[ListedSale]]:
     members = garage.site.folder / "members.csv"
     head, *rows = dict.fromkeys(members.read_text().splitlines())
     at_limit = "Flat 12,04AA0012" + "," * head.count(",") + "0"
@@ -99,4 +103,6 @@ async def _last_hour(garage: StaffedGarage) -> tuple[SiteView, SiteHistory]:
     with suppress(RefusedError):
         await garage.buy("empty-card", 7)
     await garage.until(NOW_H)
-    return await garage.ask(), await garage.ask("history", SiteHistory)
+    files = SalesFiles(garage.site.folder / "staff.db", garage.site.folder / "no receipts")
+    sales = SalesList([files], books=[]).read(None, None).rows
+    return await garage.ask(), await garage.ask("history", SiteHistory), sales

@@ -1,8 +1,8 @@
 """Keeps the totals of a run for its dashboards, from the same journals as its summary."""
 
 import time
-from collections import Counter
-from collections.abc import Iterable
+from collections import Counter, deque
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -16,8 +16,12 @@ from scenarios.run.cast import Cast
 from scenarios.schema.roster import Agent
 from tangleway.buying import trip_account_group
 from tangleway.dashboard import RunTotals
-from tangleway.negotiation import DialogueState, Role, Service
+from tangleway.dashboard.observed import RunSale
+from tangleway.negotiation import DialogueState, Role, Service, unearned
+from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime import Entry
+from tangleway.runtime.discovery.telemetry import public_id
+from tangleway.runtime.journal.journal import is_sale
 
 COMMIT_NS = 3_000_000_000
 """How long a journal is still read after its files have changed. [ns]"""
@@ -40,6 +44,7 @@ class RunTally:
         self._trips: Counter[str] = Counter()
         """By car: for how many of its trips the accounts are known."""
         self._sales: dict[str, _Sale] = {}
+        self._ended: deque[RunSale] = deque()
         self._changed_us: dict[str, int] = {}
         self._reported = RunTotals(at_us=0, purchases=0, amount=0)
         self._versions: dict[Path, list[int]] = {}
@@ -64,12 +69,20 @@ class RunTally:
     def add(self, seller: Agent, entries: Iterable[Entry]) -> None:
         """Add or replace the sales among the entries of a seller's journal."""
         for entry in (each for each in entries if each.role == Role.SELLER):
-            is_charge = entry.service == Service.CHARGE
-            earned = DialogueState.decode(entry.snapshot).fed_amount if is_charge else 0
+            state = DialogueState.decode(entry.snapshot)
+            earned = state.fed_amount if entry.service == Service.CHARGE else 0
             if entry.paid or earned:
                 buyer = self._buyer(entry.partner)
                 self._sales[entry.dialogue] = _Sale(buyer, seller.name, entry.paid, earned)
+            is_new = self._changed_us.get(entry.dialogue) != entry.changed_at_us
+            if is_new and entry.ended and is_sale(entry):
+                self._ended.append(self._listed(seller, entry, state, earned=earned))
             self._changed_us[entry.dialogue] = entry.changed_at_us
+
+    def ended_sales(self, now_us: int) -> Iterator[RunSale]:
+        """Yield the sales that have ended since the last call."""
+        while self._ended:
+            yield replace(self._ended.popleft(), at_us=now_us)
 
     def add_result(self, sessions: Iterable[SessionRow]) -> None:
         """Add the sales in a run's result."""
@@ -102,6 +115,23 @@ class RunTally:
         }
         has_changed = changed or totals.purchases != before.purchases
         return replace(totals, agents=changed) if has_changed else None
+
+    def _listed(self, seller: Agent, entry: Entry, state: DialogueState, *, earned: int) -> RunSale:
+        copied = ("service", "state", "reason", "unit", "quantity", "billed", "paid")
+        return RunSale(
+            **{name: getattr(entry, name) for name in copied},
+            at_us=0,
+            dialogue=public_id(entry.dialogue),
+            receipt=entry.dialogue[:RECEIPT_NUMBER_DIGITS],
+            buyer=self._buyer(entry.partner),
+            seller=seller.name,
+            place=state.terms.place if state.terms else "",
+            unearned=unearned(state),
+            sold_wh=state.fed_wh,
+            earned=earned,
+            opened_us=entry.opened_at_us,
+            ended_us=entry.changed_at_us,
+        )
 
     def _buyer(self, key: str) -> str:
         """Return the name of an account's owner, also for the account of a private trip."""

@@ -39,6 +39,7 @@ class WatchEventLog:
         self._name = name
         self._is_open = True
         self._tally = RunTally(cast)
+        self._written_us: dict[str, int] = {}
 
     def begin(self) -> None:
         """Write the addresses of node and broker, and the first event, which lists all agents."""
@@ -57,16 +58,25 @@ class WatchEventLog:
         )
 
     async def update_totals(self) -> None:
-        """Read the sellers' journals, and write the totals if they have changed."""
+        """Read the sellers' journals, and write the new sales and totals."""
         await asyncio.to_thread(self._tally.read_journals)
+        self._write_sales(self._tally)
         if totals := self._tally.changes(_now_us()):
             self._write(totals)
 
     def write_final_totals(self, sessions: Iterable[SessionRow], balances: dict[str, int]) -> None:
-        """Write the totals of the run's result, and the balances by the agents' names."""
+        """Write the last sales, the totals of the result, and the balances by the agents' names."""
         tally = RunTally(self._cast)  # A cancelled thread may still add to the other one.
+        tally.read_journals()
+        self._write_sales(tally)
         tally.add_result(sessions)
         self._write(replace(tally.totals(_now_us()), balances=balances))
+
+    def _write_sales(self, tally: RunTally) -> None:
+        for sale in tally.ended_sales(_now_us()):
+            if self._written_us.get(sale.dialogue) != sale.ended_us:
+                self._written_us[sale.dialogue] = sale.ended_us
+                self._write(sale)
 
     def take(self, happening: RunEvent) -> None:
         """Write an event, unless viewers receive it from another source."""

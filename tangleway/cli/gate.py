@@ -147,7 +147,7 @@ def refund(
     order: dict[str, Any] = {"verb": "refund", "who": who, "reason": _reason_or_ask(reason)}
     if amount is not None:
         adopt_currency(
-            settings_currency(config) or _sites_currency(_send(config, {"verb": "show"}))
+            settings_currency(config) or _sites_currency(send_order(config, {"verb": "show"}))
         )
         order["amount"] = currency_in_use().parse(amount)
     return _send_and_print(config, order, json=json)
@@ -156,7 +156,7 @@ def refund(
 @verbs.command(epilog="Example: tangleway gate show --config parking.toml")
 def show(config: Config, *, json: Json = False) -> int:
     """Show the site's status, the cars inside, and tolls that are not collected yet."""
-    reply = _send(config, {"verb": "show"})
+    reply = send_order(config, {"verb": "show"})
     if json:
         say_json(reply.facts)
     else:
@@ -211,7 +211,7 @@ def _sites_currency(status: Reply) -> Currency:
 
 def _send_and_print(config: Path, fields: dict[str, Any], *, json: bool) -> int:
     """Send a command to the site, and print the result."""
-    reply = _send(config, fields)
+    reply = send_order(config, fields)
     if reply.exit_code:
         remark(f"tangleway: {reply.text}")
     elif json:
@@ -221,7 +221,7 @@ def _send_and_print(config: Path, fields: dict[str, Any], *, json: bool) -> int:
     return reply.exit_code
 
 
-def _send(config: Path, fields: dict[str, Any]) -> Reply:
+def send_order(config: Path, fields: dict[str, Any]) -> Reply:
     """Send a command to the site, and return its answer.
 
     Raises:

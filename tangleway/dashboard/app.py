@@ -21,6 +21,7 @@ from tangleway.dashboard.crash import crash_words
 from tangleway.dashboard.drawing.bar import SiteBar
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.spans import PageLink
+from tangleway.dashboard.model.amounts import hide_tokens
 from tangleway.dashboard.screens.agents import AgentsPane
 from tangleway.dashboard.screens.find import FindLine
 from tangleway.dashboard.screens.frame import Frame
@@ -41,6 +42,7 @@ from tangleway.dashboard.widgets.key_line import KeyLine
 from tangleway.dashboard.widgets.live_table import LiveTable
 
 if TYPE_CHECKING:
+    from tangleway.dashboard.past_sales import JournalSales
     from tangleway.dashboard.site_link import SiteLink
 
 OUTLETS = "outlets"
@@ -90,6 +92,7 @@ class DashboardApp(ViewApp):
         state: The folder for exports and crash reports; None writes none.
         newer: Returns a viewer for a newer run to show instead, or None.
         site: A charging site, which adds the outlets screen; a named one also has its own overview.
+        past: The owner's journals, from which the sessions screen lists finished sales.
         on_call: Whether there is a screen of alerts.
         forget: Removes a silent seller from the town, for that screen.
 
@@ -131,13 +134,14 @@ class DashboardApp(ViewApp):
         state: Path | None = None,
         newer: Callable[[], Viewer | None] | None = None,
         site: "SiteLink | None" = None,
+        past: "JournalSales | None" = None,
         on_call: bool = False,
         forget: Callable[[str], str] | None = None,
     ) -> None:
         exports = None if state is None else state / EXPORTS
         super().__init__(viewer, exports=exports, newer=newer)
         self.signs = Signs(has_colour=not self.no_color, ascii=ascii)
-        self._site = site
+        self._site, self._past = site, past
         self._forget = forget
         optional = {OUTLETS: site is not None, ALERTS: on_call or start == ALERTS}
         self._tabs = [name for name in SCREENS if optional.get(name, True)]
@@ -164,8 +168,16 @@ class DashboardApp(ViewApp):
             else:
                 from tangleway.dashboard.screens.site_overview import SiteOverviewPane
 
-                yield SiteOverviewPane(self, self._only_site)
-            yield from (pane(self) for pane in PANES if pane is not OverviewPane)
+                yield SiteOverviewPane(self, self._only_site, self._past)
+            yield from (pane(self) for pane in PANES if pane not in {OverviewPane, SessionsPane})
+            if self._past is None:
+                yield SessionsPane(self)
+            else:
+                from tangleway.dashboard.screens.booked_sessions import BookedSessionsPane
+                from tangleway.dashboard.screens.sale_page import SalePagePane
+
+                yield BookedSessionsPane(self, self._past)
+                yield SalePagePane(self, self._past)
             yield PagePane(self)
             if ALERTS in self._tabs:
                 from tangleway.dashboard.screens.alerts import AlertsPane
@@ -183,10 +195,18 @@ class DashboardApp(ViewApp):
     def on_mount(self) -> None:
         """Start the updates."""
         self.theme = self._wanted_theme
+        hide_tokens(not self.viewer.shown.knows_currency)
         self.set_interval(1 / UPDATES_PER_S, self.update_content)
         self.action_go(self._first_screen)
         if self._site is not None:
             self.run_worker(self._site.keep_updating(lambda: self.viewer), group="site")
+        if self._past is not None:
+            updating = self._past.keep_updating(lambda: self.viewer, self._show_new_sales)
+            self.run_worker(updating, group="sales")
+
+    async def on_unmount(self) -> None:
+        """Let other output of this process name its tokens again."""
+        hide_tokens(False)
 
     @property
     def pane(self) -> Pane:
@@ -198,6 +218,7 @@ class DashboardApp(ViewApp):
         """Advance the model's time, and update the visible parts."""
         if self.is_running:  # the clock continues while the screens are removed
             self.viewer.tick()
+            hide_tokens(not self.viewer.shown.knows_currency)
             # Some parts are already gone when the terminal closes.
             with contextlib.suppress(NoMatches):
                 self._update_frame()
@@ -306,9 +327,8 @@ class DashboardApp(ViewApp):
 
     def action_help(self) -> None:
         """Show help on all keys and symbols."""
-        self.push_screen(
-            HelpScreen(self.signs, has_site=self._site is not None, has_alerts=ALERTS in self._tabs)
-        )
+        has = {"has_site": self._site is not None, "has_sales": self._past is not None}
+        self.push_screen(HelpScreen(self.signs, has_alerts=ALERTS in self._tabs, **has))
 
     async def action_quit(self) -> None:
         """Close the dashboard; the run continues."""
@@ -317,6 +337,11 @@ class DashboardApp(ViewApp):
     def get_system_commands(self, screen: Screen[Any]) -> Iterable[SystemCommand]:
         """Return the commands of the palette."""
         return _palette_commands(self, self._tabs)
+
+    def _show_new_sales(self) -> None:
+        with contextlib.suppress(NoMatches):  # The terminal is closing.
+            if self.is_running:
+                self.update_view()
 
     def _listed_keys(self) -> dict[str, str]:
         with contextlib.suppress(NoMatches):  # The screens are still being added, or are gone.

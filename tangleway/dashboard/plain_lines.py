@@ -21,6 +21,7 @@ from tangleway.dashboard.observed import (
     ReportRead,
     RunBegan,
     RunEnded,
+    RunSale,
     RunTotals,
     RunWarning,
     SourceBeat,
@@ -52,6 +53,8 @@ def subject_of(observation: Observation) -> str:
     match observation:
         case AdvertSeen() | AgentStateSeen() | AgentNews() | ReportRead() | RunWarning():
             return observation.agent
+        case RunSale():
+            return observation.seller
         case ProcessChanged():
             return observation.name
         case AlarmRaised():
@@ -82,6 +85,8 @@ def _describe(observation: Observation, model: Model) -> str:
             return f"this viewer has not run for {stalled_s:.0f} s"
         case RunTotals():
             return f"run: {count(observation.purchases, 'purchase')}, {money(observation.amount)}"
+        case RunSale(buyer=buyer, seller=seller):
+            return f"sale {observation.receipt}: {buyer} paid {money(observation.paid)} to {seller}"
         case RunWarning():
             return f"warning: {observation.agent}: {observation.about}: {observation.text}"
         case RunBegan():

@@ -22,7 +22,7 @@ from charger_agent.staff import (
     SiteView,
     ask_site,
 )
-from ledger_core import TanglewayError
+from ledger_core import Currency, TanglewayError, use_currency
 from tangleway.dashboard.model import Model, ShownAgent, ShownSession, SourceState
 from tangleway.dashboard.model.numbers import whole
 from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
@@ -95,6 +95,8 @@ class SiteLink:
             self._stored_events = await self._read_events()
             return
 
+        if view.currency:  # The node may answer much later.
+            use_currency(Currency.announced(view.currency))
         if abs(view.as_of_us - self._history_asked_us) >= HISTORY_INTERVAL_US:
             self._history_asked_us = view.as_of_us
             reply = await self.send("history")

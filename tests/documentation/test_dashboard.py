@@ -9,10 +9,12 @@ from textual.keys import key_to_character
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.run_window import RunWindowApp
 from tangleway.dashboard.screens.alerts import AlertsPane
-from tangleway.dashboard.screens.help import KEYS, SITE_KEYS
+from tangleway.dashboard.screens.booked_sessions import BookedSessionsPane
+from tangleway.dashboard.screens.help import KEYS, SALES_KEYS, SITE_KEYS
 from tangleway.dashboard.screens.outlets import OutletsPane
 from tangleway.dashboard.screens.overview import OverviewPane
 from tangleway.dashboard.screens.page import PagePane
+from tangleway.dashboard.screens.sale_page import SalePagePane
 from tangleway.dashboard.screens.sessions import SessionsPane
 from tangleway.dashboard.screens.site_keys import SitePane
 from tangleway.dashboard.screens.tangle import TanglePane
@@ -23,11 +25,13 @@ from tangleway.dashboard.widgets.linked_text import LinkedText
 from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.tangle_view import TangleView
 
-ALL_KEYS = (*KEYS, *SITE_KEYS.values())
+ALL_KEYS = (*KEYS, *SITE_KEYS.values(), SALES_KEYS)
 
 WITH_KEYS = (
     AlertsPane,
     AlertList,
+    BookedSessionsPane,
+    SalePagePane,
     OutletsPane,
     OverviewPane,
     SessionsPane,

@@ -7,6 +7,7 @@ from pathlib import Path
 from ledger_core import InputError
 from tangleway.buying import read_card
 from tangleway.cli.files.own_sales import own_sellers
+from tangleway.cli.files.site_folder import is_site_folder, site_folder
 from tangleway.cli.site.layout import SiteLayout, whole_site
 from tangleway.cli.watching.own_reports import car_files
 from tangleway.cli.watching.watched_site import is_town
@@ -28,7 +29,9 @@ def owner_of(paths: Sequence[Path]) -> Owner | None:
     )
 
     hidden = set[str]()
-    if any(each.pricing for each in files):  # A car's owner wants to see the sellers.
+    if has_tariffs := any(
+        each.pricing for each in files
+    ):  # A car's owner wants to see the sellers.
         hidden |= set(SELLERS) | ({"kiosk"} if sites or has_joined else set())
         hidden |= {"vehicle"} if has_joined else set()  # Most cars of a town buy elsewhere.
     return Owner(
@@ -37,7 +40,16 @@ def owner_of(paths: Sequence[Path]) -> Owner | None:
         kiosks=tuple(name for site in sites for name in _kiosk_names(site)),
         cars=cars,
         has_town=any(map(is_town, paths)),
+        has_tariffs=has_tariffs,
+        has_own_ledger=len(paths) == 1 and _has_own_ledger(paths[0]),
     )
+
+
+def _has_own_ledger(path: Path) -> bool:
+    """Return whether a site is watched at a ledger that it runs for itself."""
+    if (site := whole_site(path)) is not None:
+        return (site.kept_ledger or site).has_own_ledger
+    return is_site_folder(path) if path.is_dir() else site_folder(path) is not None
 
 
 def _kiosk_names(site: SiteLayout) -> Iterator[str]:

@@ -134,9 +134,12 @@ def _money_lines(model: Model, agent: ShownAgent) -> Iterator[Line]:
     yield row("payments", Span(f"{seen or 'none'} {scope}"))
 
     if agent.sold is not None and model.run.totals is None:
-        count = f" in {agent.sales_today} sale{'' if agent.sales_today == 1 else 's'}"
-        week = f", this week {money_in_sentence(agent.sold_week)}"
-        yield row("earned", Span(f"{money_in_sentence(agent.sold_today)} today{count}{week}"))
+        earned = model.earnings_of(agent)
+        count = f" in {earned.sales_today} sale{'' if earned.sales_today == 1 else 's'}"
+        week = f", this week {money_in_sentence(earned.sold_week)}"
+        gross = ", before refunds" if earned.refunded_week else ""
+        today = money_in_sentence(earned.sold_today)
+        yield row("earned", Span(f"{today} today{count}{week}{gross}"))
     if agent.key:
         yield row("account", Span(agent.key, Tone.DIM))
 

@@ -35,8 +35,10 @@ def earned_by(model: Model, agent: ShownAgent) -> AgentSum:
     """Return what an agent has earned: in the whole run, or else today."""
     if model.run.totals is not None:
         return AgentSum(agent.earned, is_complete=True)
-    if agent.sold is not None and not model.run.began_us:
-        return AgentSum(agent.sold_today, is_complete=agent.reports_sales(model.now_us))
+    is_booked = agent.topic_name in model.booked_earnings
+    if is_booked or (agent.sold is not None and not model.run.began_us):
+        is_complete = is_booked or agent.reports_sales(model.now_us)
+        return AgentSum(model.earnings_of(agent).sold_today, is_complete=is_complete)
     return AgentSum(agent.earned, is_complete=False)
 
 
@@ -44,7 +46,5 @@ def sums_legend(model: Model) -> str:
     """Return what the columns of money count; empty in a run, whose totals are complete."""
     if model.run.totals is not None:
         return ""
-    today = "" if model.run.began_us else "earned: today   "
-    return (
-        f" {today}1.20{AT_LEAST} at least   ? unknown   (only payments {seen_since(model)} count)"
-    )
+    today = "" if model.run.began_us else "earned: today, before refunds   "
+    return f" {today}{AT_LEAST} only payments {seen_since(model)}   ? unknown"

@@ -5,12 +5,19 @@ from collections.abc import Iterator
 from tangleway.dashboard.drawing.bar import seen_since
 from tangleway.dashboard.drawing.bars import bars
 from tangleway.dashboard.drawing.signs import CHECKED, WRONG, Signs
-from tangleway.dashboard.drawing.spans import Line, Span, Tone, fit
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, fit, width
 from tangleway.dashboard.drawing.words import age, rate
 from tangleway.dashboard.model import Model, money_in_sentence, tokens
 
+WITHOUT_VALIDATORS = "No validators: a payment counts once the node has accepted it."
+
+OWN_SUPPLY = "The supply is bookkeeping, not income: the kiosk's share pays drivers' bills."
+
 LABEL = 10
 """Width of a line's label. [characters]"""
+
+LINE_COLUMNS = 80
+"""The width that every terminal has. [characters]"""
 
 BARS = 60
 """Width of a chart. [characters]"""
@@ -34,7 +41,8 @@ def ledger_lines(model: Model, signs: Signs, *, window_s: int = BARS) -> list[Li
     if model.ledger.is_conserved is None:
         return [(Span(" no data from the ledger yet", Tone.DIM),)]
     return [
-        _supply_line(model, signs),
+        *_supply_lines(model, signs),
+        *own_supply_lines(model),
         *_node_lines(model),
         *_rate_lines(model, signs, window_s),
         _refusal_line(model),
@@ -42,14 +50,25 @@ def ledger_lines(model: Model, signs: Signs, *, window_s: int = BARS) -> list[Li
     ]
 
 
-def _supply_line(model: Model, signs: Signs) -> Line:
-    """Return a line that says whether all tokens in accounts and on hold add up to the supply."""
+def own_supply_lines(model: Model) -> list[Line]:
+    """Return why a site's own ledger has such large sums; nothing for any other ledger."""
+    if model.owner is None or not model.owner.has_own_ledger:
+        return []
+    text = OWN_SUPPLY if model.owner.kiosks else OWN_SUPPLY.partition(":")[0] + "."
+    return [(Span(f" {text}", Tone.DIM),)]
+
+
+def _supply_lines(model: Model, signs: Signs) -> list[Line]:
+    """Return whether all tokens in accounts and on hold add up to the supply."""
     ledger = model.ledger
     sign = CHECKED if ledger.is_conserved else WRONG
     word = "conserved" if ledger.is_conserved else "NOT CONSERVED"
     parts = f"{tokens(ledger.balances)} in accounts + {tokens(ledger.holds)} on hold"
     verdict = Span(f"{signs.of(sign)} {word}", sign.tone)
-    return (_label("supply"), verdict, Span(f"   {money_in_sentence(ledger.supply)} = {parts}"))
+    total = (_label("supply"), verdict, Span(f"   {money_in_sentence(ledger.supply)}"))
+    if width(line := (*total, Span(f" = {parts}"))) <= LINE_COLUMNS:
+        return [line]
+    return [total, (_label(""), Span(f"= {parts}"))]
 
 
 def _node_lines(model: Model) -> Iterator[Line]:
@@ -99,7 +118,7 @@ def _validator_lines(model: Model, signs: Signs) -> Iterator[Line]:
     """Yield the quorum, and the progress of each validator."""
     ledger = model.ledger
     if not ledger.quorum:
-        yield (_label("quorum"), Span(" no validators: the node alone makes payments final"))
+        yield (_label("quorum"), Span(WITHOUT_VALIDATORS))
         return
     known = f" of {len(ledger.validators)}" if ledger.validators else ""
     yield (_label("quorum"), Span(f"{ledger.quorum}{known} validators must sign"))

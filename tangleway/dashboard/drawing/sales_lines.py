@@ -33,7 +33,7 @@ def sales_lines(model: Model, signs: Signs, *, columns: int = 120) -> list[Line]
             Span(f" earned in {count} sale{'' if count == 1 else 's'}, fee 0"),
             Span(f"      this week {money(week)}"),
         ),
-        *(_seller_line(each, columns) for each in islice(sellers, SELLERS_SHOWN)),
+        *(_seller_line(model, each, columns) for each in islice(sellers, SELLERS_SHOWN)),
     ]
     if unreported := unreported_sellers(model):
         lines.insert(1, row("partial", Span(unreported_text(unreported), Tone.WARN)))
@@ -51,12 +51,12 @@ def unreported_text(sellers: Sequence[str]) -> str:
     return f"no current figures from {sellers[0]}{more}"
 
 
-def _seller_line(seller: ShownAgent, columns: int) -> Line:
+def _seller_line(model: Model, seller: ShownAgent, columns: int) -> Line:
     """Return a line with a seller's name, its state, and what each place has earned today."""
     start = (
         Span(" "),
         Span(fit(seller.name, NAME), Tone.PLAIN, PageLink("agent", seller.name)),
-        Span(f"{tokens(seller.sold_today):>9}  ", Tone.STRONG),
+        Span(f"{tokens(model.earnings_of(seller).sold_today):>9}  ", Tone.STRONG),
         Span(f"now {activity_of(seller).text}   "),
     )
     room = columns - sum(len(each.text) for each in start)

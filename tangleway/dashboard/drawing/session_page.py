@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from itertools import chain
 
-from ledger_core import currency_in_use
 from tangleway.basics.staff_text import staff_text
 from tangleway.dashboard.drawing.messages import entry, messages_in
 from tangleway.dashboard.drawing.page import Look, row, tabs, wanted
@@ -22,6 +21,7 @@ from tangleway.dashboard.model import (
     stage,
     tokens,
 )
+from tangleway.dashboard.model.amounts import money_unit
 from tangleway.dashboard.model.choices import why_not
 from tangleway.dashboard.model.purchase_steps import price_words, selling_words
 from tangleway.negotiation import describe
@@ -86,7 +86,7 @@ def _outcome_lines(model: Model, session: ShownSession, look: Look) -> Iterator[
         countered = f" after {session.counters} {noun}" if session.counters else ""
         yield row(
             "price",
-            Span(price_words(session, currency=currency_in_use().unit), Tone.STRONG),
+            Span(price_words(session, currency=money_unit()), Tone.STRONG),
             Span(countered),
         )
 

@@ -24,6 +24,9 @@ def sessions_title(model: Model) -> Line:
         sums.insert(0, Span("partial: ", Tone.WARN))
         sums.append(Span(f" ({unreported_text(total.unreported)})", Tone.WARN))
 
+    if unearned := model.run.totals and sum(it.unearned for it in model.sessions.values()):
+        sums.append(Span(f" ({money(unearned)} of it returned)", Tone.DIM))
+
     agreed = [it for it in model.sessions.values() if not it.is_quote and it.state != UNKNOWN]
     sold = sum(1 + bool(it.earned) for it in agreed if it.ended and (it.paid or it.quantity))
     counts = {
@@ -35,7 +38,8 @@ def sessions_title(model: Model) -> Line:
     if selling := [each for each in agreed if each.sold_wh or each.selling_w]:
         seen.append(Span(_cars_sales(selling), Tone.OK))
 
-    start = ", " if total.is_seen_only else f"; {seen_since(model)}: "
+    is_whole = total.is_seen_only or (model.run.totals is not None and not counts["listed"])
+    start = ", " if is_whole else f"; {seen_since(model)}: "
     for index, span in enumerate(seen):
         sums += Span(", " if index else start, Tone.DIM), span
     return tuple(sums)

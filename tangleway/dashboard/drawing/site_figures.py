@@ -1,21 +1,24 @@
 """The figures of a site's overview: power, price, today's sales, and the outlets by state."""
 
+import datetime as dt
 from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
 
 from charger_agent.staff import QUARTER_US, SiteHistory, SiteView, kw_text, kwh_text
-from ledger_core import currency_in_use
 from ledger_core.units import W_PER_KW, WH_PER_KWH
 from tangleway.dashboard.drawing.bar import MINUTES, clock
-from tangleway.dashboard.drawing.bars import draw_bar, gauge
-from tangleway.dashboard.drawing.canvas import Canvas
+from tangleway.dashboard.drawing.bars import gauge
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.site_charts import BUILDING, CARS, EXPORT, LIMIT_NAMES
 from tangleway.dashboard.drawing.site_day import present_column
 from tangleway.dashboard.drawing.site_lines import COUNTED, TONES
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, justified, width
-from tangleway.dashboard.model import count, money, price, tokens
+from tangleway.dashboard.model import Model, ShownSession, count, money, price, tokens
+from tangleway.dashboard.model.amounts import money_unit
 
-LABEL_COLUMNS, DAY_COLUMNS = 8, 4
+LABEL_COLUMNS = 8
+
+CAR_PARK = "car_park"
 
 WHOLE_KWH_FROM_WH = 100_000
 
@@ -80,7 +83,7 @@ def now_lines(view: SiteView, signs: Signs, *, columns: int) -> list[Line]:
 def price_title(view: SiteView) -> Line:
     if view.kwh_price is None:
         return ()
-    unit = currency_in_use().unit
+    unit = money_unit()
     return Span(f"Price {price(view.kwh_price)}", Tone.STRONG), Span(f" {unit}/kWh")
 
 
@@ -95,13 +98,15 @@ def lowest_price(history: SiteHistory) -> Line:
     return Span("lowest ahead ", Tone.DIM), Span(price(prices[ahead])), Span(when, Tone.DIM)
 
 
-def today_lines(view: SiteView, history: SiteHistory | None, *, columns: int) -> list[Line]:
+def today_lines(
+    view: SiteView, history: SiteHistory | None, running: Sequence[ShownSession], *, columns: int
+) -> list[Line]:
     """Return today's energy, revenue and success rate, as far as they are known."""
-    unit, running = currency_in_use().unit, [each for each in view.outlets if each.receipt]
     sales = "" if view.sales_today is None else count(view.sales_today, "sale")
+    pending, unit = sum(each.cost for each in running), money_unit()
     rows = [
         ("Revenue", tokens(view.sold_today), unit, sales),
-        ("Pending", tokens(sum(it.cost for it in running)), unit, count(len(running), "open sale")),
+        ("Pending", tokens(pending), unit, count(len(running), "open sale")),
     ]
     if history is not None:
         peak_w = history.peak_today_w if view.peak_w is None else view.peak_w
@@ -112,34 +117,62 @@ def today_lines(view: SiteView, history: SiteHistory | None, *, columns: int) ->
     return [justified(_figure(*row[:3]), (Span(row[3], Tone.DIM),), columns) for row in rows]
 
 
-def today_line(view: SiteView, history: SiteHistory | None) -> Line:
+def today_line(
+    view: SiteView, history: SiteHistory | None, running: Sequence[ShownSession]
+) -> Line:
     """Return today's figures in one line, for a small terminal."""
-    energy = f"{_kwh(history.energy_today_wh)} kWh  " if history else ""
-    line: Line = (Span(" Today ", Tone.DIM), Span(energy + money(view.sold_today), Tone.STRONG))
+    line: Line = (Span(" Today ", Tone.DIM), Span(money(view.sold_today), Tone.STRONG))
     if view.sales_today is not None:
         line += (Span(f" in {count(view.sales_today, 'sale')}"),)
+    if running:
+        line += (Span(f", {len(running)} open"),)
     if history is None:
-        return (*line, Span("  "), *power_title(view)) if view.outlets else ()
+        if view.outlets:
+            return *line, Span("  "), *power_title(view)
+        return () if view.sales_today is None else line
+    line += (Span(f"  {_kwh(history.energy_today_wh)} kWh", Tone.STRONG), Span(" metered"))
     if history.first_tries:
-        percent, started = _success(history)
+        percent, _ = _success(history)
+        started = f"{history.started_at_first_try} of {history.first_tries}"
         line += (Span(f"  {percent}%", Tone.STRONG), Span(f" success ({started})"))
     return line
 
 
-def revenue_chart(history: SiteHistory, signs: Signs) -> list[Line]:
-    """Return a bar for each day's revenue, in three lines."""
-    left, revenue = LABEL_COLUMNS + 1, history.revenue
-    canvas = Canvas(left + DAY_COLUMNS * len(revenue), 2, signs)
-    canvas.write((0, 1), "Revenue", Tone.DIM)
-    for index, (day, amount) in enumerate(revenue.items()):
-        height = 1.6 * amount / max(1, *revenue.values())  # It leaves a gap below the text.
-        for offset in range(DAY_COLUMNS - 1):
-            tone = Tone.OK if day == max(revenue) else Tone.SHADE
-            draw_bar(canvas, left + index * DAY_COLUMNS + offset, height, tone=tone)
+def car_parks(model: Model) -> Iterator[tuple[str, str, Span]]:
+    """Yield the number of parked cars, its noun, and the free bays of the owner's car park."""
+    for seller in model.owner.sellers if model.owner else ():
+        if seller.role != CAR_PARK:
+            continue
+        agent = next(filter(seller.is_shown_as, model.agents.values()), None)
+        if agent is None or not agent.reports_sales(model.now_us):
+            yield "?", "cars", Span("no current figures", Tone.WARN)
+            continue
+        free = agent.places - agent.places_taken - agent.places_out
+        noun = "car" if agent.places_taken == 1 else "cars"
+        yield str(agent.places_taken), noun, Span(f"{count(free, 'bay')} free", Tone.DIM)
+
+
+def car_park_lines(model: Model, *, columns: int) -> list[Line]:
+    """Return the figures of the owner's car park; nothing if there is none."""
     return [
-        *canvas.lines(),
-        (Span("by day".ljust(left) + " ".join(f"{it:%a}" for it in revenue), Tone.DIM),),
+        justified(_figure("Parked", cars, noun), (note,), columns)
+        for cars, noun, note in car_parks(model)
     ]
+
+
+def revenue_lines(revenue: Mapping[dt.date, int], signs: Signs, *, columns: int) -> list[Line]:
+    """Return the revenue of six days with a bar each, in two columns, the latest first."""
+    days, half = sorted(revenue, reverse=True), (columns - 2) // 2
+    sums = {day: tokens(revenue[day], group="") for day in days}
+    digits, top = max(map(len, sums.values())), max(1, *revenue.values())
+
+    def cell(day: dt.date) -> Line:
+        figure = (Span(f"{day:%a} ", Tone.DIM), Span(f"{sums[day]:>{digits}} "))
+        room = max(0, half - width(figure))
+        return *figure, *gauge(max(0, revenue[day]), top, columns=room, signs=signs, tone=Tone.OK)
+
+    pairs = zip(days[:3], days[3:], strict=True)
+    return [(*cell(left), Span("  "), *cell(right)) for left, right in pairs]
 
 
 def state_counts(view: SiteView, *, columns: int) -> Line:

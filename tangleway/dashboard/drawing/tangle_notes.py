@@ -1,6 +1,7 @@
 """The lines around the drawing of the Tangle: its legend, and the selected transaction."""
 
 from tangleway.dashboard.drawing.bar import seen_since
+from tangleway.dashboard.drawing.ledger_lines import WITHOUT_VALIDATORS, own_supply_lines
 from tangleway.dashboard.drawing.signs import STANDINGS, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.transaction_words import brief, checkpoint_of, followers, short
@@ -35,10 +36,11 @@ def legend(model: Model, signs: Signs) -> Line:
 
 def meaning(model: Model) -> list[Line]:
     """Return an explanation of the chart for first-time viewers, in three lines."""
+    how_to_select = " Select one with the arrow keys; Enter opens its page."
     return [
         (Span(" Each transaction refers to two earlier ones, so any change would be noticed."),),
         (Span(_finality_rule(model)),),
-        (Span(" Select one with the arrow keys; Enter opens its page.", Tone.DIM),),
+        *(own_supply_lines(model) or [(Span(how_to_select, Tone.DIM),)]),
     ]
 
 
@@ -48,7 +50,7 @@ def _finality_rule(model: Model) -> str:
     if not ledger.network:
         return " No data from the node yet."
     if not ledger.quorum:
-        return " Only the node signs here, so no payment is final."
+        return f" {WITHOUT_VALIDATORS}"
     final = "" if half_ms is None else f" (p50 {duration(round(half_ms * 1000))})"
     return f" It is final once {ledger.quorum} validators have checked and signed it{final}."
 

@@ -1,9 +1,9 @@
 """Formats numbers and ages for screens."""
 
-from ledger_core import currency_in_use
 from tangleway.dashboard.drawing.bar import shown_time
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.model import Model, ShownSession, price as in_tokens
+from tangleway.dashboard.model.amounts import money_unit
 from tangleway.dashboard.model.purchase_steps import SHORT_UNITS
 from tangleway.dashboard.model.sessions import BROKEN
 from tangleway.negotiation import describe
@@ -61,7 +61,7 @@ def price_cell(session: ShownSession) -> str:
 def price_unit(session: ShownSession) -> str:
     """Return the unit of a session's price, such as `€/kWh`."""
     per = describe(session.service).price_unit
-    return currency_in_use().unit + SHORT_UNITS.get(per, f" {per}".rstrip())
+    return money_unit() + SHORT_UNITS.get(per, f" {per}".rstrip())
 
 
 def rate(value: float | None) -> str:

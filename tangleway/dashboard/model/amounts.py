@@ -1,5 +1,7 @@
 """Formats amounts and quantities for people, using integers only."""
 
+from threading import Event
+
 from ledger_core import currency_in_use
 from tangleway.negotiation import count as count, quantity as quantity
 
@@ -12,6 +14,19 @@ DIGITS = 2
 
 SMALL_PRICE = TOKEN // 10
 """Lower prices, for example for a minute of parking, are shown with more decimals. [base units]"""
+
+_TOKENS_HIDDEN = Event()
+
+
+def hide_tokens(is_hidden: bool) -> None:
+    """Leave out the unit "tokens" while no source has said that the network has no currency."""
+    (_TOKENS_HIDDEN.set if is_hidden else _TOKENS_HIDDEN.clear)()
+
+
+def money_unit() -> str:
+    """Return the unit of sums, such as `€`; empty while it is unknown."""
+    currency = currency_in_use()
+    return currency.unit if currency or not _TOKENS_HIDDEN.is_set() else ""
 
 
 def tokens(amount: int, *, digits: int = DIGITS, group: str = " ") -> str:
@@ -33,7 +48,7 @@ def tokens(amount: int, *, digits: int = DIGITS, group: str = " ") -> str:
 
 def money(amount: int) -> str:
     """Return an amount with its unit, such as `12.40 tokens` or `12.40 €`. [base units]"""
-    return f"{tokens(amount)} {currency_in_use().unit}"
+    return f"{tokens(amount)} {money_unit()}".rstrip()
 
 
 def money_in_sentence(amount: int) -> str:

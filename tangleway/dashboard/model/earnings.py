@@ -1,6 +1,6 @@
 """What an owner's sellers have earned, by their own reports. Strangers may use the same broker."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Self
 
 import msgspec
@@ -33,6 +33,10 @@ class Owner(msgspec.Struct, frozen=True):
     """The names of the owner's real cars."""
     has_town: bool = False
     """Whether the owner has also named the whole town."""
+    has_tariffs: bool = False
+    """Whether one of the agents has prices, and so a journal with sales."""
+    has_own_ledger: bool = False
+    """Whether the ledger is that of a single site."""
 
     def sees(self, role: str, name: str) -> bool:
         """Return whether an agent on the broker belongs into the owner's view."""
@@ -75,8 +79,17 @@ class Earnings(msgspec.Struct, frozen=True, kw_only=True):
 
     @classmethod
     def of(cls, sellers: Sequence[ShownAgent]) -> Self:
+        """Return the sums that some sellers report."""
+        return cls._sums(sellers, names=tuple(each.name for each in sellers))
+
+    @classmethod
+    def added(cls, parts: Collection["Earnings"]) -> Self:
+        return cls._sums(parts, names=tuple(name for each in parts for name in each.sellers))
+
+    @classmethod
+    def _sums(cls, sellers: "Collection[ShownAgent | Earnings]", *, names: tuple[str, ...]) -> Self:
         return cls(
-            sellers=tuple(each.name for each in sellers),
+            sellers=names,
             sales_today=sum(each.sales_today for each in sellers),
             sold_today=sum(each.sold_today for each in sellers),
             sold_week=sum(each.sold_week for each in sellers),

@@ -111,7 +111,7 @@ def _seller_rows(model: Model) -> Iterator[RosterRow]:
                 is_known=is_present,
                 heard_us=agent.heard_us,
                 activity=_activity(agent) if is_present else "stopped" if agent.ended else "",
-                sold_today=None if agent.sold is None else agent.sold_today,
+                sold_today=None if agent.sold is None else model.earnings_of(agent).sold_today,
             )
 
 

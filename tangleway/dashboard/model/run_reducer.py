@@ -3,20 +3,25 @@
 from collections.abc import Callable
 from typing import Any
 
+import msgspec
+
+from tangleway.dashboard.model.agent_reducer import log_state
 from tangleway.dashboard.model.city import City
 from tangleway.dashboard.model.ledger import Validator
 from tangleway.dashboard.model.logbook import Level
 from tangleway.dashboard.model.model import Model
 from tangleway.dashboard.model.run import PROCESSES_KEPT, ShownProcess, ShownRun
+from tangleway.dashboard.model.sessions import new_session
 from tangleway.dashboard.observed import (
     ProcessChanged,
     RunBegan,
     RunEnded,
+    RunSale,
     RunTotals,
     RunWarning,
     StepBegan,
 )
-from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
+from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain, possible
 
 LEVELS = {"died": Level.ERROR, "struck": Level.WARN, "restarts": Level.WARN, "lies": Level.WARN}
 """Log level of the message about a process that gets one of these states; other states are not
@@ -111,6 +116,20 @@ def apply_totals(model: Model, totals: RunTotals) -> None:
             agent.record_balance(balance, totals.at_us)
 
 
+def apply_sale(model: Model, sale: RunSale) -> None:
+    """List a sale as its seller's journal has it, whatever telemetry has said or says later."""
+    known = model.sessions.get(sale.dialogue)
+    fields = possible(msgspec.structs.asdict(sale))
+    if (session := known or new_session(fields, fields["opened_us"])) is None:
+        return
+    was_running = known is not None and not known.ended
+    session.book(fields)
+    if known is None:
+        model.add_session(session)
+    if was_running:
+        log_state(model, session)
+
+
 def apply_warning(model: Model, warning: RunWarning) -> None:
     """Show a warning for the rest of the run."""
     agent, about = (plain(each, NAME_LENGTH_MAX) for each in (warning.agent, warning.about))
@@ -122,6 +141,8 @@ def apply_run_ended(model: Model, ended: RunEnded) -> None:
     model.run.ended_us, model.run.ok = ended.at_us, ended.ok
     model.run.end = plain(ended.text)
     model.run.step = "over"
+    for session in model.under_way() if ended.ok else ():
+        session.give_up()
     for source in model.sources.values():
         source.ended = True
     model.add_log_line("run", model.run.end, Level.INFO if ended.ok else Level.ERROR)
@@ -131,6 +152,7 @@ REDUCERS: dict[type, Callable[[Model, Any], None]] = {
     RunBegan: apply_run_started,
     StepBegan: apply_step,
     ProcessChanged: apply_process,
+    RunSale: apply_sale,
     RunTotals: apply_totals,
     RunWarning: apply_warning,
     RunEnded: apply_run_ended,

@@ -199,6 +199,8 @@ class ShownSession(msgspec.Struct, kw_only=True):
     """When the viewer first received telemetry about the session. [µs]"""
     since_us: int = 0
     """When the viewer received the session's current state. [µs]"""
+    is_booked: bool = False
+    """Whether its state and its figures are those of the seller's journal."""
     is_doubted: bool = False
     """Whether the log says that it is stuck or unpaid."""
     heard_us: int = 0
@@ -291,7 +293,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
         self.receipt = plain(fields.get("receipt"), NAME_LENGTH_MAX) or self.receipt
         self.unit = plain(fields.get("unit"), NAME_LENGTH_MAX) or self.unit
 
-        for name in TOTALS:
+        for name in ADDED_TO_JOURNAL if self.is_booked else TOTALS:
             setattr(self, name, max(getattr(self, name), whole(fields.get(name))))
         self.slice_amount = max(self.slice_amount, whole(fields.get("slice")))
         self.is_final = self.is_final or fields.get("final") is True
@@ -306,6 +308,17 @@ class ShownSession(msgspec.Struct, kw_only=True):
         self.state, self.since_us, self.ended = state, at_us, fields.get("ended") is True
         self.reason = plain(fields.get("reason"), LINE_LENGTH_MAX) or self.reason
         return True
+
+    def book(self, fields: Mapping[str, Any]) -> None:
+        """End the session with the fields of a `RunSale`."""
+        if not self.ended or self.state == UNKNOWN:
+            self.since_us = fields["ended_us"]
+        for name in ("receipt", "service", "buyer", "seller", "place", "state", "unit"):
+            setattr(self, name, plain(fields[name], NAME_LENGTH_MAX))
+        for name in set(TOTALS) - ADDED_TO_JOURNAL:
+            setattr(self, name, whole(fields[name]))
+        self.reason = plain(fields["reason"], LINE_LENGTH_MAX)
+        self.ended = self.is_booked = True
 
     def give_up(self) -> None:
         """Stop waiting for the session's end, whose message was lost."""
@@ -372,6 +385,9 @@ TOTALS = (
     *("sold_wh", "lost_wh", "earned"),
 )
 """The fields of a session's telemetry that only grow."""
+
+ADDED_TO_JOURNAL = frozenset({"metered", "vouched", "counters", "lost_wh"})
+"""Those of them that a `RunSale` lacks."""
 
 NUMBER_DIGITS = 12
 """The length of a receipt's number. [characters]"""

@@ -32,11 +32,13 @@ def sales_total(model: Model) -> SalesTotal:
         return SalesTotal(*model.run.totals)
 
     by_seller = {
-        each.name: (each.sales_today, each.sold_today - each.refunded_today)
-        for each in model.own_sellers()
+        name: (each.sales_today, each.sold_today - each.refunded_today)
+        for name, each in model.earnings_by_seller().items()
     }
     unreported = unreported_sellers(model)
-    if (site := model.site_sales) and model.now_us - site.at_us < SITE_ANSWER_VALID_US:
+    site = model.site_sales
+    is_current = site is not None and model.now_us - site.at_us < SITE_ANSWER_VALID_US
+    if site and is_current and site.name not in model.booked_earnings:
         by_seller[site.name] = site.sales, site.amount
         unreported = tuple(name for name in unreported if name != site.name)
 
@@ -58,4 +60,4 @@ def unreported_sellers(model: Model) -> tuple[str, ...]:
         sellers = [each for each in agents if owner.has(each)]
         unseen = [each.name for each in owner.sellers if not any(map(each.is_shown_as, sellers))]
     silent = [each.name for each in sellers if not each.reports_sales(model.now_us)]
-    return tuple(sorted(silent + unseen))
+    return tuple(sorted(set(silent + unseen) - model.booked_earnings.keys()))

@@ -13,6 +13,9 @@ from tangleway.basics.visible_text import visible
 TEXT_LENGTH_MAX = 200
 """Maximum length of a reason or an amount. [characters]"""
 
+OUTCOME_SHOWN_S = 12.0
+"""How long a command's outcome stays on the screen; the seller's journal keeps it. [s]"""
+
 
 class ConfirmScreen(ModalScreen[dict[str, str] | None]):
     """A question whose result is the typed fields of the command; None if it is cancelled.
@@ -45,7 +48,8 @@ class ConfirmScreen(ModalScreen[dict[str, str] | None]):
             yield Static(self._details, id="details", markup=False)
             for name, hint in self._fields.items():
                 yield Input(placeholder=hint, id=name, max_length=TEXT_LENGTH_MAX, compact=True)
-            yield Static("Enter confirms, Esc cancels", id="hint")
+            steps = "goes on to the reason, then " if "amount" in self._fields else ""
+            yield Static(f"Enter {steps}confirms, Esc cancels", id="hint")
 
     def action_confirm(self) -> None:
         """Confirm a question that has no fields."""
@@ -59,6 +63,5 @@ class ConfirmScreen(ModalScreen[dict[str, str] | None]):
         if values["reason"]:
             self.dismiss(values)
             return
-        if event.input.id == "reason":
-            self.query_one("#hint", Static).update("Type a reason first; Esc cancels")
-        self.query_one("#reason").focus()
+        self.query_one("#hint", Static).update("Type a reason first; Esc cancels")
+        self.set_focus(self.query_one("#reason"))

@@ -20,7 +20,7 @@ class FindLine(Input):
             return
         self.value = wanted
         self.add_class("on")
-        self.focus()
+        self.screen.set_focus(self)  # At once, because the next keys may be waiting.
 
     def forget(self) -> bool:
         """Clear the filter; return whether there was one."""

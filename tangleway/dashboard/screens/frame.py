@@ -8,6 +8,7 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 
 from tangleway.dashboard.drawing.bar import banner, ending, filtering, status_bar, tab_at, tabs
+from tangleway.dashboard.drawing.city import VEHICLE
 from tangleway.dashboard.drawing.scenario_lines import scenario_bar
 from tangleway.dashboard.drawing.spans import Line
 from tangleway.dashboard.screens.pane import Dashboard
@@ -76,4 +77,6 @@ class Frame(Vertical):
         kiosks = model.owner.kiosks if model.owner else ()
         is_alone = dashboard.is_about_one_site and len(model.agents.keys() - kiosks) <= 1
         hidden = self._missing.union(SCREENS_OF_AGENTS if is_alone else ())
+        if dashboard.is_about_one_site and all(it.role != VEHICLE for it in model.agents.values()):
+            hidden.add("map")
         return tabs(self._names, dashboard.pane.tab, columns=dashboard.size.width, hidden=hidden)

@@ -38,6 +38,9 @@ SITE_KEYS = {
 }
 """The lines that a charging site's dashboard has instead of some of those."""
 
+SALES_KEYS = ("Sessions", "arrows browse  d day  w week  m month  t today  b refund  v quotes")
+"""The line of a dashboard that reads its owner's journals."""
+
 SELLERS_IN_A_LINE = 5
 
 
@@ -48,10 +51,18 @@ class HelpScreen(ModalScreen[None]):
         Binding("escape,question_mark,q,enter", "dismiss", "Close")
     ]
 
-    def __init__(self, signs: Signs, *, has_site: bool = False, has_alerts: bool = False) -> None:
+    def __init__(
+        self,
+        signs: Signs,
+        *,
+        has_site: bool = False,
+        has_alerts: bool = False,
+        has_sales: bool = False,
+    ) -> None:
         super().__init__()
-        self._has_site, self._has_alerts = has_site, has_alerts
-        self._signs = signs
+        self._lines = help_lines(
+            signs, has_site=has_site, has_alerts=has_alerts, has_sales=has_sales
+        )
 
     def compose(self) -> ComposeResult:
         """Create the widget."""
@@ -60,14 +71,16 @@ class HelpScreen(ModalScreen[None]):
     def on_mount(self) -> None:
         """Write the page."""
         page = self.query_one(Painted)
-        lines = help_lines(self._signs, has_site=self._has_site, has_alerts=self._has_alerts)
-        page.styles.height = len(lines) + 2
-        page.show(lines)
+        page.styles.height = len(self._lines) + 2
+        page.show(self._lines)
 
 
-def help_lines(signs: Signs, *, has_site: bool = False, has_alerts: bool = False) -> list[Line]:
+def help_lines(
+    signs: Signs, *, has_site: bool = False, has_alerts: bool = False, has_sales: bool = False
+) -> list[Line]:
     """Return the lines of the page."""
     keys = [SITE_KEYS.get(each[0], each) if has_site else each for each in KEYS]
+    keys = [SALES_KEYS if has_sales and each[0] == SALES_KEYS[0] else each for each in keys]
     if has_alerts:
         keys[0] = SITE_KEYS["Screens"]
     lines: list[Line] = [(Span(f"{name:9}", Tone.STRONG), Span(text)) for name, text in keys]

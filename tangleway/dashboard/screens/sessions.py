@@ -46,15 +46,10 @@ class SessionsPane(Pane):
 
     def __init__(self, dashboard: Dashboard) -> None:
         super().__init__(dashboard)
-        self._shows_quotes = self._has_selected = False
-        self._sessions = SortedTable[ShownSession](
-            session_columns(lambda: self.model),
-            lambda session: session.dialogue,
-            sort="time",
-            descending=True,
-            signs=self.signs,
-        )
-        self._list = LiveTable(self._sessions, self._listed, id="session-table")
+        self._shows_quotes = self.has_selected = False
+        self.sessions = self.new_table()
+        self._head = Painted(id="sale-head")
+        self._list = LiveTable(self.sessions, self._listed, id="session-table")
         self._sales = TitledFrame(dashboard, self._list, id="sale-list")
         self._diagram, self._offers, self._payment = (
             TitledFrame(dashboard, Painted(classes="values"), id=f"sale-{name}")
@@ -63,8 +58,18 @@ class SessionsPane(Pane):
         self._figures = Vertical(self._offers, self._payment, id="sale-figures")
         self._details = Horizontal(self._diagram, self._figures)
 
+    def new_table(self) -> SortedTable[ShownSession]:
+        return SortedTable(
+            session_columns(lambda: self.model),
+            lambda session: session.dialogue,
+            sort="time",
+            descending=True,
+            signs=self.signs,
+        )
+
     def compose(self) -> ComposeResult:
         """Create the widgets."""
+        yield self._head
         yield self._sales
         yield self._details
 
@@ -75,19 +80,21 @@ class SessionsPane(Pane):
 
     def on_live_table_moved(self) -> None:
         """Show the sale that the user has selected, and stay on it."""
-        self._has_selected = True
+        self.has_selected = True
         self.update_content()
 
     def update_content(self) -> None:
         """Update everything. Until the user selects a sale, each is followed to its end."""
-        shown, over_us = self._sessions.chosen, self.model.now_us - STAYS_S * US_PER_S
-        if not self._has_selected and shown and shown.ended and shown.since_us < over_us:
-            self._sessions.cursor = None
+        shown, over_us = self.sessions.chosen, self.model.now_us - STAYS_S * US_PER_S
+        if not self.has_selected and shown and shown.ended and shown.since_us < over_us:
+            self.sessions.cursor = None
         super().update_content()
         visible = (Span(self._list.visible_range, Tone.DIM),)
-        self._sales.show_edges(sessions_title(self.model), right=visible, foot=self._quotes_note())
+        self._sales.show_edges(self.title_line(), right=visible, foot=self.foot_line())
+        self._head.styles.height = len(head := self.head_lines())
+        self._head.show(self.signs.show(head))
 
-        session = self._sessions.chosen
+        session = self.detailed()
         self._details.display = session is not None and self.screen.has_class("-tall")
         self._figures.display = self.dashboard.size.width >= FIGURES_FROM_COLUMNS
         if session is not None and self._details.display:
@@ -96,22 +103,41 @@ class SessionsPane(Pane):
 
     def view(self) -> View:
         """Return all sessions that match the filter, hidden quotes included."""
-        shown = self._sessions
+        shown = self.sessions
         sort = shown.columns[shown.sort_index].name
         table = SortedTable[ShownSession](
             export_columns(shown.columns),
             lambda session: session.dialogue,
             sort="sess" if sort == "time" else sort,
             descending=shown.descending,
+            names=shown.names,
         )
         table.wanted = shown.wanted
-        table.update_rows(self.model.sessions.values())
+        table.update_rows(self.all_sessions())
         return self._table_view(table)
 
-    def _listed(self) -> list[ShownSession]:
-        return [it for it in self.model.sessions.values() if self._shows_quotes or not it.is_quote]
+    def all_sessions(self) -> list[ShownSession]:
+        """Return the rows, hidden quotes included."""
+        return list(self.model.sessions.values())
 
-    def _quotes_note(self) -> Line:
+    def detailed(self) -> ShownSession | None:
+        """Return the session that is drawn below the table."""
+        return self.sessions.chosen
+
+    def head_lines(self) -> list[Line]:
+        """Return the lines above the table: outside a scenario, what it cannot know."""
+        if self.model.run.began_us or not self.model.now_us:
+            return []
+        text = (
+            f" Only sales {seen_since(self.model)} are listed; each seller's machine has them all."
+        )
+        return [(Span(text, Tone.DIM),)]
+
+    def title_line(self) -> Line:
+        return sessions_title(self.model)
+
+    def foot_line(self) -> Line:
+        """Return the number of quotes, and the key that shows or hides them."""
         quotes = Counter(each.service for each in self.model.sessions.values() if each.is_quote)
         if not quotes:
             return ()
@@ -119,6 +145,9 @@ class SessionsPane(Pane):
         state, action = ("shown", " hide") if self._shows_quotes else ("hidden", " show")
         text = f"{count(quotes.total(), 'quote')} {seen_since(self.model)}, {state}: {kinds}  "
         return Span(text, Tone.DIM), Span("v", Tone.MARK), Span(action)
+
+    def _listed(self) -> list[ShownSession]:
+        return [each for each in self.all_sessions() if self._shows_quotes or not each.is_quote]
 
     def _show_diagram(self, session: ShownSession) -> None:
         frame, rows = self._diagram, max(DIAGRAM_ROWS, self.size.height // 2)

@@ -4,6 +4,7 @@ import asyncio
 from abc import abstractmethod
 from typing import ClassVar
 
+from msgspec.structs import replace
 from textual.binding import Binding, BindingType
 
 from charger_agent.staff import OutletView, SiteView, kwh_text
@@ -11,8 +12,8 @@ from ledger_core import TanglewayError
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.drawing.site_lines import who_and_why
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
-from tangleway.dashboard.model import money
-from tangleway.dashboard.screens.confirm import ConfirmScreen
+from tangleway.dashboard.model import money, sales_total
+from tangleway.dashboard.screens.confirm import OUTCOME_SHOWN_S, ConfirmScreen
 from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.site_link import SiteLink
 
@@ -39,9 +40,6 @@ QUESTIONS = {
 REFRESH_US = 1_000_000
 """Interval at which a visible screen asks the site. [µs]"""
 
-OUTCOME_SHOWN_S = 12.0
-"""How long a command's outcome stays on the screen; the outlet's history keeps it. [s]"""
-
 
 class SitePane(Pane):
     """A screen of a charging site, on which keys send commands about one outlet."""
@@ -60,7 +58,11 @@ class SitePane(Pane):
 
     @property
     def site_view(self) -> SiteView:
-        return self.site.view(self.model)
+        """The site's state. In its own dashboard, today's sales include those of its car park."""
+        view, total = self.site.view(self.model), sales_total(self.model)
+        if not self.dashboard.is_about_one_site or total.is_seen_only:
+            return view
+        return replace(view, sales_today=total.sales, sold_today=total.amount)
 
     @property
     @abstractmethod

@@ -1,5 +1,6 @@
 """The first screen of a charging site: power, prices, today's figures, alerts and outlets."""
 
+import datetime as dt
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -7,8 +8,8 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 
 from charger_agent.staff import OutletView, SiteHistory, SiteView
-from ledger_core import currency_in_use
 from tangleway.dashboard.drawing import site_figures as figures
+from tangleway.dashboard.drawing.booked_sales import days_line, latest_lines
 from tangleway.dashboard.drawing.outlet_columns import NameWidths, OutletColumn, overview_columns
 from tangleway.dashboard.drawing.site_alerts import notice_lines, notices_of
 from tangleway.dashboard.drawing.site_charts import (
@@ -21,7 +22,10 @@ from tangleway.dashboard.drawing.site_charts import (
 from tangleway.dashboard.drawing.site_day import SiteDay, has_varying_price
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.export import View
-from tangleway.dashboard.model import money, unreported_sellers
+from tangleway.dashboard.model import money, sales_total, unreported_sellers
+from tangleway.dashboard.model.amounts import money_unit
+from tangleway.dashboard.past_sales import JournalSales, ReadPeriod, open_sales
+from tangleway.dashboard.periods import Period
 from tangleway.dashboard.screens.outlets import OutletTablePane
 from tangleway.dashboard.screens.pane import Dashboard
 from tangleway.dashboard.site_link import SiteLink
@@ -38,6 +42,12 @@ TOP_ROWS_MIN, SMALL_TOP_ROWS_MIN = 17, 7
 ROOMY_TOP_ROWS = 20
 """With this many rows, the prices have a frame of their own, and the week's revenue is shown."""
 
+SMALL_SITE_OUTLETS = 8
+"""A site with at most this many outlets shows its latest sales below its charts."""
+
+CHART_ROWS, SMALL_CHART_ROWS = 11, 8
+"""The rows that the power's frame then keeps."""
+
 PRICE_ROW_FROM = 7
 """The height of the power's frame from which it has room for a row of prices."""
 
@@ -50,8 +60,10 @@ class SiteOverviewPane(OutletTablePane):
         Binding("n", "next_purchase", "Next purchase", show=False)
     ]
 
-    def __init__(self, dashboard: Dashboard, site: SiteLink) -> None:
+    def __init__(self, dashboard: Dashboard, site: SiteLink, past: JournalSales | None) -> None:
         super().__init__(dashboard, site)
+        self._past = past
+        self._latest = TitledFrame(dashboard, Painted(), leads_to="sessions", id="site-latest")
         self._power, self._price, self._now, self._today, self._alerts = (
             TitledFrame(dashboard, Painted(classes="values"), id=f"site-{name}")
             for name in ("power", "price", "now", "today", "alerts")
@@ -61,7 +73,7 @@ class SiteOverviewPane(OutletTablePane):
         """Create the widgets."""
         yield Painted(id="site-today-line", classes="values")
         yield Horizontal(
-            Vertical(self._power, self._price, id="site-charts"),
+            Vertical(self._power, self._price, self._latest, id="site-charts"),
             Vertical(self._now, self._today, self._alerts, id="site-figures"),
             id="site-top",
         )
@@ -96,19 +108,69 @@ class SiteOverviewPane(OutletTablePane):
         self.set_class(is_small, "small")
         self.set_class(history is None, "live-only")
 
-        top_rows = self._show_outlets(view, is_small=is_small)
+        lines = self._small_lines(view, history) if is_small else []
+        top = self.query_one("#site-today-line", Painted)
+        top.styles.height = len(lines)
+        top.show(self.signs.show(lines))
+
+        top_rows = self._show_outlets(view, is_small=is_small, line_rows=len(lines))
         is_roomy = top_rows >= ROOMY_TOP_ROWS and not is_small
         if history is not None:
             self._show_charts(view, history, is_roomy=is_roomy)
-        if is_small:
-            line = figures.today_line(view, history)
-            self.query_one("#site-today-line", Painted).show(self.signs.show([line]))
-        else:
+            price_rows = int(has_varying_price(history) and not is_roomy)
+            self._show_latest(view, rows=top_rows - len(lines) - price_rows, is_small=is_small)
+        if not is_small:
             self._show_figures(view, history, is_roomy=is_roomy)
             self._show_alerts(view)
 
+    def _recent(self) -> tuple[ReadPeriod, ReadPeriod] | None:
+        """Return the sales of the last seven days and of today; None without journals."""
+        if self._past is None:
+            return None
+        today = self._past.day_of(self.model.now_us)
+        before, now = map(self._past.loaded, (Period.week_before(today), Period.around(today)))
+        return (before, now) if before and now else None
+
+    def _revenue_by_day(self) -> dict[dt.date, int]:
+        """Return the revenue of the six days before today; nothing without journals."""
+        if self._past is None or (recent := self._recent()) is None:
+            return {}
+        days = Period.week_before(self._past.day_of(self.model.now_us)).days[1:]
+        return {day: recent[0].by_day[day] for day in days}
+
+    def _small_lines(self, view: SiteView, history: SiteHistory | None) -> list[Line]:
+        """Return the figures that a small terminal has above its chart."""
+        today = figures.today_line(view, history, open_sales(self.model, self._past))
+        lines = [(*today, *self._partial_note(" ")) if today else ()]
+        if revenue := self._revenue_by_day():
+            label = Span(" Past days", Tone.DIM)
+            room = self.dashboard.size.width - len(label.text)
+            lines.append((label, *days_line(revenue, columns=room)))
+        for cars, noun, note in figures.car_parks(self.model):
+            lines.append(
+                (Span(" Parked ", Tone.DIM), Span(cars, Tone.STRONG), Span(f" {noun}, "), note)
+            )
+        return lines
+
+    def _partial_note(self, gap: str = "") -> Line:
+        unreported = sales_total(self.model).unreported
+        return (Span(f"{gap}partial: {unreported[0]} is silent", Tone.WARN),) if unreported else ()
+
+    def _show_latest(self, view: SiteView, *, rows: int, is_small: bool) -> None:
+        """Give a small site's latest sales the rows that its charts do not need."""
+        rows -= SMALL_CHART_ROWS if is_small else CHART_ROWS
+        rows -= self._price.outer_size.height if self._price.display else 0
+        recent, frame = self._recent(), self._latest
+        is_shown = len(view.outlets) <= SMALL_SITE_OUTLETS and rows >= BORDERS + 2
+        frame.display = is_shown and recent is not None
+        if frame.display and recent is not None:
+            sales = [*recent[0].rows, *recent[1].rows][: BORDERS - rows - 1 : -1]
+            frame.styles.height = max(1, len(sales)) + BORDERS
+            frame.label("Latest sales")
+            frame.show(latest_lines(sales, columns=frame.size.width))
+
     def _show_charts(self, view: SiteView, history: SiteHistory, *, is_roomy: bool) -> None:
-        (columns, rows), signs, unit = self._power.size, self.signs, currency_in_use().unit
+        (columns, rows), signs, unit = self._power.size, self.signs, money_unit()
         day, has_prices = SiteDay(view, history, columns=columns - AXIS), has_varying_price(history)
         price, lowest = figures.price_title(view), figures.lowest_price(history)
 
@@ -132,19 +194,26 @@ class SiteOverviewPane(OutletTablePane):
 
     def _show_figures(self, view: SiteView, history: SiteHistory | None, *, is_roomy: bool) -> None:
         now = figures.now_lines(view, self.signs, columns=self._now.size.width)
-        today = figures.today_lines(view, history, columns=self._today.size.width)
-        if history is not None and is_roomy:
-            today += figures.revenue_chart(history, self.signs)
+        no_data: list[Line] = [(Span("No data from the site", Tone.DIM),)]
+        now = [*(now if view.outlets else no_data)]
+        now += figures.car_park_lines(self.model, columns=self._now.size.width)
+        running, columns = open_sales(self.model, self._past), self._today.size.width
+        today = figures.today_lines(view, history, running, columns=columns)
+        today = today if view.outlets or self.model.booked_earnings else no_data
+        foot = self._partial_note()
+        if history is not None and is_roomy and (revenue := self._revenue_by_day()):
+            today += figures.revenue_lines(revenue, self.signs, columns=columns)
+            foot = foot or (Span("revenue of the days before", Tone.DIM),)
         for frame, lines in ((self._now, now), (self._today, today)):
             frame.styles.height = len(lines) + BORDERS if history else "1fr"
-            frame.show(lines if view.outlets else [(Span("No data from the site", Tone.DIM),)])
+            frame.show(lines)
 
         price = () if history else figures.price_title(view)
         self._now.show_edges(_title("Now"), right=figures.limit_note(view), foot=price)
         earned = self.model.earnings()
         week = Span(f"this week {money(earned.sold_week - earned.refunded_week)}", Tone.DIM)
         is_known = earned.sellers and not unreported_sellers(self.model)
-        self._today.show_edges(_title("Today"), right=(week,) if is_known else ())
+        self._today.show_edges(_title("Today"), right=(week,) if is_known else (), foot=foot)
 
     def _show_alerts(self, view: SiteView) -> None:
         frame, notices = self._alerts, notices_of(view, self.model)
@@ -156,12 +225,12 @@ class SiteOverviewPane(OutletTablePane):
         lines = notice_lines(notices, self.signs, now_us=view.as_of_us, columns=columns, rows=rows)
         frame.show(lines if notices or view.outlets else [])
 
-    def _show_outlets(self, view: SiteView, *, is_small: bool) -> int:
+    def _show_outlets(self, view: SiteView, *, is_small: bool, line_rows: int) -> int:
         """Give the outlets the rows that they need, if possible; return how many are left."""
         frame, table = self.query_one("#site-outlets", TitledFrame), self.query_one(LiveTable)
         table.head_rows = int(self.dashboard.size.width >= WIDE_COLUMNS)
         rows, needed = self.size.height, len(view.outlets) + table.head_rows + BORDERS
-        kept = SMALL_TOP_ROWS_MIN if is_small else TOP_ROWS_MIN
+        kept = SMALL_TOP_ROWS_MIN + line_rows - 1 if is_small else TOP_ROWS_MIN
         height = max(BORDERS + 1, min(needed, rows - kept))
         has_chart = self.site.history is not None and not self.screen.has_class("-tiny")
         frame.styles.height = height if has_chart else "1fr"

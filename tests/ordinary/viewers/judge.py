@@ -1,13 +1,17 @@
-"""Compares the figures on screens with the ledger's records, without the dashboard's code."""
+"""Compares screens with the ledger and the journals, without the dashboard's code."""
 
 import re
 from collections import Counter
+
+import msgspec
 
 LAG_S = 7
 """How old a figure may be: a seller's status counts for five seconds, and must be sent first."""
 
 LEAD_S = 2
 """A seller books the refund of an advance before the ledger has it."""
+
+OWN_SELLERS = {"site": ["mill"], "owner": ["mill", "square"]}
 
 SALES = re.compile(r"(\d+) (?:sales? for|purchases?) +([\d.]+)")
 EARNED = re.compile(r"([\d.]+) tokens earned in (\d+) sale")
@@ -45,7 +49,7 @@ def ledger_at(played, at_us):
 def shown_figures(look, sellers):
     """Yield each figure that is not marked as partial: where it is, its value, and its meaning."""
     money = "earned" if look.view == "run" else "net"
-    own = ["mill"] if look.view == "site" else sellers
+    own = OWN_SELLERS.get(look.view, sellers)
     for screen, pattern in (("bar", SALES), ("sessions", SALES), ("overview", EARNED)):
         if (line := look.lines.get(screen)) and not PARTIAL.search(line):
             found = pattern.search(line).groups()
@@ -71,6 +75,28 @@ def shown_figures(look, sellers):
                 yield "balance", balance / 1e6, [("balance", name)]
 
 
+def row_faults(played, look):
+    """Yield each difference between a list of sales and the sellers' journals."""
+    receipts = Counter(row[0] for row in look.rows)
+    yield from (f"{receipt} is listed twice" for receipt, count in receipts.items() if count > 1)
+    rows = {receipt: row for receipt, *row in look.rows}
+    yield from (f"{receipt} is in no journal" for receipt in rows.keys() - played.entries.keys())
+
+    for receipt, (seller, entry) in played.entries.items():
+        is_own = seller in OWN_SELLERS.get(look.view, [seller])
+        if not (is_own and entry.ended and entry.paid):
+            continue
+        state = msgspec.msgpack.decode(entry.snapshot)
+        returned = state.get("credited", 0) if entry.service == "charge" else 0
+        buyer = played.names[entry.partner]
+        buyer = buyer if look.view == "run" else f"account {entry.partner[:8]}"
+        sold = [True, seller, entry.agreed["place"], entry.quantity, entry.paid - returned, buyer]
+        if entry.changed_at_us < look.at_us - LAG_S * 10**6 and rows.get(receipt) != sold:
+            yield f"{receipt} is listed as {rows.get(receipt)}, not as {sold}"
+        elif entry.changed_at_us > look.at_us and rows.get(receipt, [False])[0]:
+            yield f"{receipt} is listed as ended too early"
+
+
 def faults(played):
     """Return a sentence for each figure that the ledger has not had at about that time."""
     found, sellers = [], sorted(set(played.names.values()) - played.cars)
@@ -85,7 +111,9 @@ def faults(played):
             if not low - 0.0051 <= value <= high + 0.0051:
                 found.append(f"{look.view}, {screen}: {keys} is {value}, not {low:g} to {high:g}")
 
-        if look.view == "run" or (look.view == "site" and look.is_site_running):
+        if look.view in {"run", "owner"}:
+            found += [f"{look.view}, list: {each}" for each in row_faults(played, look)]
+        if look.view in {"run", "owner"} or (look.view == "site" and look.is_site_running):
             found += [
                 f"{look.view}, {screen}: partial: {look.lines[screen]}"
                 for screen in look.lines.keys() & {"bar", "sessions"}

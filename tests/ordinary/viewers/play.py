@@ -1,13 +1,16 @@
 """Plays a drawn town to dashboards that open late, lose messages, and are suspended.
 
 The agents and the ledger are those of a simulation. Each viewer watches the same town as a run, as
-a whole town, or as the owner of one site.
+a whole town, as the owner of one site on another machine, or as the owner who can read the journals
+of that site and its car park.
 """
 
 import asyncio
+from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
+from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
 from msgspec.structs import replace
@@ -19,7 +22,9 @@ from scenarios.schema.loading import scenario_from
 from scenarios.simulation.broker import SimulatedLink
 from scenarios.simulation.play import simulate
 from scenarios.simulation.world import World
+from tangleway.dashboard import past_sales
 from tangleway.dashboard.drawing.agent_sums import earned_by, paid_by
+from tangleway.dashboard.drawing.booked_sales import period_title
 from tangleway.dashboard.drawing.ledger_lines import ledger_lines
 from tangleway.dashboard.drawing.sales_lines import sales_lines
 from tangleway.dashboard.drawing.scenario_lines import scenario_bar
@@ -40,13 +45,17 @@ from tangleway.dashboard.observed import (
     SourceBeat,
     SourceUp,
 )
+from tangleway.dashboard.past_sales import JournalSales
+from tangleway.dashboard.periods import Period
 from tangleway.dashboard.site_sessions import merge_sessions
 from tangleway.runtime import TopicKind, read_news, subscription
 from tangleway.runtime.discovery.watching import read_advert
+from tests.ordinary.viewers.journals import CopiedJournals
 from tests.support.dashboard.page_text import text
 
 SITE = "mill"
-VIEWS = ("run", "site", "town")
+OWN_SELLERS = {"site": (SITE,), "owner": (SITE, "square")}
+VIEWS = ("run", "site", "town", "owner")
 STEP_S, LOOK_S, QUIET_S = 0.5, 3.0, 15.0
 
 
@@ -107,6 +116,8 @@ class Look:
     balances: dict[str, int | None]
     is_ledger_connected: bool
     is_site_running: bool
+    rows: list[tuple]
+    """The listed sales: receipt, whether it has ended, seller, place, quantity, cost and buyer."""
 
 
 @dataclass
@@ -115,23 +126,27 @@ class Played:
     records: tuple = ()
     names: dict[str, str] = field(default_factory=dict)
     cars: set[str] = field(default_factory=set)
+    entries: dict = field(default_factory=dict)
+    """By receipt: the seller, and the last entry in its journal."""
 
 
 class Viewer(LiveViewer):
     """A real viewer, whose feeds are replaced by lossy ones."""
 
-    def __init__(self, view, world, chance):
+    def __init__(self, view, world, chance, journals):
         super().__init__(Targets(), clock=world.new_clock())
         self.view, self._world, self._chance = view, world, chance
         self._loss = chance.choice([0, 0.05, 0.3])
         self._read_events = self._read_entries = 0
         self.is_cut_off = self.is_suspended = False
+        self.past = JournalSales(lambda: journals) if view == "owner" else None
         owner = Owner(
-            (OwnSeller(name=SITE),), hidden_roles=frozenset({"charger", "toll", "car_park"})
+            tuple(OwnSeller(name=each) for each in OWN_SELLERS.get(view, ())),
+            hidden_roles=frozenset({"charger", "toll", "car_park"}),
         )
         sources = {"ledger": "", "broker": ""} | ({"run": ""} if view == "run" else {})
         self.model = new_model(
-            self.now_us, sources=sources, owner=owner if view == "site" else None
+            self.now_us, sources=sources, owner=owner if view in OWN_SELLERS else None
         )
 
     @property
@@ -186,7 +201,7 @@ class Viewer(LiveViewer):
 
         site = self._world.process(SITE)
         self._is_site_answering = bool(site.is_running and site.runtime)
-        if self.view == "site" and self._is_site_answering:
+        if self.view in OWN_SELLERS and self._is_site_answering:
             sales, amount = site.runtime.sales.news["today"]
             view = SiteView(name=SITE, as_of_us=self.now_us, sales_today=sales, sold_today=amount)
             self.tick()
@@ -204,9 +219,11 @@ class Viewer(LiveViewer):
                 )
             self._read_entries = len(entries)
 
-    def look(self):
+    async def look(self):
         self.tick()
         model, signs = self.model, Signs()
+        if self.past:
+            await self.past.refresh(model)
         lines = {
             "sessions": [sessions_title(model)],
             "ledger": ledger_lines(model, signs),
@@ -216,6 +233,13 @@ class Viewer(LiveViewer):
             lines["bar"] = [scenario_bar(model, signs, playback_state="", columns=120)]
         elif model.own_sellers():
             lines["overview"] = sales_lines(model, signs)
+        listed = model.sessions.values() if self.view == "run" else ()
+        if self.past:
+            assert not self.past.trouble
+            today = Period.around(self.past.day_of(model.now_us))
+            read = self.past.loaded(today)
+            listed = [*read.rows, *self.past.unbooked(model, today)]
+            lines["bar"] = [period_title(read.total, "today")]
         agents = model.agents.items()
         return Look(
             self.view,
@@ -225,15 +249,20 @@ class Viewer(LiveViewer):
             {name: it.balance for name, it in agents if it.key},
             not self.is_cut_off,
             self._is_site_answering,
+            [
+                (it.number, it.ended, it.seller, it.place, it.delivered, it.cost, it.buyer)
+                for it in listed
+                if not it.is_quote
+            ],
         )
 
 
-async def _watch(view, world, run_events, played, chance):
+async def _watch(view, world, run_events, played, chance, *, journals):
     """Open a dashboard at some moment, and look at it now and then."""
     await world.new_clock().sleep(
         chance.choice([0.5, chance.uniform(1, 20), chance.uniform(20, 40)])
     )
-    viewer, link = Viewer(view, world, chance), SimulatedLink.connected(world.broker)
+    viewer, link = Viewer(view, world, chance, journals), SimulatedLink.connected(world.broker)
     for kind in (TopicKind.STATE, TopicKind.TELEMETRY, TopicKind.ADVERT):
         link.listen(subscription(world.story.network.name, kind), viewer.receive)
 
@@ -247,16 +276,16 @@ async def _watch(view, world, run_events, played, chance):
         group.create_task(viewer.run())
         while True:
             await wait(LOOK_S)
-            played.looks.append(viewer.look())
+            played.looks.append(await viewer.look())
             if chance.random() < 0.2:
                 viewer.is_cut_off, viewer.is_suspended = True, chance.random() < 0.5
                 await wait(chance.uniform(2, 9))
                 if not viewer.is_suspended:
-                    played.looks.append(viewer.look())
+                    played.looks.append(await viewer.look())
                 viewer.connect()
 
 
-async def _keep_totals(world, run_events):
+async def _keep_totals(world, run_events, played, journals):
     """Do what the runner does, with the journals of the simulation."""
     cast, tally = world.cast, RunTally(world.cast)
     agents = tuple((each.kind.name, each.name) for each in cast.agents)
@@ -264,7 +293,11 @@ async def _keep_totals(world, run_events):
     run_events.append(RunTotals(at_us=0, purchases=0, amount=0))
     while True:
         for seller in world.sellers:
-            tally.add(seller.agent, await seller.journal.sessions())
+            entries, name = await seller.journal.sessions(), seller.agent.name
+            tally.add(seller.agent, entries)
+            journals.save(name, entries)
+            played.entries |= {each.dialogue[:12]: (name, each) for each in entries}
+        run_events.extend(tally.ended_sales(0))
         if totals := tally.changes(0):
             run_events.append(totals)
         await world.new_clock().sleep(STEP_S)
@@ -279,9 +312,10 @@ def play(seed):
         await begin(world)
         worlds.append(world)
         events = []
-        tasks.append(asyncio.create_task(_keep_totals(world, events)))
-        for number, view in enumerate(VIEWS * 2):
-            watching = _watch(view, world, events, played, Random(f"{seed}/{number}"))
+        tasks.append(asyncio.create_task(_keep_totals(world, events, played, journals)))
+        for number, view in enumerate((*VIEWS[:-1] * 2, *VIEWS[-1:] * 2)):
+            chance = Random(f"{seed}/{number}")
+            watching = _watch(view, world, events, played, chance, journals=journals)
             tasks.append(asyncio.create_task(watching))
 
     async def end_watched(world):
@@ -294,6 +328,9 @@ def play(seed):
         return await end(world)
 
     with (
+        TemporaryDirectory() as folder,
+        closing(CopiedJournals(Path(folder), OWN_SELLERS["owner"])) as journals,
+        patch.object(past_sales, "REST_FACTOR", 0),  # It counts real time.
         patch.object(Scenario, "is_overheard", True),
         patch.object(World, "begin", begin_watched),
         patch.object(World, "end", end_watched),

@@ -2,8 +2,9 @@
 
 import pytest
 
+from tangleway.dashboard import past_sales
 from tangleway.dashboard.drawing import sessions_title
-from tangleway.dashboard.model import SalesTotal, ledger_reducer, totals
+from tangleway.dashboard.model import SalesTotal, ShownSession, ledger_reducer, totals
 from tests.ordinary.viewers.judge import faults, shown_figures
 from tests.ordinary.viewers.play import VIEWS, play
 
@@ -28,6 +29,12 @@ PLANTED = {
     "sums of received messages": (sessions_title, "sales_total", added_up),
     "silent sellers are not named": (totals, "unreported_sellers", lambda _: ()),
     "balances are asked once": (ledger_reducer, "_outdate_balances", lambda *_: None),
+    "a scenario lists only what was heard": (ShownSession, "book", lambda *_: None),
+    "a site lists telemetry beside its journal": (
+        past_sales.JournalSales,
+        "unbooked",
+        lambda _, model, __: model.sessions.values(),
+    ),
 }
 
 

@@ -13,6 +13,7 @@ from charger_agent.staff import (
     SiteQuarter,
     SiteView,
 )
+from tangleway.records.listed_sales import ListedSale
 
 MIDNIGHT_US = 1_800_057_600 * 10**6
 
@@ -103,3 +104,30 @@ HISTORY = SiteHistory(
         ),
     ),
 )
+
+
+def _sale(day):
+    ended = dt.datetime(2027, 1, day, 3, tzinfo=dt.UTC)
+    receipt, amount = f"{day}" * 6, (day - 7) * 10**6
+    return ListedSale(
+        kind="sale",
+        began=ended - dt.timedelta(hours=2),
+        ended=ended,
+        number=str(day),
+        receipt=receipt,
+        sessions=(receipt,),
+        seller="mill",
+        service="charge",
+        place="2",
+        buyer="Flat 2",
+        reason="",
+        quantity=amount // 400,
+        unit="Wh",
+        price=400_000,
+        amount=amount,
+        refunded=0,
+        currency="EUR",
+    )
+
+
+SALES = [_sale(day) for day in range(10, 17)]

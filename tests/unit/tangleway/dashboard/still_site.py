@@ -5,7 +5,9 @@ import msgspec
 from charger_agent.staff import SiteReply
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.model import new_model
+from tangleway.dashboard.past_sales import JournalSales
 from tangleway.dashboard.site_link import SiteLink
+from tangleway.records.listed_sales import ListedDays, OpenSale
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
@@ -23,7 +25,29 @@ class StillSite(SiteLink):
         return SiteReply(text=self.name, facts=msgspec.to_builtins(facts))
 
 
-def site_app(view, history, **options):
+class StillSales:
+    """The journal of a site: some rows, and an open sale for each outlet that has one."""
+
+    zone = None
+
+    def __init__(self, view, rows):
+        self.sellers, self._rows = {view.name}, rows
+        self._open = [
+            OpenSale(it.receipt, view.name, "charge", "delivering", it.name, "Wh", 0, 0, 0)
+            for it in view.outlets
+            if it.receipt
+        ]
+
+    def poll(self):
+        return 0, self._open
+
+    def read(self, first, last):
+        return ListedDays([each for each in self._rows if first <= each.ended.date() <= last], 0)
+
+
+def site_app(view, history, *, sales=None, **options):
+    if sales is not None:
+        options["past"] = JournalSales(lambda: StillSales(view, sales))
     viewer = StillViewer(new_model(view.as_of_us, sources={}))
     return DashboardApp(viewer, site=StillSite(view, history), **options)
 

@@ -31,7 +31,7 @@ def test_money_that_is_not_there() -> None:
 def test_where_nobody_signs() -> None:
     """It says so, and calls nothing final."""
     text = words(ledger_lines(model_of(ledger_state(0), metrics(1), final(2, 3)), Signs()))
-    assert "no validators" in text
+    assert "No validators: a payment counts once the node has accepted it." in text
     assert "3 final" not in text
     assert "latency" not in text
 

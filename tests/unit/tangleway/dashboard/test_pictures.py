@@ -16,7 +16,7 @@ from tangleway.dashboard.model import Model, advance, new_model
 from tests.support.dashboard.observed_town import SOURCES, town
 from tests.support.dashboard.received import BEGIN_US, at
 from tests.support.patience import until
-from tests.unit.tangleway.dashboard.evening_site import HISTORY, VIEW
+from tests.unit.tangleway.dashboard.evening_site import HISTORY, SALES, VIEW
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 from tests.unit.tangleway.dashboard.still_site import settled_picture, site_app
 
@@ -88,10 +88,11 @@ async def test_pictures(state: str, size: tuple[int, int]) -> None:
 
 async def draw_site(name: str) -> str:
     size, is_ascii = SITE_PICTURES[name]
-    app = site_app(VIEW, HISTORY, ascii=is_ascii)
+    app = site_app(VIEW, HISTORY, sales=SALES, ascii=is_ascii)
     with using_currency(Currency("EUR")):
         async with app.run_test(size=size) as pilot:
             await until(lambda: "planned" in picture(app), "the chart")
+            await until(lambda: app.viewer.shown.booked and app.viewer.shown.sessions, "the sales")
             return await settled_picture(pilot)
 
 

@@ -106,7 +106,7 @@ def test_an_export_is_negative_everywhere():
     rows = power_rows(answers)
 
     assert text([power_title(view)]) == "Power -4.0 of 22 kW, 11.0 kW free"
-    assert "peak 3 kW" in text(today_lines(view, history, columns=40))
+    assert "peak 3 kW" in text(today_lines(view, history, [], columns=40))
     assert rows[-1].split()[0] == "-15"
     assert rows[first_row(rows, "v") - 1].split()[0] == "0"
 

@@ -4,20 +4,23 @@ import pytest
 from msgspec.structs import replace
 
 from charger_agent.staff import SiteAlert
+from ledger_core import Currency, using_currency
 from tangleway.dashboard.drawing.signs import ASCII
 from tangleway.dashboard.drawing.site_alerts import notices_of
 from tangleway.dashboard.drawing.site_charts import power_chart, price_chart
 from tangleway.dashboard.drawing.site_day import SiteDay
-from tangleway.dashboard.model import Owner, stage, take
+from tangleway.dashboard.drawing.site_figures import car_park_lines
+from tangleway.dashboard.model import Owner, OwnSeller, advance, sales_total, stage, take
+from tangleway.dashboard.observed import AgentNews
 from tangleway.dashboard.site_sessions import merge_sessions
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
 from tests.support.dashboard.page_text import text
-from tests.support.dashboard.received import metrics, model_of, news, session
+from tests.support.dashboard.received import at, metrics, model_of, news, session
 from tests.support.patience import until
-from tests.unit.tangleway.dashboard.evening_site import HISTORY, VIEW
+from tests.unit.tangleway.dashboard.evening_site import HISTORY, SALES, VIEW
 from tests.unit.tangleway.dashboard.still import picture
-from tests.unit.tangleway.dashboard.still_site import site_app, site_picture
+from tests.unit.tangleway.dashboard.still_site import settled_picture, site_app, site_picture
 
 
 @pytest.mark.parametrize("columns", [-4, 1, 13, 72, 190])
@@ -61,6 +64,23 @@ def test_the_sessions_agree_with_the_outlets_and_appear_once():
         ("Flat 2", "paid", 22_000),
         ("Van", "waiting", 0),
     ]
+
+
+def test_the_overview_counts_the_car_park():
+    def seller(name, role, amount, **status):
+        fields = {"sales": {"today": [1, amount]}, **status}
+        return AgentNews(at_us=at(0), role=role, agent=name, kind="seller", fields=fields)
+
+    model = model_of(
+        seller("mill", "charger", 110_000),
+        seller("yard", "car_park", 90_000, bays={"b1": "occupied"}, bays_total=20, bays_out=2),
+    )
+    model.owner = Owner((OwnSeller(name="mill"), OwnSeller(name="yard", role="car_park")))
+
+    assert text(car_park_lines(model, columns=33)) == "Parked        1 car  17 bays free"
+    assert sales_total(model)[:2] == (2, 200_000)
+    advance(model, at(60))
+    assert "no current figures" in text(car_park_lines(model, columns=40))
 
 
 def test_an_unused_advance_is_no_revenue():
@@ -108,6 +128,18 @@ async def test_the_key_of_a_hidden_tab_opens_it():
     tabs = (await site_picture(VIEW, HISTORY, (80, 24), "6")).splitlines()[1]
 
     assert " ".join(tabs.split()) == "1 overview 3 sessions 4 tangle 5 ledger 6 map 7 log 8 outlets"
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("size", [(80, 24), (120, 35), (20, 6)])
+async def test_the_overview_has_its_days_after_another_screen(size):
+    app = site_app(VIEW, HISTORY, sales=SALES, start="sessions")
+    with using_currency(Currency("EUR")):
+        async with app.run_test(size=size) as pilot:
+            await until(lambda: app.viewer.shown.booked, "the sales")
+            await pilot.press("w", "enter", "1")
+
+            assert "Fri 8.00" in await settled_picture(pilot)
 
 
 def test_an_outlets_alert_names_its_station():

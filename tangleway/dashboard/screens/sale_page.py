@@ -1,0 +1,132 @@
+"""The page of a sale in an owner's journals, and the question before its refund."""
+
+from typing import ClassVar
+
+from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
+
+from ledger_core import TanglewayError
+from tangleway.basics.visible_text import visible
+from tangleway.dashboard.drawing.booked_sales import sale_lines, sale_name, sale_summary
+from tangleway.dashboard.drawing.page import row
+from tangleway.dashboard.drawing.sequence import sequence_lines
+from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone
+from tangleway.dashboard.model import ShownSession
+from tangleway.dashboard.past_sales import BookedSession, JournalSales
+from tangleway.dashboard.periods import Period
+from tangleway.dashboard.screens.confirm import OUTCOME_SHOWN_S, ConfirmScreen
+from tangleway.dashboard.screens.pane import Dashboard, Pane
+from tangleway.dashboard.widgets.linked_text import LinkedText
+from tangleway.dashboard.widgets.painted import Painted
+from tangleway.records.listed_sales import SALE
+
+
+class SalePagePane(Pane):
+    """One row of the journals, and its negotiation if this dashboard has seen it."""
+
+    NAME = "sale"
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("b", "refund", "Refund"),
+        Binding("escape", "app.back", "Back", key_display="Esc"),
+        # These work as everywhere, but rarely have a use here.
+        Binding("enter", "app.open", "Open", show=False),
+        Binding("slash", "app.find", "Find", show=False),
+    ]
+
+    _session: BookedSession
+    _period: Period
+
+    def __init__(self, dashboard: Dashboard, past: JournalSales) -> None:
+        super().__init__(dashboard)
+        self._past = past
+
+    def compose(self) -> ComposeResult:
+        """Create the widgets."""
+        yield Painted(id="sale-trail")
+        yield LinkedText(id="sale-text")
+
+    @property
+    def tab(self) -> str:
+        return "sessions"
+
+    @property
+    def subject(self) -> str:
+        """The id of the receipt."""
+        return self._session.receipt
+
+    @property
+    def chosen(self) -> PageLink | None:
+        """The target of the selected link."""
+        return self.query_one(LinkedText).chosen
+
+    def enter(self, session: BookedSession, period: Period) -> None:
+        """Open the page of a row of a period."""
+        self._session, self._period = session, period
+        self.query_one(LinkedText).begin([])
+        self.dashboard.action_go(self.NAME)
+
+    def take_focus(self) -> None:
+        """Move the keyboard focus to the text."""
+        self.query_one(LinkedText).focus()
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
+        """Return whether this screen offers a key now."""
+        sale = self._session.sale
+        return action != "refund" or (sale.kind == SALE and sale.refunded < sale.amount)
+
+    def action_refund(self) -> None:
+        """Ask for an amount and a reason, then refund the sale."""
+        ask_for_refund(self, self._past, self._session)
+
+    def update_content(self) -> None:
+        """Show the sale as it is now: it may have been refunded meanwhile."""
+        rows = read.rows if (read := self._past.request(self._period)) else ()
+        key = self._session.dialogue
+        self._session = next((each for each in rows if each.dialogue == key), self._session)
+        trail = (Span(" sessions / ", Tone.DIM), Span(sale_name(self._session), Tone.STRONG))
+        self.query_one(Painted).show(self.signs.show([trail]))
+        lines = [*sale_lines(self._session), *self._negotiation_lines()]
+        self.query_one(LinkedText).show(self.signs.show(lines))
+
+    def _negotiation_lines(self) -> list[Line]:
+        key, columns = self._session.dialogue, self.dashboard.size.width - 2
+        seen = next((it for it in self.model.sessions.values() if it.number == key), None)
+        if seen is None or not seen.moves:
+            return []
+        link = Span("messages and transactions", Tone.PLAIN, PageLink("session", seen.dialogue))
+        diagram = sequence_lines(self.model, seen, self.signs, columns=columns)
+        return [row("details", link), (), *((Span(" "), *line) for line in diagram)]
+
+
+def ask_for_refund(pane: Pane, past: JournalSales, session: ShownSession | None) -> None:
+    """Refund a sale after a question, or say why that is not possible."""
+    if not isinstance(session, BookedSession) or session.sale.kind != SALE:
+        pane.notify(past.trouble or "select a finished sale first", markup=False)
+        return
+    if session.sale.refunded >= session.sale.amount:
+        why = "is already refunded" if session.sale.refunded else "was free"
+        pane.notify(f"{sale_name(session)} {why}", markup=False)
+        return
+
+    async def refund(fields: dict[str, str]) -> None:
+        pane.notify(f"refund of {sale_name(session)}: waiting for the seller", markup=False)
+        try:
+            text, has_failed = await past.refund(session.sale, **fields), False
+        except TanglewayError as error:
+            text, has_failed = str(error), True
+        text = text.replace(f"receipt {session.receipt}", sale_name(session))
+        pane.app.clear_notifications()
+        pane.notify(
+            pane.signs.plain(visible(text)),
+            severity="error" if has_failed else "information",
+            timeout=OUTCOME_SHOWN_S,
+            markup=False,
+        )
+
+    def refund_if_confirmed(fields: dict[str, str] | None) -> None:
+        if fields is not None:
+            pane.app.run_worker(refund(fields))
+
+    question = f"Refund {sale_name(session)}?"
+    screen = ConfirmScreen(question, sale_summary(session), asks_amount=True)
+    pane.app.push_screen(screen, refund_if_confirmed)
