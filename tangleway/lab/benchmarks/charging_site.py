@@ -252,7 +252,7 @@ class _SystemStarter:
         await making.wait()  # If it fails, the kiosk says so.
         kiosk = await self._start(folder / "kiosk.log", *TANGLEWAY, "kiosk", "run", "kiosk.toml")
 
-        codes = [await asyncio.to_thread(_new_card, folder) for _ in range(cars)]
+        codes = [await asyncio.to_thread(new_card, folder / "kiosk-data") for _ in range(cars)]
         return _LoadedSystem(
             [site, kiosk], self._stations(stations, cars), f"http://{pages}", codes
         )
@@ -299,9 +299,10 @@ def _write_settings(folder: Path, cars: int, *, sample_s: int) -> tuple[str, str
     return stations, pages
 
 
-def _new_card(folder: Path) -> str:
+def new_card(kiosk_data: Path) -> str:
+    """Let a running kiosk make a prepaid card, and return its code."""
     request = msgspec.json.encode(NewCard(amount=CARD_TOKENS * TOKEN))
-    answer = ask_agent(folder / "kiosk-data" / "kiosk.sock", request, within_s=READY_S)
+    answer = ask_agent(kiosk_data / "kiosk.sock", request, within_s=READY_S)
     return msgspec.json.decode(answer, type=DeskAnswer).code
 
 
