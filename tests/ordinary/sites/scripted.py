@@ -15,5 +15,5 @@ def site(driver, *stays, troubles=(), outlet_a=16, site_a=16, for_s=240, **flaws
 
 def played_rightly(plan):
     record = play(plan)
-    assert failures(plan, record) == []
+    assert failures(plan, record) == [], failures(plan, record)
     return record

@@ -20,7 +20,6 @@ from charger_agent.drivers.ocpp.connection.wire import StationConnection
 from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.transactions.unsold_transactions import UnsoldTransactions
 from charger_agent.station_outlet import OVERBILLED, OverbilledEnergy
-from tangleway.negotiation import StopReason
 from tangleway.runtime import DriverRefusedError, DriverSilentError
 
 NOTE = "ocpp_lost_stops/"
@@ -124,7 +123,7 @@ class LostStops:
             "a transaction ended, but the station sent no end message", id=running.id
         )
         token, latest_wh = connector.token, meter.latest_value_wh
-        connector.set_ended(StopReason.CABLE)
+        connector.set_left_unreported(ago_s=still_s)
         if latest_wh is not None:
             from_wh = latest_wh - meter.register_wh
             async with self._lock:

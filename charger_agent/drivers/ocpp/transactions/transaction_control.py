@@ -581,9 +581,10 @@ class TransactionControl:
                     break
                 if await self._wait_for_end(pause_s):
                     return
-            if await self._limits.send_otherwise(connector):
+            is_over = self._station.lost_stops.is_watched(connector)  # No form would help then.
+            if not is_over and await self._limits.send_otherwise(connector):
                 return
-            if self._can_retry_limit:  # The limit from the start still applies.
+            if is_over or self._can_retry_limit:  # The limit from the start still applies.
                 self._retry_at_s = now_s + LIMIT_RETRY_S
             else:
                 await self._stop_limiting()
@@ -602,7 +603,7 @@ class TransactionControl:
             # The report of the end may wait in a long queue, which the connector's state overtakes.
             if self._connector.state.is_idle or await self._wait_for_end(ENDING_S):
                 return
-            if self._can_retry_limit:
+            if self._can_retry_limit or self._station.lost_stops.is_watched(self._connector):
                 self._retry_at_s = self._clock.story_s() + LIMIT_RETRY_S
             elif not await self._limits.send_otherwise(self._connector):
                 raise
