@@ -28,8 +28,8 @@ from tangleway.runtime.journal.journal import (
     JournalChunk,
     JournalMessage,
     JournalVoucher,
-    MemoryJournal,
 )
+from tangleway.runtime.journal.memory_journal import MemoryJournal
 from tangleway.runtime.journal.sql_journal import SqlJournal, read_sessions
 
 

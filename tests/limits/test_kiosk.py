@@ -18,7 +18,7 @@ from tangleway.kiosk.offers.seller_offers import SellerOffers
 from tangleway.kiosk.sales import ended as past_sales
 from tangleway.kiosk.web import server as page_server
 from tangleway.runtime import ManualClock, MemoryJournal, PlaceState, Telemetry
-from tangleway.runtime.sessions import buying, meter_polling, receipts, selling
+from tangleway.runtime.sessions import buyer_session, meter_polling, receipts, selling
 from tests.limits.repeating import repeated
 from tests.limits.strangers import lower
 from tests.support.kiosk import cables
@@ -99,7 +99,7 @@ async def test_questions_without_a_sale_do_not_fill_the_journal(town, monkeypatc
         for outlet in range(100):
             with pytest.raises(OfferRefusedError):
                 await at.kiosk.quote("mill", f"x{outlet}", client=VISITOR)
-        await town.clock.sleep(2 * buying.LINGER_S)
+        await town.clock.sleep(2 * buyer_session.LINGER_S)
         assert len(await town.entries("kiosk")) < 30
 
 

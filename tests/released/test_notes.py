@@ -15,7 +15,7 @@ from tangleway.extras.grid import agent as feeder
 from tangleway.extras.till import token_store
 from tangleway.extras.till.messages import Token
 from tangleway.negotiation import Memory, SignedValue
-from tangleway.runtime.journal import journal
+from tangleway.runtime.journal import journal, receipt_notes
 from tangleway.runtime.sessions import customers, refunds
 from vehicle_agent.simulated import progress, released_notes
 
@@ -30,8 +30,8 @@ KINDS = {
     "ocpp16/": StartedTransaction,
     feeder.CREDIT_NOTE: dict[str, float],
     journal.FORGOTTEN_NOTE: journal.ForgottenSales,
-    journal.RECEIPT_NOTE: journal.ReceiptNote,
-    journal.SIGNED_NOTE: tuple[SignedValue, ...],
+    journal.RECEIPT_NOTE: receipt_notes.ReceiptNote,
+    receipt_notes.SIGNED_NOTE: tuple[SignedValue, ...],
     learned_quirks.NOTE: learned_quirks.LearnedQuirks,
     power_sharing.LIMIT_NOTE: power_sharing.SavedLimit,
     progress.NOTE: progress.Progress,

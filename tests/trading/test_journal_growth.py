@@ -19,7 +19,9 @@ from tangleway.negotiation import (
     seal,
 )
 from tangleway.negotiation.bill import CHUNKS_MAX
-from tangleway.runtime.journal.journal import JournalWriter, SessionSummary, open_dialogues
+from tangleway.runtime.journal.reopening import open_dialogues
+from tangleway.runtime.journal.session_summary import SessionSummary
+from tangleway.runtime.journal.writer import JournalWriter
 from tests.support.dialogues.memories import memory_of
 from tests.support.town.cars import car
 from tests.support.town.journal_growth import CountingJournal

@@ -39,11 +39,11 @@ from tangleway.runtime.journal.journal import (
     JournalChunk,
     JournalMessage,
     JournalVoucher,
-    ReceiptState,
     add_forgotten_sales,
     kept_since_us,
     snapshot_with_bill,
 )
+from tangleway.runtime.journal.receipt_notes import ReceiptState
 
 LAST_LETTER = "\U0010ffff"
 """A character that is sorted after all others."""

@@ -8,7 +8,7 @@ from tangleway.runtime.endpoint_exposure import (
     publishes_telemetry,
 )
 from tangleway.runtime.errors import LedgerUnavailableError
-from tangleway.runtime.journal.journal import PaymentFinality
+from tangleway.runtime.journal.receipt_notes import PaymentFinality
 from tangleway.runtime.ledger import AccountLike, AnswerLike, HoldStatusLike, TransactionLike
 from tangleway.runtime.links import (
     BROKER_OFFLINE_ERRORS,

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from functools import partial
 
 from tangleway.negotiation import DialogueState
-from tangleway.runtime.journal.journal import SessionSummary
+from tangleway.runtime.journal.session_summary import SessionSummary
 from tangleway.runtime.runtime import Runtime
 from tangleway.runtime.sessions.sale import SellerSession
 from tangleway.runtime.sessions.session import run_until_error

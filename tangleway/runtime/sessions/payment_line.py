@@ -2,7 +2,7 @@
 
 from ledger_core import format_cost
 from tangleway.negotiation import SERVICES, DialogueState, Role, count, quantity, unearned
-from tangleway.runtime.journal.journal import quantity as delivered
+from tangleway.runtime.journal.session_summary import quantity as delivered
 
 CENT = 10_000
 """A hundredth of a token; larger amounts are rounded to hundredths. [base units]"""

@@ -20,7 +20,7 @@ from charger_agent.staff.events import EventLog
 from tangleway.capacity import CapacitySource
 from tangleway.negotiation import Needs, Reading, Service, State, Terms
 from tangleway.runtime import MemoryJournal, SqlJournal, end_tasks, pass_turns
-from tangleway.runtime.journal.journal import SessionSummary
+from tangleway.runtime.journal.session_summary import SessionSummary
 from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.town.shops import tariff
 from tests.unit.charger_agent.site_bench import NEEDS, SPEED, TWO, Site

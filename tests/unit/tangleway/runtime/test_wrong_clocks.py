@@ -18,7 +18,7 @@ from tangleway.negotiation import (
 from tangleway.negotiation.dialogue import ANSWER_S
 from tangleway.runtime import AgentSettings, ManualClock, Runtime, settle
 from tangleway.runtime.clock import physics_s
-from tangleway.runtime.journal.journal import open_dialogues
+from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.ledger.checks import ASK_AGAIN_S, UNSEEN_S, LedgerChecks
 from tests.support.patience import PATIENCE_S
 from tests.support.town.memory_ledger import NETWORK

@@ -10,7 +10,7 @@ from tangleway.runtime import ManualClock, SqlJournal
 from tangleway.runtime.accounts import SalesBook
 from tangleway.runtime.accounts.proved import GIVEN_BACK_FILE, proved_sales, write_given_back
 from tangleway.runtime.accounts.rules import PaidRefund, SellerPeriod, save_period
-from tangleway.runtime.journal.journal import MemoryJournal
+from tangleway.runtime.journal.memory_journal import MemoryJournal
 from tests.support.dialogues.cast import bill, reading
 from tests.support.dialogues.finished_sessions import (
     BILL,

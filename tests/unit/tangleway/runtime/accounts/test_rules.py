@@ -16,7 +16,7 @@ from tangleway.runtime.accounts.rules import (
     stay_of,
 )
 from tangleway.runtime.errors import JournalDamagedError
-from tangleway.runtime.journal.journal import MemoryJournal
+from tangleway.runtime.journal.memory_journal import MemoryJournal
 from tests.support.records.sold import STARTED_US, sold
 from tests.unit.tangleway.runtime.accounts.samples import COST, charge
 

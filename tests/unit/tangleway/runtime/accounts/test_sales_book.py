@@ -12,7 +12,8 @@ from tangleway.negotiation import DialogueState, Element, ElementKind, Role, Ser
 from tangleway.runtime import ManualClock
 from tangleway.runtime.accounts import SalesBook
 from tangleway.runtime.accounts.rules import OPEN_REFUND_NOTE, SellerPeriod, save_period
-from tangleway.runtime.journal.journal import Entry, Journal, MemoryJournal
+from tangleway.runtime.journal.journal import Entry, Journal
+from tangleway.runtime.journal.memory_journal import MemoryJournal
 from tangleway.runtime.journal.sql_journal import SqlJournal
 from tests.support.records.sold import sold
 from tests.unit.tangleway.runtime.accounts.samples import COST, EURO, charge

@@ -28,7 +28,7 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime.discovery.message_telemetry import MessageNews, public_content
 from tangleway.runtime.discovery.telemetry import Telemetry
-from tangleway.runtime.journal.journal import evidence
+from tangleway.runtime.journal.writer import evidence
 from tangleway.runtime.links.topics import PUBLISH_OPTIONS, TopicKind
 from tests.support.ledger.signing import signed
 from tests.support.town.shops import tariff

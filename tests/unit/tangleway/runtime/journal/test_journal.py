@@ -17,13 +17,8 @@ from tangleway.negotiation import (
     Terms,
     with_bill,
 )
-from tangleway.runtime.journal.journal import (
-    QUANTITY_MAX,
-    MemoryJournal,
-    SessionSummary,
-    billed,
-    quantity,
-)
+from tangleway.runtime.journal.memory_journal import MemoryJournal
+from tangleway.runtime.journal.session_summary import QUANTITY_MAX, SessionSummary, billed, quantity
 from tests.support.dialogues.memories import memory_of
 from tests.support.ledger.signing import signed
 from tests.support.town.shops import tariff

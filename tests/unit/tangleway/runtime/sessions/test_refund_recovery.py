@@ -11,7 +11,8 @@ from tangleway.node import Answer
 from tangleway.runtime import DebtKind, Entry, LedgerUnavailableError, PaymentRefusedError, Refunds
 from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
 from tangleway.runtime.discovery import public_id
-from tangleway.runtime.journal.journal import RECEIPT_NOTE, ReceiptNote, ReceiptState
+from tangleway.runtime.journal.journal import RECEIPT_NOTE
+from tangleway.runtime.journal.receipt_notes import ReceiptNote, ReceiptState
 from tangleway.runtime.sessions.refunds import (
     ATTEMPT_EVERY_S,
     Refund,

@@ -34,7 +34,7 @@ from tangleway.runtime import (
     Runtime,
     settle,
 )
-from tangleway.runtime.journal.journal import open_dialogues
+from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.sessions.session import INBOX_LENGTH_MAX, MESSAGES_MAX
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.memory_ledger import NETWORK
