@@ -2,8 +2,8 @@
 
 The seller's session (`tangleway.runtime.sessions.sale`) calls `ChargingSeller` in this order:
 
-1. `offer_or_refuse` chooses an outlet and a price (`ChargingOffers`, below);
-2. `reserve_or_refuse` keeps that outlet once the buyer has accepted (`OutletReservations`, below);
+1. `offer_or_refuse` chooses an outlet and a price (`charging_offers`);
+2. `reserve_or_refuse` keeps that outlet once the buyer has accepted (`outlet_reservations`);
 3. `arrived` gives it to the car, and checks that its device works;
 4. `opening` (only if the first slice is paid in advance), then `deliver`, `read` and `pause`
    repeatedly, and `end` are passed to the sale's own `OutletDelivery`, which gets its power from
@@ -17,12 +17,7 @@ A *visit* is the state of any sale at its outlet, but a *visitor* is a person wh
 import asyncio
 import contextlib
 import math
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass
-from functools import partial
-
-import msgspec
-from msgspec.structs import replace
+from collections.abc import Awaitable, Callable, Collection, Sequence
 
 from charger_agent.devices import close_all, connect_outlets, new_drivers
 from charger_agent.drivers import (
@@ -30,13 +25,10 @@ from charger_agent.drivers import (
     ConnectionState,
     SharedParts,
     bounds_keeper_of,
-    budget_of,
     cable_of,
     cost_of,
     fault_of,
     phases_of,
-    reservation_of,
-    shortest_limit_s,
 )
 from charger_agent.drivers.contract import runs_alone_s
 from charger_agent.drivers.electrical_faults import is_electrical_fault
@@ -44,35 +36,36 @@ from charger_agent.drivers.simulated import SimulatedCharger
 from charger_agent.old_names.trade_members import with_released_members
 from charger_agent.outlet_meter import OutletMeter
 from charger_agent.policy import (
-    SLOW_MAX_S,
     WAITS_MAX_S,
-    agreed_slice,
-    present_tariff,
-    session_limits,
     slice_wh_of,
-    waits_s,
 )
 from charger_agent.power.control import OwnControl
 from charger_agent.power.limit_check import unkept_limits
-from charger_agent.power.planner import Planner, WaitingHours
+from charger_agent.power.planner import Planner
 from charger_agent.power.site_power import SitePower
-from charger_agent.sale.cable_search import OTHER_CABLE, check_cable, find_cable
+from charger_agent.sale.charging_offers import (
+    ChargingOffers,
+    KioskOffers,
+    named_phases,
+    place_offers,
+)
 from charger_agent.sale.coming_prices import ComingPrices
-from charger_agent.sale.delivery import REPLUG, OutletDelivery, SiteParts
+from charger_agent.sale.delivery import OutletDelivery, SiteParts
 from charger_agent.sale.device_commands import (
     cancel_at_device,
     catch_up,
-    reserve_at_device,
     show_cost,
     signed_values,
 )
 from charger_agent.sale.outlet_choice import OutletChoice
+from charger_agent.sale.outlet_reservations import (
+    OutletReservations,
+)
 from charger_agent.sale.outlet_watch import OutletWatch
 from charger_agent.sale.overview import SiteOverview
 from charger_agent.sale.start_fees import StartFees
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import PHASES, Outlet
-from charger_agent.suspicions import TroubleKind
 from charger_agent.visit import (
     AgreedCharge,
     CarIdentity,
@@ -82,35 +75,26 @@ from charger_agent.visit import (
     ranked_minimum_wh,
     stay_s,
 )
-from ledger_core import CLOCK_SKEW_MAX_US
 from ledger_core.units import US_PER_S
 from tangleway.basics.add_ons import load_add_on
 from tangleway.capacity import QuarterClock
 from tangleway.negotiation import (
-    CarDetails,
     Cause,
     Cfp,
     CodedReason,
     Counter,
     DialogueState,
-    ElementKind,
     Needs,
     Reading,
     Refusal,
-    Service,
     SignedValue,
     State,
     StopReason,
-    Tariff,
     Terms,
-    conceded_tariff,
-    scaled_tariff,
 )
 from tangleway.pricing import BuyerPrices
 from tangleway.runtime import (
-    PRESENT_KEPT_S,
     BaseSeller,
-    Clock,
     DeliveryState,
     DevicePorts,
     DriverError,
@@ -121,28 +105,13 @@ from tangleway.runtime import (
     JournalUnavailableError,
     MeterPace,
     PlaceAccess,
-    PlaceOffers,
     PlaceState,
-    PlaceTakenError,
     RefusalTexts,
     SeenCar,
     SteadyTime,
     check_arrival,
-    clock_us,
-    kept_until_s,
     run_until_first_done,
-    why_none_is_free,
 )
-
-TAKE_OVER_S = 15.0
-"""How long a buyer waits for the end of a sale that gives way to it: shorter than the 20 s that a
-call to the site's devices may take. [real s]"""
-
-FREE_CHECK_INTERVAL_S = 0.1
-"""Interval at which it checks that: shorter than any other buyer needs for an agreement. [s]"""
-
-ASKS_AGAIN_S = 5.0
-"""How long a slow charge has to buy its rest after its agreed time is over. [real s]"""
 
 CABLE_TEXTS = RefusalTexts(
     served=CodedReason(
@@ -242,7 +211,7 @@ class ChargingSeller(BaseSeller):
             sun=sun,
             start_fees=StartFees(ports.clock, self.drivers, self._places),
             reservations=self._reservations,
-            on_offer=_place_offers(settings, ports.clock, account),
+            on_offer=place_offers(settings, ports.clock, account),
             choice=choice if choice.outlets_differ else None,
         )
         self._kiosk_offers = KioskOffers(**vars(self._offers))
@@ -272,7 +241,7 @@ class ChargingSeller(BaseSeller):
             memory, counter, frames, places=self.site.outlets.values()
         )
 
-    def _offers_for(self, buyer: bytes) -> "ChargingOffers":
+    def _offers_for(self, buyer: bytes) -> ChargingOffers:
         return self._kiosk_offers if self.is_own_kiosk(buyer) else self._offers
 
     def seen_car(self, terms: Terms) -> SeenCar:
@@ -430,7 +399,7 @@ class ChargingSeller(BaseSeller):
     def _expect_car(self, name: str, needs: Needs) -> None:
         """Store on how many phases a car charges, if its outlet divides power among phases."""
         if phases_of(self.drivers[name]):
-            phases = _named_phases(needs)
+            phases = named_phases(needs)
             self.site.outlets[name].expect_car(phases=phases, power_w=needs.power_w_max)
             if isinstance(device := self.drivers[name], SimulatedCharger):
                 device.announced_phases = phases or PHASES
@@ -675,372 +644,6 @@ class ChargingSeller(BaseSeller):
         self._parts.between_bills.add_debt = add_debt
 
 
-# --- offers
-
-
-@dataclass(kw_only=True, eq=False)
-class ChargingOffers:
-    """Makes the offers of a charging site: which outlet, at which price, within which limits."""
-
-    settings: ChargerSettings
-    parts: SiteParts
-    prices: BuyerPrices
-    """The prices for groups of customers."""
-    coming_prices: ComingPrices
-    sun: WaitingHours | None
-    """The hours for which cars wait at a lower price; None if no car waits."""
-    start_fees: StartFees
-    reservations: "OutletReservations"
-    on_offer: PlaceOffers
-    """The outlets that were offered lately, so that the next buyer gets another one."""
-    choice: OutletChoice | None
-    """None if all outlets are alike."""
-
-    def offer_or_refuse(
-        self, memory: DialogueState, call: Cfp, counter: Counter | None
-    ) -> Terms | Refusal:
-        """Return the terms for a request, or a refusal."""
-        if call.service is not Service.CHARGE:
-            return Refusal(f"this site does not sell {call.service}")
-        needs = self._with_found_cable(call, memory.partner)
-        if isinstance(needs, Refusal):
-            return needs
-        outlet = self._outlet_to_offer(memory, replace(call, needs=needs))
-        if isinstance(outlet, Refusal):
-            return outlet
-        if self.choice:
-            self.choice.record_offer(outlet, call, memory.partner)
-
-        settings, driver = self.settings, self.parts.drivers[outlet.name]
-        slow_s = self._slow_s(call, outlet)
-        if call.ready_by_us and settings.lets_cars_wait and settings.accepts_ready_by:
-            clock = self.parts.clock  # The hold must last through the waiting.
-            has_schedule = settings.pricing.has_schedule or bool(settings.control)
-            time_s = waits_s(call, clock.now_us(), speed=clock.speed, has_schedule=has_schedule)
-            call = replace(call, needs=replace(call.needs, time_s=time_s))
-        tariff = self._tariff_to_offer(memory, call, counter, outlet=outlet)
-        if isinstance(tariff, Refusal):
-            return tariff
-        idle_s = max(settings.pricing.idle_grace_s, math.ceil(stay_s(call, self.parts.clock)))
-        return self.on_offer.offer_or_refuse(
-            memory,
-            call.needs,
-            counter,
-            place=outlet.name,
-            tariff=tariff,
-            limits_of=partial(
-                session_limits,
-                power_w_max=outlet.power_w_max,
-                idle_s=idle_s,
-                slow_s=slow_s,
-            ),
-            slice_of=partial(  # The energy between two vouchers, as far as the device can keep it.
-                agreed_slice,
-                power_w_max=outlet.power_w_max,
-                slice_amount=settings.slice_amount,
-                slice_wh=settings.slice_wh,
-                shortest_limit_s=shortest_limit_s(driver, speed=self.parts.clock.speed),
-                meter_step_wh=budget_of(driver).meter_step_wh,
-            ),
-            present_s=PRESENT_KEPT_S if self.parts.places.has_car(outlet.name) else 0,
-        )
-
-    def _slow_s(self, call: Cfp, outlet: Outlet) -> int:
-        """Return how long a session may last at least: all of a stay that may have an idle fee."""
-        settings, driver = self.settings, self.parts.drivers[outlet.name]
-        if not (
-            settings.slow_charge_s and settings.pricing.tariff.has_blocking_fee and cable_of(driver)
-        ):
-            return settings.slow_charge_s
-        return max(
-            settings.slow_charge_s, min(math.ceil(stay_s(call, self.parts.clock)), SLOW_MAX_S)
-        )
-
-    def _with_found_cable(self, call: Cfp, buyer: bytes) -> Needs | Refusal:
-        """Return a request's needs, with the outlet if its car searches one; or else a refusal."""
-        if call.car is None:
-            return call.needs
-        if call.needs.place:  # This comes before all other refusals, which would hide the cable.
-            return self._why_cable_is_gone(call.needs.place, call.car, call.is_rest) or call.needs
-        if call.car.plugged_s is None:
-            return call.needs
-        outlets, places = self.parts.site.outlets.values(), self.parts.places
-        places.expire(outlets, self.parts.clock.story_s())
-        found = find_cable(call.car, buyer, outlets=outlets, places=places)
-        if isinstance(found, Refusal):
-            return found
-        return msgspec.structs.replace(call.needs, place=found.name)
-
-    def _why_cable_is_gone(self, name: str, car: CarDetails, has_charged: bool) -> Refusal | None:
-        """Return a refusal if an outlet no longer has the cable that a request describes."""
-        if (outlet := self.parts.site.outlets.get(name)) is None:
-            return None
-        if car.plug_in:
-            return self.parts.plug_ins[name].refusal_for(car.plug_in, has_charged=has_charged)
-        if car.waited_s and self.parts.plug_ins[name].has_missed_cable(car.waited_s):
-            return OTHER_CABLE
-        return check_cable(car, outlet=outlet, places=self.parts.places) if car.plugged_s else None
-
-    def _outlet_to_offer(self, memory: DialogueState, call: Cfp) -> Outlet | Refusal:
-        """Return the outlet that a buyer names, or the best free one, or else a refusal."""
-        site, clock, name = self.parts.site, self.parts.clock, call.needs.place or ""
-        meant = [site.outlets[name]] if name in site.outlets else list(site.outlets.values())
-        self.parts.places.expire(meant, clock.story_s())
-        site.retry_faulty(clock.story_s())
-        if not name and (own := site.outlet_of(memory.partner)):  # Its car has stayed there.
-            return own
-        if self.parts.power.suspicions.awaiting_test(name) is TroubleKind.START:
-            return Refusal.of(REPLUG)
-
-        is_on_its_way = call.needs.arrival_us > clock.now_us() + CLOCK_SKEW_MAX_US
-        outlet = self._free_outlet(memory, call, meant, is_on_its_way=is_on_its_way)
-        if isinstance(outlet, Outlet):
-            return outlet
-
-        # A buyer that stands at one certain outlet may get it although a sale runs there.
-        is_at_outlet = not is_on_its_way and len(meant) == 1 and name in {"", meant[0].name}
-        if is_at_outlet and self._is_open_during_sale(meant[0], memory.partner):
-            return meant[0]
-        return outlet
-
-    def _free_outlet(
-        self, memory: DialogueState, call: Cfp, meant: list[Outlet], *, is_on_its_way: bool
-    ) -> Outlet | Refusal:
-        """Return the best outlet that is free for a buyer, or why there is none."""
-        site, places, buyer = self.parts.site, self.parts.places, memory.partner
-        name = call.needs.place or ""
-        if not name and all(each.fault for each in meant):
-            return Refusal.of(why_none_is_free(meant))
-        supplied = [each for each in meant if self.parts.power.can_supply(each.name)]
-        if name in site.outlets and not supplied:
-            return Refusal(f"outlet {name!r} has too little power now", Cause.LOW_POWER)
-
-        # The choices are groups of outlets, such as those with the buyer's car, then empty ones.
-        # A group is only offered if all outlets of the earlier ones are taken.
-        strongest = sorted(supplied, key=lambda outlet: (-outlet.power_w_max, outlet.name))
-        choices = places.choose_or_refuse(buyer, name, strongest)
-        if isinstance(choices, Refusal):
-            return choices
-        if is_on_its_way:  # Then a car that another account has paid for cannot be its own.
-            choices = tuple(
-                [each for each in group if not places.has_other_payer(each.name, buyer)]
-                for group in choices
-            )
-            if not any(choices):
-                return Refusal(
-                    "a car that was served for another account is still plugged in", Cause.IN_USE
-                )
-
-        for group in self.choice.ranked(choices, call, buyer) if self.choice else choices:
-            if (outlet := self.on_offer.free(memory, group)) is not None:
-                return outlet
-        if name and places.yields(meant[0]):  # It is reserved, but an earlier buyer did not start.
-            return meant[0]
-        return Refusal.of(why_none_is_free(site.outlets.values()))
-
-    def _is_open_during_sale(self, outlet: Outlet, buyer: bytes) -> bool:
-        return self.reservations.sale_giving_way(outlet, buyer) is not None
-
-    def _tariff_to_offer(
-        self, memory: DialogueState, call: Cfp, counter: Counter | None, *, outlet: Outlet
-    ) -> Tariff | Refusal:
-        """Return the tariff for an offer, lowered if the buyer has made a counter-offer."""
-        pricing, site, buyer = self.settings.pricing, self.parts.site, memory.partner
-        if counter is not None and memory.terms is not None:
-            return conceded_tariff(
-                memory.terms.tariff, counter.tariff, floor_percent=pricing.floor_percent
-            )
-
-        public = self._public_tariff(call)
-        # A car that can wait for the sun pays less, unless it once failed to wake up.
-        wakes_up = buyer not in site.sleepers
-        has_minimum = call.car is not None and call.car.minimum_wh > 0  # It starts in the dark.
-        if wakes_up and not has_minimum and self._would_wait_for_sun(call.needs, outlet):
-            public = scaled_tariff(public, (ElementKind.ENERGY,), pricing.waits_percent)
-        tariff = self.prices.tariff_for(
-            buyer, call, public=public, place=outlet.name, places=site.outlets.values()
-        )
-        if call.is_rest and not isinstance(tariff, Refusal):
-            return self.start_fees.tariff_for_rest(tariff, buyer, outlet.name)
-        return tariff
-
-    def _would_wait_for_sun(self, needs: Needs, outlet: Outlet) -> bool:
-        """Return whether a car can wait; one with fewer phases counts as needing more energy."""
-        if self.sun is None:
-            return False
-        if phases_of(self.parts.drivers[outlet.name]) and (phases := _named_phases(needs)):
-            slowdown = outlet.slowdown(needs.power_w_max, phases=phases)
-            needs = replace(needs, energy_wh=round(needs.energy_wh * slowdown))
-        return self.sun.would_wait(needs, outlet_w=outlet.power_w_max)
-
-    def _public_tariff(self, call: Cfp) -> Tariff:
-        if self._follows_clock(call):
-            return self.coming_prices.tariff(load=self.parts.site.load)
-        return self.tariff_at(call.needs.arrival_us)
-
-    def _follows_clock(self, call: Cfp) -> bool:
-        """Return whether an offer holds the coming prices, which earlier releases cannot read."""
-        return call.ready_by_us is not None and self.settings.pricing.has_schedule
-
-    def tariff_at(self, arrival_us: int, *, load: float | None = None) -> Tariff:
-        """Return the tariff for an arrival (0 means now), by default at the present load."""
-        clock = self.parts.clock
-        return present_tariff(
-            self.settings.pricing,
-            load=self.parts.site.load if load is None else load,
-            at_s=clock.story_s(),
-            at_us=clock_us(self.settings.clock, now_us=clock.now_us(), arrival_us=arrival_us),
-        )
-
-
-class KioskOffers(ChargingOffers):
-    """The offers for the site's own kiosks, whose visitors pay first, plug in and walk away."""
-
-    def _is_open_during_sale(self, outlet: Outlet, buyer: bytes) -> bool:
-        """Also give a price for an outlet that is sold, as long as it sees no car."""
-        places, is_sold = self.parts.places, outlet.state is PlaceState.OCCUPIED
-        is_empty = not places.has_car(outlet.name) and not cable_of(self.parts.drivers[outlet.name])
-        awaits_car = is_sold and is_empty and places.admits(outlet.name, buyer)
-        return super()._is_open_during_sale(outlet, buyer) or awaits_car
-
-    def _public_tariff(self, call: Cfp) -> Tariff:
-        """Keep the price to which a visitor has agreed: neither load nor a later hour raises it."""
-        if self._follows_clock(call):
-            return self.coming_prices.tariff(load=0.0, shown_at_us=call.priced_at_us)
-        present = self.tariff_at(call.needs.arrival_us, load=0.0)
-        if not call.priced_at_us:
-            return present
-
-        clock = self.parts.clock
-        ago_s = max(0, clock.now_us() - call.priced_at_us) / US_PER_S * clock.speed
-        shown = present_tariff(
-            self.settings.pricing,
-            load=0.0,
-            at_s=clock.story_s() - ago_s,
-            at_us=clock_us(self.settings.clock, now_us=min(call.priced_at_us, clock.now_us())),
-        )
-        return min(present, shown, key=lambda each: each.price(ElementKind.ENERGY))
-
-
-def _place_offers(settings: ChargerSettings, clock: Clock, account: bytes) -> PlaceOffers:
-    return PlaceOffers(
-        Outlet.kind,
-        clock,
-        seller=account,
-        kept_s=settings.reservation_s,
-        idle_s=settings.pricing.idle_grace_s,
-        outage_s=settings.ledger.outage_s,
-    )
-
-
-# --- reservations
-
-
-class OutletReservations:
-    """Keeps outlets for buyers from their agreement to their start.
-
-    Args:
-        deliveries: The running sales, by dialogue.
-    """
-
-    def __init__(
-        self,
-        settings: ChargerSettings,
-        parts: SiteParts,
-        deliveries: Mapping[bytes, OutletDelivery],
-    ) -> None:
-        self._has_fee = bool(settings.pricing.tariff.price(ElementKind.RESERVATION))
-        self._parts, self._clock, self._places = parts, parts.clock, parts.places
-        self._deliveries = deliveries
-        self._tasks: set[asyncio.Task[None]] = set()
-        self.since_s: dict[bytes, float] = {}
-        """When each dialogue's outlet was reserved. [simulated s]"""
-        self.plug_ins: dict[bytes, int] = {}
-        """The plug-in for which each dialogue was agreed; 0 if there was none."""
-
-    def reserve_or_refuse(self, terms: Terms) -> Refusal | None:
-        """Reserve the agreed outlet until the latest arrival, or return a refusal."""
-        outlet = self._parts.site.outlets.get(terms.place)
-        if outlet is None:
-            return Refusal(f"outlet {terms.place!r} no longer exists", Cause.NO_SUCH_PLACE)
-        self.plug_ins.setdefault(terms.dialogue, self._parts.plug_ins[outlet.name].binding_number())
-        if self._places.yields(outlet) or self.sale_giving_way(outlet, terms.buyer):
-            return None  # Others have kept the power from its car: the first to start gets it.
-        outlet.release(terms.buyer)  # See `keep_for_staying_car`.
-        try:
-            outlet.reserve(terms.dialogue, until_s=kept_until_s(self._clock, terms))
-        except PlaceTakenError as error:
-            del self.plug_ins[terms.dialogue]
-            return Refusal.of(str(error))
-
-        self.shorten(outlet)
-        self.since_s.setdefault(terms.dialogue, self._clock.story_s())
-        if keeper := reservation_of(self._parts.drivers[outlet.name]):
-            for_s = outlet.until_s - self._clock.story_s()
-            task = asyncio.create_task(
-                reserve_at_device(keeper, terms.dialogue, for_s=for_s, ports=self._parts.ports)
-            )
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
-        return None
-
-    def keep_for_staying_car(self, visit: ChargingVisit, call: Cfp | None) -> None:
-        """After a sale, reserve a simulated outlet under the buyer's key if its car stays.
-
-        A real outlet sees that a cable is still in. A simulated one knows only the request.
-        """
-        clock, now_s = self._clock, self._clock.story_s()
-        left_s = stay_s(call, clock, plugged_in_s=now_s - visit.agreed.began_at_s)
-        if visit.charging_s > visit.terms.limits.time_s_max and not visit.has_all:
-            left_s = max(left_s, ASKS_AGAIN_S * clock.speed)
-        if left_s and visit.meter.has_delivered and visit.outlet.state is PlaceState.FREE:
-            visit.outlet.reserve(visit.terms.buyer, until_s=now_s + left_s)
-
-    def shorten(self, outlet: Outlet) -> None:
-        """Shorten the reservation of an outlet with a connected cable, if reservations are free."""
-        if not self._has_fee:
-            self._places.keep_briefly(outlet)
-
-    async def cancel(self, terms: Terms) -> None:
-        """Free the outlet of a buyer that has not started."""
-        if (outlet := self._parts.site.outlet_of(terms.dialogue)) is not None:
-            self._places.note_missed(outlet.name)
-            outlet.release(terms.dialogue)
-            await cancel_at_device(self._parts.drivers[outlet.name], self._parts.log)
-
-    async def close(self) -> None:
-        """Stop telling devices of reservations."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
-
-    def sale_giving_way(self, outlet: Outlet, buyer: bytes) -> OutletDelivery | None:
-        """Return the sale at an outlet if a buyer may take over from it."""
-        delivery = self._deliveries.get(outlet.dialogue)
-        return delivery if delivery is not None and delivery.gives_way_to(buyer) else None
-
-    async def take_for_present_car(self, terms: Terms) -> None:
-        """Reserve a connected car's outlet when its buyer starts, if it is free or gives way."""
-        latest_us = self._clock.now_us() + (PRESENT_KEPT_S + 1) * US_PER_S
-        if not self._places.has_car(terms.place) or terms.start_by_us > latest_us:
-            return  # An agreement for a connected car leaves little time to start.
-
-        outlet = self._parts.site.outlets[terms.place]
-        if (delivery := self.sale_giving_way(outlet, terms.buyer)) is not None:
-            delivery.give_way()
-            with contextlib.suppress(TimeoutError):
-                async with self._clock.timeout(TAKE_OVER_S):
-                    while delivery.visit.has_outlet:
-                        await self._clock.sleep(FREE_CHECK_INTERVAL_S)
-        if outlet.state is PlaceState.FREE:
-            outlet.reserve(terms.dialogue, until_s=kept_until_s(self._clock, terms))
-
-
 def _named_plug_in(call: Cfp | None) -> int:
     """Return the plug-in that a buyer's purchase is bound to already; 0 if there is none."""
     return call.car.plug_in if call is not None and call.car is not None else 0
-
-
-def _named_phases(needs: Needs) -> int:
-    """Return the number of phases that a car has named; 0 if it has named no valid one."""
-    return needs.phases if isinstance(needs.phases, int) and 0 < needs.phases <= PHASES else 0

@@ -6,7 +6,8 @@ import msgspec
 import pytest
 
 from charger_agent.sale.between_bills import UNPLUG_S
-from charger_agent.sale.charging_seller import TAKE_OVER_S, ChargingSeller
+from charger_agent.sale.charging_seller import ChargingSeller
+from charger_agent.sale.outlet_reservations import TAKE_OVER_S
 from charger_agent.visit import PAUSED_MAX_S
 from tangleway.negotiation import DialogueState, Ending, StopReason
 from tangleway.negotiation.endings import ending_to_send
