@@ -11,14 +11,14 @@ from typer import Argument, Option
 
 from ledger_core import InputError, currency_in_use
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import Config, Json
-from tangleway.cli.files.network_currency import adopt_currency, settings_currency
 from tangleway.cli.processes import PROCESSES, settings_class
-from tangleway.cli.site.layout import SiteLayout, whole_site
-from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.cli.wallet.commands import usual_keystore
 from tangleway.dashboard import state_folder
 from tangleway.negotiation import Element, ElementKind
+from tangleway.operations.folders.network_currency import adopt_currency, settings_currency
+from tangleway.operations.sites.layout import SiteLayout, whole_site
 from tangleway.records import Money, RecordSettings
 from tangleway.settings import Setting, load, read_table, settings_warnings, settings_with_origins
 

@@ -12,8 +12,9 @@ from typer import Argument, Option
 import tangleway
 from ledger_core import InputError
 from tangleway.basics.command_name import program_outside_path
-from tangleway.cli.files.network_currency import CurrencyOption, add_currency, named_currency
-from tangleway.cli.terminal.lines import say
+from tangleway.basics.terminal_lines import say
+from tangleway.cli.arguments.options import CurrencyOption
+from tangleway.operations.folders.network_currency import add_currency, named_currency
 from tangleway.settings import read_table
 
 SITE = "tangleway charger charger.toml --with-ledger --data data"

@@ -13,8 +13,7 @@ from urllib.parse import unquote
 import typer
 from typer import Argument, Option
 
-from tangleway.cli.arguments.addresses import check_broker_address
-from tangleway.cli.terminal.lines import remark, say
+from tangleway.basics.terminal_lines import remark, say
 from tangleway.lab.fakes import (
     FAKES,
     FakeDevice,
@@ -24,6 +23,7 @@ from tangleway.lab.fakes import (
     obey_lines,
     usage,
 )
+from tangleway.operations.networks.addresses import check_broker_address
 from tangleway.runtime import SystemClock, end_tasks
 
 EXIT_CODE_SIGNALLED = 128

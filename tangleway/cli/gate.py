@@ -18,13 +18,13 @@ from typer import Argument, Option
 from ledger_core import Currency, InputError, currency_in_use, format_money, format_sum
 from ledger_core.units import US_PER_S
 from parking_agent import ALL_BARRIERS, OperatorCommand, Reply, operator_socket_path
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import Json, user_name
-from tangleway.cli.files.network_currency import adopt_currency, settings_currency
 from tangleway.cli.processes import settings_class
-from tangleway.cli.site.layout import whole_site
-from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.cli.terminal.site_zone import adopt_time_zone
 from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm
+from tangleway.operations.folders.network_currency import adopt_currency, settings_currency
+from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import ask_agent
 from tangleway.settings import load, read_table
 
@@ -182,9 +182,9 @@ def unpaid(
 def _sessions_named(typed: str, config: Path) -> list[str]:
     """Return all sessions of a receipt if a text is its number or its id; otherwise that text."""
     # Commands that open a barrier start sooner without these modules.
-    from tangleway.cli.files.site_folder import site_folder
     from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
     from tangleway.negotiation import Service
+    from tangleway.operations.folders.site_folder import site_folder
     from tangleway.runtime.accounts import receipt_id
 
     near = [config, _socket(config).parent, None if whole_site(config) else site_folder(config)]

@@ -6,9 +6,9 @@ import typer
 from typer import Argument
 
 import scenarios
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.completion import scenario_names
-from tangleway.cli.terminal.lines import say, say_json
 
 verbs = typer.Typer(rich_markup_mode=None)
 

@@ -4,7 +4,6 @@ They pass their settings files to the process's module, so `tangleway charger --
 `python -m charger_agent --config c.toml` do the same.
 """
 
-import sys
 from collections.abc import Callable
 from importlib import import_module
 from pathlib import Path
@@ -21,6 +20,7 @@ from tangleway.cli.arguments.options import (
     JoinFile,
     LocationText,
 )
+from tangleway.operations.processes.own_modules import find_modules_here
 
 Files = Annotated[list[Path] | None, Argument(metavar="[FILE]...", help=CONFIGS)]
 Several = Annotated[
@@ -76,13 +76,6 @@ def settings_class(process: str) -> type[Any]:
     return found
 
 
-def find_modules_here() -> None:
-    """Let settings refer to Python modules in the current folder, as `python -m` does."""
-    folder = str(Path.cwd())
-    if folder not in sys.path:
-        sys.path.append(folder)
-
-
 @verbs.command(epilog="Example: tangleway node node.toml")
 def node(
     files: Files = None, *, config: Several = None, accept_copy: AcceptNodeCopy = False
@@ -93,7 +86,7 @@ def node(
     """
     file = _single_file(files, config)
     if accept_copy:
-        from tangleway.cli.ledger.accepting import accept_node_copy
+        from tangleway.operations.networks.accepting import accept_node_copy
 
         accept_node_copy(file)
     return _run("node", "tangleway.node.__main__", [file])
@@ -115,7 +108,7 @@ def validator(
         files = [join_as_validator(*_name_and_invitation(name, join, others=files or config))]
     file = _single_file(files, config)
     if accept_copy:
-        from tangleway.cli.ledger.accepting import accept_validator_copy
+        from tangleway.operations.networks.accepting import accept_validator_copy
 
         accept_validator_copy(file)
     code: int = import_module("tangleway.node.validator").main(["--config", str(file)])
@@ -168,14 +161,14 @@ def _seller_verb(verb: str, module: str) -> Callable[..., int]:
     ) -> int:
         if data is not None and not with_ledger:
             raise typer.BadParameter("only valid with --with-ledger", param_hint="--data")
-        from tangleway.cli.running.earlier_sales import earlier_folder, refuse_whole_sites
+        from tangleway.operations.sites.earlier_sales import earlier_folder, refuse_whole_sites
 
         paths = _settings_files(files, config)
         refuse_whole_sites(paths)
         folder = None if with_ledger else earlier_folder(paths)
         if not with_ledger and folder is None:
             return _run(verb, module, paths)
-        from tangleway.cli.running.local_ledger import run_site, run_without_ledger
+        from tangleway.operations.sites.local_ledger import run_site, run_without_ledger
 
         find_modules_here()
         if folder is not None:
@@ -256,7 +249,7 @@ def _run_toll_gate(
             " gantry = true or the table [offline]"
         )
     if join or name or price or location or heading is not None:
-        from tangleway.cli.running.toll_settings import TollOptions, join_as_toll_gate
+        from tangleway.operations.networks.toll_settings import TollOptions, join_as_toll_gate
 
         options = TollOptions(
             price=price, location=location, heading=heading, is_gantry=gantry, offline=offline
@@ -284,7 +277,7 @@ def _run_car_park(
     join: JoinFile = None,
 ) -> int:
     if join or name or price or bays or location:
-        from tangleway.cli.running.parking_settings import join_as_car_park
+        from tangleway.operations.networks.parking_settings import join_as_car_park
 
         member = _name_and_invitation(name, join, others=files or config or with_ledger or data)
         files = [join_as_car_park(*member, price=price, bays=bays, location=location)]

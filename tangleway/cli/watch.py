@@ -16,6 +16,7 @@ from typer import Option
 
 from ledger_core import CheckFailedError, InputError, UnavailableError
 from tangleway.basics.alerts import NOTIFY_AFTER_S
+from tangleway.basics.terminal_lines import say, say_encoded
 from tangleway.cli.arguments.alert_options import (
     Notify,
     NotifyAfter,
@@ -23,7 +24,6 @@ from tangleway.cli.arguments.alert_options import (
     check_alert_options,
 )
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.terminal.lines import say, say_encoded
 from tangleway.cli.watching.watch_targets import (
     Ledger,
     Mqtt,

@@ -13,7 +13,6 @@ from ledger_core.engines.lanes.curve import decode
 from parking_agent.drivers.mqtt_sensor import time_of
 from parking_agent.drivers.sensing import meaning_of, value_at
 from parking_agent.plates import Plate
-from tangleway.cli.site.supply import GridSupply
 from tangleway.dashboard.drawing.query import parse as parse_query
 from tangleway.devices import fields_of
 from tangleway.extras.channels import Channel
@@ -28,6 +27,7 @@ from tangleway.extras.channels.frames import (
     split_messages,
 )
 from tangleway.extras.till.blind_signatures import BITS, PublicKey as TillKey
+from tangleway.operations.sites.supply import GridSupply
 from tangleway.settings.quantities import UNITS, quantity
 from tangleway.settings.texts import text_of, unfenced
 from tangleway.table_readers import read_prices, read_sessions

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from ledger_core import KeyPair, UnavailableError
-from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.node import LedgerClient, read_policy, write_policy
 from tangleway.node.snapshots import SnapshotFolder
 from tangleway.node.store import DataDirectory
+from tangleway.operations.folders.network_folder import KnownNetwork
 from tangleway.settings import read_key
 from tangleway.wallet import Teller
 from tests.integration.town_machines import Machines, machine_ports

@@ -17,10 +17,10 @@ from ledger_core import TOKEN, KeyPair, data
 from scenarios import Grant, fund
 from tangleway.buying import read_card
 from tangleway.cli import key as key_verbs
-from tangleway.cli.files.network_folder import KnownNetwork
-from tangleway.cli.files.program_files import SHARED_MEMORY
 from tangleway.node import LedgerClient, read_policy, write_policy
 from tangleway.node.client import successor_channel
+from tangleway.operations.folders.network_folder import KnownNetwork
+from tangleway.operations.folders.program_files import SHARED_MEMORY
 from tangleway.runtime import (
     AgentSettings,
     MissingFileError,

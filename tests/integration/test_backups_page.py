@@ -19,8 +19,8 @@ import pytest
 
 from ledger_core import TOKEN, KeyPair
 from tangleway.buying import read_card
-from tangleway.cli.files.in_use import is_ledger_in_use
 from tangleway.cli.wallet import secrets as wallet_secrets
+from tangleway.operations.folders.in_use import is_ledger_in_use
 from tangleway.wallet import (
     Cost,
     OpenWallet,

@@ -13,8 +13,8 @@ import pytest
 
 from ledger_core import KeyPair
 from tangleway.cli.command import run_command
-from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.node import LedgerClient
+from tangleway.operations.folders.network_folder import KnownNetwork
 from tangleway.wallet import encode_address
 from tests.integration.example_site import config, said, site
 from tests.support.processes import forked_process

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from charger_agent import ChargerSettings
 from ledger_core import TOKEN, Currency, using_currency
 from tangleway.cli.example import examples_folder
-from tangleway.cli.files.own_sales import own_sellers
 from tangleway.negotiation import DialogueState
+from tangleway.operations.folders.own_sales import own_sellers
 from tangleway.runtime import ManualClock, SqlJournal
 from tangleway.runtime.accounts import (
     SalesBook,

@@ -15,8 +15,8 @@ from websockets.asyncio.client import connect
 from websockets.typing import Subprotocol
 
 from ledger_core import TOKEN, KeyPair
-from tangleway.cli.running.local_ledger import begin
 from tangleway.node import LedgerClient
+from tangleway.operations.sites.local_ledger import begin
 from tangleway.runtime import AgentSettings, LedgerSettings, SystemClock
 from tangleway.settings import write_key
 from tests.integration.example_site import config, said, site

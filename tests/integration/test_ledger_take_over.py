@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from ledger_core import KeyPair
-from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.cli.ledger.validator_key import join_as_validator
 from tangleway.node import LedgerClient, read_policy, write_policy
 from tangleway.node.audit import stored_facts
 from tangleway.node.operators import NetworkFollower
 from tangleway.node.snapshots import SnapshotFolder
+from tangleway.operations.folders.network_folder import KnownNetwork
 from tangleway.settings import read_key
 from tangleway.wallet import Teller
 from tests.integration.town_owners import latest_change

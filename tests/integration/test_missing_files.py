@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from ledger_core import KeyPair
-from tangleway.cli.files.site_folder import site_folder
-from tangleway.cli.running import local_ledger
 from tangleway.node import NodeSettings
 from tangleway.node.errors import NoLedgerError
 from tangleway.node.store import check_place, note_place
+from tangleway.operations.folders.site_folder import site_folder
+from tangleway.operations.sites import local_ledger
 from tangleway.runtime import MissingFileError, is_journal_missing, require_journal
 from tangleway.settings import KeyFileError, load, read_key, write_key
 from tests.integration.example_site import config

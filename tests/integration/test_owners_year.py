@@ -20,8 +20,8 @@ from pathlib import Path
 import pytest
 
 from ledger_core import TOKEN, KeyPair
-from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.kiosk import stored_gaps
+from tangleway.operations.folders.network_folder import KnownNetwork
 from tangleway.settings import write_key
 from tangleway.wallet import encode_address
 from tests.integration.full_disk import fill

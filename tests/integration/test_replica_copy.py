@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from ledger_core import UnavailableError
-from tangleway.cli.ledger.machines import replica_copy
-from tangleway.cli.ledger.machines.database_servers import DatabaseServers
-from tangleway.cli.ledger.machines.machine import TownMachine
 from tangleway.node.store import LedgerHead
+from tangleway.operations.machines import replica_copy
+from tangleway.operations.machines.database_servers import DatabaseServers
+from tangleway.operations.machines.machine import TownMachine
 from tests.integration.town_machines import NOT_AS_ROOT, Machines
 from tests.support.processes.running_command import run_here
 from tests.support.project import ROOT

@@ -7,8 +7,8 @@ from hashlib import sha256
 import pytest
 from sqlalchemy import text
 
-from tangleway.cli.ledger.machines.shared_files import EXCHANGED, exchange_files
 from tangleway.node.store import open_beside_node, parse_store
+from tangleway.operations.machines.shared_files import EXCHANGED, exchange_files
 from tests.support.processes.postgres_server import store_of
 
 

@@ -16,11 +16,11 @@ import pytest
 
 import tangleway as tw
 from ledger_core import KeyPair
-from tangleway.cli.files.network_folder import KnownNetwork
-from tangleway.cli.ledger.known_sellers import KnownSellers
 from tangleway.node import LedgerClient, read_policy, write_policy
 from tangleway.node.operators import Invitation
 from tangleway.node.snapshots import SnapshotFolder
+from tangleway.operations.folders.network_folder import KnownNetwork
+from tangleway.operations.networks.known_sellers import KnownSellers
 from tangleway.settings import read_key, read_table
 from tangleway.wallet import Teller
 from tests.integration.town_machines import Machines, accepts

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.cli.files.in_use import is_journal_in_use
+from tangleway.operations.folders.in_use import is_journal_in_use
 from tangleway.runtime import SystemClock
 from tests.integration.whole_site import owner_in, page_commands, released_sources, wait_for
 from tests.support.manual_pages import ROOT

@@ -13,10 +13,10 @@ import psycopg
 from psycopg import sql
 
 from ledger_core import UnavailableError
-from tangleway.cli.ledger.machines.head_keeper import LEADER
-from tangleway.cli.ledger.machines.machine import store_of
 from tangleway.node import NodeSettings
 from tangleway.node.store import Etcd
+from tangleway.operations.machines.head_keeper import LEADER
+from tangleway.operations.machines.machine import store_of
 from tangleway.settings import load
 from tangleway.settings.editing import change_settings
 from tests.support.processes import forked_process

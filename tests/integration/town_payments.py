@@ -3,8 +3,8 @@
 from hashlib import sha256
 
 from ledger_core import KeyPair, TanglewayError
-from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.node import LedgerClient
+from tangleway.operations.folders.network_folder import KnownNetwork
 from tangleway.runtime import SystemClock
 from tangleway.settings import read_key
 from tangleway.wallet import Teller

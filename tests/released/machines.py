@@ -16,9 +16,9 @@ from pathlib import Path
 
 import psycopg
 
-from tangleway.cli.ledger.known_sellers import KnownSellers
 from tangleway.node import NodeSettings
 from tangleway.node.store import HEAD, Etcd
+from tangleway.operations.networks.known_sellers import KnownSellers
 from tangleway.settings import load, read_table
 from tests.integration.town_machines import NOT_AS_ROOT, PORTS, Machines
 from tests.integration.town_owners import TownOwners

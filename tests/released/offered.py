@@ -25,7 +25,7 @@ FOLDERS = (
 )
 """The folders of the packages whose names are public."""
 
-INNER = ("tangleway/table_readers",)
+INNER = ("tangleway/operations", "tangleway/table_readers")
 """Exceptions to `FOLDERS`. No release has offered them."""
 
 PACKAGES = sorted(

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.cli.ledger.known_sellers import KnownSellers
+from tangleway.operations.networks.known_sellers import KnownSellers
 from tests.integration.town_machines import Machines
 from tests.integration.town_owners import owners_in
 from tests.integration.whole_site import wait_for

@@ -10,9 +10,9 @@ import pytest
 
 from charger_agent.staff.messages import QUARTER_US
 from ledger_core import RefusedError
-from tangleway.cli.site.finding import find_site
 from tangleway.dashboard.site_link import SiteLink
 from tangleway.node.process import confirm_clock
+from tangleway.operations.sites.finding import find_site
 from tests.integration.town_owners import TownOwners
 from tests.integration.whole_site import Owner
 from tests.released.sites import put_folders_back

@@ -7,7 +7,7 @@ import json
 import subprocess
 from pathlib import Path
 
-from tangleway.cli.terminal.lines import say
+from tangleway.basics.terminal_lines import say
 from tests.support.processes.foreign_station import FOLDER, foreign_package
 from tests.support.project import ROOT
 

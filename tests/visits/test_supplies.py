@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from charger_agent import ChargerSettings
 from charger_agent.agent import ChargerAgent
-from tangleway.cli.site.finding import find_layout
-from tangleway.cli.site.site_file import read_parts
+from tangleway.operations.sites.finding import find_layout
+from tangleway.operations.sites.site_file import read_parts
 from tangleway.settings import load
 from tests.support.drivers.setups import fake_setup
 from tests.support.processes.fake_station import KINDS

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
-from tangleway.cli.site import SITE_FILE
+from tangleway.operations.sites import SITE_FILE
 
 SOURCES = ("--config", "--run", "--ledger", "--mqtt", "--replay")
 
@@ -137,11 +137,11 @@ def _with_settings_files(words: list[str]) -> list[str]:
 
 def _settings_file(folder: Path, verbs: tuple[str, ...]) -> str:
     """Return the file for which a folder stands; empty if the command reads the folder itself."""
-    from tangleway.cli.files.settings_files import (
+    from tangleway.operations.folders.settings_files import (
         single_settings_in,  # Other commands start without it.
     )
-    from tangleway.cli.files.site_folder import is_site_folder
-    from tangleway.cli.site.layout import whole_site
+    from tangleway.operations.folders.site_folder import is_site_folder
+    from tangleway.operations.sites.layout import whole_site
 
     is_process = len(verbs) == 1
     if not is_process and whole_site(folder):
@@ -155,10 +155,10 @@ def _settings_file(folder: Path, verbs: tuple[str, ...]) -> str:
 
 def _sellers_file(folder: Path, *, shrinks: bool) -> str:
     """Return the file of a folder's only seller; empty if that would leave out a journal."""
-    from tangleway.cli.files.network_currency import JOURNAL_FILES
-    from tangleway.cli.files.own_sales import has_other_sales
-    from tangleway.cli.files.settings_files import settings_in
-    from tangleway.cli.site.layout import whole_site
+    from tangleway.operations.folders.network_currency import JOURNAL_FILES
+    from tangleway.operations.folders.own_sales import has_other_sales
+    from tangleway.operations.folders.settings_files import settings_in
+    from tangleway.operations.sites.layout import whole_site
 
     if whole_site(folder) or (shrinks and any(folder.rglob(JOURNAL_FILES))):
         return ""
@@ -170,7 +170,7 @@ def _watched_paths(word: str) -> list[str]:
     """Return the sellers' files in a folder, or else those of its cars or kiosk, or the word."""
     if _is_site(word) or not _is_folder(word):
         return [word]
-    from tangleway.cli.files.settings_files import settings_in
+    from tangleway.operations.folders.settings_files import settings_in
 
     folder = Path(word)
     for name in ("toll.toml", "parking.toml"):
@@ -217,6 +217,6 @@ def _is_in_site() -> bool:
     """Return whether the current folder is that of a whole site."""
     if not _is_site("."):
         return False
-    from tangleway.cli.site.layout import whole_site  # Other commands start without it.
+    from tangleway.operations.sites.layout import whole_site  # Other commands start without it.
 
     return whole_site(Path()) is not None

@@ -85,3 +85,9 @@ LocationText = Annotated[
     str | None,
     Option("--location", metavar="LAT,LON", help="Where it is, like 48.1371,11.5754, for cars."),
 ]
+
+
+CurrencyOption = Annotated[
+    str | None,
+    Option("--currency", metavar="CODE", help="The network's currency, like EUR."),
+]

@@ -12,6 +12,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import Currency, InputError, RefusedError
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.basics.time_of_day import next_time_us
 from tangleway.buying import (
     CardBuyer,
@@ -25,9 +26,8 @@ from tangleway.cli.arguments.options import Json
 from tangleway.cli.buy.left import report_left, take_back_left
 from tangleway.cli.buy.lines import result_lines, seller_facts, seller_lines
 from tangleway.cli.buy.steps import Checkout
-from tangleway.cli.files.network_currency import adopt_currency, provisional_amount
-from tangleway.cli.terminal.lines import say, say_json
-from tangleway.cli.wallet.node import node_of_card
+from tangleway.operations.folders.card_node import node_of_card
+from tangleway.operations.folders.network_currency import adopt_currency, provisional_amount
 from tangleway.runtime import SystemClock
 from tangleway.scripting.checkout import (
     folder_of,

@@ -13,6 +13,7 @@ from ledger_core import InputError, RefusedError, UnavailableError
 from ledger_core.units import US_PER_DAY
 from tangleway.basics.platforms import HANGUP_SIGNALS
 from tangleway.basics.python_versions import time_limit
+from tangleway.basics.terminal_lines import remark
 from tangleway.buying import (
     CardBuyer,
     Ending,
@@ -26,7 +27,6 @@ from tangleway.buying import (
 from tangleway.cli.buy.left import left_question, report_left
 from tangleway.cli.buy.lines import duration, offer_lines, progress_line
 from tangleway.cli.terminal.elapsed_notice import elapsed_notice
-from tangleway.cli.terminal.lines import remark
 from tangleway.cli.terminal.typed_lines import TypedLines
 from tangleway.negotiation import CarDetails, Service
 from tangleway.negotiation.messages import only_asked

@@ -13,15 +13,15 @@ import typer
 from typer import Option
 
 from ledger_core import InputError
-from tangleway.cli.arguments.addresses import check_broker_address
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.lazy_verbs import lazy_group
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.doctor import environment_checks as place_checks, machine_checks
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
 from tangleway.cli.doctor.settings_checks import settings_file_warnings
-from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.wallet.commands import usual_keystore
 from tangleway.dashboard import state_folder
+from tangleway.operations.networks.addresses import check_broker_address
 
 SCHEMA = "tangleway.doctor/1"
 """Name of the document that `--json` prints."""
@@ -94,8 +94,8 @@ def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
     """Yield the mistakes and warnings in a site's file and data, without starting anything."""
     if path is None:
         return
-    from tangleway.cli.site.preparing import checked_site
     from tangleway.cli.site.stickers import reach_problem
+    from tangleway.operations.sites.preparing import checked_site
 
     try:
         with chdir(Path.cwd()):

@@ -27,6 +27,7 @@ from ledger_core import (
 )
 from ledger_core.units import US_PER_S
 from tangleway import kiosk
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.cli.arguments.options import Json, user_name
 from tangleway.cli.kiosk.desk import (
@@ -42,7 +43,6 @@ from tangleway.cli.kiosk.desk import (
     write_printed,
 )
 from tangleway.cli.ledger.card import write_qr_code
-from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm, write_table
 from tangleway.kiosk import (
     BlockCard,

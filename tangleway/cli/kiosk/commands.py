@@ -18,6 +18,7 @@ from tangleway import kiosk
 from tangleway.basics.command_name import install_advice
 from tangleway.basics.heartbeat import start_heartbeat
 from tangleway.basics.staff_link import CheckPlace
+from tangleway.basics.terminal_lines import say
 from tangleway.buying import read_card
 from tangleway.cli.kiosk import cards as kiosk_cards
 from tangleway.cli.kiosk.desk import (
@@ -32,10 +33,9 @@ from tangleway.cli.kiosk.desk import (
     write_printed,
 )
 from tangleway.cli.ledger.card import write_qr_code
-from tangleway.cli.site.layout import whole_site
-from tangleway.cli.terminal.lines import say
 from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm, write_table
 from tangleway.kiosk import FreeId, KioskSettings
+from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import (
     PeerUnreachableError,
     announce,

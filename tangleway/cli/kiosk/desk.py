@@ -11,10 +11,10 @@ from typer import Argument, Option
 from ledger_core import Currency, InputError
 from tangleway.basics.command_name import install_advice
 from tangleway.basics.private_files import write_new_private
-from tangleway.cli.files.network_currency import adopt_currency, journals_currency
-from tangleway.cli.site.layout import whole_site
 from tangleway.cli.terminal.site_zone import adopt_time_zone
 from tangleway.kiosk import DeskAnswer, KioskSettings, desk_socket
+from tangleway.operations.folders.network_currency import adopt_currency, journals_currency
+from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import ask_agent
 from tangleway.settings import load
 

@@ -10,13 +10,14 @@ from typer import Argument, Option
 
 from ledger_core import InputError
 from ledger_core.units import US_PER_S
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import Directory, Json
-from tangleway.cli.ledger.machines.machine import is_machine
-from tangleway.cli.terminal.check_output import AuditProgress, log_to_stderr
-from tangleway.cli.terminal.lines import remark, say, say_json
+from tangleway.cli.terminal.check_output import log_to_stderr
 from tangleway.node import NodeSettings
 from tangleway.node.audit import find_ledger
 from tangleway.node.exports import Backup, back_up, restore as give_back
+from tangleway.operations.audit_progress import AuditProgress
+from tangleway.operations.machines.machine import is_machine
 from tangleway.settings import load
 
 verbs = typer.Typer(rich_markup_mode=None)

@@ -19,24 +19,24 @@ from ledger_core import (
     format_money,
 )
 from tangleway.basics.private_files import write_new_private
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.buying import PrepaidCard, write_card
-from tangleway.cli.arguments.addresses import check_broker_address
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_currency import adopt_currency, provisional_amount
-from tangleway.cli.files.network_folder import (
+from tangleway.cli.ledger.credit import NetworkFolder, read_treasury
+from tangleway.cli.wallet.finality import NoWait, pay_finally
+from tangleway.cli.wallet.node import pay_written
+from tangleway.node.cosigning import policy_settings
+from tangleway.node.operators import INVITATION, Invitation, NetworkFollower
+from tangleway.operations.folders.network_currency import adopt_currency, provisional_amount
+from tangleway.operations.folders.network_folder import (
     CUSTOMERS,
     POLICY,
     KnownNetwork,
     current_broker,
 )
-from tangleway.cli.files.owners_network import network_at
-from tangleway.cli.ledger.account_names import AccountNames, KeyCheck, checked_name
-from tangleway.cli.ledger.credit import NetworkFolder, read_treasury
-from tangleway.cli.terminal.lines import remark, say, say_json
-from tangleway.cli.wallet.finality import NoWait, pay_finally
-from tangleway.cli.wallet.node import pay_written
-from tangleway.node.cosigning import policy_settings
-from tangleway.node.operators import INVITATION, Invitation, NetworkFollower
+from tangleway.operations.folders.owners_network import network_at
+from tangleway.operations.networks.account_names import AccountNames, KeyCheck, checked_name
+from tangleway.operations.networks.addresses import check_broker_address
 from tangleway.pricing import KIOSK
 from tangleway.settings import KeyFileError, dump
 from tangleway.wallet import Payment, PaymentUnknownError, Teller, encode_address

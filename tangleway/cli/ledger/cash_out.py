@@ -17,17 +17,18 @@ from ledger_core import (
     format_money,
 )
 from tangleway.accounting.month_books import REFERENCE_DIGITS
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.buying import read_card
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_folder import KnownNetwork, node_in
-from tangleway.cli.files.owners_network import joined_network
-from tangleway.cli.files.treasury_keys import treasury_keys
-from tangleway.cli.site.layout import whole_site
-from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.wallet.finality import NoWait, pay_finally
-from tangleway.cli.wallet.node import node_of_card, run_with_node
+from tangleway.cli.wallet.node import run_with_node
 from tangleway.cli.wallet.report import payment_facts
 from tangleway.node import LedgerClient
+from tangleway.operations.folders.card_node import node_of_card
+from tangleway.operations.folders.network_folder import KnownNetwork, node_in
+from tangleway.operations.folders.owners_network import joined_network
+from tangleway.operations.folders.treasury_keys import treasury_keys
+from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import LedgerSettings
 from tangleway.settings import FilePath, load, read_key, read_table
 from tangleway.wallet import Teller

@@ -7,10 +7,10 @@ import typer
 from typer import Argument
 
 from ledger_core import InputError
-from tangleway.cli.files.site_folder import LEDGER
-from tangleway.cli.terminal.lines import say
+from tangleway.basics.terminal_lines import say
 from tangleway.node import process
 from tangleway.node.store import has_ledger
+from tangleway.operations.folders.site_folder import LEDGER
 
 PLACES = (".", LEDGER, "data", f"data/{LEDGER}", "node/data")
 """Where the folder of a site, a node or a network has its data directory."""

@@ -10,19 +10,23 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import TOKEN, AmountError, InputError, KeyPair, RefusedError, format_money
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.buying import read_card
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_currency import adopt_currency, provisional_amount
-from tangleway.cli.files.network_folder import TREASURY
-from tangleway.cli.files.owners_network import network_at, site_at
-from tangleway.cli.files.treasury_keys import TREASURY_KEYS, owners_treasury_keys, treasury_keys
-from tangleway.cli.ledger.account_names import AccountNames, is_address
-from tangleway.cli.ledger.current_keys import CurrentKey, CurrentKeys
-from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.cli.wallet import commands as wallet
 from tangleway.cli.wallet.finality import NoWait
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
+from tangleway.operations.folders.network_currency import adopt_currency, provisional_amount
+from tangleway.operations.folders.network_folder import TREASURY
+from tangleway.operations.folders.owners_network import network_at, site_at
+from tangleway.operations.folders.treasury_keys import (
+    TREASURY_KEYS,
+    owners_treasury_keys,
+    treasury_keys,
+)
+from tangleway.operations.networks.account_names import AccountNames, is_address
+from tangleway.operations.networks.current_keys import CurrentKey, CurrentKeys
 from tangleway.settings import read_key
 from tangleway.wallet import (
     Circulation,

@@ -6,18 +6,18 @@ import typer
 from typer import Argument
 
 from ledger_core import InputError
-from tangleway.cli.files.network_currency import (
+from tangleway.basics.terminal_lines import say
+from tangleway.cli.ledger.credit import NetworkFolder
+from tangleway.operations.folders.network_currency import (
     AGENTS,
     add_currency,
     named_currency,
     settings_currency,
 )
-from tangleway.cli.files.network_folder import KnownNetwork
-from tangleway.cli.ledger.credit import NetworkFolder
-from tangleway.cli.ledger.machines.changing import changing_town
-from tangleway.cli.ledger.machines.machine import is_machine
-from tangleway.cli.ledger.operators import write_invitation
-from tangleway.cli.terminal.lines import say
+from tangleway.operations.folders.network_folder import KnownNetwork
+from tangleway.operations.machines.changing import changing_town
+from tangleway.operations.machines.machine import is_machine
+from tangleway.operations.networks.operators import write_invitation
 
 NODE_FILE = "node.toml"
 

@@ -12,14 +12,10 @@ from typer import Argument, Option
 from ledger_core import InputError
 from tangleway.basics.private_files import public_files
 from tangleway.cli.arguments.options import Directory, Json, PolicyFile
-from tangleway.cli.terminal.check_output import (
-    AuditProgress,
-    log_to_stderr,
-    read_trusted_policy,
-    say_facts,
-)
+from tangleway.cli.terminal.check_output import log_to_stderr, read_trusted_policy, say_facts
 from tangleway.node import exports, read_genesis
 from tangleway.node.audit import find_ledger
+from tangleway.operations.audit_progress import AuditProgress
 
 
 class ExportFormat(StrEnum):

@@ -7,9 +7,9 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError
-from tangleway.cli.ledger.known_sellers import KnownSellers
-from tangleway.cli.ledger.machines.changing import changing_town
-from tangleway.cli.terminal.lines import say
+from tangleway.basics.terminal_lines import say
+from tangleway.operations.machines.changing import changing_town
+from tangleway.operations.networks.known_sellers import KnownSellers
 
 verbs = typer.Typer(rich_markup_mode=None)
 

@@ -17,16 +17,23 @@ from ledger_core import (
     quorum_size,
 )
 from tangleway.basics.private_files import FOLDER_MODE
-from tangleway.cli.files.network_currency import CurrencyOption, named_currency
-from tangleway.cli.files.network_folder import AGENTS, POLICY, TREASURY
-from tangleway.cli.ledger.machines.folders import (
+from tangleway.basics.terminal_lines import say
+from tangleway.cli.arguments.options import CurrencyOption
+from tangleway.cli.ledger.operator_options import OwnBroker, Quorum, Validators
+from tangleway.cli.terminal.check_output import log_to_stderr
+from tangleway.node import read_genesis
+from tangleway.node.operators import INVITATION, Invitation
+from tangleway.node.protocol import OperatorAddress
+from tangleway.operations.folders.network_currency import named_currency
+from tangleway.operations.folders.network_folder import AGENTS, POLICY, TREASURY
+from tangleway.operations.machines.folders import (
     check_length,
     operator_on,
     read_hosts,
     write_machines,
 )
-from tangleway.cli.ledger.machines.machine import Host, is_machine, member_name
-from tangleway.cli.ledger.new import (
+from tangleway.operations.machines.machine import Host, is_machine, member_name
+from tangleway.operations.networks.new import (
     GENESIS,
     create_folder_atomically,
     first_record,
@@ -34,24 +41,16 @@ from tangleway.cli.ledger.new import (
     write_node,
     write_validator,
 )
-from tangleway.cli.ledger.operators import (
+from tangleway.operations.networks.operators import (
     NODE,
     PORT_MAX,
     NewValidator,
-    OwnBroker,
-    Quorum,
-    Validators,
     check_name,
     new_login,
     with_broker,
     write_invitation,
 )
-from tangleway.cli.ledger.rejoining import rejoining_steps
-from tangleway.cli.terminal.check_output import log_to_stderr
-from tangleway.cli.terminal.lines import say
-from tangleway.node import read_genesis
-from tangleway.node.operators import INVITATION, Invitation
-from tangleway.node.protocol import OperatorAddress
+from tangleway.operations.networks.rejoining import rejoining_steps
 from tangleway.settings import SettingsError, read_key, write_key
 from tangleway.wallet import address_prefix
 
@@ -219,8 +218,8 @@ def _convert(
     Its keys, password and ledger stay.
     """
     # A new network does not load the code for databases.
-    from tangleway.cli.ledger.machines.converting import copy_town, retiring
     from tangleway.node.audit import find_ledger
+    from tangleway.operations.machines.converting import copy_town, retiring
 
     log_to_stderr()
     if place.exists():

@@ -29,38 +29,11 @@ from ledger_core import (
     validator_key,
 )
 from tangleway.basics.private_files import private_files
+from tangleway.basics.terminal_lines import say
 from tangleway.buying import read_card
-from tangleway.cli.files import site_folder as site
-from tangleway.cli.files.backup_folder import copy_file, copy_journal
-from tangleway.cli.files.in_use import is_ledger_in_use
-from tangleway.cli.files.network_currency import adopt_currency
-from tangleway.cli.files.network_folder import (
-    AGENTS,
-    BROKER,
-    CUSTOMERS,
-    NAMES,
-    POLICY,
-    TREASURY,
-    KnownNetwork,
-    has_invited_broker,
-    write_agents,
-)
-from tangleway.cli.files.treasury_keys import owners_treasury_keys
 from tangleway.cli.ledger.card import new_card
 from tangleway.cli.ledger.credit import NetworkFolder
-from tangleway.cli.ledger.machines.machine import is_machine, member_name
-from tangleway.cli.ledger.new import (
-    create_folder_atomically,
-    first_record,
-    new_network_number,
-    write_settings,
-    write_validator,
-)
-from tangleway.cli.ledger.operators import NODE, write_invitation
-from tangleway.cli.running.local_ledger import running_node
-from tangleway.cli.site.layout import whole_site
 from tangleway.cli.terminal.check_output import log_to_stderr
-from tangleway.cli.terminal.lines import say
 from tangleway.node import (
     FollowedNode,
     LedgerClient,
@@ -72,6 +45,33 @@ from tangleway.node import (
 )
 from tangleway.node.audit import stored_balances
 from tangleway.node.operators import INVITATION, Invitation, NetworkFollower
+from tangleway.operations.backups.backup_folder import copy_file, copy_journal
+from tangleway.operations.folders import site_folder as site
+from tangleway.operations.folders.in_use import is_ledger_in_use
+from tangleway.operations.folders.network_currency import adopt_currency
+from tangleway.operations.folders.network_folder import (
+    AGENTS,
+    BROKER,
+    CUSTOMERS,
+    NAMES,
+    POLICY,
+    TREASURY,
+    KnownNetwork,
+    has_invited_broker,
+    write_agents,
+)
+from tangleway.operations.folders.treasury_keys import owners_treasury_keys
+from tangleway.operations.machines.machine import is_machine, member_name
+from tangleway.operations.networks.new import (
+    create_folder_atomically,
+    first_record,
+    new_network_number,
+    write_settings,
+    write_validator,
+)
+from tangleway.operations.networks.operators import NODE, write_invitation
+from tangleway.operations.sites.layout import whole_site
+from tangleway.operations.sites.local_ledger import running_node
 from tangleway.runtime import SystemClock
 from tangleway.settings import load, read_key, read_table, write_key
 from tangleway.settings.editing import change_settings

@@ -6,16 +6,16 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError
-from tangleway.cli.files.owners_network import network_at
-from tangleway.cli.ledger.account_names import (
+from tangleway.basics.terminal_lines import say
+from tangleway.cli.ledger.credit import AccountText, NetworkFolder, account_of
+from tangleway.operations.folders.owners_network import network_at
+from tangleway.operations.networks.account_names import (
     AccountKind,
     AccountNames,
     KeyCheck,
     checked_name,
     is_address,
 )
-from tangleway.cli.ledger.credit import AccountText, NetworkFolder, account_of
-from tangleway.cli.terminal.lines import say
 from tangleway.runtime import SystemClock
 from tangleway.wallet import encode_address
 

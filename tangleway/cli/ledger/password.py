@@ -7,12 +7,12 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError
-from tangleway.cli.files.site_folder import NODE_SETTINGS
-from tangleway.cli.ledger.machines.changing import changing_town
-from tangleway.cli.ledger.machines.machine import no_node_advice
-from tangleway.cli.ledger.operators import new_login, node_folder, write_invitation
-from tangleway.cli.terminal.lines import say
+from tangleway.basics.terminal_lines import say
 from tangleway.node.operators import INVITATION, with_login
+from tangleway.operations.folders.site_folder import NODE_SETTINGS
+from tangleway.operations.machines.changing import changing_town
+from tangleway.operations.machines.machine import no_node_advice
+from tangleway.operations.networks.operators import new_login, node_folder, write_invitation
 from tangleway.runtime import BrokerSettings
 from tangleway.settings import read_password
 

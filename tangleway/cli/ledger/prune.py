@@ -10,16 +10,16 @@ import typer
 from typer import Option
 
 from ledger_core import InputError, Policy
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import Directory, Json, PolicyFile
-from tangleway.cli.ledger.machines.machine import is_machine
 from tangleway.cli.terminal.check_output import log_to_stderr, read_trusted_policy
 from tangleway.cli.terminal.elapsed_notice import elapsed_notice
-from tangleway.cli.terminal.lines import say, say_json
 from tangleway.node import PruneSettings
 from tangleway.node.audit import find_ledger
 from tangleway.node.cosigning import known_policy
 from tangleway.node.process import now_us
 from tangleway.node.snapshots import prune_stored
+from tangleway.operations.machines.machine import is_machine
 
 BYTES = {"": 1, "b": 1, "kb": 10**3, "mb": 10**6, "gb": 10**9, "tb": 10**12}
 """Units of sizes. [bytes]"""

@@ -22,28 +22,23 @@ from tangleway.cli.arguments.alert_options import (
 )
 from tangleway.cli.arguments.linux_only import check_system
 from tangleway.cli.arguments.options import AcceptNodeCopy
-from tangleway.cli.files.in_use import is_ledger_in_use
-from tangleway.cli.files.network_folder import AGENTS, POLICY, write_broker
-from tangleway.cli.files.site_folder import NODE_SETTINGS
-from tangleway.cli.ledger.accepting import accept_node_copy
-from tangleway.cli.ledger.copy_alerts import CopyAlert
-from tangleway.cli.ledger.machines.machine import RETIRED, TownMachine, no_node_advice
-from tangleway.cli.ledger.machines.restoring import is_restored, rebuilding_command
-from tangleway.cli.ledger.operators import (
-    NODE,
-    OwnBroker,
-    node_folder,
-    with_broker,
-    write_invitation,
-)
-from tangleway.cli.ledger.town_services import run_broker, watch_town
-from tangleway.cli.running.local_ledger import node_part
-from tangleway.cli.running.part_runner import PartRunner, emit
-from tangleway.cli.watching.alert_service import AlertService, serving_metrics
+from tangleway.cli.ledger.operator_options import OwnBroker
 from tangleway.node import NodeSettings
 from tangleway.node.cosigning import read_changes, save_change
 from tangleway.node.operators import Invitation
 from tangleway.node.store import noted_doubts
+from tangleway.operations.folders.in_use import is_ledger_in_use
+from tangleway.operations.folders.network_folder import AGENTS, POLICY, write_broker
+from tangleway.operations.folders.site_folder import NODE_SETTINGS
+from tangleway.operations.machines.machine import RETIRED, TownMachine, no_node_advice
+from tangleway.operations.machines.restoring import is_restored, rebuilding_command
+from tangleway.operations.networks.accepting import accept_node_copy
+from tangleway.operations.networks.alert_service import AlertService, serving_metrics
+from tangleway.operations.networks.copy_alerts import CopyAlert
+from tangleway.operations.networks.operators import NODE, node_folder, with_broker, write_invitation
+from tangleway.operations.networks.town_services import run_broker, watch_town
+from tangleway.operations.processes.part_runner import PartRunner, emit
+from tangleway.operations.sites.local_ledger import node_part
 from tangleway.runtime import (
     BrokerSettings,
     SystemClock,
@@ -97,7 +92,7 @@ def run(
         accept_node_copy(inner / NODE_SETTINGS, clears_server=machine is None)
     if machine is not None:
         # A single machine does not load this.
-        from tangleway.cli.ledger.machines.machine_runner import MachineRunner
+        from tangleway.operations.machines.machine_runner import MachineRunner
 
         runner = MachineRunner(inner, machine, recipient, accepts_copy=accept_copy)
         code = asyncio.run(runner.run(prometheus))

@@ -15,16 +15,10 @@ from typer import Option
 from ledger_core import InputError, Policy, RefusedError, TanglewayError, log_key, parse_records
 from tangleway.accounting.month_books import PRUNED, MonthBooks
 from tangleway.accounting.sold_sessions import Days
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_currency import adopt_currency
-from tangleway.cli.files.network_folder import current_broker
-from tangleway.cli.files.owners_network import network_at
-from tangleway.cli.files.treasury_keys import treasury_keys
-from tangleway.cli.ledger.account_names import AccountKind, AccountNames
 from tangleway.cli.ledger.credit import NetworkFolder
-from tangleway.cli.ledger.current_keys import CurrentKeys
 from tangleway.cli.ledger.statement_tables import Statement
-from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.cli.terminal.table_output import (
     PRINTED,
     TableFile,
@@ -36,6 +30,12 @@ from tangleway.cli.terminal.table_output import (
 )
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
+from tangleway.operations.folders.network_currency import adopt_currency
+from tangleway.operations.folders.network_folder import current_broker
+from tangleway.operations.folders.owners_network import network_at
+from tangleway.operations.folders.treasury_keys import treasury_keys
+from tangleway.operations.networks.account_names import AccountKind, AccountNames
+from tangleway.operations.networks.current_keys import CurrentKeys
 from tangleway.runtime import Advert, BrokerNews, watch_network
 from tangleway.runtime.accounts import zone_named
 from tangleway.wallet import Teller

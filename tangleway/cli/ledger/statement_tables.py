@@ -10,7 +10,7 @@ from tangleway.accounting.month_books import BookColumn, MonthBooks, TreasuryPay
 from tangleway.accounting.sold_sessions import Days
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.workbooks import Cell, SalesTable
-from tangleway.cli.ledger.account_names import AccountKind, NamedAccount
+from tangleway.operations.networks.account_names import AccountKind, NamedAccount
 from tangleway.wallet import encode_address
 
 HEADINGS = tuple(each.replace("_", "-") for each in BookColumn)

@@ -10,25 +10,24 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import Currency, InputError, KeyPair, Policy, log_key, quorum_size
-from tangleway.cli.files.network_currency import stored_ledger_currency
-from tangleway.cli.files.network_folder import POLICY
+from tangleway.basics.terminal_lines import remark, say
 from tangleway.cli.ledger.change import Leaving, changed_validators
-from tangleway.cli.ledger.new import create_folder_atomically, write_node
-from tangleway.cli.ledger.operators import (
+from tangleway.cli.ledger.operator_options import OwnBroker, Quorum
+from tangleway.cli.terminal.check_output import log_to_stderr
+from tangleway.node import ValidatorSettings, read_genesis, read_policy
+from tangleway.node.operators import INVITATION, Invitation, SavedNetwork
+from tangleway.node.protocol import OperatorAddress
+from tangleway.node.validator import known_operators, propose_takeover
+from tangleway.operations.folders.network_currency import stored_ledger_currency
+from tangleway.operations.folders.network_folder import POLICY
+from tangleway.operations.networks.new import create_folder_atomically, write_node
+from tangleway.operations.networks.operators import (
     VALIDATOR_PORT,
-    OwnBroker,
-    Quorum,
     new_login,
     operator_at,
     with_broker,
     write_invitation,
 )
-from tangleway.cli.terminal.check_output import log_to_stderr
-from tangleway.cli.terminal.lines import remark, say
-from tangleway.node import ValidatorSettings, read_genesis, read_policy
-from tangleway.node.operators import INVITATION, Invitation, SavedNetwork
-from tangleway.node.protocol import OperatorAddress
-from tangleway.node.validator import known_operators, propose_takeover
 from tangleway.settings import load
 
 verbs = typer.Typer(rich_markup_mode=None)

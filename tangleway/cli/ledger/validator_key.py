@@ -8,17 +8,17 @@ from typer import Argument, Option
 
 from ledger_core import InputError, KeyPair, RefusedError, parse_records, validator_key
 from tangleway.basics.private_files import FOLDER_MODE
-from tangleway.cli.ledger.new import write_validator
-from tangleway.cli.ledger.operators import VALIDATOR_PORT, check_name, operator_at
-from tangleway.cli.running.joining import (
+from tangleway.basics.terminal_lines import remark, say
+from tangleway.node import FollowedNode, ValidatorSettings
+from tangleway.operations.networks.joining import (
     moved_node,
     own_host,
     read_invitation,
     refuse_other_network,
     save_invitation,
 )
-from tangleway.cli.terminal.lines import remark, say
-from tangleway.node import FollowedNode, ValidatorSettings
+from tangleway.operations.networks.new import write_validator
+from tangleway.operations.networks.operators import VALIDATOR_PORT, check_name, operator_at
 from tangleway.settings import load, read_key, write_key
 from tangleway.settings.editing import change_settings
 

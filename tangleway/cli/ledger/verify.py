@@ -7,9 +7,7 @@ import typer
 from typer import Option
 
 from tangleway.cli.arguments.options import Directory, Json, PolicyFile
-from tangleway.cli.files.network_currency import adopt_currency, stored_ledger_currency
 from tangleway.cli.terminal.check_output import (
-    AuditProgress,
     log_to_stderr,
     read_known_changes,
     read_trusted_policy,
@@ -17,6 +15,8 @@ from tangleway.cli.terminal.check_output import (
     say_facts,
 )
 from tangleway.node import audit
+from tangleway.operations.audit_progress import AuditProgress
+from tangleway.operations.folders.network_currency import adopt_currency, stored_ledger_currency
 
 
 class Engine(StrEnum):

@@ -13,9 +13,9 @@ import msgspec
 
 from ledger_core import InputError
 from tangleway.basics.add_ons import load_add_on
-from tangleway.cli.files.site_folder import JOURNAL, RECEIPTS
-from tangleway.cli.site.finding import find_site
-from tangleway.cli.site.layout import RECORDS, site_file_at, whole_site
+from tangleway.operations.folders.site_folder import JOURNAL, RECEIPTS
+from tangleway.operations.sites.finding import find_site
+from tangleway.operations.sites.layout import RECORDS, site_file_at, whole_site
 from tangleway.records import RecordSettings
 from tangleway.runtime.accounts import (
     BOOK_FILE,

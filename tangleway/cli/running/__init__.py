@@ -1,1 +1,1 @@
-"""Sets up and runs the sellers, cars and ledgers that commands start."""
+"""What the commands need that start cars, scenarios and sites."""

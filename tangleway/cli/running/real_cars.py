@@ -17,10 +17,10 @@ import structlog
 
 from ledger_core import InputError, TanglewayError
 from tangleway.basics.private_files import write_new_private
+from tangleway.basics.terminal_lines import remark, say
 from tangleway.buying import SOLD_BY, SellerUnavailableError, find_sellers, read_card
-from tangleway.cli.terminal.lines import remark, say
-from tangleway.cli.wallet.node import node_of_card
 from tangleway.negotiation import SERVICES
+from tangleway.operations.folders.card_node import node_of_card
 from tangleway.runtime import Advert, run_until_first_done
 from tangleway.scripting.vehicle import Vehicle
 from tangleway.settings import from_table, load, log_renderer, read_table

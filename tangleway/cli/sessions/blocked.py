@@ -10,11 +10,11 @@ import typer
 from typer import Option
 
 from ledger_core import InputError, format_money
-from tangleway.cli.arguments.addresses import public_key
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_currency import adopt_currency, journals_currency
-from tangleway.cli.files.own_sales import sales_files
-from tangleway.cli.terminal.lines import say, say_json
+from tangleway.operations.folders.network_currency import adopt_currency, journals_currency
+from tangleway.operations.folders.own_sales import sales_files
+from tangleway.operations.networks.addresses import public_key
 from tangleway.runtime import stopped_journal
 from tangleway.runtime.sessions import Blocklist
 

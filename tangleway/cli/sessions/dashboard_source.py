@@ -9,12 +9,12 @@ from pathlib import Path
 from charger_agent.staff import SiteCommand, ask_site
 from ledger_core import InputError, RefusedError, currency_in_use
 from tangleway.cli.arguments.options import user_name
-from tangleway.cli.files.network_currency import adopt_currency
-from tangleway.cli.files.own_sales import own_sellers
 from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
 from tangleway.cli.sessions.reading import ListedFiles
-from tangleway.cli.site.finding import find_site
 from tangleway.negotiation import Service
+from tangleway.operations.folders.network_currency import adopt_currency
+from tangleway.operations.folders.own_sales import own_sellers
+from tangleway.operations.sites.finding import find_site
 from tangleway.records.listed_sales import ListedDays, ListedSale, OpenSale
 
 FILES_VALID_S = 15.0

@@ -9,11 +9,11 @@ import typer
 from typer import Option
 
 from ledger_core import Currency, InputError
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.visible_text import visible
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.sessions.reading import DAY, ListedFiles, SalesPaths, TimeZone, check_books
-from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.negotiation import count, quantity
 from tangleway.records.listed_sales import ListedSale, SalesSum
 

@@ -10,11 +10,15 @@ from typer import Option
 from ledger_core import Currency, InputError
 from tangleway.accounting.sales_files import SalesFiles
 from tangleway.accounting.sales_list import SalesList
-from tangleway.cli.files.network_currency import AGENTS, journals_currency, settings_currency
-from tangleway.cli.files.own_sales import sales_files
+from tangleway.basics.terminal_lines import remark
 from tangleway.cli.receipt.books import books_near, kiosk_journals, records_near
-from tangleway.cli.site.layout import whole_site
-from tangleway.cli.terminal.lines import remark
+from tangleway.operations.folders.network_currency import (
+    AGENTS,
+    journals_currency,
+    settings_currency,
+)
+from tangleway.operations.folders.own_sales import sales_files
+from tangleway.operations.sites.layout import whole_site
 from tangleway.records import RecordSettings
 from tangleway.runtime.accounts import ReceiptBook, noted_books, zone_named
 

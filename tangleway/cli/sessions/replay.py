@@ -8,10 +8,10 @@ from typer import Argument, Option
 
 from ledger_core import TOKEN, InputError
 from scenarios.reporting import check_report_file
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.capacity import QUARTERS_A_DAY
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_currency import provisional_amount
-from tangleway.cli.terminal.lines import remark, say, say_json
+from tangleway.operations.folders.network_currency import provisional_amount
 from tangleway.session_replay import (
     PastSite,
     in_currency,

@@ -12,10 +12,10 @@ from typer import Option
 
 from ledger_core import InputError
 from ledger_core.units import BYTES_PER_MB
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.own_sales import sales_files
-from tangleway.cli.terminal.check_output import AuditProgress
-from tangleway.cli.terminal.lines import say, say_json
+from tangleway.operations.audit_progress import AuditProgress
+from tangleway.operations.folders.own_sales import sales_files
 from tangleway.runtime import shrink_journal
 
 verbs = typer.Typer(rich_markup_mode=None)

@@ -1,14 +1,12 @@
 """The verb `site`: commands for the owner and the staff of a charging site.
 
-Each subject has its own module. All find their site with `finding.find_site`, and most send it a
+Each subject has its own module. All find their site with `find_site`, and most send it a
 command with the functions of `sending`.
 """
 
 import typer
 
 from tangleway.cli.arguments.lazy_verbs import lazy_group
-
-SITE_FILE = "site.toml"
 
 VERBS = {
     "new": ("site.new", "Write the folder of a new charging site, with one file to edit."),

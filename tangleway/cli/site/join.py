@@ -8,20 +8,20 @@ import typer
 from typer import Argument
 
 from ledger_core import Currency, InputError, UnavailableError
-from tangleway.cli.files.in_use import is_journal_in_use
-from tangleway.cli.files.site_folder import JOURNAL
-from tangleway.cli.running.joining import (
+from tangleway.basics.terminal_lines import say
+from tangleway.node.operators import Invitation
+from tangleway.operations.folders.in_use import is_journal_in_use
+from tangleway.operations.folders.site_folder import JOURNAL
+from tangleway.operations.networks.joining import (
     join_again,
     listen_line,
     network_tables,
     read_invitation,
     write_membership,
 )
-from tangleway.cli.site import SITE_FILE
-from tangleway.cli.site.finding import find_layout
-from tangleway.cli.site.layout import NETWORK_KEYS
-from tangleway.cli.terminal.lines import say
-from tangleway.node.operators import Invitation
+from tangleway.operations.sites import SITE_FILE
+from tangleway.operations.sites.finding import find_layout
+from tangleway.operations.sites.layout import NETWORK_KEYS
 from tangleway.settings.editing import changed_text, read_text, replace_text
 
 OWN_LEDGER_HINT = "# The site runs a ledger of its own."

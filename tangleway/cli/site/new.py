@@ -24,20 +24,20 @@ from charger_agent.drivers import VOLTAGE_V
 from ledger_core import TOKEN, Currency, InputError, using_currency
 from tangleway.basics.command_name import command_name
 from tangleway.basics.private_files import write_new_private
+from tangleway.basics.terminal_lines import remark, say
 from tangleway.basics.whole_files import write_whole
 from tangleway.cli.arguments.options import JoinFile, LocationText
-from tangleway.cli.files.network_currency import named_currency
-from tangleway.cli.running.joining import read_invitation, read_location, write_membership
-from tangleway.cli.site import SITE_FILE
 from tangleway.cli.site.emulation import BADGE
 from tangleway.cli.site.join import check_currency, joined_text
-from tangleway.cli.site.layout import OCPP_PORTS, SiteLayout
-from tangleway.cli.site.own_address import lan_address
 from tangleway.cli.site.own_driver import EXAMPLE_OPTIONS, driver_file, driver_source
-from tangleway.cli.site.site_file import check_files_and_devices, read_parts
-from tangleway.cli.site.supply import GridSupply, outlet_power, power_text, watts, with_unit
-from tangleway.cli.terminal.lines import remark, say
 from tangleway.node.operators import Invitation
+from tangleway.operations.folders.network_currency import named_currency
+from tangleway.operations.networks.joining import read_invitation, read_location, write_membership
+from tangleway.operations.sites import SITE_FILE
+from tangleway.operations.sites.layout import OCPP_PORTS, SiteLayout
+from tangleway.operations.sites.own_address import lan_address
+from tangleway.operations.sites.site_file import check_files_and_devices, read_parts
+from tangleway.operations.sites.supply import GridSupply, outlet_power, power_text, watts, with_unit
 from tangleway.runtime.accounts import machine_zone
 from tangleway.settings import SettingsError, read_table
 

@@ -7,7 +7,7 @@ from typer import Option
 
 from ledger_core import InputError
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.site.finding import SitePath
+from tangleway.cli.site.options import SitePath
 from tangleway.cli.site.sending import OutletName, Reason, act
 
 verbs = typer.Typer(rich_markup_mode=None)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from ledger_core import InputError
 from tangleway.cli.example import examples_folder
-from tangleway.cli.site.layout import OCPP_PORTS
+from tangleway.operations.sites.layout import OCPP_PORTS
 
 EXAMPLE_OPTIONS = '{ address = "127.0.0.1:19305" }'
 """The options with which the unchanged file reaches the example's fake wallbox."""

@@ -6,12 +6,13 @@ import typer
 from typer import Argument
 
 from ledger_core import InputError
+from tangleway.basics.terminal_lines import say
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
-from tangleway.cli.site.finding import FoundSite, SitePath, find_site
+from tangleway.cli.site.options import SitePath
 from tangleway.cli.site.sending import Reason, act
-from tangleway.cli.terminal.lines import say
 from tangleway.negotiation import Service
+from tangleway.operations.sites.finding import FoundSite, find_site
 from tangleway.runtime.accounts import ON_ACCOUNT, SaleDocument, receipt_id
 
 verbs = typer.Typer(rich_markup_mode=None)

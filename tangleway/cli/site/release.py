@@ -9,12 +9,13 @@ import typer
 
 from charger_agent import ChargerSettings
 from charger_agent.staff import release_without_site
+from tangleway.basics.terminal_lines import remark
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.processes import find_modules_here
-from tangleway.cli.site.finding import FoundSite, SitePath, find_site
+from tangleway.cli.site.options import SitePath
 from tangleway.cli.site.sending import ask, print_reply
 from tangleway.cli.site.stations import StationName
-from tangleway.cli.terminal.lines import remark
+from tangleway.operations.processes.own_modules import find_modules_here
+from tangleway.operations.sites.finding import FoundSite, find_site
 from tangleway.runtime import SystemClock
 from tangleway.settings import load
 

@@ -10,11 +10,12 @@ from typer import Option
 from charger_agent.staff import OutletReport, report_lines, site_report
 from ledger_core import InputError
 from ledger_core.units import US_PER_S
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.in_use import is_journal_in_use
-from tangleway.cli.site.finding import SitePath, find_site
-from tangleway.cli.terminal.lines import say, say_json
+from tangleway.cli.site.options import SitePath
 from tangleway.cli.terminal.site_zone import adopt_time_zone
+from tangleway.operations.folders.in_use import is_journal_in_use
+from tangleway.operations.sites.finding import find_site
 from tangleway.runtime import SystemClock
 
 DAY = "%Y-%m-%d"

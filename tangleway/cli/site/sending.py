@@ -10,9 +10,9 @@ from typer import Argument, Option
 
 from charger_agent.staff import SiteCommand, SiteReply, ask_site
 from ledger_core import InputError
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import user_name
-from tangleway.cli.site.finding import find_site
-from tangleway.cli.terminal.lines import remark, say, say_json
+from tangleway.operations.sites.finding import find_site
 
 OutletName = Annotated[str, Argument(metavar="OUTLET", help="The outlet's name.")]
 Reason = Annotated[

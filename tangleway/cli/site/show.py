@@ -21,13 +21,14 @@ from charger_agent.staff import (
 )
 from ledger_core import Currency, currency_in_use, format_sum
 from ledger_core.units import W_PER_KW
+from tangleway.basics.terminal_lines import say
 from tangleway.basics.text_table import table_lines
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_currency import adopt_currency
-from tangleway.cli.site.finding import SitePath, find_site
+from tangleway.cli.site.options import SitePath
 from tangleway.cli.site.sending import ask, print_reply
-from tangleway.cli.terminal.lines import say
 from tangleway.cli.terminal.site_zone import adopt_time_zone
+from tangleway.operations.folders.network_currency import adopt_currency
+from tangleway.operations.sites.finding import find_site
 
 EVENTS_PRINTED, COMMANDS_PRINTED = 30, 5
 """Number of events below one outlet, and of commands below all outlets; `--json` has more."""

@@ -6,11 +6,12 @@ import typer
 from typer import Argument, Option
 
 from charger_agent.staff import frame_line
+from tangleway.basics.terminal_lines import remark, say
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.site.finding import SitePath, find_site
+from tangleway.cli.site.options import SitePath
 from tangleway.cli.site.sending import OutletName, Reason, act, ask, print_reply
-from tangleway.cli.terminal.lines import remark, say
 from tangleway.cli.terminal.site_zone import adopt_time_zone
+from tangleway.operations.sites.finding import find_site
 
 StationName = Annotated[
     str, Argument(metavar="STATION", help="The station's name, or that of one of its outlets.")

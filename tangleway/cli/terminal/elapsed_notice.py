@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from tangleway.cli.terminal.lines import remark
+from tangleway.basics.terminal_lines import remark
 
 SILENT_S = 2.0
 """Time after which the first notice is printed. [s]"""

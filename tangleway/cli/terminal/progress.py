@@ -16,7 +16,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from scenarios import RunEvent, ScenarioBegan
-from tangleway.cli.terminal.lines import remark
+from tangleway.basics.terminal_lines import remark
 from tangleway.cli.terminal.run_lines import RunLines
 
 STOP_THE_RUN = 128 + signal.SIGINT

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 import scenarios
-from tangleway.cli.terminal.lines import say_encoded
+from tangleway.basics.terminal_lines import say_encoded
 
 PRINTED = Path("-")
 """The path that stands for standard output, as in other commands."""

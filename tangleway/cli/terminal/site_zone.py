@@ -5,7 +5,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from tangleway.cli.site.layout import RECORDS, site_file_at
+from tangleway.operations.sites.layout import RECORDS, site_file_at
 from tangleway.runtime.accounts import zone_named
 from tangleway.settings import SettingsError, read_table
 

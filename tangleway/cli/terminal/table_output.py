@@ -9,9 +9,9 @@ from typing import IO, Annotated
 from typer import Option
 
 from ledger_core import InputError
+from tangleway.basics.terminal_lines import say_data
 from tangleway.basics.whole_files import whole_file
 from tangleway.basics.workbooks import SalesTable, csv_text, write_workbook
-from tangleway.cli.terminal.lines import say_data
 
 PRINTED = Path("-")
 """The name of an output file that means to print."""

@@ -7,12 +7,12 @@ from ledger_core import InputError
 from ledger_core.units import US_PER_S
 from parking_agent import TollSettings
 from parking_agent.gantries.unpaid_crossings import UnpaidCrossings
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.workbooks import SalesTable
-from tangleway.cli.files.own_sales import sales_files
-from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.terminal.site_zone import adopt_time_zone
 from tangleway.cli.terminal.table_output import PRINTED, TableFormat, write_table
+from tangleway.operations.folders.own_sales import sales_files
 from tangleway.runtime import SystemClock
 from tangleway.settings import load, read_table
 

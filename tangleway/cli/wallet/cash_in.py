@@ -7,10 +7,10 @@ import typer
 from ledger_core import (
     Currency,
 )
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.buying import TripAccounts
 from tangleway.cli.arguments.options import Config, Json
 from tangleway.cli.terminal.check_output import log_to_stderr
-from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.wallet.finality import NoWait, require_final_account
 from tangleway.node import LedgerClient
 from tangleway.runtime import open_runtime

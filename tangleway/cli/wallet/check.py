@@ -9,12 +9,12 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import Currency, InputError, RefusedError, UnavailableError
-from tangleway.cli.arguments.addresses import NodeAddress, node_address
-from tangleway.cli.terminal.lines import say
+from tangleway.basics.terminal_lines import say
 from tangleway.cli.wallet.commands import NodeEndpoint, NodeKey
 from tangleway.cli.wallet.finality import becomes_final
 from tangleway.cli.wallet.node import open_client
 from tangleway.node import PrunedError
+from tangleway.operations.networks.addresses import NodeAddress, node_address
 
 verbs = typer.Typer(rich_markup_mode=None)
 

@@ -13,18 +13,23 @@ from typer import Argument, Option
 
 from ledger_core import AmountError, Currency, KeyPair, currency_in_use, format_money
 from tangleway.basics.add_ons import ADD_ONS
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.buying import PrepaidCard, read_card
-from tangleway.cli.arguments.addresses import NodeAddress, node_address, public_key as public_key_of
 from tangleway.cli.arguments.lazy_verbs import lazy_group
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_currency import adopt_currency, provisional_amount
-from tangleway.cli.files.network_folder import KnownNetwork
-from tangleway.cli.files.owners_network import network_of_key
-from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.wallet import report, secrets
 from tangleway.cli.wallet.finality import NoWait, pay_finally
-from tangleway.cli.wallet.node import node_of_card, pay_written, run_with_node
+from tangleway.cli.wallet.node import pay_written, run_with_node
 from tangleway.node import Account, LedgerClient
+from tangleway.operations.folders.card_node import node_of_card
+from tangleway.operations.folders.network_currency import adopt_currency, provisional_amount
+from tangleway.operations.folders.network_folder import KnownNetwork
+from tangleway.operations.folders.owners_network import network_of_key
+from tangleway.operations.networks.addresses import (
+    NodeAddress,
+    node_address,
+    public_key as public_key_of,
+)
 from tangleway.settings import SettingsError, read_key, write_key
 from tangleway.wallet import (
     AccountGroup,

@@ -13,10 +13,10 @@ from typing import Annotated
 from typer import Option
 
 from ledger_core import TanglewayError, UnavailableError, verify_receipt
-from tangleway.cli.arguments.addresses import NodeAddress
-from tangleway.cli.terminal.lines import remark
+from tangleway.basics.terminal_lines import remark
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
+from tangleway.operations.networks.addresses import NodeAddress
 from tangleway.wallet import Payment, PaymentUnknownError, Teller
 
 FINAL_TIMEOUT_S = 10.0

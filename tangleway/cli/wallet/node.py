@@ -2,20 +2,15 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
-from contextlib import asynccontextmanager, nullcontext, suppress
-from pathlib import Path
+from contextlib import asynccontextmanager, nullcontext
 from typing import Any, TypeVar
 
 from ledger_core import KeyPair, currency_in_use
-from tangleway.basics.private_files import FOLDER_MODE
-from tangleway.basics.whole_files import write_whole
-from tangleway.buying import PrepaidCard
-from tangleway.cli.arguments.addresses import NodeAddress
-from tangleway.cli.files.network_currency import adopt_currency
-from tangleway.cli.files.network_folder import POLICY
-from tangleway.cli.terminal.lines import remark
+from tangleway.basics.terminal_lines import remark
 from tangleway.node import LedgerClient
 from tangleway.node.operators import NetworkFollower
+from tangleway.operations.folders.network_currency import adopt_currency
+from tangleway.operations.networks.addresses import NodeAddress
 from tangleway.wallet import Payment, Teller
 
 SILENCE_S = 2.0
@@ -36,18 +31,6 @@ async def open_client(node: NodeAddress) -> AsyncIterator[LedgerClient]:
         if follower:
             await follower.look_now()
         yield client
-
-
-def node_of_card(card: PrepaidCard) -> NodeAddress:
-    """Return a card's node. What is known of its successors is saved in the card's folder."""
-    from tangleway.scripting.checkout import folder_of
-
-    file: Path | None = None
-    with suppress(OSError):
-        (folder := folder_of(card)).mkdir(mode=FOLDER_MODE, parents=True, exist_ok=True)
-        write_whole(folder / POLICY, card.policy.encode())
-        file = folder / POLICY
-    return NodeAddress(card.node, bytes.fromhex(card.node_key), file)
 
 
 def run_with_node(

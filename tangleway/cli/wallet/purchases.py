@@ -12,13 +12,13 @@ from typer import Argument, Option
 
 from ledger_core import Currency, InputError, currency_in_use, format_money
 from ledger_core.units import US_PER_S
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.basics.text_table import table_lines
 from tangleway.buying import read_card
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_currency import adopt_currency
-from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm, write_table
 from tangleway.cli.wallet.tax_table import CarPurchase, tax_lines, tax_table, with_joined_stays
+from tangleway.operations.folders.network_currency import adopt_currency
 from tangleway.runtime import JournalReader
 from tangleway.scripting.checkout import folder_of
 from tangleway.settings import load, read_table

@@ -11,9 +11,9 @@ from charger_agent.staff import runner_alerts, runner_socket, site_socket
 from ledger_core import InputError
 from tangleway.basics.local_reports import CAR, LocalReport, read_local_report, report_file
 from tangleway.basics.visible_text import visible
-from tangleway.cli.files.own_sales import own_sellers, sales_files
-from tangleway.cli.site.layout import whole_site
-from tangleway.cli.watching.watched_site import card_in, is_car
+from tangleway.operations.folders.own_sales import own_sellers, sales_files
+from tangleway.operations.folders.watched_site import card_in, is_car
+from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import PeerUnreachableError, ask_agent
 
 

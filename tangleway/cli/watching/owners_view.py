@@ -6,14 +6,14 @@ from pathlib import Path
 
 from ledger_core import InputError
 from tangleway.buying import read_card
-from tangleway.cli.files.own_sales import own_sellers
-from tangleway.cli.files.site_folder import is_site_folder, site_folder
-from tangleway.cli.site.layout import SiteLayout, whole_site
 from tangleway.cli.watching.own_reports import car_files
-from tangleway.cli.watching.watched_site import is_town
 from tangleway.dashboard.headless import Owner, OwnSeller
 from tangleway.negotiation import SELLERS
 from tangleway.node.operators import INVITATION
+from tangleway.operations.folders.own_sales import own_sellers
+from tangleway.operations.folders.site_folder import is_site_folder, site_folder
+from tangleway.operations.folders.watched_site import is_town
+from tangleway.operations.sites.layout import SiteLayout, whole_site
 
 
 def owner_of(paths: Sequence[Path]) -> Owner | None:

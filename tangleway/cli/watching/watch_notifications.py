@@ -5,9 +5,9 @@ import os
 from collections.abc import Callable, Sequence
 from hashlib import sha256
 
-from tangleway.cli.watching.alert_service import AlertService, serving_metrics
 from tangleway.dashboard import state_folder
 from tangleway.dashboard.headless import ObservationHandler, Targets, Wanted, listen
+from tangleway.operations.networks.alert_service import AlertService, serving_metrics
 from tangleway.runtime import SystemClock, set_up_logging
 from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import Recipient

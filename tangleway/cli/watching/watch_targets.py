@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated
 from typer import Option
 
 from ledger_core import InputError
-from tangleway.cli.arguments.addresses import check_broker_address, public_key
 from tangleway.dashboard import newest_run, read_card, state_folder
+from tangleway.operations.networks.addresses import check_broker_address, public_key
 
 if TYPE_CHECKING:
     from tangleway.dashboard.headless import Owner, Targets
@@ -85,7 +85,7 @@ class SourceOptions:
             )
         from tangleway.cli.terminal.site_zone import adopt_time_zone
         from tangleway.cli.watching.owners_view import owner_of
-        from tangleway.cli.watching.watched_site import watched_site
+        from tangleway.operations.folders.watched_site import watched_site
 
         is_group = len(self.config) > 1
         site, *other_sites = (watched_site(each, in_town=is_group) for each in self.config)
@@ -107,7 +107,7 @@ class SourceOptions:
 
     def by_network(self) -> "list[SourceOptions]":
         """Return the resolved options for each network that the files name."""
-        from tangleway.cli.watching.watched_site import is_town, watched_site
+        from tangleway.operations.folders.watched_site import is_town, watched_site
 
         groups: dict[object, list[Path]] = {}
         for path in self.config or ():

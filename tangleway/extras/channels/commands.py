@@ -27,10 +27,9 @@ from ledger_core import (
     UnavailableError,
 )
 from ledger_core.units import US_PER_S
-from tangleway.cli.arguments.addresses import NodeAddress, check_broker_address, node_address
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import Config
 from tangleway.cli.terminal.check_output import log_to_stderr, read_trusted_policy
-from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.extras.channels import (
     AccessLog,
     Channel,
@@ -54,6 +53,7 @@ from tangleway.extras.channels import (
 )
 from tangleway.negotiation import State
 from tangleway.node import LedgerClient
+from tangleway.operations.networks.addresses import NodeAddress, check_broker_address, node_address
 from tangleway.runtime import (
     BrokerLink,
     BrokerSettings,

@@ -8,8 +8,8 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import CheckFailedError, Currency
+from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.extras.community.bills import MemberBill, MonthBills
 from tangleway.extras.community.checks import bill_fault, meters_of, parse_bill
 from tangleway.extras.community.errors import CommunityError

@@ -8,13 +8,13 @@ import typer
 from typer import Argument
 
 from ledger_core import CheckFailedError, Currency, format_money, format_sum
-from tangleway.cli.arguments.addresses import NodeAddress, node_address, public_key
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import Json
-from tangleway.cli.files.network_currency import adopt_currency
-from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.wallet.commands import NodeEndpoint, NodeKey
 from tangleway.extras.till import TillReserves, till_reserves
 from tangleway.node import LedgerClient
+from tangleway.operations.folders.network_currency import adopt_currency
+from tangleway.operations.networks.addresses import NodeAddress, node_address, public_key
 
 verbs = typer.Typer(rich_markup_mode=None)
 

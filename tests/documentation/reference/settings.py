@@ -9,9 +9,9 @@ from charger_agent.drivers.ocpp.options import OcppOptions
 from parking_agent.drivers.loading import CAMERAS, DRIVERS as BARRIERS, SENSORS
 from tangleway.capacity.drivers import METERS, OPERATORS
 from tangleway.cli.processes import settings_class
-from tangleway.cli.site.site_file import SiteKeys
 from tangleway.extras.community.settings import CommunitySettings
 from tangleway.kiosk import KioskSettings
+from tangleway.operations.sites.site_file import SiteKeys
 from tangleway.records import RecordSettings
 from tangleway.runtime import AgentSettings
 from tests.documentation.reference.keys import Keys, Shape

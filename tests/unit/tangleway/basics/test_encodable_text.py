@@ -9,7 +9,7 @@ import pytest
 from rich.cells import cell_len
 
 from tangleway.basics.encodable_text import SIMILAR, encodable
-from tangleway.cli.terminal.lines import say_encoded
+from tangleway.basics.terminal_lines import say_encoded
 from tangleway.cli.terminal.table_output import PRINTED, write_table
 
 TEXT = "╭─▃ ● Zoe\u0308 Łukasz Ä 会員 🚗 2.50 € …"

@@ -3,7 +3,7 @@
 import pytest
 from hypothesis import example, given, strategies as st
 
-from tangleway.cli.arguments.addresses import check_broker_address
+from tangleway.operations.networks.addresses import check_broker_address
 from tangleway.runtime import BrokerSettings
 from tangleway.settings import SettingsError, read_password, without_secrets
 

@@ -7,7 +7,7 @@ import pytest
 from ledger_core import InputError
 from tangleway.cli.arguments.folder_argument import with_site_folder
 from tangleway.cli.command import run_command
-from tangleway.cli.site.layout import whole_site
+from tangleway.operations.sites.layout import whole_site
 
 AGENT = 'name = "a"\nnetwork = "street"\nkey_file = "a.key"\nledger = {}\n'
 CAR = 'card = "card.toml"\nsellers = []\noutlets = { mill = "2" }'

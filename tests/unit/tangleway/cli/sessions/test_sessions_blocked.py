@@ -8,7 +8,7 @@ import pytest
 
 from tangleway.basics.process_lock import ProcessLock
 from tangleway.cli.command import run_command
-from tangleway.cli.site.layout import whole_site
+from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import SqlJournal
 from tangleway.runtime.sessions import Blocklist
 

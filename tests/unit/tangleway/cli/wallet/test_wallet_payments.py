@@ -10,10 +10,10 @@ from typing import NoReturn, Self
 import pytest
 
 from ledger_core import KeyPair
-from tangleway.cli.arguments.addresses import node_address
 from tangleway.cli.command import run_command
 from tangleway.cli.wallet import commands as wallet, node as wallet_node, secrets as wallet_secrets
 from tangleway.cli.wallet.report import entry_lines
+from tangleway.operations.networks.addresses import node_address
 from tangleway.settings import write_key
 from tangleway.wallet import (
     AccountGroup,

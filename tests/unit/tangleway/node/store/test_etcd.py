@@ -11,12 +11,12 @@ import pytest
 from hypothesis import given, strategies as st
 
 from ledger_core import DamagedError
-from tangleway.cli.ledger.machines.database_files import DatabaseFiles
-from tangleway.cli.ledger.machines.machine import Host
 from tangleway.node.errors import StoreUnavailableError
 from tangleway.node.settings import EtcdSettings
 from tangleway.node.store import Etcd, etcd as client
 from tangleway.node.store.grpc_link import decode_fields, encode_fields
+from tangleway.operations.machines.database_files import DatabaseFiles
+from tangleway.operations.machines.machine import Host
 from tests.integration.town_machines import machine_ports
 from tests.integration.whole_site import wait_for
 

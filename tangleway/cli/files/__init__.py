@@ -1,1 +1,0 @@
-"""Finds the files of sites, networks and backups from the paths that a user names."""

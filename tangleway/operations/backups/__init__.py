@@ -1,0 +1,1 @@
+"""Backups of sellers, cars, nodes and treasuries: `making` writes one, and `restoring` reads it."""

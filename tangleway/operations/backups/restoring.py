@@ -1,0 +1,372 @@
+"""Restores a backup: brings back the files that are missing.
+
+It never replaces a file. So the same command fills an empty machine, brings back a single lost key,
+and continues after an interruption. Journals and ledgers are only restored if their program's
+original neither runs nor is known to have later payments (`other_copy`). A restored book of
+receipts begins a new series, because the original may have issued more.
+"""
+
+import asyncio
+import os
+import re
+import shlex
+import shutil
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from ledger_core import DamagedError, InputError, RefusedError, UnavailableError
+from tangleway.basics.terminal_lines import command_line, remark
+from tangleway.basics.whole_files import write_whole
+from tangleway.dashboard import state_folder
+from tangleway.node import read_policy
+from tangleway.node.exports import restore as restore_ledger
+from tangleway.node.operators import INVITATION
+from tangleway.operations.audit_progress import AuditProgress
+from tangleway.operations.backups.backup_folder import (
+    BackupManifest,
+    check_plain_files,
+    checked_starts,
+    copy_file,
+    is_card_data,
+    shown_path,
+)
+from tangleway.operations.backups.other_copy import later_payments, later_records, sign_of_life
+from tangleway.operations.folders.program_files import (
+    Item,
+    ItemKind,
+    OwnedProgram,
+    has_had_key,
+    is_replaced_key,
+)
+from tangleway.operations.folders.settings_files import kind_of
+from tangleway.operations.folders.site_folder import NODE_SETTINGS, RECEIPTS
+from tangleway.operations.machines.machine import is_machine
+from tangleway.operations.machines.restoring import has_database, rebuilding_steps
+from tangleway.operations.networks.accepting import NODE_RISK, VALIDATOR_RISK, accept_validator_data
+from tangleway.operations.networks.operators import node_folder
+from tangleway.runtime import SystemClock
+from tangleway.runtime.accounts import BOOK_FILE, ReceiptBook, noted_books
+from tangleway.settings import SettingsError, read_table
+from tangleway.settings.editing import changed_strings, read_text
+
+SET_ASIDE = ".before-restore"
+"""Ending for the remains of a lost journal or ledger, which must not be mixed with the copy."""
+
+
+class BackupRestore:
+    """One restore.
+
+    Args:
+        files: The backup's folder with the items.
+        target: The folder that replaces the backup's root.
+    """
+
+    def __init__(self, manifest: BackupManifest, files: Path, target: Path) -> None:
+        self._manifest = manifest
+        self._files = files
+        self._target = target
+        self._state = state_folder(os.environ)
+        self._missing = [item for item in manifest.items if not self._is_in_target(item)]
+        self._has_accepted = False
+        self._series = ""
+        """The prefix of further receipts; empty if no book was restored."""
+
+    def check_files(self) -> None:
+        """Check that the backup is whole, and that it fits the files in the target.
+
+        Raises:
+            DamagedError: The backup is damaged.
+            RefusedError: Nothing is missing, or the target has another program's key.
+        """
+        check_plain_files(self._files)
+        if not self._missing:
+            raise RefusedError(
+                f"nothing was restored, because {self._target} has all files of the backup: move"
+                " damaged ones away, or name another folder with --to"
+            )
+        for item in self._manifest.items:
+            copy, target = self._copy_of(item.path), self._target_of(item.path)
+            if not Item(str(copy), item.kind).exists():
+                raise DamagedError(f"the backup has lost {copy}: use another backup")
+            if item.kind is ItemKind.JOURNAL and item in self._missing:
+                checked_starts(copy, name=copy)
+            elif item.kind is ItemKind.KEY:
+                _check_key(copy.read_bytes(), target)
+
+    def programs_with_restored_data(self) -> list[OwnedProgram]:
+        """Return the programs whose journal or ledger is restored."""
+        missing = {Path(item.path) for item in self._missing}
+        return [each for each in self._manifest.programs if missing & set(each.data_paths())]
+
+    async def check_original(self, program: OwnedProgram, *, may_be_older: bool) -> None:
+        """Check that a program's original does not run, and has no later payments.
+
+        Raises:
+            RefusedError: It does, or has.
+        """
+        if sign := await sign_of_life(program):
+            raise RefusedError(
+                f"nothing was restored, because {program.label} is still running ({sign}): stop it"
+            )
+
+        later = await self._later_than_backup(program)
+        problem = f"{program.label} has signed more since this backup ({later})"
+        if later and not may_be_older:
+            raise RefusedError(
+                f"nothing was restored, because {problem}: use its own files or a newer backup; if"
+                " both are lost, add --older"
+            )
+        if later:
+            remark(f"tangleway: {problem}: the restored copy lacks these")
+
+    async def _later_than_backup(self, program: OwnedProgram) -> str:
+        """Return what the original has beyond the backup; empty if nothing is known.
+
+        A kiosk is not checked: at its start, it states what may have been spent since.
+        """
+        manifest = self._manifest
+        for ledger in program.paths(ItemKind.LEDGER):
+            if Item(str(ledger), ItemKind.LEDGER) in self._missing:
+                # A folder of receipts may have been created after the backup.
+                old = [Path(item.path) for item in manifest.items if item.kind is ItemKind.RECEIPTS]
+                old += [Path(program.site_folder, RECEIPTS)] if program.site_folder else []
+                receipts = [*old, *map(self._target_of, old)]
+                if count := later_records(program, self._copy_of(ledger), receipts=receipts):
+                    return f"later transactions in its ledger: {count}"
+        if not program.account:
+            return ""
+
+        try:
+            count = await later_payments(program, since_us=manifest.made_at_us)
+        except UnavailableError:
+            remark(f"tangleway: {program.node} is offline, so later payments are unknown")
+            return ""
+        return f"later payments on the ledger: {count}" if count else ""
+
+    def copy(self) -> None:
+        """Copy the missing items."""
+        for item in sorted(self._missing, key=lambda item: _ORDER.index(item.kind)):
+            copy, target = self._copy_of(item.path), self._target_of(item.path)
+            match item.kind:
+                case ItemKind.RECEIPTS:
+                    target.mkdir(parents=True, exist_ok=True)
+                    for name in _lacking_names(target, copy):
+                        if name == BOOK_FILE:
+                            self._restore_book(copy, target)
+                        else:
+                            copy_file(copy / name, target / name)
+                case ItemKind.LEDGER:
+                    _restore_ledger(copy, target)
+                case ItemKind.JOURNAL:
+                    for ending in ("", "-wal", "-shm"):
+                        _set_aside(Path(f"{target}{ending}"))
+                    if self._has_no_book_yet(item):
+                        self._begin_series(ReceiptBook(target.with_name(RECEIPTS)))
+                    copy_file(copy, target)
+                case _ if target.suffix == ".toml":
+                    self._restore_settings(copy, target)
+                case _:
+                    copy_file(copy, target)
+
+    def accept_validators(self) -> None:
+        """Confirm that the restored validators have their latest data."""
+        for program in self.programs_with_restored_data():
+            if program.verb == "validator":
+                (ledger,) = program.paths(ItemKind.LEDGER)
+                accept_validator_data(self._target_of(ledger))
+                self._has_accepted = True
+        if not self._has_accepted:
+            remark(
+                "tangleway: --accept-copy has changed nothing, because no validator was restored"
+            )
+
+    def _restore_book(self, copy: Path, target: Path) -> None:
+        """Restore the book of a folder. It appears only together with its new series."""
+        draft = ReceiptBook(target / ".restoring")
+        shutil.rmtree(draft.file.parent, ignore_errors=True)
+        copy_file(copy / BOOK_FILE, draft.file)
+        self._begin_series(draft)
+        draft.close()
+        _set_aside(target / f"{BOOK_FILE}-journal")
+        draft.file.replace(target / BOOK_FILE)
+        draft.file.parent.rmdir()
+
+    def _has_no_book_yet(self, journal: Item) -> bool:
+        """Return whether a site or kiosk of an earlier release was copied before it had a book."""
+        verbs = {each.verb for each in self._manifest.programs if journal in each.items}
+        book = ReceiptBook(self._target_of(journal.path).with_name(RECEIPTS))
+        is_issuer = not verbs.isdisjoint({"site", "kiosk"})
+        return is_issuer and not (book.exists() or noted_books([self._copy_of(journal.path)]))
+
+    def _begin_series(self, book: ReceiptBook) -> None:
+        self._series = book.begin_series(now_us=SystemClock().now_us(), prefix=self._series)
+
+    def report(self) -> Iterator[str]:
+        """Yield what was restored, and what to do next."""
+        manifest = self._manifest
+        needed = {item for program in manifest.programs for item in program.items}
+        yield f"in {self._target}:"
+        for item in sorted({*manifest.items, *needed}, key=lambda item: item.path):
+            name = shown_path(self._target_of(item.path), self._target)
+            if item in self._missing:
+                yield f"  restored {name}"
+            elif not (self._target_of(item.path).exists() or self._is_in_target(item)):
+                yield f"  MISSING  {name}: the backup does not have it"
+            elif item.kind in {ItemKind.JOURNAL, ItemKind.LEDGER}:
+                yield f"  kept     {name}: it is not from the backup"
+
+        if self._series:
+            yield f"receipts begin a new series with no. {self._series}-1: tell your accountant"
+        programs = self.programs_with_restored_data()
+        if programs:
+            yield f"this is the state of {manifest.made_at}: never start another copy beside it"
+        for program in sorted(programs, key=lambda each: not each.paths(ItemKind.LEDGER)):
+            yield from self._next_steps(program)
+
+    def _next_steps(self, program: OwnedProgram) -> Iterator[str]:
+        settings = str(self._target_of(program.settings_file)) if program.settings_file else "FILE"
+        if program.verb == "site":
+            yield f"start the site: tangleway site run {shlex.quote(settings)}"
+            if program.page:
+                yield "cards have the money that they had then, and later cards are unknown"
+        elif program.site_folder:
+            folder = str(self._target_of(program.site_folder))
+            words = [program.verb, settings, "--with-ledger", "--data", folder]
+            yield f"start the site: tangleway {shlex.join(words)}"
+        elif program.verb == "kiosk":
+            yield f"start the kiosk: tangleway kiosk run {shlex.quote(settings)}"
+            has_old_ledger = any(item.kind is ItemKind.LEDGER for item in self._missing)
+            spending = (
+                "what visitors have spent since is on their cards again, and no ledger shows it"
+                if has_old_ledger
+                else "its log then says what may have been spent since"
+            )
+            yield f"{spending}; later cards are unknown to it"
+        elif program.verb == "node" and is_machine(Path(settings).parent):
+            yield from rebuilding_steps(Path(settings).parent)
+        elif program.verb in {"node", "validator"}:
+            if "store" in read_table(settings):
+                (ledger,) = program.paths(ItemKind.LEDGER)
+                words = [str(self._copy_of(ledger)), "--config", settings]
+                yield (
+                    f"its ledger is now in files: delete the setting store in {settings}; for a"
+                    f" database server, delete {self._target_of(ledger)} instead, and run tangleway"
+                    f" ledger restore {shlex.join(words)}"
+                )
+            yield _ledger_start(program.verb, Path(settings))
+            if program.verb == "node" or not self._has_accepted:
+                yield from _waiting_steps(program.verb, Path(settings))
+        elif program.verb != "card":
+            yield self._agent_start(program, Path(settings))
+
+    def _agent_start(self, program: OwnedProgram, settings: Path) -> str:
+        verb = kind_of(settings) if settings.is_file() else ""
+        is_script = program.verb == "vehicle" and verb and "data" not in read_table(settings)
+        if verb in {"", "agent"} or is_script:
+            return f"start the agent of {settings} as before"
+
+        command, state = command_line(verb, settings), Path(self._manifest.state)
+        journal = self._target_of(program.data_paths()[0])
+        if program.verb == "vehicle" and not is_card_data(journal, self._state):
+            command = f"XDG_STATE_HOME={shlex.quote(str(state.parent))} {command}"
+        return f"start the agent: {command}"
+
+    def _is_in_target(self, item: Item) -> bool:
+        target = self._target_of(item.path)
+        if item.kind is ItemKind.RECEIPTS and target.is_dir():
+            return not _lacking_names(target, self._copy_of(item.path))
+        if item.kind is ItemKind.LEDGER and has_database(target.parent):
+            return True  # The node fills its folder again from there.
+        return Item(str(target), item.kind).exists()
+
+    def _restore_settings(self, copy: Path, target: Path) -> None:
+        """Restore a settings file, with absolute paths that lead to the restored folders."""
+        content = copy.read_bytes()
+        try:
+            text = read_text(copy)
+            if (moved := changed_strings(text, self._moved_path, name=target)) != text:
+                content = moved.encode()
+        except SettingsError:
+            remark(f"tangleway: {target} cannot be read as settings: check its paths by hand")
+        target.parent.mkdir(parents=True, exist_ok=True)
+        write_whole(target, content)
+
+    def _moved_path(self, value: str) -> str:
+        """Return a setting's new value. A path may be in a URL, as in `?password_file=/a/b`."""
+        folders = {str(Path(item.path).parent) for item in self._manifest.items} - {os.sep}
+        names = "|".join(map(re.escape, folders))
+        path_start = f"(?:^|(?<==))(?:{names})(?=/|$)"
+        return re.sub(path_start, lambda found: str(self._target_of(found[0])), value)
+
+    def _copy_of(self, path: str | Path) -> Path:
+        return self._manifest.place(path, self._files)
+
+    def _target_of(self, path: str | Path) -> Path:
+        return self._manifest.moved(path, root=self._target, state=self._state)
+
+
+_ORDER = (ItemKind.RECEIPTS, ItemKind.JOURNAL, ItemKind.LEDGER, ItemKind.KEY, ItemKind.FILE)
+"""The order of a restore. Keys and settings come last, so that nothing starts on a part of it."""
+
+
+def _ledger_start(verb: str, settings: Path) -> str:
+    """Return how to start a node or validator. A town's node also needs its broker."""
+    for folder in settings.parents[1::-1] if verb == "node" else ():
+        if (folder / INVITATION).exists() and node_folder(folder) / NODE_SETTINGS == settings:
+            return f"start the network: {command_line('ledger', 'run', folder)}"
+    return f"start the {verb}: {command_line(verb, settings)}"
+
+
+def _waiting_steps(verb: str, settings: Path) -> Iterator[str]:
+    """Yield for whom a restored node or validator waits, and how to end that."""
+    policy = read_table(settings).get("policy_file")
+    with suppress(InputError):  # Its start reports that.
+        count = len(read_policy(settings.parent / str(policy)).validators) if policy else 0
+        if verb == "node" and count:
+            yield f"it waits for its validators; if they are lost, add --accept-copy: {NODE_RISK}"
+        elif count > 1:
+            yield (
+                "it signs again after the other validators; if they were restored or moved too, add"
+                f" --accept-copy once: {VALIDATOR_RISK}"
+            )
+            yield "0.7.0 lacks that option: to roll back, restore into an empty folder with it"
+
+
+def _check_key(copy: bytes, target: Path) -> None:
+    """Refuse to mix a backup with another program's key, or to bring back a replaced key."""
+    if target.exists() and not has_had_key(target, copy):
+        raise RefusedError(
+            f"nothing was restored, because {target} is not the key in the backup: move it away,"
+            " or name another folder with --to"
+        )
+    if not target.exists() and is_replaced_key(target, copy):
+        raise RefusedError(
+            f"nothing was restored, because {target} was replaced since this backup: use a newer"
+            " one"
+        )
+
+
+def _lacking_names(target: Path, copy: Path) -> set[str]:
+    """Return the names of the files in a copied folder that the target lacks."""
+    present = {file.name for file in target.glob("*")}
+    if not ReceiptBook(target).exists():  # An empty file counts as lost.
+        present.discard(BOOK_FILE)
+    return {file.name for file in copy.glob("*")} - present
+
+
+def _restore_ledger(copy: Path, target: Path) -> None:
+    draft = target.with_name(f".{target.name}.part")
+    shutil.rmtree(draft, ignore_errors=True)
+    asyncio.run(restore_ledger(copy, draft, schema="tangleway", progress=AuditProgress("copied")))
+    _set_aside(target)
+    draft.rename(target)
+
+
+def _set_aside(path: Path) -> None:
+    """Rename a file or folder if it exists."""
+    aside = path.with_name(path.name + SET_ASIDE)
+    while aside.exists():
+        aside = aside.with_name(f"{aside.name}+")
+    if path.exists():
+        path.rename(aside)

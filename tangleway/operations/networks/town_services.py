@@ -1,0 +1,148 @@
+"""What `ledger run` runs beside a serving node: the broker, and the town's watch."""
+
+import asyncio
+import socket
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from functools import partial
+from pathlib import Path
+
+import structlog
+
+from ledger_core import InputError
+from tangleway.basics.terminal_lines import say
+from tangleway.dashboard.headless import BrokerTarget, LedgerTarget, Targets
+from tangleway.node.operators import INVITATION, Invitation
+from tangleway.operations.folders.network_folder import POLICY
+from tangleway.operations.networks.alert_service import AlertService
+from tangleway.operations.networks.operators import node_folder
+from tangleway.operations.networks.town_watch import TownWatch
+from tangleway.operations.processes.part_runner import emit
+from tangleway.runtime import (
+    BrokerSettings,
+    SystemClock,
+    is_loopback,
+    local_broker,
+    run_until_first_done,
+)
+from tangleway.runtime.links import running_broker
+
+INVITATION_INTERVAL_S = 2.0
+"""Interval for checking whether the broker has a new password. [s]"""
+
+NODE_START_S = 60.0
+"""How long the node may take to start before the watch begins, and misses it. [s]"""
+
+HANDOVER_S, HANDOVER_INTERVAL_S = 5.0, 0.2
+"""How long to wait for the broker of the machine that has served before to stop; and how often to
+check that. [s]"""
+
+
+async def run_broker(folder: Path, is_open: asyncio.Event, *, machine: int = 1) -> None:
+    """Run the town's broker with its present password until cancelled, unless it has its own.
+
+    Args:
+        is_open: Set once the broker runs.
+        machine: The number of this machine.
+    """
+    inner = node_folder(folder)
+    invitation = Invitation.read(inner / INVITATION)
+    broker = BrokerSettings(url=invitation.operators[0].broker)
+    if not invitation.own_broker:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(HANDOVER_S):
+                while await running_broker(broker.alternatives):  # noqa: ASYNC110 (it is remote)
+                    await asyncio.sleep(HANDOVER_INTERVAL_S)
+
+    greet: Callable[[], None] = partial(_welcome, folder, invitation, broker)
+    while True:
+        async with nullcontext() if invitation.own_broker else _broker_at(broker, machine):
+            greet()
+            is_open.set()
+            broker = await _next_login(inner, broker)
+        greet = partial(emit, "the broker has its new password")
+
+
+async def check_broker(folder: Path, *, machine: int) -> None:
+    """Start a machine's broker for a moment, so that a fault shows before a failover needs it.
+
+    It gets another port, since devices must find only the serving machine's broker.
+
+    Raises:
+        BrokerUnavailableError: The machine has no working mosquitto.
+    """
+    invitation = Invitation.read(node_folder(folder) / INVITATION)
+    broker = BrokerSettings(url=invitation.operators[0].broker)
+    if invitation.own_broker or is_loopback(_place_of(broker, machine).host):
+        return
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        port = unused.getsockname()[1]
+    async with _broker_at(broker, machine, port=port):
+        pass
+
+
+async def watch_town(
+    folder: Path,
+    service: AlertService,
+    faults: Callable[[], dict[str, str]],
+    *,
+    is_open: asyncio.Event,
+) -> None:
+    """Watch until cancelled, with the broker's present password. No failure ends the node."""
+    inner = node_folder(folder)
+
+    async def until_new_password(url: str) -> None:
+        await _next_login(inner, BrokerSettings(url=url))
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(NODE_START_S):
+            await is_open.wait()
+    while True:
+        try:
+            own = Invitation.read(inner / INVITATION)
+            first, key = own.operators[0], own.trusted.log.public_key
+            targets = Targets(
+                ledger=LedgerTarget(endpoint=first.node, node_key=key, policy_file=inner / POLICY),
+                broker=BrokerTarget(url=first.broker, network=own.network, receives_findings=False),
+            )
+            watch = TownWatch(folder, targets, service=service, faults=faults, clock=SystemClock())
+            await run_until_first_done(watch.run(), until_new_password(first.broker))
+        except Exception:  # noqa: BLE001 (it is logged)
+            structlog.get_logger().exception("background task failed; restarting it")
+            await asyncio.sleep(NODE_START_S)
+
+
+def _place_of(broker: BrokerSettings, machine: int) -> BrokerSettings:
+    return broker.alternatives[machine - 1] if broker.alternatives else broker
+
+
+def _broker_at(
+    broker: BrokerSettings, machine: int, *, port: int | None = None
+) -> AbstractAsyncContextManager[str]:
+    place = _place_of(broker, machine)
+    login = (place.user, place.password or "") if place.user else None
+    return local_broker(port or place.port, login=login, is_shared=not is_loopback(place.host))
+
+
+async def _next_login(folder: Path, present: BrokerSettings) -> BrokerSettings:
+    """Wait until `ledger password` has changed the invitation, and return its broker."""
+    while True:
+        await asyncio.sleep(INVITATION_INTERVAL_S)
+        with suppress(InputError, ValueError):  # Somebody is editing the file.
+            found = BrokerSettings(url=Invitation.read(folder / INVITATION).operators[0].broker)
+            if found != present:
+                return found
+
+
+def _welcome(folder: Path, invitation: Invitation, broker: BrokerSettings) -> None:
+    validators = ", ".join(key.name for key in invitation.trusted.validators)
+    say(
+        "",
+        f"{invitation.network} is open. Ctrl+C stops it.",
+        f"  node        {invitation.operators[0].node}",
+        f"  broker      {broker.place}{' (your own)' if invitation.own_broker else ''}",
+        f"  validators  {validators or 'none, so nobody can take over from this node'}",
+        f"  invitation  {folder / INVITATION}",
+        "",
+    )

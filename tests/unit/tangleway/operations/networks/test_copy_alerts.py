@@ -1,0 +1,69 @@
+"""One lasting alert says why a restored town accepts nothing, and how it goes on."""
+
+from pathlib import Path
+
+import pytest
+
+from tangleway.node.store import (
+    CopyMark,
+    DataDirectory,
+    Doubt,
+    DoubtReason,
+    noted_doubts,
+    open_stores,
+)
+from tangleway.operations.networks.copy_alerts import WAITING, CopyAlert
+from tests.support.processes.running_command import run_here
+
+pytestmark = pytest.mark.heavy
+
+COPIED, STARTING = Doubt(DoubtReason.COPIED), Doubt(DoubtReason.STARTING)
+
+
+def shorter(name, size):
+    return Doubt(DoubtReason.SHORTER, name, size)
+
+
+@pytest.fixture
+def alert(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    made = run_here("ledger", "new", "street", "--host", "a:6000", "--validator", "south")
+    assert made.returncode == 0
+    return CopyAlert(Path("street"))
+
+
+def test_only_a_copy_that_has_waited_for_long_is_reported(alert):
+    assert [alert.present([STARTING], now_s) for now_s in (0, 99)] == [{}, {}]
+    found = [alert.present([STARTING, COPIED], now_s) for now_s in (100, 119, 120)]
+    assert found == [{}, {}, {"ledger": WAITING}]
+    assert alert.present([], 121) == {}
+
+
+def test_the_longest_ledger_is_named_until_a_longer_one_is_known(alert, tmp_path):
+    doubts = [COPIED, shorter("east", 7), shorter("north", 9)]
+    assert alert.present(doubts, 0) == {}
+    [(subject, problem)] = alert.present(doubts, 10).items()
+    assert subject == "validator north"
+    assert problem.endswith(
+        f"copy its folder to {tmp_path}/north, and continue from it with tangleway ledger new"
+        f" street --from {tmp_path}/street --folder {tmp_path}/street-restored --host a:6000"
+        f" --newer {tmp_path}/north"
+    )
+
+    doubts += [shorter("east", 10), shorter("south", 10)]
+    with DataDirectory(Path("street/south/data")) as directory:
+        open_stores(directory, None).close()
+    assert alert.present(doubts, 11) == {subject: problem}
+    assert "copy its folder" not in alert.present(doubts, 21)["validator south"]
+
+
+def test_a_directory_keeps_its_most_serious_doubt_until_it_is_confirmed(tmp_path):
+    with DataDirectory(tmp_path) as directory:
+        mark = CopyMark(directory)
+        mark.add(STARTING)
+        assert mark.read() == frozenset()
+        for doubt in (COPIED, shorter("north", 9), COPIED):
+            mark.add(doubt)
+        assert mark.read() == noted_doubts(tmp_path) == {shorter("north", 9)}
+        mark.clear()
+        assert mark.read() == noted_doubts(tmp_path) == frozenset()

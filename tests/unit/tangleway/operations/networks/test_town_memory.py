@@ -1,0 +1,107 @@
+"""`ledger run` remembers sellers and evidence until `ledger forget`, and dials the sellers."""
+
+import socket
+
+import pytest
+
+from ledger_core import InputError, KeyPair
+from tangleway.cli.ledger.forget import forget
+from tangleway.dashboard.model import take
+from tangleway.dashboard.observed import AdvertSeen, AlarmRaised
+from tangleway.operations.networks import town_memory
+from tangleway.operations.networks.known_sellers import KnownSellers
+from tangleway.runtime.links import ZmqTransport, shakes_hands
+from tests.support.dashboard.received import at, key, model_of, presence, until
+from tests.support.patience import PATIENCE_S
+
+
+class Watch:
+    """One start of `ledger run`, at which some sellers are online."""
+
+    def __init__(self, folder, *sellers):
+        self.model, self._second = model_of(), 0
+        self.memory = town_memory.TownMemory(folder, self.model)
+        for name in sellers:
+            advert = AdvertSeen(
+                at_us=at(0), role="charger", agent=name, key=key(name), endpoint="tcp://x:1"
+            )
+            take(self.model, advert)
+            take(self.model, presence(0, name, online=True))
+
+    def alerts(self):
+        for _ in range(4):
+            self._second += 1
+            self.memory.update()
+            until(self.model, self._second)
+        return sorted(self.model.alerts.present)
+
+
+@pytest.mark.heavy
+def test_a_seller_is_missed_across_restarts_until_it_is_forgotten(tmp_path):
+    assert Watch(tmp_path, "a", "b", "c", "d").alerts() == []
+    watch = Watch(tmp_path, "d")
+    assert watch.alerts() == ["silent a", "silent b", "silent c"]
+
+    forget(tmp_path, "b")
+    assert watch.alerts() == ["silent a", "silent c"]
+    forget(tmp_path, silent=True)
+    assert watch.alerts() == []
+    forget(tmp_path, "d")
+    assert watch.alerts() == []
+
+    assert Watch(tmp_path).alerts() == ["silent d"], "it ran, so it is expected again"
+
+
+def test_evidence_stays_across_restarts_until_it_is_cleared(tmp_path):
+    first = Watch(tmp_path)
+    take(first.model, AlarmRaised(at_us=at(0), by="node", about="city"))
+    first.alerts()
+    second = Watch(tmp_path)
+    assert second.alerts() == ["evidence city"]
+
+    forget(tmp_path, evidence=True)
+
+    assert second.alerts() == Watch(tmp_path).alerts() == []
+
+
+def test_the_number_of_sellers_is_bounded(tmp_path, monkeypatch):
+    monkeypatch.setattr(town_memory, "SELLERS_MAX", 2)
+    watch = Watch(tmp_path, "a", "b", "c")
+    watch.alerts()
+
+    assert [each.name for each in KnownSellers(tmp_path).all()] == ["a", "b"]
+    assert "--silent" in watch.memory.faults["sellers"]
+
+
+def test_a_damaged_file_is_reported_and_the_watch_goes_on(tmp_path):
+    KnownSellers(tmp_path).file.write_text("no database" * 99)
+    watch = Watch(tmp_path, "a")
+    watch.alerts()
+    take(watch.model, presence(4, "a", online=False, ended=True))
+
+    assert watch.alerts() == ["silent a"]
+    assert "delete it if it is damaged" in watch.memory.faults["sellers"]
+
+
+@pytest.mark.parametrize(
+    ("folder", "seller", "words"),
+    [(".", "", "choose what"), (".", "b", "no seller 'b'"), ("x", "a", "remembers no sellers")],
+)
+def test_a_mistake_forgets_nothing(tmp_path, folder, seller, words):
+    Watch(tmp_path, "a").alerts()
+
+    with pytest.raises(InputError, match=words):
+        forget(tmp_path / folder, seller)
+    assert len(KnownSellers(tmp_path).all()) == 1
+
+
+@pytest.mark.heavy
+async def test_only_the_seller_itself_passes_the_handshake():
+    own, other = KeyPair(bytes([1]) * 32), KeyPair(bytes([2]) * 32)
+    async with ZmqTransport() as transport:
+        endpoint = transport.listen("tcp://127.0.0.1:*", own).endpoint
+        assert await shakes_hands(endpoint, own.public_key, within_s=PATIENCE_S)
+        assert not await shakes_hands(endpoint, other.public_key, within_s=0.3)
+    with socket.create_server(("127.0.0.1", 0)) as mute:
+        endpoint = f"tcp://127.0.0.1:{mute.getsockname()[1]}"
+        assert not await shakes_hands(endpoint, own.public_key, within_s=0.3)
