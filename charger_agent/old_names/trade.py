@@ -7,6 +7,7 @@ from charger_agent.policy import bounds_of
 from charger_agent.power.site_power import LIMIT_LEAD_TIME_S
 from charger_agent.sale import charging_seller
 from charger_agent.sale.delivery import DEVICE_FAULTS, REPLUG, order_complete_error
+from charger_agent.sale.outlet_reservations import FREE_CHECK_INTERVAL_S, TAKE_OVER_S
 from charger_agent.visit import FOLLOWS_S
 from tangleway.negotiation import State, StopReason
 from tangleway.negotiation.messages import CodedReason, ReasonDetail
@@ -34,6 +35,7 @@ vars(charging_seller).update(
     CABLE_WORDS=charging_seller.CABLE_TEXTS,
     DEVICE_ERRORS=DEVICE_ERRORS,
     FOLLOWS_S=FOLLOWS_S,
+    FREE_CHECK_INTERVAL_S=FREE_CHECK_INTERVAL_S,
     KEEPS_OUTLET=frozenset(
         {State.CONFIRMED, State.STARTED, State.DELIVERING, State.STOPPING, State.CLOSING}
     ),
@@ -41,6 +43,7 @@ vars(charging_seller).update(
     OBEYS_S=LIMIT_LEAD_TIME_S,
     OUTLET_REASONS=DEVICE_FAULTS,
     REPLUG_ADVICE=REPLUG,
+    TAKE_OVER_S=TAKE_OVER_S,
     bounds_of=bounds_of,
     check_goes_on=check_goes_on,
     check_within=check_within,

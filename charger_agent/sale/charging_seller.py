@@ -178,20 +178,21 @@ class ChargingSeller(BaseSeller):
 
         self.quarters = QuarterClock(ports.clock, settings.clock, zone=settings.pricing.time_zone)
         coming_prices = ComingPrices(settings, ports, self.quarters)
-        self.control: OwnControl | None = None
-        if settings.control:
-            self.control = OwnControl(
-                settings,
-                ports,
-                power=self.power,
-                drivers=self.drivers,
-                quarters=self.quarters,
-                prices=coming_prices.quarter_prices,
-            )
+        self.control = self._new_control(coming_prices) if settings.control else None
         self.planner = self.control or Planner(self.power, ports.clock, self.quarters)
         self.buy_back = self.control.buy_back if self.control else None
         self._is_planned = settings.lets_cars_wait
         self._prepare_offers(account, coming_prices)
+
+    def _new_control(self, coming_prices: ComingPrices) -> OwnControl:
+        return OwnControl(
+            self._settings,
+            self._ports,
+            power=self.power,
+            drivers=self.drivers,
+            quarters=self.quarters,
+            prices=coming_prices.quarter_prices,
+        )
 
     def _prepare_offers(self, account: bytes, coming_prices: ComingPrices) -> None:
         """Create the parts that know the site's prices."""
