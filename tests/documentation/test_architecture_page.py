@@ -11,7 +11,7 @@ PAGE = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
 
 def test_each_step_of_the_tour_names_what_its_file_has():
     steps = re.findall(r"^\d+\. (.+(?:\n +.+)*)", PAGE, re.MULTILINE)
-    assert len(steps) == 8
+    assert len(steps) == 9
     for step in steps:
         file, *names = re.findall(r"`([\w./]+)`", step)
         words = set(re.findall(r"\w+", (ROOT / file).read_text("utf-8")))
