@@ -107,7 +107,11 @@ class OutletDraw:
         return self._is_excess_proved != was_proved
 
     def _update_trim(self, *, is_new: bool) -> None:
-        """Raise the trim for an excess; once the car has followed, fit it to what it draws."""
+        """Adjust the trim, the amount by which the device's limit is set below the site's.
+
+        The trim grows while the outlet draws too much. Once the car has had time to follow, it
+        shrinks to the amount that the car draws beyond what the device offers.
+        """
         has_followed = self._offered_w and self.value.at_s >= self._offered_at_s + IGNORES_S
         if self._exceeds or self.value.at_s >= self._high_since_s + 2 * EXCEEDS_S:
             above_w = self._offered_w if has_followed and is_new else self.limit_w
@@ -135,7 +139,10 @@ class OutletDraw:
 
     @property
     def load_w(self) -> int:
-        """The load. Unless the outlet exceeds its limit, it is about to follow that."""
+        """The measured load, but at most the limit, unless the outlet is known to exceed that.
+
+        A car that is only briefly above its limit is about to follow it.
+        """
         return self._load_w if self._exceeds else min(self._load_w, self.limit_w)
 
     @property

@@ -131,7 +131,11 @@ class ChargingOffers:
         )
 
     def _slow_s(self, call: Cfp, outlet: Outlet) -> int:
-        """Return how long a session may last at least: all of a stay that may have an idle fee."""
+        """Return the shortest time limit that an offer may set for a charge.
+
+        If an idle fee applies at a simulated outlet, the limit covers the car's whole stay, up to
+        `SLOW_MAX_S`.
+        """
         settings, driver = self.settings, self.parts.drivers[outlet.name]
         if not (
             settings.slow_charge_s and settings.pricing.tariff.has_blocking_fee and cable_of(driver)
@@ -142,7 +146,10 @@ class ChargingOffers:
         )
 
     def _with_found_cable(self, call: Cfp, buyer: bytes) -> Needs | Refusal:
-        """Return a request's needs, with the outlet if its car searches one; or else a refusal."""
+        """Return what a request asks for, or a refusal.
+
+        If the car is plugged in but does not know its outlet, the outlet with its cable is added.
+        """
         if call.car is None:
             return call.needs
         if call.needs.place:  # This comes before all other refusals, which would hide the cable.
@@ -264,7 +271,10 @@ class ChargingOffers:
         return self.tariff_at(call.needs.arrival_us)
 
     def _follows_clock(self, call: Cfp) -> bool:
-        """Return whether an offer holds the coming prices, which earlier releases cannot read."""
+        """Return whether the offer for a request contains a schedule of the coming prices.
+
+        Buyers of earlier releases cannot read a schedule. They send no `ready_by_us`, and get none.
+        """
         return call.ready_by_us is not None and self.settings.pricing.has_schedule
 
     def tariff_at(self, arrival_us: int, *, load: float | None = None) -> Tariff:
@@ -282,7 +292,10 @@ class KioskOffers(ChargingOffers):
     """The offers for the site's own kiosks, whose visitors pay first, plug in and walk away."""
 
     def _is_open_during_sale(self, outlet: Outlet, buyer: bytes) -> bool:
-        """Also give a price for an outlet that is sold, as long as it sees no car."""
+        """Return whether a kiosk may get an offer for an outlet that is already sold.
+
+        Besides the cases for all buyers, it may as long as no car is plugged in there.
+        """
         places, is_sold = self.parts.places, outlet.state is PlaceState.OCCUPIED
         is_empty = not places.has_car(outlet.name) and not cable_of(self.parts.drivers[outlet.name])
         awaits_car = is_sold and is_empty and places.admits(outlet.name, buyer)

@@ -246,7 +246,10 @@ class ChargingSeller(BaseSeller):
         return self._kiosk_offers if self.is_own_kiosk(buyer) else self._offers
 
     def seen_car(self, terms: Terms) -> SeenCar:
-        """Return how long a cable has been in an offered outlet, and the buyer's sale for it."""
+        """Return what the site knows of the car at an offered outlet.
+
+        That includes how long it has been plugged in, and this buyer's latest sale for it.
+        """
         car, plugged_in_s = self._places.get(terms.place), self._places.present_s(terms.place)
         alone_s = runs_alone_s(self.drivers[terms.place])
         if cable_of(self.drivers[terms.place]):  # A simulated car is always its buyer's.
@@ -598,12 +601,15 @@ class ChargingSeller(BaseSeller):
     # What only some sales need; `BaseSeller` says when.
 
     def news(self, terms: Terms) -> asyncio.Event | None:
-        """Return the event for a sale's next reading; None if its outlet must be polled."""
+        """Return the event that is set when a sale's meter should be read again.
+
+        Return None if the outlet has no such event, and must be polled.
+        """
         delivery = self._deliveries.get(terms.dialogue)
         return None if delivery is None else delivery.news
 
     def pace(self, terms: Terms) -> MeterPace:
-        """Return how a charge goes on until there is `news`."""
+        """Return a charge's highest power, and for how long it needs no reading without `news`."""
         return self._delivery(terms).pace
 
     def register_notes(self, terms: Terms) -> dict[str, bytes]:
@@ -625,7 +631,10 @@ class ChargingSeller(BaseSeller):
         return self.site.outlets.values()
 
     def claim(self, terms: Terms, *, for_s: float) -> None:
-        """For a time, offer the terms' outlet to others only as a last choice. [simulated s]"""
+        """Mark an offered outlet, so that others are offered it only if no other one is free.
+
+        The mark lasts for `for_s`. [simulated s]
+        """
         self._offers.on_offer.claim(terms.place, for_s=for_s)
 
     async def add_stall(self, terms: Terms, time_s: int) -> int:
@@ -636,7 +645,7 @@ class ChargingSeller(BaseSeller):
         return stalled_s
 
     async def add_blocking(self, terms: Terms, time_s: int) -> None:
-        """Count time that is on no bill as idle time of a sale's car. [simulated s]"""
+        """Add time that no bill contains to the idle time of a sale's car. [simulated s]"""
         if (delivery := self._deliveries.get(terms.dialogue)) is not None:
             await self._parts.between_bills.add_blocking(terms.place, time_s, during=delivery.visit)
 

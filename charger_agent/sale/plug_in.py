@@ -127,7 +127,10 @@ class PlugIn:
         return bool(self.number) and not self._is_unseen
 
     def binding_number(self, *, came_us: int = 0) -> int:
-        """Return the number to which a new purchase is bound; 0 if only energy would bind it.
+        """Return the number of the plug-in to which a new purchase is bound.
+
+        Return 0 if the device has confirmed no cable, or if the cable may be another driver's. The
+        purchase is then bound later, at the latest when energy flows.
 
         Args:
             came_us: When the buyer came, if that was earlier. [µs since the Unix epoch]
@@ -158,7 +161,7 @@ class PlugIn:
         return CABLE_PULLED if is_empty else OTHER_CABLE
 
     def has_missed_cable(self, waited_s: int) -> bool:
-        """Return whether a plug-in has begun within some time, and is over. [real s]"""
+        """Return whether a cable came in the last `waited_s`, and has gone again. [real s]"""
         is_over = (
             not (self.number or self._may_be_tap) and self._clock.story_s() > self._replug_by_s
         )
@@ -266,7 +269,10 @@ class PlugIn:
         return self.see_register(None, follows_gap=True)
 
     async def see_and_recognise(self, status: ChargerStatus) -> None:
-        """Like `see`, but after a gap also read the register, unless a sale does that."""
+        """Process a status like `see`, and after a gap check whether the car is still the same.
+
+        For that check, it reads the device's register. During a sale, it leaves that to the sale.
+        """
         has_gap = self._clock.story_s() - self._answered_s > CAR_CHANGE_S * self._clock.speed
         self.see(status)
         if self._is_sale_bound or not (self.number and self._shows_cable):
@@ -375,10 +381,11 @@ class PlugIn:
             self._may_recognise, self._device_wh = False, None
 
     async def save_end(self) -> None:
-        """Close the record of a plug-in that has ended.
+        """Update the outlet's record after its plug-in has ended.
 
-        The record stays if the car may be the same, or if its last bill is open. It then counts as
-        that of a new cable, for which nobody has bought.
+        Usually the outlet is recorded as empty. But the record is kept if the car may still be
+        there, or if its last bill is open. It then describes a new cable, for which nobody has
+        bought yet.
         """
         self._finish_if_overdue()
         was_saved, self._is_end_saved = self._is_end_saved, True

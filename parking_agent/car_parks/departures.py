@@ -69,7 +69,7 @@ class Departures:
         await self._site.save(parked)
 
     async def note_left(self, parked: ParkedCar, *, is_let_out: bool = False) -> None:
-        """Record that a car has left, by an operator's word, and free its bay.
+        """Record that a car has left because staff say so, and free its bay.
 
         Args:
             is_let_out: Whether it leaves only now, and so explains no earlier unknown exit.
@@ -270,7 +270,11 @@ class Departures:
         return parked
 
     def _end_by_word(self, parked: ParkedCar) -> None:
-        """End a stay when its car may have left. It owes until then, unless a pass covers that."""
+        """End a stay because its driver says that the car has left.
+
+        The stay ends at the time when the car may have left. The driver owes the time until then,
+        unless that was within `leave_within_s` after the paid time.
+        """
         self._assign_exit(parked)
         left_us = parked.may_have_left_us or 0
         owes = left_us - parked.paid_until_us > self._site.settings.leave_within_s * US_PER_S

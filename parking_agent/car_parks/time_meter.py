@@ -56,10 +56,11 @@ class TimeMeter:
         return now_s if ends_us is None else min(now_s, self._site.steady_time.story_s(ends_us))
 
     def news(self, terms: Terms) -> asyncio.Event | None:
-        """Return the event that wakes a sale before its bill is due; None to poll its time.
+        """Return the event that is set when something happens to a sale's car; None to poll.
 
-        In a scenario, slices of `slice_s` pass too quickly to wait for news. A lost ticket becomes
-        a stay with a voucher, which is no news of its car.
+        Polling is needed in two cases. In a scenario that runs faster than real time, slices of
+        `slice_s` pass too quickly to wait for the event. And a lost ticket turns into a stay when a
+        voucher arrives, which does not set the event.
         """
         visit = self._site.sales.get(terms.dialogue).visit
         if visit is None or visit.parked.ticket is not None:
@@ -81,7 +82,7 @@ class TimeMeter:
             raise DeliveryOverError("the car is at the exit", why=StopReason.CABLE)
 
     async def _turn_ticket_into_stay(self, visit: ParkingVisit) -> None:
-        """Record an unknown car that stays on as a car inside, once it has signed for its debt."""
+        """Record the car of a lost ticket as parked inside, once it has signed for what it owes."""
         parked = visit.parked
         if parked.pays_for is None and not visit.owes_fee:
             parked.ticket = None

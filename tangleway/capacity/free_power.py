@@ -87,7 +87,10 @@ class FreePower:
             samples.popleft()
 
     def _lowest_building_w(self, grid_w: Sequence[float]) -> float:
-        """Return the building's load if the cars are as much of the meter's value as can be. [W]"""
+        """Return the lowest load that the building can have at a value of the meter. [W]
+
+        That is the value less the highest draw of the cars that it may contain.
+        """
         draws, is_alone = self._draws_in_value(), self._samples[-1].outlets.measured.is_alone
         # A single-phase car has the higher current, and a three-phase one the higher power.
         highest = (max(draws, key=attrgetter(size)) for size in ("load_w", "power_w"))

@@ -162,7 +162,10 @@ def write_backup(
 
 
 def _lost_data(manifest: BackupManifest, earlier: BackupManifest) -> tuple[Item, ...]:
-    """Return the earlier backup's items that are lost, and that no settings would reveal."""
+    """Return the items of the earlier backup whose originals have disappeared.
+
+    This covers only items whose loss cannot be seen from any program's settings.
+    """
     root, state = Path(manifest.root), Path(manifest.state)
     lost = []
     for item in earlier.items:
@@ -231,7 +234,11 @@ def _copy_item(item: Item, new: Path, earlier: Path) -> None:
 
 
 def _check_names(source: Path, earlier: Path) -> None:
-    """Refuse a list of names that began again after a loss. A forgotten name keeps its check."""
+    """Refuse to copy a list of card holders that was started again after a loss.
+
+    Such a list has none of the accounts that have names in the earlier backup. An account whose
+    name was deleted on purpose still counts, because the list keeps the check value of its key.
+    """
     named = {key for key, each in AccountNames(earlier.parent).all().items() if each.search_name}
     names = AccountNames(source.parent)
     given = {key for key, each in names.all().items() if each.search_name}
@@ -247,7 +254,11 @@ def _is_other_kiosk_card(source: Path, earlier: Path) -> bool:
 
 
 def _first_notes(journal: Path) -> dict[str, bytes]:
-    """Return what a journal's first start has saved, and what a rebuilt one has otherwise."""
+    """Return the entries that identify a journal, to tell it from a recreated one.
+
+    These are the entry of its first start, and that of its first period, which a rebuilt journal
+    has instead.
+    """
     with JournalReader(journal) as reader:
         return reader.named_notes(FIRST_START_NOTE, f"{PERIOD_NOTE}{0:06}")
 

@@ -1,8 +1,12 @@
 """Gives the town a primary that has the ledger's head, and a replica on this machine that follows.
 
-Patroni decides as long as its choice has the head. Each second, the keeper looks for one *trouble*,
-and acts when that has lasted for its patience. The node's safety depends on none of this: it serves
-only from a database that has the head.
+The *head* is the end of the ledger, which the node records in etcd. A database that lacks it lacks
+acknowledged payments. Patroni chooses the primary, and its choice stands if that database has the
+head. Each second, the keeper checks for a problem, a *trouble*. It acts only when the trouble has
+lasted for a set time, its *patience*.
+
+The keeper only makes the town recover. No payment is lost if it fails, because the node itself
+serves only from a database that has the head.
 """
 
 import json
@@ -189,7 +193,7 @@ class HeadKeeper:
         self._next_restart_s = self._clock() + RESTART_S
 
     def _has_lasted(self, fact: object, patience_s: float) -> bool:
-        """Note that this look has found a fact; return whether all looks for some time have."""
+        """Record that a fact is true now; return whether every check for `patience_s` found it."""
         self._seen[fact] = self._seen_before.get(fact, self._clock())
         return self._clock() - self._seen[fact] >= patience_s
 
@@ -198,7 +202,11 @@ class HeadKeeper:
         self.problems = {members: problem} if is_due else {}
 
     def _take_over(self, head: LedgerHead, leader: EtcdKey, trouble: DatabaseTrouble) -> None:
-        """Make this machine Patroni's leader; its election admits only members of its sync key."""
+        """Make this machine Patroni's leader, by writing the leader's key in etcd directly.
+
+        Patroni's own election would not do, because it considers only the members that are listed
+        in its `sync` key.
+        """
         member = self._etcd.get(f"{MEMBERS}/{self._own}")
         unchanged = {HEAD: head.revision, LEADER: leader.revision}
         if member.value and self._etcd.swap(
@@ -261,7 +269,11 @@ class HeadKeeper:
         return replayed == primary.position or replayed != before
 
     def _adopt_copy(self, leader: str, end: Boundary | None) -> None:
-        """Replace the database, unless it may have something that the primary lacks by now."""
+        """Replace this machine's database by the new copy of the primary's.
+
+        Nothing is replaced if the primary has changed, or if the old database has advanced since
+        the copy was begun. It might then have payments that the copy lacks.
+        """
 
         def check_primary() -> ServerState:
             self._etcd.catch_up()

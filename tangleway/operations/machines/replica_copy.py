@@ -1,6 +1,7 @@
-"""Replaces a machine's database by a copy of the primary's, without ever having neither.
+"""Replaces a machine's database by a copy of the primary's.
 
-The copy is made beside the running database, and started once to see that it has the ledger's head.
+The old database is kept until the copy is complete, so the machine always has one of them. The copy
+is made beside the running database, and started once to check that it has the ledger's head.
 """
 
 import os
@@ -148,7 +149,10 @@ class ReplicaCopy:
 
     @contextmanager
     def _started(self) -> Iterator[psycopg.Connection[Any]]:
-        """Run the copy as a replica of nothing, and yield a session once it has replayed all."""
+        """Start the copy as a replica without a primary, and yield a connection to it.
+
+        The connection is yielded once the copy has replayed its whole log.
+        """
         write_whole(self._draft / "standby.signal", b"")
         with tempfile.TemporaryDirectory() as private:  # Only this user can reach its socket.
             Path(private, "hba").write_text("local all all trust\n", "ascii")

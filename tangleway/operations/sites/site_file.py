@@ -133,7 +133,7 @@ def _check_keys(layout: SiteLayout) -> None:
 
 
 def _check_agreement(layout: SiteLayout, own: SiteKeys) -> None:
-    """Check that what the site has once is not set differently for one of its parts."""
+    """Check that no table contradicts a setting of the whole site, such as its time zone."""
     try:
         zone_named(own.time_zone)
     except ValueError as error:

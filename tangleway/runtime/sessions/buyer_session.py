@@ -230,7 +230,10 @@ class BuyerSession(Session):
         self._dialogue.demand(demand_w)
 
     def prove_cable(self) -> None:
-        """Tell the site with the next voucher that the cable is proved, so the car may wait."""
+        """Record that the car has confirmed its cable; the next voucher tells the site.
+
+        From then on, the site may pause the charge to wait for lower prices.
+        """
         self._dialogue.memory.is_cable_proved = True
 
     def expect(self, charge_s: int) -> None:
@@ -253,7 +256,10 @@ class BuyerSession(Session):
 
     @property
     def shown_bill(self) -> Bill:
-        """The bill up to the seller's latest sign of life; only `memory.bill` is owed."""
+        """The bill for display, which runs until the seller's latest keep-alive message.
+
+        The buyer owes only `memory.bill`.
+        """
         return self._dialogue.shown_bill
 
     @property
@@ -579,7 +585,11 @@ class BuyerSession(Session):
         return fate
 
     async def _void_refused_toll(self) -> None:
-        """Use up a refused toll's number when its turn comes, so that later tolls can follow."""
+        """Use up the sequence number of a refused toll, and retry until cancelled.
+
+        The ledger accepts an account's transactions only in order, so later tolls would otherwise
+        wait behind the refused one.
+        """
         while True:
             self.awaits_node = True
             with contextlib.suppress(RefusedError, UnavailableError):

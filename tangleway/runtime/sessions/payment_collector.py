@@ -108,7 +108,10 @@ class PaymentCollector:
         self._session.post(pass_on)
 
     async def _keep_hold_record(self, hold: bytes) -> None:
-        """Keep the signed hold: a takeover may lose it when its buyer has gone."""
+        """Fetch and keep the buyer's signed HOLD record.
+
+        A takeover may lose the hold after the buyer has gone. The seller can then submit it again.
+        """
         with suppress(TanglewayError):
             answer = await self._runtime.questions.transaction(hold)
             if isinstance(answer, Found) and hold == self._memory.hold:
@@ -149,7 +152,10 @@ class PaymentCollector:
         await self._pass_on_result(outcome)
 
     async def _collect_as_debt(self, record: bytes) -> SubmissionOutcome:
-        """Submit a payment until the ledger has decided; every payment is a debt until then."""
+        """Submit a payment repeatedly until the ledger has accepted or refused it.
+
+        Until then, the payment is listed among the seller's open debts.
+        """
         debts, outcome = self._runtime.debts, None
         debt = DebtEntry(
             kind=DebtKind.VOUCHER,
@@ -178,7 +184,11 @@ class PaymentCollector:
         return outcome
 
     async def _may_hold_return(self) -> bool:
-        """Return whether to wait for a hold that was not final at a restore or a takeover."""
+        """Return whether to keep waiting for a hold that the ledger does not know.
+
+        A restore or a takeover can lose a hold that was not final. It returns if somebody submits
+        it again.
+        """
         runtime, memory = self._runtime, self._memory
         if not runtime.proofs.policy.quorum or runtime.clock.now_us() >= memory.hold_until_us:
             return False
