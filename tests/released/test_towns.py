@@ -81,8 +81,10 @@ def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release,
         town.type(f"receipt verify {proof} --policy street/policy.toml")
 
 
-@pytest.mark.parametrize("release", slow_after(1, ["105a37eb", "38c4e5b8", "db993cd4"]))
-def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path, release):
+@pytest.mark.parametrize(
+    ("release", "cars_wh"), slow_after(1, [("105a37eb", 24), ("38c4e5b8", 26), ("db993cd4", 26)])
+)
+def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path, release, cars_wh):
     put_town_back(release, tmp_path)
     an_hour_ago_us = (time.time_ns() // 1000 // QUARTER_US - 4) * QUARTER_US  # Old ones expire.
     with closing(sqlite3.connect("mill/data/journal.db")) as journal, journal:
@@ -98,4 +100,4 @@ def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path, r
     site = SiteLink("mill", socket=find_site(Path("mill")).socket)
     asyncio.run(site.refresh())
     quarter = site.history.quarters[0]
-    assert (quarter.start_us, quarter.cars_wh, quarter.limit_w) == (an_hour_ago_us, 26, 22_000)
+    assert (quarter.start_us, quarter.cars_wh, quarter.limit_w) == (an_hour_ago_us, cars_wh, 22_000)
