@@ -57,6 +57,7 @@ from charger_agent.sale.device_commands import (
     show_cost,
     signed_values,
 )
+from charger_agent.sale.energy_accounts import EnergyAccounts
 from charger_agent.sale.outlet_choice import OutletChoice
 from charger_agent.sale.outlet_reservations import (
     OutletReservations,
@@ -164,8 +165,6 @@ class ChargingSeller(BaseSeller):
             places=self._places,
             handle_status=self._handle_status,
         )
-        self.energy = self._parts.energy
-        """Where each outlet's energy has gone."""
         self._outlet_watch = OutletWatch(
             settings,
             ports,
@@ -524,6 +523,11 @@ class ChargingSeller(BaseSeller):
                 f"outlet {terms.place!r} has no record of this session: the agent was restarted"
             )
         return delivery
+
+    @property
+    def energy(self) -> EnergyAccounts:
+        """Where each outlet's energy has gone."""
+        return self._parts.energy
 
     @property
     def _visits(self) -> list[ChargingVisit]:

@@ -104,7 +104,7 @@ def _view(
         state=state,
         is_closed=outlet.is_closed,
         power_w=power_w,
-        is_power_estimated=power_w > 0 and outlet.name in site.seller.power.estimated,
+        is_power_estimated=power_w > 0 and outlet.name in site.seller.site.estimated,
         energy_wh=delivered_wh(sale) if sale else 0,
         cost=cost_so_far(sale) if sale else 0,
         who=who,
