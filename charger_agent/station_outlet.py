@@ -89,6 +89,10 @@ class StationOutlet(Protocol):
     def has_guest(self) -> bool: ...
 
     @property
+    def started_with_cable_us(self) -> int:
+        """When a transaction last showed a cable; 0 if none has. [µs since 1970]"""
+
+    @property
     def unused_tap_us(self) -> int:
         """When the station accepted a card that has not started yet; else 0. [µs since 1970]"""
 

@@ -98,6 +98,7 @@ class PlugIn:
         self._is_end_saved = True
         self._replug_by_s = -math.inf
         self._sale = b""  # the dialogue that uses the outlet
+        self._sale_began_us = ports.clock.now_us()
         self._is_sale_bound = False
 
         self._is_unseen = False
@@ -195,11 +196,21 @@ class PlugIn:
         if self._station and (self._sale or status.stopped):  # Its register is its session's.
             self._may_recognise = status.stopped is None
         if status.stopped is not before:
+            if status.stopped is StopReason.CABLE:
+                self._begin_if_missed()
             self.see_stop(status.stopped)
             is_back = self._is_unseen and status.connection is not ConnectionState.FAULTED
             if self._station and is_back and status.stopped is StopReason.FAULT:
                 self.finish(PlugInEnd.UNKNOWN_CAR)  # Its driver knows how long it was off.
         self._see_connection(status.connection)
+
+    def _begin_if_missed(self) -> None:
+        """Bind the sale to a cable that came and went between two statuses, as in an outage."""
+        started_us = self._station.started_with_cable_us if self._station else 0
+        is_unbound = self._sale and not (self._is_sale_bound or self.number)
+        if is_unbound and started_us > max(self._sale_began_us, self._number):
+            self._set_number(started_us)
+            self._is_sale_bound = True
 
     def see_stop(self, reason: StopReason | None) -> None:
         """Process why the device has ended a session."""
@@ -315,13 +326,13 @@ class PlugIn:
     def begin_sale(self, dialogue: bytes) -> None:
         """Record that a sale uses the outlet, and reads the device's register from now on."""
         self._finish_if_overdue()
-        self._sale, self._is_sale_bound = dialogue, False
+        self._sale, self._sale_began_us, self._is_sale_bound = dialogue, self._clock.now_us(), False
         self._may_recognise, self._device_wh = counts_energy_per_car(self._driver), None
 
     def bind_sale(self) -> int:
         """Return the number for the sale, or 0. No further plug-in begins until that sale ends."""
         self._is_sale_bound |= bool(self.number)
-        return self.number
+        return self._number if self._is_sale_bound else 0
 
     def restore_sale(self, memory: DialogueState) -> int:
         """Like `bind_sale`, for a sale that a restart has interrupted. Its plug-in may be over."""
@@ -366,16 +377,16 @@ class PlugIn:
                 await self._places.see(self._outlet, has_car=False)
 
     async def _begin(self) -> None:
-        is_replug = self._clock.story_s() <= self._replug_by_s
         await self._places.see(self._outlet, has_car=True)
-        if (car := self._places.get(self._name)) is None or self.number:
-            return  # Another status has come meanwhile.
+        # Another status may have come meanwhile. After a doubt, the record has that doubt's time.
+        if (car := self._places.get(self._name)) is not None and not self.number:
+            self._set_number(car.since_us)
 
-        if not (is_replug or self._may_be_tap):
-            self._earlier_number = self._number
-        # After a doubt, the record has stayed, and may have the time of that doubt.
-        self._number, self._end, self._replug_by_s = car.since_us, None, -math.inf
-        self._first_number = self._first_number if is_replug else self._number
+    def _set_number(self, number: int) -> None:
+        if self._clock.story_s() > self._replug_by_s:
+            self._earlier_number = self._earlier_number if self._may_be_tap else self._number
+            self._first_number = number
+        self._number, self._end, self._replug_by_s = number, None, -math.inf
         self._may_be_tap = self._follows_unused_tap
         if not self._sale:
             self._may_recognise, self._device_wh = False, None

@@ -86,6 +86,25 @@ async def test_the_cable_comes_minutes_after_the_payment(site, after_s):
     await driver.leave()
 
 
+class StartsWhenAuthorised:
+    def __init__(self, setup):
+        setup.options.update(start_points="Authorized", stop_points="Authorized")
+        super().__init__(setup)
+
+
+@visit(usual=4, drivers=["ocpp201"])
+async def test_a_transaction_without_a_cable_leaves_ten_minutes_to_plug_in(site):
+    await site.charger(habit=StartsWhenAuthorised)
+    driver = await site.driver()
+    await driver.scan()
+    await driver.pay()
+    await wait(7 * MINUTE)
+    await driver.plug()
+    await driver.expect_energy()
+    await driver.charge(0.2)
+    await driver.leave()
+
+
 @visit(usual=3)
 async def test_a_payment_without_a_cable_ends_with_the_stations_reservation(site):
     await site.charger()

@@ -50,6 +50,13 @@ def test_a_minute_of_refused_commands_ends_no_purchase(driver):
     assert record.visits[stays[0]].is_running
 
 
+def test_a_cable_that_came_and_went_during_an_outage_binds_the_purchase():
+    first = Stay(1, 0, leaves_s=60, late_s=600)
+    stays, outage = (first, Stay(1, 130, pays=False)), Trouble("link down", 1, 15, 60)
+    plan = site("ocpp16", *stays, troubles=[outage], for_s=60)
+    assert play(plan).visits[first].paid == 0
+
+
 def test_a_restart_during_a_pause_ends_no_purchase():
     waiting, restart = Stay(2, 40), Trouble("site restart", 1, 120, 30)
     stays = Stay(1, 0, leaves_s=200), waiting

@@ -357,14 +357,23 @@ class TransactionControl:
 
     @property
     def is_cable_assumed(self) -> bool:
-        """Whether only a start shows a car: OCPP 1.6 answers one with `Preparing`, like a cable."""
+        """Whether only a start shows a car: stations answer one with `Preparing` or `Occupied`."""
         connector, asked_us = self._connector, self._started_empty_at_us
-        if connector.transaction is not None:
-            return False
-        if not connector.has_cable:
-            return connector.is_awaited and connector.state.connection is ConnectionState.AVAILABLE
+        is_empty = connector.state.connection is ConnectionState.AVAILABLE
         is_answer = 0 <= connector.state.plugged_at_us - asked_us < QUEUE_S * US_PER_S
-        return is_answer and self._meter.began_at_us < asked_us and self._may_be_busy
+        is_unconfirmed = self.started_with_cable_us < asked_us
+        if connector.transaction is not None:
+            return is_unconfirmed and (is_empty or is_answer) and not self._meter.session.energy_wh
+        if not connector.has_cable:
+            return connector.is_awaited and is_empty
+        return is_answer and is_unconfirmed and self._may_be_busy
+
+    @property
+    def started_with_cable_us(self) -> int:
+        """When a transaction last showed a cable; 0 if none has. [µs since 1970]"""
+        if self._station.may_start_without_cable:
+            return self._connector.state.ev_connected_at_us
+        return self._meter.began_at_us
 
     @property
     def may_have_started(self) -> bool:
