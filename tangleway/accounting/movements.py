@@ -184,27 +184,27 @@ def _of_documents(
     """Yield the movements of a receipt's payments, on whichever days they count."""
     receipt, sales = documents[0], [each.sale for each in parts]
     total, paid = receipt.content.total, sum(each.paid for each in sales)
-    extra = _beyond_rounding(paid - total, receipt)
-    whole = parts[-1]._replace(
-        sale=sales[-1]._replace(
-            terms=sales[0].terms,
-            minimum=sales[0].minimum,
-            paid=paid - extra,
-            quantity=sum(each.quantity for each in sales),
-            stay_s=sum(each.stay_s for each in sales),
-            energy_cost=sum(each.energy_cost for each in sales),
-        ),
+    extra, dated = _beyond_rounding(paid - total, receipt), days.local(receipt.dated_us)
+    issued = parts[-1]._replace(
+        sale=_joined(sales, paid=paid - extra),
         debt=parts[0].debt,
-        began=min(parts[0].began, days.local(receipt.dated_us)),
-        ended=days.local(receipt.dated_us),
+        began=min(parts[0].began, dated),
+        ended=dated,
+        document=receipt,
+        stated=(0, total),
     )
+    if not (extra or documents[1:] or any(each.refund for each in sales)):
+        yield issued
+        return
+
+    whole = issued._replace(document=None, stated=None)
     if extra < 0 and any(each.is_lost for each in sales):
         loss = PaidRefund(at_us=receipt.dated_us, amount=-extra)
         yield _refund(whole, loss, days)._replace(stated=(-extra, 0), other=LOST)
     elif extra:
         other = DEBT if any(each.debt for each in parts) else DIFFERENCE
         yield whole._replace(sale=whole.sale._replace(paid=extra), other=other)
-    yield whole._replace(document=receipt, stated=(0, total))
+    yield issued
 
     refunds = [each.refund for each in sales if each.refund]
     credited = documents[-1].refunded
@@ -225,6 +225,20 @@ def _of_documents(
     if excess:
         refund = PaidRefund(at_us=at_us, amount=excess)
         yield _refund(whole, refund, days)._replace(stated=(excess, 0), other=DIFFERENCE)
+
+
+def _joined(sales: list[BookedSale], *, paid: int) -> BookedSale:
+    """Return the payments of one receipt as a single sale."""
+    if len(sales) == 1 and sales[0].paid == paid:
+        return sales[0]
+    return sales[-1]._replace(
+        terms=sales[0].terms,
+        minimum=sales[0].minimum,
+        paid=paid,
+        quantity=sum(each.quantity for each in sales),
+        stay_s=sum(each.stay_s for each in sales),
+        energy_cost=sum(each.energy_cost for each in sales),
+    )
 
 
 def _refund(payment: Movement, refund: PaidRefund, days: Days) -> Movement:

@@ -6,6 +6,7 @@ A refund adds a *credit note*, which has the seller's data and the tax rates of 
 import datetime as dt
 import re
 from collections.abc import Sequence
+from functools import lru_cache
 
 import msgspec
 from msgspec.structs import replace
@@ -62,8 +63,12 @@ class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def tax_rates(self) -> tuple[TaxSettings, ...]:
-        taxes = self.content.taxes
-        return tuple(TaxSettings(name=tax.name, percentage=f"{tax.percentage:f}") for tax in taxes)
+        return tuple(_tax_rate(tax.name, f"{tax.percentage:f}") for tax in self.content.taxes)
+
+
+@lru_cache(maxsize=16)
+def _tax_rate(name: str, percentage: str) -> TaxSettings:
+    return TaxSettings(name=name, percentage=percentage)
 
 
 def receipt_id(typed: str) -> str:

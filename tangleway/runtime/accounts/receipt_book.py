@@ -11,6 +11,7 @@ issued late has the rate of its day.
 import datetime as dt
 from collections.abc import Sequence
 from decimal import Decimal
+from functools import lru_cache
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Self
@@ -219,7 +220,9 @@ def _select(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocume
     whole_rows = select(*document_columns(file).values())
     rows = file.execute(whole_rows.where(condition).order_by(DOCUMENTS.c.row_order))
     names = list(rows.keys())  # A row's own attributes are much slower.
-    return [_document_of(SimpleNamespace(**dict(zip(names, each, strict=True)))) for each in rows]
+    return [
+        _document_of(SimpleNamespace(**dict(zip(names, each, strict=True)))) for each in rows.all()
+    ]
 
 
 def _add(file: Connection, document: SaleDocument) -> SaleDocument:
@@ -301,4 +304,9 @@ def _time_text(time: dt.datetime) -> str:
 def _time_of(text: str) -> dt.datetime:
     digits, _, zone = text.partition(" ")
     time = dt.datetime.fromisoformat(digits)
-    return time.replace(tzinfo=dt.timezone(time.utcoffset() or dt.timedelta(), zone))
+    return dt.datetime.combine(time, time.time(), _zone_of(time.utcoffset(), zone))
+
+
+@lru_cache(maxsize=8)
+def _zone_of(offset: dt.timedelta | None, name: str) -> dt.timezone:
+    return dt.timezone(offset or dt.timedelta(), name)

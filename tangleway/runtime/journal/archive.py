@@ -81,6 +81,15 @@ class _Billed(msgspec.Struct):
     bill: Bill = Bill()
 
 
+class _ArchivedState(msgspec.Struct, array_like=True):
+    """The first field of a `DialogueArchive`."""
+
+    state: bytes
+
+
+_STATE_DECODER = msgspec.msgpack.Decoder(_ArchivedState)
+
+
 class DialogueArchive(msgspec.Struct, frozen=True, array_like=True):
     """All that a journal keeps of a dialogue, apart from the plain columns of its row."""
 
@@ -118,13 +127,8 @@ class DialogueArchive(msgspec.Struct, frozen=True, array_like=True):
         Raises:
             msgspec.MsgspecError: The archive is damaged.
         """
-        if stored[:1] != ARCHIVE_MARK:
-            return None
-        try:
-            content = zlib.decompress(stored.removeprefix(ARCHIVE_MARK))
-        except zlib.error as error:
-            raise msgspec.DecodeError(f"an archive is damaged ({error})") from error
-        return msgspec.msgpack.decode(content, type=cls)
+        content = _content_of(stored)
+        return None if content is None else msgspec.msgpack.decode(content, type=cls)
 
     def encode(self) -> bytes:
         """Return the value for the column `snapshot`."""
@@ -153,8 +157,18 @@ def state_in_column(stored: bytes) -> bytes:
     Raises:
         msgspec.MsgspecError: The archive is damaged.
     """
-    archive = DialogueArchive.in_column(stored)
-    return stored if archive is None else archive.state
+    content = _content_of(stored)
+    return stored if content is None else _STATE_DECODER.decode(content).state
+
+
+def _content_of(stored: bytes) -> bytes | None:
+    """Return the encoded archive in a row's column `snapshot`; None if there is none."""
+    if stored[:1] != ARCHIVE_MARK:
+        return None
+    try:
+        return zlib.decompress(stored.removeprefix(ARCHIVE_MARK))
+    except zlib.error as error:
+        raise msgspec.DecodeError(f"an archive is damaged ({error})") from error
 
 
 def _lasting_messages(messages: Sequence[JournalMessage]) -> list[JournalMessage]:
