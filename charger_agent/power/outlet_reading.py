@@ -42,8 +42,8 @@ def _measured(site: Site, name: str, power_w: float) -> CarDraw:
 
     fewest = max(1, min(phases, round(phases * power_w / draw.metered_load_w)))
     most = phases if draw.value.current_a is None else fewest
-    # A slow meter still shows the power from before a lower limit.
-    power_w *= draw.load_w / draw.metered_load_w
+    if draw.load_w < draw.metered_load_w:  # A slow meter still shows the time before a lower limit.
+        power_w = min(power_w, draw.load_w * most / phases)
     return _on_wires(site, name, power_w, phases=tuple(range(fewest, most + 1)))
 
 

@@ -52,8 +52,11 @@ class SiteDraw:
 
     @cached_property
     def load_w(self) -> float:
-        """The load on the busiest phase if all cars use it, counted for all phases. [W]"""
-        return sum(car.power_w * PHASES / car.phases[0] for car in self.cars)
+        """The load on the busiest phase if all cars use it, counted for all phases. [W]
+
+        A car counts as using as many phases as it may: a guess must not look like an overload.
+        """
+        return sum(car.power_w * PHASES / car.phases[-1] for car in self.cars)
 
 
 class OutletReading(NamedTuple):

@@ -14,7 +14,7 @@ The controller believes every value that it gets. See `meter_checks` for those t
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import replace
-from itertools import takewhile
+from itertools import accumulate, takewhile
 from operator import attrgetter
 from typing import NamedTuple
 
@@ -42,6 +42,8 @@ class _Sample(NamedTuple):
     outlets: OutletReading
     building_w: float
     """The building's load, if the outlets' meters were up to date. [W]"""
+    shown_w: float
+    """The meter's busiest phase, counted for all phases. [W]"""
     total_w: float
     """The load of building and cars on the busiest phase, counted for all phases. [W]"""
 
@@ -62,10 +64,10 @@ class FreePower:
     def add(self, at_s: float, grid_w: Sequence[float], outlets: OutletReading) -> None:
         """Update the limit with the meter's value for each phase. [simulated s, W]"""
         building_w = building_load_w(grid_w, outlets.measured)
-        total_w = len(grid_w) * max(grid_w)
+        total_w = shown_w = len(grid_w) * max(grid_w)
         if len(grid_w) == 1:  # A sum hides that a single-phase car loads its phase threefold.
             total_w = building_w + outlets.measured.load_w
-        self._remember(_Sample(at_s, outlets, building_w, total_w))
+        self._remember(_Sample(at_s, outlets, building_w, shown_w, total_w))
 
         surely_free_w = self._connection_w - max(each.building_w for each in self._samples)
         maybe_free_w = self._connection_w - self._lowest_building_w(grid_w)
@@ -89,25 +91,32 @@ class FreePower:
     def _lowest_building_w(self, grid_w: Sequence[float]) -> float:
         """Return the lowest load that the building can have at a value of the meter. [W]
 
-        That is the value less the highest draw of the cars that it may contain.
+        A late meter still shows an overload after the cars have given way. So their highest draw
+        since the overload began counts, or the same excess would be taken from them again.
         """
-        draws, is_alone = self._draws_in_value(), self._samples[-1].outlets.measured.is_alone
+        latest, newest_first = self._samples[-1], reversed(self._samples)
+        overload = list(takewhile(lambda each: each.total_w > self._connection_w, newest_first))
+        if not overload:
+            return self._without_highest_w(grid_w, [it.outlets.possible for it in self._samples])
+
+        # A slight overload can wait until the outlets' meters show whether a car has started.
+        is_slight = latest.total_w <= HARMLESS_SHARE * self._connection_w
+        if is_slight and latest.at_s < overload[-1].at_s + OUTLET_DELAY_S:
+            return self._without_highest_w(grid_w, [it.outlets.possible for it in overload])
+
+        lowest_w = self._without_highest_w(grid_w, [it.outlets.measured for it in overload])
+        # As far as the meter has fallen meanwhile, it already shows that the cars have given way.
+        shown_w = _largest_fall([each.shown_w for each in reversed(overload)])
+        return min(lowest_w + shown_w, latest.building_w)
+
+    def _without_highest_w(self, grid_w: Sequence[float], draws: Sequence[SiteDraw]) -> float:
+        """Return the meter's value less the highest of some draws of the cars. [W]"""
+        is_alone = self._samples[-1].outlets.measured.is_alone
         # A single-phase car has the higher current, and a three-phase one the higher power.
         highest = (max(draws, key=attrgetter(size)) for size in ("load_w", "power_w"))
         return min(building_load_w(grid_w, replace(each, is_alone=is_alone)) for each in highest)
 
-    def _draws_in_value(self) -> list[SiteDraw]:
-        """Return each draw of the cars that the meter's latest value may contain.
 
-        A late meter still shows an overload after the cars have given way. So all draws since the
-        overload began count, or the same excess would be taken from the cars again.
-        """
-        newest_first = reversed(self._samples)
-        overload = list(takewhile(lambda each: each.total_w > self._connection_w, newest_first))
-        if not overload:
-            return [each.outlets.possible for each in self._samples]
-
-        # A slight overload can wait until the outlets' meters show whether a car has started.
-        is_slight = overload[0].total_w <= HARMLESS_SHARE * self._connection_w
-        can_wait = is_slight and overload[0].at_s < overload[-1].at_s + OUTLET_DELAY_S
-        return [each.outlets.possible if can_wait else each.outlets.measured for each in overload]
+def _largest_fall(values: Sequence[float]) -> float:
+    """Return the most by which a value lies below an earlier one."""
+    return max(peak - each for peak, each in zip(accumulate(values, max), values, strict=True))
