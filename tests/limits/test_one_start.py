@@ -148,7 +148,7 @@ async def test_a_driver_who_leaves_a_busy_station_pays_for_no_other_car(town, mo
         assert driver.sale.dialogue
 
         await kerb.station.unplug()
-        await town.clock.sleep(25)
+        await town.clock.sleep(45)  # longer than a replug
         await kerb.station.plug_in()
         await town.clock.sleep(120)
         assert driver.is_over.is_set()
