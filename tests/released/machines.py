@@ -18,8 +18,12 @@ import psycopg
 
 from tangleway.node import NodeSettings
 from tangleway.node.store import HEAD, Etcd
+from tangleway.operations.machines.database_roles import create_roles
+from tangleway.operations.machines.database_servers import DatabaseServers
+from tangleway.operations.machines.machine import TownMachine
 from tangleway.operations.networks.known_sellers import KnownSellers
 from tangleway.settings import load, read_table
+from tangleway.settings.editing import change_settings
 from tests.integration.town_machines import NOT_AS_ROOT, PORTS, Machines
 from tests.integration.town_owners import TownOwners
 from tests.integration.whole_site import wait_for
@@ -112,10 +116,15 @@ def put_machines_back(record, machines, *, postgres):
     for note in machines.town.glob("*/data/store.url"):
         text = note.read_text()
         note.write_text(re.sub("|".join(ports), lambda old: str(ports[old[0]]), text))
+    for file in machines.town.glob("*/node.toml"):
+        if etcd_table := read_table(file).get("etcd"):
+            change_settings(file, {"etcd.port": ports[str(etcd_table["port"])]})
     if NOT_AS_ROOT:
         subprocess.run(["chown", "-R", "nobody:", machines.town], check=True)
 
     environment = os.environ | {"PATRONI_POSTGRESQL_BIN_DIR": str(postgres.resolve().parent)}
+    for role in ("SUPERUSER", "REPLICATION"):  # as `ledger run` does, for `verify-ca`
+        environment[f"PATRONI_{role}_SSLROOTCERT"] = str(machines.folder(1) / "database/town.crt")
     with ExitStack() as stack, (home / "servers.out").open("w") as output:
 
         def start(number, *command):
@@ -131,20 +140,28 @@ def put_machines_back(record, machines, *, postgres):
 
         for number in machines.numbers:
             start(number, "etcd", "--config-file", "etcd.yml")
+        has_head = "head" in facts  # 0.6.0 had none, and its node was the superuser.
+        if has_head:
+            with etcd_of(machines, 1) as etcd:  # An earlier Patroni would use a wrong API.
+                wait_for(etcd.has_met_all, "all members of etcd")
         start(1, "patroni", "patroni.yml")
-        wait_for(lambda: _is_initialised(machines), "the database")
+        first = machines.folder(1)
+        with closing(DatabaseServers(first, TownMachine.in_folder(first))) as servers:
+            wait_for(lambda: _is_initialised(servers, first), "the database")
+            if has_head:
+                create_roles(servers)
         with psycopg.connect(store_of(machines, 1)) as database:
             database.execute("SET synchronous_commit = local")  # There is no replica yet.
             database.execute(facts["dump"])
-        if "head" in facts:  # 0.6.0 had none.
+        if has_head:
             with etcd_of(machines, 1) as etcd:
                 assert etcd.swap(HEAD, facts["head"], unchanged={HEAD: 0})
 
 
-def _is_initialised(machines):
-    with suppress(psycopg.OperationalError), psycopg.connect(store_of(machines, 1)) as database:
-        has_role = database.execute("SELECT 1 FROM pg_roles WHERE rolname = 'replicator'").rowcount
-        return has_role and (machines.folder(1) / LAST_OF_BOOTSTRAP).exists()
+def _is_initialised(servers, folder):
+    with suppress(psycopg.OperationalError):
+        roles = servers.session(servers.own).execute("SELECT rolname FROM pg_roles").fetchall()
+        return ("replicator",) in roles and (folder / LAST_OF_BOOTSTRAP).exists()
     return False
 
 
