@@ -138,7 +138,7 @@ class SessionMeter:
         self.is_stopped_by_estimate = False
         """Whether the site has stopped it because the power, not the register, showed the order."""
         self._uncounted_s = 0.0  # how long power was reported since a register last moved
-        self._moves_without_power = 0
+        self._moves_without_power, self._has_reported_flow = 0, False
         self._power_w: int | None = None
         self._pace_w = math.inf
         self._mean_power = MeanPower()
@@ -166,7 +166,7 @@ class SessionMeter:
         """The pace of a register that rises although its station reports no power; else 0. [W]"""
         is_moving = self._power_at_s - self._moved_at_s <= GAP_S
         # The first value of a rest still has the energy from before it.
-        is_proven = self._moves_without_power > bool(self._total_by_power_wh)
+        is_proven = self._moves_without_power > self._has_reported_flow
         return self._mean_power.power_w if is_moving and is_proven else 0.0
 
     @property
@@ -305,6 +305,7 @@ class SessionMeter:
             self._total_by_power_wh += flowed_wh
             self._certain_by_power_wh += flowed_wh if flowed_s <= KNOWN_POWER_S else 0.0
         self._power_w, self._power_at_s = power_w, at_s
+        self._has_reported_flow |= power_w > 0
 
     def _correct_kilowatt_hour_unit(self, register: _TrackedRegister, value_wh: float) -> None:
         """Convert a register labelled as Wh if the reported power shows that it counts in kWh."""
