@@ -81,7 +81,8 @@ class FreePower:
 
     def _remember(self, sample: _Sample) -> None:
         samples = self._samples
-        if len(samples) > 1 and sample.at_s < samples[-2].at_s + MERGED_S:
+        is_soon = len(samples) > 1 and sample.at_s < samples[-2].at_s + MERGED_S
+        if is_soon and sample.outlets == samples[-1].outlets:  # No draw of the cars may get lost.
             sample = sample._replace(building_w=max(sample.building_w, samples.pop().building_w))
         samples.append(sample)
         # A value holds until the next one, so the last one before the two minutes counts, too.

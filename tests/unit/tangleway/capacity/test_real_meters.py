@@ -15,6 +15,7 @@ from tangleway.capacity.building_load import (
     SiteDraw,
     building_load_w,
 )
+from tangleway.capacity.free_power import FreePower
 from tangleway.capacity.saved_direction import DIRECTION_NOTE
 from tangleway.runtime import ManualClock, MemoryJournal, end_tasks, pass_turns
 
@@ -278,3 +279,10 @@ ONE, TWO_KW = (1,), 2_000
 )
 def test_the_buildings_load_is_counted_phase_by_phase(grid_w, cars, is_alone, phase_w):
     assert building_load_w(grid_w, SiteDraw(tuple(cars), is_alone)) == 3 * phase_w
+
+
+def test_a_late_meter_with_several_values_a_second_takes_an_excess_only_once():
+    free = FreePower(25 * A)
+    for tenth, (grid_a, car_a) in enumerate([(25, 10), (25, 10), (28, 10), (28, 7), (28, 7)]):
+        free.add(tenth / 10, [grid_a * A], OutletReading.of(car_a * A))
+    assert free.limit_w == 7 * A
