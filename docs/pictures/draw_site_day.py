@@ -9,9 +9,11 @@ from pathlib import Path
 from charger_agent.staff import SiteHistory, SiteView
 from docs.pictures.draw_dashboard import draw_screen
 from ledger_core import TOKEN, RefusedError, using_currency
-from tangleway.accounting.sales_files import SalesFiles
+from tangleway.accounting.sales_files import SalesFiles, SellerFile
 from tangleway.accounting.sales_list import SalesList
 from tangleway.records.listed_sales import ListedSale
+from tangleway.runtime.journal.sql_journal import open_engine
+from tangleway.runtime.journal.tables import DialogueRow, dialogue_values, upsert
 from tests.ordinary.nights.plan import Night, Outage, Stay
 from tests.ordinary.nights.staffed_garage import StaffedGarage, watch
 from tests.unit.tangleway.dashboard.still_site import site_app
@@ -103,6 +105,19 @@ async def _last_hour(garage: StaffedGarage) -> tuple[SiteView, SiteHistory, list
     with suppress(RefusedError):
         await garage.buy("empty-card", 7)
     await garage.until(NOW_H)
-    files = SalesFiles(garage.site.folder / "staff.db", garage.site.folder / "no receipts")
-    sales = SalesList([files], books=[]).read(None, None).rows
+    sales = await _sales_of(garage)
     return await garage.ask(), await garage.ask("history", SiteHistory), sales
+
+
+async def _sales_of(garage: StaffedGarage) -> list[ListedSale]:
+    """Return the site's sales. The simulation keeps them in memory, so they are saved first."""
+    file, entries = garage.site.folder / "staff.db", await garage.sales_journal.sessions()
+    engine = open_engine(file)
+    with engine.begin() as connection:
+        upsert(connection, DialogueRow, [dialogue_values(each) for each in entries])
+    engine.dispose()
+
+    seller = SalesFiles(file, file.parent / "receipts", settings=SellerFile(name=garage.site.name))
+    sales = SalesList([seller], books=[]).read(None, None).rows
+    assert sales, "the simulated day has no sales"
+    return sales

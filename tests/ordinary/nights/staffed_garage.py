@@ -62,6 +62,7 @@ class StaffedGarage(Garage):
             async with self.site.town.runtime(settings, "charger") as runtime:
                 shared = {name: getattr(runtime, name) for name in ("clock", "random", "log")}
                 async with host.open(EarlyPorts(runtime.key_pair, journal=journal, **shared)):
+                    self.sales_journal = runtime.journal
                     self.seller = host.agent(replace(runtime, currency=EURO))
                     await self.seller.run()
         finally:
