@@ -15,5 +15,5 @@ def test_the_readme_gives_the_rates_of_the_page():
         held, played = re.match(r"(\d+) of (\d+)", result.replace(",", "")).groups()
         return f"{100 * int(held) / int(played):.1f}"
 
-    rows = ("tolls at barriers, parking", "cars in an apartment garage", "sites")
+    rows = ("tolls at barriers, parking", "cars in an apartment garage", "sites", "buildings")
     assert re.findall(r"([\d.]+) %", rates) == [*map(percent, rows)]
