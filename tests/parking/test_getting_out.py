@@ -105,7 +105,8 @@ def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_o
     assert sum(bench.bills) >= HOUR * (34 if is_node_online else 15) / 3_600
 
 
-def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch):
+@pytest.mark.parametrize("parked_s", [26, 30], ids=["alone", "behind another voucher"])
+def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch, parked_s):
     """It names parents that only the car has seen: it counts all the same, and is paid later."""
     monkeypatch.setattr("tangleway.runtime.ledger.wallet.VOUCHER_PARENTS_S", 0.0)
 
@@ -117,10 +118,10 @@ def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch):
         assert len(bench.exits) == 1
         bench.world.network.join("square", "node")
 
-    bench = play(car("anna", 26), car("ben", 30, after_s=24), story=scenario)
+    bench = play(car("anna", parked_s), car("ben", 30, after_s=24), story=scenario)
     bench.check()
-    assert bench.exits[0] - bench.entries[0] == pytest.approx(26, abs=15)
-    assert bench.bills[0] == about(26)
+    assert bench.exits[0] - bench.entries[0] == pytest.approx(parked_s, abs=15)
+    assert bench.bills[0] == about(parked_s)
     assert len(bench.bills) == len(bench.entries) == 2, "the next car parks when the node is back"
 
 

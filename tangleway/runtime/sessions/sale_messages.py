@@ -10,6 +10,7 @@ from tangleway.negotiation import (
     Instant,
     SellerDialogue,
     Send,
+    Stop,
 )
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.links import Listener
@@ -24,13 +25,24 @@ class Arrivals:
     def __init__(self) -> None:
         self._waiting: deque[tuple[Envelope, bytes]] = deque()
         self._has_message = asyncio.Event()
+        self._delayed_stop: asyncio.Queue[tuple[Envelope, bytes]] = asyncio.Queue(1)
+
+    def __contains__(self, envelope: Envelope) -> bool:
+        """Return whether a message with this number is waiting."""
+        return any(waiting.number == envelope.number for waiting, _ in self._waiting)
 
     def put(self, envelope: Envelope, frame: bytes) -> None:
         """Add a message, unless it is already waiting or the queue is full."""
-        numbers = {waiting.number for waiting, _ in self._waiting}
-        if envelope.number not in numbers and len(numbers) < ARRIVALS_MAX:
-            self._waiting.append((envelope, frame))
-            self._has_message.set()
+        if envelope in self or len(self._waiting) >= ARRIVALS_MAX:
+            return
+        if self._waiting and isinstance(envelope.body, Stop) and self._delayed_stop.empty():
+            self._delayed_stop.put_nowait((envelope, frame))
+        self._waiting.append((envelope, frame))
+        self._has_message.set()
+
+    async def delayed_stop(self) -> tuple[Envelope, bytes]:
+        """Wait until a stop is added behind other messages, and return it."""
+        return await self._delayed_stop.get()
 
     async def first(self) -> tuple[Envelope, bytes]:
         """Wait until there is a message.
