@@ -168,7 +168,7 @@ class GoeBay(Wallbox):
                 is_ignored = "limits ignored" in bay.troubles
                 return "success" if is_ignored else super()._write(key, payload)
 
-        power_w, options = self.cable.rated_w, {"beat": "3"}
+        power_w, options = self.cable.rated_w, {"beat": "1"}
         self._goe = Goe(
             fake_setup(
                 mqtt_site.URL, name=serial, clock=site.clock, power_w=power_w, options=options
