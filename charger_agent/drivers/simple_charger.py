@@ -121,6 +121,7 @@ class SimpleCharger(ControlledCharger):
         self._worker = SerialDaemonExecutor()
         self._sent_a = 0
         self._sent_at_s = -math.inf
+        self._failed_correction = ""  # why a wallbox that can be read has not taken its current
         self._last_connection: tuple[float, ConnectionState] | None = None
 
     # --- what a subclass writes
@@ -156,6 +157,11 @@ class SimpleCharger(ControlledCharger):
         """When the wallbox was last read, and its state then. [simulated s]"""
         return self._last_connection
 
+    @property
+    def unconfirmed_w(self) -> int:
+        """The power that stays allowed because the wallbox takes no new current. [W]"""
+        return self._sent_a * self._ampere_w if self._failed_correction else 0
+
     async def open(self) -> None:
         """Switch the power off: an agent that has failed may have left it on."""
         self._forget_sale()
@@ -164,14 +170,14 @@ class SimpleCharger(ControlledCharger):
         self._is_open = True
 
     async def status(self) -> ChargerStatus:
-        """Return the wallbox's state."""
+        """Return the wallbox's state. An empty one that takes no current has a fault."""
         async with self._lock:
             reading = await self._read_and_correct()
         return ChargerStatus(
             connection=_connection_state(reading),
             enabled=self._enabled,
             limit_w=self.limit_now_w,
-            fault=str(reading.fault or ""),
+            fault=str(reading.fault or ("" if reading.has_car else self._failed_correction)),
         )
 
     async def meter(self) -> MeterValue:
@@ -216,12 +222,19 @@ class SimpleCharger(ControlledCharger):
         return amperes if amperes >= CURRENT_MIN_A else 0
 
     async def _read_and_correct(self) -> ChargerReading:
-        """Read the wallbox, and send a current that it may have missed or forgotten."""
+        """Read the wallbox, and send a current that it may have missed or forgotten.
+
+        If only that command fails, the reading still counts: it shows the energy, and whether the
+        car has left. The next command then reports the failure.
+        """
         reading = await self._read_wallbox()
         is_active = self._wanted_a or reading.power_w > STANDBY_W
         if is_active and self._now_s() - self._sent_at_s >= self.repeat_s * self._setup.clock.speed:
             self.mark_stale()
-        await self._apply_state()
+        try:
+            await self._apply_state()
+        except DriverSilentError as error:
+            self._failed_correction = str(error)
         return reading
 
     async def _read_wallbox(self) -> ChargerReading:
@@ -243,6 +256,7 @@ class SimpleCharger(ControlledCharger):
         self.mark_stale()  # until the wallbox has answered
         await self._call_subclass(self.set_current, amperes)
         self._sent_a, self._sent_at_s, self._is_stale = amperes, self._now_s(), False
+        self._failed_correction = ""
 
     async def _call_subclass(self, method: Callable[..., object], *arguments: int) -> object:
         """Call one of the two methods, and turn whatever it raises into a `DriverError`."""

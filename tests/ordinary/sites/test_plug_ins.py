@@ -50,6 +50,12 @@ def test_a_minute_of_refused_commands_ends_no_purchase(driver):
     assert record.visits[stays[0]].is_running
 
 
+@pytest.mark.parametrize("driver", slow_after(1, ["own", "alfen", "keba", "goe"]))
+def test_a_car_that_leaves_during_refused_commands_pays_for_no_next_one(driver):
+    stays = Stay(1, 0, leaves_s=130), Stay(1, 175, plugs_first=True, pays=False)
+    played_rightly(site(driver, *stays, troubles=[Trouble("limits refused", 1, 60, 180)]))
+
+
 def test_a_cable_that_came_and_went_during_an_outage_binds_the_purchase():
     first = Stay(1, 0, leaves_s=60, late_s=600)
     stays, outage = (first, Stay(1, 130, pays=False)), Trouble("link down", 1, 15, 60)
