@@ -91,6 +91,15 @@ def test_a_car_whose_charge_has_tapered_off_is_tried_rarely(limit_a, drawn_a, du
     assert claim.is_try_due(due_s, since_s=1_170)
 
 
+@pytest.mark.parametrize(("drawn_a", "is_due"), [(16, True), (4, False)])
+def test_a_car_below_the_rating_of_an_outlet_without_limits_has_not_tapered_off(drawn_a, is_due):
+    claim = PowerClaim(most_w=32, least_w=32, limit_w=32, has_charged=True, is_switched_on=True)
+    claim.observe(drawn_a, 0, ampere_w=1)
+    claim.observe(0, 300, ampere_w=1)
+    claim.grant(0, 300)
+    assert claim.is_try_due(900, since_s=300) is is_due
+
+
 @pytest.mark.parametrize(
     ("readings", "is_running"),
     [
