@@ -455,8 +455,11 @@ class ChargingSeller(BaseSeller):
 
     async def _handle_failure(self, name: str) -> None:
         """Process a failed call to the device of an outlet that has no running sale."""
-        self._parts.plug_ins[name].see_failure()
-        await self._parts.plug_ins[name].save()
+        plug_in = self._parts.plug_ins[name]
+        plug_in.see_failure()
+        await plug_in.save()
+        if plug_in.is_seen:  # Only a command has failed, so the car may still get power.
+            await self.power.read_unsold_meter(name)
 
     async def _find_or_begin_delivery(self, terms: Terms) -> OutletDelivery:
         if (delivery := self._deliveries.get(terms.dialogue)) is None:
