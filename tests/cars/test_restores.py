@@ -14,6 +14,7 @@ from ledger_core import RefusedError, UnavailableError
 from tangleway.negotiation import DialogueState
 from tests.cars.road import TOLL, entry_of, place, trip
 from tests.cars.toll_road import OFFLINE, TollSeller, backup_of, outage, restore
+from tests.support.shares import slow_after
 from tests.visits.virtual_time import MINUTE, wait
 
 pytestmark = pytest.mark.heavy
@@ -91,7 +92,7 @@ class RestoreDay:
 
 
 @trip
-@pytest.mark.seeds(*range(9))
+@pytest.mark.seeds(*slow_after(3, range(9)))
 async def test_no_crossing_is_paid_twice_after_a_restore(road, seed):
     day, restored = RestoreDay(road, seed), ("anna", "bridge", "ring")[seed % 3]
     await day.open()

@@ -8,6 +8,7 @@ import pytest
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tests.charging_outages.outlet import COUNTS_PER_CAR, SLICE_WH, STATIONS, play, price_of
 from tests.support.chargers.virtual_site import BEYOND_WH, NEAR_WH, ROUNDING_WH
+from tests.support.shares import slow_after
 
 LOST_S = (20, 480, 45, 300, 5, 90, 480, 150, 30, 240)
 """How long the connection fails, each time. [s]"""
@@ -106,7 +107,7 @@ def test_a_night_with_everything(seed):
 
 
 @pytest.mark.seeds(0)
-@pytest.mark.parametrize("device", COUNTS_PER_CAR)
+@pytest.mark.parametrize("device", slow_after(5, COUNTS_PER_CAR))
 def test_a_short_night_at_each_device(device, seed):
     """The site is killed once and updated once; all others fail, too."""
     wanted_wh = 1_600 if device in STATIONS else 1_300  # Stations charge on without their site.
@@ -130,7 +131,7 @@ def test_energy_that_evcc_reports_in_a_pause_is_billed_with_its_time():
     test_a_short_night_at_each_device("evcc", 2)
 
 
-@pytest.mark.parametrize("device", ["alfen", "heidelberg"])
+@pytest.mark.parametrize("device", slow_after(1, ["alfen", "heidelberg"]))
 def test_other_devices_end_with_an_exact_bill(device):
     """Nothing is billed that has not flowed, and the site loses less than a slice."""
 
@@ -147,7 +148,8 @@ def test_other_devices_end_with_an_exact_bill(device):
 
 
 @pytest.mark.parametrize(
-    ("whose", "by_s"), [("site", -S_PER_HOUR), ("site", S_PER_HOUR), ("car", S_PER_HOUR)]
+    ("whose", "by_s"),
+    slow_after(1, [("site", -S_PER_HOUR), ("site", S_PER_HOUR), ("car", S_PER_HOUR)]),
 )
 def test_a_charge_goes_on_after_restarts_with_a_clock_that_was_set(whose, by_s):
     """The site has a new address then, and its adverts seem expired."""
@@ -160,7 +162,7 @@ def test_a_charge_goes_on_after_restarts_with_a_clock_that_was_set(whose, by_s):
     check_undisturbed_price(play("simulated", scenario, wanted_wh=1_000), 1_000)
 
 
-@pytest.mark.parametrize("by_s", [S_PER_HOUR, -S_PER_HOUR])
+@pytest.mark.parametrize("by_s", slow_after(1, [S_PER_HOUR, -S_PER_HOUR]))
 def test_a_site_that_returns_before_the_node_with_a_wrong_clock_charges_on(by_s):
     """After a power cut, nobody can tell the site the time at first."""
 

@@ -11,6 +11,7 @@ from tests.charging_outages.outlet import play, price_of
 from tests.support.chargers.virtual_site import BEYOND_WH, NEAR_WH, ROUNDING_WH
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
+from tests.support.shares import slow_after
 
 
 class ShortQueue(ChargePoint):
@@ -39,14 +40,17 @@ class ShortQueue(ChargePoint):
 
 @pytest.mark.parametrize(
     ("kind", "off_s", "wanted_wh"),
-    [
-        (ChargePoint, 30, 600),
-        (ChargingStation, 120, 600),
-        (ChargePoint, 120, 300),  # The order is used up during the outage.
-        (ShortQueue, 280, 1_000),
-        (ShortQueue, 3 * 3_600, 1_800),
-        (ChargingStation, 3 * 3_600, 1_800),
-    ],
+    slow_after(
+        4,
+        [
+            (ChargePoint, 30, 600),
+            (ChargingStation, 120, 600),
+            (ChargePoint, 120, 300),  # The order is used up during the outage.
+            (ShortQueue, 280, 1_000),
+            (ShortQueue, 3 * 3_600, 1_800),
+            (ChargingStation, 3 * 3_600, 1_800),
+        ],
+    ),
 )
 def test_a_buyer_gets_all_its_energy_and_pays_the_register(kind, off_s, wanted_wh, monkeypatch):
     monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of scenarios

@@ -12,7 +12,7 @@ from tests.support.shares import slow_after
 SITE, FEEDER = (Path(__file__).with_name(f"{name}.toml") for name in ("site", "feeder"))
 
 
-@pytest.mark.parametrize("scenario", [SITE, FEEDER], ids=lambda path: path.stem)
+@pytest.mark.parametrize("scenario", slow_after(1, [SITE, FEEDER]), ids=lambda path: path.stem)
 @pytest.mark.seeds(1)
 def test_limits_hold_in_trouble(scenario, seed):
     """Cut links, lost heartbeats, slow devices, killed agents."""

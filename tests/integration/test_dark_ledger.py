@@ -24,7 +24,7 @@ def scenario() -> Scenario:
     return load_scenario(find_scenario("dark_ledger"))
 
 
-@pytest.mark.parametrize("seed", [7, 43, 420])
+@pytest.mark.parametrize("seed", slow_after(1, [7, 43, 420]))
 def test_whoever_delivered_before_an_outage_is_paid_after_it(scenario: Scenario, seed: int) -> None:
     """After a minute, and after holds have ended; snapshots get their quorum on an old disk too."""
     assert not failures(simulate(scenario, seed))

@@ -27,6 +27,7 @@ from tests.support.processes.mosquitto_server import MosquittoServer
 from tests.support.processes.node_process import ANN, BEN, NODE_PAIR, running_node
 from tests.support.processes.running_command import COMMAND
 from tests.support.processes.servers import free_port, mosquitto
+from tests.support.shares import slow_after
 
 
 @pytest.fixture
@@ -172,7 +173,7 @@ async def test_a_broker_that_restarts_loses_no_key(
                 await becomes_final(b"after")
 
 
-@pytest.mark.parametrize("carrier", ["mqtt", "zmq"])
+@pytest.mark.parametrize("carrier", slow_after(1, ["mqtt", "zmq"]))
 async def test_by_command(broker: str, tmp_path: Path, carrier: str) -> None:
     """A shell publishes, another reads and keeps, and an auditor checks it."""
     key_pair = KeyPair.generate()

@@ -13,6 +13,7 @@ import pytest
 
 from tangleway.negotiation import DialogueState, Service
 from tests.support.patience import beside
+from tests.support.shares import slow_after
 from tests.support.town.cars import FAR, MILL, SQUARE, car
 from tests.support.town.shops import Settings, car_park, charger, gate, open_shop
 from tests.support.town.town import Town
@@ -108,7 +109,7 @@ async def idle(town: Town) -> None:
         await town.clock.sleep(1)
 
 
-@pytest.mark.seeds(*range(12))
+@pytest.mark.seeds(*slow_after(3, range(12)))
 async def test_a_town_in_bad_weather(seed: int) -> None:
     """Each dialogue ends, both sides and the ledger tell the same, and no slice is exceeded."""
     town = await Town.of(*NAMES)

@@ -23,6 +23,7 @@ from tests.released.sites import put_folders_back
 from tests.support.kiosk.localstripe_process import localstripe_running
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, checkout_in_thread
 from tests.support.processes.forked_process import MAY_CUSTOMIZE_LATE
+from tests.support.shares import slow_after
 
 BOOK = "data/kiosk/receipts/issued.db"
 
@@ -154,7 +155,7 @@ def test_a_lost_book_stops_the_start_and_a_rebuilt_one_replaces_no_backup(
 
 
 @pytest.mark.usefixtures("released")
-@pytest.mark.parametrize("name", ["data", "data/kiosk"])
+@pytest.mark.parametrize("name", slow_after(1, ["data", "data/kiosk"]))
 def test_a_lost_folder_stops_the_start_and_stays_in_the_backup(owner, name):
     sales = owner.sales()
     owner.do("backup -o ../backup")

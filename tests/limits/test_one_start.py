@@ -5,6 +5,7 @@ import pytest
 from tests.limits.repeating import repeated
 from tests.support.kiosk.cables import pay, until_charging
 from tests.support.ocpp.one_start import OneStart16, OneStart201, open_kerb
+from tests.support.shares import slow_after
 from tests.support.town.town import GRANT
 
 WANTED_WH = 100
@@ -91,7 +92,9 @@ async def test_a_stranger_at_each_cable(flood, town, monkeypatch, station):
 @pytest.mark.parametrize("refuses", [False, True], ids=["takes orders", "refuses a second order"])
 @pytest.mark.parametrize(
     ("stop_s", "cable_s", "start_delay_s"),
-    [(2, 20, 0.3), (2, 70, 0.3), (19, 20, 0.3), (24, 20, 8), (40, 90, 8), (59, 59, 8)],
+    slow_after(
+        2, [(2, 20, 0.3), (2, 70, 0.3), (19, 20, 0.3), (24, 20, 8), (40, 90, 8), (59, 59, 8)]
+    ),
 )
 async def test_a_stranger_who_stops_before_any_energy(
     town, monkeypatch, kind, refuses, stop_s, cable_s, start_delay_s

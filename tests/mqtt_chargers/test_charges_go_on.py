@@ -49,7 +49,7 @@ async def restart_car(bench):
         await bench.clock.sleep(BETWEEN_S)
 
 
-@pytest.mark.parametrize("kind", slow_after(2, ["goe", "evcc", "openevse"]))
+@pytest.mark.parametrize("kind", slow_after(1, ["goe", "evcc", "openevse"]))
 @pytest.mark.parametrize(
     "fail",
     [lose_connections, restart_site, restart_site_beside_a_silent_charger, restart_car],

@@ -15,6 +15,7 @@ from tests.support.ocpp.charging_station import ChargingStation
 from tests.support.ocpp.memory_link import Street
 from tests.support.ocpp.ocpp_site import DRIVERS, URL, Bench
 from tests.support.ocpp.plug import TX
+from tests.support.shares import slow_after
 
 KINDS = {"odd": ChargePoint, "b": ChargingStation, "c": ChargePoint, "d": ChargingStation}
 SITE_W, SCENARIO_S = 30_000, 600
@@ -56,7 +57,7 @@ async def fail_at_random(bench, chance):
                 await crash(bench, for_s / 10)
 
 
-@pytest.mark.seeds(0, 1, 87838401)
+@pytest.mark.seeds(*slow_after(1, [0, 1, 87838401]))
 def test_the_outlets_together_stay_within_the_limit(seed, monkeypatch):
     """With odd seeds, all buyers get the limits of the site's kiosk, which last for hours."""
     monkeypatch.setattr(meter_polling, "POLL_MAX_S", 2.0)

@@ -8,6 +8,7 @@ import tangleway as tw
 from scenarios.reporting import result_rows
 from scenarios.simulation import agent_process, play
 from tests.support.depot import depot, pricing, read, van
+from tests.support.shares import slow_after
 
 HOURLY = {"published": True, "tariff": {"elements": [{"kind": "time", "price": "1"}]}}
 IDLE_FEE = {"kind": "parking_time", "price": "0.50"}
@@ -42,7 +43,7 @@ def calls(step, rounds):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("service", STEPS)
+@pytest.mark.parametrize("service", slow_after(2, STEPS))
 def test_a_late_sale_costs_as_much_as_an_early_one(service):
     tw.simulate(town([STEPS[service]]))  # Imports and caches.
 

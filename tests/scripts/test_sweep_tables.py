@@ -7,6 +7,7 @@ import pytest
 import tangleway as tw
 from tangleway.scripting.sweeps import case
 from tangleway.scripting.sweeps.workers import SweepWorker
+from tests.support.shares import slow_after
 
 LARGE = 200_000
 
@@ -60,7 +61,7 @@ def test_each_case_still_has_its_own_copy_in_which_arguments_share_objects():
     assert values(change, parameters, processes=1) == [(True, 1)] * 3
 
 
-@pytest.mark.parametrize("forgets", [False, True])
+@pytest.mark.parametrize("forgets", slow_after(1, [False, True]))
 def test_an_executors_process_that_lacks_a_table_gets_it_again(forgets, monkeypatch):
     sent = []
 

@@ -19,6 +19,7 @@ import pytest
 import tangleway as tw
 from ledger_core import CheckFailedError, InputError
 from tangleway.cli.example import examples_folder
+from tests.support.shares import slow_after
 
 ON_DASK = """
 import os, pathlib
@@ -173,7 +174,7 @@ def test_cases_continue_locally_when_an_executor_is_shut_down_before_or_during_t
         assert [row["y"] for row in rows] == list(range(8))
 
 
-@pytest.mark.parametrize("on_threads", [False, True])
+@pytest.mark.parametrize("on_threads", slow_after(1, [False, True]))
 def test_memory_does_not_grow_with_the_cases_that_share_a_table(on_threads):
     table = np.zeros(500_000)
 

@@ -15,7 +15,7 @@ TILL, SITE, DATA = (
 
 
 @pytest.mark.parametrize("scenario", [TILL, SITE, DATA], ids=lambda scenario: scenario.stem)
-@pytest.mark.seeds(1, 87838406, 87838407)
+@pytest.mark.seeds(*slow_after(1, [1, 87838406, 87838407]))
 def test_thieves_gain_nothing(scenario: Path, seed: int) -> None:
     """All that must hold does, in each seed."""
     outcome = simulate(load_scenario(scenario), seed)

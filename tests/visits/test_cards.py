@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from tests.support.shares import slow_after
 from tests.visits.stage import visit
 from tests.visits.virtual_time import HOUR, MINUTE, rest, wait
 
@@ -34,7 +35,7 @@ def starts_with_card(site, driver):
 
 
 @visit(usual=3)
-@pytest.mark.parametrize("waits_s", [10, 20 * MINUTE])
+@pytest.mark.parametrize("waits_s", slow_after(1, [10, 20 * MINUTE]))
 async def test_plug_in_tap_once_and_walk_away(site, waits_s):
     await site.charger(outlets=2)
     driver = await site.driver()
@@ -68,7 +69,7 @@ async def test_tap_plug_in_and_tap_to_stop_beside_a_neighbour_who_has_not_paid(s
 
 
 @visit(usual=4)
-@pytest.mark.parametrize("habit", [object, WithoutProfiles])
+@pytest.mark.parametrize("habit", slow_after(1, [object, WithoutProfiles]))
 @pytest.mark.parametrize("is_card_first", [False, True])
 async def test_the_next_tap_stops(site, habit, is_card_first):
     await site.charger(habit=habit)

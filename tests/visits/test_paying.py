@@ -8,6 +8,7 @@ from charger_agent.staff.sale_commands import resume
 from ledger_core import TOKEN
 from tangleway.kiosk.sales.buying import VisitorPurchases
 from tangleway.runtime import EarlyPorts, SqlJournal
+from tests.support.shares import slow_after
 from tests.visits.stage import visit
 from tests.visits.virtual_time import MINUTE, now, rest, wait
 
@@ -73,7 +74,7 @@ async def test_the_price_stays_when_it_rises_during_the_charge(site):
 
 
 @visit(usual=4)
-@pytest.mark.parametrize("after_s", [100, 150, 9 * MINUTE])
+@pytest.mark.parametrize("after_s", slow_after(2, [100, 150, 9 * MINUTE]))
 async def test_the_cable_comes_minutes_after_the_payment(site, after_s):
     await site.charger()
     driver = await site.driver()

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.support.processes.ocpp_central import central
+from tests.support.shares import slow_after
 from tests.visits.small_site import Fuse, arrive, get_habit, small_site
 from tests.visits.stage import PROTOCOLS, visit
 from tests.visits.virtual_time import MINUTE, wait, wait_until
@@ -44,7 +45,7 @@ async def test_cars_share_what_an_offline_station_leaves_and_the_last_is_told(si
     fuse.check()
 
 
-@pytest.mark.parametrize("is_dead", [True, False])
+@pytest.mark.parametrize("is_dead", slow_after(1, [True, False]))
 @in_16
 async def test_a_silent_station_steps_down_to_6_a_for_the_next_car(site, is_dead):
     stations, fuse = await small_site(site, outlets=2)
@@ -169,7 +170,7 @@ async def test_an_outlet_that_overloads_the_site_is_stopped(site, is_sold):
         fuse.check(over_s=2 * MINUTE)
 
 
-@pytest.mark.parametrize("is_reset", [False, True])
+@pytest.mark.parametrize("is_reset", slow_after(1, [False, True]))
 @in_both
 async def test_a_sale_goes_on_after_a_reboot(site, is_reset):
     stations, fuse = await small_site(site, outlets=2)

@@ -114,7 +114,7 @@ SHARING = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("name", slow_after(12, SHARING))
+@pytest.mark.parametrize("name", slow_after(6, SHARING))
 @visit(usual=4, drivers=["ocpp16"])
 async def test_cars_get_their_shares(site, name):
     habit, more = SHARING[name]
@@ -253,15 +253,18 @@ async def test_an_alert_names_what_helps(site, habit, advice):
 
 @pytest.mark.parametrize(
     ("habits", "keeps_cable"),
-    [
-        ("", True),
-        ("locks_after_stop", True),
-        ("available_after_stop", True),
-        ("stale_status", False),
-        ("no_stop", False),
-        ("long_tags", False),
-        ("value_after_stop", False),
-    ],
+    slow_after(
+        4,
+        [
+            ("", True),
+            ("locks_after_stop", True),
+            ("available_after_stop", True),
+            ("stale_status", False),
+            ("no_stop", False),
+            ("long_tags", False),
+            ("value_after_stop", False),
+        ],
+    ),
 )
 @visit(usual=6, drivers=["ocpp16"])
 async def test_the_next_driver_charges_and_pays_only_for_that(site, habits, keeps_cable):

@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from tangleway.lab.fakes.ocpp_link import QueuedCall
+from tests.support.shares import slow_after
 from tests.visits.small_site import arrive, get_habit, small_site
 from tests.visits.stage import visit
 from tests.visits.virtual_time import MINUTE, wait
@@ -42,8 +43,11 @@ def report_currents(station, form, *, has_power):
 
 @pytest.mark.parametrize(
     ("form", "has_power"),
-    [(each, True) for each in ("none", "L1", "N", "sum", "mean", "L1-N")]
-    + [(each, False) for each in ("all", "L1", "none")],
+    slow_after(
+        3,
+        [(each, True) for each in ("none", "L1", "N", "sum", "mean", "L1-N")]
+        + [(each, False) for each in ("all", "L1", "none")],
+    ),
 )
 @visit(usual=4, drivers=["ocpp16"])
 async def test_cars_on_one_and_three_phases_share_equally(site, form, has_power):

@@ -87,7 +87,7 @@ HEALTHY = {
 """The least current in the end, the most pauses, the driver, the cars, and the site."""
 
 
-@pytest.mark.parametrize("name", HEALTHY)
+@pytest.mark.parametrize("name", slow_after(3, HEALTHY))
 def test_cars_charge_calmly_with_what_the_building_leaves(name):
     least_a, most_pauses, driver, cars, keys = HEALTHY[name]
     seen = Seen(driver, cars, **keys)

@@ -7,9 +7,10 @@ from tangleway.dashboard.drawing import sessions_title
 from tangleway.dashboard.model import SalesTotal, ShownSession, ledger_reducer, totals
 from tests.ordinary.viewers.judge import faults, shown_figures
 from tests.ordinary.viewers.play import VIEWS, play
+from tests.support.shares import slow_after
 
 
-@pytest.mark.seeds(0, 8)
+@pytest.mark.seeds(*slow_after(1, [0, 8]))
 def test_figures_are_those_of_the_ledger(seed):
     played = play(seed)
     assert faults(played) == []

@@ -13,6 +13,7 @@ from tangleway.wallet import encode_address
 from tests.support.kiosk.cables import MILL, pay, plug, until_charging
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
+from tests.support.shares import slow_after
 from tests.support.town.shops import ENERGY_PRICE, open_shop, tariff
 from tests.support.town.town import GRANT, Town, key_of
 
@@ -84,7 +85,9 @@ async def test_the_page_says_that_the_purchase_waits_for_its_price(monkeypatch, 
         await phone.until("Your car charges when it falls again.")
 
 
-@pytest.mark.parametrize("conditions", [{}, {"from_s": 60}], ids=["start fee", "late fee"])
+@pytest.mark.parametrize(
+    "conditions", slow_after(1, [{}, {"from_s": 60}]), ids=["start fee", "late fee"]
+)
 async def test_a_charge_that_the_account_has_cut_pays_no_fee_twice(monkeypatch, conditions):
     fee = Element(kind=ElementKind.FLAT, price=200, **conditions)
     prices = Tariff(elements=(*tariff(energy=ENERGY_PRICE).elements, fee))
@@ -102,7 +105,7 @@ async def test_a_charge_that_the_account_has_cut_pays_no_fee_twice(monkeypatch, 
         assert 0 < anna.sale.paid <= prices.cost(usage)
 
 
-@pytest.mark.parametrize("spare", [300, 1])
+@pytest.mark.parametrize("spare", slow_after(1, [300, 1]))
 async def test_a_strangers_money_on_hold_cuts_no_charge(monkeypatch, spare):
     """His purchase has no cable, and so costs him nothing."""
     async with mill(monkeypatch, load_percent=0) as (town, shop, at):

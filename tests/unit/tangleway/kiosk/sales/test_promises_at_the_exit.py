@@ -29,6 +29,7 @@ from tests.support.kiosk.parked_visitors import (
 )
 from tests.support.kiosk.town_kiosk import PRICES, TownKiosk, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
+from tests.support.shares import slow_after
 from tests.support.town.bad_luck import LONG_HOLDS
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town, TownLedger
@@ -156,7 +157,7 @@ async def test_a_driver_who_has_stayed_gets_out_while_only_the_car_park_lacks_th
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.parametrize("step", ["dropped_hold", "lost_hold", "collected"])
+@pytest.mark.parametrize("step", slow_after(1, ["dropped_hold", "lost_hold", "collected"]))
 async def test_a_driver_gets_out_if_the_ledger_fails_again_during_the_payment(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: str, *, restarts: bool
 ) -> None:

@@ -24,6 +24,7 @@ from tests.support.kiosk.parked_visitors import (
 )
 from tests.support.kiosk.town_kiosk import TownKiosk
 from tests.support.kiosk.visitor_phone import phone_of
+from tests.support.shares import slow_after
 from tests.support.town.shops import car_park
 from tests.support.town.town import Town
 
@@ -31,7 +32,7 @@ pytestmark = pytest.mark.heavy
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.parametrize("step", ["dropped_hold", "lost_hold", "collected"])
+@pytest.mark.parametrize("step", slow_after(1, ["dropped_hold", "lost_hold", "collected"]))
 async def test_a_card_that_covers_the_stay_once_opens_the_exit_beside_a_stuck_promise(
     town: Town, monkeypatch: pytest.MonkeyPatch, step: str, *, restarts: bool
 ) -> None:
@@ -93,7 +94,7 @@ async def test_a_phone_opens_the_exit_although_most_money_of_its_card_is_reserve
         town.ledger.offline = 0
 
 
-@pytest.mark.parametrize("failure", ["offline", "killed", "old price"])
+@pytest.mark.parametrize("failure", slow_after(1, ["offline", "killed", "old price"]))
 async def test_a_sale_that_takes_over_the_money_and_fails_still_pays_the_promise(
     town: Town, monkeypatch: pytest.MonkeyPatch, failure: str
 ) -> None:
