@@ -233,7 +233,7 @@ class SimpleCharger(ControlledCharger):
             self.mark_stale()
         try:
             await self._apply_state()
-        except DriverSilentError as error:
+        except DriverError as error:
             self._failed_correction = str(error)
         return reading
 

@@ -74,6 +74,26 @@ async def test_a_missed_stop_is_repeated():
     await box.close()
 
 
+@pytest.mark.parametrize("error", [ConnectionRefusedError, RuntimeError])
+async def test_a_wallbox_that_takes_no_current_is_read_and_keeps_its_share(error):
+    async def refuse(_amperes):
+        raise error
+
+    box = box_with()
+    await box.open()
+    await box.set_limit(2_300, valid_for_s=60)
+    await box.enable(True)
+    box.set_current = refuse
+    with pytest.raises(DriverError, match=r"refuse\(0\)"):
+        await box.enable(False)
+    assert ((await box.meter()).power_w, box.unconfirmed_w) == (2_300, 2_300)
+
+    del box.set_current
+    await box.status()
+    assert (box.outlet.power_w, box.unconfirmed_w) == (0, 0)
+    await box.close()
+
+
 @pytest.mark.parametrize("members", [{"phases": "3"}, {"meter_step_wh": 1_000}])
 def test_a_wrong_declaration_is_named(members):
     with pytest.raises(UnknownDriverError, match=next(iter(members))):
