@@ -360,7 +360,9 @@ class SessionMeter:
         """
         tolerance_wh = COARSE_WH + step_wh
         if register is self._main_register and self._uncounted_s <= GAP_S:
-            tolerance_wh += self._uncounted_by_power_wh  # A slow meter has repeated its last value.
+            # A slow meter has repeated its last value, or that value was old when it was sent.
+            lag_wh = min(self._total_by_power_wh - self._counted_wh, self._judge.possible_wh(GAP_S))
+            tolerance_wh += max(self._uncounted_by_power_wh, lag_wh)
         grown_wh = value_wh - register.last_wh
         grown_wh_max = self._judge.possible_wh(at_s - register.at_s) + tolerance_wh
         energy_wh = value_wh - register.offset_wh
