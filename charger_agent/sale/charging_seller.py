@@ -458,7 +458,7 @@ class ChargingSeller(BaseSeller):
         plug_in = self._parts.plug_ins[name]
         plug_in.see_failure()
         await plug_in.save()
-        if plug_in.is_seen:  # Only a command has failed, so the car may still get power.
+        if plug_in.shows_cable:  # Only a command has failed, so the car may still get power.
             await self.power.read_unsold_meter(name)
 
     async def _find_or_begin_delivery(self, terms: Terms) -> OutletDelivery:

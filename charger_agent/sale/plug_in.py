@@ -127,6 +127,11 @@ class PlugIn:
         """Whether there is a plug-in, and its device has confirmed it since the last gap."""
         return bool(self.number) and not self._is_unseen
 
+    @property
+    def shows_cable(self) -> bool:
+        """Whether the device has just reported a cable, whoever's it is."""
+        return self._shows_cable
+
     def binding_number(self, *, came_us: int = 0) -> int:
         """Return the number of the plug-in to which a new purchase is bound.
 
