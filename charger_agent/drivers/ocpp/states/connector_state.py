@@ -31,7 +31,8 @@ class ConnectorState:
     plugged_at_us: int = 0
     """When the latest cable was seen to come. [µs since 1970]"""
     ev_connected_at_us: int = 0
-    """When a transaction of OCPP 2 last reported a connected car. [µs since 1970]"""
+    """When a transaction of OCPP 2, or a refused one of OCPP 1.6, last showed a connected car.
+    [µs since 1970]"""
     failed_at_us: int = 0
     """When the connector was seen to go out of service; 0 if it was not. [µs since 1970]"""
     faulted_at_us: int = 0

@@ -361,7 +361,8 @@ class TransactionControl:
         connector, asked_us = self._connector, self._started_empty_at_us
         is_empty = connector.state.connection is ConnectionState.AVAILABLE
         is_answer = 0 <= connector.state.plugged_at_us - asked_us < QUEUE_S * US_PER_S
-        is_unconfirmed = self.started_with_cable_us < asked_us
+        confirmed_us = max(self.started_with_cable_us, connector.state.ev_connected_at_us)
+        is_unconfirmed = confirmed_us < asked_us
         if connector.transaction is not None:
             return is_unconfirmed and (is_empty or is_answer) and not self._meter.session.energy_wh
         if not connector.has_cable:
