@@ -118,7 +118,7 @@ def _starved_cars(plan, record):
         if visit.is_running and unlimited and takes_turns and gets_power:
             continue
         told = f"row: {rows[stay.outlet].text}; page: {visit.page}"
-        if not visit.is_running and _may_end(plan, stay) and gets_power:
+        if not visit.is_running and _may_end(plan, record, stay) and gets_power:
             yield Accepted("pays again", stay.outlet, told)
         elif _has_overloaded(plan, record, stay.outlet) and rows[stay.outlet].alert:
             yield Accepted("needs its whole rating", stay.outlet, told)
@@ -126,15 +126,20 @@ def _starved_cars(plan, record):
             yield Failure("no power", stay.outlet, f"{mean_a:.1f} of {fair_a:.1f} A; {told}")
 
 
-def _may_end(plan, stay):
+def _may_end(plan, record, stay):
     """Return whether another car may have come unseen, so that the driver has to pay again."""
+    plugged_s, trace = record.visits[stay].plugged_s, record.traces[stay.outlet]
 
-    def lasted(seconds, *kinds):
-        troubles = plan.troubles_at(stay.outlet, *kinds)
-        return any(each.for_s > seconds and each.ends_s > stay.comes_s for each in troubles)
+    def is_long(trouble):
+        # No device recognises a car before its meter has counted some energy.
+        is_unserved = trace.between_wh(plugged_s, max(plugged_s, trouble.at_s)) <= STARTED_WH
+        is_unknown = trouble.kind in OUTAGES and (is_unserved or plan.driver in KNOWS_NO_CARS)
+        if is_unknown and not plan.is_ocpp:
+            return trouble.for_s > 12
+        return trouble.for_s > 900 and (is_unknown or trouble.kind in {"reboot", "fault"})
 
-    knows_no_cars = plan.driver in KNOWS_NO_CARS
-    return (knows_no_cars and lasted(12, *OUTAGES)) or lasted(900, "reboot", "fault")
+    troubles = plan.troubles_at(stay.outlet, *OUTAGES, "fault")
+    return any(is_long(each) and each.ends_s > stay.comes_s for each in troubles)
 
 
 def _has_overloaded(plan, record, outlet):
