@@ -81,14 +81,16 @@ def load(modules: Iterable[str]) -> None:
     """Load modules before a fork, so that all processes share this memory."""
     given = os.environ.get(THREADS_VARIABLE)
     os.environ[THREADS_VARIABLE] = "1"
+    gc.disable()  # Nearly all that modules create stays.
     try:
         for name in modules:
             importlib.import_module(name)
+        gc.freeze()  # A search for garbage would write to all shared pages, and so copy them.
     finally:
+        gc.enable()
         del os.environ[THREADS_VARIABLE]
         if given is not None:
             os.environ[THREADS_VARIABLE] = given
-    gc.freeze()  # A search for garbage would write to all shared pages, and so copy them.
 
 
 def main_module(program: str) -> str:
