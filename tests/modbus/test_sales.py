@@ -14,8 +14,8 @@ from tests.support.shares import slow_after
 @pytest.mark.parametrize("family", BOXES)
 def test_a_session_is_delivered_and_paid(family):
     """A car gets what it came for, in one session, and pays for it."""
-    bench = sell(family, BOXES[family], wanted_wh=300, slice_wh=250)
-    bench.check(risk_wh=250)
+    bench = sell(family, BOXES[family], wanted_wh=300, slice_wh=260)
+    bench.check(risk_wh=260)
     assert len(bench.sold.ends) == 1
     warned = [each for *_, each in bench.log if "nothing stops the power" not in each["event"]]
     assert not warned
