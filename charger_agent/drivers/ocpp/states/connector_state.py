@@ -58,6 +58,10 @@ class ConnectorState:
         elif self.connection is ConnectionState.CHARGING:
             self.connection = ConnectionState.CONNECTED
 
+    def store_car(self, at_us: int) -> None:
+        """Store that a transaction has shown a connected car. [µs since 1970]"""
+        self.ev_connected_at_us = at_us
+
     def assume_no_transaction(self) -> None:
         """Store that a transaction is over, although the station has not reported that."""
         self.store_flow(is_charging=False)
