@@ -10,10 +10,14 @@ def test_the_readme_gives_the_rates_of_the_page():
     rates = readme.partition("\n[Success rates]")[2].partition("\n[Speed]")[0]
     lines = (ROOT / "docs" / "concepts" / "rates.md").read_text("utf-8").splitlines()
 
-    def percent(counted):
-        (result,) = (cells(line)[1] for line in lines if line.startswith(f"| {counted}"))
-        held, played = re.match(r"(\d+) of (\d+)", result.replace(",", "")).groups()
-        return f"{100 * int(held) / int(played):.1f}"
+    def row(counted):
+        (found,) = (cells(line) for line in lines if line.startswith(f"| {counted}"))
+        return found
 
-    rows = ("tolls at barriers, parking", "cars in an apartment garage", "sites", "buildings")
-    assert re.findall(r"([\d.]+) %", rates) == [*map(percent, rows)]
+    shares = []
+    for counted in ("cars in an apartment garage", "sites", "buildings"):
+        outcomes = [*map(int, row(counted)[1:4])]
+        shares += [each / sum(outcomes) for each in outcomes if each]
+    held, played = map(int, row("tolls at barriers, parking")[1].split(" of "))
+    expected = [f"{100 * each:.1f}" for each in (*shares, held / played)]
+    assert re.findall(r"([\d.]+) %", rates) == expected
