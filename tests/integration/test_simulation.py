@@ -134,7 +134,7 @@ def test_clocks_wrong_by_an_hour_cost_nothing_and_end(town: Scenario, seed: int)
 
 
 @pytest.mark.slow
-@pytest.mark.seeds(152)  # It has found idle time that nobody saw coming.
+@pytest.mark.seeds(152, 174990660)  # Idle time that nobody saw coming; a lost last voucher.
 def test_the_mixed_city_keeps_its_books(seed: int) -> None:
     """Fifty cars in an hour in which everything goes wrong: all that must hold does."""
     outcome = simulate(load_scenario(find_scenario("mixed_faults")), seed)

@@ -36,6 +36,7 @@ from tangleway.negotiation import (
     State,
     Stop,
     Submit,
+    Voucher,
 )
 from tests.support.dialogues.cast import (
     BUYER,
@@ -163,6 +164,23 @@ def test_a_buyer_that_stops_goes_on_stopping() -> None:
         << Says(pays(200_000, 1, demand_w=11_000))
         >> Crashes()
         << State.STOPPING
+    )
+
+
+def test_a_leaving_car_repeats_its_last_voucher() -> None:
+    """Until it does, the car park writes to the old connection, and keeps the exit shut."""
+    scene = (stopping_buyer() >> Receives(meter(A, A, B, index=1, final=True))).played()
+    scene.memory.service, scene.memory.leaves = Service.PARK, True
+    scene = (scene >> Does("voucher_signed", voucher(200_000, 1))).played()
+    assert (
+        scene
+        >> Crashes(after_s=1)
+        >> Waits(0.5)
+        << Repeats(Voucher)
+        >> Waits(WORK_S)
+        << AskLedger(transaction=HOLD_ID)
+        >> Waits(15)
+        << Repeats(Voucher)
     )
 
 
