@@ -131,6 +131,16 @@ def test_a_treasurer_and_a_car_come_back_on_another_machine(street, tmp_path, mo
     street.do("tangleway backup ../new -o ../b")
 
 
+def test_the_folder_that_three_machines_came_from_is_the_treasurers(street):
+    hosts = " ".join(f"--host 127.0.0.{number}" for number in (1, 2, 3))
+    street.do(f"tangleway ledger new town {hosts}")
+    street.do("tangleway backup town -o ../b")
+    street.do("tangleway restore ../b --to ../new")
+
+    key = (street.folder / "town/treasury.key").read_bytes()
+    assert (street.folder.parent / "new/treasury.key").read_bytes() == key
+
+
 def test_a_password_in_shared_memory_is_copied_into_an_existing_backup(street: Shop) -> None:
     settings, new = street.folder / "square.toml", street.folder.parent / "new"
     street.do("tangleway backup square.toml -o ../b")

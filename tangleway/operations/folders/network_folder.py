@@ -28,6 +28,9 @@ CUSTOMERS = "customers.txt"
 NAMES = "names.db"
 """Name of the treasurer's file with the names of card holders and sellers."""
 
+MACHINE = "machine.toml"
+"""Name of the file that makes a folder that of one of three machines."""
+
 BROKER = "broker.toml"
 """Name of the file with the broker's address, in a network's folder."""
 

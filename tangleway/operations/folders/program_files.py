@@ -21,6 +21,7 @@ from tangleway.node.store import has_ledger
 from tangleway.operations.folders import site_folder as site
 from tangleway.operations.folders.network_folder import (
     AGENTS,
+    MACHINE,
     NAMES,
     TREASURY,
     KnownNetwork,
@@ -350,8 +351,10 @@ def _card_holder(file: Path, *, verb: str) -> OwnedProgram:
 def _treasury(folder: Path) -> OwnedProgram | None:
     """Return a treasurer's own folder; None for other folders with an invitation."""
     keys = [*_key_items(folder / TREASURY)] if (folder / TREASURY).exists() else []
-    has_ledger_files = site.is_site_folder(folder) or any(folder.glob(f"*/{site.NODE_SETTINGS}"))
-    if has_ledger_files or not (keys or (folder / NAMES).exists()):
+    # The folders for three machines stay here when they are copied to those machines.
+    nodes = folder.glob(f"*/{site.NODE_SETTINGS}")
+    has_node = any(not each.with_name(MACHINE).exists() for each in nodes)
+    if has_node or site.is_site_folder(folder) or not (keys or (folder / NAMES).exists()):
         return None
     items = unique([*keys, *_owners_files(folder)])
     return OwnedProgram(verb="treasury", settings_file=str(folder / INVITATION), items=items)

@@ -7,10 +7,9 @@ import msgspec
 
 from tangleway.node import NodeSettings
 from tangleway.node.store import StoreAddress, parse_store
+from tangleway.operations.folders.network_folder import MACHINE as MACHINE
 from tangleway.operations.folders.site_folder import NODE_SETTINGS
 from tangleway.settings import SettingsError, load
-
-MACHINE = "machine.toml"
 
 DATABASE = "database"
 """The folder with the settings and data of etcd and Patroni; missing with `--store`."""
