@@ -201,6 +201,8 @@ class ShownSession(msgspec.Struct, kw_only=True):
     """When the viewer received the session's current state. [µs]"""
     is_booked: bool = False
     """Whether its state and its figures are those of the seller's journal."""
+    last_known_state: str = ""
+    """The state before it became `UNKNOWN`."""
     is_doubted: bool = False
     """Whether the log says that it is stuck or unpaid."""
     heard_us: int = 0
@@ -225,8 +227,9 @@ class ShownSession(msgspec.Struct, kw_only=True):
 
     @property
     def is_quote(self) -> bool:
-        """Whether the buyer has not accepted an offer."""
-        return self.state in WITHOUT_AGREEMENT and all(move.name != "accept" for move in self.moves)
+        """Whether the buyer has not accepted an offer, as far as the viewer has heard."""
+        state = self.last_known_state if self.state == UNKNOWN else self.state
+        return state in WITHOUT_AGREEMENT and all(move.name != "accept" for move in self.moves)
 
     @property
     def open_amount(self) -> int:
@@ -322,7 +325,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
 
     def give_up(self) -> None:
         """Stop waiting for the session's end, whose message was lost."""
-        self.state, self.ended = UNKNOWN, True
+        self.last_known_state, self.state, self.ended = self.state, UNKNOWN, True
         self.reason = "this dashboard has missed its end"
 
     def add_message(self, fields: Mapping[str, Any], at_us: int) -> Move | None:

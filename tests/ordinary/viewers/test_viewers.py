@@ -10,7 +10,7 @@ from tests.ordinary.viewers.play import VIEWS, play
 from tests.support.shares import slow_after
 
 
-@pytest.mark.seeds(*slow_after(1, [0, 8]))
+@pytest.mark.seeds(*slow_after(1, [0, 8, 174990662, 174990669]))
 def test_figures_are_those_of_the_ledger(seed):
     played = play(seed)
     assert faults(played) == []
