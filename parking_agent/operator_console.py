@@ -616,9 +616,9 @@ class ParkingByHand:
             or parked.stay.hex().startswith(who.lower())
         ]
         if len(found) != 1:
-            raise InputError(
-                f"{len(found)} cars inside match {who!r}: choose one of {self._occupied_bays_text}"
-            )
+            choice = f"choose one of {self._occupied_bays_text}"
+            advice = choice if self._backend.cars else "the car park is empty"
+            raise InputError(f"{len(found)} cars inside match {who!r}: {advice}")
         return found[0]
 
     @property
