@@ -78,16 +78,15 @@ def test_a_crash_fails_each_visit_without_an_excuse():
     assert not any(each.is_reported or each.is_loss_accepted for each in found)
 
 
-@pytest.mark.seeds(*slow_after(3, (1, 2, 4, 5, 16, 120010)))
+@pytest.mark.parametrize("seed", slow_after(3, (1, 2, 4, 5, 16, 120010)))
 def test_all_visits_of_a_day_work(seed):
     day = generated_day(seed)
     assert [each for each in visits(day, play(day)) if each.fault] == []
 
 
-@pytest.mark.parametrize(
-    "seed", slow_after(1, (87838413, 87838396, 87838409, 87838412, 87838408, 87838417))
-)
-def test_a_day_with_mixed_cables_or_without_a_camera_or_position_is_accepted(seed):
+@pytest.mark.seeds(*slow_after(1, (87838413, 87838396, 87838409, 87838412, 87838408, 87838417)))
+def test_each_visit_of_a_day_is_right_or_accepted(seed):
+    """The fixed days have mixed cables, or lack a camera or a position."""
     day = generated_day(seed)
     assert [each for each in visits(day, play(day)) if each.outcome == "wrong"] == []
 

@@ -57,6 +57,16 @@ def test_no_preheating_is_accepted_only_while_others_have_the_power(others_a, is
     assert (found.cause, isinstance(found, Accepted)) == ("no preheating", is_accepted)
 
 
+@pytest.mark.parametrize(("leaves", "is_accepted"), [(47, False), (48, True)])
+def test_no_preheating_is_accepted_after_a_day_without_energy(leaves, is_accepted):
+    stay = replace(STAY, leaves=leaves)
+    cable = [CableValue(22, 0, 16, 16), CableValue(23, 11, 16, 0), CableValue(leaves, 11, 0, 0)]
+    planted = replace(outcome(), cable=cable, has_preheated=True)
+    found = findings(replace(NIGHT, stays=[stay]), {stay: planted})
+    (preheating,) = (each for each in found if each.cause == "no preheating")
+    assert isinstance(preheating, Accepted) is is_accepted
+
+
 @pytest.mark.parametrize(("kwh", "causes"), [(10, []), (8.9, ["short battery"])])
 def test_a_member_who_leaves_early_is_owed_the_minimum_charge(kwh, causes):
     stay = replace(STAY, kwh=20, ready=31)
