@@ -93,7 +93,7 @@ MEANINGS: Mapping[str, str] = {
     "site.written_mb": "the same: written to disk, with its kiosk",
     "site.large_s": "a site with 250 charging cars, for each car and hour: processor time",
     "start.processor_s": "`site run`, until the site is open: processor time",
-    "start.memory_mb": "the same: memory of all its processes (PSS)",
+    "start.memory_mb": "a site that has just opened: memory of all its processes (PSS)",
     "idle.car_park_percent": "100 parked cars, with cameras and bay sensors: share of one core",
     "idle.kiosk_percent": "the same: their kiosk",
     "idle.charger_percent": "100 idle OCPP outlets: share of one core",
