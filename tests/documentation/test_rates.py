@@ -15,9 +15,8 @@ def test_the_readme_gives_the_rates_of_the_page():
         return found
 
     shares = []
-    for counted in ("cars in an apartment garage", "sites", "buildings"):
+    for counted in ("cars in an apartment garage", "sites", "buildings", "tolls"):
         outcomes = [*map(int, row(counted)[1:4])]
         shares += [each / sum(outcomes) for each in outcomes if each]
-    held, played = map(int, row("tolls at barriers, parking")[1].split(" of "))
-    expected = [f"{100 * each:.1f}" for each in (*shares, held / played)]
+    expected = [f"{100 * each:.1f}" for each in shares]
     assert re.findall(r"([\d.]+) %", rates) == expected
