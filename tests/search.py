@@ -25,6 +25,9 @@ PROCESSES = 2
 SEEDS_PER_S_MAX = 10
 """About what the quickest generator plays. All seeds are collected first, which takes time."""
 
+INTERRUPT_AGAIN_S = 30
+"""Long enough for pytest to write its summary."""
+
 FRESH_SEEDS = range(10**6, 10**9)
 """Above all seeds that were chosen by hand."""
 
@@ -71,11 +74,13 @@ def search_properties(seed, seconds):
     options = ["--hypothesis-profile=night", f"--hypothesis-seed={seed}"]
     command = [*PYTEST, "-m", "hypothesis", "--timeout=0", "-rf", *options, *files]
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as process:
-        try:
-            output, _ = process.communicate(timeout=seconds)
-        except subprocess.TimeoutExpired:
-            process.send_signal(signal.SIGINT)
-            output, _ = process.communicate()
+        output = None
+        while output is None:  # Python drops an interrupt that arrives in a finalizer or callback.
+            try:
+                output, _ = process.communicate(timeout=seconds)
+            except subprocess.TimeoutExpired:
+                process.send_signal(signal.SIGINT)
+                seconds = INTERRUPT_AGAIN_S
     failed = re.findall(r"^FAILED ([^\s\[]+)", output, re.MULTILINE)
     commands = [f".venv/bin/pytest -m '' {test} {' '.join(options)}" for test in failed]
     return Finding(last_line(output), commands)
