@@ -46,6 +46,8 @@ LOG_SIZE_MAX = 1_000_000
 TARGETS = {"site": "site", "ocpp": "site", "kiosk": "kiosk"}
 """The process behind each port but the node's."""
 
+PAYMENT_FORM = '<form method="post"'
+
 GROWTH_MAX_MB = 300
 """How much memory a flood may take from one process, with the buffers of its connections."""
 
@@ -149,7 +151,9 @@ class Street:
         """Open the outlet's page, pay, stop, and see the receipt; return the time. [s]"""
         began_s = time.monotonic()
         async with phone_of(self.kiosk) as phone:
-            await phone.load("/at/mill/1")
+            # The kiosk may have asked during the last purchase, and keeps "in use" for 5 s.
+            if PAYMENT_FORM not in await phone.load("/at/mill/1"):
+                await phone.until(PAYMENT_FORM)
             await phone.tap(code=self.code)
             await phone.until("<dt>Energy")
             await phone.tap(do="stop")
