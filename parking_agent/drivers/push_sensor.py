@@ -26,6 +26,7 @@ from parking_agent.drivers.contract import PULSE_S_MAX
 from parking_agent.drivers.device_calls import CONNECT_S
 from parking_agent.drivers.sensing import AHEAD_S_MAX, SensorSetup, VehiclePresence
 from tangleway.devices import DeviceMessage, value_at
+from tangleway.devices.payloads import values_at
 from tangleway.runtime import LinkDownError
 
 LATE_S_MAX = 604_800
@@ -60,11 +61,10 @@ def has_path(document: object, path: str) -> bool:
 
     Only a JSON object without that field is about something else, such as the battery.
     """
-    parent_path, _, name = path.rpartition(".")
-    parent = value_at(document, parent_path)
-    if not path or not isinstance(document, dict):
+    if not isinstance(document, dict) or list(values_at(document, path)):
         return True
-    return name in parent if isinstance(parent, dict) else parent is not None
+    parent = value_at(document, path.rpartition(".")[0])
+    return parent is not None and not isinstance(parent, dict)
 
 
 class PushSensor(BrokerDevice, ABC):

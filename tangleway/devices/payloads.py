@@ -1,5 +1,6 @@
 """Reads messages from devices of other manufacturers. The messages are JSON or plain text."""
 
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any
 
@@ -40,16 +41,25 @@ def value_at(document: object, path: str) -> object:
     Args:
         document: A decoded document.
         path: Names and numbers separated by dots, for example `object.bays.0.occupied`; empty for
-            the whole document.
+            the whole document. A name may contain dots itself, as in `meter.16.7.0`.
     """
-    for step in path.split(".") if path else ():
-        if isinstance(document, dict):
-            document = document.get(step)
-        elif isinstance(document, list) and step.isdigit() and int(step) < len(document):
-            document = document[int(step)]
-        else:
-            return None
-    return document
+    return next((each for each in values_at(document, path) if each is not None), None)
+
+
+def values_at(document: object, path: str) -> Iterator[object]:
+    """Yield each value that a path can mean, including `null`; those with short names first."""
+    return _values_below(document, path.split(".") if path else [])
+
+
+def _values_below(node: object, steps: list[str]) -> Iterator[object]:
+    if not steps:
+        yield node
+    elif isinstance(node, dict):
+        for count in range(1, len(steps) + 1):
+            if (name := ".".join(steps[:count])) in node:
+                yield from _values_below(node[name], steps[count:])
+    elif isinstance(node, list) and steps[0].isdecimal() and int(steps[0]) < len(node):
+        yield from _values_below(node[int(steps[0])], steps[1:])
 
 
 def time_of(value: object) -> int | None:
