@@ -42,6 +42,8 @@ class HttpMeter:
         self._log = setup.log
         self._client = HttpClient(setup.clock)
         self._reported = ReportedPower(self._options, setup.log)
+        self.reported_phases = len(set(self._options.phase_paths))
+        """The number of phases that it reads; 0 if it reads only their sum."""
 
     async def run(self, receive: Callable[[float], None]) -> None:
         """Report each value until cancelled."""

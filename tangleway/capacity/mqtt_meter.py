@@ -4,6 +4,7 @@ It may be of any make that publishes its values by MQTT.
 """
 
 import asyncio
+import math
 from collections.abc import Callable
 from typing import Annotated
 
@@ -14,6 +15,9 @@ from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.capacity.reported_power import PowerOptions, ReportedPower
 from tangleway.devices import DeviceLink, DeviceMessage
 from tangleway.runtime import BrokerOptions, BrokerSettings, driver_options
+
+MIXED_S = 900.0
+"""How long a second topic is remembered: it may report only changes. [simulated s]"""
 
 
 class MqttMeterOptions(PowerOptions, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -48,6 +52,17 @@ class MqttMeter:
         self._options = driver_options(setup.options, MqttMeterOptions, driver="mqtt")
         self._setup = setup
         self._reported = ReportedPower(self._options, setup.log)
+        self.reported_phases = len(set(self._options.phase_paths))
+        """The number of phases that it reads; 0 if it reads only their sum."""
+        self._topic = ""
+        self._mixed_topics: tuple[str, ...] = ()
+        self._topic_changed_s = -math.inf
+
+    @property
+    def mixed_topics(self) -> tuple[str, ...]:
+        """Two different topics that have recently delivered values; empty if only one has."""
+        is_recent = self._setup.clock.story_s() < self._topic_changed_s + MIXED_S
+        return self._mixed_topics if is_recent else ()
 
     async def run(self, receive: Callable[[float], None]) -> None:
         """Report each value until cancelled. If the connection to the broker is lost, reconnect.
@@ -64,8 +79,17 @@ class MqttMeter:
         def handle_message(message: DeviceMessage) -> None:
             power_w = self._reported.power_w(message.payload)
             if power_w is not None and not message.is_retained:
+                self._record_topic(message.topic)
                 receive(power_w)
 
         link.listen(self._options.topic, handle_message)
         async with link:
             await asyncio.Event().wait()
+
+    def _record_topic(self, topic: str) -> None:
+        """Record the topic of a value. A subscription with `+` can match several."""
+        if self._topic and topic != self._topic:
+            # The same pair stays, so that the alert's text does not change with each value.
+            self._mixed_topics = self.mixed_topics or (self._topic, topic)
+            self._topic_changed_s = self._setup.clock.story_s()
+        self._topic = topic

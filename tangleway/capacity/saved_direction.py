@@ -1,4 +1,4 @@
-"""Saves what a site has learned about its meter's direction, for its next start."""
+"""Saves what a site has learned about its meter's direction and unit, for its next start."""
 
 import contextlib
 import hashlib
@@ -6,6 +6,7 @@ import hashlib
 import msgspec
 
 from tangleway.capacity.meter_checks import FOLLOWS, DirectionCheck
+from tangleway.capacity.setup_checks import SizeCheck
 from tangleway.runtime import Journal, JournalDamagedError, JournalUnavailableError
 
 DIRECTION_NOTE = "meter_direction"
@@ -17,16 +18,20 @@ class _Knowledge(msgspec.Struct, frozen=True):
     """A hash of the settings of the meter to which it applies."""
     follows_cars: bool = False
     has_large_roof: bool = False
+    has_shown_power: bool = False
 
 
 class SavedDirection:
-    """A `DirectionCheck` in the journal. It is forgotten when the meter's settings change.
+    """The checks of a meter in the journal. They are forgotten when the meter's settings change.
 
     A failed test is not saved, because the usual repair, turning a clamp, changes no setting.
     """
 
-    def __init__(self, check: DirectionCheck, journal: Journal, settings: msgspec.Struct) -> None:
+    def __init__(
+        self, check: DirectionCheck, journal: Journal, settings: msgspec.Struct, *, size: SizeCheck
+    ) -> None:
         self._check = check
+        self._size = size
         self._journal = journal
         text = msgspec.json.encode(settings, order="sorted", enc_hook=str)
         self._meter = hashlib.sha256(text).hexdigest()
@@ -39,12 +44,18 @@ class SavedDirection:
                 self._saved = msgspec.json.decode(note, type=_Knowledge)
         if self._saved.meter == self._meter:
             self._check.has_large_roof = self._saved.has_large_roof
+            self._size.has_shown_power |= self._saved.has_shown_power or self._saved.follows_cars
             if self._saved.follows_cars:
                 self._check.score = FOLLOWS
 
     async def save(self) -> None:
         """Save the knowledge if it has changed."""
-        known = _Knowledge(self._meter, self._check.score == FOLLOWS, self._check.has_large_roof)
+        known = _Knowledge(
+            self._meter,
+            follows_cars=self._check.score == FOLLOWS,
+            has_large_roof=self._check.has_large_roof,
+            has_shown_power=self._size.has_shown_power,
+        )
         if known != self._saved:
             with contextlib.suppress(JournalDamagedError, JournalUnavailableError):  # Sales notice.
                 await self._journal.note(DIRECTION_NOTE, msgspec.json.encode(known))

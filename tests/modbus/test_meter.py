@@ -1,20 +1,18 @@
 """Meters that speak Modbus, beside a wallbox and at the connection of a building."""
 
-import asyncio
 import random
 
 import pytest
 
 from charger_agent.commissioning import Checkup
 from tangleway.capacity import BuildingMeter, ConnectionSetup, ImportCapacity, MeterSettings
-from tangleway.runtime import SystemClock, UnknownDriverError, end_tasks
+from tangleway.runtime import SystemClock, UnknownDriverError
 from tests.modbus.rig import BoxRig
 from tests.support.modbus.boxes import WallbeBox
-from tests.support.modbus.device import INPUT, ModbusBox, SocketBox, words_of
+from tests.support.modbus.device import INPUT, ModbusBox, words_of
 from tests.support.modbus.documented_boxes import placed
 from tests.support.modbus.modbus_site import sell
 from tests.support.modbus.vendor_boxes import PhoenixController
-from tests.support.patience import until
 
 
 class MeterBox(ModbusBox):
@@ -87,15 +85,6 @@ async def test_the_doctor_shows_a_reading_to_compare_with_the_display():
     assert checks["display"].startswith("the meter reads 1234.567 kWh: compare this with")
 
 
-class House(ModbusBox):
-    """An Eastron meter where the second phase is the busiest, and the sun shines on the third."""
-
-    def registers(self, table):
-        phases = {0x0C: 1_000, 0x0E: 4_000, 0x10: -500}
-        words = {at: words_of("f", power_w) for at, power_w in phases.items()}
-        return {at + low: word for at, pair in words.items() for low, word in enumerate(pair)}
-
-
 def connection(**options):
     """Return a meter at a connection of 100 kW, and what it leaves to the outlets."""
     clock = SystemClock()
@@ -103,18 +92,6 @@ def connection(**options):
     capacity = ImportCapacity(100_000, clock=clock)
     setup = ConnectionSetup(options=options, clock=clock, random=random.Random(1))
     return BuildingMeter(settings, capacity, setup=setup, outlets_w=lambda: 0), capacity
-
-
-async def test_the_busiest_phase_of_a_building_counts():
-    """The other two carry as much in the worst case."""
-    server = SocketBox(House(SystemClock()))
-    await server.start()
-    meter, capacity = connection(map="eastron_sdm630", address=server.address)
-    assert capacity.power_w() == 0
-    following = asyncio.create_task(meter.run())
-    await until(lambda: capacity.power_w() == 100_000 - 3 * 4_000)
-    await end_tasks(following)
-    await server.stop()
 
 
 def test_an_unknown_map_is_named():

@@ -17,57 +17,10 @@ from tangleway.devices.modbus import (
 from tangleway.runtime import DriverRefusedError, DriverSilentError, SystemClock, end_tasks
 from tests.modbus.rig import BoxRig
 from tests.support.modbus.boxes import WallbeBox
-from tests.support.modbus.device import HOLDING, ModbusBox, SocketBox, words_of
+from tests.support.modbus.device import SocketBox
+from tests.support.modbus.meters import SunSpecMeter
 from tests.support.modbus.modbus_site import sell
 from tests.support.patience import until
-
-INTEGERS = {
-    "W": (18, "h"),
-    "WphA": (19, "h"),
-    "WphB": (20, "h"),
-    "WphC": (21, "h"),
-    "W_SF": (22, "h"),
-    "TotWhExp": (38, "I"),
-    "TotWhImp": (46, "I"),
-    "TotWh_SF": (54, "h"),
-}
-FLOATS = {
-    "W": (28, "f"),
-    "WphA": (30, "f"),
-    "WphB": (32, "f"),
-    "WphC": (34, "f"),
-    "TotWhExp": (60, "f"),
-    "TotWhImp": (68, "f"),
-}
-MISSING = {"h": -0x8000, "I": 0, "f": float("nan")}
-"""What a device shows for points that it does not implement."""
-
-
-class SunSpecMeter(ModbusBox):
-    """An inverter with a meter, which refuses registers outside its models.
-
-    The models' lengths and points are those of https://github.com/sunspec/models, the values for
-    points that are not implemented those of https://github.com/sunspec/pysunspec2.
-    """
-
-    reads_gaps = False
-
-    def __init__(self, clock, *, start=40_000, model=203, **points):
-        super().__init__(clock)
-        self.start, self.model, self.points = start, model, points
-
-    def registers(self, table):
-        if table != HOLDING:
-            return {}
-        known, length = (FLOATS, 124) if self.model > 210 else (INTEGERS, 105)
-        meter = [self.model, length, *[0] * length]
-        for name, (at, kind) in known.items():
-            words = words_of(kind, self.points.get(name, MISSING[kind]))
-            meter[at : at + len(words)] = words
-        common, inverter = [1, 66, *[0] * 66], [103, 50, *[0] * 50]
-        words = [*b"SunS"]
-        marker = [words[0] << 8 | words[1], words[2] << 8 | words[3]]
-        return dict(enumerate([*marker, *common, *inverter, *meter, 0xFFFF, 0], self.start))
 
 
 @asynccontextmanager

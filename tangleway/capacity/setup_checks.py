@@ -1,0 +1,80 @@
+"""Finds mistakes in the set-up of a building's meter, and says how to correct each.
+
+The controller cannot make up for them: a meter that does not show the cars looks like a home
+battery. So they change no limit, and only raise an alert.
+"""
+
+import math
+
+from ledger_core.units import W_PER_KW
+from tangleway.capacity.building_load import PHASES
+from tangleway.capacity.meter_checks import SAMPLED_S, VISIBLE_W, GridValue
+
+LOW_W = 100
+"""A meter that includes the outlets shows more than this sooner or later, even beside a home
+battery. [W]"""
+
+OVERLOAD_MAX = 2
+"""The highest load that a connection carries for a while, as a multiple of its rating."""
+
+CHARGED_S = 300.0
+"""How long cars must have charged, in total, before a meter's low values are a fault.
+[simulated s]"""
+
+REMEDIES = {"modbus": "check its `map`, and that it measures the grid connection"}
+"""What to do about implausible values, for drivers that do not have the options of the others."""
+
+
+class SizeCheck:
+    """Finds a meter whose values are too low to be the watts at the grid connection.
+
+    Args:
+        connection_w: The power of the grid connection. [W]
+        counts_outlets: Whether the meter includes the outlets. If not, it may be right to show the
+            few watts of an empty building.
+    """
+
+    def __init__(self, connection_w: int, *, counts_outlets: bool) -> None:
+        # At a large site, a value in kilowatts can exceed 100, too.
+        self.low_w = max(LOW_W * counts_outlets, math.ceil(OVERLOAD_MAX * connection_w / W_PER_KW))
+        """The highest value that does not yet prove that the meter reports watts."""
+        self.has_shown_power = False
+        """Whether the meter has ever shown more than that, in either direction."""
+        self._charged_s = 0.0
+        self._latest: GridValue | None = None
+
+    @property
+    def is_too_low(self) -> bool:
+        return not self.has_shown_power and self._charged_s >= CHARGED_S
+
+    def add(self, value: GridValue) -> None:
+        self.has_shown_power |= sum(map(abs, value.phases_w)) > self.low_w
+        if self._latest and min(self._latest.cars_w, value.cars_w) > VISIBLE_W:
+            self._charged_s += min(value.at_s - self._latest.at_s, SAMPLED_S)  # Not a silence.
+        self._latest = value
+
+
+def size_remedy(driver: str) -> str:
+    """Return what to do if the values of a meter with this driver are far too low or high."""
+    return REMEDIES.get(driver, "check its `unit` and its `path` or `phase_paths`")
+
+
+def source_fault(driver: object, supply_phases: int) -> str:
+    """Return a sentence if a driver reads too few phases or several topics; otherwise it is empty.
+
+    The included drivers say so in their attributes `reported_phases` and `mixed_topics`.
+    """
+    phases = getattr(driver, "reported_phases", 0)
+    if supply_phases == PHASES and 0 < phases < PHASES:
+        return (
+            f"it reports only {phases} of the supply's 3 phases, so cars can overload the"
+            " connection: name all three in `phase_paths` or its Modbus map, or set"
+            " `site_phases = 1` if the supply has one phase"
+        )
+    if topics := getattr(driver, "mixed_topics", ()):
+        return (
+            f"its values come from several topics, such as {topics[0]!r} and {topics[1]!r}, so"
+            " cars can overload the connection: set `topic` to one that has the whole"
+            " connection's power"
+        )
+    return ""

@@ -1,0 +1,159 @@
+"""Mistakes in the set-up of a building's meter raise an alert, and healthy meters raise none."""
+
+import asyncio
+import json
+import random
+from contextlib import asynccontextmanager
+from unittest.mock import patch
+
+import pytest
+from structlog.testing import capture_logs
+
+from tangleway.capacity import BuildingMeter, ConnectionSetup, ImportCapacity, MeterSettings
+from tangleway.runtime import ManualClock, MemoryJournal, end_tasks, pass_turns
+from tests.support.chargers import mqtt_site
+from tests.support.chargers.memory_broker import MemoryBroker, cut_client
+
+PHASES = ["l1", "l2", "l3"]
+TOO_LOW = "it has never shown more than"
+
+
+class Site:
+    """A meter behind the `mqtt` driver, and cars that draw `cars_w`."""
+
+    def __init__(self, options, *, connection_w=17_250, phases=3, journal=None, **keys):
+        self.broker, self.clock, self.cars_w = MemoryBroker(), ManualClock(), 0
+        self.capacity = ImportCapacity(connection_w, clock=self.clock)
+        options = {"broker": mqtt_site.URL, "topic": "meter", **options}
+        self.meter = BuildingMeter(
+            MeterSettings(options=options, **keys),
+            self.capacity,
+            setup=ConnectionSetup(options=options, clock=self.clock, random=random.Random(1)),
+            outlets_w=lambda: self.cars_w,
+            journal=journal,
+            phases=phases,
+        )
+
+    async def send(self, report, *, topic="meter", for_s=30):
+        for _ in range(for_s // 30):
+            self.broker.take(topic, json.dumps(report).encode())
+            await pass_turns()
+            await self.clock.advance(30)
+
+
+@asynccontextmanager
+async def running(options=(), **keys):
+    site = Site(dict(options), **keys)
+    with (
+        patch("tests.support.chargers.memory_broker.LATENCY_S", 0),
+        patch("tangleway.devices.device_link.client_of", site.broker.client_of),
+        patch("tangleway.devices.device_link.cut_client", cut_client),
+    ):
+        task = asyncio.create_task(site.meter.run())
+        for _ in range(50):  # The driver connects.
+            await asyncio.sleep(0)
+        try:
+            yield site
+        finally:
+            await end_tasks(task)
+
+
+@pytest.mark.parametrize("watts", [(920, 0, 0), (0, 0, 920), (500, 420), (920,)])
+async def test_the_channels_are_added_up_on_a_supply_with_one_phase(watts):
+    async with running({"phase_paths": PHASES[: len(watts)]}, phases=1) as site:
+        await site.send(dict(zip(PHASES, watts, strict=False)))
+        assert (site.capacity.power_w(), site.meter.fault) == (17_250 - 920, "")
+
+
+@pytest.mark.parametrize(
+    ("paths", "words"),
+    [(["l1"], "only 1 of"), (["l1", "l2"], "only 2 of"), (["l1", "l1", "l3"], "only 2 of")],
+)
+@pytest.mark.parametrize("driver", ["mqtt", "http"])
+def test_a_supply_with_three_phases_needs_three_paths(driver, paths, words):
+    place = {"mqtt": {"topic": "meter"}, "http": {"url": "http://127.0.0.1/meter"}}[driver]
+    options, clock = {"phase_paths": paths, **place}, ManualClock()
+    meter = BuildingMeter(
+        MeterSettings(driver=driver, options=options),
+        ImportCapacity(17_250, clock=clock),
+        setup=ConnectionSetup(options=options, clock=clock, random=random.Random(1)),
+        outlets_w=lambda: 0,
+    )
+    assert words in meter.fault
+    assert "`phase_paths`" in meter.fault
+
+
+@pytest.mark.parametrize(
+    ("shown", "keys"),
+    [
+        (14.5, {}),
+        (0, {}),
+        (-100, {}),
+        (180.5, {"connection_w": 173_000}),
+        (3.5, {"counts_outlets": False}),
+    ],
+    ids=["kilowatts", "zeros", "100 W", "kilowatts at a large site", "without the outlets"],
+)
+async def test_low_values_raise_an_alert_after_five_minutes_of_charging(shown, keys):
+    async with running(**keys) as site:
+        for cars_w, for_s in ((1_000, 360), (1_400, 180), (0, 60), (11_000, 90)):
+            site.cars_w = cars_w
+            await site.send(shown, for_s=for_s)
+        assert site.meter.fault == ""
+
+        await site.send(shown, for_s=60)
+        assert site.meter.fault.startswith(TOO_LOW)
+        assert "`unit` and its `path`" in site.meter.fault
+        await site.send(14_500)
+        assert site.meter.fault == ""
+
+
+async def test_an_empty_building_may_show_little_if_its_meter_does_not_include_the_outlets():
+    async with running(counts_outlets=False) as site:
+        site.cars_w = 11_000
+        await site.send(45, for_s=360)
+        assert site.meter.fault == ""
+
+
+async def test_the_time_in_which_the_meter_is_silent_is_no_evidence():
+    async with running() as site:
+        site.cars_w = 4_200
+        await site.clock.advance(600)
+        await site.send(3, for_s=60)
+        assert site.meter.fault == ""
+
+
+@pytest.mark.parametrize("first_w", [101, -101])
+@pytest.mark.parametrize(("options", "is_new"), [({}, False), ({"inverted": True}, True)])
+async def test_a_home_battery_raises_no_alert_even_after_a_restart(first_w, options, is_new):
+    async with running(journal=(journal := MemoryJournal())) as site:
+        await site.send(first_w)
+        site.cars_w = 3_700
+        await site.send(0, for_s=360)
+        assert site.meter.fault == ""
+
+    async with running(options, journal=journal) as site:
+        site.cars_w = 3_700
+        await site.send(0, for_s=360)
+        assert site.meter.fault.startswith(TOO_LOW) == is_new
+
+
+async def test_values_from_several_topics_raise_an_alert_until_only_one_is_left():
+    async with running({"topic": "emeter/+/power"}) as site:
+        await site.send(900, topic="emeter/0/power", for_s=60)
+        await site.send("offline", topic="emeter/status/power")
+        assert site.meter.fault == ""
+
+        for channel in (1, 2, 0):
+            await site.send(900, topic=f"emeter/{channel}/power")
+            assert "such as 'emeter/0/power' and 'emeter/1/power'" in site.meter.fault
+        await site.send(900, topic="emeter/0/power", for_s=900)
+        assert site.meter.fault == ""
+
+
+async def test_the_log_names_the_path_that_a_report_lacks():
+    with capture_logs() as logs:
+        async with running({"phase_paths": PHASES}, phases=1) as site:
+            await site.send({"l1": 920})
+    reason = "the report has no number at 'l2': check the option `phase_paths`"
+    assert reason in [each.get("reason") for each in logs]
