@@ -1,5 +1,6 @@
 """The doctor measures a building's meter with a test charge."""
 
+import random
 from collections import deque
 
 import pytest
@@ -22,14 +23,18 @@ class HouseMeter:
 
     def __init__(self, setup):
         self._habits = {"every_s": 2, "lag_s": 0, "signs": (1, 1, 1), "cars": 1} | setup.options
+        self.reported_phases = len(self._habits["signs"])
 
     async def run(self, receive):
-        habits, second = self._habits, 0
+        habits, second, noise = self._habits, 0, random.Random(1)
         cars_w = deque([0], maxlen=habits["lag_s"] + 1)
         while True:
             cars_w.append(self.station.connectors[1].outlet.power_w * habits["cars"])
             if habits["every_s"] and second % habits["every_s"] == 0:
-                receive(PhasePowers([sign * (6_000 + cars_w[0]) / 3 for sign in habits["signs"]]))
+                phases_w = [sign * (6_000 + cars_w[0]) / 3 for sign in habits["signs"]]
+                if habits.get("battery"):
+                    phases_w = [noise.uniform(-3, 3) for _ in phases_w]
+                receive(PhasePowers(phases_w))
             second += 1
             await wait(1)
 
@@ -43,8 +48,15 @@ CASES = {
     "without the outlets": ({"cars": 0}, "ok warning", "`counts_outlets`"),
     "silent": ({"every_s": 0}, "failed", "sent no value"),
     "no car": ({}, "ok skipped", "plug in a car"),
+    "kilowatts": ({"signs": (0.001,) * 3}, "ok failed", "so it reports kilowatts"),
+    "late kilowatts": ({"signs": (0.001,) * 3, "lag_s": 60}, "ok failed", "reports kilowatts"),
+    "no car, kilowatts": ({"signs": (0.001,) * 3}, "ok skipped warning", "may be kilowatts"),
+    "watts as kilowatts": ({"signs": (1_000,) * 3}, "ok skipped failed", "6000000 W at a"),
+    "zeros": ({"signs": (0, 0, 0)}, "ok warning", "`path` or `phase_paths`"),
+    "a home battery": ({"battery": True}, "ok warning", "no home battery"),
+    "one phase of three": ({"signs": (1,)}, "ok warning failed", "only 1 of the supply's 3"),
 }
-"""The meter's habits, the verdicts on its interval, direction and lag, and some words."""
+"""The meter's habits, the verdicts on its interval, direction, lag and set-up, and some words."""
 
 
 @pytest.mark.parametrize("name", CASES)
@@ -54,7 +66,7 @@ async def test_the_meters_interval_direction_and_lag_are_measured(site, name, mo
     url = f"ws://127.0.0.1:{free_port()}/ocpp"
     setup = fake_setup(url, clock=site.clock, power_w=22_080, options={"unit": "A"})
     monkeypatch.setattr(HouseMeter, "station", station := KINDS["ocpp1.6"](setup))
-    if name != "no car":
+    if not name.startswith("no car"):
         station.plug_in(1, 22_080)
     site.beside(station.run())
 
