@@ -8,13 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from charger_agent.staff.messages import QUARTER_US
+from charger_agent.staff.messages import QUARTER_US, SiteEventKind
 from ledger_core import RefusedError
+from tangleway.dashboard.model import Model
 from tangleway.dashboard.site_link import SiteLink
 from tangleway.node.process import confirm_clock
 from tangleway.operations.sites.finding import find_site
 from tests.integration.town_owners import TownOwners
-from tests.integration.whole_site import Owner
+from tests.integration.whole_site import Owner, wait_for
 from tests.released.sites import put_folders_back
 from tests.released.towns import (
     JOIN,
@@ -46,7 +47,15 @@ def put_town_back(release, folder):
 @pytest.mark.parametrize(
     ("release", "gantries"),
     slow_after(
-        2, [("7744058d", 0), ("105a37eb", 1), ("c509a979", 1), ("38c4e5b8", 1), ("db993cd4", 1)]
+        2,
+        [
+            ("7744058d", 0),
+            ("53238072", 1),
+            ("105a37eb", 1),
+            ("c509a979", 1),
+            ("38c4e5b8", 1),
+            ("db993cd4", 1),
+        ],
     ),
 )
 def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release, gantries):
@@ -82,7 +91,8 @@ def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release,
 
 
 @pytest.mark.parametrize(
-    ("release", "cars_wh"), slow_after(1, [("105a37eb", 24), ("38c4e5b8", 26), ("db993cd4", 26)])
+    ("release", "cars_wh"),
+    slow_after(1, [("53238072", 27), ("105a37eb", 24), ("38c4e5b8", 26), ("db993cd4", 26)]),
 )
 def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path, release, cars_wh):
     put_town_back(release, tmp_path)
@@ -101,3 +111,20 @@ def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path, r
     asyncio.run(site.refresh())
     quarter = site.history.quarters[0]
     assert (quarter.start_us, quarter.cars_wh, quarter.limit_w) == (an_hour_ago_us, cars_wh, 22_000)
+
+
+def test_an_outlet_keeps_its_energy_account(town, tmp_path):
+    put_town_back("53238072", tmp_path)
+    with closing(sqlite3.connect("mill/data/journal.db")) as journal, journal:
+        journal.execute("UPDATE site_energy_account SET balance_wh = 500 WHERE outlet = '1'")
+    town.type("ledger run street &")
+    town.type("site run mill &")
+    site = SiteLink("mill", socket=find_site(Path("mill")).socket)
+
+    def unsold():
+        asyncio.run(site.refresh())
+        events = site.view(Model()).events
+        return [(it.outlet, it.energy_wh) for it in events if it.kind is SiteEventKind.UNSOLD]
+
+    wait_for(unsold, "the record of unsold energy")
+    assert unsold() == [("1", 500)]
