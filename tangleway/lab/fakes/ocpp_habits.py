@@ -1,9 +1,12 @@
 """The habits of real stations that a fake station can have, named in its option `habits`.
 
-They are those that evcc and Home Assistant's OCPP integration work around, as their issues and
-templates describe them. None was compared with hardware.
+Most are those that evcc and Home Assistant's OCPP integration work around, as their issues and
+templates describe them. Those in `STACKS` were recorded at MicroOcpp ee1271b and libocpp 0a1880a0,
+or read in the source of everest-core 23c9dac16. None was compared with hardware.
 """
 
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
@@ -51,6 +54,23 @@ class Habit(StrEnum):
     NO_STOP = "no_stop"
     LOCKS_AFTER_STOP = "locks_after_stop"
     INOPERATIVE = "inoperative"
+    QUEUES_STATES = "queues_states"
+    """It repeats no state after an outage, but first sends the states of that outage."""
+    ONE_QUEUE = "one_queue"
+    """No state or meter value overtakes the messages about a transaction."""
+    STARTS_ONCE = "starts_once"
+    """Only a new cable or a power cut allows a second start. OCPP 2 accepts the request anyway."""
+    WAITS_AS_CONNECTED = "waits_as_connected"
+    """Until its first power, a transaction is `Preparing` or `EVConnected`, not `SuspendedEVSE`."""
+
+    # Only with OCPP 2.
+    NO_TRIGGERS = "no_triggers"
+    """It sends nothing on request, and has no `GetTransactionStatus`."""
+    NEVER_OFFLINE = "never_offline"
+    """It marks no event as `offline`, and names a charging state only when that changes."""
+    THINS_QUEUE = "thins_queue"
+    """In an outage, it keeps only the oldest meter value of a transaction."""
+    NO_END_AFTER_POWER_CUT = "no_end_after_power_cut"
 
     # Only with OCPP 1.6.
     HIDDEN_WATTS = "hidden_watts"
@@ -69,15 +89,47 @@ class Habit(StrEnum):
     NEUTRAL_CURRENTS = "neutral_currents"
 
 
-def read_habits(words: str) -> frozenset[Habit]:
+@dataclass(frozen=True, kw_only=True)
+class Stack:
+    """The behaviour of one implementation of OCPP with its default settings."""
+
+    habits: tuple[Habit, ...]
+    ocpp2_habits: tuple[Habit, ...]
+    options: Mapping[str, str] = field(default_factory=dict)
+    """Its defaults for the station's other options."""
+
+
+STACKS = {
+    "everest": Stack(
+        habits=(Habit.STARTS_ONCE, Habit.WAITS_AS_CONNECTED, Habit.ONE_QUEUE),
+        ocpp2_habits=(Habit.NO_END_AFTER_POWER_CUT,),
+    ),
+    "microocpp": Stack(
+        habits=(Habit.QUEUES_STATES,),
+        ocpp2_habits=(Habit.NO_PROFILES, Habit.NO_TRIGGERS, Habit.NEVER_OFFLINE, Habit.THINS_QUEUE),
+        options={"resumes": "true", "connection_timeout_s": "30"},
+    ),
+}
+"""The names in the option `habits` that stand for all habits of an implementation."""
+
+
+def stacks_in(words: str) -> list[Stack]:
+    """Return the implementations that the option `habits` names."""
+    return [STACKS[name] for name in map(str.strip, words.split(",")) if name in STACKS]
+
+
+def read_habits(words: str, *, is_ocpp2: bool = False) -> frozenset[Habit]:
     """Return the habits that an option lists, separated by commas.
 
     Raises:
         ValueError: There is no such habit.
     """
-    names = {word.strip() for word in words.split(",")} - {""}
+    names = {word.strip() for word in words.split(",")} - {"", *STACKS}
     if unknown := sorted(names - set(Habit)):
-        raise ValueError(f"there is no habit {unknown[0]!r}: choose from {', '.join(Habit)}")
+        known = ", ".join([*STACKS, *Habit])
+        raise ValueError(f"there is no habit {unknown[0]!r}: choose from {known}")
+    for stack in stacks_in(words):
+        names.update(stack.habits, stack.ocpp2_habits if is_ocpp2 else ())
     return frozenset(map(Habit, names))
 
 

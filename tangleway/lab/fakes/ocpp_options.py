@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 import msgspec
 
 from tangleway.lab.fakes.errors import FakeOptionError
-from tangleway.lab.fakes.ocpp_habits import read_habits
+from tangleway.lab.fakes.ocpp_habits import read_habits, stacks_in
 
 CONNECTED, AUTHORISED, CLOSED = "EVConnected", "Authorized", "PowerPathClosed"
 """Conditions that start or end a transaction: a plugged-in car, an authorised customer, or both."""
@@ -44,7 +44,8 @@ class StationOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     ignores_limits: bool = False
     """Whether the station accepts new limits during a charge, but keeps the one that it has."""
     habits: str = ""
-    """Habits of real stations, separated by commas, such as `level_zero,no_stop`."""
+    """Habits of real stations, separated by commas, such as `level_zero,no_stop`. `everest` and
+    `microocpp` stand for all habits of that firmware."""
     starts_offline: bool = False
     """Whether any card starts a transaction while the station is offline."""
     authorises_remote: bool = False
@@ -89,6 +90,8 @@ class StationOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
         Raises:
             FakeOptionError: An option is unknown or has a wrong value.
         """
+        for stack in stacks_in(options.get("habits", "")):
+            options = {**stack.options, **options}
         try:
             return msgspec.convert(dict(options), cls, strict=False)
         except msgspec.ValidationError as error:

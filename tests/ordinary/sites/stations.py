@@ -34,8 +34,8 @@ class Troubled:
 
     def meter_value(self, connector, context):
         value = super().meter_value(connector, context)
-        power = value["sampledValue"][1]
-        power["value"] = type(power["value"])(connector.meter.power_w)
+        for power in value["sampledValue"][1:2]:
+            power["value"] = type(power["value"])(connector.meter.power_w)
         return value
 
     def install_profile(self, number, request):
@@ -70,16 +70,15 @@ def first_limit(profile):
     return schedule["chargingSchedulePeriod"][0]["limit"]
 
 
-class NoLimits:
-    def __init__(self, setup):
-        setup.options["habits"] += ",no_profiles"
-        super().__init__(setup)
+def emulated(habit, **options):
+    """Return a class that gives a station one of the emulator's own habits, and some options."""
 
+    class Emulated:
+        def __init__(self, setup):
+            setup.options.update(options, habits=f"{setup.options['habits']},{habit}")
+            super().__init__(setup)
 
-class FullAfterPause:
-    def __init__(self, setup):
-        setup.options["habits"] += ",full_after_pause"
-        super().__init__(setup)
+    return Emulated
 
 
 class NoPowerValues:
@@ -87,8 +86,9 @@ class NoPowerValues:
 
     def meter_value(self, connector, context):
         value = super().meter_value(connector, context)
-        energy, power, *_ = value["sampledValue"]
-        return value | {"sampledValue": [energy, power | {"value": type(power["value"])(0)}]}
+        energy, *others = value["sampledValue"]
+        powers = [each | {"value": type(each["value"])(0)} for each in others[:1]]
+        return value | {"sampledValue": [energy, *powers]}
 
 
 class BootsOnReconnect:
@@ -183,13 +183,16 @@ class AlignedValues:
 
 HABITS = {
     "aligned values": AlignedValues,
-    "no limits": NoLimits,
+    "no limits": emulated("no_profiles"),
     "no power values": NoPowerValues,
     "boots on reconnect": BootsOnReconnect,
     "prepares after boot": PreparesAfterBoot,
     "drops refused start": DropsRefusedStart,
     "full after repeat": FullAfterRepeat,
-    "full after pause": FullAfterPause,
+    "full after pause": emulated("full_after_pause"),
+    "starts with cable": emulated("", start_points="EVConnected"),
+    "everest": emulated("everest", resumes="false"),
+    "microocpp": emulated("microocpp", resumes="true"),
 }
 
 
