@@ -268,6 +268,11 @@ class BuyerSession(Session):
         return self._dialogue.shown_power_w
 
     @property
+    def knows_power(self) -> bool:
+        """Whether the seller reports its power, so that a `shown_power_w` of 0 is true."""
+        return self._dialogue.knows_power
+
+    @property
     def is_power_estimated(self) -> bool:
         """Whether the seller has called `shown_power_w` an estimate."""
         return self._dialogue.is_power_estimated

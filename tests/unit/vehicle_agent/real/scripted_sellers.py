@@ -45,7 +45,7 @@ class ScriptedSession:
     """Takes the place of a `BuyerSession`."""
 
     pays_offline, shown_power_w, is_cable_proved = False, 0, False
-    is_power_estimated = False
+    knows_power = is_power_estimated = False
     terms = property(lambda self: self.memory.terms)
     shown_bill = property(lambda self: self.memory.bill)
     is_running = property(lambda self: self.memory.phase is Phase.OPEN)
