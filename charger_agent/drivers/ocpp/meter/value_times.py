@@ -91,8 +91,10 @@ class ValueTimes:
 
     @property
     def is_catching_up(self) -> bool:
-        """Whether a queue is still arriving."""
-        return self._delay_s > 0 and self._now_s - self._arrived_s < LATE_S
+        """Whether a queue is still arriving, or lacks its newest values and none has followed."""
+        has_gap = self._delay_s > SILENT_S and not self.is_resting
+        waited_s = self._now_s - self._arrived_s
+        return self._delay_s > 0 and waited_s < (SILENT_S if has_gap else LATE_S)
 
     def is_overdue(self, sample_s: float, *, asked_ago_s: float) -> bool:
         """Return whether to request a value, given the station's interval; 0 if it has none."""

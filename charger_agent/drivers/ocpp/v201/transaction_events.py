@@ -20,6 +20,9 @@ from charger_agent.drivers.ocpp.transactions.id_tokens import masked
 NOTE = "ocpp201/"
 """The prefix of all journal entries for OCPP 2.0.1."""
 
+EVSE_NOTE = "ocpp201_evse/"
+"""The prefix of the entries with a transaction's EVSE, which only its first event names."""
+
 OPEN_KEPT = 50
 """Maximum number of saved transactions of a station. This is enough for one at each EVSE, and for
 some whose end was lost."""
@@ -194,25 +197,36 @@ class OpenTransactions:
 
     def __init__(self, identity: str, notes: DriverNotes) -> None:
         self._prefix = f"{NOTE}{identity}/"
+        self._evse_prefix = f"{EVSE_NOTE}{identity}/"
         self._notes = notes
         self._known: dict[str, str] | None = None
+        self._evses: dict[str, int] = {}
 
     async def load(self) -> dict[str, str]:
         """Return the token of each transaction by its id, or an empty text if it is unknown."""
         if self._known is None:
+            for name, value in (await self._notes.notes(self._evse_prefix)).items():
+                self._evses[name.removeprefix(self._evse_prefix)] = int(value)
             found = await self._notes.notes(self._prefix)
             self._known = {
                 name.removeprefix(self._prefix): value.decode() for name, value in found.items()
             }
         return self._known
 
-    async def add(self, transaction: str, token: str) -> None:
-        """Save a transaction's token. If the token is empty, keep the known one.
+    def evse_of(self, transaction: str) -> int:
+        """Return the number of a transaction's EVSE, after `load`; 0 if it is unknown."""
+        return self._evses.get(transaction, 0)
+
+    async def add(self, transaction: str, token: str, evse: int = 0) -> None:
+        """Save a transaction's token and EVSE. If the token is empty, keep the known one.
 
         Most events contain no token, perhaps even the first one after a restart of the agent.
         """
         token = masked(token)
         known = await self.load()
+        if evse and evse != self.evse_of(transaction):
+            self._evses[transaction] = evse
+            await self._notes.note(self._evse_prefix + transaction, str(evse).encode())
         if transaction in known and token in ("", known[transaction]):
             return
         known[transaction] = token
@@ -223,6 +237,8 @@ class OpenTransactions:
     async def remove(self, transaction: str) -> None:
         """Delete a transaction that has ended."""
         known = await self.load()
+        if self._evses.pop(transaction, 0):
+            await self._notes.note(self._evse_prefix + transaction, None)
         if transaction in known:
             del known[transaction]
             await self._notes.note(self._prefix + transaction, None)

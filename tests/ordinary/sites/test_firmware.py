@@ -1,0 +1,113 @@
+"""Sites whose stations behave like EVerest or MicroOcpp: the faults that those have shown."""
+
+from dataclasses import replace
+from unittest.mock import patch
+
+import pytest
+
+from tests.ordinary.sites.plan import Stay, Trouble
+from tests.ordinary.sites.scripted import played_rightly, site
+from tests.ordinary.sites.stage import Stage, play, until
+from tests.support.shares import slow_after
+
+pytestmark = pytest.mark.heavy
+
+EVEREST, MICRO = ("everest",), ("microocpp",)
+MICRO_201 = ("microocpp", "no limits")
+FULL_W = 11_040
+
+
+@pytest.fixture(autouse=True)
+def frequent_looks():
+    with patch("tests.ordinary.sites.stage.SHOW_INTERVAL_S", 20):
+        yield
+
+
+def restart(at_s):
+    return [Trouble("site restart", 1, at_s, 20, variant=True)]
+
+
+def one_station(plan):
+    """Return a plan whose two outlets belong to one station."""
+    plan.devices = {1: plan.devices[2], 2: replace(plan.devices[2], is_second=True)}
+    return plan
+
+
+def rows(record, outlet=1):
+    return [each[outlet] for each in record.shown.values()]
+
+
+# A restart of the site.
+
+
+def test_both_charges_of_a_station_outlast_a_restart():
+    plan = site("ocpp201", Stay(1, 0), Stay(2, 20), troubles=restart(70), site_a=32, for_s=120)
+    record = played_rightly(one_station(plan))
+    assert [each.power_w(200) for each in record.traces.values()] == [FULL_W, FULL_W]
+
+
+def test_a_transaction_that_its_cable_has_started_is_sold_after_a_restart():
+    async def pay_late(stage, stay, pay=Stage._pay):
+        await until(90)
+        await pay(stage, stay)
+
+    stay, habits = Stay(2, 0, plugs_first=True), ("starts with cable",)
+    plan = site("ocpp201", stay, troubles=restart(30), for_s=150, habits=habits)
+    with patch.object(Stage, "_pay", pay_late):
+        record = played_rightly(one_station(plan))
+    assert record.traces[2].power_w(150) == FULL_W
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "ocpp201"]))
+def test_a_car_that_waits_for_its_first_turn_outlasts_a_restart(driver):
+    stays = Stay(1, 0, leaves_s=240, plugs_first=True), Stay(2, 30, plugs_first=True)
+    plan = site(driver, *stays, troubles=restart(90), site_a=10, for_s=260, habits=EVEREST)
+    trace = play(plan).traces[2]
+    assert (trace.energy_wh(110), trace.power_w(340)) == (0, 6_900)
+
+
+def test_a_charge_outlasts_a_restart_at_a_station_that_repeats_no_state():
+    stay = Stay(1, 0, plugs_first=True)
+    plan = site("ocpp201", stay, troubles=restart(60), site_a=32, for_s=140, habits=MICRO_201)
+    assert played_rightly(plan).traces[1].power_w(140) == FULL_W
+
+
+# What staff and drivers see.
+
+
+def test_an_outlet_gives_its_power_to_the_others_when_its_car_leaves():
+    stays = Stay(1, 0, leaves_s=110, plugs_first=True), Stay(2, 10, plugs_first=True)
+    record = played_rightly(site("ocpp201", *stays, site_a=20, for_s=200))
+    assert (record.shown[140][1].power_w, record.traces[2].power_w(140)) == (0, FULL_W)
+
+
+def test_a_queue_with_a_gap_raises_no_alert_about_the_meter():
+    stay, outage = Stay(1, 0, plugs_first=True), Trouble("link down", 1, 60, 301, variant=True)
+    plan = site("ocpp201", stay, troubles=[outage], site_a=32, for_s=200, habits=MICRO_201)
+    assert not [each.alert for each in rows(played_rightly(plan)) if "bills" in each.alert]
+
+
+@pytest.mark.parametrize(
+    ("kind", "is_silent", "habits"),
+    [("link down", False, MICRO_201), ("link down", True, ()), ("site restart", True, MICRO_201)],
+)
+def test_an_outlet_is_free_after_its_car_has_left_in_an_outage(kind, is_silent, habits):
+    stay = Stay(1, 0, leaves_s=120, plugs_first=True)
+    outage = Trouble(kind, 1, 60, 120, variant=is_silent)
+    plan = site("ocpp201", stay, troubles=[outage], site_a=32, for_s=120, habits=habits)
+    assert rows(played_rightly(plan))[-1].text.startswith("free")
+
+
+def test_the_page_of_a_full_car_never_says_that_it_charges():
+    pages = []
+
+    async def stay_and_look(stage, stay, first=Stage._stay):
+        await first(stage, stay)
+        for at_s in range(120, 430, 5):
+            await until(at_s)
+            pages.append(await stage._people[stay].phone.open())
+
+    with patch.object(Stage, "_stay", stay_and_look):
+        play(site("ocpp16", Stay(1, 0, needs_wh=100, plugs_first=True), for_s=440))
+    assert pages
+    assert [each for each in pages if " Charging " in each] == []
