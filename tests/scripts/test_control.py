@@ -92,3 +92,15 @@ def test_control_with_booking_is_refused():
     next(each for each in scenario["charger"] if "booking" in each)["control"] = lambda _: {}
     with pytest.raises(InputError, match="control and booking both decide"):
         tw.simulate(scenario)
+
+
+def test_a_function_sees_the_same_surplus_in_a_replay_and_at_a_site():
+    seen_w = set()
+
+    def look(site):
+        seen_w.add(site.surplus_w)
+        return {}
+
+    tw.replay([{"arrival": 8, "departure": 17, "kwh": 12}], building_kw=-7, control=look)
+    tw.simulate(yard(look, meter={"driver": "simulated", "options": {"building_w": [-7_000]}}))
+    assert seen_w - {None} == {7_000}

@@ -162,3 +162,19 @@ def test_cars_charge_while_the_function_hangs():
     for thread in threads:
         thread.join()
     assert outcomes[stay].kwh == pytest.approx(8)
+
+
+@pytest.mark.parametrize(
+    ("phases", "watts", "has_currents"),
+    [(1, 2_990, True), (1, 2_990, False), (2, 5_980, False), (3, 4_830, False)],
+)
+def test_a_member_gets_its_watts_on_any_number_of_phases(phases, watts, has_currents):
+    async def check(garage):
+        await garage.until(22.25)
+        assert bool(garage.seller.trade.site.draws["1"].value.current_a) == has_currents
+        assert sum(garage.bays[1].outlet.currents_a) * 230 == pytest.approx(watts, abs=100)
+        assert f"limited to {watts / 1_000:.1f} kW" in garage.seller.trade.control.note("1")
+
+    stay = Stay(1, "member", 22, 22.3, 8, ready=31, named_kwh=8, minimum_kwh=0, phases=phases)
+    night = Night([stay], site_a=15 if has_currents else 32)  # A roomy site asks for no currents.
+    controlled(night, lambda _: {"1": watts}, beside=check)
