@@ -51,6 +51,9 @@ clients shake hands at once, and a customer waits behind them."""
 ZERO_COPY_RECV = 10
 """The context option `ZMQ_ZERO_COPY_RECV` of libzmq 4.3, for which PyZMQ has no name."""
 
+SOCKETS_PER_AGENT = 1_023
+"""ZeroMQ's usual limit for a whole context. A buyer needs three for each seller that it asks."""
+
 _ConnectionT = TypeVar("_ConnectionT")
 
 
@@ -78,6 +81,16 @@ def allowed_files() -> int:
             files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
             return FILES_MAX if files == resource.RLIM_INFINITY else files
     return FILES_ON_WINDOWS
+
+
+def allow_sockets(context: "zmq.Context[Any]", count: int) -> None:
+    """Let a context have `count` sockets, if ZeroMQ can; call this before sockets are created."""
+    context.set(zmq.MAX_SOCKETS, min(count, int(context.get(zmq.SOCKET_LIMIT))))
+
+
+def is_out_of_files(error: BaseException) -> bool:
+    """Return whether an error means that no further file or socket could be opened."""
+    return isinstance(error, OSError | zmq.ZMQError) and error.errno in {errno.EMFILE, errno.ENFILE}
 
 
 def copy_small_messages(context: "zmq.Context[Any]") -> None:
@@ -230,7 +243,11 @@ class ZmqConnectionLimit:
         address = f"inproc://connections-{id(listening)}-{listening.FD}"
         monitor: zmq.Socket[bytes] = zmq.Socket(listening.context, zmq.PAIR)
         monitor.rcvhwm = 0  # A full queue would block the thread that transmits all messages.
-        listening.monitor(address, zmq.EVENT_ACCEPTED | zmq.EVENT_DISCONNECTED)
+        try:
+            listening.monitor(address, zmq.EVENT_ACCEPTED | zmq.EVENT_DISCONNECTED)
+        except zmq.ZMQError:
+            monitor.close(linger=0)  # The context does not know this socket, and would wait for it.
+            raise
         monitor.connect(address)
 
         self._monitors[listening] = monitor

@@ -23,13 +23,15 @@ def is_address(endpoint: str) -> bool:
 
 
 def end_context(context: "zmq.Context[Any]", endpoint: str) -> None:
-    """End a context whose sockets are closed, without waiting for a name look-up.
+    """End a context, without waiting for a name look-up.
+
+    Sockets that a failed connection has left open are closed, because ZeroMQ would wait forever.
 
     Args:
         context: The ZeroMQ context.
         endpoint: The endpoint of its sockets.
     """
     if all(map(is_address, endpoints_of(endpoint))):
-        context.term()
+        context.destroy()
     else:
-        threading.Thread(target=context.term, name="end of a context", daemon=True).start()
+        threading.Thread(target=context.destroy, name="end of a context", daemon=True).start()

@@ -150,7 +150,7 @@ class Watcher:
             )
         except BaseException:
             if self._shared_context is None:
-                context.term()
+                context.destroy()
             raise
         self._context = context
         return self

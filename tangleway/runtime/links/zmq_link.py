@@ -17,6 +17,7 @@ import zmq
 from zmq.utils.monitor import parse_monitor_message
 
 from ledger_core import KeyPair
+from tangleway.basics.connections import allow_sockets, allowed_files
 from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.node.client import end_context, is_address
 from tangleway.runtime.clock import pass_turns
@@ -220,7 +221,10 @@ class ZmqSubscriber:
         self._own_context = None if is_address(endpoint) else zmq.Context()
         # All other messages of a process arrive through one thread; hundreds of threads would wake
         # each other.
-        self._socket = socket = _new_socket(self._own_context or zmq.Context.instance(), zmq.SUB)
+        context = self._own_context or zmq.Context.instance()
+        if self._own_context is None:
+            allow_sockets(context, allowed_files())
+        self._socket = socket = _new_socket(context, zmq.SUB)
         socket.maxmsgsize = PAYLOAD_SIZE_MAX
         secret_key = prepare_to_connect(socket, endpoint, server_key)
         self._name = _WELCOME + hashlib.sha256(secret_key).hexdigest()[:32].encode()
