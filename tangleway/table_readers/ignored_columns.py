@@ -1,8 +1,9 @@
 """Finds the unused columns of sessions that would change a replay's power or energy.
 
 In a table that was written for a replay, every such column is an input that its author expects to
-count. An export also has readings, such as a mean power or the battery's level. Its times and
-energies already include their effect, so only its settings of cars and outlets get a note.
+count. So is any other column of numbers, apart from ids and prices. An export also has readings,
+such as a mean power or the battery's level. Its times and energies already include their effect, so
+only its settings of cars and outlets get a note.
 """
 
 import re
@@ -10,6 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from tangleway.table_readers.columns import WantedColumn, matches_patterns
+from tangleway.table_readers.number_columns import MONEY, holds_ids, holds_numbers
 from tangleway.table_readers.numbers import is_empty
 from tangleway.table_readers.questions import VALUE_LENGTH_MAX
 from tangleway.table_readers.tables import TextTable
@@ -113,6 +115,16 @@ ENERGIES = _Topic(
 TOPICS = (PHASES, LOSSES, SELLING, BATTERIES, POWERS, ENERGIES)
 """A column belongs to the first topic that matches its name."""
 
+OTHER_NUMBERS = _Topic(
+    settings="",
+    quantities="",
+    reason=(
+        "a replay reads only the numbers in arrival, departure, kwh, max_kw, spare_kwh,"
+        " announced_departure and announced_kwh: use one of these headings, end that of a label"
+        " with _id, or delete the column"
+    ),
+)
+
 
 def ignored_column_notes(
     sheet: TextTable, *, used: Collection[int], left_unused: Sequence[WantedColumn], is_export: bool
@@ -123,14 +135,16 @@ def ignored_column_notes(
         used: The positions of the columns that are read.
         left_unused: The columns that the user has chosen to ignore.
     """
-    names: dict[_Topic, list[str]] = {topic: [] for topic in TOPICS}
+    names: dict[_Topic, list[str]] = {topic: [] for topic in (*TOPICS, OTHER_NUMBERS)}
     for column, name in enumerate(sheet.header):
         if column in used or any(each.rank(name) is not None for each in left_unused):
             continue
-        if (topic := _export_topic(name) if is_export else _input_topic(name)) is None:
-            continue
+        topic = _export_topic(name) if is_export else _input_topic(name)
         cells = (cell.strip() for cell in sheet.cells(column) if not is_empty(cell))
-        if any(topic is not SELLING or not _SWITCHED_OFF.fullmatch(cell) for cell in cells):
+        if not is_export and holds_numbers(sheet, column):
+            if topic or not (holds_ids(sheet, column) or matches_patterns(name, MONEY)):
+                names[topic or OTHER_NUMBERS].append(name or f"number {column + 1}")
+        elif topic and any(topic is not SELLING or not _SWITCHED_OFF.fullmatch(it) for it in cells):
             names[topic].append(name)
 
     for topic, found in names.items():
@@ -139,6 +153,13 @@ def ignored_column_notes(
             listed += f" and {len(found) - NAMES_MAX} more" if len(found) > NAMES_MAX else ""
             columns = "columns" if len(found) > 1 else "column"
             yield f"ignoring {columns} {listed}, because {topic.reason}"
+
+
+def may_name_outlets(sheet: TextTable, column: int) -> bool:
+    """Return whether a column in our own layout may have names, unlike `charger_kw`."""
+    if _input_topic(sheet.header[column]) is not None:
+        return False
+    return holds_ids(sheet, column) or not holds_numbers(sheet, column)
 
 
 def _input_topic(name: str) -> _Topic | None:

@@ -26,7 +26,7 @@ from tangleway.table_readers.columns import (
 from tangleway.table_readers.energies import EnergyColumn, energy_fault
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.hours import are_hours, spread_sample
-from tangleway.table_readers.ignored_columns import ignored_column_notes
+from tangleway.table_readers.ignored_columns import ignored_column_notes, may_name_outlets
 from tangleway.table_readers.left_out import LeftOutRow, RowAccount, RowFault
 from tangleway.table_readers.numbers import likely_decimal
 from tangleway.table_readers.outlets import OutletColumn
@@ -61,6 +61,12 @@ of a replay. [s]"""
 OPTIONAL_OWN_NAMES = ("max_kw", "outlet", "announced_departure", "announced_kwh", "spare_kwh")
 """Further columns of our own layout. Their names are also their purposes."""
 
+NAMING = ("outlet", "station", "connector")
+"""The purposes of the columns that make up an outlet's name."""
+
+METER_READINGS = ("meter_start", "meter_end")
+"""The purposes of the columns that replace a missing energy. Our own layout always has one."""
+
 
 def read_sessions(
     table: str | TextTable,
@@ -85,6 +91,8 @@ def read_sessions(
     wanted += (CHARGING_TIME,) if CHARGING_TIME.name in options.columns else ()
     wanted += (SPARE_ENERGY,) if with_selling else ()
     columns = _find_needed_columns(sheet, wanted, options)
+    if own_columns:
+        _keep_quantities_apart(sheet, columns.positions, options)
 
     found = _SessionCollector(sheet, columns.positions, options, has_own_layout=bool(own_columns))
     for number, row in enumerate(filter(None, sheet.rows())):  # As pandas numbers them.
@@ -92,6 +100,8 @@ def read_sessions(
             found.add(number, row)
     sessions, stays = found.finish(), found.stays
     left_unused = [each for each in wanted if options.columns.get(each.name) == ""]
+    if own_columns:  # Without outlets, `charger_kw` is still no name that the user has dropped.
+        left_unused = [each for each in left_unused if each.name not in NAMING]
     ignored = ignored_column_notes(
         sheet, used=columns.positions.values(), left_unused=left_unused, is_export=not own_columns
     )
@@ -169,6 +179,18 @@ def _find_needed_columns(
         if announced in positions and positions[announced] == positions.get(real):
             del positions[announced]
     return found
+
+
+def _keep_quantities_apart(
+    sheet: TextTable, positions: dict[str, int], options: TableOptions
+) -> None:
+    """Correct the guessed columns of our own layout, so that no quantity counts as a name."""
+    guessed = {*NAMING, *METER_READINGS} - options.columns.keys()
+    for what in guessed:
+        positions.pop(what, None)
+    header = [name if may_name_outlets(sheet, at) else "" for at, name in enumerate(sheet.header)]
+    wanted = (each for each in SESSION_COLUMNS if each.name in guessed.intersection(NAMING))
+    positions |= find_columns(sheet.with_rows(sheet.rows, header=header), wanted, {}).positions
 
 
 def _has_lengths(cells: Iterable[str]) -> bool:

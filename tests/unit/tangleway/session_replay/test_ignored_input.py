@@ -42,11 +42,45 @@ def test_columns_of_one_topic_share_a_warning():
 
 
 def test_labels_and_columns_without_effect_are_silent():
-    labels = "user,vehicle,model,note,battery_id,consumer,feedback,price_per_kwh,energy_cost,seller"
-    row = CAR | dict.fromkeys(labels.split(","), 1) | {"soc": None, "v2g": False}
+    ids = "user,vehicle,battery_id,consumer,seller,Unnamed: 0,index,sessionid,Charge point no."
+    prices = "price_per_kwh,energy_cost,paid,EUR/kWh"
+    row = CAR | dict.fromkeys(f"{ids},{prices}".split(","), 1) | {"soc": None, "v2g": False}
+    row |= {"model": "Zoe", "note": "late", "licence": "ABC123", "line": "L1"}
 
     assert warnings_of(row) == ()
     assert warnings_of(CAR | {"max_kw": 3}, columns={"max_kw": ""}) == ()
+
+
+NUMBERS = {
+    "charger_kw": 2.3, "charger_power": 2.3, "station_kw": 2.3, "evse_max_kw": 2.3,
+    "outlet_kw": 2.3, "connector_power_kw": 2.3, "obc_kw": 2.3, "max_ac": 2.3, "p_ac": 2.3,
+    "rate": 2.3, "rating": 2.3, "level": 1, "charger_amps": 10, "energy_needed": 5, "e_req": 5,
+    "miles_requested": 20, "trip_km": 30, "n_phases": 1, "charger_phases": 1, "three_phase": False,
+    "1p3p": "1p", "battery_size": 40, "soc_start": 0.95, "initial_charge": 0.95, "pack_size": 10,
+    "start_pct": 95, "target": 0.5, "charger_efficiency": 0.9, "charger_rating": 11, "charger": 7.4,
+    "station": "11 kW", "car_size": 40, "carbon": 120, "portion": 1, "number_of_cars": 2, "day": 3,
+    "km_per_kwh": 6, "co2": 80, "meter_start": 100, "v2g": 0, "battery": 40, "count": 2, "zone": 2,
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("heading", NUMBERS)
+def test_every_other_column_of_numbers_is_named_and_names_no_outlet(heading):
+    with pytest.warns(UserWarning, match=repr(heading)):
+        run = tw.replay([CAR | {heading: NUMBERS[heading], "user": 17}])
+
+    assert run.sessions[0]["outlet"] == "17"
+
+
+@pytest.mark.parametrize("heading", ["charger", "EVSE ID", "station_no", "Ladepunkt", "port"])
+def test_a_number_still_names_an_outlet(heading):
+    assert tw.replay([CAR | {heading: 12}]).sessions[0]["outlet"] == "12"
+
+
+def test_a_user_may_choose_any_column_for_the_outlets():
+    row = CAR | {"charger_kw": 11}
+
+    assert tw.replay([row], columns={"outlet": "charger_kw"}).sessions[0]["outlet"] == "11"
+    assert len(warnings_of(row, columns={"outlet": ""})) == 1
 
 
 def test_an_exports_readings_are_silent():
