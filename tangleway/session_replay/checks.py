@@ -6,13 +6,16 @@ from statistics import median
 from ledger_core.units import S_PER_HOUR
 from tangleway.session_replay.estimates import may_be_too_low
 from tangleway.session_replay.playing import PastSite
-from tangleway.table_readers import PastSessions, looks_like_watts
+from tangleway.table_readers import PER_EURO, PastSessions, looks_like_watts
 
 USUAL_W = 11_000
 """The highest power of a session in our own layout that names none. [W]"""
 
-PER_KWH_MAX = 10
+PER_KWH_MAX = 5
 """A higher usual price is probably in cents or for a megawatt-hour."""
+
+SELLING_FACTOR_MAX, BUYING_FACTOR_MAX = 4, 50
+"""A price of at least 1 that is so many times the other side's is probably in cents."""
 
 WATTS_AS_KW = range(1_000_001, 1_000_000_000)
 """The powers that result if usual watts are read as kilowatts. Scripts write higher limits to
@@ -94,13 +97,38 @@ def load_warnings(site: PastSite, *, cars_peak_w: float) -> Iterator[str]:
         yield f"building_kw reaches {extreme_w / 1_000:g}, which looks like watts: write it in kW"
 
 
-def price_warnings(per_kwh: Sequence[float], what: str = "prices") -> Iterator[str]:
-    """Yield a warning about prices whose unit nothing names."""
-    if (usual := median(map(abs, per_kwh))) >= PER_KWH_MAX:
+def price_warnings(
+    per_kwh: Sequence[float], what: str = "prices", *, currency: str = ""
+) -> Iterator[str]:
+    """Yield warnings about prices that seem to have another unit, or the opposite sign.
+
+    Args:
+        currency: The currency that their table names.
+    """
+    if (usual := _usual_size(per_kwh)) >= PER_KWH_MAX * PER_EURO.get(currency, 1):
         yield (
             f"{what} are around {usual:.0f}, which looks like cents or a price per MWh: check that"
             " they are for one kWh"
         )
+    if sum(each < 0 for each in per_kwh) > sum(each > 0 for each in per_kwh):
+        effect = "buying earns money" if what == "prices" else "selling costs money"
+        yield f"most {what} are negative, so {effect}: check that their sign is not reversed"
+
+
+def spread_warnings(buying: Sequence[float], selling: Sequence[float]) -> Iterator[str]:
+    """Yield a warning if the prices of only one side seem to be in cents."""
+    buys, sells = _usual_size(buying), _usual_size(selling)
+    is_spread = sells > SELLING_FACTOR_MAX * buys or buys > BUYING_FACTOR_MAX * sells
+    if is_spread and min(buys, sells) > 0 and max(buys, sells) >= 1:
+        yield (
+            f"selling_prices are around {sells:.3g}, and prices around {buys:.3g}: check that"
+            " neither is in cents"
+        )
+
+
+def _usual_size(per_kwh: Sequence[float]) -> float:
+    """Return the median size of the prices that are not 0."""
+    return median([abs(each) for each in per_kwh if each] or [0.0])
 
 
 def announcement_warnings(past: PastSessions) -> Iterator[str]:

@@ -1,22 +1,28 @@
 """The options for ambiguous files, which the command and `tangleway.replay` share."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from ledger_core import InputError
 from tangleway.table_readers import COLUMN_NAMES, DateOrder, TableOptions
 
 
-def table_options(columns: Mapping[str, str], dates: str | None, decimal: str) -> TableOptions:
+def table_options(
+    columns: Mapping[str, str], dates: str | None, decimal: str, *, further: Sequence[str] = ()
+) -> TableOptions:
     """Return the options for reading a file.
+
+    Args:
+        further: The keys that `columns` may have besides those of the command.
 
     Raises:
         InputError: An option is invalid.
     """
     if not hasattr(columns, "items"):
         raise InputError('columns must be a dict, such as {"start": "Begin"}')
-    if unknown := next((what for what in columns if what not in COLUMN_NAMES), None):
-        raise InputError(f"--column {unknown}= is unknown: choose one of {', '.join(COLUMN_NAMES)}")
+    names = (*COLUMN_NAMES, *further)
+    if unknown := next((what for what in columns if what not in names), None):
+        raise InputError(f"--column {unknown}= is unknown: choose one of {', '.join(names)}")
     if dates not in (None, *DateOrder):
         raise InputError(f"--dates {dates} is unknown: choose one of {', '.join(DateOrder)}")
     if decimal not in ("", ".", ","):

@@ -30,6 +30,7 @@ from tangleway.table_readers.powers import looks_like_watts
 from tangleway.table_readers.price_columns import CLOCK_COLUMN, PRICE_COLUMNS
 from tangleway.table_readers.prices import EnergyPrices, in_currency_of, read_prices
 from tangleway.table_readers.questions import OpenQuestions
+from tangleway.table_readers.selling_prices import SELLING_OPTIONS, read_selling_prices
 from tangleway.table_readers.series import usual_step_s
 from tangleway.table_readers.session_columns import (
     CHARGING_TIME,
@@ -48,7 +49,7 @@ from tangleway.table_readers.timed_values import (
     read_pairs,
 )
 from tangleway.table_readers.times import DateOrder, TimeColumn, clock_s, is_time, number_of
-from tangleway.table_readers.units import is_same_currency
+from tangleway.table_readers.units import PER_EURO, is_same_currency
 from tangleway.table_readers.words import words_of
 from tangleway.table_readers.zones import PlaceClock, named_zone
 
@@ -62,6 +63,8 @@ COLUMN_NAMES = (
 
 __all__ = [
     "COLUMN_NAMES",
+    "PER_EURO",
+    "SELLING_OPTIONS",
     "SPRING",
     "WORKBOOKS",
     "DateOrder",
@@ -93,6 +96,7 @@ __all__ = [
     "read_load",
     "read_pairs",
     "read_prices",
+    "read_selling_prices",
     "read_sessions",
     "rows_by_utc",
     "sessions_in_utc",

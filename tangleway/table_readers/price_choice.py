@@ -1,10 +1,20 @@
-"""Chooses columns if a table has the same prices for several time zones or currencies."""
+"""Chooses columns if a table has the same prices for several time zones or currencies.
+
+A replay also chooses between the prices for buying and those for selling.
+"""
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Sequence
 from itertools import islice
+from typing import Literal
 
-from tangleway.table_readers.columns import SAMPLE, FoundColumns, WantedColumn, find_columns
+from tangleway.table_readers.columns import (
+    SAMPLE,
+    FoundColumns,
+    WantedColumn,
+    find_columns,
+    matches_patterns,
+)
 from tangleway.table_readers.numbers import NumberColumn, is_empty, is_number
 from tangleway.table_readers.price_columns import PRICE_COLUMNS, TIME_COLUMN, first_time
 from tangleway.table_readers.price_units import price_unit
@@ -17,9 +27,28 @@ from tangleway.table_readers.zones import named_zone
 PREFERRED = "EUR"
 """The preferred currency if there are several, and the wanted one is not among them."""
 
+Side = Literal["buying", "selling"]
+
+BUYING = """
+    import, =buy, buying, bought, purchas, *bezug, *einkauf, achat, compra, acquist, inkoop, afname,
+    =kop, =kjop, =kob
+"""
+SELLING = """
+    export, =sell, selling, =sold, =sale, =sales, =feed =in, feedin, =fit, outgoing, inject,
+    =v =2 =g, discharg, *einspeis, *verkauf, *vergutung, =vente, revente, =venta, vendit, excedent,
+    verkoop, teruglever, =salj, =salg
+"""
+AMOUNTS = "volume, capacit, =kw, =mw, =kwh, =mwh, =gwh"
+"""Words of columns with energy or power. A price's unit is one word, such as `perkwh`."""
+
 
 def price_columns(
-    sheet: TextTable, options: TableOptions, *, is_zoned: bool, currency: str
+    sheet: TextTable,
+    options: TableOptions,
+    *,
+    is_zoned: bool,
+    currency: str,
+    side: Side | None = None,
 ) -> dict[str, int]:
     """Return the columns with times and prices.
 
@@ -27,6 +56,7 @@ def price_columns(
         options: The user's options for the file.
         is_zoned: Whether to prefer times in UTC, if there are both.
         currency: The wanted currency, unless the user's unit names one.
+        side: The prices to prefer if the table has both.
 
     Raises:
         PastFileError: Some columns are missing or ambiguous.
@@ -36,7 +66,9 @@ def price_columns(
         del named["unit"]  # It is the unit itself, not a column.
     unwanted = set() if "time" in named else _columns_of_other_clocks(sheet, is_zoned=is_zoned)
     currency = money_unit(words_of(options.columns.get("unit", ""))).currency or currency
-    unwanted |= set() if "price" in named else _columns_of_other_currencies(sheet, currency)
+    if "price" not in named:
+        unwanted |= _columns_of_other_currencies(sheet, currency)
+        unwanted |= _columns_of_other_side(sheet, side) if side else set()
     header = ["" if column in unwanted else name for column, name in enumerate(sheet.header)]
 
     found = find_columns(sheet.with_rows(sheet.rows, header=header), PRICE_COLUMNS, named)
@@ -105,6 +137,30 @@ def _columns_of_other_clocks(sheet: TextTable, *, is_zoned: bool) -> set[int]:
     if len(set(times.values())) < 2:
         return set()
     return {column for column, is_utc in times.items() if is_utc != is_zoned}
+
+
+def columns_by_side(sheet: TextTable) -> dict[Side, set[int]]:
+    """Return the columns whose headings and numbers suggest prices for buying, and for selling."""
+    sides: dict[Side, set[int]] = {"buying": set(), "selling": set()}
+    price = PRICE_COLUMNS[1]
+    for column, name in enumerate(sheet.header):
+        is_amount = matches_patterns(name, AMOUNTS) and not money_unit(words_of(name)).currency
+        if is_amount or price.rules_out(name) or not _mostly_has(sheet, column, _is_price):
+            continue
+        if matches_patterns(name, SELLING):
+            sides["selling"].add(column)
+        elif matches_patterns(name, BUYING) or price.rank(name) is not None:
+            sides["buying"].add(column)
+    return sides
+
+
+def _columns_of_other_side(sheet: TextTable, side: Side) -> set[int]:
+    """Return the columns of numbers to ignore if a table has prices for buying and for selling."""
+    sides = columns_by_side(sheet)
+    if not all(sides.values()):
+        return set()
+    others = set(range(len(sheet.header))) - sides[side]
+    return {column for column in others if _mostly_has(sheet, column, _is_price)}
 
 
 def _columns_of_other_currencies(sheet: TextTable, wanted: str) -> set[int]:

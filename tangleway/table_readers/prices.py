@@ -16,7 +16,7 @@ from tangleway.table_readers.columns import SAMPLE, column_counter, find_columns
 from tangleway.table_readers.day_hours import SPRING, DayHours, changes_clock
 from tangleway.table_readers.documents import ENOUGH
 from tangleway.table_readers.errors import PastFileError
-from tangleway.table_readers.price_choice import price_columns
+from tangleway.table_readers.price_choice import Side, columns_by_side, price_columns
 from tangleway.table_readers.price_columns import (
     CLOCK_COLUMN,
     END_COLUMN,
@@ -76,6 +76,10 @@ class EnergyPrices(msgspec.Struct, frozen=True, kw_only=True):
     """The file's series, such as areas, if nothing says which one is meant; the first is used."""
     has_conflicts: bool = False
     """Whether the series that is used has different prices for the same time."""
+    column: str = ""
+    """The heading of the prices."""
+    selling_columns: tuple[str, ...] = ()
+    """The file's headings that suggest prices for selling; only set if a side was asked for."""
 
     def at(self, time_s: float) -> float:
         """Return the price at a given time; NaN if the price is unknown. [s since 1970]"""
@@ -104,6 +108,7 @@ def read_prices(
     *,
     is_zoned: bool = False,
     currency: str = "",
+    side: Side | None = None,
 ) -> EnergyPrices:
     """Return the prices of a table.
 
@@ -113,6 +118,7 @@ def read_prices(
         is_zoned: Whether to prefer times in UTC if the file has both; else local times are
             preferred.
         currency: The currency to prefer if the file has several.
+        side: The prices to prefer if the file has some for buying and some for selling.
 
     Raises:
         PastFileError: The file contains no prices, or is ambiguous.
@@ -127,21 +133,22 @@ def read_prices(
 
     read = partial(read_sheet, what="times and prices", series=options.columns.get("series", ""))
     sheet = read(text, count_columns, separator=options.separator)
-    prices = _prices_in(sheet, options, is_zoned=is_zoned, currency=currency)
+    prices_in = partial(_prices_in, is_zoned=is_zoned, currency=currency, side=side)
+    prices = prices_in(sheet, options)
     steps_s = (later - earlier for earlier, later in pairwise(prices.times_s))
     if sheet.is_document and not named and min(steps_s, default=0) > S_PER_HOUR:
         # These are means of several hours. A longer list may have the prices under another name.
         sheet = read(text, column_counter((TIME_COLUMN,)))
         if sum(1 for _ in sheet.rows()) > len(prices.times_s):
-            return _prices_in(sheet, options, is_zoned=is_zoned, currency=currency)
+            return prices_in(sheet, options)
     return prices
 
 
 def _prices_in(
-    sheet: TextTable, options: TableOptions, *, is_zoned: bool, currency: str
+    sheet: TextTable, options: TableOptions, *, is_zoned: bool, currency: str, side: Side | None
 ) -> EnergyPrices:
     sheet = one_price_a_row(with_full_dates(sheet))
-    positions = price_columns(sheet, options, is_zoned=is_zoned, currency=currency)
+    positions = price_columns(sheet, options, is_zoned=is_zoned, currency=currency, side=side)
     times = RowTimes(sheet, positions, options)
     start_times = times.start_times(sheet)
 
@@ -164,6 +171,7 @@ def _prices_in(
     notes = (note, *unit.notes, f"{missing:,} entries have no price" if missing else "")
     lengths_s = times.stated_lengths_s(series, start_times)
     secondary_s = _secondary_times(series, start_times)
+    selling = sorted(columns_by_side(sheet)["selling"]) if side else ()
     return EnergyPrices(
         times_s=tuple(at_s for at_s, _ in prices),
         per_kwh=tuple(price * unit.factor for _, price in prices),
@@ -177,6 +185,8 @@ def _prices_in(
         are_secondary=tuple(at_s in secondary_s for at_s, _ in prices) if secondary_s else (),
         guessed_series=guessed,
         has_conflicts=_has_conflicts(start_times, values, used=set(prices)),
+        column=sheet.header[column],
+        selling_columns=tuple(sheet.header[each] for each in selling),
     )
 
 
