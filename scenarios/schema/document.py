@@ -224,17 +224,19 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     network: NetworkTable = NetworkTable()
     """The ledger's network and the broker."""
     place: tuple[Place, ...]
-    """The places of the road map."""
+    """The places of the road map. Without a map there is one place."""
     road: tuple[Road, ...] = ()
     """The roads between the places."""
     river: tuple[tuple[Coordinate, Coordinate], ...] = ()
     """Points along a river, each like a place's `position_m`. It is only drawn on maps."""
     charger: tuple[ChargerTable, ...] = ()
-    """Charging sites. Their `outlets` may also be a number, for outlets with 22 kW each."""
+    """Charging sites. Their `outlets` may also be a number, for outlets with 22 kW each. Without
+    `site_power_w`, the connection carries all outlets and the building. Instead of a tariff, a site
+    may have a `price` for a kWh."""
     car_park: tuple[CarParkTable, ...] = ()
-    """Car parks."""
+    """Car parks. Instead of a tariff, a car park may have a `price` for an hour."""
     toll_gate: tuple[TollGateTable, ...] = ()
-    """Toll gates."""
+    """Toll gates. Instead of `pricing.classes`, a gate may have one `price` for all vehicles."""
     till: tuple[TillTable, ...] = ()
     """Tills, which let trips be paid anonymously."""
     sensor: tuple[SensorTable, ...] = ()

@@ -67,8 +67,8 @@ def ignored_vehicle_keys(vehicle: Any, scenario: Scenario) -> Iterator[str]:  # 
     yield from dict.fromkeys(found)
 
 
-def ignored_written_keys(table: Mapping[str, Any]) -> Iterator[str]:
+def ignored_written_keys(table: Mapping[str, Any], scenario: Scenario) -> Iterator[str]:
     """Yield a sentence for each key that was written without the one that it belongs to."""
-    for site in table.get("charger", ()):
-        if "control_every_s" in site and "control" not in site:
-            yield f"{site['name']}: control_every_s has no effect: add control"
+    for site, written in zip(scenario.charger, table.get("charger", ()), strict=True):
+        if "control_every_s" in written and "control" not in written:
+            yield f"{site.name}: control_every_s has no effect: add control"

@@ -59,6 +59,13 @@ FromTo = tuple[float, float]
 """A range, both ends included."""
 
 
+def numbered(name: str, count: int) -> list[str]:
+    """Return the names of `count` agents. Their numbers have equal widths, so that they sort."""
+    if count == 1:
+        return [name]
+    return [f"{name}-{number:0{len(str(count))}}" for number in range(1, count + 1)]
+
+
 class Variety(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """Random differences between the vehicles of one table.
 
@@ -91,12 +98,15 @@ class Member(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     """The keys of every member. The run provides keys, addresses, the clock and the map."""
 
     name: Name
-    """The agent's name, unique in the scenario; also the name of its folder."""
+    """The agent's name, unique in the scenario; also the name of its folder. By default it is the
+    kind of agent, such as `charger`, `car-park` or `car`. Several tables of one kind are numbered
+    like the cars of a `count`."""
     process: Name | None = None
     """Name of the process that runs the agent; agents of one kind can share a process. By default,
     each has its own."""
     funds: Funds = 1_000_000
-    """Initial amount in the agent's wallet. [base units]"""
+    """Initial amount in the agent's wallet. A car that has a step without `budget` gets 400,000.00
+    by default. [base units]"""
     behaviour: str = HONEST
     """The agent's behaviour: `honest`, or one of the ways of cheating that exist for this kind of
     agent."""
@@ -106,7 +116,7 @@ class ScenarioSeller(Member, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     """The settings that a scenario adds to those of a seller at a fixed place."""
 
     place: str
-    """The seller's place on the road map."""
+    """The seller's place; required only if the map has several."""
 
 
 class ShopMember(Member, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -152,10 +162,11 @@ class Buyer(Member, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The settings that a scenario adds to those of a vehicle."""
 
     place: str
-    """The place on the road map where the vehicle starts."""
+    """The place where the vehicle starts; required only if the map has several."""
     itinerary: Annotated[Itinerary, msgspec.Meta(max_length=ITINERARY_LENGTH_MAX)] | str = ()
     """The steps of the vehicle's trip, in order, or a function that returns the next ones, as
-    `module:name`. Tolls on its road need no step."""
+    `module:name`. Tolls on its road need no step. Without `budget`, a step may spend all that the
+    car has."""
     starts_s: StorySeconds = 0
     """When the first step begins. Unlike `vary.delay_s`, it moves no later time. [simulated s]"""
     policy: str = "balanced"
@@ -168,8 +179,8 @@ class Buyer(Member, frozen=True, kw_only=True, forbid_unknown_fields=True):
     next departure is later. If all offers are above the budget, the driver gives up at once. At a
     site that has no power for the car, it waits up to ten hours. [simulated s]"""
     count: Annotated[int, msgspec.Meta(gt=0, le=VEHICLES_MAX)] = 1
-    """Number of vehicles that this table creates. If there are several, their names are NAME-1,
-    NAME-2 ..."""
+    """Number of vehicles that this table creates. If there are several, they are numbered with as
+    many digits as `count` has: `car-1` to `car-9` for nine, and `car-01` to `car-20` for twenty."""
     vary: Variety = Variety()
     """Random differences between the vehicles that this table creates."""
     wish: HomeChargeRequest | None = None
@@ -179,10 +190,7 @@ class Buyer(Member, frozen=True, kw_only=True, forbid_unknown_fields=True):
     @property
     def names(self) -> list[str]:
         """The names of this table's vehicles."""
-        if self.count == 1:
-            return [self.name]
-        width = len(str(self.count))
-        return [f"{self.name}-{number:0{width}}" for number in range(1, self.count + 1)]
+        return numbered(self.name, self.count)
 
     @property
     def steps(self) -> Itinerary:

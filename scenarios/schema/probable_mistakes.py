@@ -40,7 +40,7 @@ def scenario_warnings(scenario: Scenario, table: Mapping[str, Any]) -> tuple[str
     written = dict(leaves(plain))
     with using_currency(Currency(scenario.network.currency)):
         return (
-            *scenario_unit_warnings(scenario, written),
+            *scenario_unit_warnings(scenario, written, table=plain),
             *series_warnings(scenario, table, clock_zone(plain)),
             *default_warnings(scenario, written),
             *_zone_warnings(scenario, written),
@@ -51,7 +51,7 @@ def scenario_warnings(scenario: Scenario, table: Mapping[str, Any]) -> tuple[str
             *_owner_warnings(scenario),
             *_class_warnings(scenario),
             *_seller_warnings(scenario),
-            *ignored_written_keys(plain),
+            *ignored_written_keys(plain, scenario),
             *(
                 f"{vehicle.name}: {warning}"
                 for vehicle in scenario.vehicle

@@ -7,11 +7,12 @@ from typing import Any, NamedTuple, Self
 
 from msgspec.structs import replace
 
-from charger_agent.settings import CircuitSettings, OutletSettings, SunSettings
+from charger_agent.settings import ChargerSettings, CircuitSettings, OutletSettings, SunSettings
 from ledger_core import InputError
 from ledger_core.units import S_PER_DAY
 from scenarios.schema.demo_keys import demo_key
 from scenarios.schema.document import Scenario
+from scenarios.schema.member_tables import Member, own_settings
 from tangleway.basics.add_ons import load_add_on
 from tangleway.capacity import MeterSettings, OperatorSettings
 from tangleway.capacity.simulated_meter import SimulatedMeterOptions
@@ -74,6 +75,15 @@ def charger_in(scenario: Scenario, name: str, site: Settings) -> Settings:
     is_in_community = scenario.community is not None and scenario.community.garage == name
     profile = SiteProfile.of(None, None if is_in_community else site["sun"])
     return site | _solar_supply(site, profile.surplus_w)
+
+
+def needed_power_w(scenario: Scenario, table: Member) -> int:
+    """Return the smallest connection that carries a site's outlets and its building. [W]"""
+    site = own_settings(table, ChargerSettings)
+    outlets = (_outlet_in(scenario, each, site) for each in site["outlets"])
+    building = SiteProfile.of(site["meter"], None).building
+    building_w = max(0, *building.building_w) if building else 0
+    return building_w + sum(_wire_load_w(site, each) for each in outlets)
 
 
 def sun_w(sun: SunSettings | None) -> tuple[int, ...]:

@@ -7,6 +7,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from ledger_core.units import S_PER_MINUTE
+from scenarios.schema.defaults import in_written_keys
 from scenarios.schema.document import Scenario
 from tangleway.settings import UNITS
 from tangleway.settings.bare_numbers import unit_warnings
@@ -28,10 +29,12 @@ KILOWATTS_MAX = 5_000
 """The largest number of watts that is ever taken for kilowatts."""
 
 
-def scenario_unit_warnings(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
-    """Yield a sentence for each such number among the `written` leaves, and on the map."""
+def scenario_unit_warnings(
+    scenario: Scenario, written: Mapping[str, Any], *, table: dict[str, Any]
+) -> Iterator[str]:
+    """Yield a sentence for each such number among a table's `written` leaves, and on the map."""
     agents = replace(scenario, place=(), road=())
-    sums = money_in(agents)
+    sums = {in_written_keys(key, table): amount for key, amount in money_in(agents).items()}
     for key, amount in sums.items():
         if type(written.get(key)) is int and 0 < amount < CENT:
             yield f"{key}: {small_number_warning(amount, UNITS['token'])}"

@@ -65,7 +65,7 @@ def checked_scenario(
         path = scenarios.find_scenario(os.fspath(scenario))
         scenario = file_table(path)
     chosen = default_seed(scenario) if seed is None else seed
-    table = {"title": "A town", **scenario} | ({} if chosen is None else {"seed": chosen})
+    table = dict(scenario) | ({} if chosen is None else {"seed": chosen})
     with refusing_excess("the scenario"):
         played = scenarios.scenario_from(plain_values(table, as_in_file), path)
     return CheckedScenario(played, path.stem, scenario_warnings(played, table))

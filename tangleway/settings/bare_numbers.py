@@ -4,8 +4,9 @@ The end of a key's name decides, so the rules also cover new keys and the option
 is judged as a whole, by its largest number. A text with a unit is always taken at its word.
 """
 
+import math
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final
 
@@ -43,6 +44,18 @@ PLAUSIBLE_FROM: Final[Mapping[str, float]] = {
 
 STAGGERED_KEYS, STAGGERED_COUNT_MIN = ("starts_s", "depart_s"), 5
 """Among so many different departures, a few may well be in the first minute."""
+
+DRAWN_KEYS = ("duration_s", "stays_s", "overstay_s", "patience_s", "by_s", "leaves_s", "energy_wh")
+"""Studies draw these at random, so a few small values among plausible ones are no mistake."""
+
+ROUND, ROUND_COUNT_MIN = 10, 10
+"""Multiples of ten were probably typed, unless there are at least ten different ones."""
+
+CHANCE_MIN = 1e-5
+"""Small values that were drawn with a lower probability come from another source than the rest."""
+
+SMALL_DRAWS_MAX = 4
+"""How many small values a function may draw before it has returned a plausible one."""
 
 _UNIT = re.compile(r"(?:^|[_.])(wh_per_km|wh|w|s|m|percent)(?:_max|_min)?$")
 _INDEX = re.compile(r"\[\d+\]")
@@ -100,10 +113,7 @@ def unit_warnings(written: Mapping[str, Any], least: Mapping[str, float]) -> Ite
             if abs(number) < max(usual, least.get(key, 0))
             or (unit == "percent" and repr(number) == "1.0")
         ]
-        is_staggered = (
-            names[1] in STAGGERED_KEYS and len({*numbers.values()}) >= STAGGERED_COUNT_MIN
-        )
-        if not small or (is_staggered and 2 * len(small) < len(numbers)):
+        if not small or _are_chance(names[1], numbers, small):
             continue
 
         key = small[0]
@@ -113,6 +123,45 @@ def unit_warnings(written: Mapping[str, Any], least: Mapping[str, float]) -> Ite
         if isinstance(written[key], list):
             sentence += ", and likewise for the rest of the list"
         yield sentence + (f" (and in {len(small) - 1} more of these tables)" if small[1:] else "")
+
+
+class NumberHistory:
+    """Checks the numbers that a function returns one by one, and may draw at random."""
+
+    def __init__(self) -> None:
+        self._drawn: set[str] = set()  # The keys that have had a plausible, irregular number.
+        self._small = Counter[str]()
+
+    def warnings(self, written: Mapping[str, Any]) -> Iterator[str]:
+        """Yield a sentence for each implausible number among the `leaves` of a table."""
+        for key, value in written.items():
+            found = list(unit_warnings({key: value}, {}))
+            if key.rpartition(".")[2] in DRAWN_KEYS and (number := _largest([value])):
+                if not found and number % ROUND:
+                    self._drawn.add(key)
+                self._small[key] += bool(found)
+                is_early = round(number, 3) != number and self._small[key] <= SMALL_DRAWS_MAX
+                if key in self._drawn or is_early:
+                    continue
+            yield from found
+
+
+def _are_chance(name: str, numbers: Mapping[str, float], small_keys: list[str]) -> bool:
+    """Return whether a key's small numbers may be the low end of the same series as the others."""
+    different = set(numbers.values())
+    if 2 * len(small_keys) >= len(numbers):
+        return False
+    if name in STAGGERED_KEYS:
+        return len(different) >= STAGGERED_COUNT_MIN
+    small = {numbers[key] for key in small_keys}
+    if name not in DRAWN_KEYS or min(small) < 0 or not (others := different - small):
+        return False
+    if not any(each % ROUND for each in others) and (
+        len(different) < ROUND_COUNT_MIN or any(each % ROUND for each in small)
+    ):
+        return False
+    # If values near 0 are equally likely, this is the chance of so large a gap above them.
+    return math.pow(min(1, max(small) / min(others)), len(small)) >= CHANCE_MIN
 
 
 def _largest(values: Iterable[Any]) -> float:

@@ -6,13 +6,13 @@ highest price; the agent negotiates the place. Tolls are not listed: they result
 
 import math
 from collections.abc import Iterator, Sequence
-from typing import Annotated
+from typing import Annotated, Any
 
 import msgspec
 
 from tangleway.negotiation import PLACE_LENGTH_MAX
 from vehicle_agent.battery import Battery, BatteryModel, Percent
-from vehicle_agent.budget import Amount
+from vehicle_agent.budget import SPEND_MAX, Amount
 from vehicle_agent.simulated.roads.road import RouteCrossing
 
 StorySeconds = Annotated[float, msgspec.Meta(ge=0, le=31_536_000)]
@@ -202,6 +202,22 @@ Itinerary = tuple[Step, ...]
 
 TIME_KEYS = ("depart_s", "by_s", "leaves_s")
 """The keys of steps that name a moment."""
+
+
+PAID_STEPS = ("charge", "park", "buy", "leave")
+"""The steps that have a budget."""
+
+
+def complete_step(step: dict[str, Any], *, only_place: object) -> None:
+    """Add the keys that a step may leave out in a scenario, but not on a real network.
+
+    Args:
+        only_place: The name of the map's place; None if it has several.
+    """
+    if step.get("step") in PAID_STEPS:
+        step.setdefault("budget", SPEND_MAX)
+    elif step.get("step") == "drive" and only_place is not None:
+        step.setdefault("to", only_place)
 
 
 def delayed(step: Step, delay_s: float) -> Step:

@@ -1,10 +1,12 @@
 """An itinerary that is a user's function: it gets the car's state, and returns the next steps."""
 
+import asyncio
 import datetime as dt
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
+from weakref import WeakKeyDictionary
 
 import msgspec
 
@@ -14,7 +16,7 @@ from tangleway.basics.own_calls import OwnCaller
 from tangleway.basics.own_code import OwnFunctionError, import_function, report_failure
 from tangleway.runtime import Clock
 from tangleway.settings import from_table
-from tangleway.settings.bare_numbers import leaves, unit_warnings
+from tangleway.settings.bare_numbers import NumberHistory, leaves
 from tangleway.settings.computed import plain_values
 from tangleway.settings.times import day_s, has_just_passed, local_time, named_zone
 from vehicle_agent.settings import VehicleSettings
@@ -25,6 +27,7 @@ from vehicle_agent.simulated.needs import (
     Drive,
     Itinerary,
     Step,
+    complete_step,
     delayed,
     ignored_step_keys,
 )
@@ -37,6 +40,9 @@ ATTEMPTS_MAX = 3
 
 INSTANT_STEPS_MAX = 100
 """A function that chooses more steps than this within a second has an endless loop."""
+
+_HISTORIES: WeakKeyDictionary[object, dict[str, NumberHistory]] = WeakKeyDictionary()
+"""The numbers that each function has returned for all its cars, by the event loop of their run."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,6 +86,8 @@ class OwnItinerary:
         self._settings = settings
         self._car = car
         self._clock, self._caller = clock, caller
+        histories = _HISTORIES.setdefault(asyncio.get_running_loop(), {})
+        self._history = histories.setdefault(name, NumberHistory())
         self._second_began = (0, clock.story_s())  # At which step, and when.
 
     async def next_steps(self, index: int, *, skipped: str, balance: int) -> Itinerary:
@@ -162,6 +170,10 @@ class OwnItinerary:
             if (at_s := self._moment_s(key, table.get(key), earliest_s=earliest_s)) is not None:
                 table[key] = max(0.0, at_s - starts_s)
 
+        if self._settings.clock.epoch_us:  # Only the agents of a scenario share a beginning.
+            first, *others = self._car.roads.places
+            complete_step(table, only_place=None if others else first)
+
         where = Path(f"step {number} of {self._settings.name}")
         [step] = from_table(
             {"itinerary": [table]}, _Answer, path=where, environment={}, has_decimal_money=True
@@ -170,7 +182,7 @@ class OwnItinerary:
             self._car.roads.position_m(step.to)  # An unknown place is the function's mistake.
         written = dict(leaves(plain_values(answer, rounds=False), "itinerary"))
         written.pop("itinerary.depart_s", None)  # It is computed from `time_s`, which starts at 0.
-        for warning in unit_warnings(written, {}):
+        for warning in self._history.warnings(written):
             self._car.alerts[warning.partition(":")[0]] = warning
         self._car.alerts |= {each: each for each in ignored_step_keys(step, self._settings.battery)}
         return delayed(step, starts_s)

@@ -27,8 +27,15 @@ from vehicle_agent.simulated.market.policy import POLICIES, BuyingPolicy, Offer,
 INTRODUCTION = """# Scenario files
 
 All keys of a [scenario](../start/scenarios.md), and what is checked at its end. Money, power,
-energy and time take [units](settings.md#quantities).
+energy and time take [units](settings.md#quantities). A scenario may
+[leave out](../start/scripts.md#what-you-can-leave-out) some keys that real sites and cars need.
 """
+
+SHORT_FORMS = re.compile(
+    r"^(\| `(?:title|name|place|budget)` \|[^|]*)\| required \|(?!.*unique on the map)",
+    re.MULTILINE,
+)
+"""The rows of the keys that a scenario gets before its format is checked."""
 
 CHECK = re.compile(r"^- `(\w+)`: (.*(?:\n  .*)*)", re.MULTILINE)
 """A check with its meaning, in the docstring of the module that makes it."""
@@ -73,7 +80,7 @@ def scenario_list() -> str:
     )
     cheats = ((f"`{each.name}`", each.about, each.costs) for each in BEHAVIOURS.values())
     return page(
-        *parts,
+        *(SHORT_FORMS.sub(r"\1|  |", part) for part in parts),
         bidding(),
         "## Services",
         table(("service", "role of the seller", "counted in", "paid"), services),

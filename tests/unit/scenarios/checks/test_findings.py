@@ -110,7 +110,7 @@ def test_scenario_that_did_not_end(evidence: RunEvidence, one_charge: Scenario) 
     """A scenario that had to be stopped is broken, whatever else holds."""
     [ended, must] = scenario_findings(one_charge, evidence, in_time=False)
     assert (ended.name, ended.ok) == ("story_ended", False)
-    assert "it was stopped after 60 s, before all vehicles had arrived" in ended.detail
+    assert "after 2 hours of simulated time, before all vehicles had arrived" in ended.detail
     assert (must.name, must.ok, must.detail) == ("must_charge", True, "1 settled, 1 expected")
 
 
@@ -149,7 +149,7 @@ def test_a_slip_of_the_pen_is_named_where_a_scenario_fails(one_charge: Scenario)
     scenario = replace(one_charge, charger=(weak, *one_charge.charger[1:]))
     hint = 'charger[0].site_power_w: 22 W is probably a mistake: write "22 kW", or 22_000'
     [ended, must] = scenario_findings(scenario, empty, in_time=False)
-    assert ended.detail.endswith(f"before all vehicles had arrived: raise time_limit_s; {hint}")
+    assert ended.detail.endswith(f"the simulated time divided by speed; {hint}")
     assert must.detail == "0 settled, 1 expected"
     [_, must] = scenario_findings(scenario, empty, in_time=True)
     assert must.detail == f"0 settled, 1 expected; {hint}"

@@ -117,7 +117,7 @@ SPOILT = [
     ('name = "anna"', 'name = "anna"\ncolour = 1', r"vehicle\[0\].colour is unknown here"),
     ("energy_wh = 1,", "energy = 1,", r"vehicle\[0\].itinerary\[1\].energy is unknown here"),
     ('step = "drive"', 'step = "fly"', r"itinerary\[0\].step: 'fly' is unknown; allowed: drive"),
-    ("site_power_w = 22_000", "", r"charger\[0\]: the key site_power_w is missing"),
+    ('place = "mill"', "", r"charger\[0\]: the key place is missing"),
     ('to = "mill"', 'to = "mil"', r"itinerary\[0\].to: there is no place 'mil'.*mean mill\?"),
     ('place = "home"', 'place = "here"', r"vehicle\[0\].place: there is no place 'here'; allowed"),
     ('place = "mill"', 'place = "here"', r"charger\[0\].place: there is no place 'here'"),
