@@ -191,7 +191,13 @@ def _why_deferred(site: RunningSite, visit: ChargingVisit) -> str:
     ready = (
         f", ready by {time_of_day(visit.agreed.ready_by_us)}" if visit.agreed.ready_by_us else ""
     )
-    if starts_at_us := site.seller.planner.waits_until_us(visit):
+    starts_at_us = site.seller.planner.waits_until_us(visit)
+    note = site.seller.control.note(visit.outlet.name) if site.seller.control else ""
+    if starts_at_us and site.settings.follows_surplus:
+        return f"{note}, starts at {time_of_day(starts_at_us)} at the latest{ready}"
+    if note:
+        return note
+    if starts_at_us:
         return f"starts at {time_of_day(starts_at_us)} (low price){ready}"
     return f"waiting for sun or cheaper hours{ready}"
 
@@ -220,8 +226,7 @@ def _sold_state(
     elif site.seller.delivery_state(sale.terms).is_empty:
         why = "paid; no cable is in"
     elif outlet.name in site.seller.site.waiting:
-        note = site.seller.control.note(outlet.name) if site.seller.control else ""
-        why = note or _why_deferred(site, visit)
+        why = _why_deferred(site, visit)
     elif site.seller.power.waits_for_turn(visit):
         why = _why_no_share(site, outlet.name)
     elif delivered_wh(sale) and (visit.is_on or not visit.obstacle):

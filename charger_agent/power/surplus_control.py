@@ -1,0 +1,70 @@
+"""Runs the `SurplusRule` at a site, as `control = "surplus"`.
+
+The owner has written no function, so the guard protects simulated cars too, and staff read about
+the sun instead of a function.
+"""
+
+import math
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+
+from charger_agent.power.control import GUARD_EVERY_S, OwnControl
+from charger_agent.power.control_function import SiteState
+from charger_agent.power.planner import STANDBY_WH, PlannedCar
+from charger_agent.power.ranks import ChargingCar
+from charger_agent.power.surplus_rule import SurplusRule
+from charger_agent.settings import ChargerSettings
+from charger_agent.visit import ChargingVisit
+from tangleway.negotiation import Cfp, DialogueState
+
+WAITING, FOLLOWING = "waiting for the sun", "slowed down to use solar power"
+
+
+class SurplusControl(OwnControl):
+    """Lets the cars that have time follow the building's solar surplus."""
+
+    OVERRULED, LIMITED = "not waiting for the sun", FOLLOWING
+    HURRIED = "charging at full power"
+
+    def _load(self, settings: ChargerSettings) -> tuple[Callable[[SiteState], object], float]:
+        assert self._power.surplus is not None, "the settings require a meter"
+        self._rule = SurplusRule(settings.site_power_w - self._power.surplus.raised_by_w)
+        return self._rule, GUARD_EVERY_S
+
+    def _is_guarded(self, _car: PlannedCar) -> bool:
+        return True
+
+    def add(
+        self,
+        visit: ChargingVisit,
+        call: Cfp | None,
+        *,
+        demand_w: int,
+        restored: DialogueState | None = None,
+    ) -> None:
+        """Plan a sale. A car that had started before a restart is not paused afterwards."""
+        super().add(visit, call, demand_w=demand_w, restored=restored)
+        car = self._cars.get(visit.terms.dialogue)
+        was_charging = restored is not None and not restored.waits_until_us
+        if car and was_charging and visit.meter.delivered_wh > car.minimum_wh + STANDBY_WH:
+            self._never_paused.add(car)
+
+    async def _shown_car(self, car: PlannedCar) -> ChargingCar:
+        """Return a car with the power of its phases, and without its time if it may not wait."""
+        shown, outlet = await super()._shown_car(car), car.visit.outlet
+        may_wait = car.waits_for_price and self._power.can_let_wait(car.outlet)
+        may_wait = may_wait and not (car.is_proving or car.missing_minimum_wh)
+        rated_w = outlet.power_w_max**2 // outlet.limit_for_w(outlet.power_w_max)
+        return replace(
+            shown,
+            leaves_in_s=shown.leaves_in_s if may_wait else math.inf,
+            power_w_max=min(shown.power_w_max, rated_w),
+        )
+
+    def _cap_note(self, car: PlannedCar) -> str:
+        return FOLLOWING if self._power.site.caps_w[car.outlet] else WAITING
+
+    def _record_pauses(self, paused: set[PlannedCar], spare_s: Mapping[str, float]) -> None:
+        """Tell paused buyers the rule's latest start: unlike the guard's, it is never postponed."""
+        super()._record_pauses(paused, spare_s)
+        self._starts_at_s = {name: self._rule.latest_start_s(name) for name in self._starts_at_s}
