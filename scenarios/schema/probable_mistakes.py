@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from charger_agent import ChargerSettings
+from charger_agent.settings import SURPLUS
 from ledger_core import Currency, InputError, using_currency
 from scenarios.schema.default_warnings import default_warnings
 from scenarios.schema.document import Scenario
@@ -19,7 +20,7 @@ from scenarios.schema.ignored_keys import (
 from scenarios.schema.member_tables import Member
 from scenarios.schema.roster import seller_settings
 from scenarios.schema.series_warnings import series_warnings
-from scenarios.schema.sites import SIMULATED, sun_w
+from scenarios.schema.sites import SIMULATED, SiteProfile, sun_w
 from scenarios.schema.timeline import clock_zone, spell_times
 from scenarios.schema.unit_warnings import scenario_unit_warnings
 from tangleway.runtime import place_time
@@ -166,6 +167,9 @@ def _seller_warnings(scenario: Scenario) -> Iterator[str]:
 
 
 def _sun_warnings(site: ChargerSettings) -> Iterator[str]:
+    building = SiteProfile.of(site.meter, None).building if site.control == SURPLUS else None
+    if building and min(building.building_w) >= 0:
+        yield "there is no surplus to wait for: write the roof's export as a negative building_w"
     if site.sun is None:
         if site.pricing.waits_percent != 100:
             yield "pricing.waits_percent has no effect: add sun"

@@ -51,6 +51,12 @@ class SiteProfile(NamedTuple):
     def sun_w(self, at_s: float) -> int:
         return self.surplus_w[int(at_s % S_PER_DAY * len(self.surplus_w) // S_PER_DAY)]
 
+    def net_w(self, at_s: float) -> int:
+        """Return the building's load less the solar power; negative for a surplus. [W]"""
+        load_w = self.building_w(at_s)
+        # A building that exports power shows the same sun, which must not count twice.
+        return min(load_w, max(0, load_w) - self.sun_w(at_s))
+
 
 def pricing_in(scenario: Scenario, pricing: CustomerPricing) -> CustomerPricing:
     """Return prices that follow the scenario's clock, with addresses instead of cars' names."""
@@ -71,10 +77,19 @@ def charger_in(scenario: Scenario, name: str, site: Settings) -> Settings:
     if (operator := site["operator"]) is not None and operator.driver == SIMULATED:
         site["operator"] = _delayed(operator, scenario.begins_s)
 
-    # A community's roofs are its neighbours', so their power comes through the connection.
-    is_in_community = scenario.community is not None and scenario.community.garage == name
-    profile = SiteProfile.of(None, None if is_in_community else site["sun"])
+    profile = SiteProfile.of(None, _own_roof(scenario, name, site["sun"]))
     return site | _solar_supply(site, profile.surplus_w)
+
+
+def _own_roof(scenario: Scenario, name: str, sun: SunSettings | None) -> SunSettings | None:
+    """Return a site's `sun`, unless it is a community's, which comes through the connection."""
+    return None if scenario.community is not None and scenario.community.garage == name else sun
+
+
+def site_profiles(scenario: Scenario) -> dict[str, SiteProfile]:
+    """Return the building and the own roof of each charging site, by its name."""
+    sites: tuple[Any, ...] = scenario.charger
+    return {it.name: SiteProfile.of(it.meter, _own_roof(scenario, it.name, it.sun)) for it in sites}
 
 
 def needed_power_w(scenario: Scenario, table: Member) -> int:
@@ -179,11 +194,8 @@ def _solar_supply(site: Settings, surplus_w: tuple[int, ...]) -> Settings:
     sun_step_s = S_PER_DAY // len(surplus_w)
     step_s = math.gcd(building.step_s, sun_step_s)
     repeats_s = math.lcm(building.step_s * len(building.building_w), S_PER_DAY)
-    loads_w = []
-    for at_s in range(0, min(repeats_s, 366 * S_PER_DAY), step_s):
-        load_w, solar_w = building.load_w(at_s), surplus_w[at_s % S_PER_DAY // sun_step_s]
-        # A building that exports power shows the same sun, which must not count twice.
-        loads_w.append(min(load_w, max(0, load_w) - solar_w))
+    times_s = range(0, min(repeats_s, 366 * S_PER_DAY), step_s)
+    loads_w = list(map(SiteProfile(building, surplus_w).net_w, times_s))
 
     peak_w = max(0, -min(loads_w))
     if not peak_w and not any(surplus_w):
