@@ -284,7 +284,7 @@ async def test_the_next_driver_charges_and_pays_only_for_that(site, habits, keep
     await wait(2 * MINUTE)
 
     assert seen.powers[-1] == [11_000]
-    assert any("starts_once = true" in it for it in seen.alerts) == (habits == "locks_after_stop")
+    assert any("once for each cable" in it for it in seen.alerts) == (habits == "locks_after_stop")
     assert alerts_of(site) == {}
     second.unplug()
     await wait(3 * MINUTE)

@@ -78,7 +78,8 @@ class OcppOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     starts_once: bool = False
     """Whether the station starts no second transaction until the cable is unplugged. The end of a
     sale then only pauses the transaction, so that another payer can take over. If that is not
-    possible, the next sale takes the connector out of service and back."""
+    possible, the next sale takes the connector out of service and back. Without this option, the
+    site learns it from the first start that fails."""
     contact_after_s: Annotated[float, msgspec.Meta(ge=0, le=3_600)] = 5.0
     """How long to wait after a station has connected before reading its configuration, unless a
     session needs it earlier. [s]"""

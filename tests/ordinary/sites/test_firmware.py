@@ -111,3 +111,47 @@ def test_the_page_of_a_full_car_never_says_that_it_charges():
         play(site("ocpp16", Stay(1, 0, needs_wh=100, plugs_first=True), for_s=440))
     assert pages
     assert [each for each in pages if " Charging " in each] == []
+
+
+# Stations that start only once for each cable.
+
+
+async def pay_again(stage, stay, first=Stage._stay):
+    """Let a driver who has tapped Stop pay again, and read the page."""
+    stage.site.beside(first(stage, stay))
+    await until(stay.stops_s + 40)
+    await stage._pay(stay)
+    await until(stay.stops_s + 150)
+    stage.record.visits[stay].page = await stage._people[stay].phone.open()
+    if stay.leaves_s:
+        await until(stay.leaves_s - 20)
+        await stage._people[stay].press("Stop")
+
+
+@pytest.mark.parametrize(
+    ("driver", "restarts_s"),
+    slow_after(2, [("ocpp16", 350), ("ocpp201", 70), ("ocpp16", 70), ("ocpp201", 350)]),
+)
+def test_only_the_first_driver_who_pays_again_must_plug_in_again(driver, restarts_s):
+    first = Stay(1, 0, leaves_s=330, plugs_first=True, stops_s=60)
+    second = Stay(1, 400, plugs_first=True, stops_s=460)
+    restart = Trouble("site restart", 1, restarts_s, 10, variant=True)
+    plan = site(driver, first, second, troubles=[restart], for_s=220, habits=EVEREST)
+    with patch.object(Stage, "_stay", pay_again):
+        record = play(plan)
+
+    assert "plug it in again" in record.visits[first].page
+    alert = record.shown[220][1].alert
+    assert "once for each cable" in alert
+    assert "id_tag" not in alert
+    assert [record.traces[1].power_w(at_s) for at_s in (490, 530)] == [0, FULL_W]
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["ocpp201", "ocpp16"]))
+def test_a_station_that_has_refused_a_second_start_by_chance_still_sells(driver):
+    first = Stay(1, 0, leaves_s=330, plugs_first=True, stops_s=60)
+    second = Stay(1, 400, plugs_first=True, stops_s=460)
+    plan = site(driver, first, second, troubles=[Trouble("starts refused", 1, 70, 200)], for_s=220)
+    with patch.object(Stage, "_stay", pay_again):
+        record = play(plan)
+    assert [record.traces[1].power_w(at_s) for at_s in (490, 530)] == [0, FULL_W]

@@ -1,5 +1,8 @@
 """Lets a station that starts only once for each cable start again, without anybody unplugging.
 
+The option `starts_once` names such a station. Otherwise it is learned when a start fails at a used
+cable. That may have had another cause, so such a station always gets an ordinary request first.
+
 The first payer may be a stranger who stops at once. Usually the transaction is then only paused:
 see `OcppCharger.keep_for_next_sale`. But it must end if the station cannot pause, or if its meter
 signs each transaction. The next sale then *reopens* the connector: it takes it out of service and

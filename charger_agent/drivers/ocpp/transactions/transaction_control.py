@@ -163,6 +163,7 @@ class TransactionControl:
 
         self._cable_wait_s = START_S
         self._has_plug_in_timed_out = False
+        self._has_reopened = False  # whether the connector was reopened for the awaited start
         self._ignores_meter_requests = False  # whether the station sends no value on request
 
         self._bounds: SessionBounds | None = None
@@ -192,8 +193,8 @@ class TransactionControl:
             self._station, self._station.limits, connector, send_again=self.limit
         )
 
-        self._starting = asyncio.create_task(self._request_start_when_ready())
-        self._starting.add_done_callback(self._report_start_request)
+        self._has_reopened = False
+        self._begin_starting(reopens=connector.starts_once and connector.state.is_start_used)
         await connector.wait_until(
             lambda: connector.transaction is not None or self._has_start_failed,
             within_s=START_S,
@@ -204,45 +205,55 @@ class TransactionControl:
         self._has_plug_in_timed_out = self._has_plug_in_timed_out and not has_started
         return has_started
 
+    def _begin_starting(self, *, reopens: bool) -> None:
+        self._starting = asyncio.create_task(self._request_start_when_ready(reopens=reopens))
+        self._starting.add_done_callback(self._report_start_request)
+
     def _report_start_request(self, request: asyncio.Task[None]) -> None:
         if not request.cancelled():
             request.exception()  # Its session may end without asking, and asyncio would log that.
         self._connector.notify_waiters()
 
-    async def _request_start_when_ready(self) -> None:
+    async def _request_start_when_ready(self, *, reopens: bool) -> None:
         """Request the start, and again if an earlier sale may be the cause of a refusal.
 
         Its payer may be a stranger who has stopped at once. The station may still be busy with that
         sale's start or stop, or may have used the cable's only start for it.
         """
         connector = self._connector
-        reopens, may_reopen = connector.state.is_start_used, connector.starts_once
         had_cable = False
         while connector.is_awaited:
             had_cable |= connector.has_cable
             try:
                 return await self._prepare_and_request_start(reopens=reopens)
             except DriverRefusedError as error:
-                reopens = may_reopen and connector.has_cable
-                if reopens:
-                    may_reopen = False
-                elif self._may_be_busy:
+                if reopens := self._may_reopen:
+                    continue
+                if self._may_be_busy:
                     await self._wait_for_retry(had_cable=had_cable or connector.has_cable)
-                elif isinstance(error, StartRefusedError) and (advice := self._start_advice):
+                elif isinstance(error, StartRefusedError):
+                    advice = await self._explain_failed_start(is_refused=True)
                     raise StartRefusedError(f"{error}; {advice}") from error
                 else:
                     raise
         return None
 
     @property
-    def _start_advice(self) -> str:
-        """The option that may help a station which refuses to start for a connected car."""
+    def _may_reopen(self) -> bool:
+        """Whether reopening the connector may still help the awaited start."""
         connector = self._connector
-        if connector.state.is_start_used and not connector.starts_once:
-            return "if it starts only once for each cable, set starts_once = true"
-        if not connector.state.is_start_used and not connector.id_tag:
-            return "if it accepts only its own tags, set id_tag to one of them"
-        return ""
+        is_untried = connector.has_cable and not self._has_reopened
+        return is_untried and self._station.starts_once(connector)
+
+    async def _explain_failed_start(self, *, is_refused: bool) -> str:
+        """Learn from a start that has failed for a connected car, and return the remedy."""
+        connector, remedies = self._connector, []
+        if self._station.may_be_used(connector):
+            await self._station.learned_quirks.learn(starts_once=True)
+            remedies.append("it may start only once for each cable, so plug the car in again")
+        if not (connector.state.is_start_used or connector.id_tag) and (is_refused or not remedies):
+            remedies.append("if it accepts only its own tags, set id_tag to one of them")
+        return "; ".join(remedies) or "look at its log"
 
     async def _prepare_and_request_start(self, *, reopens: bool) -> None:
         """Wait until the station's fallback power is set, then ask it to start the transaction.
@@ -253,7 +264,8 @@ class TransactionControl:
         connector, limit = self._connector, self._connector.session.limit
         requested_s = self._clock.story_s()
         await self._station.provisioning.wait_until_done()
-        if reopens and connector.starts_once and connector.has_cable:
+        if reopens and connector.has_cable:
+            self._has_reopened = True
             await self._station.second_starts.reopen(connector)
             if not connector.is_awaited:  # The session has ended, or the station has started it.
                 return
@@ -262,7 +274,8 @@ class TransactionControl:
         if limit is not None and connector.session.limit is limit:
             waited_s = self._clock.story_s() - requested_s
             connector.session.limit = replace(limit, until_s=limit.until_s + waited_s)
-        self._cable_wait_s = START_S if self._has_plug_in_timed_out else self._station.plug_in_s
+        is_in_doubt = self._has_plug_in_timed_out or self._has_reopened
+        self._cable_wait_s = START_S if is_in_doubt else self._station.plug_in_s
         connector.session.start_requested_at_us = self._clock.now_us()
         await self._request_start()
 
@@ -298,12 +311,15 @@ class TransactionControl:
 
         connector, now_us = self._connector, self._clock.now_us()
         wait_s = self._cable_wait_s
-        if now_us - connector.session.start_requested_at_us > (wait_s + START_SLACK_S) * US_PER_S:
+        waited_s = (now_us - connector.session.start_requested_at_us) / US_PER_S
+        if waited_s > START_S and self._may_reopen and self._station.may_be_used(connector):
+            self._begin_starting(reopens=True)  # In OCPP 2, EVerest accepts a start and ignores it.
+        elif waited_s > wait_s + START_SLACK_S:
             self._has_plug_in_timed_out = True
-            had_cable = 0 < connector.state.plugged_at_us < connector.session.start_requested_at_us
+            had_cable = connector.state.plugged_at_us < connector.session.start_requested_at_us
             if had_cable and connector.has_cable:
                 connector.move(TransactionStep.WITHDRAW)
-                advice = self._start_advice or "look at its log"
+                advice = await self._explain_failed_start(is_refused=False)
                 raise StartRefusedError(f"{self._name} does not start: {advice}")
             connector.give_up_start(StopReason.CABLE)
             self._log.warning(
