@@ -64,7 +64,8 @@ CASES = {
 async def test_the_meters_interval_direction_and_lag_are_measured(site, name, monkeypatch):
     habits, verdicts, words = CASES[name]
     url = f"ws://127.0.0.1:{free_port()}/ocpp"
-    setup = fake_setup(url, clock=site.clock, power_w=22_080, options={"unit": "A"})
+    options = {"unit": "A", "habits": "everest"}  # All test charges must share one transaction.
+    setup = fake_setup(url, clock=site.clock, power_w=22_080, options=options)
     monkeypatch.setattr(HouseMeter, "station", station := KINDS["ocpp1.6"](setup))
     if not name.startswith("no car"):
         station.plug_in(1, 22_080)

@@ -59,6 +59,36 @@ async def test_a_power_cut_is_measured_within_the_sites_limit(site, site_kw, hab
     fuse.check()
 
 
+@pytest.mark.parametrize("stack", ["everest", ""])
+@visit(usual=0, drivers=["ocpp16", "ocpp201"])
+async def test_the_doctor_says_whether_its_test_car_must_be_plugged_in_again(site, stack):
+    url = f"ws://127.0.0.1:{free_port()}/ocpp"
+    setup = fake_setup(url, clock=site.clock, power_w=22_080, options={"habits": stack})
+    station = KINDS[PROTOCOLS[site.driver_name]](setup)
+    station.plug_in(1, 22_080)
+    site.beside(station.run())
+
+    async def follow(request):
+        if "plug it in again" in request:
+            station.unplug(1)
+            await wait(5)
+            station.plug_in(1, 22_080)
+        elif "breaker" in request:
+            station.power_off()
+            await wait(10)
+            station.power_on()
+
+    own = {"station": "CP1", "listen": url}
+    settings = charger(outlets=(OutletSettings(name="1", driver=site.driver_name, options=own),))
+    (found,) = await check_up(
+        settings, site.clock, tell=lambda text: site.beside(follow(text)), power_cut=bool(stack)
+    )
+
+    others = [(it.name, it.text) for it in found.checks if it.verdict is not CheckVerdict.OK]
+    advice = "it starts only once for each cable: plug the test car in again before it buys"
+    assert others == ([("second_start", advice)] if stack else [])
+
+
 async def checked(site, *habits, journal=None, prepare):
     """Return the checks of an outlet by name, and the doctor's reports of its progress."""
     url, told = f"ws://127.0.0.1:{free_port()}/ocpp", []
