@@ -168,7 +168,7 @@ def _seller_warnings(scenario: Scenario) -> Iterator[str]:
 
 def _sun_warnings(site: ChargerSettings) -> Iterator[str]:
     building = SiteProfile.of(site.meter, None).building if site.control == SURPLUS else None
-    if building and min(building.building_w) >= 0:
+    if building and min(building.building_w) >= building.raised_by_w:
         yield "there is no surplus to wait for: write the roof's export as a negative building_w"
     if site.sun is None:
         if site.pricing.waits_percent != 100:
