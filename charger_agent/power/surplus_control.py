@@ -52,14 +52,26 @@ class SurplusControl(OwnControl):
     async def _shown_car(self, car: PlannedCar) -> ChargingCar:
         """Return a car with the power of its phases, and without its time if it may not wait."""
         shown, outlet = await super()._shown_car(car), car.visit.outlet
-        may_wait = car.waits_for_price and self._power.can_let_wait(car.outlet)
-        may_wait = may_wait and not (car.is_proving or car.missing_minimum_wh)
         rated_w = outlet.power_w_max**2 // outlet.limit_for_w(outlet.power_w_max)
         return replace(
             shown,
-            leaves_in_s=shown.leaves_in_s if may_wait else math.inf,
+            leaves_in_s=shown.leaves_in_s if self._may_wait(car) else math.inf,
             power_w_max=min(shown.power_w_max, rated_w),
         )
+
+    def _may_wait(self, car: PlannedCar) -> bool:
+        is_ready = car.waits_for_price and not (car.is_proving or car.missing_minimum_wh)
+        return is_ready and self._power.can_let_wait(car.outlet)
+
+    def _apply(self, answer_w: Mapping[PlannedCar, int]) -> None:
+        """Also ask the guard to pause the cars that may not wait, so that it tells staff why."""
+        exempt = [car for car in self._charging_cars() if not self._may_wait(car)]
+        super()._apply({**answer_w, **dict.fromkeys(exempt, 0)})
+
+    def _overrule(self, car: PlannedCar, cap_w: int, spare_s: float) -> str:
+        if not self._power.can_let_wait(car.outlet):
+            return f"{self.OVERRULED}: its station accepts no limits"
+        return super()._overrule(car, cap_w, spare_s)
 
     def _cap_note(self, car: PlannedCar) -> str:
         return FOLLOWING if self._power.site.caps_w[car.outlet] else WAITING
