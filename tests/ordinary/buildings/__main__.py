@@ -1,4 +1,4 @@
-"""Plays generated buildings with imperfect meters, and prints those that miss a condition."""
+"""Plays generated buildings with imperfect meters, and prints those with a miss or a mistake."""
 
 import argparse
 import sys
@@ -37,7 +37,7 @@ def show_totals(verdicts):
     misses = Counter(name for each in verdicts for name in each.misses)
     say("buildings that miss each condition:", dict(sorted(misses.items())))
     say(
-        f"longest overload {max(each.overload_s for each in verdicts)} s;"
+        f"longest overload {max((each.overload_s for each in verdicts), default=0)} s;"
         f" {total('pauses') / car_h:.1f} pauses for each car and hour"
         f" ({total('needed_pauses') / car_h:.1f} needed);"
         f" {total('got_as') / max(total('best_as'), 1):.0%} of the all-knowing controller's charge"
@@ -59,14 +59,17 @@ def main():
         verdicts.append(verdict := Verdict(plan, record))
         if options.verbose:
             show_currents(plan, record)
-        if verdict.misses or options.verbose:
-            meter = f"{plan.fault or 'healthy'} meter of {plan.every_s} + {plan.lag_s} s"
+        if verdict.misses or plan.setup.mistake or options.verbose:
+            fault = plan.fault or plan.setup.mistake or "healthy"
+            meter = f"meter of {plan.every_s} + {plan.lag_s} s ({fault})"
             say(f"building {seed} misses {verdict.misses}: {meter}, {plan.loads}; {verdict}")
 
-    show_totals(verdicts)
-    held = sum(not each.misses for each in verdicts)
-    say(f"{held} of {len(seeds)} buildings hold; to see one: {COMMAND} SEED 1 --verbose")
-    return int(held < len(seeds))
+    show_totals([each for each in verdicts if not each.accepted])
+    wrong = sum(bool(each.misses) for each in verdicts)
+    accepted = sum(bool(each.accepted) for each in verdicts)
+    counts = f"{len(seeds) - accepted - wrong} right, {accepted} accepted, {wrong} wrong"
+    say(f"of {len(seeds)} buildings: {counts}; to see one: {COMMAND} SEED 1 --verbose")
+    return int(wrong > 0)
 
 
 if __name__ == "__main__":

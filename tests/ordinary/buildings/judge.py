@@ -2,13 +2,17 @@
 
 There are four conditions: no long overload, few pauses, enough energy, and the right alert. With a
 meter that shows only a sum, the building counts as even, because no controller can know more.
+
+Behind a meter that is set up wrongly, the threat model accepts wrong currents, if the alert names
+the mistake.
 """
 
 import math
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from tests.ordinary.buildings.plan import LEAVES_S, RUN_S
+from tests.ordinary.buildings.meter_setup import ALERTS, evident_at_s
+from tests.ordinary.buildings.plan import LEAVES_S, RUN_S, VOLTS
 
 HOLDS = 1.13
 """A breaker holds this multiple of its rating for an hour (IEC 60898-1)."""
@@ -67,6 +71,9 @@ class Verdict:
             "alert": self._is_alert_right(),
         }
         self.misses = [name for name, holds in conditions.items() if not holds]
+        self.accepted = []
+        if plan.setup.mistake and self._named_s() < math.inf and conditions["alert"]:
+            self.accepted, self.misses = self.misses, []
 
     def __str__(self):
         return (
@@ -134,8 +141,16 @@ class Verdict:
             best_as += best_a if calm[at_s] >= LEAST_A else 0
         return got_as, excused_as, best_as
 
+    def _named_s(self):
+        """Return when an alert has first named the mistake in the meter's set-up."""
+        words = ALERTS[self._plan.setup.mistake]
+        return min((at_s for at_s, text in self._record.alerts if words in text), default=math.inf)
+
     def _is_alert_right(self):
         plan, record, ends_s = self._plan, self._record, self._ends_s
+        if plan.setup.mistake:
+            due_s = evident_at_s(plan.setup.mistake, [sum(row) * VOLTS for row in record.wires])
+            return due_s is None or self._named_s() <= due_s + plan.every_s + REACTS_S
         if not plan.fault:
             return not record.alerts
         if plan.fault == "one clamp":  # It must only be harmless.

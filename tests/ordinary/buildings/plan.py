@@ -7,6 +7,8 @@ import math
 import random
 from dataclasses import dataclass, field
 
+from tests.ordinary.buildings.meter_setup import MeterSetup, generated_setup
+
 VOLTS = 230
 RUN_S = 2_700
 LEAVES_S = 2_400
@@ -20,6 +22,8 @@ LAGS_S = (0, 0, 0, 1, 2, 5, 10, 30, 60)
 FAULTS = ("dead", "frozen", "reversed")
 HABITS = ("",) * 8 + (*FAULTS, "changes", "coarse", "battery")
 """Each entry is equally likely. At night, a meter is coarse, exact, or reports only changes."""
+MISTAKE_SHARE = 0.13
+"""The share of the meters without a fault that are set up wrongly: a tenth of all."""
 
 
 @dataclass
@@ -64,6 +68,7 @@ class Plan:
     battery_until_s: int = RUN_S
     fault: str = ""
     fault_s: int = 0
+    setup: MeterSetup = field(default_factory=MeterSetup)
     loads: list = field(default_factory=list)
     cars: list = field(default_factory=list)
     building: list = field(default_factory=list, repr=False)
@@ -91,6 +96,9 @@ def generated_plan(seed):
         plan.only_import = not habit and chance.random() < 0.3
     if habit == "reversed" and plan.by_phase and chance.random() < 0.4:
         plan.fault = "one clamp"
+
+    chance, share = random.Random(f"building/{seed}/meter"), 0 if plan.fault else MISTAKE_SHARE
+    plan.setup = generated_setup(chance, phases=phases, mistake_share=share)
     return plan
 
 

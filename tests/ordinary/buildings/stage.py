@@ -5,7 +5,6 @@ The sales and the devices are those of the unit tests' bench.
 
 import asyncio
 import contextlib
-import json
 import random
 from unittest.mock import patch
 
@@ -86,8 +85,7 @@ class Bench(PowerBench):
         self.clock, self.visits = ManualClock(), []
         self.drivers = {name: device(phases=plan.phases, budget=budget) for name in names}
 
-        paths = {"phase_paths": ["l1", "l2", "l3"]} if plan.by_phase else {"path": "sum"}
-        options = {"broker": mqtt_site.URL, "topic": "meter", **paths}
+        options = {"broker": mqtt_site.URL, **plan.setup.options(by_phase=plan.by_phase)}
         # An installer knows that a meter sends only changes, and sets this one key.
         keys = {"valid_for_s": HEARTBEAT_S + 100} if plan.only_changes else {}
         rated_w = plan.outlet_a * ampere_w
@@ -183,8 +181,8 @@ class GridMeter:
             if max(changes_w) < CHANGE_W:
                 return
         self._sent, self._sent_s = self._watts, at_s
-        report = dict(zip(("sum", "l1", "l2", "l3"), self._watts, strict=False))
-        self._broker.take("meter", json.dumps(report).encode())
+        for topic, payload in plan.setup.messages(self._watts[0], self._watts[1:]):
+            self._broker.take(topic, payload)
 
     def _measured_w(self, currents_a):
         """Return the sum, and the power of each phase."""

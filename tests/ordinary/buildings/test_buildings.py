@@ -6,7 +6,13 @@ import pytest
 
 from tangleway.runtime import MemoryJournal
 from tests.ordinary.buildings.judge import Verdict
-from tests.ordinary.buildings.plan import generated_plan
+from tests.ordinary.buildings.meter_setup import (
+    KILOWATTS,
+    MISSING_PHASES,
+    SEVERAL_TOPICS,
+    MeterSetup,
+)
+from tests.ordinary.buildings.plan import RUN_S, Car, Plan, generated_plan
 from tests.ordinary.buildings.stage import play
 from tests.support.shares import slow_after
 
@@ -27,6 +33,35 @@ def test_a_single_phase_car_under_a_large_roof_loses_nothing_once_the_direction_
     verdict = Verdict(plan, play(plan, journal))
     assert verdict.misses == []
     assert verdict.got_as > 0.97 * verdict.best_as
+
+
+def house(setup, *, phases=3):
+    """Return a house with one car. With three phases, a heater starts after 15 minutes."""
+    fuse_a, outlet_a, heater_a = (25, 16, 12) if phases == 3 else (60, 32, 0)
+    car = Car(200, phases, 0, outlet_a, delay_s=3, ramp_a=2, follows_s=2, reads_s=10)
+    building = [[5 + heater_a * (at_s >= 900)] * phases for at_s in range(RUN_S)]
+    meter = {"every_s": 5, "noise_w": 15, "by_phase": phases == 3, "setup": setup}
+    return Plan("house", fuse_a, phases, outlet_a, True, cars=[car], building=building, **meter)
+
+
+HOUSES = {
+    "three channels at one phase": house(MeterSetup(channels=3), phases=1),
+    "kilowatts": house(MeterSetup(mistake=KILOWATTS)),
+    "one of three phases": house(MeterSetup(mistake=MISSING_PHASES, listed=1)),
+    "a topic for each phase": house(MeterSetup(mistake=SEVERAL_TOPICS)),
+    "keys with dots": house(MeterSetup(has_dots=True)),
+}
+
+
+@pytest.mark.parametrize("name", slow_after(2, HOUSES))
+def test_a_meter_works_as_its_owner_has_set_it_up_or_an_alert_names_the_mistake(name):
+    plan = HOUSES[name]
+    verdict = Verdict(plan, record := play(plan))
+    assert verdict.misses == [], verdict
+    if plan.setup.mistake:  # The judge accepts the overload only with the right alert, in time.
+        late = [(at_s + 120, text) for at_s, text in record.alerts]
+        for alerts in ([], [(0, "building meter: it sends nothing")], late):
+            assert Verdict(plan, replace(record, alerts=alerts)).misses == ["overload", "alert"]
 
 
 def test_the_judge_notices_each_planted_error():

@@ -5,9 +5,18 @@ with a record in which each outlet's power stands for its current under that lim
 """
 
 import copy
+import re
 from dataclasses import replace
 
-from tests.ordinary.sites.judge import _alerts, _overloads, _starved_cars
+from tests.ordinary.buildings.meter_setup import ALERTS, evident_at_s
+from tests.ordinary.sites.judge import (
+    Accepted,
+    Failure,
+    _alerts,
+    _overloads,
+    _starved_cars,
+    failures,
+)
 from tests.ordinary.sites.plan import AMPERE_W
 from tests.ordinary.sites.record import Trace
 from tests.ordinary.sites.supply_plan import SuppliedPlan
@@ -25,11 +34,25 @@ def judged(plan, record, judge):
         return found
 
     blind = [each for check in OF_CURRENTS for each in check(plan, record)]
-    return [
-        *(each for each in found if each not in blind),
-        *_overloads_of_limits(plan, record),
-        *_shares_and_alerts(plan, record),
-    ]
+    currents = [*_overloads_of_limits(plan, record), *_shares_and_alerts(plan, record)]
+    if plan.supply.building and plan.supply.building.setup.mistake:
+        currents = _behind_wrong_meter(plan, record, currents)
+    found = [*(each for each in found if each not in blind), *currents]
+    return [each for each in found if judge is not failures or not isinstance(each, Accepted)]
+
+
+def _behind_wrong_meter(plan, record, found):
+    """Require the alert about a meter's set-up. With it, an overload of a phase is accepted."""
+    mistake, judged_s = plan.supply.building.setup.mistake, plan.story_s + plan.heals_s
+    others = [each for each in found if ALERTS[mistake] not in each.detail]
+    if len(others) < len(found):
+        return [Accepted(*each) if re.match(r"L\d:", each.detail) else each for each in others]
+
+    traces = record.traces.values()
+    cars_w = [sum(each.power_w(at_s) for each in traces) for at_s in range(judged_s)]
+    if evident_at_s(mistake, cars_w) is None:
+        return found
+    return [*found, Failure("alert", 0, f"no alert names the meter's mistake: {mistake}")]
 
 
 def _overloads_of_limits(plan, record):

@@ -8,6 +8,7 @@ import math
 import random
 from dataclasses import dataclass, field, fields
 
+from tests.ordinary.buildings.meter_setup import MeterSetup, generated_setup
 from tests.ordinary.sites.plan import Brief, Plan
 
 VOLTS = 230
@@ -23,6 +24,9 @@ HABITS = {
     "passing silence": 0.25,
 }
 """How often each occurs. Only sites with OCPP stations get other kinds of outlet."""
+
+MISTAKE_SHARE = 0.1
+"""The share of the buildings whose meter is set up wrongly."""
 
 THREE_PHASES, ONE_PHASE, ONE_PHASE_CARS, DC = "three phases", "one phase", "one-phase cars", "dc"
 KINDS = (THREE_PHASES, THREE_PHASES, ONE_PHASE, ONE_PHASE_CARS, DC)
@@ -54,6 +58,7 @@ class Building(Brief):
     frozen_s: float = math.inf
     """From this time on, the meter's gateway repeats its last value."""
     silence: Period | None = None
+    setup: MeterSetup = field(default_factory=MeterSetup)
 
     def current_a(self, at_s, wire):
         passing = (each for each in self.loads if each.covers(at_s) and wire in each.wires)
@@ -120,6 +125,9 @@ def with_limits(plan, seed):
         supply.fuse_a += chance.choice((0, 10))
     if has["building"]:
         supply.building = _building(plan, supply, chance, has)
+        supply.building.setup = generated_setup(
+            random.Random(f"{seed}/setup"), phases=supply.phases, mistake_share=MISTAKE_SHARE
+        )
         supply.fuse_a += math.ceil(supply.building.base_a)
     if has["circuit"]:
         supply.circuit = tuple(plan.devices)[: chance.randint(2, len(plan.devices))]

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import copy
-import json
 import random
 from functools import partial
 from unittest.mock import patch
@@ -141,11 +140,9 @@ class SuppliedStage(stage.Stage):
                 changed(each, circuit="row" * (int(each.name) in supply.circuit))
                 for each in self._settings.outlets
             )
-        if supply.building:
-            by_phase = supply.building.by_phase
-            paths = {"phase_paths": ["l1", "l2", "l3"]} if by_phase else {"path": "sum"}
-            options = {"broker": mqtt_site.URL, "topic": "meter", **paths}
-            settings["meter"] = MeterSettings(options=options)
+        if building := supply.building:
+            options = building.setup.options(by_phase=building.by_phase)
+            settings["meter"] = MeterSettings(options={"broker": mqtt_site.URL, **options})
         if supply.operator:
             settings["operator"] = self._operator_settings(supply.operator, ampere_w)
         return settings
@@ -175,8 +172,8 @@ class SuppliedStage(stage.Stage):
                 shown_a = grid_a(self._supply, self.record.traces, story_s() - building.lag_s)
                 watts = [building.sign * round(it * VOLTS + noise.uniform(-9, 9)) for it in shown_a]
             if not (building.silence and building.silence.covers(story_s())):
-                report = dict(zip(("l1", "l2", "l3"), watts, strict=False), sum=sum(watts))
-                self._broker.take("meter", json.dumps(report).encode())
+                for topic, payload in building.setup.messages(sum(watts), watts):
+                    self._broker.take(topic, payload)
             await wait(building.every_s + noise.uniform(-0.2, 0.2))
 
 

@@ -5,10 +5,11 @@ from unittest.mock import patch
 
 import pytest
 
-from tests.ordinary.sites.judge import failures
+from tests.ordinary.buildings.meter_setup import ALERTS, KILOWATTS, MeterSetup
+from tests.ordinary.sites.judge import Failure, failures, outcome
 from tests.ordinary.sites.plan import AMPERE_W, Device, Plan, Stay, generated_plan
 from tests.ordinary.sites.record import Record, Trace
-from tests.ordinary.sites.supply_judge import _overloads_of_limits, judged
+from tests.ordinary.sites.supply_judge import _behind_wrong_meter, _overloads_of_limits, judged
 from tests.ordinary.sites.supply_plan import (
     ONE_PHASE,
     ONE_PHASE_CARS,
@@ -27,7 +28,7 @@ pytestmark = pytest.mark.heavy
 FUSE_A = 25
 
 
-@pytest.mark.seeds(*slow_after(1, [0, 4, 5]))
+@pytest.mark.seeds(*slow_after(1, [0, 4, 5, 9, 18, 40]))
 def test_a_generated_site_with_all_kinds_of_limits_recovers(seed):
     plan = with_limits(generated_plan(seed), seed)
     assert judged(plan, play(plan), failures) == []
@@ -40,6 +41,16 @@ def test_the_judge_adds_currents_phase_by_phase(second, overloaded):
     plan = supplied(Plan("ocpp16", 16, 20, {1: Device(), 2: Device()}), supply)
     record = Record(traces={outlet: Trace((0, 16 * AMPERE_W / 3)) for outlet in (1, 2)})
     assert [each.detail[:2] for each in _overloads_of_limits(plan, record)] == overloaded
+
+
+def test_the_judge_accepts_an_overload_behind_a_wrong_meter_only_with_its_alert():
+    supply = Supply(FUSE_A, building=Building(5, setup=MeterSetup(mistake=KILOWATTS)))
+    plan = supplied(Plan("ocpp16", 16, 20, {1: Device()}), supply)
+    record = Record(traces={1: Trace((0, 16 * AMPERE_W))})
+    alert, overload = Failure("alert", 0, ALERTS[KILOWATTS]), Failure("overload", 0, "L1: 33 A")
+    cases = ([alert], [alert, overload], [], [alert, overload._replace(detail="the operator: 9 A")])
+    outcomes = [outcome(_behind_wrong_meter(plan, record, found)) for found in cases]
+    assert outcomes == ["right", "accepted", "wrong", "wrong"]
 
 
 class Seen:
