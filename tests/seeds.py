@@ -61,14 +61,15 @@ class ChosenSeeds:
         report = yield
         if report.when == "call":  # A judge may record that the threat model accepts its case.
             outcome = dict(item.user_properties).get("outcome", "right")
-            self._outcomes["wrong" if report.failed else outcome] += 1
+            self._outcomes["wrong" if report.failed and outcome != "empty" else outcome] += 1
         if report.failed:
             words = (".venv/bin/pytest", "-m", "", item.nodeid, "--seeds", str(seed_of(item)))
             self._commands[item.nodeid] = shlex.join(words)
         return report
 
     def pytest_terminal_summary(self, terminalreporter):
-        counts = (f"{self._outcomes[each]} {each}" for each in ("right", "accepted", "wrong"))
+        names = ("right", "accepted", *["empty"] * bool(self._outcomes["empty"]), "wrong")
+        counts = (f"{self._outcomes[each]} {each}" for each in names)
         terminalreporter.line(f"seeds: {', '.join(counts)}")
         for command in self._commands.values():
             terminalreporter.line(f"repeat: {command}")

@@ -12,8 +12,9 @@ from tests.ordinary.nights.judge import (
     Failure,
     at_once,
     failures,
-    findings,
+    findings_by_car,
     is_counted_apart,
+    outcome_of,
     overloads,
     worth,
 )
@@ -31,8 +32,11 @@ def totals_of(night, outcomes):
     for each in overloads(night, outcomes):
         totals["brief overloads"] += each.is_accepted
         totals["brief overloads s"] += each.seconds * each.is_accepted
-    for stay, outcome in outcomes.items():
+    for stay, found in findings_by_car(night, outcomes).items():
+        outcome = outcomes[stay]
         totals["apart" if is_counted_apart(night, stay, outcome) else "stays"] += 1
+        totals[outcome_of(found)] += bool(found) or not is_counted_apart(night, stay, outcome)
+        totals["cold"] += any(each.cause == "no preheating" for each in found)
         totals["preheating"] += outcome.has_preheated
         is_overnight = stay.comes < 24 < stay.ready <= stay.leaves
         if stay.payer == "member" and is_overnight and not stay.timer:
@@ -59,12 +63,13 @@ def _steps(outcome):
 
 def show_rates(totals, found):
     counts = Counter(failure.cause for _, failure in found)
-    served, saved = totals["stays"] - counts["short battery"], totals["at once"] - totals["paid"]
+    served = totals["stays"] - counts["short battery"] - counts["no power"]
+    saved = totals["at once"] - totals["paid"]
     say(f"\nstays served: {served} of {totals['stays']} ({served / (totals['stays'] or 1):.1%})")
-    say(f"cases that the threat model accepts: {totals['accepted']}")
+    say("cars:", ", ".join(f"{totals[it]} {it}" for it in ("right", "accepted", "empty", "wrong")))
     say(f"visitors refused during an outage, counted apart: {totals['apart']}")
     say(f"{totals['members']} overnight members save {saved / (totals['at once'] or 1):.1%}")
-    say(f"preheated: {totals['preheating'] - counts['no preheating']} of {totals['preheating']}")
+    say(f"preheated: {totals['preheating'] - totals['cold']} of {totals['preheating']}")
     say(
         "overloads by a station's habit, ended within two minutes:",
         f"{totals['brief overloads']}, together {totals['brief overloads s']:.0f} s",
@@ -101,7 +106,6 @@ def main():
             outcomes, own = {}, [Failure("crash", 0, repr(error))]
         else:
             own = failures(night, outcomes)
-            totals["accepted"] += len(findings(night, outcomes)) - len(own)
         totals.update(totals_of(night, outcomes))
         found += [(seed, each) for each in own]
 

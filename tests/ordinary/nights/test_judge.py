@@ -6,7 +6,7 @@ import pytest
 
 from tests.ordinary.nights.bay import CableValue
 from tests.ordinary.nights.garage import Outcome
-from tests.ordinary.nights.judge import Accepted, failures, findings
+from tests.ordinary.nights.judge import Accepted, failures, findings, outcome_of
 from tests.ordinary.nights.plan import Night, Stay
 
 STAY = Stay(1, "member", 22, 25, 11, ready=24)
@@ -26,6 +26,7 @@ def outcome(kwh=11, amperes=16, then_offered_a=16, idle_h=1):
         (outcome(), []),
         (outcome(amperes=17), ["overload"]),
         (outcome(kwh=9.9), ["short battery"]),
+        (outcome(kwh=0.5, idle_h=0.25), ["no power"]),
         (outcome(idle_h=1.1), ["unfair fee"]),
         (outcome(kwh=10.5, then_offered_a=0), ["unfair fee"]),
         (replace(outcome(), paid=outcome().paid + 0.06), ["wrong bill"]),
@@ -65,6 +66,12 @@ def test_no_preheating_is_accepted_after_a_day_without_energy(leaves, is_accepte
     found = findings(replace(NIGHT, stays=[stay]), {stay: planted})
     (preheating,) = (each for each in found if each.cause == "no preheating")
     assert isinstance(preheating, Accepted) is is_accepted
+
+
+def test_a_car_whose_power_has_stayed_off_is_empty():
+    stay = replace(STAY, kwh=20, ready=25)
+    cut_off = outcome(then_offered_a=0, idle_h=0.25)
+    assert outcome_of(findings(Night([stay]), {stay: cut_off})) == "empty"
 
 
 @pytest.mark.parametrize(("kwh", "causes"), [(10, []), (8.9, ["short battery"])])

@@ -17,6 +17,7 @@ from jinja2 import Environment
 
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.judge import Accepted, Failure, findings, outcome
+from tests.ordinary.sites.page_judge import marked_sales
 from tests.ordinary.sites.plan import AMPERE_W, STATIONS, Device, Plan, generated_plan
 from tests.ordinary.sites.supply_judge import judged
 from tests.ordinary.sites.supply_plan import with_limits
@@ -75,25 +76,31 @@ def played_aloud(plan):
 
 
 def findings_in_child(plan, *, is_verbose):
-    """Play in a child process, so that seeds share no state, and a busy loop ends."""
+    """Return the findings, and the number of marked sales.
+
+    A child process plays, so that seeds share no state, and a busy loop ends.
+    """
     reader, writer = os.pipe()
     if child := os.fork():
         os.close(writer)
         with os.fdopen(reader) as pipe:
             text = pipe.read()
         os.waitpid(child, 0)
-        rows = json.loads(text or '[[false, "crash", 0, "a busy loop"]]')
-        return [(Accepted if is_accepted else Failure)(*each) for is_accepted, *each in rows]
+        rows, marked = json.loads(text or '[[[false, "crash", 0, "a busy loop"]], 0]')
+        return [(Accepted if accepted else Failure)(*each) for accepted, *each in rows], marked
 
     signal.setitimer(signal.ITIMER_VIRTUAL, PROCESSOR_MAX_S)
     try:
         with ExitStack() as stack:
             stack.enter_context(redirect_stdout(io.StringIO()))
             stack.enter_context(redirect_stderr(io.StringIO()))
-            found = judged(plan, played_aloud(plan) if is_verbose else play(plan), findings)
+            record = played_aloud(plan) if is_verbose else play(plan)
+            found, marked = judged(plan, record, findings), marked_sales(record)
     except BaseException:  # noqa: BLE001 (the child must never return)
         found = [Failure("crash", 0, traceback.format_exc()[-3_000 if is_verbose else -300 :])]
-    os.write(writer, json.dumps([[isinstance(it, Accepted), *it] for it in found]).encode())
+        marked = 0
+    rows = [[isinstance(each, Accepted), *each] for each in found]
+    os.write(writer, json.dumps([rows, marked]).encode())
     os._exit(0)
 
 
@@ -111,14 +118,15 @@ def main():
     seeds = [*range(options.first_seed, options.first_seed + options.count), *options.more_seeds]
     if len(seeds) > 2:
         warm_up()
-    outcomes, causes = Counter(), Counter()
+    outcomes, causes, marked = Counter(), Counter(), 0
     for seed in seeds:
         plan = generated_plan(seed, is_imperfect=not options.perfect, is_troubled=not options.calm)
         plan = with_limits(plan, seed) if options.limits else plan
         began_s = sum(os.times()[2:4])
         if options.verbose:
             say(plan)
-        found = findings_in_child(plan, is_verbose=options.verbose)
+        found, own_marked = findings_in_child(plan, is_verbose=options.verbose)
+        marked += own_marked
         outcomes[outcome(found)] += 1
         causes.update({each.cause for each in found})
 
@@ -128,9 +136,12 @@ def main():
             kind = "accepted: " * isinstance(each, Accepted)
             say(f"    {kind}{each.cause} at outlet {each.outlet}: {each.detail}")
     say("sites with each cause:", dict(sorted(causes.items())))
-    counts = ", ".join(f"{outcomes[each]} {each}" for each in ("right", "accepted", "wrong"))
+    unnamed = outcomes.pop("wrong and empty", 0)
+    outcomes["empty"] += unnamed
+    counts = ", ".join(f"{outcomes[it]} {it}" for it in ("right", "accepted", "empty", "wrong"))
+    say(f"marked sales: {marked}; empty sites that the threat model does not accept: {unnamed}")
     say(f"of {len(seeds)} sites: {counts}; to see one: {COMMAND} SEED 1 --verbose")
-    return int(outcomes["wrong"] > 0)
+    return int(outcomes["wrong"] + unnamed > 0)
 
 
 if __name__ == "__main__":

@@ -1,15 +1,17 @@
 """Judges a play by guarantees 5, 8 and 10 of the threat model, with none of the product's code.
 
-A play is right, accepted or wrong. A case that the threat model accepts is `Accepted` only if the
-remedy that is named there has worked. Everything else that a check finds is a `Failure`.
+A play is right, accepted, empty or wrong. A case that the threat model accepts is `Accepted` only
+if the remedy that is named there has worked. Everything else that a check finds is a `Failure`. If
+a paid car has stayed without power, the play is empty, whatever the cause.
 """
 
 from itertools import pairwise
 from typing import NamedTuple
 
 from tests.ordinary.sites.energy_judge import energy_faults, interruption_faults
+from tests.ordinary.sites.page_judge import may_end, page_faults
 from tests.ordinary.sites.plan import AMPERE_W, PRICE
-from tests.ordinary.sites.swaps import KNOWS_NO_CARS, OUTAGES, accepted_swap
+from tests.ordinary.sites.swaps import OUTAGES, accepted_swap
 
 OVERLOAD_S = 120
 """Guarantee 5. The age of a meter's values is added."""
@@ -24,6 +26,12 @@ USUAL_FORM = ("TxProfile", 7, "Absolute")
 
 OF_LIMITS = ("limits refused", "limits ignored")
 
+EMPTY = {"no power", "pays again", "needs its whole rating"}
+"""The causes that mean a paid car without power."""
+
+ESTIMATE_OFF = 2
+"""The factor by which an estimated power may be off."""
+
 
 class Failure(NamedTuple):
     cause: str
@@ -37,7 +45,7 @@ class Accepted(Failure):
 
 def findings(plan, record):
     checks = (_overloads, _starved_cars, _unsold_outlets, _bills, _energy)
-    checks += (_alerts, _shown_powers, _profiles)
+    checks += (_alerts, _shown_powers, _profiles, _pages)
     return [each for check in checks for each in check(plan, record)]
 
 
@@ -46,10 +54,10 @@ def failures(plan, record):
 
 
 def outcome(found):
-    """Return whether a play with these findings is right, accepted or wrong."""
-    if not found:
-        return "right"
-    return "accepted" if all(isinstance(each, Accepted) for each in found) else "wrong"
+    """Return the outcome of a play with these findings; it can be both wrong and empty."""
+    is_wrong = not all(isinstance(each, Accepted) for each in found)
+    words = ["wrong"] * is_wrong + ["empty"] * any(each.cause in EMPTY for each in found)
+    return " and ".join(words) or ("accepted" if found else "right")
 
 
 def _judged_s(plan):
@@ -118,28 +126,13 @@ def _starved_cars(plan, record):
         if visit.is_running and unlimited and takes_turns and gets_power:
             continue
         told = f"row: {rows[stay.outlet].text}; page: {visit.page}"
-        if not visit.is_running and _may_end(plan, record, stay) and gets_power:
+        if not visit.is_running and may_end(plan, stay) and gets_power:
             yield Accepted("pays again", stay.outlet, told)
         elif _has_overloaded(plan, record, stay.outlet) and rows[stay.outlet].alert:
             yield Accepted("needs its whole rating", stay.outlet, told)
         else:
-            yield Failure("no power", stay.outlet, f"{mean_a:.1f} of {fair_a:.1f} A; {told}")
-
-
-def _may_end(plan, record, stay):
-    """Return whether another car may have come unseen, so that the driver has to pay again."""
-    plugged_s, trace = record.visits[stay].plugged_s, record.traces[stay.outlet]
-
-    def is_long(trouble):
-        # No device recognises a car before its meter has counted some energy.
-        is_unserved = trace.between_wh(plugged_s, max(plugged_s, trouble.at_s)) <= STARTED_WH
-        is_unknown = trouble.kind in OUTAGES and (is_unserved or plan.driver in KNOWS_NO_CARS)
-        if is_unknown and not plan.is_ocpp:
-            return trouble.for_s > 12
-        return trouble.for_s > 900 and (is_unknown or trouble.kind in {"reboot", "fault"})
-
-    troubles = plan.troubles_at(stay.outlet, *OUTAGES, "fault")
-    return any(is_long(each) and each.ends_s > stay.comes_s for each in troubles)
+            cause = "low power" if mean_a >= 1 else "no power"
+            yield Failure(cause, stay.outlet, f"{mean_a:.1f} of {fair_a:.1f} A; {told}")
 
 
 def _has_overloaded(plan, record, outlet):
@@ -182,6 +175,11 @@ def _energy(plan, record):
         yield Failure(*each)
 
 
+def _pages(plan, record):
+    for each in page_faults(plan, record):
+        yield Failure(*each)
+
+
 # What staff see.
 
 
@@ -200,7 +198,7 @@ def _alerts(plan, record):
 def _shown_powers(plan, record):
     """An outlet's row has a power that has lately flowed, unless its device has told nothing.
 
-    An estimate may be off if the row marks it, and concludes nothing about the car from it.
+    A plausible estimate may be off if the row marks it, and concludes nothing from it.
     """
     for outlet, trace in record.traces.items():
         age_s = max(120, 2 * plan.sample_s * plan.is_ocpp + plan.devices[outlet].age_s)
@@ -216,13 +214,19 @@ def _shown_powers(plan, record):
             true_w = [*set().union(*measured), *true_w]
             if not 0.95 * min(true_w) - 300 <= shown_w <= 1.05 * max(true_w) + 300:
                 detail = f"{shown_w} W instead of {true_w[-1]} at {at_s} s; {rows[outlet].text}"
-                if rows[outlet].is_estimate:
+                recent_w = trace.powers_w(at_s - 2 * age_s, at_s)
+                if rows[outlet].is_estimate and _is_plausible(plan, shown_w, recent_w):
                     if not is_accepted:
                         yield Accepted("estimated power", outlet, detail)
                     is_accepted = True
                     continue
                 yield Failure("wrong power", outlet, detail)
                 break
+
+
+def _is_plausible(plan, shown_w, recent_w):
+    highest_w = min(ESTIMATE_OFF * max(recent_w), 1.1 * plan.outlet_a * AMPERE_W)
+    return min(recent_w) / ESTIMATE_OFF <= shown_w <= highest_w
 
 
 def _profiles(plan, record):

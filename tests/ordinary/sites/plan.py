@@ -10,8 +10,6 @@ PRICE = 0.40
 STORY_S = 600
 """Visitors come and go, and troubles begin and end, within this time, unless a trouble is long."""
 LONG_S = 7_200
-NEXT_CAR_S = 45
-"""The least time between two cars at an outlet. A quicker one would look like a replug."""
 
 STATIONS = ("ocpp16", "ocpp201")
 DRIVERS = (*STATIONS * 4, "own", "own", "alfen", "keba", "goe", "goe")
@@ -173,7 +171,7 @@ def _stays(outlet, chance):
         if chance.random() < 0.5 or comes_s + 150 >= STORY_S:
             return
         stay.leaves_s = chance.randint(comes_s + 150, STORY_S)
-        comes_s = stay.leaves_s + max(NEXT_CAR_S, chance.randint(15, 300))
+        comes_s = stay.leaves_s + chance.randint(15, 300)
 
 
 def _add_troubles(plan, luck):
@@ -201,8 +199,6 @@ def _change_cars(plan, trouble, luck):
     trouble.at_s = max(trouble.at_s, last.comes_s + 90)
     last.leaves_s = luck.randint(trouble.at_s + 5, trouble.ends_s - 45)
     comes_s = luck.randint(last.leaves_s + 15, trouble.ends_s - 25)
-    last.leaves_s = max(trouble.at_s + 5, min(last.leaves_s, comes_s - NEXT_CAR_S))
-    comes_s = max(comes_s, last.leaves_s + NEXT_CAR_S)
     plan.stays.append(Stay(trouble.outlet, comes_s, plugs_first=luck.random() < 0.5))
 
 

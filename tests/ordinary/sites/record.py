@@ -55,11 +55,17 @@ class Visit:
     plugged_s: float | None = None
     unplugged_s: float | None = None
     has_paid: bool = False
-    """Whether the page showed a running sale when the driver walked away."""
+    """Whether the page has shown a running sale, and its driver has not stopped it."""
+    had_transaction: bool = False
+    """Whether a station's transaction was running when the car left."""
     page: str = ""
     """The page at the judgement."""
     is_running: bool = False
     """Whether that page shows a running sale."""
+    last_page: str = ""
+    """The page in the end."""
+    staff_text: str = ""
+    """What `site show` says about the outlet's sales in the end."""
     held: float = 0
     """What has left the card at the judgement, if the car has left. [€]"""
     paid: float = 0

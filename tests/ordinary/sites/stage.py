@@ -68,6 +68,10 @@ async def until(at_s):
     await wait(max(0, at_s - story_s()))
 
 
+def _transaction(bay):
+    return bay.station.connectors[bay.options["connector"]].transaction
+
+
 class Stage:
     buyer = Garage.buyer
     stores_sales = False
@@ -126,11 +130,11 @@ class Stage:
             plug_in()
         try:
             await self._pay(stay)
+            visit.has_paid = phone.button("Stop") is not None
             await wait(10)
             plug_in()
             await wait(30)
             await phone.open()
-            visit.has_paid = phone.button("Stop") is not None
         except ClientError:
             plug_in()
         self.say(stay.outlet, "page:", phone.text[:170])
@@ -144,7 +148,9 @@ class Stage:
     def _leave(self, stay):
         if (visit := self.record.visits[stay]).unplugged_s is None:
             self.say(stay.outlet, "the car leaves")
-            self.bays[stay.outlet].unplug()
+            bay = self.bays[stay.outlet]
+            visit.had_transaction = self.plan.is_ocpp and _transaction(bay) is not None
+            bay.unplug()
             visit.unplugged_s = story_s()
 
     async def _trouble(self, trouble):
@@ -201,7 +207,7 @@ class Stage:
     async def _take_stock(self):
         await self._note_rows(self.plan.story_s + self.plan.heals_s)
         for number, bay in self.bays.items() if self.plan.is_ocpp else ():
-            running = bay.station.connectors[bay.options["connector"]].transaction
+            running = _transaction(bay)
             self.record.forms[number] = bay.forms.get(running and running.key, [])[-1:]
         for stay, visit in self.record.visits.items():
             if stay.leaves_s:
@@ -274,12 +280,16 @@ class Stage:
         await wait(90)
         for stay, visit in record.visits.items():
             visit.paid = await self._spent(stay)
+            if visit.has_paid:
+                visit.last_page = (await self._people[stay].phone.open())[:500]
             await self._refund_excess(stay)
 
         for number, bay in self.bays.items():
             bay.cable.pass_time()
             events = (await self._show(str(number))).events
             record.unsold_wh[number] = sum(it.energy_wh for it in events if it.kind == "unsold")
+            for visit in (it for stay, it in record.visits.items() if stay.outlet == number):
+                visit.staff_text = "; ".join(it.reason for it in events if it.kind == "sale")
             if self.plan.is_ocpp:
                 record.forms[number] += [first for first, *_ in bay.forms.values()]
                 record.tried_forms.update(*bay.forms.values())

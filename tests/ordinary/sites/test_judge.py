@@ -12,6 +12,7 @@ USUAL = Form("TxProfile", 7, "Absolute")
 STAYS, LEAVES = Stay(1, 0), Stay(2, 0, leaves_s=300)
 PLAN = Plan("ocpp16", 16, 20, {1: Device(), 2: Device()}, [STAYS, LEAVES])
 STOPS = ((0, 10), (200, 0))
+MARK = "The site could not see your cable from 1:00 to 2:00. Energy billed since: €%s."
 
 
 def observed(amperes=((0, 10), (1_200, 10))):
@@ -35,6 +36,10 @@ def causes(record, *troubles, **changes):
     return [each.cause for each in failures(replace(PLAN, troubles=troubles, **changes), record)]
 
 
+def says(visit, page):
+    visit.page = visit.last_page = page
+
+
 def add_to(visit, **euros):
     for name, more in euros.items():
         setattr(visit, name, getattr(visit, name) + more)
@@ -48,7 +53,14 @@ def add_to(visit, **euros):
         (lambda it: add_to(it.visits[LEAVES], held=40), ["money held"]),
         (lambda it: add_to(it.visits[STAYS], paid=-0.1), ["unaccounted energy"]),
         (lambda it: it.unsold_wh.update({1: 250}), ["false unsold energy"]),
-        (lambda it: it.shown[180].update({2: Row(700, is_estimate=True)}), []),
+        (lambda it: it.shown[180].update({2: Row(4_000, is_estimate=True)}), []),
+        (lambda it: it.shown[1_200].update({1: Row(700, is_estimate=True)}), ["wrong power"]),
+        (lambda it: it.shown[180].update({2: Row(20_700, is_estimate=True)}), ["wrong power"]),
+        (lambda it: says(it.visits[LEAVES], "The cable was pulled."), []),
+        (lambda it: says(it.visits[LEAVES], "Another car has come."), ["false reason"]),
+        (lambda it: says(it.visits[LEAVES], "Another car may have come."), ["false reason"]),
+        (lambda it: says(it.visits[STAYS], "This outlet is out of order."), ["false reason"]),
+        (lambda it: says(it.visits[STAYS], MARK % "0.10"), ["false mark"]),
         (
             lambda it: it.shown[180].update({2: Row(700, "the car takes no more", "", True)}),
             ["estimate believed"],
@@ -93,15 +105,18 @@ def test_a_car_that_is_switched_off_again_and_again_is_found(count, found):
 
 
 def test_a_paid_car_without_a_fair_share_is_found():
-    assert causes(observed(STOPS)) == causes(observed(((0, 8),))) == ["no power"]
+    assert causes(observed(((0, 8),))) == ["low power"]
+    assert causes(observed(STOPS)) == ["no power"]
 
 
-@pytest.mark.parametrize(("later_wh", "found"), [(30, []), (0, ["no power"])])
-def test_an_accepted_end_holds_only_if_paying_again_works(later_wh, found):
-    record, outage = observed(STOPS), Trouble("link down", 1, 200, 60)
+@pytest.mark.parametrize(
+    ("off_s", "later_wh", "expected"),
+    [(60, 30, "wrong and empty"), (44_000, 30, "empty"), (44_000, 0, "wrong and empty")],
+)
+def test_an_empty_car_is_counted_whatever_the_cause(off_s, later_wh, expected):
+    record, outage = observed(STOPS), Trouble("link down", 1, 200, off_s)
     record.visits[STAYS].is_running, record.visits[STAYS].later_wh = False, later_wh
-    assert causes(record, outage, driver="own") == found
-    assert causes(record, outage) == ["no power"]
+    assert outcome(findings(replace(PLAN, driver="own", troubles=[outage]), record)) == expected
 
 
 def swapped(*, out_s, got_a, refunded):
@@ -110,7 +125,9 @@ def swapped(*, out_s, got_a, refunded):
     record.traces[2] = trace = Trace((0, got_a * AMPERE_W), (300, 0), (400, 9_000), (800, 0))
     record.shown[180][2] = Row(got_a * AMPERE_W)
     paid = trace.energy_wh(900) * PRICE / 1_000
-    record.visits[LEAVES] = Visit(0, 300, held=paid, paid=paid, refunded=refunded)
+    record.visits[LEAVES] = Visit(
+        0, 300, held=paid, paid=paid, refunded=refunded, had_transaction=got_a > 0
+    )
     record.visits[next_car] = Visit(next_car.comes_s, 900)
     return record, replace(PLAN, stays=[*PLAN.stays, next_car], site_a=32)
 
@@ -133,6 +150,21 @@ def test_a_swap_is_accepted_only_if_it_was_hidden_and_is_refunded(
 ):
     record, plan = swapped(out_s=out_s, got_a=got_a, refunded=refunded)
     assert outcome(findings(replace(plan, troubles=[trouble]), record)) == expected
+
+
+@pytest.mark.parametrize(
+    ("page", "staff_text", "found"),
+    [
+        (MARK % "0.40", "cable unseen", []),
+        ("", "cable unseen", ["missing mark"]),
+        (MARK % "0.20", "cable unseen", ["wrong mark"]),
+        (MARK % "0.40", "", ["mark hidden from staff"]),
+    ],
+)
+def test_a_swap_in_a_long_gap_must_be_marked(page, staff_text, found):
+    record, plan = swapped(out_s=60, got_a=10, refunded=0.4)
+    record.visits[LEAVES].last_page, record.visits[LEAVES].staff_text = page, staff_text
+    assert causes(record, Trouble("fault", 2, 290, 1_200), stays=plan.stays, site_a=32) == found
 
 
 def test_generated_cars_never_share_an_outlet():
