@@ -93,6 +93,14 @@ class StationOutlet(Protocol):
         """When a transaction last showed a cable; 0 if none has. [µs since 1970]"""
 
     @property
+    def transaction_began_us(self) -> int:
+        """When a session's running transaction began; 0 if there is none. [µs since 1970]"""
+
+    @property
+    def hides_cable(self) -> bool:
+        """Whether the site has paused a session, and the station cannot show a new cable."""
+
+    @property
     def unused_tap_us(self) -> int:
         """When the station accepted a card that has not started yet; else 0. [µs since 1970]"""
 

@@ -485,6 +485,7 @@ class ChargingSeller(BaseSeller):
                 has_blocking_fee=terms.tariff.has_blocking_fee and may_block,
                 is_for_visitor=self.is_own_kiosk(terms.buyer),
                 began_at_s=now_s,
+                bought_us=_bought_us(call, first.at_us if first else self._clock.now_us()),
                 finds_cable=bool(call and call.car and call.car.plugged_s),
                 leaves_at_s=now_s + needed_in_s(call, self._clock),
                 ready_by_us=self._accepted_ready_by_us(call, terms, first),
@@ -659,6 +660,13 @@ class ChargingSeller(BaseSeller):
     def report_debts_to(self, add_debt: Callable[[bytes, int], Awaitable[None]]) -> None:
         """Set where to record what cars use outside of their bills."""
         self._parts.between_bills.add_debt = add_debt
+
+
+def _bought_us(call: Cfp | None, began_us: int) -> int:
+    """Return when the purchase of a sale was made; 0 if the sale is the rest of an unknown one."""
+    if call is None:
+        return began_us
+    return min(call.priced_at_us, began_us) or (0 if call.is_rest else began_us)
 
 
 def _named_plug_in(call: Cfp | None) -> int:

@@ -506,6 +506,10 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Since when the car is known to be there. [µs since the Unix epoch]"""
     seen_us: int = 0
     """For an outlet: when the site last saw the car, at least; 0 if unknown. [µs since 1970]"""
+    plug_in: int = 0
+    """For an outlet: the number of its plug-in if a gap has moved `since_us`; otherwise 0."""
+    gap_us: tuple[int, int] | None = None
+    """For an outlet: from when to when cars may have changed unseen. [µs since 1970]"""
     payer: str = msgspec.field(default="", name="buyer")
     """The account that has last paid for the car, hexadecimal; empty if nobody has."""
     claimed_until_us: int | None = None
