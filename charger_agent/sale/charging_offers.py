@@ -167,11 +167,17 @@ class ChargingOffers:
         """Return a refusal if an outlet no longer has the cable that a request describes."""
         if (outlet := self.parts.site.outlets.get(name)) is None:
             return None
+        plug_in = self.parts.plug_ins[name]
         if car.plug_in:
-            return self.parts.plug_ins[name].refusal_for(car.plug_in, has_charged=has_charged)
-        if car.waited_s and self.parts.plug_ins[name].has_missed_cable(car.waited_s):
+            return plug_in.refusal_for(car.plug_in, has_charged=has_charged)
+        if car.waited_s and plug_in.has_missed_cable(car.waited_s):
             return OTHER_CABLE
-        return check_cable(car, outlet=outlet, places=self.parts.places) if car.plugged_s else None
+        if not car.plugged_s:
+            return None
+        by_us = self.parts.clock.now_us() - car.plugged_s[0] * US_PER_S
+        if car.waited_s and plug_in.was_unseen_at(by_us) and not outlet.is_closed:
+            return None
+        return check_cable(car, outlet=outlet, places=self.parts.places)
 
     def _outlet_to_offer(self, memory: DialogueState, call: Cfp) -> Outlet | Refusal:
         """Return the outlet that a buyer names, or the best free one, or else a refusal."""
