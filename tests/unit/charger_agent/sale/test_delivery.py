@@ -5,7 +5,6 @@ from contextlib import suppress
 import pytest
 
 from charger_agent import DriverError
-from charger_agent.drivers import CAR_CHANGE_S
 from charger_agent.outlet_meter import BEGINS_S
 from charger_agent.sale.delivery import NO_CABLE
 from charger_agent.visit import PLUG_IN_TIMEOUT_S
@@ -66,21 +65,20 @@ async def test_a_car_that_came_during_a_fault_gets_nothing() -> None:
             await bench.trade.read(sale.terms)
 
 
-@pytest.mark.parametrize("off_s", [int(CAR_CHANGE_S) - 5, int(CAR_CHANGE_S) + 10])
-async def test_a_device_that_cannot_tell_cars_apart_may_fail_briefly(off_s: int) -> None:
+async def test_a_device_that_cannot_tell_cars_apart_may_fail_for_minutes() -> None:
     async with Bench(counts_energy_per_car=False) as bench:
         bench.device.plug_in()
         sale = await bench.start()
         await bench.wait(10, sale)
         bench.device.is_silent = True
-        assert await waits_for_device(bench, sale, off_s) is (off_s < CAR_CHANGE_S)
+        assert await waits_for_device(bench, sale, 120)
         assert (
             bench.trade.delivery_state(sale.terms).obstacle == "the device does not answer"
         )  # No address.
 
         bench.device.is_silent = False
         await bench.stop(sale)
-        assert billed_wh(sale) == (100 + 10 * off_s if off_s < CAR_CHANGE_S else 100)
+        assert billed_wh(sale) == 100 + 10 * 120
 
 
 async def test_the_device_decides_whether_an_outlet_is_out_of_service() -> None:

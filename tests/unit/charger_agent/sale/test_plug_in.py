@@ -1,10 +1,22 @@
 """A plug-in ends only on evidence, and a purchase pays only for the one that it is bound to."""
 
+from contextlib import nullcontext
+
 import pytest
 
 from tangleway.negotiation import CarDetails, Cause, Cfp, Needs, Service, cause_of
-from tangleway.runtime import DeliveryOverError
+from tangleway.runtime import DeliveryOverError, DriverError
 from tests.unit.charger_agent.outlet_bench import POWER_W, Bench, billed_wh
+
+
+HOUR_S = 3_600
+
+
+async def skip(bench, time_s):
+    """Let the site notice a trouble, and then let a long time pass in one step."""
+    await bench.wait(2)
+    bench.clock._now_us += round((time_s - 2) * 1e6)
+    bench.device.count()
 
 
 def named(bench, **call):
@@ -61,29 +73,73 @@ async def test_a_cable_that_was_pulled_during_a_fault_allows_no_replug():
         assert why_over(bench, first) is Cause.OTHER_CAR_CAME
 
 
-@pytest.mark.parametrize(
-    ("trouble", "for_s", "lasts"),
-    [
-        ("is_silent", 10, True),
-        ("is_silent", 20, False),
-        ("fault", 880, True),
-        ("fault", 920, False),
-        ("restart", 10, True),
-        ("restart", 20, False),
-    ],
-)
-async def test_a_wallbox_without_a_register_keeps_its_plug_in_for_a_time(trouble, for_s, lasts):
+@pytest.mark.parametrize("trouble", ["is_silent", "fault", "restart"])
+@pytest.mark.parametrize(("hours", "lasts"), [(11.9, True), (12.1, False)])
+async def test_a_wallbox_without_a_register_keeps_its_plug_in_for_a_night(trouble, hours, lasts):
     async with Bench(counts_energy_per_car=False) as bench:
         first = await plug_in(bench)
         await bench.wait(60)
         if trouble == "restart":
-            await bench.restart(off_s=for_s)
+            await bench.__aexit__()
+            await skip(bench, hours * HOUR_S)
+            await bench.__aenter__()
         else:
             setattr(bench.device, trouble, "yes")
-            await bench.wait(for_s)
+            await skip(bench, hours * HOUR_S)
             setattr(bench.device, trouble, "")
         await bench.wait(2)
         assert why_over(bench, first) is (None if lasts else Cause.OTHER_CAR_CAME)
+
+
+async def test_after_a_gap_the_cable_is_new_for_all_but_its_purchase():
+    async with Bench(counts_energy_per_car=False) as bench:
+        first = await plug_in(bench)
+        await bench.wait(10, sale := await bench.start())
+        await bench.stop(sale)
+        await bench.restart(off_s=60)
+        await bench.wait(2)
+        await bench.restart(off_s=1)
+        await bench.wait(2)
+
+        assert why_over(bench, first, has_charged=True) is None
+        car = bench.trade.seen_car(sale.terms)
+        assert (car.plugged_in_s < 10, car.served_in) == (True, b"")
+
+
+async def hide(bench, sale, time_s):
+    """Let a sale's device be silent for a time, and return the sale's next reading."""
+    bench.device.is_silent, bench.device.is_on = True, False
+    with pytest.raises(DriverError):
+        await bench.trade.read(sale.terms)
+    assert bench.trade.awaits_device(sale.terms)
+    await skip(bench, time_s)
+    bench.device.is_silent = False
+    return await bench.trade.read(sale.terms)
+
+
+@pytest.mark.parametrize(
+    ("has_register", "has_energy", "lasts"),
+    [(True, True, True), (True, False, False), (False, True, False)],
+)
+async def test_after_a_night_only_a_recognised_car_charges_on(has_register, has_energy, lasts):
+    async with Bench(counts_energy_per_car=has_register) as bench:
+        bench.device.is_full = not has_energy
+        await plug_in(bench)
+        await bench.wait(10, sale := await bench.start())
+        ending = pytest.raises(DeliveryOverError, match="another car may have come")
+        with nullcontext() if lasts else ending:
+            await hide(bench, sale, 12.1 * HOUR_S)
+
+
+@pytest.mark.parametrize("has_energy", [False, True])
+async def test_a_driver_that_stops_naming_its_cars_energy_ends_the_sale(has_energy):
+    async with Bench() as bench:
+        bench.device.is_full = not has_energy
+        await plug_in(bench)
+        await bench.wait(10, sale := await bench.start())
+        bench.device.tells_cars = False
+        with pytest.raises(DeliveryOverError, match="another car may have come"):
+            await hide(bench, sale, 10)
 
 
 @pytest.mark.parametrize("is_other_car", [False, True])
