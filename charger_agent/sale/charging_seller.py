@@ -329,6 +329,7 @@ class ChargingSeller(BaseSeller):
             is_power_estimated=visit.is_power_estimated,
             has_unread_outage=delivery.has_unread_outage,
             plug_in=delivery.named_plug_in,
+            gap_us=self._parts.plug_ins[terms.place].long_gap(bought_us=visit.agreed.bought_us),
         )
 
     async def show(self, memory: DialogueState) -> None:

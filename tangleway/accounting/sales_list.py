@@ -6,8 +6,11 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from charger_agent.staff.events import latest_sale_event, payers_between
-from ledger_core import TanglewayError
+from charger_agent.staff.marked_sales import SaleMark, read_marks
+from ledger_core import Currency, TanglewayError
 from ledger_core.units import US_PER_DAY
 from tangleway.accounting.movements import Movement, movements_of
 from tangleway.accounting.sales_files import SalesFiles
@@ -15,7 +18,7 @@ from tangleway.accounting.sold_sessions import BriefReading, Days, SoldSessions
 from tangleway.basics.add_ons import load_add_on
 from tangleway.negotiation import SERVICES, VIA, Service
 from tangleway.records import RECEIPT_NUMBER_DIGITS
-from tangleway.records.listed_sales import ListedDays, ListedSale, OpenSale
+from tangleway.records.listed_sales import ListedDays, ListedGap, ListedSale, OpenSale
 from tangleway.runtime import JournalReader
 from tangleway.runtime.accounts import ACCOUNT_NOTES, KEY_DIGITS, ON_ACCOUNT, ReceiptBook
 
@@ -53,7 +56,7 @@ class SalesList:
         days = Days(first, last, self.zone)
         with SoldSessions(self._sellers, list(Service), days, brief=self._brief) as sessions:
             movements = movements_of(sessions, has_folders=False, books=self._books)
-        payers = self._payers(movements)
+        payers, marks = self._payers(movements), self._marks()
         buyers = self._kiosks_buyers([it for it in movements if it.sale.dialogue not in payers])
 
         rows = []
@@ -63,7 +66,10 @@ class SalesList:
             who = (document.member if document else "") or who or buyers.get(dialogue, "")
             parts = document.sessions if document else (dialogue,)
             refunded = sum(sessions.refunded.get(part, 0) for part in parts)
-            rows.append(_row(each, parts, buyer=who, reason=reason, refunded=refunded))
+            row = _row(each, parts, buyer=who, reason=reason, refunded=refunded)
+            if each.is_sale and (own := [marks[part] for part in parts if part in marks]):
+                row = _marked(row, own, days=days, currency=each.origin.currency)
+            rows.append(row)
         return ListedDays(rows, sessions.missing)
 
     def poll(self) -> tuple[object, list[OpenSale]]:
@@ -100,6 +106,13 @@ class SalesList:
             with JournalReader(path) as journal:
                 payers |= journal.read(partial(payers_between, times_us=times_us))
         return payers
+
+    def _marks(self) -> dict[str, SaleMark]:
+        marks: dict[str, SaleMark] = {}
+        for path in self._journals:
+            with JournalReader(path) as journal:
+                marks |= journal.read(read_marks)
+        return marks
 
     def _kiosks_buyers(self, movements: Sequence[Movement]) -> dict[str, str]:
         """Return the card or member behind each sale of a kiosk, by its dialogue."""
@@ -145,6 +158,19 @@ def _row(
         currency=currency.code or "",
         reason=reason if is_sale else "",
     )
+
+
+def _marked(
+    row: ListedSale, marks: Sequence[SaleMark], *, days: Days, currency: Currency
+) -> ListedSale:
+    """Return a row with its first gap, and with what all its sessions have billed since."""
+    gap = ListedGap(
+        began=days.local(min(marks).from_us),
+        ended=days.local(min(marks).until_us),
+        energy_wh=sum(each.energy_wh for each in marks),
+        amount=min(row.amount, currency.round(sum(each.cost for each in marks))),
+    )
+    return replace(row, gap=gap)
 
 
 def _unnamed_buyer(each: Movement) -> str:

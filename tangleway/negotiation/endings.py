@@ -18,6 +18,9 @@ from tangleway.negotiation.messages import (
 CAR_CHANGE_S = 15.0
 """The shortest time in which one car can leave and another be plugged in. [real s]"""
 
+REPLUG_S = 30
+"""How long a driver may take to pull a cable and plug it in again, before any energy. [real s]"""
+
 
 class Ending(StrEnum):
     """What has happened at the end of a buyer's dialogue."""

@@ -18,6 +18,20 @@ def place_text(service: str, place: str) -> str:
     return place if not place or place.lower().startswith(noun) else f"{noun} {place}"
 
 
+class ListedGap(msgspec.Struct, frozen=True, kw_only=True):
+    """A long time in which a site could not see a sale's cable, so that cars may have changed."""
+
+    began: dt.datetime
+    ended: dt.datetime
+    energy_wh: int
+    """What has been billed since the gap began, like `amount`."""
+    amount: int
+
+    @property
+    def times_text(self) -> str:
+        return f"from {self.began:%a %H:%M} to {self.ended:%a %H:%M}"
+
+
 class ListedSale(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """One row of a seller's accounts, with its customer. Money is in base units."""
 
@@ -51,6 +65,8 @@ class ListedSale(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """Empty for tokens."""
     reason: str
     """Why a charge has ended, if its site has recorded that."""
+    gap: ListedGap | None = None
+    """The gap that marks a charge, if there was one."""
 
     @property
     def energy_wh(self) -> int:

@@ -60,6 +60,8 @@ def list_sales(
     if rows:
         cells = [HEAD, *([*map(visible, _cells(each))] for each in rows)]
         say(*table_lines(cells, numbers={"no.", "delivered", "amount"}), "")
+    if gaps := list(_gap_lines(rows)):
+        say(*map(visible, gaps), "")
     say(f"{_period_text(first, last)}: {', '.join(_sums(rows, files.currency))}")
     if missing:
         remark(f"missing {missing}: deleted after sales_kept_years, and without a receipt")
@@ -85,6 +87,16 @@ def _cells(row: ListedSale) -> tuple[str, ...]:
         *(row.stage, quantity(row.quantity, row.unit) if row.quantity else ""),
         _money(row.amount, row.currency),
     )
+
+
+def _gap_lines(rows: Sequence[ListedSale]) -> Iterator[str]:
+    for row in rows:
+        if gap := row.gap:
+            billed = f"{quantity(gap.energy_wh, 'Wh')}, {_money(gap.amount, row.currency)}"
+            yield (
+                f"no. {row.number or row.receipt}: cable unseen {gap.times_text}, so cars may have"
+                f" changed; billed since: {billed}"
+            )
 
 
 def _sums(rows: Sequence[ListedSale], currency: Currency) -> Iterator[str]:

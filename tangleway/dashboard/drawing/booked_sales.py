@@ -159,6 +159,10 @@ def sale_lines(session: BookedSession) -> Iterator[Line]:
     if sale.price is not None and _is_present_money(session):
         yield row("price", Span(f"{price(sale.price)} {price_unit(session)}"))
     yield row("amount", Span(sums_text({sale.currency: sale.amount}), Tone.STRONG))
+    if gap := sale.gap:
+        yield row("unseen", Span(gap.times_text, Tone.WARN), Span(": cars may have changed"))
+        since = f"{quantity(gap.energy_wh, 'Wh')}, {sums_text({sale.currency: gap.amount})}"
+        yield row("since then", Span(since, Tone.STRONG))
     if sale.refunded:
         refund = Span(sums_text({sale.currency: sale.refunded}), Tone.WARN)
         yield row("refunded", refund, Span(", counted on the day of the refund", Tone.DIM))
@@ -205,6 +209,8 @@ def _is_present_money(session: BookedSession) -> bool:
 def _remark(session: ShownSession) -> str:
     if not isinstance(session, BookedSession):
         return staff_text(session.reason)
+    if gap := session.sale.gap:
+        return f"{sums_text({session.sale.currency: gap.amount})} since cable unseen"
     if not _is_present_money(session):
         return f"paid in {Currency.announced(session.sale.currency).unit}"
     return EXPLANATIONS.get(session.sale.kind) or staff_text(session.reason)

@@ -52,6 +52,8 @@ class OwnOutlets:
         earlier = kiosk.sales.for_cable(seller, outlet, since_us=since_us)
         if any(each.dialogue or each.payer == payer for each in earlier):
             return
+        if kiosk.sales.has_ended_marked(payer, seller, outlet, since_us=since_us):
+            return  # The cable only looks new because of that sale's gap.
         with suppress(RefusedError):  # It is not for sale now; the site reports it again.
             price = await kiosk.quote(seller, outlet, has_cable=True)
             if price.plugged_us is None or kiosk.sales_at(seller, outlet):

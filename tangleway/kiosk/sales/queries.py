@@ -158,6 +158,14 @@ class SaleQueries:
             and (sale.quote.seller, sale.quote.place) == (seller, place)
         ]
 
+    def has_ended_marked(self, payer: str, seller: str, place: str, *, since_us: int) -> bool:
+        """Return whether a payer's sale went on after a gap that ended when a cable was found."""
+        return any(
+            sale.gap is not None and sale.gap.until_us >= since_us - PLUG_SLACK_US
+            for sale in self.latest_first()
+            if (sale.payer, sale.quote.seller, sale.quote.place) == (payer, seller, place)
+        )
+
     def user_of(self, seller: str, place: str) -> LiveSale | None:
         """Return the sale that uses an outlet or bay; see `LiveSale.uses_place`."""
         return next((each for each in self.sales_at(seller, place) if each.uses_place), None)

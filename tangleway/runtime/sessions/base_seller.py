@@ -69,6 +69,8 @@ class DeliveryState(NamedTuple):
     """Whether `power_w` is calculated from the energy, because the device measures none."""
     plug_in: int = 0
     """The plug-in that a charge is bound to, or 0; see `Propose.plug_in`."""
+    gap_us: tuple[int, int] | None = None
+    """The start and the end of the gap that marks a charge; see `CableGap`. [µs since 1970]"""
 
 
 @with_released_seller_methods
