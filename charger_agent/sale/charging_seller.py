@@ -475,6 +475,7 @@ class ChargingSeller(BaseSeller):
         driver, now_s = self.drivers[terms.place], self._clock.story_s()
         reserved_s = now_s - self._reservations.since_s.get(terms.dialogue, now_s)
         call = self._calls.get(terms.dialogue)
+        began_us = first.at_us if first else self._clock.now_us()
         # A simulated car leaves with its sale, unless it has asked to stay.
         may_block = cable_of(driver) is None or stay_s(call, self._clock) > 0
         visit = ChargingVisit(
@@ -486,7 +487,7 @@ class ChargingSeller(BaseSeller):
                 has_blocking_fee=terms.tariff.has_blocking_fee and may_block,
                 is_for_visitor=self.is_own_kiosk(terms.buyer),
                 began_at_s=now_s,
-                bought_us=_bought_us(call, first.at_us if first else self._clock.now_us()),
+                bought_us=min(began_us, (call.priced_at_us if call else 0) or began_us),
                 finds_cable=bool(call and call.car and call.car.plugged_s),
                 leaves_at_s=now_s + needed_in_s(call, self._clock),
                 ready_by_us=self._accepted_ready_by_us(call, terms, first),
@@ -661,13 +662,6 @@ class ChargingSeller(BaseSeller):
     def report_debts_to(self, add_debt: Callable[[bytes, int], Awaitable[None]]) -> None:
         """Set where to record what cars use outside of their bills."""
         self._parts.between_bills.add_debt = add_debt
-
-
-def _bought_us(call: Cfp | None, began_us: int) -> int:
-    """Return when the purchase of a sale was made; 0 if the sale is the rest of an unknown one."""
-    if call is None:
-        return began_us
-    return min(call.priced_at_us, began_us) or (0 if call.is_rest else began_us)
 
 
 def _named_plug_in(call: Cfp | None) -> int:

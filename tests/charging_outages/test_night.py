@@ -132,18 +132,16 @@ def test_energy_that_evcc_reports_in_a_pause_is_billed_with_its_time():
 
 
 @pytest.mark.parametrize("device", slow_after(1, ["alfen", "heidelberg"]))
-def test_other_devices_end_with_an_exact_bill(device):
+def test_other_devices_go_on_without_billing_the_outage(device):
     """Nothing is billed that has not flowed, and the site loses less than a slice."""
 
     async def scenario(outlet):
         await outlet.flowed(300)
-        outlet.before_wh = outlet.delivered_wh
         await outlet.restart_site(20)
 
     outlet = play(device, scenario, wanted_wh=500)
-    _, billed_wh, reason = outlet.sold.ends[0]
-    assert reason == "the seller has restarted"
-    assert outlet.before_wh - SLICE_WH < billed_wh <= outlet.before_wh, outlet.told()
+    assert len(outlet.sides) == 1, outlet.told()
+    assert outlet.delivered_wh - SLICE_WH < outlet.sold.wh == 500 <= outlet.delivered_wh
     assert outlet.sold.paid <= outlet.sold.billed
 
 

@@ -59,14 +59,15 @@ def test_the_next_car_comes_unheard(kind):
     play(kind, swap).check(wanted_wh=40)
 
 
-def test_an_everest_goes_on_after_a_long_outage():
-    """Its transaction shows that the car has stayed, so the same sale goes on."""
+@pytest.mark.parametrize("is_power_cut", [False, True])
+def test_an_everest_goes_on_after_a_long_outage(is_power_cut):
+    """After a power cut, its car has a new session, which is no sign of another car."""
 
     async def stay_away(bench):
         await in_session(bench)
         await bench.do("cut")
         await bench.clock.sleep(90)
-        await bench.do("join")
+        await bench.do("reboot" if is_power_cut else "join")
 
     bench = play("everest", stay_away, wanted_wh=200)
     bench.check(risk_wh=25)

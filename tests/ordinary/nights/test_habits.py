@@ -61,8 +61,7 @@ def test_a_pause_that_hides_the_cable_is_no_departure(is_whole):
 
 
 @short_and_whole
-def test_an_outage_in_a_pause_without_a_transaction_is_explained(is_whole):
-    """Another car may have come unseen, so the purchase may end; then staff must learn why."""
+def test_an_outage_in_a_pause_without_a_transaction_ends_no_purchase(is_whole):
     night = night_of(
         142024, is_whole, neighbour=Stay(1, "member", 16.2, 18, 18), timer=18, leaves=19
     )
@@ -70,4 +69,4 @@ def test_an_outage_in_a_pause_without_a_transaction_is_explained(is_whole):
     outcomes = play(night)
     assert not is_whole or {each.outlet for each in failures(night, outcomes)} <= {3}
     (outcome,) = (outcomes[each] for each in night.stays if each.outlet == 3)
-    assert outcome.kwh > 3 or any("another car may have come" in each for each in outcome.alerts)
+    assert outcome.kwh > 3

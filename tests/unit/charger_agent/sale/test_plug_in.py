@@ -8,7 +8,6 @@ from tangleway.negotiation import CarDetails, Cause, Cfp, Needs, Service, cause_
 from tangleway.runtime import DeliveryOverError, DriverError
 from tests.unit.charger_agent.outlet_bench import POWER_W, Bench, billed_wh
 
-
 HOUR_S = 3_600
 
 
@@ -104,6 +103,17 @@ async def test_after_a_gap_the_cable_is_new_for_all_but_its_purchase():
         assert why_over(bench, first, has_charged=True) is None
         car = bench.trade.seen_car(sale.terms)
         assert (car.plugged_in_s < 10, car.served_in) == (True, b"")
+
+
+async def test_a_purchase_of_0_8_0_keeps_its_plug_in_through_the_upgrade():
+    record = b'{"since_us":1800000001500000,"seen_us":1800000013000000}'
+    bench = Bench(counts_energy_per_car=False)
+    await bench._journal.note("seen/1", record)
+    bench.device.plug_in()
+    await skip(bench, 600)
+    async with bench:
+        await bench.wait(2)
+        assert why_over(bench, 1_800_000_001_500_000, has_charged=True) is None
 
 
 async def hide(bench, sale, time_s):
