@@ -43,6 +43,7 @@ from charger_agent.power.control import OwnControl
 from charger_agent.power.limit_check import unkept_limits
 from charger_agent.power.planner import Planner
 from charger_agent.power.site_power import SitePower
+from charger_agent.power.surplus_control import SurplusControl
 from charger_agent.sale.charging_offers import (
     ChargingOffers,
     KioskOffers,
@@ -184,7 +185,8 @@ class ChargingSeller(BaseSeller):
         self._prepare_offers(account, coming_prices)
 
     def _new_control(self, coming_prices: ComingPrices) -> OwnControl:
-        return OwnControl(
+        kind = SurplusControl if self._settings.follows_surplus else OwnControl
+        return kind(
             self._settings,
             self._ports,
             power=self.power,
