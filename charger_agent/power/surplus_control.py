@@ -5,16 +5,18 @@ the sun instead of a function.
 """
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from charger_agent.power.control import GUARD_EVERY_S, OwnControl
 from charger_agent.power.control_function import SiteState
+from charger_agent.power.forecast import READY_EARLY_S, SLOWER, CarLoad
 from charger_agent.power.planner import STANDBY_WH, PlannedCar
 from charger_agent.power.ranks import ChargingCar
-from charger_agent.power.surplus_rule import SurplusRule
+from charger_agent.power.surplus_rule import DIP_S, SurplusRule
 from charger_agent.settings import ChargerSettings
 from charger_agent.visit import ChargingVisit
+from ledger_core.units import S_PER_HOUR
 from tangleway.negotiation import Cfp, DialogueState
 
 WAITING, FOLLOWING = "waiting for the sun", "slowed down to use solar power"
@@ -25,6 +27,9 @@ class SurplusControl(OwnControl):
 
     OVERRULED, LIMITED = "not waiting for the sun", FOLLOWING
     HURRIED = "charging at full power"
+
+    _fitted_at_s = -math.inf
+    """When the site could last give each car its steady power. [simulated s]"""
 
     def _load(self, settings: ChargerSettings) -> tuple[Callable[[SiteState], object], float]:
         assert self._power.surplus is not None, "the settings require a meter"
@@ -68,6 +73,29 @@ class SurplusControl(OwnControl):
         exempt = [car for car in self._charging_cars() if not self._may_wait(car)]
         super()._apply({**answer_w, **dict.fromkeys(exempt, 0)})
 
+    def _latest_starts_s(self, cars: Sequence[PlannedCar], *, unknown_w: int) -> dict[str, float]:
+        """Assume the worst only if the site lacks the steady powers that the rule would grant.
+
+        Otherwise the caps keep the cars out of each other's way, and each can plan alone.
+        """
+        site, now_s = self._power.site, self._clock.story_s()
+        if not unknown_w:
+            steady_w = {car.outlet: self._steady_w(car) for car in cars}
+            if site.limits.shares_w(steady_w) == steady_w:
+                self._fitted_at_s = now_s
+        if now_s > self._fitted_at_s + DIP_S:
+            return super()._latest_starts_s(cars, unknown_w=unknown_w)
+        loads = (self._claim(car, unknown_w) for car in cars if self._may_wait(car))
+        return {each.outlet: _usable_s(each) - each.charges_s * SLOWER for each in loads}
+
+    def _steady_w(self, car: PlannedCar) -> int:
+        """Return the limit with which a car is just ready; all of its power if it has no time."""
+        load = self._claim(car, 0)
+        if not self._may_wait(car) or _usable_s(load) <= 0:
+            return load.power_w
+        needed_w = math.ceil(load.left_wh * SLOWER * S_PER_HOUR / _usable_s(load))
+        return min(load.power_w, max(needed_w, car.visit.outlet.power_w_min))
+
     def _overrule(self, car: PlannedCar, cap_w: int, spare_s: float) -> str:
         if not self._power.can_let_wait(car.outlet):
             return f"{self.OVERRULED}: its station accepts no limits"
@@ -80,3 +108,7 @@ class SurplusControl(OwnControl):
         """Tell paused buyers the rule's latest start: unlike the guard's, it is never postponed."""
         super()._record_pauses(paused, spare_s)
         self._starts_at_s = {name: self._rule.latest_start_s(name) for name in self._starts_at_s}
+
+
+def _usable_s(load: CarLoad) -> float:
+    return load.stays_s - READY_EARLY_S
