@@ -807,6 +807,7 @@ class TransactionControl:
                         return
                     await self._clock.sleep(READ_AGAIN_S)
                 if not await self.fetch_value():
+                    self._meter.account_for_unconfirmed_value()
                     return
                 if meter.register_wh > shown_wh or not meter.is_finished:
                     moved_us, shown_wh = self._clock.now_us(), meter.register_wh
