@@ -13,6 +13,7 @@ from pathlib import Path
 from tangleway.capacity import MeterSettings
 from tangleway.capacity.meter_checks import FOLLOWS, DirectionCheck
 from tangleway.capacity.saved_direction import SavedDirection
+from tangleway.capacity.setup_checks import SizeCheck
 from tangleway.node.store.copy_mark import CopyMark, Doubt, DoubtReason
 from tangleway.node.store.data_directory import DataDirectory
 from tangleway.runtime import MemoryJournal
@@ -41,7 +42,8 @@ async def direction_notes():
     """Return the journal's notes once a meter has followed the cars."""
     check, journal = DirectionCheck(CONNECTION_W), MemoryJournal()
     check.score = FOLLOWS
-    await SavedDirection(check, journal, METER).save()
+    size = SizeCheck(CONNECTION_W, counts_outlets=True)
+    await SavedDirection(check, journal, METER, size=size).save()
     return {name: value.decode() for name, value in (await journal.notes("")).items()}
 
 
