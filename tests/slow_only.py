@@ -34,6 +34,7 @@ EXCEPTIONS = {
     "They wait for restarts or timeouts of a whole network of real processes": (
         "test_a_charger_with_its_own_key_file_keeps_its_files",
         "test_a_converted_town_serves_old_cards_after_a_node_has_frozen",
+        "test_a_leader_whose_promotion_fails_is_replaced",
         "test_a_lost_primary_rejoins_and_replaces_the_next_one",
         "test_a_paused_primary_that_wakes_after_its_successors_loss_erases_nothing",
         "test_a_quorum_that_stands_no_death",

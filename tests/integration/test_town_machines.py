@@ -195,6 +195,53 @@ async def test_a_paused_primary_that_wakes_after_its_successors_loss_erases_noth
     assert machines.ask(third, "SHOW is_superuser") == [("off",)]
 
 
+FAILING_PG_CTL = """#!/bin/sh
+if [ "$1" = promote ]; then
+    [ -s {note} ] || echo "$HOME" > {note}
+    [ "$(cat {note})" = "$HOME" ] && exit 1
+fi
+exec {real} "$@"
+"""
+"""Never promotes the first machine that tries; Patroni's home is in the machine's folder."""
+
+
+def break_first_promotion(folder, postgres):
+    """Fill a folder with PostgreSQL's programs; return the file that names the failed machine."""
+    folder.mkdir()
+    (note := folder / "failed").touch()
+    note.chmod(0o666)
+    for real in Path(postgres).resolve().parent.iterdir():
+        script = FAILING_PG_CTL if real.name == "pg_ctl" else '#!/bin/sh\nexec {real} "$@"\n'
+        (folder / real.name).write_text(script.format(real=real, note=note))
+        (folder / real.name).chmod(0o755)
+    return note
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+async def test_a_leader_whose_promotion_fails_is_replaced(machines, server_program, monkeypatch):
+    for program in ("etcd", "patroni"):
+        server_program(program)
+    note = break_first_promotion(Path("programs").absolute(), server_program("postgres"))
+    monkeypatch.setenv("PATH", str(note.parent), prepend=os.pathsep)
+    await do(f"ledger new street {machines.options}")
+    machines.start(*machines.numbers)
+    await until(lambda: "is open" in machines.said())
+    await until(machines.has_replicas)
+
+    payer = Payer(machines)
+    async with beside(payer.keep_paying()):
+        await payer.has_paid()
+        others = set(machines.numbers) - {first := machines.primary()}
+        machines.pause(first)  # Unlike a killed machine, it lets each question time out.
+        await until(note.read_text, "the first attempt to promote")
+        await until(lambda: "takes over" in machines.said(*others), "the next leader")
+        await payer.has_paid()
+
+    assert f"machine-{machines.primary(among=others)}" not in note.read_text()
+    await payer.check(among=[machines.primary(among=others)])
+
+
 @pytest.mark.slow
 async def test_a_converted_town_serves_old_cards_after_a_node_has_frozen(
     machines, start, postgres_server

@@ -19,7 +19,7 @@ from typing import NamedTuple, Self
 
 from ledger_core import UnavailableError
 from tangleway.node.log import FIRST_DIGEST
-from tangleway.node.store import HEAD, Etcd, EtcdKey, HeadWriter, LedgerHead, first_line, has_ledger
+from tangleway.node.store import Etcd, EtcdKey, HeadWriter, LedgerHead, first_line, has_ledger
 from tangleway.operations.machines.database_roles import create_roles
 from tangleway.operations.machines.database_servers import Boundary, DatabaseServers, ServerState
 from tangleway.operations.machines.first_head import UNCOMPARED, choose_first_head, diverged_problem
@@ -206,11 +206,16 @@ class HeadKeeper:
 
         Patroni's own election would not do, because it considers only the members that are listed
         in its `sync` key.
+
+        `head` and `leader` may be seconds old, and a leader that fails keeps rewriting both. So
+        their values are compared, not their revisions.
         """
+        latest, key = LedgerHead.read(self._etcd), self._etcd.get(LEADER)
+        if (latest.size, latest.digest, key.value) != (head.size, head.digest, leader.value):
+            return
         member = self._etcd.get(f"{MEMBERS}/{self._own}")
-        unchanged = {HEAD: head.revision, LEADER: leader.revision}
         if member.value and self._etcd.swap(
-            LEADER, self._own, unchanged=unchanged, lease=member.lease
+            LEADER, self._own, unchanged={LEADER: key.revision}, lease=member.lease
         ):
             warn(f"the primary {trouble.name}: this machine's database takes over")
 

@@ -161,6 +161,41 @@ def test_only_a_complete_database_replaces_a_leader_that_is_not_promoted(play, o
     assert town.restarts_s == []
 
 
+class BusyTown(Town):
+    """Something happens while the keeper waits for the answer of machine 1, which is lost."""
+
+    meanwhile = None
+
+    def end(self, member, *, limit=None):
+        if member == A:
+            self.meanwhile()
+        return super().end(member, limit=limit)
+
+
+@pytest.mark.parametrize("takes_key_again", [False, True])
+def test_a_leader_that_keeps_trying_to_be_promoted_is_replaced(play, takes_key_again):
+    keys, town = Keys(), BusyTown({B: "abc", C: "abc"}, B, is_promoted=False)
+
+    def try_again():
+        assert promotion_gate.may_promote(keys, Town(town.logs))
+        if takes_key_again:
+            keys.put(LEADER, B)
+
+    town.meanwhile = try_again
+    assert play(town, 46, head="abc", keys=keys).leader == C
+
+
+def test_a_primary_that_has_just_stored_a_payment_is_not_replaced(play):
+    keys, town = Keys(), BusyTown({B: "abc", C: "abc"}, B, is_promoted=False)
+
+    def pay():
+        if town.now_s == 45:
+            HeadWriter(keys, LedgerHead.read(keys)).write(*end_of("abcd"))
+
+    town.meanwhile = pay
+    assert play(town, 46, head="abc", keys=keys).leader == B
+
+
 def test_a_complete_database_that_never_leads_is_named(play):
     found = play(Town({B: "abc", C: "ab"}), 101, head="abc")
     assert found.problems == {(B,): head_keeper.NOT_PROMOTED}
