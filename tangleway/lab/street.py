@@ -225,7 +225,7 @@ class EmulatedStreet:
         tied = [sys.executable, "-I", "-S", str(PARENT_DEATH), str(os.getpid())]
         with log.open("wb") as errors:
             process = await asyncio.create_subprocess_exec(
-                *(*tied, sys.executable, "-m", "tangleway", *words),
+                *(*tied, sys.executable, "-P", "-m", "tangleway", *words),
                 cwd=self.folder,
                 env=child_environment(os.environ),
                 stdout=asyncio.subprocess.PIPE,

@@ -25,6 +25,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from tangleway.supervision.launch import search_own_folders
 from tangleway.supervision.parent_death import EXIT_CODE_ORPHAN, tie_to_parent
 from tangleway.supervision.process_title import set_title
 
@@ -45,7 +46,7 @@ kill children that are stopping in order."""
 
 
 class ForkRequest(NamedTuple):
-    """A program that a forked process is to run, as `python -m` would."""
+    """A program that a forked process is to run, as `launch` would."""
 
     name: str
     """The process's name in `ps`."""
@@ -68,6 +69,7 @@ def main(arguments: list[str]) -> None:
     """
     number, modules = arguments
     block_stop_signals()
+    search_own_folders()
     load(filter(None, modules.split(",")))
     run(serve(socket.socket(fileno=int(number))))
 
@@ -134,6 +136,7 @@ def run(request: ForkRequest) -> None:
         generator.seed()
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
 
+    search_own_folders()
     sys.modules.pop(main_module(request.module), None)  # It runs again, under another name.
     runpy.run_module(request.module, run_name="__main__", alter_sys=True)
 
@@ -195,14 +198,12 @@ def _reopen_streams() -> None:
 
 
 def _set_module_path() -> None:
-    """Look for modules in the working folder and in the child's own `PYTHONPATH`."""
+    """Look for modules in the child's own `PYTHONPATH`."""
     if not sys.flags.safe_path:
         del sys.path[0]  # the folder of the server's program
     named = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
     folders = [str(Path(each).absolute()) for each in named]
     sys.path[:0] = [folder for folder in folders if folder not in sys.path]
-    if not os.environ.get("PYTHONSAFEPATH"):
-        sys.path.insert(0, str(Path.cwd()))
     importlib.invalidate_caches()
 
 

@@ -72,6 +72,7 @@ def has_in_memory(process, text):
 
 def test_parts_share_only_code_and_a_restart_is_a_new_program(owner, tmp_path):
     secret = secrets.token_hex()
+    (owner.folder / "secrets.py").write_text("PASSWORD = 'not a standard module'")
     owner.edit(r"^# notify = .*", f'notify = "http://127.0.0.1:{free_port()}/{secret}"')
     with (tmp_path / "of the shell").open("w") as file:
         parts = start(owner, pass_fds=[file.fileno()])

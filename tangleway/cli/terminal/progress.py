@@ -107,7 +107,14 @@ async def _run_dashboard(folder: Path) -> int:
     modes = termios.tcgetattr(sys.stdin)
     with _delayed_signal(signal.SIGINT):
         process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "tangleway.dashboard.run_window", str(folder), sys.argv[0]),
+            *(
+                sys.executable,
+                "-P",
+                "-m",
+                "tangleway.dashboard.run_window",
+                str(folder),
+                sys.argv[0],
+            ),
             env={"TEXTUAL_FPS": "120", **os.environ},  # a key's effect appears in the next frame
         )
 

@@ -33,7 +33,18 @@ class EmulatedStation:
             power_w: The power of each outlet. [W]
         """
         process = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "tangleway", "fake", "ocpp16", "--name", name, "--url", url),
+            *(
+                sys.executable,
+                "-P",
+                "-m",
+                "tangleway",
+                "fake",
+                "ocpp16",
+                "--name",
+                name,
+                "--url",
+                url,
+            ),
             *("--power", str(power_w), "--set", f"connectors={outlets}"),
             stdin=PIPE,
             stdout=PIPE,

@@ -9,12 +9,22 @@ from types import ModuleType
 
 import tangleway.basics.plain_structlog  # noqa: F401 (first, as in each program)
 from tangleway.cli.running.shared_modules import shared_modules
-from tangleway.supervision import early_fork, fork_server
+from tangleway.supervision import early_fork, fork_server, launch
 from tests.support.processes.forked_parts import forking_parts
 from tests.support.processes.forked_process import COMMAND, MAY_CUSTOMIZE_LATE, Template
+from tests.support.project import ROOT
 
 
 def main(program, *arguments):
+    if sys.path[-1] == str(Path.cwd()) != str(ROOT):  # A fork searches it; a new Python does not.
+        sys.path.pop()
+    sys.path.insert(0, os.devnull)  # the place of the program's own folder, which `-P` leaves empty
+    if is_safe := program == "-P":
+        program, *arguments = arguments
+
+    def search_first(folder):
+        sys.path[0] = os.devnull if is_safe else str(folder)
+
     if program == COMMAND:
         fork_parts(arguments)
     elif (program, *arguments[:1]) == ("-m", "tangleway"):
@@ -31,20 +41,21 @@ def main(program, *arguments):
         runpy.run_path(str(customize))  # Only now, or its parts would get it twice.
 
     if program == "-m":
-        sys.argv, sys.path[0] = list(arguments), str(Path.cwd())
+        sys.argv = list(arguments)
+        search_first(Path.cwd())
         sys.modules.pop(fork_server.main_module(arguments[0]), None)
         runpy.run_module(arguments[0], run_name="__main__", alter_sys=True)
     elif program == "-c":
-        sys.argv, sys.path[0] = [program, *arguments[1:]], ""
+        sys.argv = [program, *arguments[1:]]
+        search_first("")
         sys.modules["__main__"] = module = ModuleType("__main__")
         exec(arguments[0], vars(module))
     else:
-        run_script(program, *arguments)
-
-
-def run_script(script, *arguments):
-    sys.argv, sys.path[0] = [script, *arguments], str(Path(script).absolute().parent)
-    runpy.run_path(script, run_name="__main__")
+        sys.argv = [program, *arguments]
+        search_first(Path(program).absolute().parent)
+        if program == launch.__file__:  # Its module runs again, under another name.
+            sys.modules.pop(fork_server.main_module(arguments[1]), None)
+        runpy.run_path(program, run_name="__main__")
 
 
 def fork_parts(arguments):

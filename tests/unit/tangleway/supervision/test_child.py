@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tangleway.basics.own_code import look_for_module
 from tangleway.supervision.child import (
     Child,
     Part,
@@ -54,6 +55,17 @@ async def test_end_without_a_word_is_not_ready(tmp_path: Path) -> None:
     await child.ready()
     assert not child.has_said_ready
     assert await child.ended() == 3
+
+
+async def test_a_scenarios_folder_is_searched_after_the_standard_library(tmp_path, monkeypatch):
+    (beside := tmp_path / "beside the scenario").mkdir()
+    (beside / "own_rules.py").write_text("CODE = 7")
+    (beside / "token.py").write_text("PASSWORD = 'example'")
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    monkeypatch.setenv("PYTHONPATH", os.environ.get("PYTHONPATH", ""))
+    look_for_module("own_rules:choose", [beside])
+    child = await started(tmp_path, "import own_rules, tokenize; exit(own_rules.CODE)")
+    assert await child.ended() == 7
 
 
 async def test_output_and_errors_go_to_the_log(tmp_path: Path) -> None:
@@ -128,7 +140,7 @@ def test_command_names_every_configuration() -> None:
         module="vehicle_agent",
         configurations=(Path("a.toml"), Path("b.toml")),
     )
-    assert shared.command()[1:] == [
+    assert shared.command()[-6:] == [
         "-m",
         "vehicle_agent",
         "--config",

@@ -4,6 +4,7 @@ import asyncio
 import os
 import signal
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -123,3 +124,12 @@ async def test_a_cancelled_start_leaves_the_server_usable(
     first.stop()
     assert await first.ended() == -signal.SIGTERM
     await until(lambda: not children_of(server.process_id), "the end of the unwanted process")
+
+
+@pytest.mark.parametrize("is_forked", [True, False])
+async def test_a_file_in_the_folder_replaces_no_standard_module(tmp_path, server, is_forked):
+    for name in ("secrets", "token", "wave"):
+        (tmp_path / f"{name}.py").write_text("raise SystemExit(9)")
+    (tmp_path / "own.py").write_text("import driver, secrets, tokenize, wave; exit(7)")
+    child = await start(tmp_path, replace(part(), module="own"), server if is_forked else None)
+    assert await child.ended() == 7
