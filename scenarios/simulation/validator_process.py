@@ -103,7 +103,8 @@ class ValidatorClient(SimulatedClient):
         So a crash can happen between saving a signature and sending it.
         """
         await asyncio.sleep(self._chance.uniform(*WORK_S))
-        self._signs(note)
+        if any(each.name == self.owner for each in note.signatures):  # else only a start proof
+            self._signs(note)
         return await super().cosign(note, start_proof=start_proof)
 
 

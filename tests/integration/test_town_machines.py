@@ -122,6 +122,7 @@ async def test_the_town_pays_again_after_the_primarys_machine_is_killed(
     missing = f"ledger run: machine {lost} (127.0.0.1): its node and its replica are missing"
     await until(lambda: f"alert: {missing}" in machines.said())
     machines.start(lost)
+    start(f"validator --config street/v{lost}/validator.toml")  # A restore needs all of them.
     await until(machines.has_replicas)
     await until(lambda: f"alert is over: ledger run: machine {lost}" in machines.said())
     assert len(machines.brokers()) == 1

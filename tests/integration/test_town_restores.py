@@ -33,10 +33,20 @@ def play(monkeypatch, server_program):
         yield run
 
 
-@pytest.mark.parametrize("is_old", [True, pytest.param(False, marks=pytest.mark.slow)])
-async def test_a_town_is_restored_on_other_addresses_as_printed(play, postgres_server, is_old):
-    fates = ("moved", "kept", "lost") if is_old else ("kept", "kept", "kept")
-    plan = RestorePlan(is_old=is_old, moves=True, fates=fates, lost_while_waiting=1)
+@pytest.mark.parametrize(
+    ("is_old", "fates"),
+    [
+        (True, ("kept", "kept", "moved")),
+        pytest.param(True, ("moved", "kept", "lost"), marks=pytest.mark.slow),
+        pytest.param(False, ("kept", "kept", "restored"), marks=pytest.mark.slow),
+    ],
+)
+async def test_a_town_is_restored_on_other_addresses_as_printed(
+    play, postgres_server, is_old, fates
+):
+    plan = RestorePlan(
+        is_old=is_old, moves=True, fates=fates, lost_while_waiting=1, is_last_late=not is_old
+    )
     await play(plan, new_store=partial(store_of, postgres_server))
 
 

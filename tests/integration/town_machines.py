@@ -97,11 +97,11 @@ class Machines:
     def folder(self, number):
         return self.town / f"machine-{number}"
 
-    def start(self, *numbers):
+    def start(self, *numbers, options=()):
         for number in numbers:
             folder = self.folder(number)
             change_settings(folder / "node.toml", {"engine": self._engine})
-            words, start = [self.command, "ledger", "run", folder], forked_process.start
+            words, start = [self.command, "ledger", "run", folder, *options], forked_process.start
             if (folder / "database").exists():
                 words = [*self.launcher(number), *words]
                 start = partial(subprocess.Popen, start_new_session=True)  # as a service

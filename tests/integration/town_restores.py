@@ -34,6 +34,8 @@ class RestorePlan:
     """Whether `restore` finds the validators' folders, so that its command has `--newer`."""
     lost_while_waiting: int = 0
     """How often the serving machine loses its power before the validators start."""
+    is_last_late: bool = False
+    """Whether the last validator starts only after an alert has named it."""
 
     @classmethod
     def draw(cls, seed):
@@ -88,10 +90,12 @@ class RestoredTown:
         said = await self._restore_machines()
         await self._check_that_nothing_is_accepted()
 
-        self._start_validators(said)
+        await self._start_validators(said)
         if self._plan.is_old and not self._plan.names_validators:
-            said = await self._continue_from_validator()
-            self._start_validators(said)
+            await self._start_validators(await self._continue_from_validator())
+        if "lost" in self._plan.fates:
+            await self._give_up_lost_validator()
+        await until(lambda: "is open" in self.machines.said(), "the opening")
         await self._pay()
         await self._pay_toll()
         await self._check_payments()
@@ -217,14 +221,30 @@ class RestoredTown:
             await until(machines.brokers, "a serving machine")
             await SystemClock().sleep(SHUT_S)
         assert len(payer.acknowledged) == paid, "a payment was accepted without the validators"
+        assert "is open" not in machines.said()
 
-    def _start_validators(self, said):
+    async def _start_validators(self, said):
         """Start them as printed; only copies that could never sign get the option."""
         needs_option = self._plan.fates.count("kept") < 2 and "--accept-copy" in said
         for name, fate in zip(VALIDATORS, self._plan.fates, strict=True):
+            if name == VALIDATORS[-1] and self._plan.is_last_late:
+                await self._until_alert_names(name)
             if fate != "lost":
                 options = ["--accept-copy"] if needs_option and fate != "kept" else []
                 self._start(name, *printed(said, f"{name}:"), *options)
+
+    async def _until_alert_names(self, missing):
+        machines = self.machines
+        await until(lambda: f"waits for its validators: {missing}\n" in machines.said(), missing)
+        alert = rf"alert: .*missing: [^)]*{missing}.*--accept-copy"
+        await until(lambda: bool(re.search(alert, machines.said())), "the alert")
+        assert "is open" not in machines.said()
+
+    async def _give_up_lost_validator(self):
+        await self._until_alert_names(VALIDATORS[self._plan.fates.index("lost")])
+        standby = min(set(self.machines.numbers) - {*self.machines.brokers()})
+        self.machines.kill(standby)
+        self.machines.start(standby, options=["--accept-copy"])
 
     async def _continue_from_validator(self):
         alert = r"alert: .* validator (\w+): it has a longer ledger.*"

@@ -26,7 +26,7 @@ from tangleway.cli.ledger.operator_options import OwnBroker
 from tangleway.node import NodeSettings
 from tangleway.node.cosigning import read_changes, save_change
 from tangleway.node.operators import Invitation
-from tangleway.node.store import noted_doubts
+from tangleway.node.store import awaited_validators, noted_doubts
 from tangleway.operations.folders.in_use import is_ledger_in_use
 from tangleway.operations.folders.network_folder import AGENTS, POLICY, write_broker
 from tangleway.operations.folders.site_folder import NODE_SETTINGS
@@ -36,12 +36,13 @@ from tangleway.operations.networks.accepting import accept_node_copy
 from tangleway.operations.networks.alert_service import AlertService, serving_metrics
 from tangleway.operations.networks.copy_alerts import CopyAlert
 from tangleway.operations.networks.operators import NODE, node_folder, with_broker, write_invitation
-from tangleway.operations.networks.town_services import run_broker, watch_town
+from tangleway.operations.networks.town_services import announce_opening, run_broker, watch_town
 from tangleway.operations.processes.part_runner import PartRunner, emit
 from tangleway.operations.sites.local_ledger import node_part
 from tangleway.runtime import (
     BrokerSettings,
     SystemClock,
+    end_tasks,
     run_until_first_done,
     set_up_logging,
 )
@@ -108,19 +109,22 @@ async def _run_alone(folder: Path, inner: Path, recipient: Recipient, *, prometh
     faults = RunnerFaults(inner, ledger=data, notify_after_s=recipient.after_s)
     runner = PartRunner(inner, logs=inner / "logs", observe=faults.observe)
     service = AlertService(recipient, NotificationBook(folder, "town"), SystemClock())
-    is_open, copy_alert = asyncio.Event(), CopyAlert(folder)
+    has_broker, copy_alert = asyncio.Event(), CopyAlert(folder)
 
     def problems() -> dict[str, str]:
-        return faults.present() | copy_alert.present(noted_doubts(data), time.monotonic())
+        doubts, awaited = noted_doubts(data), awaited_validators(data)
+        return faults.present() | copy_alert.present(doubts, time.monotonic(), awaited=awaited)
 
     async def serve(running: AsyncExitStack) -> None:
         running.enter_context(serving_metrics(prometheus, [service]))
-        watch = watch_town(folder, service, problems, is_open=is_open)
+        watch = watch_town(folder, service, problems, has_broker=has_broker)
         await run_until_first_done(run_parts(running), watch)
 
     async def run_parts(running: AsyncExitStack) -> None:
         await runner.start(running, [node_part(inner)])
-        await run_broker(folder, is_open)
+        welcome = asyncio.create_task(announce_opening(folder, data, has_broker=has_broker))
+        running.push_async_callback(end_tasks, welcome)
+        await run_broker(folder, has_broker)
 
     return await runner.run(serve)
 

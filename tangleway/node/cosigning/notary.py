@@ -13,7 +13,8 @@ clock with the validators' clocks (`check_clock`).
 A node that may run on an old copy of its log needs to know who has signed *since its start*
 (`sizes_since_start`), because anybody can send old signatures again. A signature counts as new if
 its time is not before the start, or if it comes with a *start proof*: a second signature, which
-covers the random `start_id` and so needs no clock.
+covers the random `start_id` and so needs no clock. A restored validator, which may not sign yet,
+sends a start proof alone to say that it has no longer ledger.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -160,6 +161,7 @@ class Notary:
         self.proved_names: set[str] = set()
         """The validators that have sent a start proof. For the others, only this machine's clock
         says that a signature is new."""
+        self._unsure_names: set[str] = set()  # They have sent a start proof without a signature.
         self.on_longer_ledger: (
             Callable[[Sequence[str], int, CheckpointMismatchError], None] | None
         ) = None
@@ -184,6 +186,12 @@ class Notary:
         return tuple(
             each for each in names if self._received_s.get(each, self._started_s) < since_s
         )
+
+    @property
+    def unanswered_names(self) -> list[str]:
+        """The validators that have not said since this start that their ledger is no longer."""
+        answered = self.sizes_since_start.keys() | self._unsure_names
+        return [key.name for key in self.policy.validators if key.name not in answered]
 
     @property
     def is_successor(self) -> bool:
@@ -236,7 +244,8 @@ class Notary:
 
         Args:
             note: The text of a checkpoint that this log signed, with cosignatures.
-            start_proof: The proof of one of these validators, if it has sent one.
+            start_proof: The proof of one of these validators, if it has sent one. A validator
+                that may not sign yet sends it with the latest checkpoint, without cosignatures.
 
         Raises:
             RequestRefusedError: No validator of the policy has signed it, or it is not a checkpoint
@@ -247,10 +256,15 @@ class Notary:
                 the log is an old copy.
             DamagedError: The log cannot be read.
         """
+        if self._record_unsure(start_proof, note):
+            return self._latest
         signatures = self._verified_signatures(note)
         self._check_not_old_copy(note)
         checkpoint = self._own_checkpoint(note)
-        if checkpoint.root != self._tree.root_at(checkpoint.size):
+        is_longer = checkpoint.size > self._latest.size
+        if is_longer and any(each.name == self._key.name for each in note.signatures):
+            raise _refusal(f"{self._key.name} has no {checkpoint.size} transactions.")
+        if is_longer or checkpoint.root != self._tree.root_at(checkpoint.size):
             names = ", ".join(signature.name for signature in signatures)
             raise OtherTreeError(names, size=checkpoint.size)
         self._received_s |= {each.name: self._clock() // US_PER_S for each in signatures}
@@ -264,6 +278,19 @@ class Notary:
             )
         self._record_start_proof(start_proof, note, checkpoint.size)
         return self._add_signatures(pending, signatures)
+
+    def _record_unsure(self, proof: bytes, note: Note) -> bool:
+        """Record a valid start proof that came without cosignatures; return whether it is one."""
+        if note.text != self._latest.note.text or len(note.signatures) > 1:
+            return False
+        names = {
+            key.name
+            for key in self.policy.validators
+            if not note.signatures_of(key)
+            and is_start_proof(proof, note, start_id=self.start_id, public_key=key.public_key)
+        }
+        self._unsure_names |= names
+        return bool(names)
 
     def _record_start_proof(self, proof: bytes, note: Note, size: int) -> None:
         """Record which validator has proved that it submits a checkpoint now, if any."""
@@ -477,6 +504,7 @@ class Notary:
             if self.on_longer_ledger is None:
                 raise error
             self.on_longer_ledger(names, checkpoint.size, error)
+            self._received_s |= dict.fromkeys(names, self._clock() // US_PER_S)  # They do run.
 
     def _own_checkpoint(self, note: Note) -> Checkpoint:
         """Return a note's checkpoint if it belongs to this log."""
@@ -484,7 +512,7 @@ class Notary:
             checkpoint = Checkpoint.parse(note.text)
         except CheckpointFormatError as error:
             raise _refusal(str(error)) from error
-        if checkpoint.origin != self._key.name or not 0 < checkpoint.size <= self._latest.size:
+        if checkpoint.origin != self._key.name or not checkpoint.size:
             raise _refusal(
                 f"{self._key.name} has signed no checkpoint of {checkpoint.origin} with "
                 f"{checkpoint.size} transactions."

@@ -50,6 +50,8 @@ class OldCopyGuard:
             answer, and the others have compared their ledgers with this one.
         is_promoted: Whether the copy is a promoted replica. The lost machine's validator will not
             answer either.
+        is_new: Whether the network has just been founded, so that no later copy can exist.
+        needs_all: Whether the caller also waits for the last validator, as the warning then says.
     """
 
     def __init__(
@@ -64,6 +66,8 @@ class OldCopyGuard:
         proved: Collection[str] | None = None,
         is_successor: bool = False,
         is_promoted: bool = False,
+        is_new: bool = False,
+        needs_all: bool = False,
     ) -> None:
         self._number = len(policy.validators)
         # So many that every possible quorum includes one of them.
@@ -72,7 +76,7 @@ class OldCopyGuard:
         self._proved = sizes if proved is None else proved
         self._clock = clock
         self._on_confirmed = on_confirmed
-        self._is_copy = is_copy
+        self._is_copy, self._is_new = is_copy, is_new
         expects_all = is_copy and not is_successor and not is_promoted
         self._until_us = clock() + (ALL_WITHIN_US if expects_all else ASKED_FOR_US)
         self._may_continue = not is_copy and not self._number
@@ -83,7 +87,7 @@ class OldCopyGuard:
                 message="The node serves once validators have signed its change, and run again.",
             )
         elif is_copy:
-            self._warn(is_empty=is_empty)
+            self._warn("all" if needs_all else str(self._needed), is_empty=is_empty)
 
     def may_continue(self) -> bool:
         """Return whether the ledger may continue."""
@@ -94,20 +98,22 @@ class OldCopyGuard:
                 self._on_confirmed()
             elif is_over and not self._is_copy:
                 self._may_continue = True
-                self._log.warning(
-                    "validators away",
-                    message="Too few validators have answered. If this disk was restored from a"
-                    " snapshot, stop the node and restore the latest copy.",
-                )
+                if not self._is_new:
+                    self._log.warning(
+                        "validators away",
+                        message="Too few validators have answered, so the node starts without"
+                        " them. That is safe unless this disk was reset to an earlier snapshot: if"
+                        " it was, stop the node and restore the latest copy.",
+                    )
         return self._may_continue
 
-    def _warn(self, *, is_empty: bool) -> None:
+    def _warn(self, needed: str, *, is_empty: bool) -> None:
         """Tell the operator why a node with a copied ledger does not start yet."""
         self._log.warning(
             "copy",
             message=(WAS_EMPTY if is_empty else WAS_COPIED)
             + (
-                f"The node accepts nothing until {self._needed} of its validators have answered"
+                f"The node accepts nothing until {needed} of its validators have answered"
                 " how many transactions they know. If they are lost, start it with --accept-copy,"
                 " which gives up any later payments."
                 if self._number

@@ -1,8 +1,11 @@
 from .copy_mark import (
+    COPY_REASONS as COPY_REASONS,
     CopyMark as CopyMark,
     Doubt as Doubt,
     DoubtReason as DoubtReason,
+    awaited_validators as awaited_validators,
     longest_ledgers as longest_ledgers,
+    note_waiting as note_waiting,
     noted_doubts as noted_doubts,
 )
 from .data_directory import (

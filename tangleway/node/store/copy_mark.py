@@ -13,6 +13,9 @@ from typing import NamedTuple
 from tangleway.basics.whole_files import write_whole
 from tangleway.node.store.data_directory import COPIED, HOME_IS, PROMOTED, DataDirectory
 
+WAITING = "waiting"
+"""The file that exists from a node's start until it accepts transactions."""
+
 
 class DoubtReason(StrEnum):
     STARTING = "starting"
@@ -21,8 +24,14 @@ class DoubtReason(StrEnum):
     """A replica has replaced the ledger's server."""
     COPIED = "copied"
     """The ledger was restored, imported or moved."""
+    EMPTY = "empty"
+    """The ledger is empty, although its network is older: it is new, or its disk was lost."""
     SHORTER = "shorter"
     """A validator has a longer ledger."""
+
+
+COPY_REASONS = frozenset({DoubtReason.COPIED, DoubtReason.EMPTY})
+"""The reasons for which any number of transactions may be missing."""
 
 
 class Doubt(NamedTuple):
@@ -51,6 +60,26 @@ def noted_doubts(data: Path) -> frozenset[Doubt]:
     return frozenset()
 
 
+def awaited_validators(data: Path) -> list[str] | None:
+    """Return the validators for which a data directory's node waits; None once it is open.
+
+    The list is empty if the node waits for something else, such as its clock.
+    """
+    try:
+        return (data / WAITING).read_text("utf-8", "replace").split()
+    except OSError:
+        return None
+
+
+def note_waiting(data: Path, awaited: Iterable[str] | None) -> None:
+    """Record what `awaited_validators` shall return. A full disk must not stop the node."""
+    with suppress(OSError):
+        if awaited is None:
+            (data / WAITING).unlink()
+        else:
+            (data / WAITING).write_text(" ".join(awaited), "utf-8")
+
+
 class CopyMark:
     """The mark of a ledger in files. It stores only the most serious doubt."""
 
@@ -71,7 +100,7 @@ class CopyMark:
         if doubt.reason is DoubtReason.SHORTER:
             with suppress(OSError):  # The node stops all the same.
                 write_whole(self.directory.home_is, " ".join(map(str, doubt)).encode())
-        elif doubt.reason is DoubtReason.COPIED and not longest_ledgers(self.read()):
+        elif doubt.reason in COPY_REASONS and not longest_ledgers(self.read()):
             self.directory.mark_as_copy()
 
     def clear(self) -> None:

@@ -21,7 +21,13 @@ from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.dashboard.model import RUNNER, Model
 from tangleway.node import NodeSettings
 from tangleway.node.operators import serve_machines
-from tangleway.node.store import SERVES, SILENT_S, PostgresDatabase, clear_doubts
+from tangleway.node.store import (
+    SERVES,
+    SILENT_S,
+    PostgresDatabase,
+    awaited_validators,
+    clear_doubts,
+)
 from tangleway.operations.folders.site_folder import NODE_SETTINGS
 from tangleway.operations.machines.database_poller import DatabasePoller
 from tangleway.operations.machines.machine import DATABASE, TownMachine, store_of
@@ -40,7 +46,12 @@ from tangleway.operations.networks.alert_service import AlertService, serving_me
 from tangleway.operations.networks.copy_alerts import CopyAlert
 from tangleway.operations.networks.dialing import AT_ONCE_MAX, TIMEOUT_S
 from tangleway.operations.networks.known_sellers import KnownSellers
-from tangleway.operations.networks.town_services import check_broker, run_broker, watch_town
+from tangleway.operations.networks.town_services import (
+    announce_opening,
+    check_broker,
+    run_broker,
+    watch_town,
+)
 from tangleway.operations.processes.part_runner import emit, warn
 from tangleway.runtime import SystemClock, end_tasks, is_loopback, run_until_first_done
 from tangleway.runtime.disk_watch import unusable_disk
@@ -181,28 +192,31 @@ class MachineRunner:
             emit("this machine no longer serves")
 
     async def _serve_town(self) -> None:
-        is_open, service = asyncio.Event(), self._alert_service("town")
+        has_broker, service = asyncio.Event(), self._alert_service("town")
+        data = Path(self._settings.data)
 
         async def keep_broker() -> None:
             while True:
                 try:
-                    await run_broker(self._folder, is_open, machine=self._machine.number)
+                    await run_broker(self._folder, has_broker, machine=self._machine.number)
                 except (TanglewayError, OSError) as error:
                     warn(str(error))
                 await asyncio.sleep(RETRY_S)
 
         def faults() -> dict[str, str]:
             doubts = self._view.doubts if self._view else ()
-            of_ledger = self._copy_alert.present(doubts, time.monotonic())
+            awaited = awaited_validators(data)
+            of_ledger = self._copy_alert.present(doubts, time.monotonic(), awaited=awaited)
             return self._faults.present() | self._alerts.of_town | of_ledger
 
         self._services.append(service)
         broker = asyncio.create_task(keep_broker())
+        welcome = asyncio.create_task(announce_opening(self._folder, data, has_broker=has_broker))
         try:
-            await watch_town(self._folder, service, faults, is_open=is_open)
+            await watch_town(self._folder, service, faults, has_broker=has_broker)
         finally:
             self._services.remove(service)
-            await end_tasks(broker)  # Last, so that the watch can disconnect.
+            await end_tasks(welcome, broker)  # Last, so that the watch can disconnect.
 
     async def _dial_silent_sellers(self) -> None:
         """Find out whether this machine reaches a seller that the serving one misses."""

@@ -1,6 +1,6 @@
 """The alert of a town whose node accepts nothing, because its ledger may be an old copy."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from tangleway.node.store import Doubt, DoubtReason, longest_ledgers
@@ -14,9 +14,10 @@ REPORTS_S = 10.0
 """How long further validators get to report an even longer ledger. [s]"""
 
 WAITING = (
-    "it may be an old copy, so no payment is accepted until the validators have answered: start"
-    " them with the current invitation, and with --accept-copy if they were restored or moved; if"
-    " they are lost, restart one ledger run with --accept-copy, which gives up any later payments"
+    "it may be an old copy, so no payment is accepted until the validators have answered{missing}:"
+    " start them with the current invitation, and with --accept-copy if several were restored or"
+    " moved; if one is lost for good, restart one ledger run with --accept-copy, which gives up the"
+    " payments that only this validator has"
 )
 
 
@@ -34,9 +35,15 @@ class CopyAlert:
         self._since_s, self._is_reported = 0.0, False
         self._problems: dict[str, str] = {}
 
-    def present(self, doubts: Collection[Doubt], now_s: float) -> dict[str, str]:
-        """Return the problem by its subject. It stays the same until a longer ledger is known."""
-        if all(each.reason is DoubtReason.STARTING for each in doubts):
+    def present(
+        self, doubts: Collection[Doubt], now_s: float, *, awaited: Sequence[str] | None = None
+    ) -> dict[str, str]:
+        """Return the problem by its subject, which stays the same until a longer ledger is known.
+
+        Args:
+            awaited: The validators that have not answered the node.
+        """
+        if not awaited and all(each.reason is DoubtReason.STARTING for each in doubts):
             self._longest_size, self._problems = None, {}
             return {}
 
@@ -44,8 +51,11 @@ class CopyAlert:
         if (size := longest[0].size if longest else 0) != self._longest_size:
             self._longest_size, self._since_s, self._is_reported = size, now_s, False
         if not self._is_reported and now_s - self._since_s >= (REPORTS_S if size else WAITING_S):
-            self._problems = self._old_copy_problem(longest) if size else {"ledger": WAITING}
+            self._problems = self._old_copy_problem(longest) if size else {}
             self._is_reported = True
+        if self._is_reported and not size:
+            missing = f" (missing: {', '.join(awaited)})" if awaited else ""
+            self._problems = {"ledger": WAITING.format(missing=missing)}
         return self._problems
 
     def _old_copy_problem(self, longest: list[Doubt]) -> dict[str, str]:

@@ -4,7 +4,6 @@ import asyncio
 import socket
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
-from functools import partial
 from pathlib import Path
 
 import structlog
@@ -13,6 +12,7 @@ from ledger_core import InputError
 from tangleway.basics.terminal_lines import say
 from tangleway.dashboard.headless import BrokerTarget, LedgerTarget, Targets
 from tangleway.node.operators import INVITATION, Invitation
+from tangleway.node.store import awaited_validators
 from tangleway.operations.folders.network_folder import POLICY
 from tangleway.operations.networks.alert_service import AlertService
 from tangleway.operations.networks.operators import node_folder
@@ -30,6 +30,9 @@ from tangleway.runtime.links import running_broker
 INVITATION_INTERVAL_S = 2.0
 """Interval for checking whether the broker has a new password. [s]"""
 
+OPEN_INTERVAL_S = 0.2
+"""Interval for checking whether the node has opened. [s]"""
+
 NODE_START_S = 60.0
 """How long the node may take to start before the watch begins, and misses it. [s]"""
 
@@ -38,11 +41,11 @@ HANDOVER_S, HANDOVER_INTERVAL_S = 5.0, 0.2
 check that. [s]"""
 
 
-async def run_broker(folder: Path, is_open: asyncio.Event, *, machine: int = 1) -> None:
+async def run_broker(folder: Path, is_running: asyncio.Event, *, machine: int = 1) -> None:
     """Run the town's broker with its present password until cancelled, unless it has its own.
 
     Args:
-        is_open: Set once the broker runs.
+        is_running: Set once the broker runs.
         machine: The number of this machine.
     """
     inner = node_folder(folder)
@@ -54,13 +57,28 @@ async def run_broker(folder: Path, is_open: asyncio.Event, *, machine: int = 1) 
                 while await running_broker(broker.alternatives):  # noqa: ASYNC110 (it is remote)
                     await asyncio.sleep(HANDOVER_INTERVAL_S)
 
-    greet: Callable[[], None] = partial(_welcome, folder, invitation, broker)
+    has_run = False
     while True:
         async with nullcontext() if invitation.own_broker else _broker_at(broker, machine):
-            greet()
-            is_open.set()
-            broker = await _next_login(inner, broker)
-        greet = partial(emit, "the broker has its new password")
+            if has_run:
+                emit("the broker has its new password")
+            is_running.set()
+            broker, has_run = await _next_login(inner, broker), True
+
+
+async def announce_opening(folder: Path, data: Path, *, has_broker: asyncio.Event) -> None:
+    """Print for which validators a started node waits, and the welcome once the town is open.
+
+    Args:
+        data: The node's data directory.
+    """
+    await has_broker.wait()
+    invitation, printed = Invitation.read(node_folder(folder) / INVITATION), list[str]()
+    while (awaited := awaited_validators(data)) is not None:
+        if awaited and awaited != printed:
+            emit(f"{invitation.network} waits for its validators: {', '.join(printed := awaited)}")
+        await asyncio.sleep(OPEN_INTERVAL_S)
+    _welcome(folder, invitation)
 
 
 async def check_broker(folder: Path, *, machine: int) -> None:
@@ -87,7 +105,7 @@ async def watch_town(
     service: AlertService,
     faults: Callable[[], dict[str, str]],
     *,
-    is_open: asyncio.Event,
+    has_broker: asyncio.Event,
 ) -> None:
     """Watch until cancelled, with the broker's present password. No failure ends the node."""
     inner = node_folder(folder)
@@ -97,7 +115,7 @@ async def watch_town(
 
     with suppress(TimeoutError):
         async with asyncio.timeout(NODE_START_S):
-            await is_open.wait()
+            await has_broker.wait()
     while True:
         try:
             own = Invitation.read(inner / INVITATION)
@@ -135,7 +153,8 @@ async def _next_login(folder: Path, present: BrokerSettings) -> BrokerSettings:
                 return found
 
 
-def _welcome(folder: Path, invitation: Invitation, broker: BrokerSettings) -> None:
+def _welcome(folder: Path, invitation: Invitation) -> None:
+    broker = BrokerSettings(url=invitation.operators[0].broker)
     validators = ", ".join(key.name for key in invitation.trusted.validators)
     say(
         "",

@@ -174,6 +174,15 @@ async def test_a_repeated_lie_is_counted_and_told_once(tmp_path: Path) -> None:
     assert [(line["validators"], line["size"]) for line in said] == [("city", 1)] * 2
 
 
+async def test_a_lasting_difference_reaches_viewers_that_connect_later(tmp_path: Path) -> None:
+    clock = HandClock()
+    async with running(tmp_path, policy=POLICY, clock=clock) as node:
+        for _ in range(2):
+            hand_in(node, Note(Checkpoint(network_origin("street"), 1, bytes(32)).text()))
+            assert len(node.take_events()) == 1
+            clock.now_us += 60_000_000
+
+
 @pytest.mark.parametrize("frames", [[], [b"no note"], [b"\xff" * 40]])
 async def test_what_is_no_note_is_refused(tmp_path: Path, frames: list[bytes]) -> None:
     """Garbage gets a named answer and changes nothing."""

@@ -138,12 +138,15 @@ async def test_a_late_signature_never_moves_finality_back(tmp_path: Path) -> Non
         assert bench.notary.final.size == 2
 
 
-async def test_another_tree_is_shown(tmp_path: Path) -> None:
+@pytest.mark.parametrize("size", [1, 9], ids=["as long", "longer"])
+async def test_another_tree_is_shown(tmp_path: Path, size: int) -> None:
     """A validator that truly signed another tree is named; nothing becomes of his signature."""
     async with open_notary(tmp_path) as bench:
-        with pytest.raises(OtherTreeError, match="city signed another ledger of 1 ") as caught:
-            bench.notary.add_cosignatures(by("city", other_tree(1)))
-        assert (caught.value.names, caught.value.size) == ("city", 1)
+        with pytest.raises(
+            OtherTreeError, match=f"city signed another ledger of {size} "
+        ) as caught:
+            bench.notary.add_cosignatures(by("city", other_tree(size)))
+        assert (caught.value.names, caught.value.size) == ("city", size)
         assert bench.notary.latest.names == frozenset()
 
 
@@ -152,7 +155,6 @@ async def test_another_tree_is_shown(tmp_path: Path) -> None:
     [
         ("city", STRANGER, 1, "No validator"),
         ("stranger", STRANGER, 1, "No validator"),
-        ("city", ANN, 9, "signed no checkpoint"),
     ],
 )
 async def test_useless_signatures_are_refused(

@@ -35,8 +35,16 @@ def alert(tmp_path, monkeypatch):
 def test_only_a_copy_that_has_waited_for_long_is_reported(alert):
     assert [alert.present([STARTING], now_s) for now_s in (0, 99)] == [{}, {}]
     found = [alert.present([STARTING, COPIED], now_s) for now_s in (100, 119, 120)]
-    assert found == [{}, {}, {"ledger": WAITING}]
+    assert found == [{}, {}, {"ledger": WAITING.format(missing="")}]
     assert alert.present([], 121) == {}
+
+
+def test_the_validators_that_are_still_missing_are_named(alert):
+    alert.present([COPIED], 0, awaited=["north", "south"])
+    assert "(missing: north, south)" in alert.present([], 20, awaited=["north", "south"])["ledger"]
+    problem = alert.present([COPIED], 21, awaited=["south"])["ledger"]
+    assert "(missing: south)" in problem
+    assert "lost for good, restart one ledger run with --accept-copy" in problem
 
 
 def test_the_longest_ledger_is_named_until_a_longer_one_is_known(alert, tmp_path):
