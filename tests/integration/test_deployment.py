@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import tomllib
@@ -56,6 +57,20 @@ def test_no_key_gets_into_an_image() -> None:
     assert ignored[0] == "*"
     given = {line[1:] for line in ignored if line.startswith("!")}
     assert given == {"LICENSE", "README.md", "pyproject.toml", "uv.lock", "examples", *packages}
+
+
+@pytest.mark.parametrize("file", ["Dockerfile", "tangleway@.service"])
+def test_a_read_only_installation_gets_bytecode_and_modbus(file):
+    text = re.sub(r"\\\n#?", "", (DEPLOYMENT / file).read_text("utf-8"))
+    [options] = re.findall(r"uv sync ([^&\n]*)", text)
+    assert "--compile-bytecode" in options
+    assert "--extra modbus" in options
+
+
+@pytest.mark.parametrize("file", ["Dockerfile", "tangleway@.service", "tangleway-site@.service"])
+def test_a_service_may_open_a_serial_port(file):
+    text = (DEPLOYMENT / file).read_text("utf-8")
+    assert re.search("^(SupplementaryGroups=|RUN useradd .*--groups )dialout", text, re.MULTILINE)
 
 
 def compose() -> dict[str, Any]:
