@@ -275,6 +275,12 @@ class Departures:
         The stay ends at the time when the car may have left. The driver owes the time until then,
         unless that was within `leave_within_s` after the paid time.
         """
+        if self._site.staff_list.may_have_left_us(parked) is None and not parked.seen_leaving_us:
+            # Each exit has ended a stay, but this car may have left on the pass of one that is
+            # still inside. It cannot have left later than the exit has last opened.
+            opened_us = max(self._site.stays.last_exit_us, self._barriers.opened_by_hand_us)
+            if opened_us > max(parked.since_us, parked.seen_inside_us):
+                parked.note_doubt(opened_us)
         self._assign_exit(parked)
         left_us = parked.may_have_left_us or 0
         owes = left_us - parked.paid_until_us > self._site.settings.leave_within_s * US_PER_S

@@ -42,6 +42,8 @@ class SiteBarriers:
         self.rules = PassRules(site.stays)
         self.exit_barrier = self._new_exit_barrier()
         self.connections = BarrierConnections(ports)
+        self.opened_by_hand_us = 0
+        """When staff have last opened the exit in this run. [µs since 1970]"""
         self.gate_faults = 0
         """How often a barrier has failed to open."""
 
@@ -142,6 +144,7 @@ class SiteBarriers:
         await self._open_barrier(gate, settings)
         if is_exit:
             self.exit_barrier.refused_us = None  # Staff have helped the driver at the exit.
+            self.opened_by_hand_us = self._site.now_us()
         return is_exit
 
     async def open_entry(self, lane: str) -> None:

@@ -604,6 +604,11 @@ class StayBook:
         return max(cars, key=lambda each: each.left_us, default=None)
 
     @property
+    def last_exit_us(self) -> int:
+        """When the exit has last opened for a car's pass; 0 if never. [µs since 1970]"""
+        return max((each.left_us for each in self._cars.values()), default=0)
+
+    @property
     def promises(self) -> list[ParkedCar]:
         """The cars that have left, or may leave, but still owe the amount that they have signed."""
         return [each for each in self._cars.values() if each.promised]

@@ -200,3 +200,18 @@ def test_a_crash_at_the_end_of_a_dialogue_loses_no_payment(monkeypatch) -> None:
     assert owed == [0]
     park.check()
     assert (len(park.exits), len(park.bills)) == (1, 1)
+
+
+async def test_a_car_that_left_on_a_parked_cars_pass_pays_only_until_the_last_opening(
+    start: Start,
+) -> None:
+    """The count at the exit is right, so nothing shows that the wrong stay has ended."""
+    park = await start("relay")
+    payer, gone = await park.enter("payer"), await debtor(park, owes_s=S_PER_HOUR)
+    await park.drive_to_exit(gone)
+    await park.pay_to_leave(payer)
+    await park.wait(PASS_S)
+    assert (payer.is_inside, gone.is_inside, park.trade.to_check) == (True, False, [])
+
+    await park.skip(100 * S_PER_HOUR)
+    assert fee(await park.ask(gone, LEFT)) == pytest.approx(S_PER_HOUR, abs=60)
