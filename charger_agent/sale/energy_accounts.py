@@ -4,7 +4,7 @@ An account's *balance* is the rise of the outlet's register, less the energy tha
 billed, less what is recorded already. It does not matter when or why the energy has flowed: in a
 pause, an outage or a restart of the site, between two sales, or after a lost message.
 
-The balance becomes a record while the outlet has no sale. Energy that the car's next bill would
+The balance becomes a record while the outlet has no sale. Energy that the car's next bill may
 begin with (see `between_bills`) stays in the balance until that car has left.
 """
 
@@ -138,7 +138,7 @@ class EnergyAccount:
         """Record the balance as unsold: at once at an empty outlet, and otherwise after a while.
 
         Args:
-            billable_wh: The part that the car's next sale would bill.
+            billable_wh: The most that the car's next sale may bill.
         """
         now_s, energy_wh = self._clock.story_s(), round(self._balance_wh) - billable_wh
         if energy_wh < max(RECORDED_MIN_WH, self._step_wh):
@@ -240,8 +240,9 @@ class EnergyAccounts:
         account = self.by_outlet[name]
         await account.read_if_due(is_empty=status.connection is ConnectionState.AVAILABLE)
         if not has_sale():
-            car = self._places.get(name)
-            account.settle(billable_wh=car.last_bill.unbilled_wh if car and car.last_bill else 0)
+            bill = car.last_bill if (car := self._places.get(name)) else None
+            # Not only what is counted so far: after a fault or a gap, that can still rise.
+            account.settle(billable_wh=bill.ordered_to_wh - bill.billed_to_wh if bill else 0)
 
     @property
     def alerts(self) -> dict[str, str]:
