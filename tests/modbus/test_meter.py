@@ -1,12 +1,23 @@
 """Meters that speak Modbus, beside a wallbox and at the connection of a building."""
 
+import os
+import pty
 import random
+from contextlib import contextmanager
 
 import pytest
 
 from charger_agent.commissioning import Checkup
-from tangleway.capacity import BuildingMeter, ConnectionSetup, ImportCapacity, MeterSettings
-from tangleway.runtime import SystemClock, UnknownDriverError
+from charger_agent.power.grid_connection import connection_alerts
+from tangleway.capacity import (
+    BuildingMeter,
+    CapacitySource,
+    ConnectionSetup,
+    ImportCapacity,
+    MeterSettings,
+)
+from tangleway.devices.modbus import LineAddress, MeterMap, ModbusLine, load_map
+from tangleway.runtime import DriverSilentError, SystemClock, UnknownDriverError
 from tests.modbus.rig import BoxRig
 from tests.support.modbus.boxes import WallbeBox
 from tests.support.modbus.device import INPUT, ModbusBox, words_of
@@ -98,3 +109,41 @@ def test_an_unknown_map_is_named():
     """A wallbox's register map is none of a meter."""
     with pytest.raises(UnknownDriverError, match="there is no register map 'heidelberg'"):
         connection(map="heidelberg", address="10.0.0.5")
+
+
+@contextmanager
+def unprivileged():
+    """Root may open any file."""
+    own = os.geteuid()
+    os.seteuid(own or 65_534)
+    try:
+        yield
+    finally:
+        os.seteuid(own)
+
+
+@pytest.fixture
+def denied_port():
+    ours, theirs = pty.openpty()
+    os.fchmod(theirs, 0)
+    yield os.ttyname(theirs)
+    os.close(ours)
+    os.close(theirs)
+
+
+async def test_a_denied_port_is_reported_as_that(denied_port):
+    link = load_map("eastron_sdm630", MeterMap).link
+    line = ModbusLine(LineAddress.of(denied_port, port=502), link, clock=SystemClock())
+    meter, _ = connection(map="eastron_sdm630", address=denied_port)
+    with unprivileged():
+        with pytest.raises(DriverSilentError, match=f"{denied_port} is denied: .* dialout"):
+            await line.read(1, "input", at=0, count=2)
+        assert f"{denied_port} is denied" in meter.fault
+
+
+def test_a_missing_port_is_reported_as_that(tmp_path):
+    meter, capacity = connection(map="eastron_sdm630", address=f"{tmp_path}/ttyUSB0")
+    capacity.expect_answer(CapacitySource.METER, -1)
+    [alert] = connection_alerts(capacity, meter, None).values()
+    assert "ttyUSB0 does not exist: plug in its adapter" in alert
+    assert alert.endswith("the outlets get no power")
