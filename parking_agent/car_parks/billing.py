@@ -165,6 +165,8 @@ class StayBilling:
         visit.parked.credited = (*visit.parked.credited, terms.dialogue)[-NAMES_MAX:]
         visit.parked.billed_in = b""
         amount = memory.paid if state in ENDS else memory.vouched_amount
+        if amount or (memory.bill.usage.stay_s and not memory.bill.total):  # Paid, or free.
+            self._record_time_in_accounts(visit.parked, memory)
         if visit.is_late_payment:
             self._record_late_payment(visit.parked, amount)
             return
@@ -179,6 +181,13 @@ class StayBilling:
             elapsed_s=elapsed_s,
             speed=self._site.clock.speed,
         )
+
+    def _record_time_in_accounts(self, parked: ParkedCar, sale: DialogueState) -> None:
+        from_us, time_s = parked.counts_from_us - parked.excused_us, sale.bill.usage.stay_s
+        if sale.parked is not None:
+            from_us = parked.unrecorded_from_us(self._site.now_us())
+            time_s += sale.parked.unbilled_s
+        parked.recorded_until_us = from_us + self._site.real_us(time_s)
 
     def _record_late_payment(self, parked: ParkedCar, amount: int) -> None:
         """Record the payment of a promise. If the car is inside after all, it owes the rest."""

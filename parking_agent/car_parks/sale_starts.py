@@ -18,6 +18,7 @@ from tangleway.negotiation import (
     Cfp,
     CodedReason,
     DialogueState,
+    ParkedTime,
     StopReason,
     Terms,
 )
@@ -113,6 +114,8 @@ class SaleStarts:
         call = None if sale.memory is None else sale.memory.call
         if sale.quoted is not None:
             parked = self._take_over_billing(terms, call)
+            if sale.memory is not None and parked.ticket is None:  # A ticket's entry is a guess.
+                sale.memory.parked = self._parked_time(parked)
         else:
             parked = await self._let_in(terms, call)
 
@@ -164,6 +167,13 @@ class SaleStarts:
         parked.unbilled_us = max(0, parked.counts_from_us - billed_until_us)
         parked.note(terms.dialogue)
         return parked
+
+    def _parked_time(self, parked: ParkedCar) -> ParkedTime:
+        """Return the times of a sale that continues a stay; its meter adds the rest."""
+        # A sale without a cost is on no receipt, so the next one begins with the entry.
+        from_us = parked.unrecorded_from_us(self._site.now_us()) if parked.paid else parked.since_us
+        left_us = (parked.said_left_us or parked.left_us) if parked.has_left else 0
+        return ParkedTime(since_us=from_us, left_us=left_us and max(from_us, left_us))
 
     def _change_account(self, parked: ParkedCar, account: bytes) -> None:
         """Know a car by the account that pays for it now."""

@@ -227,6 +227,9 @@ class ParkedCar(StayWhereabouts, kw_only=True):
     unbilled_us: int = 0
     """Parking time that is not in any bill yet: how long the car took to accept the latest offer
     and to start paying. The car owes this time. [µs]"""
+    recorded_until_us: int = 0
+    """The end of the time that the stay's sales have in the accounts; 0 if there is no such sale,
+    or an earlier release has made it. [µs since 1970]"""
     excused_us: int = 0
     """Parking time that costs nothing, because the car could not have left. [µs]"""
     queued_us: int = 0
@@ -267,6 +270,12 @@ class ParkedCar(StayWhereabouts, kw_only=True):
         if self.seen_leaving_us is not None:
             return self.seen_leaving_us
         return self.may_have_left_us if self.is_presumed_gone else None
+
+    def unrecorded_from_us(self, now_us: int) -> int:
+        """Return from when the stay's time is in no sale of the accounts. [µs since 1970]"""
+        if self.recorded_until_us or not self.paid:
+            return self.recorded_until_us or self.since_us
+        return min(now_us, self.paid_until_us)
 
     @property
     def priced_from_us(self) -> int:

@@ -5,6 +5,8 @@ A stay can have several sales in turn, each with its own dialogue, agreement and
 
 import asyncio
 
+from msgspec.structs import replace
+
 from parking_agent.barriers import simulate_arrival
 from parking_agent.car_parks.bays import ParkingVisit
 from parking_agent.car_parks.parking_offers import WAY_OUT_S
@@ -128,5 +130,18 @@ class TimeMeter:
         now_us = self._site.clock.now_us()
         if not visit.is_opened:
             visit.is_opened = True
-            return visit.stay.opening(at_us=now_us)
-        return visit.stay.reading(at_s=visit.time.at_s(at_s), at_us=now_us)
+            reading = visit.stay.opening(at_us=now_us)
+        else:
+            reading = visit.stay.reading(at_s=visit.time.at_s(at_s), at_us=now_us)
+        self._count_unbilled_time(visit, reading, at_s=at_s)
+        return reading
+
+    def _count_unbilled_time(self, visit: ParkingVisit, reading: Reading, *, at_s: float) -> None:
+        """Record for the accounts how much longer a sale's car was parked than its bill shows."""
+        if visit.memory is None or (time := visit.memory.parked) is None:
+            return
+        story_s = self._site.steady_time.story_s
+        until_s = story_s(time.left_us) if time.left_us else at_s
+        parked_s = until_s - story_s(visit.parked.unrecorded_from_us(self._site.now_us()))
+        unbilled_s = max(0, round(parked_s) - reading.time_s - reading.idle_s)
+        visit.memory.parked = replace(time, unbilled_s=unbilled_s)

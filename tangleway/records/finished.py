@@ -11,6 +11,7 @@ from tangleway.negotiation import (
     Bill,
     DialogueState,
     PaidSession,
+    ParkedTime,
     Propose,
     Role,
     Service,
@@ -52,6 +53,8 @@ class FinishedSession(msgspec.Struct, frozen=True, kw_only=True):
     """Values signed by the meter itself, oldest first."""
     crossed_us: int = 0
     """For a toll that was paid afterwards: when the car crossed. [µs since 1970]"""
+    parked: ParkedTime | None = None
+    """For a payment that continues a parking session: the time that it pays for."""
 
     @classmethod
     def of(
@@ -78,6 +81,7 @@ class FinishedSession(msgspec.Struct, frozen=True, kw_only=True):
             closed_at_us=closed_at_us,
             reason=memory.reason,
             signed=signed,
+            parked=memory.parked,
         )
 
     @classmethod
@@ -127,13 +131,22 @@ class FinishedSession(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def started_at_us(self) -> int:
         """Start of the delivery. [µs since 1970]"""
+        if self.parked is not None:
+            return self.parked.since_us
         return self.bill.chunks[0].start.at_us if self.bill.chunks else self.ended_at_us
 
     @property
     def ended_at_us(self) -> int:
         """End of the delivery. [µs since 1970]"""
+        if self.parked is not None and self.parked.left_us:
+            return self.parked.left_us
         chunks = self.bill.chunks
         return chunks[-1].end.at_us if chunks else self.crossed_us or self.closed_at_us
+
+    @property
+    def is_paid_afterwards(self) -> bool:
+        """Whether the car had crossed or left before the payment began."""
+        return bool(self.crossed_us or (self.parked and self.parked.left_us))
 
 
 def _paid_toll(receipt: SessionReceipt) -> PaidSession | None:

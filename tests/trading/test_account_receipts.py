@@ -1,14 +1,18 @@
 """A seller with a book issues a car's receipts itself, and its export adds up documents."""
 
 import csv
-from contextlib import AsyncExitStack
+import json
+from contextlib import AsyncExitStack, asynccontextmanager
 from decimal import Decimal
 from functools import partial
 
 import pytest
 
-from ledger_core import TOKEN
-from tangleway.negotiation import Needs, Service
+from ledger_core import TOKEN, TOKENS
+from parking_agent import ParkingPricing
+from tangleway.cli.receipt.buyers_copy import buyers_copy
+from tangleway.negotiation import Element, ElementKind, Needs, Service, Tariff
+from tangleway.records import FinishedSession
 from tangleway.runtime import SqlJournal, SystemClock
 from tangleway.runtime.accounts import ReceiptBook
 from tangleway.runtime.settings import BookSettings
@@ -19,13 +23,74 @@ from tests.support.town.shopper import PARK, shopper
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import Town
 
+SPEED = 60
 
-@pytest.mark.parametrize("restarts", [False, True])
-async def test_a_cars_stay_with_two_payments_has_one_receipt(tmp_path, monkeypatch, restarts):
-    town, book = await Town.of("ben", speed=60), ReceiptBook(tmp_path / "receipts")
-    files = {"journal": str(tmp_path / "journal.db"), "receipts": str(book.file.parent)}
-    settings = car_park(receipt_book=BookSettings(), **files)
-    journal = town.journals[settings.name] = await SqlJournal.open(tmp_path / "journal.db")
+
+class Stay:
+    """Ben's stay in a car park that keeps its journal and its book in files."""
+
+    def __init__(self, town, settings, folder, *, shop, ben):
+        self.town, self._settings, self._folder = town, settings, folder
+        self._shop, self._ben = shop, ben
+        self.book = ReceiptBook(folder / "receipts")
+
+    async def enter(self, *, pays_s):
+        """Enter, and end the first agreement after some time."""
+        self.entry = entry = await self._ben.agree(Service.PARK, PARK)
+        assert await entry.begin(0)
+        self.entered_us = self.town.clock.now_us()
+        await self.town.clock.sleep_story(pays_s)
+        await entry.do(partial(entry._dialogue.stop, "its agent restarts", stays=True))
+        await entry.result()
+
+    async def restart(self):
+        await self._shop.aclose()
+        await self._shop.enter_async_context(open_shop(self.town, self._settings))
+
+    async def pay(self, needs, *, for_s=0, stays=False):
+        (advert,) = await self._ben.runtime.discovery.find("car_park", within_s=10)
+        deal = self._ben.desk.ask(Service.PARK, needs, advert, stay=self.entry.memory.dialogue)
+        await deal.offer()
+        await deal.accept()
+        assert await deal.begin(0)
+        await self.town.clock.sleep_story(for_s)
+        self.left_us = self.town.clock.now_us()
+        await deal.do(partial(deal._dialogue.stop, "the car has paid", stays=stays))
+        await deal.result()
+        return deal.memory
+
+    def read(self, *words):
+        return run_here("sessions", *words, "--data", self._folder).stdout
+
+    def check_times(self, last):
+        """Compare the receipt, the buyer's copy, the export and the list with the real stay."""
+        [receipt] = self.book.of_session(last.dialogue.hex())
+        session = FinishedSession(
+            dialogue=last.dialogue,
+            buyer=last.terms.buyer,
+            terms=last.terms,
+            bill=last.agreed_bill,
+            paid=last.paid,
+            closed_at_us=self.left_us,
+        )
+        for content in (receipt.content, buyers_copy(session, last.issued, TOKENS).content):
+            times_s = [content.started.timestamp(), content.ended.timestamp()]
+            assert times_s == pytest.approx([self.entered_us / 1e6, self.left_us / 1e6], abs=1)
+
+        parked_s = pytest.approx((self.left_us - self.entered_us) / 1e6 * SPEED, abs=60)
+        rows = list(csv.DictReader(self.read("export").splitlines()))
+        assert sum(float(each["hours"]) for each in rows) * 3_600 == parked_s
+        listed = json.loads(self.read("list", "--json", "--since", "2020-01-01"))["rows"]
+        assert sum(each["quantity"] for each in listed) == parked_s
+        return rows
+
+
+@asynccontextmanager
+async def parking(folder, monkeypatch, **changes):
+    town = await Town.of("ben", speed=SPEED)
+    files = {"journal": str(folder / "journal.db"), "receipts": str(folder / "receipts")}
+    settings = car_park(receipt_book=BookSettings(), **files, **changes)
+    journal = town.journals[settings.name] = await SqlJournal.open(folder / "journal.db")
     monkeypatch.setattr(shops, "GatePorts", partial(shops.GatePorts, journal=journal))
 
     async with AsyncExitStack() as stack:
@@ -34,31 +99,53 @@ async def test_a_cars_stay_with_two_payments_has_one_receipt(tmp_path, monkeypat
         shop = await stack.enter_async_context(AsyncExitStack())
         await shop.enter_async_context(open_shop(town, settings))
         ben = await stack.enter_async_context(shopper(town, "ben"))
+        yield Stay(town, settings, folder, shop=shop, ben=ben)
 
-        entry = await ben.agree(Service.PARK, PARK)
-        assert await entry.begin(0)
-        await town.clock.sleep_story(300)
-        await entry.do(partial(entry._dialogue.stop, "its agent restarts", stays=True))
-        await entry.result()
+
+@pytest.mark.parametrize("restarts", [False, True])
+async def test_a_cars_stay_with_two_payments_has_one_receipt(tmp_path, monkeypatch, restarts):
+    async with parking(tmp_path, monkeypatch) as stay:
+        await stay.enter(pays_s=300)
         if restarts:
-            await shop.aclose()
-            await shop.enter_async_context(open_shop(town, settings))
-        await town.clock.sleep_story(1_200)
-        assert not book.sales_by_session()
+            await stay.restart()
+        await stay.town.clock.sleep_story(1_200)
+        assert not stay.book.sales_by_session()
+        last = await stay.pay(Needs(time_s=0))
 
-        (advert,) = await ben.runtime.discovery.find("car_park", within_s=10)
-        way_out = ben.desk.ask(Service.PARK, Needs(time_s=0), advert, stay=entry.memory.dialogue)
-        await way_out.offer()
-        await way_out.accept()
-        assert await way_out.begin(0)
-        await way_out.do(partial(way_out._dialogue.stop, "the car leaves"))
-        await way_out.result()
-
-    paid, issued = town.balance(settings.name), way_out.memory.issued
-    assert 0 < entry.memory.paid < paid
-    assert (entry.memory.issued, issued.number, issued.total) == (None, "1", paid)
-    (row,) = csv.DictReader(run_here("sessions", "export", "--data", tmp_path).stdout.splitlines())
+    paid, first = stay.town.balance("square"), stay.entry.memory
+    assert 0 < first.paid < paid
+    assert (first.issued, last.issued.number, last.issued.total) == (None, "1", paid)
+    [row] = stay.check_times(last)
     assert (row["number"], Decimal(row["tokens"]) * TOKEN) == ("1", paid)
+
+
+async def test_a_receipt_begins_with_the_entry_if_the_first_agreement_was_free(
+    tmp_path, monkeypatch
+):
+    time = Element(kind=ElementKind.TIME, price=shops.HOUR_PRICE, from_s=600, whole_stay=True)
+    pricing = ParkingPricing(tariff=Tariff(elements=(time,)))
+    async with parking(tmp_path, monkeypatch, pricing=pricing) as stay:
+        await stay.enter(pays_s=200)
+        await stay.restart()
+        await stay.town.clock.sleep_story(1_000)
+        last = await stay.pay(Needs(time_s=0))
+
+    assert stay.entry.memory.paid == 0 < last.paid
+    stay.check_times(last)
+
+
+async def test_time_that_was_paid_in_advance_counts_once(tmp_path, monkeypatch):
+    """Each started ten minutes are paid whole, so the bills do not meet."""
+    time = Element(kind=ElementKind.TIME, price=shops.HOUR_PRICE, step=600, whole_stay=True)
+    pricing = ParkingPricing(tariff=Tariff(elements=(time,)))
+    async with parking(tmp_path, monkeypatch, pricing=pricing) as stay:
+        await stay.enter(pays_s=100)
+        await stay.restart()
+        await stay.pay(Needs(time_s=1_200), for_s=650, stays=True)
+        await stay.town.clock.sleep_story(700)
+        last = await stay.pay(Needs(time_s=0))
+
+    assert len(stay.check_times(last)) == 1
 
 
 async def pass_time_slowly(town):

@@ -13,6 +13,7 @@ from tangleway.records import (
     included_taxes,
     sales_receipt,
 )
+from tangleway.records.finished import moment
 from tangleway.records.sales_receipts import receipt_date
 from tangleway.runtime.accounts import SaleDocument, split_number
 
@@ -36,6 +37,10 @@ def buyers_copy(session: FinishedSession, issued: IssuedReceipt, money: Currency
     if session.service is Service.PARK and issued.total > content.total:
         earlier = ReceiptLine(kind=ElementKind.TIME, amount=issued.total - content.total)
         content = replace(content, lines=(earlier, *content.lines), total=issued.total)
+
+    if issued.parked_us:
+        started, ended = (moment(each).astimezone(seller.zone) for each in issued.parked_us)
+        content = replace(content, started=started, ended=ended)
 
     series, number = split_number(issued.number) or ("", 0)
     return SaleDocument(

@@ -177,6 +177,7 @@ class AccountReceipts:
                 paid=paid,
                 closed_at_us=ended_us,
                 crossed_us=sale.crossed_us,
+                parked=sale.parked,
             )
         may_be_parked = sale.service is Service.PARK and not sale.has_left
         return None if may_be_parked or key not in self._unissued else await self._issue(key)
@@ -205,7 +206,7 @@ class AccountReceipts:
                 sale=last.dialogue.hex(),
                 sessions=tuple(each.dialogue.hex() for each in sessions),
                 content=replace(content, seller=content.seller or name),
-                dated=receipt_date(last, seller) if last.crossed_us else content.ended,
+                dated=receipt_date(last, seller) if last.is_paid_afterwards else content.ended,
             )
         )
         del self._unissued[key]
@@ -240,6 +241,9 @@ class AccountReceipts:
 
     def _message_for(self, receipt: SaleDocument) -> IssuedReceipt:
         content = receipt.content
+        started_us, ended_us = (
+            round(each.timestamp() * US_PER_S) for each in (content.started, content.ended)
+        )
         return IssuedReceipt(
             number=str(receipt.number),
             seller=content.seller,
@@ -250,6 +254,7 @@ class AccountReceipts:
             total=content.total,
             currency=content.currency.code or "",
             time_zone=self._seller.time_zone if self._seller else "",
+            parked_us=(started_us, ended_us) if content.service is Service.PARK else None,
         )
 
     def _report(self, problem: str) -> None:

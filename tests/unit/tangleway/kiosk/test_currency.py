@@ -14,8 +14,10 @@ from parking_agent import ParkingPricing
 from tangleway.kiosk import CardReaders, DeskAnswer, KioskSettings, LinkedIds, NewCard
 from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.sale_receipts import ReceiptIssuer
 from tangleway.kiosk.sales import refunds
 from tangleway.kiosk.sales.running import LiveSale
+from tangleway.negotiation import Element, ElementKind, Tariff
 from tangleway.settings import load
 from tests.support.kiosk.parked_visitors import ended
 from tests.support.kiosk.refunded_stays import refund
@@ -241,3 +243,23 @@ async def test_each_page_of_a_stay_shows_its_whole_cost_after_a_restart(town, tm
             async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
                 for number in (first.number, "leaving"):
                     assert f"{spent} Total" in read(await phone.load(f"/sale/{number}"))
+
+
+async def test_a_receipt_begins_with_the_entry_although_a_restart_made_that_free(town, tmp_path):
+    time = Element(kind=ElementKind.TIME, price=PRICE, from_s=60, whole_stay=True)
+    square = car_park(pricing=ParkingPricing(tariff=Tariff(elements=(time,)), occupancy_percent=0))
+    async with town.playing(limit_s=100_000), open_shop(town, square):
+        async with town_kiosk(town, "square", currency=EURO) as at:
+            card = await new_card(at)
+            entry, entered_s = await at.park(card), town.clock.now_us() / 1e6
+
+        async with town_kiosk(town, "square", currency=EURO) as at:
+            first = await ended(at, entry.sale.number)
+            await town.clock.sleep(60)
+            live = await at.kiosk.begin("leaving", card, await at.kiosk.way_out(first))
+            last = await ended(at, "leaving")
+            assert first.paid == 0 < last.paid
+            await save_proof(town, live, tmp_path)
+            [receipt] = await ReceiptIssuer(at.kiosk, tmp_path, None).documents_of(last)
+    assert receipt.content.started.timestamp() == pytest.approx(entered_s, abs=10)
+    assert receipt.content.ended.timestamp() > entered_s + 60
