@@ -32,7 +32,7 @@ class Reason(StrEnum):
     LEAVES = translatable("you have left")
     RESTARTED = translatable("the kiosk was restarted")
     STILL_SHUT = translatable("the exit has not opened")
-    STOPPED = translatable("you have stopped it")
+    STOPPED = "you have stopped it"
     RESTED = translatable("your car has taken no power for a day")
 
     # Only journals of earlier releases contain these.
@@ -149,6 +149,9 @@ class Reason(StrEnum):
     INTERRUPTED = translatable("the connection to the site was interrupted")
     REFUSED = translatable("the site cannot sell this now: try again, or tell its staff")
 
+
+REWORDED = {Reason.STOPPED: translatable("you stopped the charge")}
+"""What pages show instead of a sentence that journals contain."""
 
 _STOPS: dict[str, Reason] = {
     StopReason.CREDIT: Reason.AMOUNT_REACHED,

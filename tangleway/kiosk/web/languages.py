@@ -24,7 +24,7 @@ from markupsafe import Markup, escape
 
 from ledger_core import TOKENS, Currency, TanglewayError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.kiosk.reasons import Reason, reason_of
+from tangleway.kiosk.reasons import REWORDED, Reason, reason_of
 from tangleway.kiosk.settings import LANGUAGES
 
 CATALOGUES = Path(__file__).parent / "locales"
@@ -140,7 +140,7 @@ class Wording:
         if code is None and self.language == ENGLISH and not re.search("token|base unit", sentence):
             return escape(sentence)
         general = Reason.ENDED if isinstance(cause, str) else Reason.REFUSED
-        return self.gettext(code or general, seller=seller)
+        return self.gettext(REWORDED.get(code or general, code or general), seller=seller)
 
     def sentence(self, cause: TanglewayError | str, **details: str) -> Markup:
         """Return `reason` as a whole sentence."""

@@ -208,7 +208,7 @@ async def test_a_driver_sees_a_cards_charge_with_any_phone(
             await readers.present(TAP)
             live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
             await live.is_charging.wait()
-            assert "Is this your car?" in await phone.load("/at/mill/left")
+            assert "If this is your car" in await phone.load("/at/mill/left")
             assert "pays for no car at mill" in await phone.tap(code=await at.cards.issue(GRANT))
             await phone.load("/at/mill/left")
             assert "Stop" in await phone.tap(code=code)

@@ -93,7 +93,7 @@ async def test_a_card_shows_the_stay_where_its_owner_is(town: Town, tmp_path: Pa
         ):
             await ended(at, number)
             await at.park(await at.cards.find(code), seller="plaza")
-            assert "Is your car inside?" in await phone.load("/at/square")
+            assert "If your car is inside" in await phone.load("/at/square")
             assert "This card pays for no car at square" in await phone.tap(
                 code=await at.cards.issue(GRANT)
             )

@@ -82,7 +82,7 @@ async def test_the_page_says_that_the_site_is_offline(
         live = await pay(at, "a", await at.cards.find(code := await at.cards.issue(GRANT)))
         await plug(shop)
         await town.clock.sleep(60)
-        assert "Is this your car?" in await phone.load("/at/mill/left")
+        assert "If this is your car" in await phone.load("/at/mill/left")
         assert "does not answer" not in await phone.tap(code=code)
 
         shop.serving.cancel()

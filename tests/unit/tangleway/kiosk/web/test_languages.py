@@ -9,7 +9,7 @@ import pytest
 from babel import Locale
 
 from ledger_core import TOKENS, Currency, RefusedError
-from tangleway.kiosk.reasons import Reason, reason_of
+from tangleway.kiosk.reasons import REWORDED, Reason, reason_of
 from tangleway.kiosk.settings import LANGUAGES
 from tangleway.kiosk.web import languages
 from tangleway.kiosk.web.languages import CATALOGUES, Wording, choose_locale, placeholders
@@ -48,7 +48,7 @@ def test_each_text_is_translated_with_its_placeholders(language: str, texts: set
 
 
 def test_each_reason_is_a_text(texts: set[str]) -> None:
-    assert {each.value for each in Reason} <= texts
+    assert {REWORDED.get(each, each.value) for each in Reason} <= texts
 
 
 def test_no_template_has_words_outside_the_catalogues() -> None:
@@ -152,6 +152,11 @@ def test_sentences_of_released_sites_are_understood(sentence: str, expected: Rea
 def test_a_sites_code_counts_whatever_its_sentence_says() -> None:
     assert reason_of("Stecker raus", stopped=StopReason.CABLE) is Reason.CABLE_PULLED
     assert reason_of("you have stopped it", stopped=StopReason.CABLE) is Reason.STOPPED
+
+
+def test_a_stored_sentence_is_shown_in_its_new_words() -> None:
+    assert wording("en").sentence("you have stopped it") == "You stopped the charge."
+    assert wording("de").sentence("you have stopped it") == "Sie haben den Ladevorgang beendet."
 
 
 def test_an_unknown_sentence_is_only_shown_in_english_and_as_text() -> None:
