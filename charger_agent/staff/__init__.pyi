@@ -1,3 +1,8 @@
+from .alerts import (
+    expired_links as expired_links,
+    faults_in as faults_in,
+    warnings_in as warnings_in,
+)
 from .desk import StaffDesk as StaffDesk
 from .events import latest_events as latest_events, read_stored as read_stored
 from .messages import (

@@ -179,7 +179,7 @@ class SiteEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class SiteAlert(msgspec.Struct, frozen=True, kw_only=True):
-    """A problem that needs attention."""
+    """An `Alert` in the reply to `show`."""
 
     about: tuple[str, ...]
     """The outlets with this problem, or a part of the site such as `kiosk`."""
@@ -336,7 +336,7 @@ def runner_alerts(socket: Path) -> dict[str, str]:
     return msgspec.json.decode(answer, type=dict[str, str])
 
 
-def ask_site(socket: Path, command: SiteCommand) -> SiteReply:
+def ask_site(socket: Path, command: SiteCommand, *, within_s: float = REPLY_TIMEOUT_S) -> SiteReply:
     """Send a command to a running site, and return its reply.
 
     Raises:
@@ -344,7 +344,7 @@ def ask_site(socket: Path, command: SiteCommand) -> SiteReply:
     """
     question = msgspec.json.encode(command)
     try:
-        answer = ask_agent(socket, question, within_s=REPLY_TIMEOUT_S, otherwise="check its log")
+        answer = ask_agent(socket, question, within_s=within_s, otherwise="check its log")
     except PeerUnreachableError as error:
         if causes := [f"{name}: {text}" for name, text in runner_alerts(socket).items()]:
             raise PeerUnreachableError(f"the site is not open; {'; '.join(causes)}") from error

@@ -12,7 +12,7 @@ from charger_agent.staff.messages import (
     SiteEventKind,
 )
 from ledger_core.units import US_PER_S
-from tangleway.basics.staff_link import KioskPurchase, SeenBadge
+from tangleway.basics.staff_link import LINK_EXPIRED, KioskPurchase, SeenBadge
 from tangleway.basics.staff_text import staff_text
 from tangleway.basics.visible_text import visible
 from tangleway.negotiation import Cause, DialogueState, State, StopReason
@@ -26,6 +26,7 @@ LOW_BALANCE, UNKNOWN_BADGE = "low_balance", "unknown_badge"
 FAILURE_TEXTS = {
     "monthly_limit": "refused: monthly limit reached",
     UNKNOWN_BADGE: "refused: unknown badge",
+    LINK_EXPIRED: "refused: {}",
     "badge_refused": "refused: {}",
     LOW_BALANCE: "not started: the buyer's balance is too low",
     State.REFUSED: "refused: {}",

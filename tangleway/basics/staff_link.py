@@ -5,8 +5,17 @@ The site knows outlets and sales. Only the kiosk knows who pays, and which purch
 
 import msgspec
 
+from ledger_core.units import S_PER_MINUTE, US_PER_S
+
 FREE_GROUP = "free of charge"
 """The price group of a charge that staff have started. No group in settings can have this name."""
+
+LINK_EXPIRED = "link_expired"
+"""The code of an attempt with a card or car whose link to a prepaid card has expired."""
+
+REFUSAL_SHOWN_US = 15 * S_PER_MINUTE * US_PER_S
+"""How long staff see an unknown badge or an expired link among the alerts. The badge itself is
+never written to a file or a log. [µs]"""
 
 
 class _Request(msgspec.Struct, frozen=True, kw_only=True, tag_field="do"):

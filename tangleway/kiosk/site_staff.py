@@ -13,9 +13,11 @@ import msgspec
 from msgspec.structs import replace
 
 from ledger_core import RefusedError, TanglewayError, format_money
-from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
+from ledger_core.units import US_PER_DAY
 from tangleway.basics.staff_link import (
     FREE_GROUP,
+    LINK_EXPIRED,
+    REFUSAL_SHOWN_US,
     AskForReport,
     CheckPlace,
     DismissShortfalls,
@@ -49,15 +51,14 @@ SALES_SEARCHED_MAX = 1_000
 REFUSALS_KEPT, PROBLEMS_REPORTED_MAX = 50, 50
 """Maximum number of refused badges that are remembered, and of bad rows in a report."""
 
-BADGE_SHOWN_US = 15 * S_PER_MINUTE * US_PER_S
-"""How long staff can copy an unknown badge. It is never written to a file or a log. [µs]"""
-
 SHORTFALL_SHOWN_US = 3 * US_PER_DAY
 """How long after its Stop a charge with a shortfall is listed: a site has two days to bill it, and
 staff need one more to see that. [µs]"""
 
 NUMBER_SIZE = 16
 """The length of a sale's number, so that nobody can guess it. [random bytes]"""
+
+RENEW_LINK = "ask the driver to scan the prepaid card, and to renew the link on its page"
 
 FOR_STAFF = {
     Reason.STOPPED: "the driver has stopped it",
@@ -201,7 +202,7 @@ class SiteStaffDesk:
         if self._kiosk.sells_at(request.seller):
             self._payments.site_groups[request.seller] = request.groups
         refused = [(each, badge) for site, each, badge in self._refused if site == request.seller]
-        since_us = self._kiosk.now_us() - BADGE_SHOWN_US
+        since_us = self._kiosk.now_us() - REFUSAL_SHOWN_US
         unknown = {
             badge: SeenBadge(
                 badge=badge,
@@ -284,22 +285,28 @@ class SiteStaffDesk:
             self._listed[self._ids.hash_of(badge)] = badge
 
     async def _remember_refusal(self, read: _ReadId, error: str) -> None:
-        payers = await self._ids.allowances(self._ids.hash_of(read.token))
+        id_hash = self._ids.hash_of(read.token)
+        payers = await self._ids.allowances(id_hash)
+        expired = None if payers else await self._ids.expired_link(id_hash)
+        is_known = bool(payers) or expired is not None
         member = next((each for each in payers if each.startswith(MEMBER_PAYER)), "")
         code = "badge_refused" if payers else "unknown_badge"
-        if not payers:
+        if expired is not None:
+            link = "car's link" if expired.is_car else "RFID link"
+            code, error = LINK_EXPIRED, f"the {link} has expired: {RENEW_LINK}"
+        elif not payers:
             error = "the badge is neither a member's nor linked to a prepaid card"
         elif member and not any(payers.values()):
             code, error = "monthly_limit", "the member's monthly limit is reached"
         attempt = KioskPurchase(
             id=secrets.token_hex(NUMBER_SIZE),
             outlet=read.likely_outlet,
-            who=member.removeprefix(MEMBER_PAYER) or ("linked badge" if payers else ""),
+            who=member.removeprefix(MEMBER_PAYER) or ("linked badge" if is_known else ""),
             began_us=self._kiosk.now_us(),
             code=code,
             why=error,
         )
-        self._refused.append((read.seller, attempt, "" if payers else read.token))
+        self._refused.append((read.seller, attempt, "" if is_known else read.token))
 
     async def _is_new(self, seen: SeenBadge) -> bool:
         """Return whether a badge is still unknown: staff may have listed it since."""

@@ -13,6 +13,7 @@ from charger_agent.staff import (
     SiteEventKind,
     SiteView,
     event_words,
+    expired_links,
     kw_text,
     kwh_text,
     moment_text,
@@ -105,13 +106,16 @@ def _outlet_row(outlet: OutletView, *, now_us: int) -> tuple[str, ...]:
 
 
 def _notices(view: SiteView) -> Iterator[str]:
-    """Yield the alerts that no outlet's row shows, and the unknown badges."""
+    """Yield the alerts that no outlet's row shows, unknown badges and expired links."""
     shown = {each.name for each in view.outlets if not each.state.is_up} | {"members"}
     yield from (f"ALERT {each.sentence}" for each in view.alerts if set(each.about) - shown)
     yield from (f"ALERT members: {each}" for each in view.member_problems)
     for each in view.unknown_badges:
         moment = moment_text(each.at_us, now_us=view.as_of_us, has_seconds=True)
         yield f"unknown badge {each.badge} at outlet {each.outlet}, {moment}{each.hint}"
+    for attempt in expired_links(view):
+        moment = moment_text(attempt.at_us, now_us=view.as_of_us, has_seconds=True)
+        yield f"refused at outlet {attempt.outlet}, {moment}: {attempt.text}"
 
 
 def _event_lines(view: SiteView, events: Sequence[SiteEvent]) -> list[str]:

@@ -249,6 +249,11 @@ class LinkedIds:
             for payer in linked.valid_payers(self._clock.now_us())
         }
 
+    async def expired_link(self, id_hash: str) -> LinkedId | None:
+        """Return the entry of an id whose links have all expired; None for any other id."""
+        linked = await self._notes.get(id_hash)
+        return None if linked is None or linked.valid_payers(self._clock.now_us()) else linked
+
     async def payer_of(self, token: str) -> tuple[str, int]:
         """Return the prepaid card that pays first for an id, if any, and the rest of its limit."""
         return next(iter((await self.allowances(await self.find(token))).items()), ("", 0))

@@ -144,6 +144,8 @@ class CardReaders:
             is_own_start = presented.has_started and live.sale.quote.place in presented.outlets
             return IdEffect.PAYS if is_own_start else IdEffect.IS_IN_USE
 
+        if not allowances and await self._ids.expired_link(id_hash) is not None:
+            raise RefusedError("this id's link has expired: renew it on the prepaid card's page")
         if not allowances:
             raise RefusedError(
                 "this id is linked to no prepaid card: if it works elsewhere, link it again at this"

@@ -119,7 +119,7 @@ async def test_a_link_shows_its_spending_and_expires(street: Street) -> None:
         assert "It pays until" in page
 
         clock._now_us += LINK_KEPT_US + US_PER_S
-        with pytest.raises(RefusedError, match="linked to no prepaid card"):
+        with pytest.raises(RefusedError, match="link has expired: renew it"):
             await street.readers.present(TAP)
         assert "This link has expired" in await anna.load(f"/card/{anna.code}")
         (button,) = re.findall('name="renew" value="([^"]+)"', anna.text)
