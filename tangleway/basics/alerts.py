@@ -59,7 +59,7 @@ class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     about: str = ""
     """The subject's part with a fault, such as an outlet or `disk`."""
     problem: str
-    """The cause, a colon, and the remedy."""
+    """The cause, a colon, and the remedy, as messages and recordings have them."""
     level: Level = Level.ERROR
     at_us: int = 0
     """Since when it lasts; 0 if unknown. [µs since 1970]"""
@@ -77,10 +77,14 @@ class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         return f"{self.about}: {self.problem}" if self.about else self.problem
 
     @property
-    def parts(self) -> tuple[str, str]:
-        """`text` without the remedy, and the remedy."""
-        cause, remedy = cause_and_remedy(self.problem)
-        return replace(self, problem=cause).text, remedy
+    def cause(self) -> str:
+        """What is wrong."""
+        return cause_and_remedy(self.problem)[0]
+
+    @property
+    def remedy(self) -> str:
+        """What to do; empty if the problem names nothing."""
+        return cause_and_remedy(self.problem)[1]
 
 
 def cause_and_remedy(problem: str) -> tuple[str, str]:

@@ -178,6 +178,10 @@ def status(
         config=config,
     ).resolved
     model = asyncio.run(collect(source.targets(), timeout_s=timeout, clock=SystemClock()))
+    if config:
+        from tangleway.cli.watching.own_reports import add_site_alerts  # A run needs no site.
+
+        add_site_alerts(model, config)
     if json:
         _print_status(model, as_line=False)
     else:

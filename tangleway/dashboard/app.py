@@ -17,12 +17,15 @@ from textual.css.query import NoMatches
 from textual.screen import Screen
 from textual.widgets import ContentSwitcher
 
+from tangleway.basics.alerts import Alert
 from tangleway.dashboard.crash import crash_words
+from tangleway.dashboard.drawing.alert_texts import heading
 from tangleway.dashboard.drawing.bar import SiteBar
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.spans import PageLink
 from tangleway.dashboard.model.amounts import hide_tokens
 from tangleway.dashboard.screens.agents import AgentsPane
+from tangleway.dashboard.screens.alerts import AlertsPane
 from tangleway.dashboard.screens.find import FindLine
 from tangleway.dashboard.screens.frame import Frame
 from tangleway.dashboard.screens.help import HelpScreen
@@ -49,7 +52,7 @@ OUTLETS = "outlets"
 """The screen that only the dashboard of a charging site has."""
 
 ALERTS = "alerts"
-"""The screen on which the dashboard of a town or a fleet opens."""
+"""The screen with all alerts in full. The dashboard of a town or a fleet opens on it."""
 
 PANES: tuple[type[Pane], ...] = (
     OverviewPane,
@@ -93,7 +96,7 @@ class DashboardApp(ViewApp):
         newer: Returns a viewer for a newer run to show instead, or None.
         site: A charging site, which adds the outlets screen; a named one also has its own overview.
         past: The owner's journals, from which the sessions screen lists finished sales.
-        on_call: Whether there is a screen of alerts.
+        on_call: Whether to open on the alerts, above everybody who should be there.
         forget: Removes a silent seller from the town, for that screen.
 
     Raises:
@@ -143,11 +146,11 @@ class DashboardApp(ViewApp):
         self.signs = Signs(has_colour=not self.no_color, ascii=ascii)
         self._site, self._past = site, past
         self._forget = forget
-        optional = {OUTLETS: site is not None, ALERTS: on_call or start == ALERTS}
-        self._tabs = [name for name in SCREENS if optional.get(name, True)]
+        self.is_on_call = on_call or start == ALERTS
+        self._tabs = [name for name in SCREENS if name != OUTLETS or site is not None]
         self._only_site = site if site and site.name and not on_call else None
-        homes = [name for name in (ALERTS, OUTLETS) if optional[name] and not self._only_site]
-        self._home = homes[0] if homes else OverviewPane.NAME
+        home = ALERTS if self.is_on_call else OUTLETS if site else OverviewPane.NAME
+        self._home = OverviewPane.NAME if self._only_site else home
         self._first_screen = _start_screen_name(start or self._home, self._tabs)
         for own in THEMES:
             self.register_theme(own)
@@ -179,10 +182,7 @@ class DashboardApp(ViewApp):
                 yield BookedSessionsPane(self, self._past)
                 yield SalePagePane(self, self._past)
             yield PagePane(self)
-            if ALERTS in self._tabs:
-                from tangleway.dashboard.screens.alerts import AlertsPane
-
-                yield AlertsPane(self, self._forget)
+            yield AlertsPane(self, self._forget)
             if self._site is not None:  # Scenarios start sooner without these modules.
                 from tangleway.dashboard.screens.outlet_page import OutletPagePane
                 from tangleway.dashboard.screens.outlets import OutletsPane
@@ -218,6 +218,8 @@ class DashboardApp(ViewApp):
         """Advance the model's time, and update the visible parts."""
         if self.is_running:  # the clock continues while the screens are removed
             self.viewer.tick()
+            if self._site is not None and not self.viewer.is_paused:
+                self._site.inform(self.viewer.shown)
             hide_tokens(not self.viewer.shown.knows_currency)
             # Some parts are already gone when the terminal closes.
             with contextlib.suppress(NoMatches):
@@ -242,9 +244,16 @@ class DashboardApp(ViewApp):
         """Return what the status bar shows of the site, if the dashboard is about one."""
         if self._only_site is None:
             return None
-        from tangleway.dashboard.drawing.site_alerts import site_bar
-
-        return site_bar(self._only_site.view(self.viewer.shown), self.viewer.shown, self.signs)
+        model = self.viewer.shown
+        view, alerts = self._only_site.view(model), model.shown_alerts()
+        # The other screens list the alerts themselves.
+        is_named = alerts and self.pane.NAME not in {
+            OverviewPane.NAME,
+            LogPane.NAME,
+            OUTLETS,
+            ALERTS,
+        }
+        return SiteBar(view.name, view.is_kiosk_up, heading(model, alerts[0]) if is_named else "")
 
     def key_of(self, name: str) -> int:
         """Return the number that opens a screen."""
@@ -276,10 +285,8 @@ class DashboardApp(ViewApp):
 
     def action_acknowledge(self) -> None:
         """Clear evidence of a wrong ledger: the selected alert, or all."""
-        chosen = self.focused
-        is_list = isinstance(chosen, LiveTable) and chosen.id == "alert-table"
-        name = chosen.table.cursor if isinstance(chosen, LiveTable) and is_list else None
-        closed = self.viewer.acknowledge(name)
+        row = self.focused.table.chosen if isinstance(self.focused, LiveTable) else None
+        closed = self.viewer.acknowledge(row.id if isinstance(row, Alert) else None)
         self.notify(
             f"{closed} cleared" if closed else "alerts end by themselves when their cause is gone"
         )

@@ -14,7 +14,6 @@ from charger_agent import staff
 from charger_agent.staff import (
     OutletCondition,
     OutletView,
-    SiteAlert,
     SiteCommand,
     SiteEvent,
     SiteHistory,
@@ -26,6 +25,7 @@ from ledger_core import Currency, TanglewayError, use_currency
 from tangleway.dashboard.model import Model, ShownAgent, ShownSession, SourceState
 from tangleway.dashboard.model.numbers import whole
 from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
+from tangleway.dashboard.site_alerts import merge_alerts
 from tangleway.dashboard.site_sessions import merge_sessions
 from tangleway.dashboard.viewer import Viewer
 
@@ -73,6 +73,7 @@ class SiteLink:
         self._user = user
         self.parts_to_refund = parts_to_refund
         self._answered: SiteView | None = None
+        self._informed: tuple[Model | None, SiteView | None] = (None, None)
         self._stored_events: tuple[SiteEvent, ...] = ()
         self._history_asked_us = 0
         self._peaks_w: dict[dt.date | None, int] = {}
@@ -84,6 +85,13 @@ class SiteLink:
     def view(self, model: Model) -> SiteView:
         """Return the site's latest answer; without one, what its telemetry shows."""
         return self._answered or _reported_view(model, self.name, self._stored_events)
+
+    def inform(self, model: Model) -> None:
+        """Give a model the alerts of the latest answer, unless it has them already."""
+        informed, answer = self._informed
+        if informed is not model or answer is not self._answered:
+            self._informed = model, self._answered
+            merge_alerts(model, self._answered)
 
     async def refresh(self) -> None:
         """Ask the site for its state."""
@@ -177,10 +185,6 @@ def _reported_view(model: Model, name: str, events: tuple[SiteEvent, ...]) -> Si
         sold_today=agent.sold_today - agent.refunded_today,
         sales_today=agent.sales_today,
         outlets=tuple(outlets),
-        alerts=tuple(
-            SiteAlert(about=(about,), text=text, since_us=0)
-            for about, text in agent.fault_reasons.items()
-        ),
         events=events,
     )
 

@@ -203,6 +203,12 @@ class AlertStatus(msgspec.Struct, frozen=True, kw_only=True):
     """Always false: an alert that is over leaves the list."""
     code: str = ""
     """`evidence`, `offline`, `silent`, `unsigned` or `fault`."""
+    about: str = ""
+    """The subject's parts that have the problem, such as outlets; empty for the whole subject."""
+    cause: str = ""
+    """What is wrong."""
+    remedy: str = ""
+    """What to do; empty if the alert names nothing."""
 
 
 class CarStatus(msgspec.Struct, frozen=True, kw_only=True):
@@ -264,5 +270,7 @@ class Status(msgspec.Struct, frozen=True, kw_only=True):
     """The cars in `--config`."""
     alerts: tuple[AlertStatus, ...]
     """The present alerts, the worst first."""
+    warnings: tuple[AlertStatus, ...] = ()
+    """What the dashboard lists after the alerts, such as unknown badges. They fail no check."""
     evicted: dict[str, int]
     """Number of items of each kind that the dashboard has deleted because there were too many."""

@@ -69,10 +69,10 @@ def summary(model: Model) -> Iterator[str]:
     yield from _car_lines(model)
     for alert in model.alerts.open:
         yield f"alert     {alert.id} {alert.level} {alert.subject}: {alert.text}"
-    if not model.alerts.open:
-        yield "alerts    none"
-    for warning in model.warnings.values():
+    for warning in model.shown_warnings():
         yield f"warning   {warning.subject}: {warning.text}"
+    if not model.shown_alerts():
+        yield "alerts    none"
 
 
 def _session_counts(model: Model) -> Counter[str]:

@@ -7,14 +7,29 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from charger_agent.staff import runner_alerts, runner_socket, site_socket
+import msgspec
+
+from charger_agent.staff import (
+    SiteCommand,
+    SiteView,
+    ask_site,
+    runner_alerts,
+    runner_socket,
+    site_socket,
+)
 from ledger_core import InputError
 from tangleway.basics.local_reports import CAR, LocalReport, read_local_report, report_file
 from tangleway.basics.visible_text import visible
+from tangleway.dashboard.model import Model
+from tangleway.dashboard.site_alerts import merge_alerts
 from tangleway.operations.folders.own_sales import own_sellers, sales_files
 from tangleway.operations.folders.watched_site import card_in, is_car
+from tangleway.operations.sites.finding import FoundSite, find_site
 from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import PeerUnreachableError, ask_agent
+
+SITE_TIMEOUT_S = 2.0
+"""How long `status` waits for a site, which may be frozen. [s]"""
 
 
 def car_files(paths: Sequence[Path]) -> dict[str, Path]:
@@ -47,6 +62,23 @@ def report_readers(paths: Sequence[Path]) -> dict[str, Callable[[], LocalReport]
                 _read_seller, journals[each.name], each.name, is_host=is_host
             )
     return readers
+
+
+def first_site(paths: Sequence[Path]) -> FoundSite | None:
+    """Return the first charging site among the settings of `--config`."""
+    for path in paths:
+        with suppress(InputError):  # It is another kind of seller.
+            return find_site(path)
+    return None
+
+
+def add_site_alerts(model: Model, paths: Sequence[Path]) -> None:
+    """Add what only the first site's socket reports, such as badges, as the dashboard does."""
+    with suppress(PeerUnreachableError):
+        if site := first_site(paths):
+            reply = ask_site(site.socket, SiteCommand(verb="show"), within_s=SITE_TIMEOUT_S)
+            view = None if reply.exit_code else msgspec.convert(reply.facts, SiteView)
+            merge_alerts(model, view, is_last_look=True)
 
 
 def _runs_own_ledger(path: Path) -> bool:

@@ -2,10 +2,11 @@
 
 import re
 
-from tangleway.dashboard.drawing.bar import seen_since
+from tangleway.dashboard.drawing.alert_texts import heading
+from tangleway.dashboard.drawing.bar import ALERTS_KEY, alert_count, seen_since
 from tangleway.dashboard.drawing.bars import gauge
 from tangleway.dashboard.drawing.paragraphs import paragraph
-from tangleway.dashboard.drawing.signs import CHECKED, LEVELS, WRONG, Signs
+from tangleway.dashboard.drawing.signs import CHECKED, WRONG, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, fit, width
 from tangleway.dashboard.model import (
     Model,
@@ -48,8 +49,8 @@ def scenario_bar(model: Model, signs: Signs, *, playback_state: str, columns: in
     if total.is_seen_only:
         totals.insert(0, Span(f"  {seen_since(model)}:", Tone.DIM))
         totals[1] = Span(totals[1].text[1:])
-    if alerts := model.shown_alerts():
-        totals.insert(0, Span(f"  ! {count(len(alerts), 'alert')} ", LEVELS[alerts[0].level]))
+    if alerts := alert_count(model):
+        totals[:0] = alerts
     elif model.ledger.is_conserved:
         totals.append(Span(f" {signs.of(CHECKED)} no money is missing ", CHECKED.tone))
 
@@ -100,8 +101,10 @@ def result_lines(model: Model, signs: Signs, *, columns: int, rows: int) -> list
         lines = paragraph(f"{signs.of(WRONG)} {run.end}", columns, WRONG.tone)
 
     if warnings := list(model.warnings.values()):
-        more = f" (and {len(warnings) - 1} more on screen 7)" if len(warnings) > 1 else ""
-        text = f"! {warnings[0].subject}: {warnings[0].parts[0]}{more}"
+        more = (
+            f" (and {len(warnings) - 1} more on screen {ALERTS_KEY})" if len(warnings) > 1 else ""
+        )
+        text = f"! {heading(model, warnings[0])}{more}"
         lines += paragraph(text, columns, Tone.WARN)
     if run.totals is None:
         lines += paragraph(f"Payments {seen_since(model)}:", columns, Tone.DIM)

@@ -1,8 +1,6 @@
 """The lines of the outlets screen above and below its table."""
 
-import textwrap
 from collections import Counter
-from collections.abc import Iterator
 
 from charger_agent.staff import (
     STARTED,
@@ -16,6 +14,7 @@ from charger_agent.staff import (
     power_text,
     why_text,
 )
+from tangleway.basics.text_width import wrapped_text
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.model import money
 
@@ -58,24 +57,9 @@ def who_and_why(outlet: OutletView) -> str:
     return ": ".join(filter(None, (outlet.who, why_text(outlet))))
 
 
-def notices(view: SiteView) -> Iterator[Span]:
-    """Yield the alerts that no outlet's row shows, and the unknown badges, the newest first."""
-    shown = {each.name for each in view.outlets if not each.state.is_up}
-    for alert in view.alerts:
-        if set(alert.about) - shown:
-            yield Span(f"! {alert.sentence}", Tone.ERROR)
-    for each in reversed(view.unknown_badges):
-        moment = moment_text(each.at_us, now_us=view.as_of_us)
-        yield Span(
-            f"unknown badge {each.badge} at outlet {each.outlet}, {moment}{each.hint}", Tone.WARN
-        )
-
-
 def wrapped(span: Span, *, columns: int) -> list[Line]:
     """Return a text as lines that break between words."""
-    lines = textwrap.wrap(
-        span.text, max(10, columns - 1), subsequent_indent="  ", break_on_hyphens=False
-    )
+    lines = wrapped_text(span.text, max(10, columns - 1), indent="  ")
     return [(Span(f" {each}", span.tone),) for each in lines]
 
 

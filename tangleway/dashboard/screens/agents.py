@@ -60,7 +60,9 @@ class AgentsPane(Pane):
         table = SortedTable[ShownAgent](
             columns, lambda agent: agent.name, sort="agent", signs=self.signs
         )
-        yield LiveTable(table, lambda: self.model.agents.values(), id="agent-table")
+        yield LiveTable(
+            table, lambda: self.model.agents.values(), id="agent-table", source="broker"
+        )
         yield Painted(id="agent-legend")
 
     def update_content(self) -> None:

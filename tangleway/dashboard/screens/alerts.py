@@ -1,4 +1,4 @@
-"""The first screen of a town or a fleet: the present alerts, and everybody who should be there."""
+"""The screen with all alerts in full. For a town or a fleet, it also lists who should be there."""
 
 import asyncio
 from collections.abc import Callable
@@ -9,8 +9,10 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
 from ledger_core import TanglewayError, currency_in_use, format_sum
-from tangleway.basics.alerts import Alert, AlertCode
-from tangleway.dashboard.drawing.alert_lines import alert_lines, alerts_bar, is_informed, sign_of
+from tangleway.basics.alerts import AlertCode
+from tangleway.basics.text_width import cell_len
+from tangleway.dashboard.drawing.alert_texts import alert_lines, sign_of
+from tangleway.dashboard.drawing.alerts_bar import alerts_bar, is_informed
 from tangleway.dashboard.drawing.query import parse
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.table import Column, SortedTable
@@ -27,6 +29,9 @@ FRAME_WIDTH, FRAME_HEIGHT = 4, 2
 
 NAME_WIDTH_MIN = 8
 
+ROSTER_ROWS_MIN = 7
+"""The rows that the roster keeps, with its frame, however many alerts there are."""
+
 
 class AlertsPane(Pane):
     """The alerts above, and a row for each part below; the worst come first.
@@ -38,9 +43,9 @@ class AlertsPane(Pane):
 
     NAME = "alerts"
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("tab", "app.focus_next", "List", key_display="Tab"),
+        Binding("tab", "next_list", "List", key_display="Tab"),
         Binding("d", "forget", "Has left"),
-        Binding("1", "app.go('overview')", "Screens", key_display="1-7"),
+        Binding("1", "first_screen", "Screens", key_display="1-7"),
     ]
 
     def __init__(self, dashboard: Dashboard, forget: Callable[[str], str] | None) -> None:
@@ -59,10 +64,13 @@ class AlertsPane(Pane):
     def compose(self) -> ComposeResult:
         """Create the widgets."""
         yield self._top_frame
-        yield self._lower_frame
+        if self.dashboard.is_on_call:
+            yield self._lower_frame
 
-    def own_bar(self, *, playback_state: str, columns: int) -> Line:
-        """Return the line that replaces status bar and tabs."""
+    def own_bar(self, *, playback_state: str, columns: int) -> Line | None:
+        """Return the line that replaces status bar and tabs above a roster."""
+        if not self.dashboard.is_on_call:
+            return None
         return alerts_bar(
             self.model,
             roster_of(self.model),
@@ -72,13 +80,24 @@ class AlertsPane(Pane):
         )
 
     def update_content(self) -> None:
-        """Update both lists; the alerts take the lines that they need, up to nearly half."""
+        """Update both lists. The roster keeps a few rows, and more while it has the focus."""
+        rows = self.size.height or self.dashboard.size.height
+        if not self.dashboard.is_on_call:
+            self._show_alerts(rows)
+            return
+        self._show_alerts(rows * 2 // 5 if self._table.has_focus else rows - ROSTER_ROWS_MIN)
+        self._show_roster()
+
+    def on_resize(self) -> None:
+        """Divide the new height."""
+        if self.is_seen:
+            self.update_content()
+
+    def _show_roster(self) -> None:
         model = self.model
         self._rows = rows = roster_of(model)
-        names = [*(each.name for each in rows), *(each.subject for each in model.shown_alerts())]
-        name_width = min(max([NAME_WIDTH_MIN, *map(len, names)]), self.dashboard.size.width // 6)
-        self._show_alerts(name_width)
-
+        longest = max([NAME_WIDTH_MIN, *(cell_len(each.name) for each in rows)])
+        name_width = min(longest, self.dashboard.size.width // 6)
         if (shape := (name_width, model.is_fleet, bool(model.cars()))) != self._shape:
             self._shape, self._table.table.columns = shape, self._columns(name_width)
             self._table.table.sort_index = 0
@@ -89,35 +108,29 @@ class AlertsPane(Pane):
         well = sum(each.state == WELL for each in rows)
         self._lower_frame.label("Who should be there", f"{well} of {len(rows)} are well")
 
-    def _show_alerts(self, name_width: int) -> None:
-        model, (columns, height) = self.model, self.dashboard.size
+    def _show_alerts(self, rows: int) -> None:
+        model, columns = self.model, self.dashboard.size.width - FRAME_WIDTH
         alerts, query = model.shown_alerts(), parse(self.wanted or "")
-        wanted = [
-            each for each in alerts if query.matches(f"{each.subject} {each.text}", lambda _: None)
-        ]
+        wanted = [each for each in alerts if query.matches(f"{each.subject} {each.text}")]
 
-        def draw(alert: Alert, *, is_chosen: bool) -> list[Line]:
-            lines = alert_lines(
-                alert,
-                self.signs,
-                now_us=model.now_us,
-                name_width=name_width,
-                columns=columns - FRAME_WIDTH,
-                is_chosen=is_chosen,
-            )
-            return self.signs.show(lines)
-
-        used = self._list.show_alerts(wanted, draw, rows_max=max(2, height * 2 // 5 - FRAME_HEIGHT))
+        draw = partial(alert_lines, model, signs=self.signs, columns=columns)
+        used = self._list.show_alerts(wanted, draw, rows_max=max(2, rows - FRAME_HEIGHT))
         if not wanted:
-            calm = "Nothing is wrong." if is_informed(model) else "Waiting for everybody's report."
+            is_known = is_informed(model) or model.site.heard_us or model.run.ended_us
+            calm = "Nothing is wrong." if is_known else "Waiting for everybody's report."
             self._list.show([(Span("No alert matches." if alerts else calm, Tone.DIM),)])
 
         frame, town = self._top_frame, model.town if model.shows_town else None
         frame.styles.height = max(1, used) + FRAME_HEIGHT
-        for tone in (Tone.ERROR, Tone.WARN):
-            frame.set_class(bool(alerts) and sign_of(alerts[0]).tone is tone, tone)
-        place = [f"{self._list.place + 1} of {len(wanted)}"] if len(wanted) > 1 else []
-        frame.label("Alerts now", *place, foot=(Span(town.posts, Tone.DIM),) if town else ())
+        frame.colour(sign_of(alerts[0]).tone if alerts else Tone.PLAIN)
+        place = f"{self._list.place + 1} of {len(wanted)}; the arrow keys show the others"
+        notes = [] if self._list.is_complete else [place]
+        frame.label("Alerts now", *notes, foot=(Span(town.posts, Tone.DIM),) if town else ())
+
+    @property
+    def main_table(self) -> LiveTable | None:
+        """The roster, if there is one."""
+        return self._table if self.dashboard.is_on_call else None
 
     def _columns(self, name_width: int) -> tuple[Column[RosterRow], ...]:
         def tone(row: RosterRow) -> Tone:
@@ -188,7 +201,17 @@ class AlertsPane(Pane):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
         """Offer keys only where they work."""
-        return action != "forget" or self._forget is not None
+        if action == "forget":
+            return self._forget is not None
+        return action not in {"next_list", "first_screen"} or self.dashboard.is_on_call
+
+    def action_next_list(self) -> None:
+        """Move the keyboard focus to the other list."""
+        self.screen.focus_next()
+
+    def action_first_screen(self) -> None:
+        """Open the overview, whose tabs name all screens."""
+        self.dashboard.action_go("overview")
 
     def action_forget(self) -> None:
         """Ask whether the chosen seller has left for good."""

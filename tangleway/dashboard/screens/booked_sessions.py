@@ -20,6 +20,7 @@ from tangleway.records.listed_sales import SalesSum
 class BookedSessionsPane(SessionsPane):
     """The sales of one period. While the journals cannot be read, it is the usual screen."""
 
+    SOURCE = "journal"
     BINDINGS: ClassVar[list[BindingType]] = [
         # With priority, because the table would scroll sideways, and keys must keep their order.
         Binding("left,h", "browse(-1)", "Earlier", show=False, priority=True),

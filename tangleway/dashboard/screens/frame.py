@@ -11,6 +11,7 @@ from tangleway.dashboard.drawing.bar import banner, ending, filtering, status_ba
 from tangleway.dashboard.drawing.city import VEHICLE
 from tangleway.dashboard.drawing.scenario_lines import scenario_bar
 from tangleway.dashboard.drawing.spans import Line
+from tangleway.dashboard.model import BROKER, LEDGER, SILENT
 from tangleway.dashboard.screens.pane import Dashboard
 from tangleway.dashboard.widgets.painted import Painted
 
@@ -39,7 +40,7 @@ class Frame(Vertical):
         yield Painted(id="banner")
 
     def update_content(self) -> None:
-        """Update the lines; old values are dimmed on every screen."""
+        """Update the lines."""
         viewer, signs = self._dashboard.viewer, self._dashboard.signs
         columns = self._dashboard.size.width
         pane, site = self._dashboard.pane, self._dashboard.site_bar()
@@ -60,8 +61,17 @@ class Frame(Vertical):
         field = self.query_one("#banner", Painted)
         field.display = message is not None
         field.show([] if message is None else [message])
-        is_frozen = viewer.is_paused and not viewer.shown.replayed
-        self.screen.set_class(is_frozen or trouble is not None, "dimmed")
+        self._dim_stale_values()
+
+    def _dim_stale_values(self) -> None:
+        """Dim the widgets whose source is silent, or all of them while the display is frozen."""
+        viewer = self._dashboard.viewer
+        model = viewer.shown
+        is_frozen = viewer.is_paused and not model.replayed
+        is_stale = {name: model.state(name) in SILENT for name in (LEDGER, BROKER)}
+        is_stale |= {"site": model.site.is_stale(model.now_us), "journal": False}
+        for source in is_stale:
+            self.screen.set_class(is_frozen or is_stale[source], f"stale-{source}")
 
     def on_click(self, event: events.Click) -> None:
         """Open the screen whose name was clicked."""
@@ -79,4 +89,6 @@ class Frame(Vertical):
         hidden = self._missing.union(SCREENS_OF_AGENTS if is_alone else ())
         if dashboard.is_about_one_site and all(it.role != VEHICLE for it in model.agents.values()):
             hidden.add("map")
+        if not (dashboard.is_about_one_site or dashboard.is_on_call or model.shown_alerts()):
+            hidden.add("alerts")
         return tabs(self._names, dashboard.pane.tab, columns=dashboard.size.width, hidden=hidden)

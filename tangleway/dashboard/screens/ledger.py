@@ -15,7 +15,7 @@ class LedgerPane(Pane):
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""
-        yield Painted(id="ledger-lines", classes="values")
+        yield Painted(id="ledger-lines", classes="from-ledger")
         yield transaction_list(self, id="ledger-list")
 
     def update_content(self) -> None:

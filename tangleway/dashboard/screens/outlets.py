@@ -11,6 +11,7 @@ from charger_agent.staff import (
     SiteView,
 )
 from ledger_core import currency_in_use
+from tangleway.dashboard.drawing.alert_texts import fitted_alerts
 from tangleway.dashboard.drawing.outlet_columns import (
     NAME_WIDTH_MAX,
     NameWidths,
@@ -20,11 +21,10 @@ from tangleway.dashboard.drawing.outlet_columns import (
 from tangleway.dashboard.drawing.site_lines import (
     event_span,
     headline,
-    notices,
     who_and_why,
     wrapped,
 )
-from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
+from tangleway.dashboard.drawing.spans import Line, Span, cut
 from tangleway.dashboard.drawing.table import SortedTable
 from tangleway.dashboard.screens.outlet_page import OutletPagePane
 from tangleway.dashboard.screens.site_keys import SitePane
@@ -32,7 +32,7 @@ from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.painted import Painted
 
 NOTE_ROWS_MAX = 5
-"""Maximum number of lines for alerts and badges; the selected outlet's text has its own."""
+"""Maximum number of lines for alerts; the selected outlet's text has its own."""
 
 CHOSEN_ROWS = 2
 """Number of lines for the whole text of the selected outlet."""
@@ -57,7 +57,7 @@ class OutletTablePane(SitePane):
     def new_table(self) -> LiveTable:
         """Create the table."""
         table = SortedTable(self.columns(NameWidths()), lambda each: each.name, signs=self.signs)
-        return LiveTable(table, lambda: self.site_view.outlets)
+        return LiveTable(table, lambda: self.site_view.outlets, source="site")
 
     @property
     def outlet(self) -> OutletView | None:
@@ -98,7 +98,7 @@ class OutletsPane(OutletTablePane):
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""
-        yield Painted(id="site-headline")
+        yield Painted(id="site-headline", classes="from-site")
         yield Painted(id="site-notices")
         yield self.new_table()
         yield Painted(id="outlet-chosen")
@@ -114,9 +114,7 @@ class OutletsPane(OutletTablePane):
         super().update_content()
         view, columns = self.site_view, self.dashboard.size.width
 
-        notes = [line for each in notices(view) for line in wrapped(each, columns=columns)]
-        if len(notes) > NOTE_ROWS_MAX:
-            notes[NOTE_ROWS_MAX - 1 :] = [(Span(" and more: see tangleway site show", Tone.DIM),)]
+        notes = self._alert_lines(columns)
         self._show("#site-headline", [headline(view, columns=columns)])
         self._show("#site-notices", notes, rows=len(notes))
         self._show("#outlet-chosen", self._chosen_lines(columns), rows=CHOSEN_ROWS)
@@ -139,6 +137,11 @@ class OutletsPane(OutletTablePane):
         part = self.query_one(selector, Painted)
         part.styles.height = rows
         part.show(self.signs.show(lines))
+
+    def _alert_lines(self, columns: int) -> list[Line]:
+        model, size = self.model, {"columns": columns - 1, "rows": NOTE_ROWS_MAX}
+        lines, _ = fitted_alerts(model, model.shown_alerts(), self.signs, **size)
+        return [(Span(" "), *line) for line in lines]
 
     def _chosen_lines(self, columns: int) -> list[Line]:
         """Return the selected outlet's whole text, which its row may cut."""

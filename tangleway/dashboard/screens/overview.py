@@ -52,14 +52,14 @@ class OverviewPane(Pane, can_focus=True):
             dashboard, Painted(), leads_to="sessions", id="purchase-frame"
         )
         self._tangle = TitledFrame(
-            dashboard, Painted(classes="values"), leads_to="tangle", id="tangle-frame"
+            dashboard, Painted(classes="from-ledger"), leads_to="tangle", id="tangle-frame"
         )
         self._news = TitledFrame(dashboard, Painted(), leads_to="log", id="news-frame")
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""
-        yield Painted(id="health", classes="values")
-        yield Painted(id="earnings", classes="values")
+        yield Painted(id="health", classes="from-ledger")
+        yield Painted(id="earnings")
         yield Horizontal(self._town, self._purchase_frame)
         yield self._tangle
         yield self._news
@@ -133,6 +133,7 @@ class OverviewPane(Pane, can_focus=True):
         earnings = self.query_one("#earnings", Painted)
         has_earnings = not self.shows_scenario and model.own_sellers()
         lines = sales_lines(model, signs, columns=columns) if has_earnings else []
+        earnings.set_class(not model.booked_earnings, "from-broker")
         earnings.styles.height = len(lines)
         earnings.show(lines)
         if not self.shows_scenario:

@@ -42,6 +42,8 @@ class SessionsPane(Pane):
     """A table of sales. If the terminal is too small for the diagram, Enter opens it."""
 
     NAME = "sessions"
+    SOURCE: ClassVar[str] = "broker"
+    """Where the rows come from."""
     BINDINGS: ClassVar[list[BindingType]] = [Binding("v", "quotes", "Quotes")]
 
     def __init__(self, dashboard: Dashboard) -> None:
@@ -49,10 +51,10 @@ class SessionsPane(Pane):
         self._shows_quotes = self.has_selected = False
         self.sessions = self.new_table()
         self._head = Painted(id="sale-head")
-        self._list = LiveTable(self.sessions, self._listed, id="session-table")
+        self._list = LiveTable(self.sessions, self._listed, id="session-table", source=self.SOURCE)
         self._sales = TitledFrame(dashboard, self._list, id="sale-list")
         self._diagram, self._offers, self._payment = (
-            TitledFrame(dashboard, Painted(classes="values"), id=f"sale-{name}")
+            TitledFrame(dashboard, Painted(classes="from-broker"), id=f"sale-{name}")
             for name in ("diagram", "offers", "payment")
         )
         self._figures = Vertical(self._offers, self._payment, id="sale-figures")

@@ -9,9 +9,11 @@ from textual.containers import Horizontal, Vertical
 
 from charger_agent.staff import OutletView, SiteHistory, SiteView
 from tangleway.dashboard.drawing import site_figures as figures
+from tangleway.dashboard.drawing.alert_texts import fitted_alerts, sign_of
+from tangleway.dashboard.drawing.bar import ALERTS_KEY
 from tangleway.dashboard.drawing.booked_sales import days_line, latest_lines
 from tangleway.dashboard.drawing.outlet_columns import NameWidths, OutletColumn, overview_columns
-from tangleway.dashboard.drawing.site_alerts import notice_lines, notices_of
+from tangleway.dashboard.drawing.signs import CHECKED
 from tangleway.dashboard.drawing.site_charts import (
     AXIS,
     power_chart,
@@ -39,6 +41,12 @@ WIDE_COLUMNS, TALL_ROWS = 110, 30
 TOP_ROWS_MIN, SMALL_TOP_ROWS_MIN = 17, 7
 """The rows that chart and figures keep, however many outlets there are."""
 
+FIGURE_ROWS = 12
+"""The rows that the figures keep below alerts."""
+
+CHART_ROWS_MIN = 3
+"""If alerts leave fewer rows, the power's frame has only its title."""
+
 ROOMY_TOP_ROWS = 20
 """With this many rows, the prices have a frame of their own, and the week's revenue is shown."""
 
@@ -64,17 +72,22 @@ class SiteOverviewPane(OutletTablePane):
         super().__init__(dashboard, site)
         self._past = past
         self._latest = TitledFrame(dashboard, Painted(), leads_to="sessions", id="site-latest")
-        self._power, self._price, self._now, self._today, self._alerts = (
-            TitledFrame(dashboard, Painted(classes="values"), id=f"site-{name}")
-            for name in ("power", "price", "now", "today", "alerts")
+        self._power, self._price, self._now, self._today = (
+            TitledFrame(dashboard, Painted(classes="from-site"), id=f"site-{name}")
+            for name in ("power", "price", "now", "today")
+        )
+        self._alerts, self._calm = (
+            TitledFrame(dashboard, Painted(), leads_to="alerts", id=f"site-{name}")
+            for name in ("alerts", "calm")
         )
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""
-        yield Painted(id="site-today-line", classes="values")
+        yield self._alerts
+        yield Painted(id="site-today-line", classes="from-site")
         yield Horizontal(
             Vertical(self._power, self._price, self._latest, id="site-charts"),
-            Vertical(self._now, self._today, self._alerts, id="site-figures"),
+            Vertical(self._now, self._today, self._calm, id="site-figures"),
             id="site-top",
         )
         yield TitledFrame(self.dashboard, self.new_table(), leads_to="outlets", id="site-outlets")
@@ -113,7 +126,10 @@ class SiteOverviewPane(OutletTablePane):
         top.styles.height = len(lines)
         top.show(self.signs.show(lines))
 
-        top_rows = self._show_outlets(view, is_small=is_small, line_rows=len(lines))
+        alert_rows = self._show_alerts(view)
+        kept = SMALL_TOP_ROWS_MIN + len(lines) - 1 if is_small else TOP_ROWS_MIN
+        least = len(lines) + BORDERS if is_small else FIGURE_ROWS
+        top_rows = self._show_outlets(view, kept=max(kept, least + alert_rows)) - alert_rows
         is_roomy = top_rows >= ROOMY_TOP_ROWS and not is_small
         if history is not None:
             self._show_charts(view, history, is_roomy=is_roomy)
@@ -121,7 +137,6 @@ class SiteOverviewPane(OutletTablePane):
             self._show_latest(view, rows=top_rows - len(lines) - price_rows, is_small=is_small)
         if not is_small:
             self._show_figures(view, history, is_roomy=is_roomy)
-            self._show_alerts(view)
 
     def _recent(self) -> tuple[ReadPeriod, ReadPeriod] | None:
         """Return the sales of the last seven days and of today; None without journals."""
@@ -190,7 +205,8 @@ class SiteOverviewPane(OutletTablePane):
         if width(beside) > width(above):
             above, foot = (), (*beside, Span("   " if foot else ""), *foot)
         self._power.show_edges(title, right=above, foot=foot)
-        self._power.show([*power_chart(day, view.outlets, signs, rows=rows - len(below)), *below])
+        chart = power_chart(day, view.outlets, signs, rows=rows - len(below))
+        self._power.show([*chart, *below] if rows >= CHART_ROWS_MIN else [])
 
     def _show_figures(self, view: SiteView, history: SiteHistory | None, *, is_roomy: bool) -> None:
         now = figures.now_lines(view, self.signs, columns=self._now.size.width)
@@ -205,7 +221,8 @@ class SiteOverviewPane(OutletTablePane):
             today += figures.revenue_lines(revenue, self.signs, columns=columns)
             foot = foot or (Span("revenue of the days before", Tone.DIM),)
         for frame, lines in ((self._now, now), (self._today, today)):
-            frame.styles.height = len(lines) + BORDERS if history else "1fr"
+            is_last = frame is self._today and not self._calm.display
+            frame.styles.height = len(lines) + BORDERS if history and not is_last else "1fr"
             frame.show(lines)
 
         price = () if history else figures.price_title(view)
@@ -215,22 +232,32 @@ class SiteOverviewPane(OutletTablePane):
         is_known = earned.sellers and not unreported_sellers(self.model)
         self._today.show_edges(_title("Today"), right=(week,) if is_known else (), foot=foot)
 
-    def _show_alerts(self, view: SiteView) -> None:
-        frame, notices = self._alerts, notices_of(view, self.model)
-        (columns, rows), tones = frame.size, {each.sign.tone for each in notices}
-        frame.set_class(Tone.ERROR in tones, "error")
-        frame.set_class(tones == {Tone.WARN}, "warn")
-        more = (Span(f"{len(notices) - rows} more on screen 8", Tone.DIM),)
-        frame.show_edges(_title("Alerts"), foot=more if len(notices) > rows else ())
-        lines = notice_lines(notices, self.signs, now_us=view.as_of_us, columns=columns, rows=rows)
-        frame.show(lines if notices or view.outlets else [])
+    def _show_alerts(self, view: SiteView) -> int:
+        """Give the alerts up to half of the screen; return the rows that they take."""
+        model, frame = self.model, self._alerts
+        alerts = model.shown_alerts()
+        frame.display, self._calm.display = bool(alerts), not alerts
+        if not alerts:
+            calm = (Span(f"{self.signs.of(CHECKED)} No alerts", CHECKED.tone),)
+            self._calm.label("Alerts")
+            self._calm.show([calm] if view.outlets else [])
+            return 0
 
-    def _show_outlets(self, view: SiteView, *, is_small: bool, line_rows: int) -> int:
-        """Give the outlets the rows that they need, if possible; return how many are left."""
+        columns = self.dashboard.size.width - 2 * BORDERS
+        rows = max(1, (self.size.height + 1) // 2 - BORDERS)
+        lines, is_complete = fitted_alerts(model, alerts, self.signs, columns=columns, rows=rows)
+        more = Span(str(ALERTS_KEY), Tone.MARK), Span(f" shows all {len(alerts)} in full")
+        frame.styles.height = len(lines) + BORDERS
+        frame.colour(sign_of(alerts[0]).tone)
+        frame.label("Alerts", foot=() if is_complete else more)
+        frame.show(lines)
+        return len(lines) + BORDERS
+
+    def _show_outlets(self, view: SiteView, *, kept: int) -> int:
+        """Give the outlets the rows that they need, but leave `kept`; return how many are left."""
         frame, table = self.query_one("#site-outlets", TitledFrame), self.query_one(LiveTable)
         table.head_rows = int(self.dashboard.size.width >= WIDE_COLUMNS)
         rows, needed = self.size.height, len(view.outlets) + table.head_rows + BORDERS
-        kept = SMALL_TOP_ROWS_MIN + line_rows - 1 if is_small else TOP_ROWS_MIN
         height = max(BORDERS + 1, min(needed, rows - kept))
         has_chart = self.site.history is not None and not self.screen.has_class("-tiny")
         frame.styles.height = height if has_chart else "1fr"

@@ -9,7 +9,7 @@ from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, SortedTable, amounts
 from tangleway.dashboard.drawing.transaction_words import short
 from tangleway.dashboard.drawing.words import age
-from tangleway.dashboard.model import Tx
+from tangleway.dashboard.model import LEDGER, Tx
 from tangleway.dashboard.model.tangle import CLOSING
 from tangleway.dashboard.screens.pane import Pane
 from tangleway.dashboard.widgets.live_table import LiveTable
@@ -34,7 +34,10 @@ def transaction_list(pane: Pane, *, id: str) -> LiveTable:  # noqa: A002 (Textua
         signs=pane.signs,
     )
     return LiveTable(
-        table, lambda: islice(reversed(pane.model.tangle.transactions.values()), ROWS_MAX), id=id
+        table,
+        lambda: islice(reversed(pane.model.tangle.transactions.values()), ROWS_MAX),
+        id=id,
+        source=LEDGER,
     )
 
 

@@ -1,4 +1,4 @@
-"""The list of present alerts, in which the chosen one is shown whole."""
+"""The list of present alerts, each in full."""
 
 from collections.abc import Callable, Sequence
 from typing import ClassVar
@@ -33,6 +33,8 @@ class AlertList(Painted, can_focus=True):
         self._after_move = on_move
         self.alerts: Sequence[Alert] = ()
         self.place = self._top = 0
+        self.is_complete = True
+        """Whether all alerts are visible."""
         self._places: list[int] = []  # The index of the alert in each line.
 
     @property
@@ -41,31 +43,39 @@ class AlertList(Painted, can_focus=True):
         return self.alerts[self.place] if self.alerts else None
 
     def show_alerts(
-        self, alerts: Sequence[Alert], draw: Callable[..., list[Line]], *, rows_max: int
+        self, alerts: Sequence[Alert], draw: Callable[[Alert], list[Line]], *, rows_max: int
     ) -> int:
         """Replace the alerts, and return the number of lines that they take."""
-        key = self.chosen.key if self.chosen and self.place else None  # At the top, it stays there.
-        same = (place for place, each in enumerate(alerts) if each.key == key)
+        name = self.chosen.id if self.chosen and self.place else None  # At the top, it stays there.
+        same = (place for place, each in enumerate(alerts) if name and each.id == name)
         self.alerts, self.place = alerts, next(same, max(0, min(self.place, len(alerts) - 1)))
 
-        whole = draw(self.chosen, is_chosen=True)[:rows_max] if alerts else []
-        shown = min(len(alerts), rows_max - len(whole) + 1)
-        self._top = min(max(self._top, self.place - shown + 1), self.place, len(alerts) - shown)
-        lines = [
-            (place, line)
-            for place in range(self._top, self._top + shown)
-            for line in (whole if place == self.place else draw(alerts[place], is_chosen=False))
-        ]
+        # Begin as late as the cursor needs, but not so late that rows stay empty.
+        blocks = [draw(each) for each in alerts]
+        self._top = min(self._top, self.place)
+        while self._top and sum(map(len, blocks[self._top - 1 :])) <= rows_max:
+            self._top -= 1
+        while (
+            self._top < self.place and sum(map(len, blocks[self._top : self.place + 1])) > rows_max
+        ):
+            self._top += 1
+
+        self.is_complete = sum(map(len, blocks)) <= rows_max
+        numbered = enumerate(blocks[self._top :], self._top)
+        lines = [(place, line) for place, block in numbered for line in block][:rows_max]
         self._places = [place for place, _ in lines]
         self.show([line for _, line in lines])
         return len(lines)
 
     def render_line(self, y: int) -> Strip:
         """Return one visible line."""
-        if not self.has_focus or self._places[y : y + 1] != [self.place]:
+        if not self.has_focus or self._places[y : y + 1] != [self.place] or self._is_continued(y):
             return super().render_line(y)
         text = Span("".join(span.text for span in self._lines[y]))  # Readable on the cursor.
         return self.brush.on(self.brush.palette.cursor).paint((text,), self.size.width)
+
+    def _is_continued(self, y: int) -> bool:
+        return y > 0 and self._places[y - 1] == self._places[y]
 
     def action_move(self, rows: int) -> None:
         """Move the cursor."""

@@ -25,6 +25,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
     Args:
         table: The table's columns, order and cursor.
         rows: Returns all current rows.
+        source: Where the rows come from, if they become stale when that is silent.
     """
 
     class Moved(Message):
@@ -50,8 +51,9 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         rows: Callable[[], Iterable[Any]],
         *,
         id: str | None = None,  # noqa: A002 (Textual calls it so)
+        source: str = "",
     ) -> None:
-        super().__init__(id=id)
+        super().__init__(id=id, classes=source and f"from-{source}")
         self.table = table
         self.follows = False
         """Whether the table scrolls to keep the selected row visible."""

@@ -52,6 +52,11 @@ class TitledFrame(Vertical):
         """Replace the lines in the frame."""
         self.inside.show(self._dashboard.signs.show(lines))
 
+    def colour(self, tone: Tone) -> None:
+        """Give the border the colour of an error or a warning; any other tone removes it."""
+        for each in (Tone.ERROR, Tone.WARN):
+            self.set_class(tone is each, each)
+
     def label(self, title: str, *notes: str, right: Line = (), foot: Line = ()) -> None:
         """Show a title with the first of the notes that fits, and a line in the lower edge."""
         key = self._leads_to and f"[{self._dashboard.key_of(self._leads_to)}] "

@@ -62,7 +62,7 @@ def shown_figures(look, sellers):
             if not cell.endswith(("+", "?")):
                 yield "agents", 0 if cell == "-" else float(cell), [(figure, name)]
 
-    if look.is_ledger_connected:  # Otherwise, the whole screen is dimmed under a warning.
+    if look.is_ledger_connected:  # Otherwise, these figures are dimmed under a warning.
         yield (
             "ledger",
             int(re.search(r"(\d+) transactions", look.lines["ledger"])[1]),

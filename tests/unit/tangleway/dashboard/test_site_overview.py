@@ -3,10 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from charger_agent.staff import SiteAlert
 from ledger_core import Currency, using_currency
 from tangleway.dashboard.drawing.signs import ASCII
-from tangleway.dashboard.drawing.site_alerts import notices_of
 from tangleway.dashboard.drawing.site_charts import power_chart, price_chart
 from tangleway.dashboard.drawing.site_day import SiteDay
 from tangleway.dashboard.drawing.site_figures import car_park_lines
@@ -140,13 +138,6 @@ async def test_the_overview_has_its_days_after_another_screen(size):
             await pilot.press("w", "enter", "1")
 
             assert "Fri 8.00" in await settled_picture(pilot)
-
-
-def test_an_outlets_alert_names_its_station():
-    alert = SiteAlert(about=("5",), text=FAULT, since_us=0)
-    [notice] = notices_of(replace(twelve_outlets(), alerts=(alert,)), model_of())
-
-    assert notice.problem == "Outlet 5 at ABB: the station has found a ground fault"
 
 
 def test_the_owners_kiosk_has_a_name():

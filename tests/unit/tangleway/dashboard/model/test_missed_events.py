@@ -2,7 +2,7 @@
 
 import pytest
 
-from tangleway.dashboard.drawing.alert_lines import alerts_bar
+from tangleway.dashboard.drawing.alerts_bar import alerts_bar
 from tangleway.dashboard.drawing.sale_figures import offer_lines
 from tangleway.dashboard.drawing.sessions_title import sessions_title
 from tangleway.dashboard.drawing.signs import Signs

@@ -1,13 +1,12 @@
-"""Draws the top line and the list of the screen of alerts."""
+"""Draws the top line of a town's or a fleet's screen of alerts."""
 
-import textwrap
 from collections.abc import Sequence
 
-from tangleway.basics.alerts import Alert, AlertCode, Level
+from tangleway.basics.alerts import AlertCode
+from tangleway.dashboard.drawing.alert_texts import sign_of
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
-from tangleway.dashboard.drawing.signs import CHECKED, SOURCES, Sign, Signs
-from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, fit, width
-from tangleway.dashboard.drawing.words import age_in_words
+from tangleway.dashboard.drawing.signs import CHECKED, Signs
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.model import (
     ANSWERING,
     BROKER,
@@ -17,20 +16,8 @@ from tangleway.dashboard.model import (
     WELL,
     Model,
     RosterRow,
-    SourceState,
     count,
 )
-
-WARNING = Sign("!", "!", Tone.WARN)
-
-AGE_WIDTH = len("41 min")
-
-
-def sign_of(alert: Alert | None, *, is_known: bool = True) -> Sign:
-    """Return the sign of an alert, or of somebody without one."""
-    if alert is None:
-        return SOURCES[SourceState.LIVE if is_known else SourceState.WAIT]
-    return SOURCES[SourceState.LOST] if alert.level is Level.ERROR else WARNING
 
 
 def alerts_bar(
@@ -80,27 +67,3 @@ def _share(nouns: str, rows: Sequence[RosterRow]) -> Line:
     tone = next(each for each in (Tone.ERROR, Tone.WARN, Tone.DIM, Tone.OK) if each in tones)
     well = "?" if tones == {Tone.DIM} else sum(each.state == WELL for each in rows)
     return Span(f"  {nouns} "), Span(f"{well}/{len(rows)}", tone)
-
-
-def alert_lines(
-    alert: Alert, signs: Signs, *, now_us: int, name_width: int, columns: int, is_chosen: bool
-) -> list[Line]:
-    """Return an alert in one line; the chosen one whole, with its remedy below its cause."""
-    sign, age = sign_of(alert), age_in_words((now_us - alert.at_us) / 1e6)
-    start = (
-        Span(f"{signs.of(sign)} {fit(alert.subject, name_width)}", sign.tone),
-        Span(f" {fit(age, AGE_WIDTH, right=True)}  "),
-    )
-    room = max(10, columns - width(start))
-    cause, remedy = alert.parts
-    if not is_chosen:
-        rest = f": {remedy}" if remedy and len(alert.text) <= room else ""
-        return [(*start, Span(cut(cause, room)), Span(rest, Tone.DIM))]
-
-    sentence = remedy and f"{remedy[0].upper()}{remedy[1:].rstrip('.')}."
-    first, *others = [
-        line
-        for text in (cause, sentence)
-        for line in textwrap.wrap(text, room, break_on_hyphens=False)
-    ] or [""]
-    return [(*start, Span(first)), *((Span(" " * width(start) + each),) for each in others)]

@@ -1,0 +1,89 @@
+"""Draws alerts, each with its start, cause and remedy, for every screen that lists them."""
+
+from collections.abc import Sequence
+
+from ledger_core.units import US_PER_DAY, US_PER_S
+from tangleway.basics.alerts import Alert, Level
+from tangleway.basics.text_width import cell_len, wrapped_text
+from tangleway.dashboard.drawing.bar import MINUTES, shown_time
+from tangleway.dashboard.drawing.signs import SOURCES, Sign, Signs
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut_line
+from tangleway.dashboard.drawing.words import age_in_words
+from tangleway.dashboard.model import Model, SourceState, count
+
+WARNING = Sign("!", "!", Tone.WARN)
+
+INDENT = len("21:22 ! ")
+
+OUTLETS_NAMED_MAX = 3
+
+
+def sign_of(alert: Alert | None, *, is_known: bool = True) -> Sign:
+    """Return the sign of an alert, or of somebody without one."""
+    if alert is None:
+        return SOURCES[SourceState.LIVE if is_known else SourceState.WAIT]
+    return SOURCES[SourceState.LOST] if alert.level is Level.ERROR else WARNING
+
+
+def heading(model: Model, alert: Alert) -> str:
+    """Return what has a problem, and the cause. A site on its own does not repeat its name."""
+    site, owner = model.site, model.owner
+    parts, about = alert.about.split(", "), alert.about
+    is_site = alert.subject == site.name
+    if is_site and site.stations.keys() >= set(parts):
+        about = f"outlet {about}" if len(parts) == 1 else f"outlets {about}"
+        about = count(len(parts), "outlet") if len(parts) > OUTLETS_NAMED_MAX else about
+        station, *others = {site.stations[each] for each in parts}
+        if station and not others and repr(station) not in alert.cause:
+            about += f" at {station}"
+
+    is_alone = is_site and (owner is None or (len(owner.sellers) <= 1 and not owner.has_town))
+    text = ": ".join(filter(None, ("" if is_alone else alert.subject, about, alert.cause)))
+    return _capitalised(text) if is_alone or alert.subject in model.sources else text
+
+
+def alert_lines(model: Model, alert: Alert, signs: Signs, *, columns: int) -> list[Line]:
+    """Return a whole alert. Its remedy is below its cause, unless both fit into one line."""
+    sign, room = sign_of(alert), max(10, columns - INDENT)
+    cause = signs.plain(heading(model, alert))
+    remedy = alert.remedy and signs.plain(f"{_capitalised(alert.remedy).rstrip('.')}.")
+    lines: list[Line] = [(Span(each, sign.tone),) for each in wrapped_text(cause, room)] or [()]
+    if remedy and cell_len(f"{cause}. {remedy}") <= room:
+        lines = [(Span(f"{cause}. ", sign.tone), Span(remedy))]
+    else:
+        lines += [(Span(each),) for each in wrapped_text(remedy, room)]
+
+    start = Span(f"{_start_text(model, alert):>{MINUTES}} ", Tone.DIM)
+    first = (start, Span(f"{signs.of(sign)} ", sign.tone), *lines[0])
+    return [first, *((Span(" " * INDENT), *each) for each in lines[1:])]
+
+
+def fitted_alerts(
+    model: Model, alerts: Sequence[Alert], signs: Signs, *, columns: int, rows: int
+) -> tuple[list[Line], bool]:
+    """Return alerts in at most so many rows, and whether they are all there in full.
+
+    Each alert gets one line, and the spare rows show the first ones in full.
+    """
+    lines, spare, is_complete = list[Line](), rows - len(alerts), len(alerts) <= rows
+    for alert in alerts[:rows]:
+        whole = alert_lines(model, alert, signs, columns=columns)
+        if len(whole) - 1 > max(0, spare):
+            cause = Span(heading(model, alert), sign_of(alert).tone)
+            whole, is_complete = [cut_line((*whole[0][:2], cause), columns)], False
+        spare -= len(whole) - 1
+        lines += whole
+    return lines, is_complete
+
+
+def _start_text(model: Model, alert: Alert) -> str:
+    if not alert.at_us:
+        return ""
+    age_us = model.now_us - alert.at_us
+    if age_us < US_PER_DAY:
+        return shown_time(model, alert.at_us)[:MINUTES]
+    return age_in_words(age_us / US_PER_S)
+
+
+def _capitalised(text: str) -> str:
+    return text[:1].upper() + text[1:]
