@@ -50,6 +50,8 @@ def sale_phases(model: Model, session: ShownSession) -> list[list[Step]]:
     negotiation = [_message(session, each) for each in moves if each.name in NEGOTIATION]
     holds = [_transaction(model, session, each) for each in records if each.kind == "hold"]
     delivery = sorted(_vouchers(session), key=lambda each: each.at_us)
+    if session.forgotten and not delivery:
+        delivery = [_remark("(vouchers no longer kept)")]
 
     skipped = NEGOTIATION | SLICES | {"stop"}
     if not describe(session.service).paid_at_once:

@@ -94,7 +94,8 @@ def _outcome_lines(model: Model, session: ShownSession, look: Look) -> Iterator[
         yield row("not chosen", Span(f"{rival.seller}: {why_not(rival, session.compared[0])}"))
 
     if session.delivered or session.billed:
-        signed = f"   signed for {money_in_sentence(session.vouched)}" if session.vouchers else ""
+        has_vouchers = session.vouchers or (session.forgotten and session.vouched)
+        signed = f"   signed for {money_in_sentence(session.vouched)}" if has_vouchers else ""
         sums = f"   billed {money(session.billed)}{signed}"
         yield row(
             "delivered", Span(quantity(session.delivered, session.unit), Tone.STRONG), Span(sums)

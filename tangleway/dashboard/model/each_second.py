@@ -37,6 +37,7 @@ def end_second(model: Model) -> None:
         seller = model.agents.get(session.seller)
         if _has_missed_end(model, session, seller):
             session.give_up()
+            model.record_end(session)
             continue
         session.has_power = seller is None or session.place not in seller.powerless_outlets
         session.selling_w = seller.fed_w.get(session.place, 0) if seller else 0

@@ -126,6 +126,7 @@ def apply_sale(model: Model, sale: RunSale) -> None:
     session.book(fields)
     if known is None:
         model.add_session(session)
+    model.record_end(session)
     if was_running:
         log_state(model, session)
 

@@ -21,6 +21,9 @@ MOVES_KEPT = 200
 """Maximum number of messages kept per session: enough for the whole negotiation and a hundred
 partial payments."""
 
+DETAILED_SALES_KEPT = 50
+"""Number of ended sales that keep their meter values and vouchers, about 100 kB for each."""
+
 STAGES = {
     "new": "asks",
     "called": "asks",
@@ -360,6 +363,11 @@ class ShownSession(msgspec.Struct, kw_only=True):
         self.moves.append(move)
         self._drop_oldest_message()
         return move
+
+    def forget_slices(self) -> None:
+        """Delete the meter values and vouchers; the negotiation and the sums stay."""
+        kept = [move for move in self.moves if move.name not in SLICES]
+        self.moves, self.forgotten = kept, self.forgotten + len(self.moves) - len(kept)
 
     def _is_earlier(self, state: str) -> bool:
         """Return whether the session has already left this state; late reports still name it."""
