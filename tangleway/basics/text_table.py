@@ -2,6 +2,8 @@
 
 from collections.abc import Container, Sequence
 
+from tangleway.basics.text_width import cell_len, padded
+
 
 def table_lines(rows: Sequence[Sequence[str]], *, numbers: Container[str]) -> list[str]:
     """Return the lines of a table whose columns are as wide as their widest cells.
@@ -15,7 +17,6 @@ def table_lines(rows: Sequence[Sequence[str]], *, numbers: Container[str]) -> li
     """
     columns = []
     for head, *cells in zip(*rows, strict=True):
-        width = max(map(len, (head, *cells)))
-        align = str.rjust if head in numbers else str.ljust
-        columns.append([align(cell, width) for cell in (head, *cells)])
+        width = max(map(cell_len, (head, *cells)))
+        columns.append([padded(cell, width, right=head in numbers) for cell in (head, *cells)])
     return ["  ".join(line).rstrip() for line in zip(*columns, strict=True)]

@@ -2,7 +2,7 @@
 
 import textwrap
 
-from rich.cells import cell_len as cell_len
+from rich.cells import cell_len as cell_len, set_cell_size as set_cell_size
 
 FILLER = "\0"
 """Stands for the second cell of a wide character while `textwrap` counts characters."""
@@ -33,3 +33,20 @@ def wrapped_text(text: str, columns: int, *, indent: str = "") -> list[str]:
     if any(each.endswith(FILLER) for each in lines) and columns > 2:  # It has split a character.
         lines = textwrap.wrap(text, columns - 1, subsequent_indent=indent, break_on_hyphens=False)
     return [each.replace(FILLER, "") for each in lines]
+
+
+def cells_of(text: str) -> list[str]:
+    """Return the content of each cell that a text fills; a wide character's second one is empty.
+
+    >>> cells_of("東1")
+    ['東', '', '1']
+    """
+    if text.isascii():
+        return list(text)
+    cells: list[str] = []
+    for each in text:
+        if width := cell_len(each):
+            cells += [each, ""][:width]
+        elif cells:
+            cells[-1] += each
+    return cells

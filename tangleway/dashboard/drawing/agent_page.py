@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 from itertools import chain, islice
 
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.bar import seen_since
 from tangleway.dashboard.drawing.bars import bars, bars_below
 from tangleway.dashboard.drawing.messages import entry, messages_of, value_lines
@@ -48,6 +49,9 @@ faults."""
 
 NEWEST = {"sessions": 6, "log": 6, "messages": 20}
 """Number of entries of each kind in the part "newest", which shows all kinds together."""
+
+SESSION_COLUMNS, PARTNER_COLUMNS = 67, 13
+"""The width of a session's line without the partner's name, and the least width of that."""
 
 
 def agent_page(model: Model, name: str, look: Look) -> list[Line]:
@@ -219,15 +223,18 @@ class Parts:
             if name in {session.buyer, session.seller}
         )
 
-        for session in sorted(sessions, key=lambda session: session.heard_us, reverse=True):
-            partner = session.seller if name == session.buyer else session.buyer
+        latest = sorted(sessions, key=lambda session: session.heard_us, reverse=True)
+        partners = [each.seller if name == each.buyer else each.buyer for each in latest]
+        longest = max(map(cell_len, partners), default=0)
+        names = max(PARTNER_COLUMNS, min(longest + 1, self._look.columns - SESSION_COLUMNS))
+        for session, partner in zip(latest, partners, strict=True):
             delivered = quantity(session.delivered, session.unit) if session.delivered else ""
             amount = session.cost
             line = (
                 Span(f" {age((self._model.now_us - session.heard_us) / 1e6):>4}  ", Tone.DIM),
                 Span(session.number, Tone.PLAIN, PageLink("session", session.dialogue)),
                 Span(f"  {fit(stage(session), 11)}", session_tone(session)),
-                Span(f"{fit(session.service, 7)}{fit(partner, 13)}"),
+                Span(f"{fit(session.service, 7)}{fit(partner, names)}"),
                 Span(f"{price_cell(session):>9}{delivered:>11}"),
                 Span(f"{tokens(amount) if amount else '':>7}"),
             )

@@ -7,6 +7,7 @@ from dataclasses import replace
 from ledger_core import Currency, currency_in_use
 from ledger_core.units import US_PER_S
 from tangleway.basics.staff_text import staff_text
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.page import row
 from tangleway.dashboard.drawing.session_columns import SessionColumn, session_columns
 from tangleway.dashboard.drawing.signs import Signs
@@ -34,7 +35,7 @@ def booked_columns(model: Callable[[], Model]) -> tuple[SessionColumn, ...]:
     usual = {each.name: each for each in session_columns(model)}
     shown = (
         replace(usual["time"], width=12, text=time_text),
-        SessionColumn(name="no.", width=5, text=_number, key=_number_order, right=True, rank=2),
+        SessionColumn(name="no.", width=5, text=_number, key=_number_order, rank=2),
         replace(usual["buyer"], width=15, text=_buyer, grows=True),
         SessionColumn(name="place", width=9, text=_place, rank=3),
         replace(usual["stage"], text=_stage, tone=_tone),
@@ -117,12 +118,13 @@ def days_line(revenue: Mapping[dt.date, int], *, columns: int) -> Line:
 def latest_lines(sessions: Sequence[BookedSession], *, columns: int) -> list[Line]:
     """Return a line for each sale or refund, in the given order."""
     lines: list[Line] = []
+    places = max(10, min(columns // 4, max((cell_len(_place(it)) for it in sessions), default=0)))
     for each in sessions:
         got = quantity(each.quantity, each.unit) if each.quantity else _stage(each)
         time, amount = time_text(each), sums_text({each.sale.currency: each.paid})
-        rest = f" {fit(_place(each), 10)} {fit(got, 10, right=True)} "
+        rest = f" {fit(_place(each), places)} {fit(got, 10, right=True)} "
         amount = fit(amount, max(10, len(amount)), right=True)
-        buyer = fit(f"  {each.buyer}", max(0, columns - len(time + rest + amount)))
+        buyer = fit(f"  {each.buyer}", max(0, columns - cell_len(time + rest + amount)))
         lines.append((Span(time, Tone.DIM), Span(buyer), Span(rest), Span(amount, Tone.STRONG)))
     return lines or [(Span("No sales in the last seven days", Tone.DIM),)]
 

@@ -4,6 +4,7 @@ from collections.abc import Container, Iterator
 from itertools import chain, islice
 from typing import NamedTuple
 
+from tangleway.dashboard.drawing.query import folded
 from tangleway.dashboard.drawing.spans import PageLink
 from tangleway.dashboard.drawing.transaction_words import deed, short
 from tangleway.dashboard.model import Model, stage
@@ -28,7 +29,7 @@ class SearchHit(NamedTuple):
 
 def found(model: Model, typed: str) -> Iterator[SearchHit]:
     """Yield the agents, sessions and transactions that match a typed text."""
-    text = typed.strip().lower()
+    text = folded(typed.strip())
     if not text:
         return
     kinds = [_find_agents(model, text)]
@@ -55,7 +56,7 @@ def link_to(model: Model, name: str) -> PageLink | None:
 def _find_agents(model: Model, text: str) -> Iterator[SearchHit]:
     """Yield agents that match by part of their name, or the start of their account key."""
     for agent in model.agents.values():
-        if text in agent.name.lower() or agent.key.startswith(text):
+        if text in folded(agent.name) or agent.key.startswith(text):
             yield SearchHit(PageLink("agent", agent.name), agent.name, agent.role.replace("_", " "))
 
 

@@ -3,6 +3,7 @@
 from itertools import chain
 
 from tangleway.basics.staff_text import staff_text
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.bars import gauge
 from tangleway.dashboard.drawing.paragraphs import paragraph
 from tangleway.dashboard.drawing.signs import Sign, Signs
@@ -109,7 +110,7 @@ def _present_step(session: ShownSession) -> int:
 
 def _heading(session: ShownSession, columns: int) -> Line:
     buyer = cut(session.buyer or "a buyer", columns // 2)
-    seller = cut(session.seller, columns - len(f"{buyer} pays "))
+    seller = cut(session.seller, columns - cell_len(f"{buyer} pays "))
     link = PageLink("session", session.dialogue)
     line = (Span(buyer, Tone.FOLLOWED), Span(" pays "), Span(seller, Tone.STRONG, link))
     whole = (*line, Span(f" for {describe(session.service).goods}"))

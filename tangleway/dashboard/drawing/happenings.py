@@ -1,12 +1,12 @@
 """Open alerts, and the latest log lines below them."""
 
-import textwrap
 from itertools import islice
 
 from tangleway.basics.alerts import Alert
+from tangleway.basics.text_width import wrapped_text
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.signs import LEVELS, Signs
-from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.model import Level, LogLine, Model
 
 RUNNER = "run"
@@ -50,17 +50,12 @@ def _alert_lines(
 ) -> list[Line]:
     """Return an alert in lines that break between words, because its end says what to do."""
     *start, text = _text_line(model, _as_log_line(alert), signs, mark="! ")
-    indent = " " * width(tuple(start))
-    first, *rest = textwrap.wrap(
-        text.text,
-        max(columns, len(indent) + 10),
-        initial_indent=indent,
-        subsequent_indent="   ",
-        break_on_hyphens=False,
-        max_lines=rows,
-        placeholder=signs.plain(" …"),
-    ) or [""]
-    return [(*start, Span(first.lstrip())), *((Span(each),) for each in rest)]
+    lead = "_" * width(tuple(start))  # It stands for the start while the text is wrapped.
+    lines = wrapped_text(lead + text.text, max(columns, len(lead) + 10), indent="   ")
+    if len(lines) > rows:
+        lines[rows - 1 :] = [signs.plain(cut(f"{lines[rows - 1]} …", columns))]
+    first, *rest = lines
+    return [(*start, Span(first[len(lead) :])), *((Span(each),) for each in rest)]
 
 
 def _as_log_line(alert: Alert) -> LogLine:

@@ -3,6 +3,7 @@
 from collections.abc import Collection
 from itertools import islice
 
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.canvas import Canvas, Cell
 from tangleway.dashboard.drawing.signs import STANDINGS, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
@@ -120,7 +121,11 @@ def _label(model: Model, tx: Tx) -> tuple[str, str]:
     payee = model.name_of(opening.target) if opening else ""
     payer = model.name_of(tx.issuer)
     who, deed, below = entry_words(tx.kind, payer=payer, payee=payee, amount=tx.amount)
-    if len(who) > (room := LABEL_COLUMNS - 1 - len(deed)):
+    if cell_len(f"{who} {deed}") > LABEL_COLUMNS:  # The amount may fit into the second line.
+        verb, _, amount = deed.partition(" ")
+        if cell_len(f"{amount} {below}") <= LABEL_COLUMNS + 1:
+            return cut(f"{who} {verb}", LABEL_COLUMNS), f"{amount} {below}"
+    if cell_len(who) > (room := LABEL_COLUMNS - 1 - len(deed)):
         who = cut(who, room - 2) + who[-2:]  # A fleet's cars differ only in their numbers.
     return cut(f"{who} {deed}", LABEL_COLUMNS), cut(below, LABEL_COLUMNS)
 
@@ -130,4 +135,4 @@ def _write_label(canvas: Canvas, label: tuple[str, str], cell: Cell, *, is_follo
     top = 0 if row == LABEL_ROWS else row + 1
     tones = (Tone.FOLLOWED, Tone.FOLLOWED_EDGE) if is_followed else (Tone.PLAIN, Tone.DIM)
     for line, (text, tone) in enumerate(zip(label, tones, strict=True), top):
-        canvas.write((column - len(text) // 2, line), text, tone)
+        canvas.write((column - cell_len(text) // 2, line), text, tone)

@@ -2,12 +2,12 @@
 
 import datetime as dt
 import json
-import textwrap
 from collections.abc import Iterator
 from heapq import nlargest
 from operator import attrgetter
 from typing import NamedTuple
 
+from tangleway.basics.text_width import wrapped_text
 from tangleway.dashboard.drawing.page import Entry, Look
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone
 from tangleway.dashboard.drawing.words import moment
@@ -90,7 +90,7 @@ def entry(model: Model, message: SessionMessage, look: Look, *, of: str = "") ->
 
 def value_lines(value: object, look: Look) -> Iterator[Line]:
     """Yield a value as JSON, in as many lines as it needs."""
-    for line in textwrap.wrap(_json_text(value), max(20, look.columns - INDENT - 1)):
+    for line in wrapped_text(_json_text(value), max(20, look.columns - INDENT - 1)):
         yield (Span(f"{'':{INDENT}}{line}", Tone.DIM),)
 
 

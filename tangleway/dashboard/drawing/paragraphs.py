@@ -1,9 +1,9 @@
 """Sentences that are wrapped to a frame's width, with their amounts emphasized."""
 
 import re
-import textwrap
 
 from ledger_core import currency_in_use
+from tangleway.basics.text_width import wrapped_text
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 
 GLUE = "\N{NO-BREAK SPACE}"
@@ -23,5 +23,5 @@ def paragraph(text: str, columns: int, tone: Tone = Tone.PLAIN, *, marked: str =
             return Span(part, Tone.FOLLOWED)
         return Span(part, Tone.STRONG if tone is Tone.PLAIN and amounts.fullmatch(part) else tone)
 
-    lines = textwrap.wrap(glued, max(1, columns), break_on_hyphens=False)
+    lines = wrapped_text(glued, columns)
     return [tuple(map(span, amounts.split(line.replace(GLUE, " ")))) for line in lines]

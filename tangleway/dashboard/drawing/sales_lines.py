@@ -1,8 +1,8 @@
 """Sellers' earnings of today and this week, for the operator who opens the dashboard."""
 
 from collections.abc import Iterator, Sequence
-from itertools import islice
 
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.page import row
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone, fit
@@ -19,13 +19,15 @@ SELLERS_SHOWN = 4
 """Maximum number of sellers that are listed; the screen of agents shows all."""
 
 NAME = 16
-"""Width of a name. [characters]"""
+"""Least width of a name. [characters]"""
 
 
 def sales_lines(model: Model, signs: Signs, *, columns: int = 120) -> list[Line]:
     """Return the totals of today and this week, and each seller with its outlets."""
     sellers, earned = model.own_sellers(), model.earnings()
     today, week, count = earned.sold_today, earned.sold_week, earned.sales_today
+    shown = sellers[:SELLERS_SHOWN]
+    names = max(NAME, min(columns // 3, max((cell_len(each.name) for each in shown), default=0)))
     lines = [
         row(
             "today",
@@ -33,7 +35,7 @@ def sales_lines(model: Model, signs: Signs, *, columns: int = 120) -> list[Line]
             Span(f" earned in {count} sale{'' if count == 1 else 's'}, fee 0"),
             Span(f"      this week {money(week)}"),
         ),
-        *(_seller_line(model, each, columns) for each in islice(sellers, SELLERS_SHOWN)),
+        *(_seller_line(model, each, columns, names=names) for each in shown),
     ]
     if unreported := unreported_sellers(model):
         lines.insert(1, row("partial", Span(unreported_text(unreported), Tone.WARN)))
@@ -51,18 +53,18 @@ def unreported_text(sellers: Sequence[str]) -> str:
     return f"no current figures from {sellers[0]}{more}"
 
 
-def _seller_line(model: Model, seller: ShownAgent, columns: int) -> Line:
+def _seller_line(model: Model, seller: ShownAgent, columns: int, *, names: int) -> Line:
     """Return a line with a seller's name, its state, and what each place has earned today."""
     start = (
         Span(" "),
-        Span(fit(seller.name, NAME), Tone.PLAIN, PageLink("agent", seller.name)),
+        Span(fit(seller.name, names), Tone.PLAIN, PageLink("agent", seller.name)),
         Span(f"{tokens(model.earnings_of(seller).sold_today):>9}  ", Tone.STRONG),
         Span(f"now {activity_of(seller).text}   "),
     )
-    room = columns - sum(len(each.text) for each in start)
+    room = columns - sum(cell_len(each.text) for each in start)
     places = list(_outlet_earnings(seller))
     text = ", ".join(places) or "nothing sold yet today"
-    while places and len(text) > room:  # Whole sums are left out, so that none is cut.
+    while places and cell_len(text) > room:  # Whole sums are left out, so that none is cut.
         places.pop()
         text = ", ".join([*places, "…"])
     return (*start, Span(text, Tone.DIM))

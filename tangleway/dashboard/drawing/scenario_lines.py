@@ -2,6 +2,7 @@
 
 import re
 
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.alert_texts import heading
 from tangleway.dashboard.drawing.bar import ALERTS_KEY, alert_count, seen_since
 from tangleway.dashboard.drawing.bars import gauge
@@ -54,11 +55,11 @@ def scenario_bar(model: Model, signs: Signs, *, playback_state: str, columns: in
     elif model.ledger.is_conserved:
         totals.append(Span(f" {signs.of(CHECKED)} no money is missing ", CHECKED.tone))
 
-    while totals and width((*clock, *totals)) + min(len(run.title), TITLE_COLUMNS) >= columns:
+    while totals and width((*clock, *totals)) + min(cell_len(run.title), TITLE_COLUMNS) >= columns:
         totals.pop()
     room = columns - width((*clock, *totals))
     title = cut(f" {run.title}", room)
-    line = (Span(title, Tone.STRONG), *clock, Span(" " * (room - len(title))), *totals)
+    line = (Span(title, Tone.STRONG), *clock, Span(" " * (room - cell_len(title))), *totals)
     return signs.show([line])[0]
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.bar import shown_time
 from tangleway.dashboard.drawing.canvas import DOWN, LEFT, RIGHT, UP, Canvas
 from tangleway.dashboard.drawing.sale_steps import BUYER, LEDGER, SELLER, TONES, Step, sale_phases
@@ -57,7 +58,7 @@ def _write_participants(canvas: Canvas, session: ShownSession, lanes: Sequence[i
     names, end = (session.buyer or "buyer", session.seller or "seller", "ledger"), canvas.columns
     for lane in (LEDGER, SELLER, BUYER):
         name = cut(names[lane], lanes[SELLER] - lanes[BUYER])
-        start = max(0, min(lanes[lane] - len(name) // 2, end - len(name)))
+        start = max(0, min(lanes[lane] - cell_len(name) // 2, end - cell_len(name)))
         canvas.write((start, 0), name, TONES[lane])
         end = start - 2
 

@@ -9,6 +9,7 @@ from typing import NamedTuple, Self
 
 from charger_agent.staff import MINUTE_US, OutletView
 from ledger_core.units import US_PER_S, W_PER_KW
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.bar import MINUTES, clock
 from tangleway.dashboard.drawing.bars import PATTERNS, draw_bar
 from tangleway.dashboard.drawing.canvas import DOWN, LEFT, RIGHT, UP, Canvas
@@ -229,12 +230,12 @@ def _label_starts(canvas: Canvas, day: SiteDay, outlets: Sequence[OutletView]) -
         name = f"outlet {cars[0].name}" if cars[0].name.isdigit() else cars[0].name
         who = cut(name, NAME_COLUMNS) if len(cars) == 1 else f"{len(cars)} cars"
         text = f" {who}: {clock(cars[0].starts_at_us)[:MINUTES]} "
-        fits = column + len(text) <= canvas.columns
+        fits = column + cell_len(text) <= canvas.columns
         for below in range(row + 1, canvas.rows):
             if canvas.is_blank((column, below), 1):
                 canvas.lead((column, below), UP | DOWN, PLANNED)
         canvas.write((column, row), canvas.signs.box[DOWN | (RIGHT if fits else LEFT)], PLANNED)
-        canvas.write((column + 1 if fits else column - len(text), row), text, PLANNED)
+        canvas.write((column + 1 if fits else column - cell_len(text), row), text, PLANNED)
 
 
 def _time_axis(day: SiteDay, signs: Signs) -> Line:

@@ -15,7 +15,7 @@ from charger_agent.staff import (
     why_text,
 )
 from tangleway.basics.text_width import wrapped_text
-from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, fit, width
 from tangleway.dashboard.model import money
 
 TONES = {
@@ -71,7 +71,7 @@ def event_span(event: SiteEvent, *, now_us: int, outlet_width: int = 0) -> Span:
     """
     word, details = event_words(event)
     moment = moment_text(event.at_us, now_us=now_us, has_seconds=True)
-    outlet = f"{cut(event.outlet, outlet_width):{outlet_width}}  " if outlet_width else ""
+    outlet = f"{fit(event.outlet, outlet_width)}  " if outlet_width else ""
     return Span(f"{moment}  {outlet}{word:8}  {details}".rstrip(), _event_tone(event))
 
 

@@ -11,6 +11,7 @@ from charger_agent.staff import (
     SiteView,
 )
 from ledger_core import currency_in_use
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.alert_texts import fitted_alerts
 from tangleway.dashboard.drawing.outlet_columns import (
     NAME_WIDTH_MAX,
@@ -151,7 +152,7 @@ class OutletsPane(OutletTablePane):
         return wrapped(Span(text), columns=columns)
 
     def _event_lines(self, view: SiteView, rows: int, columns: int) -> list[Line]:
-        outlet_width = max((len(each.outlet) for each in view.events), default=0)
+        outlet_width = max((cell_len(each.outlet) for each in view.events), default=0)
         spans = [
             event_span(each, now_us=view.as_of_us, outlet_width=min(outlet_width, NAME_WIDTH_MAX))
             for each in view.events[::-1][:rows]

@@ -8,6 +8,7 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 
 from charger_agent.staff import OutletView, SiteHistory, SiteView
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing import site_figures as figures
 from tangleway.dashboard.drawing.alert_texts import fitted_alerts, sign_of
 from tangleway.dashboard.drawing.bar import ALERTS_KEY
@@ -273,7 +274,7 @@ class SiteOverviewPane(OutletTablePane):
         """Return why keys do not work, the reason that a row has cut, or which rows are visible."""
         if self.site.trouble:
             return Span(f"read-only: {self.site.trouble}", Tone.WARN)
-        if chosen and len(chosen.why) > table.table.row_layout(chosen, table.room)[-1][1]:
+        if chosen and cell_len(chosen.why) > table.table.row_layout(chosen, table.room)[-1][1]:
             return Span(f"{chosen.name}: {chosen.why}")
         return Span(table.visible_range, Tone.DIM)
 

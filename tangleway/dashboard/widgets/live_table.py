@@ -62,6 +62,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         self._rows = rows
         self._lines: dict[int, Line] = {}
         self._room = self._height = 0
+        self._measured: object = None
         self._columns = 0
         """Width including the scroll bar. Textual would copy each shorter line to pad it."""
         self._painted: dict[int, object] = {}
@@ -76,6 +77,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         if self.follows:
             self._scroll_to_cursor()
         self._discard_lines()
+        self._measure()
         self._repaint_changes()
 
     @property
@@ -111,6 +113,8 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         """Return the visible lines."""
         if self.room != self._room:
             self._discard_lines()
+        if self._measured != (self.scroll_offset.y, self.size):
+            self._measure()
         return super().render_lines(crop)
 
     def action_move(self, rows: int) -> None:
@@ -199,6 +203,15 @@ class LiveTable(Lined, ScrollView, can_focus=True):
     def _discard_lines(self) -> None:
         """Discard all cached rows, for example after a change of the width."""
         self._lines, self._room, self._columns = {}, self.room, self.size.width
+
+    def _measure(self) -> None:
+        """Fit the columns to the texts of the visible rows."""
+        top, before = self.scroll_offset.y, self.table.layout(self._room)
+        self._measured = top, self.size
+        self.table.measure(range(top, top + self.size.height), self._room)
+        if self.table.layout(self._room) != before:
+            self._discard_lines()
+            self.refresh()
 
     def _repaint_changes(self) -> None:
         """Repaint the rows that have changed."""

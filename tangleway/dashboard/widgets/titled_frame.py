@@ -8,6 +8,7 @@ from textual.containers import Vertical
 from textual.message import Message
 from textual.widget import Widget
 
+from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.canvas import LEFT, RIGHT
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
 from tangleway.dashboard.plain_text import plain
@@ -62,7 +63,7 @@ class TitledFrame(Vertical):
         key = self._leads_to and f"[{self._dashboard.key_of(self._leads_to)}] "
         head: Line = (Span(key, Tone.MARK), Span(title, Tone.STRONG))
         room = self.size.width - width(head) - 2  # A title has a space on both sides.
-        head += tuple(Span(f" {note}", Tone.DIM) for note in notes if len(note) < room)[:1]
+        head += tuple(Span(f" {note}", Tone.DIM) for note in notes if cell_len(note) < room)[:1]
         self.show_edges(head, right=right, foot=foot)
 
     def show_edges(self, head: Line, *, right: Line = (), foot: Line = ()) -> None:
