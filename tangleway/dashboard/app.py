@@ -28,7 +28,7 @@ from tangleway.dashboard.screens.agents import AgentsPane
 from tangleway.dashboard.screens.alerts import AlertsPane
 from tangleway.dashboard.screens.find import FindLine
 from tangleway.dashboard.screens.frame import Frame
-from tangleway.dashboard.screens.help import HelpScreen
+from tangleway.dashboard.screens.help import HelpScreen, help_lines
 from tangleway.dashboard.screens.ledger import LedgerPane
 from tangleway.dashboard.screens.log import LogPane
 from tangleway.dashboard.screens.map import MapPane
@@ -335,7 +335,7 @@ class DashboardApp(ViewApp):
     def action_help(self) -> None:
         """Show help on all keys and symbols."""
         has = {"has_site": self._site is not None, "has_sales": self._past is not None}
-        self.push_screen(HelpScreen(self.signs, has_alerts=ALERTS in self._tabs, **has))
+        self.push_screen(HelpScreen(help_lines(self.signs, self.pane.keys_like, **has)))
 
     async def action_quit(self) -> None:
         """Close the dashboard; the run continues."""

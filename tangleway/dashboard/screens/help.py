@@ -1,4 +1,4 @@
-"""Help for all keys and signs, on one page for 80 columns and 24 lines."""
+"""Help for all keys and signs, those of the present screen first, on one page of 80 x 24."""
 
 from typing import ClassVar
 
@@ -24,7 +24,7 @@ KEYS = (
     ("Time", "Space freezes the screen   t charts of 1, 5 or 15 minutes"),
     ("Replay", "r again  [ ] 1 s  { } 10 s  ( ) slower, faster  Ctrl+End end"),
     ("Data", "y copy the id or name   e write the table as XLSX, CSV and JSON"),
-    ("Alerts", "a acknowledge a ledger alarm   d stop expecting a silent seller"),
+    ("Alerts", "9 all in full  a clear a ledger alarm  d forget a silent seller"),
     ("Palette", ": or Ctrl+P: all of this by name, and other colours"),
     ("Leave", "q, Ctrl+C: the run continues (beside a run Ctrl+C stops it)"),
     ("Run", "n next purchase   x kills its seller, or the selected agent"),
@@ -32,7 +32,7 @@ KEYS = (
 """The keys by subject, one line for each."""
 
 SITE_KEYS = {
-    "Screens": ("Screens", "1 to 7 as the tabs show  8 a site's outlets  9 a town's alerts"),
+    "Screens": ("Screens", "1 to 7 as the tabs show   8 outlets   9 alerts"),
     "Replay": ("Outlets", "Enter history  s stop  f free charge  c close, resume  b refund"),
     "Run": ("Stations", "u unlock   R reset   o OCPP messages   p report   n next sale"),
 }
@@ -41,28 +41,33 @@ SITE_KEYS = {
 SALES_KEYS = ("Sessions", "arrows browse  d day  w week  m month  t today  b refund  v quotes")
 """The line of a dashboard that reads its owner's journals."""
 
+TABLE_SUBJECTS = ("Move", "Sort", "Find", "Pages")
+
+OWN_SUBJECTS = {
+    "overview": ("Run", "Replay", "Time"),
+    "sessions": ("Sessions", "Find"),
+    "tangle": ("Tangle",),
+    "map": ("Map",),
+    "outlets": ("Outlets", "Stations"),
+    "alerts": ("Alerts", "Move"),
+    "page": ("Pages", "Move", "Find"),
+    "sale": ("Pages", "Sessions"),
+}
+"""The lines with a screen's own keys, by `Pane.keys_like`. Other screens are tables."""
+
 SELLERS_IN_A_LINE = 5
 
 
 class HelpScreen(ModalScreen[None]):
-    """The help page."""
+    """The help page, which shows the lines of `help_lines`."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,question_mark,q,enter", "dismiss", "Close")
     ]
 
-    def __init__(
-        self,
-        signs: Signs,
-        *,
-        has_site: bool = False,
-        has_alerts: bool = False,
-        has_sales: bool = False,
-    ) -> None:
+    def __init__(self, lines: list[Line]) -> None:
         super().__init__()
-        self._lines = help_lines(
-            signs, has_site=has_site, has_alerts=has_alerts, has_sales=has_sales
-        )
+        self._lines = lines
 
     def compose(self) -> ComposeResult:
         """Create the widget."""
@@ -71,20 +76,24 @@ class HelpScreen(ModalScreen[None]):
     def on_mount(self) -> None:
         """Write the page."""
         page = self.query_one(Painted)
+        page.border_title, page.border_subtitle = (
+            "Keys of this screen, then all others",
+            "Esc closes",
+        )
         page.styles.height = len(self._lines) + 2
         page.show(self._lines)
 
 
 def help_lines(
-    signs: Signs, *, has_site: bool = False, has_alerts: bool = False, has_sales: bool = False
+    signs: Signs, screen: str = "", *, has_site: bool = False, has_sales: bool = False
 ) -> list[Line]:
-    """Return the lines of the page."""
-    keys = [SITE_KEYS.get(each[0], each) if has_site else each for each in KEYS]
-    keys = [SALES_KEYS if has_sales and each[0] == SALES_KEYS[0] else each for each in keys]
-    if has_alerts:
-        keys[0] = SITE_KEYS["Screens"]
-    lines: list[Line] = [(Span(f"{name:9}", Tone.STRONG), Span(text)) for name, text in keys]
+    """Return the lines of the page, beginning with the keys of one screen."""
+    keys = dict(SITE_KEYS.get(each[0], each) if has_site else each for each in KEYS)
+    keys |= [SALES_KEYS] if has_sales else []
+    own = [name for name in OWN_SUBJECTS.get(screen, TABLE_SUBJECTS) if name in keys]
+    lines: list[Line] = [(Span(f"{name:9}", Tone.MARK), Span(keys.pop(name))) for name in own]
     lines.append(())
+    lines += [(Span(f"{name:9}", Tone.STRONG), Span(text)) for name, text in keys.items()]
     lines.append(_sign_line("Agents", list(ACTIVITIES.items())[:5], signs))
     lines.append(_sign_line("", list(ACTIVITIES.items())[5:], signs))
 

@@ -99,6 +99,11 @@ class SitePane(Pane):
             self.run_worker(fetch_and_show())
 
     @property
+    def keys_like(self) -> str:
+        """The screen whose keys this one has, for the help."""
+        return "outlets"
+
+    @property
     def key_names(self) -> dict[str, str]:
         """What each command key does for the selected outlet."""
         names = {key: name for key, (name, _) in COMMAND_KEYS.items()}
