@@ -192,6 +192,12 @@ def payers_between(file: Connection, times_us: range) -> dict[str, tuple[str, st
     return {receipt: (who, reason or text) for receipt, who, reason, text in found.all()}
 
 
+def refund_commands(file: Connection) -> list[SiteEvent]:
+    """Return the staff's commands to refund, refused ones included; any journal may be asked."""
+    is_refund = and_(EVENTS.c.kind == SiteEventKind.COMMAND, EVENTS.c.code == "refund")
+    return _select(file, is_refund) if inspect(file).has_table(EVENTS.name) else []
+
+
 def latest_sale_event(file: Connection) -> int | None:
     """Return when the latest sale was recorded; any journal may be asked. [µs since 1970]"""
     latest = select(func.max(EVENTS.c.at_us)).where(EVENTS.c.kind == SiteEventKind.SALE)

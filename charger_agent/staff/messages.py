@@ -228,6 +228,9 @@ class SiteView(msgspec.Struct, frozen=True, kw_only=True):
     """A sentence for each row of the members' file that cannot be used."""
     events: tuple[SiteEvent, ...] = ()
     """The latest events of the outlet or receipt that was named, or of the site; oldest first."""
+    refunded: int = 0
+    """What staff have refunded for the receipt that was named, even if the ledger does not have it
+    yet. [base units]"""
 
     @property
     def reserved_w(self) -> int:

@@ -4,12 +4,13 @@ If that account is a kiosk's, the kiosk passes the money on to its visitor's car
 """
 
 import re
+from contextlib import suppress
 
 from charger_agent.staff.messages import SiteCommand, SiteReply
 from charger_agent.staff.running_site import RunningSite
-from ledger_core import InputError
+from ledger_core import InputError, TanglewayError
 from tangleway.runtime import Refunds
-from tangleway.runtime.sessions.receipt_refunds import refund_receipt
+from tangleway.runtime.sessions.receipt_refunds import refund_receipt, refunded_for
 
 ID_DIGITS_MIN = 6
 """The shortest start of a sale's id. The command line has turned a receipt's number into ids."""
@@ -26,3 +27,10 @@ async def refund(site: RunningSite, command: SiteCommand) -> SiteReply:
     finally:
         await refunds.close()
     return SiteReply(text=text, facts=facts)
+
+
+async def refunded_sum(site: RunningSite, receipt: str) -> int:
+    """Return what staff have refunded for a sale; 0 if it is open or unknown. [base units]"""
+    with suppress(TanglewayError):
+        return await refunded_for(Refunds(site.connected()), receipt)
+    return 0

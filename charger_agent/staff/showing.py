@@ -9,6 +9,7 @@ from charger_agent.staff.events import events_of_receipt, latest_events
 from charger_agent.staff.limit_reasons import with_binding_limit
 from charger_agent.staff.messages import SiteCommand, SiteEvent, SiteReply, SiteView
 from charger_agent.staff.monitor import SiteMonitor
+from charger_agent.staff.refunding import refunded_sum
 from charger_agent.staff.running_site import RunningSite
 from ledger_core import InputError, currency_in_use
 from tangleway.records import RECEIPT_NUMBER_DIGITS
@@ -24,8 +25,10 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
     """Return all outlets; or one outlet with its past; or the sale with a receipt's number."""
     outlets, target = monitor.check(), command.target
     events: list[SiteEvent]
+    refunded = 0
     if may_be_receipt(target) and target not in site.seller.site.outlets:
         events = await site.events.read(partial(events_of_receipt, number=target))
+        refunded = await refunded_sum(site, target) if events else 0
         number = target.lower()[:RECEIPT_NUMBER_DIGITS]
         outlets = [each for each in outlets if each.receipt.startswith(number)]
         if not events and not outlets:
@@ -60,6 +63,7 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         unknown_badges=site.kiosk.report.unknown_badges,
         member_problems=site.kiosk.report.member_problems,
         events=tuple(events),
+        refunded=refunded,
     )
     return SiteReply(text=site.settings.name, facts=msgspec.to_builtins(view))
 

@@ -13,6 +13,7 @@ from charger_agent.staff.marked_sales import SaleMark, read_marks
 from ledger_core import Currency, TanglewayError
 from ledger_core.units import US_PER_DAY
 from tangleway.accounting.movements import Movement, movements_of
+from tangleway.accounting.refund_reasons import RefundReasons
 from tangleway.accounting.sales_files import SalesFiles
 from tangleway.accounting.sold_sessions import BriefReading, Days, SoldSessions
 from tangleway.basics.add_ons import load_add_on
@@ -59,16 +60,22 @@ class SalesList:
         payers, marks = self._payers(movements), self._marks()
         buyers = self._kiosks_buyers([it for it in movements if it.sale.dialogue not in payers])
 
-        rows = []
+        rows, reasons = [], RefundReasons(self._journals)
         for each in movements:
             document, dialogue = each.document, each.sale.dialogue
             who, reason = payers.get(dialogue, ("", ""))
             who = (document.member if document else "") or who or buyers.get(dialogue, "")
             parts = document.sessions if document else (dialogue,)
-            refunded = sum(sessions.refunded.get(part, 0) for part in parts)
+            refunds = [sessions.refunds[part] for part in parts if part in sessions.refunds]
+            refunded = sum(refund.amount for refund in refunds)
             row = _row(each, parts, buyer=who, reason=reason, refunded=refunded)
             if each.is_sale and (own := [marks[part] for part in parts if part in marks]):
                 row = _marked(row, own, days=days, currency=each.origin.currency)
+            if refunds and not each.other:
+                paid_us = min(refund.at_us for refund in refunds)
+                why = reasons.reason_for(parts, service=each.sale.service, paid_us=paid_us)
+                paid = sessions.days.local(paid_us) if each.is_sale else None
+                row = replace(row, refunded_at=paid, refund_reason=why)
             rows.append(row)
         return ListedDays(rows, sessions.missing)
 

@@ -134,13 +134,13 @@ class SiteLink:
             return await self._read_events(outlet=outlet.name)
         return msgspec.convert(reply.facts, SiteView).events
 
-    async def sale_text(self, receipt: str) -> str:
-        """Return what the site has recorded about a sale, and about its refunds."""
+    async def describe_sale(self, receipt: str) -> tuple[str, int]:
+        """Return what the site has recorded about a sale, and what it has refunded. [base units]"""
         reply = await self.send("show", target=receipt)
         if reply.exit_code:
-            return reply.text
-        events = msgspec.convert(reply.facts, SiteView).events
-        return ". ".join(staff.event_words(each)[1] for each in events)
+            return reply.text, 0
+        view = msgspec.convert(reply.facts, SiteView)
+        return ". ".join(staff.event_words(each)[1] for each in view.events), view.refunded
 
     async def send(self, verb: str, **fields: str) -> SiteReply:
         """Send a command, and return the reply; an error is a reply with an exit code."""

@@ -67,6 +67,10 @@ class ListedSale(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """Why a charge has ended, if its site has recorded that."""
     gap: ListedGap | None = None
     """The gap that marks a charge, if there was one."""
+    refunded_at: dt.datetime | None = None
+    """When a sale's refund was paid, on whichever day."""
+    refund_reason: str = ""
+    """The reason that staff have given for a refund, on its own row and on that of its sale."""
 
     @property
     def energy_wh(self) -> int:

@@ -7,8 +7,9 @@ from dataclasses import replace
 from ledger_core import Currency, currency_in_use
 from ledger_core.units import US_PER_S
 from tangleway.basics.staff_text import staff_text
-from tangleway.basics.text_width import cell_len
-from tangleway.dashboard.drawing.page import row
+from tangleway.basics.text_width import cell_len, wrapped_text
+from tangleway.basics.visible_text import visible
+from tangleway.dashboard.drawing.page import LABEL_COLUMNS, row
 from tangleway.dashboard.drawing.session_columns import SessionColumn, session_columns
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, fit, justified, width
@@ -146,16 +147,17 @@ def sale_summary(session: BookedSession) -> str:
     return f"{session.buyer} at {_place(session)}, {when}{got}, {amount}"
 
 
-def sale_lines(session: BookedSession) -> Iterator[Line]:
+def sale_lines(session: BookedSession, *, columns: int = 80) -> Iterator[Line]:
     """Yield all that the journals say about a row."""
     sale = session.sale
     yield Span(f" {_stage(session)}  ", _tone(session)), Span(sale_name(session), Tone.STRONG)
     yield ()
     yield row("buyer", Span(session.buyer, Tone.STRONG))
     yield row("seller", Span(", ".join(filter(None, (session.seller, _place(session))))))
-    times = {"began": sale.began, "ended": sale.ended} if sale.kind == SALE else {"at": sale.ended}
+    times = {"began": sale.began, "ended": sale.ended}
+    times = times if sale.kind == SALE else {"paid" if sale.kind == REFUND else "at": sale.ended}
     for name, at in times.items():
-        yield row(name, Span(f"{day_text(at.date())} {at:%Y, %H:%M:%S %Z}"))
+        yield row(name, Span(_moment(at)))
     if sale.quantity:
         yield row("delivered", Span(quantity(sale.quantity, sale.unit), Tone.STRONG))
     if sale.price is not None and _is_present_money(session):
@@ -165,13 +167,27 @@ def sale_lines(session: BookedSession) -> Iterator[Line]:
         yield row("unseen", Span(gap.times_text, Tone.WARN), Span(": cars may have changed"))
         since = f"{quantity(gap.energy_wh, 'Wh')}, {sums_text({sale.currency: gap.amount})}"
         yield row("since then", Span(since, Tone.STRONG))
-    if sale.refunded:
-        refund = Span(sums_text({sale.currency: sale.refunded}), Tone.WARN)
-        yield row("refunded", refund, Span(", counted on the day of the refund", Tone.DIM))
     if why := EXPLANATIONS.get(sale.kind) or staff_text(session.reason):
-        yield row("why", Span(why))
+        yield from _wrapped_row("why", why, columns)
+    if sale.refunded:
+        when = f" on {_moment(sale.refunded_at)}" if sale.refunded_at else ""
+        yield row(
+            "refunded", Span(sums_text({sale.currency: sale.refunded}), Tone.STRONG), Span(when)
+        )
+        yield row("", Span("It counts on that day. No further refund is possible.", Tone.DIM))
+    if sale.refund_reason:
+        yield from _wrapped_row("reason", visible(sale.refund_reason), columns)
     parts = f", paid in {len(sale.sessions)} parts" if len(sale.sessions) > 1 else ""
     yield row("receipt id", Span(sale.receipt), Span(parts, Tone.DIM))
+
+
+def _moment(at: dt.datetime) -> str:
+    return f"{day_text(at.date())} {at:%Y, %H:%M:%S %Z}"
+
+
+def _wrapped_row(label: str, text: str, columns: int) -> Iterator[Line]:
+    for index, line in enumerate(wrapped_text(text, columns - LABEL_COLUMNS - 1)):
+        yield row("" if index else label, Span(line))
 
 
 def _number(session: ShownSession) -> str:
@@ -199,9 +215,10 @@ def _stage(session: ShownSession) -> str:
 
 
 def _tone(session: ShownSession) -> Tone:
-    is_booked = isinstance(session, BookedSession)
-    is_unusual = is_booked and _stage(session) not in {"paid", "free"}
-    return Tone.WARN if is_unusual else session_tone(session)
+    """Return the tone of a stage. A refund is listed only once it is paid."""
+    if not isinstance(session, BookedSession):
+        return session_tone(session)
+    return Tone.OK if session.sale.kind in {SALE, REFUND} else Tone.WARN
 
 
 def _is_present_money(session: BookedSession) -> bool:
@@ -215,4 +232,6 @@ def _remark(session: ShownSession) -> str:
         return f"{sums_text({session.sale.currency: gap.amount})} since cable unseen"
     if not _is_present_money(session):
         return f"paid in {Currency.announced(session.sale.currency).unit}"
+    if session.sale.kind == REFUND:
+        return plain(session.sale.refund_reason)
     return EXPLANATIONS.get(session.sale.kind) or staff_text(session.reason)

@@ -23,7 +23,7 @@ def legend(model: Model, signs: Signs) -> Line:
 
     spans = []
     for standing, sign in STANDINGS.items():
-        if standing is not TransactionStage.FINAL or tangle.has_quorum:
+        if tangle.has_quorum or standing not in {TransactionStage.TIP, TransactionStage.FINAL}:
             spans.append(Span(f" {signs.of(sign)}", sign.tone))
             spans.append(Span(f" {standing} {counts[standing]} "))
         if standing is TransactionStage.REFUSED:

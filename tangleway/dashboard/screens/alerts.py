@@ -219,11 +219,11 @@ class AlertsPane(Pane):
             self.notify("select a silent seller first")
             return
         details = "Its alert ends. If it runs again, it is expected again."
-        question = ConfirmScreen(f"Has {name} left for good?", details, asks_reason=False)
+        question = ConfirmScreen(f"Has {name} left for good?", details)
         self.app.push_screen(question, partial(self._forget_seller, name))
 
-    async def _forget_seller(self, name: str, answer: dict[str, str] | None) -> None:
-        if answer is not None and self._forget is not None:
+    async def _forget_seller(self, name: str, is_confirmed: bool | None) -> None:
+        if is_confirmed and self._forget is not None:
             try:
                 self.notify(await asyncio.to_thread(self._forget, name), markup=False)
             except TanglewayError as error:

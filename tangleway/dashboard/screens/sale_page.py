@@ -5,16 +5,14 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
-from ledger_core import TanglewayError
-from tangleway.basics.visible_text import visible
-from tangleway.dashboard.drawing.booked_sales import sale_lines, sale_name, sale_summary
+from tangleway.dashboard.drawing.booked_sales import sale_lines, sale_name, sale_summary, sums_text
 from tangleway.dashboard.drawing.page import row
 from tangleway.dashboard.drawing.sequence import sequence_lines
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone
 from tangleway.dashboard.model import ShownSession
 from tangleway.dashboard.past_sales import BookedSession, JournalSales
 from tangleway.dashboard.periods import Period
-from tangleway.dashboard.screens.confirm import OUTCOME_SHOWN_S, ConfirmScreen
+from tangleway.dashboard.screens.confirm import ConfirmScreen, refuse_second_refund
 from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.widgets.linked_text import LinkedText
 from tangleway.dashboard.widgets.painted import Painted
@@ -71,8 +69,7 @@ class SalePagePane(Pane):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
         """Return whether this screen offers a key now."""
-        sale = self._session.sale
-        return action != "refund" or (sale.kind == SALE and sale.refunded < sale.amount)
+        return action != "refund" or self._session.sale.kind == SALE
 
     def action_refund(self) -> None:
         """Ask for an amount and a reason, then refund the sale."""
@@ -85,7 +82,10 @@ class SalePagePane(Pane):
         self._session = next((each for each in rows if each.dialogue == key), self._session)
         trail = (Span(" sessions / ", Tone.DIM), Span(sale_name(self._session), Tone.STRONG))
         self.query_one(Painted).show(self.signs.show([trail]))
-        lines = [*sale_lines(self._session), *self._negotiation_lines()]
+        lines = [
+            *sale_lines(self._session, columns=self.dashboard.size.width - 1),
+            *self._negotiation_lines(),
+        ]
         self.query_one(LinkedText).show(self.signs.show(lines))
 
     def _negotiation_lines(self) -> list[Line]:
@@ -103,30 +103,16 @@ def ask_for_refund(pane: Pane, past: JournalSales, session: ShownSession | None)
     if not isinstance(session, BookedSession) or session.sale.kind != SALE:
         pane.notify(past.trouble or "select a finished sale first", markup=False)
         return
-    if session.sale.refunded >= session.sale.amount:
-        why = "is already refunded" if session.sale.refunded else "was free"
-        pane.notify(f"{sale_name(session)} {why}", markup=False)
+    sale, name = session.sale, sale_name(session)
+    if sale.refunded:
+        refuse_second_refund(pane.app, name, sums_text({sale.currency: sale.refunded}))
+        return
+    if not sale.amount:
+        pane.notify(f"{name} was free", markup=False)
         return
 
-    async def refund(fields: dict[str, str]) -> None:
-        pane.notify(f"refund of {sale_name(session)}: waiting for the seller", markup=False)
-        try:
-            text, has_failed = await past.refund(session.sale, **fields), False
-        except TanglewayError as error:
-            text, has_failed = str(error), True
-        text = text.replace(f"receipt {session.receipt}", sale_name(session))
-        pane.app.clear_notifications()
-        pane.notify(
-            pane.signs.plain(visible(text)),
-            severity="error" if has_failed else "information",
-            timeout=OUTCOME_SHOWN_S,
-            markup=False,
-        )
+    async def refund(fields: dict[str, str]) -> str:
+        return (await past.refund(sale, **fields)).replace(f"receipt {session.receipt}", name)
 
-    def refund_if_confirmed(fields: dict[str, str] | None) -> None:
-        if fields is not None:
-            pane.app.run_worker(refund(fields))
-
-    question = f"Refund {sale_name(session)}?"
-    screen = ConfirmScreen(question, sale_summary(session), asks_amount=True)
-    pane.app.push_screen(screen, refund_if_confirmed)
+    details = sale_summary(session)
+    pane.app.push_screen(ConfirmScreen(f"Refund {name}?", details, asks_amount=True, send=refund))

@@ -2,18 +2,18 @@
 
 import asyncio
 from abc import abstractmethod
+from functools import partial
 from typing import ClassVar
 
 from msgspec.structs import replace
 from textual.binding import Binding, BindingType
 
 from charger_agent.staff import OutletView, SiteView, kwh_text
-from ledger_core import TanglewayError
-from tangleway.basics.visible_text import visible
+from ledger_core import RefusedError, TanglewayError, format_sum
 from tangleway.dashboard.drawing.site_lines import who_and_why
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
 from tangleway.dashboard.model import money, sales_total
-from tangleway.dashboard.screens.confirm import OUTCOME_SHOWN_S, ConfirmScreen
+from tangleway.dashboard.screens.confirm import OUTCOME_SHOWN_S, ConfirmScreen, refuse_second_refund
 from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.site_link import SiteLink
 
@@ -126,7 +126,8 @@ class SitePane(Pane):
         station = f"station {outlet.station}" if outlet.station else "the outlet's device"
         question = QUESTIONS[verb].format(outlet=outlet.name, station=station)
         target = outlet.station or outlet.name if verb == "reset" else outlet.name
-        self._confirm(ConfirmScreen(question, _details(outlet)), verb, target)
+        send = partial(self._send, verb, target)
+        self.app.push_screen(ConfirmScreen(question, _details(outlet), send=send))
 
     def action_refund(self) -> None:
         """Ask for an amount and confirmation, then refund a sale."""
@@ -143,34 +144,34 @@ class SitePane(Pane):
         except TanglewayError as error:
             self.notify(str(error), severity="error", timeout=OUTCOME_SHOWN_S, markup=False)
             return
-        details = ". ".join([await self.site.sale_text(each) for each in parts])
+        sales = [await self.site.describe_sale(each) for each in parts]
+        if refunded := sum(amount for _, amount in sales):
+            refuse_second_refund(self.app, f"receipt {parts[-1]}", format_sum(refunded))
+            return
         several = f", with all its {len(parts)} parts" if len(parts) > 1 else ""
-        screen = ConfirmScreen(f"Refund receipt {parts[-1]}{several}?", details, asks_amount=True)
-        self._confirm(screen, "refund", " ".join(parts))
+        question, details = (
+            f"Refund receipt {parts[-1]}{several}?",
+            ". ".join(it for it, _ in sales),
+        )
+        send = partial(self._send, "refund", " ".join(parts))
+        self.app.push_screen(ConfirmScreen(question, details, asks_amount=True, send=send))
 
     def _refuse_if_read_only(self) -> bool:
         if self.site.trouble:
             self.notify(f"read-only: {self.site.trouble}", severity="warning", markup=False)
         return bool(self.site.trouble)
 
-    def _confirm(self, screen: ConfirmScreen, verb: str, target: str) -> None:
-        def send_if_confirmed(fields: dict[str, str] | None) -> None:
-            if fields is not None:
-                self.app.run_worker(self._send(verb, target, fields))
+    async def _send(self, verb: str, target: str, fields: dict[str, str]) -> str:
+        """Send a command, and return its outcome.
 
-        self.app.push_screen(screen, send_if_confirmed)
-
-    async def _send(self, verb: str, target: str, fields: dict[str, str]) -> None:
-        self.notify(f"{verb} {target}: waiting for the site", markup=False)
+        Raises:
+            RefusedError: The site has not carried it out.
+        """
         reply = await self.site.send(verb, target=target, **fields)
-        self.app.clear_notifications()
-        self.notify(
-            self.signs.plain(visible(reply.text)),
-            severity="error" if reply.exit_code else "information",
-            timeout=OUTCOME_SHOWN_S,
-            markup=False,
-        )
         self.fetch_if_due(at_once=True)
+        if reply.exit_code:
+            raise RefusedError(reply.text)
+        return reply.text
 
 
 def _details(outlet: OutletView) -> str:

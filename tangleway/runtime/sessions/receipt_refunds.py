@@ -69,6 +69,11 @@ async def refund_receipt(
     )
 
 
+async def refunded_for(refunds: Refunds, typed_id: str) -> int:
+    """Return what staff have refunded for a session that has ended. [base units]"""
+    return (await _part_of(refunds.runtime, await refunds.find(typed_id))).refunded
+
+
 async def _pay(refunds: Refunds, shares: list[tuple[_Part, int]]) -> list[str]:
     """Refund some parts, and return the ids of the transactions.
 
