@@ -46,5 +46,5 @@ def _printable(alert: Alert) -> Alert:
 
 
 def _command_text(event: SiteEvent) -> str:
-    reason = f" ({event.reason})" if event.reason else ""
-    return f"{event.code} by {event.who or f'user {event.user}'}{reason}: {event.text}"
+    by = ": ".join(filter(None, (event.who or f"user {event.user}", event.reason)))
+    return f"{event.code}: {event.text} ({by})"

@@ -68,7 +68,7 @@ def summary(model: Model) -> Iterator[str]:
 
     yield from _car_lines(model)
     for alert in model.alerts.open:
-        yield f"alert     {alert.id} {alert.level} {alert.subject}: {alert.text}"
+        yield f"alert     {alert.id} {alert.level} {alert.subject}: {model.site.text_of(alert)}"
     for warning in model.shown_warnings():
         yield f"warning   {warning.subject}: {warning.text}"
     if not model.shown_alerts():

@@ -8,12 +8,14 @@ import time
 from decimal import Decimal
 from random import Random
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
 from charger_agent.staff import SiteEvent, SiteEventKind
 from charger_agent.staff.events import EventLog
 from ledger_core import TOKEN, TOKENS, using_currency
+from parking_agent.operator_console import ORDER_NOTE, NotedOrder, OperatorCommand, Verb
 from tangleway.cli.sessions.dashboard_source import OwnSales
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.model import new_model, sales_total
@@ -175,6 +177,22 @@ async def test_a_seller_on_another_machine_says_what_its_list_lacks(tmp_path):
         await until(lambda: "Only sales seen since" in picture(app), "the note")
 
 
+async def test_a_refunded_parking_session_has_the_reason_of_the_command_that_was_paid(
+    journal, tmp_path
+):
+    await save_period(journal, replace(SQUARE, currency="EUR"))
+    await sell(journal, b"a", 4 * TOKEN, "2027-01-05 10:00")
+    for time_of_day, reason in {"09:00": "too much", "09:30": "barrier", "09:40": "again"}.items():
+        order = OperatorCommand(verb=Verb.REFUND, who="616161616161", reason=reason)
+        noted = NotedOrder(at_us=at(f"2027-01-07 {time_of_day}"), user=0, order=order)
+        await journal.note(f"{ORDER_NOTE}{noted.at_us}", msgspec.json.encode(noted))
+    await refund(journal, b"a", TOKEN, "2027-01-07 09:30:01")
+
+    document = printed("list", tmp_path / "seller.toml", "--json", "--until", "2027-01-05")
+    [row] = json.loads(document)["rows"]
+    assert (row["refunded_at"], row["refund_reason"]) == ("2027-01-07T09:30:01+01:00", "barrier")
+
+
 async def test_a_refund_from_the_list_reaches_the_site_and_all_sums(tmp_path):
     with year_of_sales.running_site(tmp_path), using_currency(TOKENS):
         await year_of_sales.buy(tmp_path, [2_000])
@@ -183,6 +201,8 @@ async def test_a_refund_from_the_list_reaches_the_site_and_all_sums(tmp_path):
             await until(lambda: "1 sale for 0.8" in picture(app), "the sale")
             await pilot.press("enter", "b", *"0.30", "enter", *"why", "enter")
             await until(lambda: "refunded    0.30 €" in picture(app), "the refund")
+            await until(lambda: len(app.screen_stack) == 1, "the end of the question")
+            assert "reason      why" in picture(app)
             await pilot.press("escape")
             await until(lambda: "after refunds of 0.30 €" in picture(app), "the total")
             total = sales_total(app.viewer.shown)

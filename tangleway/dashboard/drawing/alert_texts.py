@@ -28,9 +28,8 @@ def sign_of(alert: Alert | None, *, is_known: bool = True) -> Sign:
 def heading(model: Model, alert: Alert) -> str:
     """Return what has a problem, and the cause. A site on its own does not repeat its name."""
     site, owner = model.site, model.owner
-    parts, about = alert.about.split(", "), alert.about
-    is_site = alert.subject == site.name
-    if is_site and site.stations.keys() >= set(parts):
+    is_site, about = alert.subject == site.name, alert.about
+    if parts := site.outlets_in(alert):
         about = f"outlet {about}" if len(parts) == 1 else f"outlets {about}"
         about = count(len(parts), "outlet") if len(parts) > OUTLETS_NAMED_MAX else about
         station, *others = {site.stations[each] for each in parts}

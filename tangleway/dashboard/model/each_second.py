@@ -61,12 +61,12 @@ def update_alerts(model: Model, *, is_last_look: bool = False) -> None:
         if each.code is AlertCode.OFFLINE:
             model.add_log_line(each.subject, f"is offline: {each.text}", each.level)
         elif each.code is not AlertCode.SILENT or each.subject not in logged:
-            model.add_log_line(each.subject, each.text, each.level)
+            model.add_log_line(each.subject, model.site.text_of(each), each.level)
     for each in merged(each for each in ended if not may_last(model, each)):
         if each.code is AlertCode.OFFLINE:
             model.add_log_line(each.subject, "is online again")
         elif each.code is not AlertCode.SILENT or each.subject not in logged:
-            model.add_log_line(each.subject, f"alert is over: {each.text}")
+            model.add_log_line(each.subject, f"alert is over: {model.site.text_of(each)}")
 
 
 def _check_supply(model: Model) -> None:

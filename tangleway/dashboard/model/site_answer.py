@@ -28,3 +28,12 @@ class SiteAnswer(msgspec.Struct, frozen=True, kw_only=True):
     def current_faults(self, now_us: int) -> dict[str, Alert]:
         """Return the faults by part; none once the answer is stale."""
         return {} if self.is_stale(now_us) else {each.about: each for each in self.faults}
+
+    def outlets_in(self, alert: Alert) -> list[str]:
+        """Return the outlets that an alert is about; none if it is about anything else."""
+        parts = alert.about.split(", ")
+        return parts if alert.subject == self.name and self.stations.keys() >= set(parts) else []
+
+    def text_of(self, alert: Alert) -> str:
+        """Return an alert's text, in which an outlet is called that."""
+        return f"outlet {alert.text}" if self.outlets_in(alert) else alert.text

@@ -38,7 +38,7 @@ SITE_KEYS = {
 }
 """The lines that a charging site's dashboard has instead of some of those."""
 
-SALES_KEYS = ("Sessions", "arrows browse  d day  w week  m month  t today  b refund  v quotes")
+SALES_KEYS = ("Sessions", "arrows browse  d day  w week  m month  t today  b refund v quotes")
 """The line of a dashboard that reads its owner's journals."""
 
 TABLE_SUBJECTS = ("Move", "Sort", "Find", "Pages")

@@ -236,16 +236,15 @@ class SiteOverviewPane(OutletTablePane):
     def _show_alerts(self, view: SiteView) -> int:
         """Give the alerts up to half of the screen; return the rows that they take."""
         model, frame = self.model, self._alerts
-        alerts = model.shown_alerts()
-        frame.display, self._calm.display = bool(alerts), not alerts
-        if not alerts:
+        alerts, rows = model.shown_alerts(), (self.size.height + 1) // 2 - BORDERS
+        frame.display, self._calm.display = bool(alerts) and rows > 0, not alerts
+        if not frame.display:
             calm = (Span(f"{self.signs.of(CHECKED)} No alerts", CHECKED.tone),)
             self._calm.label("Alerts")
             self._calm.show([calm] if view.outlets else [])
             return 0
 
         columns = self.dashboard.size.width - 2 * BORDERS
-        rows = max(1, (self.size.height + 1) // 2 - BORDERS)
         lines, is_complete = fitted_alerts(model, alerts, self.signs, columns=columns, rows=rows)
         more = Span(str(ALERTS_KEY), Tone.MARK), Span(f" shows all {len(alerts)} in full")
         frame.styles.height = len(lines) + BORDERS

@@ -216,6 +216,17 @@ async def test_all_that_the_palette_offers_can_be_done() -> None:
 
 
 @pytest.mark.heavy
+async def test_help_begins_with_the_keys_of_the_present_screen() -> None:
+    app = app_of(city())
+    async with app.run_test(size=(80, 24)) as pilot:
+        for key, subject in {"3": "Sessions", "4": "Tangle", "7": "Move", "9": "Alerts"}.items():
+            await pilot.press(key, "question_mark")
+            first = picture(app).partition("Keys of this screen")[2].splitlines()[1]
+            assert f"│ {subject} " in first
+            await pilot.press("escape")
+
+
+@pytest.mark.heavy
 async def test_help_fits_a_small_terminal() -> None:
     """One page of 80 columns and 24 lines, in both alphabets; the same key closes it."""
     for signs in (Signs(), Signs(ascii=True)):

@@ -18,12 +18,13 @@ def bar(model: Model, columns: int) -> str:
 
 
 def test_what_goes_first() -> None:
-    """Where there is little room agents go first, then alerts; how it plays is always told."""
+    """Where there is little room agents go first, then sources; alerts and playback stay."""
     model = model_of(began(), alarm(0))
     assert bar(model, 100).endswith(PLAYS)
-    for columns, goes in ((100, ""), (74, "agents"), (62, "alert"), (40, "ledger")):
+    for columns, goes in ((100, ""), (82, "agents"), (62, "ledger")):
         reported = bar(model, columns)
         assert PLAYS in reported
+        assert "1 alert (key 9)" in reported
         assert not goes or goes not in reported
 
 

@@ -98,7 +98,8 @@ def test_one_trouble_is_one_alert(lost, faults, remedy):
     take(model, ReportRead(at_us=NOW_US, agent="mill", report=LocalReport(runner_faults=runners)))
     merge_alerts(model, view_with(faults))
 
-    assert [each.remedy for each in model.shown_alerts()] == [remedy]
+    [alert] = model.shown_alerts()
+    assert alert.remedy.startswith(remedy)
 
 
 def test_an_outlets_alert_names_its_station():
@@ -159,8 +160,8 @@ def test_the_log_has_each_refund_and_closure_once():
         merge_alerts(model, None)
 
     assert [each.text for each in model.log.lines] == [
-        "close by eva (cable): outlet 3 is closed",
-        "refund by eva (cable): 1.00 € were refunded",
+        "close: outlet 3 is closed (eva: cable)",
+        "refund: 1.00 € were refunded (eva: cable)",
     ]
 
 

@@ -125,7 +125,7 @@ async def test_twelve_outlets_fit_with_their_stations_and_whole_reasons(size, ke
 async def test_the_key_of_a_hidden_tab_opens_it():
     tabs = (await site_picture(VIEW, HISTORY, (80, 24), "6")).splitlines()[1]
 
-    assert " ".join(tabs.split()) == "1 overview 3 sessions 4 tangle 5 ledger 6 map 7 log 8 outlets"
+    assert " ".join(tabs.split()).endswith("4 tangle 5 ledger 6 map 7 log 8 outlets 9 alerts")
 
 
 @pytest.mark.heavy

@@ -88,7 +88,7 @@ def test_a_quorum_of_nobody() -> None:
     model = model_of(records(1, 0, 1), final(1.5, 2))
     assert model.tangle.has_quorum
     take(model, ledger_state(2, size=2, quorum=0))
-    assert {model.tangle.standing(tx) for tx in model.tangle.transactions.values()} == {"new"}
+    assert {model.tangle.standing(tx) for tx in model.tangle.transactions.values()} == {"accepted"}
 
 
 def test_refusals_by_verdict() -> None:

@@ -134,3 +134,22 @@ def test_a_price_names_all_that_makes_the_sum() -> None:
     assert price_words(session) == "0.25 + 0.48 a kWh, at least 1.00"
     assert price_cell(session) == "0.25+0.48"
     assert "0.25 + 0.48 a kWh" in purchase_step_words(session)
+
+
+@pytest.mark.parametrize("service", ["charge", "park"])
+def test_a_sale_keeps_no_slices_once_a_hundred_later_ones_have_ended(service):
+    model = model_of(
+        said(0, "cfp", 0, service=service),
+        said(0, "meter", 0, agent="berta", index=0, energy_wh=5),
+        said(0, "voucher", 1, index=0, amount=10),
+    )
+
+    def end_others(numbers, state):
+        for number in numbers:
+            take(model, session(1, state, dialogue=f"other {number}", ended=True))
+        return [each.name for each in model.sessions["d1"].moves]
+
+    assert end_others(range(100), "settled") == ["cfp", "meter", "voucher"], "it still runs"
+    take(model, session(1, "settled", service=service, ended=True))
+    assert end_others(range(100, 200), "rejected") == ["cfp", "meter", "voucher"], "only quotes"
+    assert end_others(range(200, 300), "settled") == ["cfp"]

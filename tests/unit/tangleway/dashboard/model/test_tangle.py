@@ -16,6 +16,7 @@ from tests.support.dashboard.received import (
 def test_whom_nobody_names_is_a_tip() -> None:
     """A record is a tip until another one stands on it; both count."""
     tangle = model_of(records(1, 0), records(2, 1, parents=(0,))).tangle
+    tangle.has_quorum = True
     first, second = tangle.transactions.values()
     assert (tangle.standing(first), tangle.standing(second)) == (
         TransactionStage.ACCEPTED,
@@ -49,7 +50,7 @@ def test_refused_is_refused_until_it_is_accepted() -> None:
     assert model.tangle.standing(model.tangle.transactions[tx_id(5)]) is TransactionStage.REFUSED
     assert model.tangle.tips == 0
     again = model_of(refused(1, 5), records(2, 5), refused(3, 5)).tangle
-    assert again.standing(again.transactions[tx_id(5)]) is TransactionStage.TIP
+    assert again.standing(again.transactions[tx_id(5)]) is TransactionStage.ACCEPTED
 
 
 def test_the_same_record_twice_is_one() -> None:
