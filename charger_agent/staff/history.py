@@ -62,6 +62,7 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
         planned_w=tuple(_planned_powers_w(site, now_us)),
         energy_today_wh=round(sum(each.cars_wh for each in todays)),
         peak_today_w=round(max((it.cars_w + (it.building_w or 0) for it in todays), default=0)),
+        solar_today_percent=log.solar.today_percent,
         first_tries=len(first_attempts),
         started_at_first_try=sum(each.code == STARTED for each in first_attempts),
         revenue=await read(daily_revenue),

@@ -309,6 +309,9 @@ class SiteHistory(msgspec.Struct, frozen=True, kw_only=True):
     energy_today_wh: int = 0
     peak_today_w: int = 0
     """The highest mean power of cars and building in one of today's quarter hours."""
+    solar_today_percent: int | None = None
+    """The share of today's energy that came from the roof; None unless the site follows its
+    surplus, and a car has charged."""
     first_tries: int = 0
     """Today's attempts, except those that repeat a failed one."""
     started_at_first_try: int = 0

@@ -11,6 +11,7 @@ from charger_agent.staff.messages import QUARTER_US, OutletView, SiteQuarter
 from charger_agent.staff.minutes import MinuteLog
 from charger_agent.staff.outlet_states import delivered_wh
 from charger_agent.staff.running_site import RunningSite
+from charger_agent.staff.solar_days import SolarLog
 from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
 from tangleway.negotiation import DialogueState
 
@@ -50,6 +51,7 @@ class QuarterLog:
         """The energy of the running sales that has been counted."""
         self._unsold_wh = 0
         self.minutes = MinuteLog(site)
+        self.solar = SolarLog(site)
 
     async def open(self) -> None:
         """Continue from the last stored quarter hour."""
@@ -60,6 +62,7 @@ class QuarterLog:
             last = msgspec.convert(dict(row), SiteQuarter)
             self._unsaved, self._running_wh = {last.start_us: last}, last.running_wh
         await self.minutes.open(await self.since(now_us - US_PER_DAY))
+        await self.solar.open()
 
     def end_sale(self, sale: DialogueState) -> None:
         """Count the rest of an ended sale's energy with the next sample."""
@@ -86,6 +89,7 @@ class QuarterLog:
 
         cars_w, building_w = sum(each.power_w for each in outlets), seller.power.building_w
         self.minutes.sample(now_us, cars_w=cars_w, limit=limit)
+        self.solar.sample(cars_w, step_s=step_s)
         quarter.observed_s += step_s
         weight = step_s / quarter.observed_s if quarter.observed_s else 1.0
         quarter.cars_w += (cars_w - quarter.cars_w) * weight
@@ -109,13 +113,14 @@ class QuarterLog:
         if not (rows := [msgspec.structs.asdict(each) for each in self._unsaved.values()]):
             return
         current_us = self._sampled_us - self._sampled_us % QUARTER_US
-        write_minutes = self.minutes.writer()
+        write_minutes, write_solar = self.minutes.writer(), self.solar.writer()
 
         def write(file: Connection) -> None:
             is_old = QUARTERS.c.start_us < current_us - QUARTERS_KEPT_US
             file.execute(QUARTERS.insert().prefix_with("OR REPLACE"), rows)
             file.execute(QUARTERS.delete().where(is_old))
             write_minutes(file)
+            write_solar(file)
 
         await self._site.journal.transact(write)
         for start_us in {row["start_us"] for row in rows} - {current_us}:

@@ -112,6 +112,8 @@ def today_lines(
         peak_w = history.peak_today_w if view.peak_w is None else view.peak_w
         peak = f"peak {peak_w / W_PER_KW:.0f} kW"
         rows.insert(0, ("Energy", _kwh(history.energy_today_wh), "kWh", peak))
+        if history.solar_today_percent is not None:
+            rows.insert(1, ("Solar", str(history.solar_today_percent), "%", "of the energy"))
         percent, started = _success(history)
         rows.append(("Success", percent, "%", started))
     return [justified(_figure(*row[:3]), (Span(row[3], Tone.DIM),), columns) for row in rows]
@@ -131,6 +133,8 @@ def today_line(
             return *line, Span("  "), *power_title(view)
         return () if view.sales_today is None else line
     line += (Span(f"  {_kwh(history.energy_today_wh)} kWh", Tone.STRONG), Span(" metered"))
+    if history.solar_today_percent is not None:
+        line += (Span(f"  {history.solar_today_percent}%", Tone.STRONG), Span(" solar"))
     if history.first_tries:
         percent, _ = _success(history)
         started = f"{history.started_at_first_try} of {history.first_tries}"
