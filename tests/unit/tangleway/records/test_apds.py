@@ -6,7 +6,7 @@ import msgspec
 import pytest
 from jsonschema import Draft202012Validator
 
-from tangleway.negotiation import Service
+from tangleway.negotiation import ParkedTime, Service
 from tangleway.records import RecordSettingsError, parking_session
 from tests.support.records.shapes import PARKING_SESSION
 from tests.support.records.sold import PARKED, SETTINGS, as_json, sold
@@ -75,3 +75,18 @@ def test_an_unknown_car_park_is_named() -> None:
     """Without its place nobody knows where the car stood."""
     with pytest.raises(RecordSettingsError, match="the settings have no car park"):
         parking_session(sold(Service.PARK, PARKED), msgspec.structs.replace(SETTINGS, parking=None))
+
+
+def test_a_payment_after_a_restart_includes_the_time_of_its_fee() -> None:
+    since_us = sold(Service.PARK, PARKED).started_at_us - 1_800_000_000
+    record = written(parked=ParkedTime(since_us=since_us, unbilled_s=1_800))
+    first, overstay = record["segments"]
+    assert record["actualStart"] == first["actualStart"] == "2027-01-01T08:30:00Z"
+    assert [each["assignedRight"]["minutesUsed"] for each in (first, overstay)] == [90, 10]
+
+
+def test_a_payment_after_the_exit_ends_with_the_exit() -> None:
+    paid_us = sold(Service.PARK, PARKED).started_at_us
+    parked = ParkedTime(since_us=paid_us - 7_200_000_000, left_us=paid_us - 3_600_000_000)
+    record = written(parked=parked)
+    assert record["actualEnd"] == record["segments"][0]["actualEnd"] == "2027-01-01T08:00:00Z"
