@@ -77,7 +77,7 @@ async def test_it_shows_the_purchases_and_the_car_without_money_that_it_has_miss
     rows = {(it.receipt, it.buyer, it.cost) for it in model.sessions.values() if not it.is_quote}
     assert rows == {(it["dialogue"][:12], it["buyer"], it["paid"]) for it in result["sessions"]}
     bar = text([scenario_bar(model, Signs(), playback_state="", columns=120)])
-    assert "! 2 alerts   3 purchases  1.80 tokens" in bar
+    assert "! 2 alerts (key 9)   3 purchases  1.80 tokens" in bar
     shown = " ".join(text(result_lines(model, Signs(), columns=60, rows=20)).split())
     assert "anna: gave up step 1 (charge): the cheapest offer" in shown
     assert "only 0.3 is left of the car's funds" in shown
