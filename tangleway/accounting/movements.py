@@ -11,8 +11,9 @@ from functools import cached_property
 from itertools import pairwise
 from typing import NamedTuple
 
+from ledger_core.units import US_PER_S
 from tangleway.accounting.sold_sessions import Days, SoldSessions, StoredSale
-from tangleway.negotiation import SERVICES
+from tangleway.negotiation import SERVICES, Service
 from tangleway.records import TaxSettings
 from tangleway.runtime.accounts import (
     BookedSale,
@@ -186,7 +187,7 @@ def _of_documents(
     total, paid = receipt.content.total, sum(each.paid for each in sales)
     extra, dated = _beyond_rounding(paid - total, receipt), days.local(receipt.dated_us)
     issued = parts[-1]._replace(
-        sale=_joined(sales, paid=paid - extra),
+        sale=_with_free_rest(_joined(sales, paid=paid - extra), receipt),
         debt=parts[0].debt,
         began=min(parts[0].began, dated),
         ended=dated,
@@ -239,6 +240,13 @@ def _joined(sales: list[BookedSale], *, paid: int) -> BookedSale:
         stay_s=sum(each.stay_s for each in sales),
         energy_cost=sum(each.energy_cost for each in sales),
     )
+
+
+def _with_free_rest(sale: BookedSale, receipt: SaleDocument) -> BookedSale:
+    """Add the parking time after the last payment, if that had paid for it in advance."""
+    rest_s = int(receipt.content.ended.timestamp() - sale.ended_us / US_PER_S)
+    has_rest = sale.service is Service.PARK and rest_s > 0
+    return sale._replace(quantity=sale.quantity + rest_s) if has_rest else sale
 
 
 def _refund(payment: Movement, refund: PaidRefund, days: Days) -> Movement:

@@ -133,10 +133,10 @@ class ReceiptIssuer:
         if not (_has_cost(sale) and is_over and has_proofs):
             return []
         refunded = sum(each.refunded for each in unissued)
-        return self._book.issue(self._new_receipt(unissued, visit[0]), refunded=refunded, at=now)
+        return self._book.issue(self._new_receipt(unissued, visit), refunded=refunded, at=now)
 
-    def _new_receipt(self, sales: list[VisitorSale], entry: VisitorSale) -> SaleDocument:
-        """Return the receipt of some sales; `entry` is their visit's first, even without a cost."""
+    def _new_receipt(self, sales: list[VisitorSale], visit: list[VisitorSale]) -> SaleDocument:
+        """Return the receipt of some sales; `visit` also has those without a cost."""
         first, last = sales[0], sales[-1]
         sessions = [self._session(sale, each) for sale in sales for each in _sessions_of(sale)]
         seller = self._book.seller_at(self._records, sessions[-1][0].ended_at_us)
@@ -146,7 +146,7 @@ class ReceiptIssuer:
         content = joined_receipt(parts, seller.taxes if seller else (), total=total)
         dated = content.ended
         if content.service is Service.PARK:
-            content = _with_whole_stay(replace(content, place=first.place), entry, last)
+            content = _with_whole_stay(replace(content, place=first.place), visit)
 
         member = (
             last.payer.removeprefix(MEMBER_PAYER) if last.payer.startswith(MEMBER_PAYER) else ""
@@ -156,7 +156,7 @@ class ReceiptIssuer:
             sale=last.number,
             sessions=tuple(each.dialogue.hex() for each, _ in sessions),
             content=replace(content, seller=content.seller or self._name or last.quote.seller),
-            dated=dated,
+            dated=max(dated, content.ended),
             site=last.quote.seller,
             payment_id=" ".join(each.payment_id for each in sales if each.payment_id),
             card=ON_ACCOUNT if member else cards,
@@ -182,13 +182,16 @@ class ReceiptIssuer:
             self._log.warning("cannot issue a receipt now", reason=str(error))
 
 
-def _with_whole_stay(receipt: SalesReceipt, entry: VisitorSale, last: VisitorSale) -> SalesReceipt:
+def _with_whole_stay(receipt: SalesReceipt, visit: list[VisitorSale]) -> SalesReceipt:
     """Return a receipt with the times of entry and exit, where its bills do not have them."""
     zone, started, ended = receipt.ended.tzinfo, receipt.started, receipt.ended
+    entry, last = visit[0], visit[-1]
     if not (_has_cost(entry) or entry.quote.stay):
         started = min(started, moment(entry.began_us).astimezone(zone))
     if last.may_owe and last.left_us:  # The car has left on a promise.
         ended = max(started, min(ended, moment(last.left_us).astimezone(zone)))
+    elif not _has_cost(last) and (last.left_us or last.exit_paid_us):  # Nothing more was due.
+        ended = max(ended, moment(last.began_us).astimezone(zone))
     return replace(receipt, started=started, ended=ended)
 
 

@@ -16,7 +16,7 @@ from tangleway.records import FinishedSession
 from tangleway.runtime import SqlJournal, SystemClock
 from tangleway.runtime.accounts import ReceiptBook
 from tangleway.runtime.settings import BookSettings
-from tests.support.patience import beside
+from tests.support.patience import beside, until
 from tests.support.processes.running_command import run_here
 from tests.support.town import shops
 from tests.support.town.shopper import PARK, shopper
@@ -59,6 +59,13 @@ class Stay:
         await deal.result()
         return deal.memory
 
+    async def leave_for_free(self):
+        (advert,) = await self._ben.runtime.discovery.find("car_park", within_s=10)
+        self.left_us = self.town.clock.now_us()
+        deal = self._ben.desk.ask(Service.PARK, Needs(), advert, stay=self.entry.memory.dialogue)
+        await deal.result()
+        await until(lambda: bool(self.book.sales_by_session()), "the receipt")
+
     def read(self, *words):
         return run_here("sessions", *words, "--data", self._folder).stdout
 
@@ -86,8 +93,8 @@ class Stay:
 
 
 @asynccontextmanager
-async def parking(folder, monkeypatch, **changes):
-    town = await Town.of("ben", speed=SPEED)
+async def parking(folder, monkeypatch, *, speed=SPEED, **changes):
+    town = await Town.of("ben", speed=speed)
     files = {"journal": str(folder / "journal.db"), "receipts": str(folder / "receipts")}
     settings = car_park(receipt_book=BookSettings(), **files, **changes)
     journal = town.journals[settings.name] = await SqlJournal.open(folder / "journal.db")
@@ -146,6 +153,22 @@ async def test_time_that_was_paid_in_advance_counts_once(tmp_path, monkeypatch):
         last = await stay.pay(Needs(time_s=0))
 
     assert len(stay.check_times(last)) == 1
+
+
+async def test_a_receipt_ends_with_the_exit_if_nothing_more_was_due(tmp_path, monkeypatch):
+    time = Element(kind=ElementKind.TIME, price=shops.HOUR_PRICE, step=600, whole_stay=True)
+    pricing = ParkingPricing(tariff=Tariff(elements=(time,)))
+    async with parking(tmp_path, monkeypatch, speed=1, pricing=pricing) as stay:
+        await stay.enter(pays_s=3)
+        await stay.restart()
+        await stay.town.clock.sleep(15)
+        await stay.leave_for_free()
+
+    [receipt] = stay.book.of_session(stay.entry.memory.dialogue.hex())
+    assert receipt.content.ended.timestamp() == pytest.approx(stay.left_us / 1e6, abs=3)
+    [row] = csv.DictReader(stay.read("export").splitlines())
+    parked_s = (stay.left_us - stay.entered_us) / 1e6
+    assert float(row["hours"]) * 3_600 == pytest.approx(parked_s, abs=5)
 
 
 async def pass_time_slowly(town):

@@ -18,6 +18,7 @@ from ledger_core.units import US_PER_S
 from tangleway.negotiation import DialogueState, Service, unearned
 from tangleway.negotiation.messages import IssuedReceipt
 from tangleway.records import FinishedSession, RecordSettings, sales_receipt
+from tangleway.records.finished import moment
 from tangleway.records.sales_receipts import receipt_date
 from tangleway.runtime.accounts import (
     ACCOUNT_NOTES,
@@ -129,7 +130,7 @@ class AccountReceipts:
             for key, parts in list(self._unissued.items()):
                 if not any(map(self._backend.is_parked, parts)):
                     try:
-                        await self._issue(key)
+                        await self._issue(key, left_us=max(map(self._backend.left_at_us, parts)))
                     except TanglewayError as error:
                         problem = str(error)
         return problem
@@ -190,7 +191,8 @@ class AccountReceipts:
                 return key
         return sale.partner, named or sale.dialogue
 
-    async def _issue(self, key: tuple[bytes, bytes]) -> SaleDocument:
+    async def _issue(self, key: tuple[bytes, bytes], *, left_us: int = 0) -> SaleDocument:
+        """Issue a receipt; `left_us` is the exit of a car whose last time has cost nothing."""
         sessions = list(self._unissued[key].values())
         last, accounts = sessions[-1], await self._accounts()
         currency, name = self._runtime.currency, self._runtime.settings.name
@@ -201,6 +203,8 @@ class AccountReceipts:
         parts = [sales_receipt(each, seller, currency) for each in sessions]
         total = currency.round(sum(each.paid for each in sessions))
         content = joined_receipt(parts, seller.taxes if seller else (), total=total)
+        if left_us > last.ended_at_us:
+            content = replace(content, ended=moment(left_us).astimezone(content.ended.tzinfo))
         receipt = await self._store(
             SaleDocument(
                 sale=last.dialogue.hex(),

@@ -226,6 +226,10 @@ class BaseSeller(ABC):
         """Return whether more payments may follow for a dialogue's stay: its receipt then waits."""
         return False
 
+    def left_at_us(self, dialogue: bytes) -> int:
+        """Return when a dialogue's car has left a car park; 0 if unknown. [µs since 1970]"""
+        return 0
+
     def claim(self, terms: Terms, *, for_s: float) -> None:
         """Offer a place to others only as a last choice, until its buyer can pay. [simulated s]"""
 

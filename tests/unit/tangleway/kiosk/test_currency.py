@@ -263,3 +263,24 @@ async def test_a_receipt_begins_with_the_entry_although_a_restart_made_that_free
             [receipt] = await ReceiptIssuer(at.kiosk, tmp_path, None).documents_of(last)
     assert receipt.content.started.timestamp() == pytest.approx(entered_s, abs=10)
     assert receipt.content.ended.timestamp() > entered_s + 60
+
+
+async def test_a_receipt_ends_with_the_exit_although_nothing_more_was_due(town, tmp_path):
+    time = Element(kind=ElementKind.TIME, price=PRICE, step=3_600, whole_stay=True)
+    square = car_park(pricing=ParkingPricing(tariff=Tariff(elements=(time,)), occupancy_percent=0))
+    async with town.playing(limit_s=100_000), open_shop(town, square):
+        async with town_kiosk(town, "square", currency=EURO) as at:
+            card = await new_card(at)
+            entry = await at.park(card)
+            await town.clock.sleep(5)
+
+        async with town_kiosk(town, "square", currency=EURO) as at:
+            first = await ended(at, entry.sale.number)
+            await town.clock.sleep(30)
+            left_s = town.clock.now_us() / 1e6
+            await at.kiosk.begin("leaving", card, await at.kiosk.way_out(first))
+            assert (await ended(at, "leaving")).paid == 0 < first.paid
+            await save_proof(town, entry, tmp_path)
+            first = await ended(at, first.number)
+            [receipt] = await ReceiptIssuer(at.kiosk, tmp_path, None).documents_of(first)
+    assert receipt.content.ended.timestamp() == pytest.approx(left_s, abs=3)
