@@ -125,9 +125,9 @@ def is_more_expensive(tariff: Tariff, shown: Tariff, *, may_shift: bool = False)
 
 
 def _exceeds(tariff: Tariff, shown: Tariff, *, by: int, may_shift: bool) -> bool:
-    if len(tariff.elements) != len(shown.elements) or tariff.minimum > shown.minimum:
+    if len(tariff.elements) > len(shown.elements) or tariff.minimum > shown.minimum:
         return True
-    for now, before in zip(tariff.elements, shown.elements, strict=True):
+    for now, before in zip(tariff.elements, shown.elements, strict=False):  # A fee may be gone.
         may_differ: dict[str, object] = {"price": before.price}
         if may_shift:
             may_differ |= {"from_s": before.from_s, "until_s": before.until_s}

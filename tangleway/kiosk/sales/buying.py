@@ -232,6 +232,8 @@ class VisitorPurchases:
         heard_us, live.answered_us = self._clock.now_us(), 0
         async for progress in purchase.progress():
             *earlier, latest = live.purchases.agreements
+            if any(each.ended for each in earlier):  # Other visitors' offers have their debts.
+                await self.save_payments(live)
             pause_us, heard_us = self._clock.now_us() - heard_us, self._clock.now_us()
             if pause_us <= OUTAGE_US and live.obstacle is not Reason.CHARGER_OFFLINE:
                 live.answered_us += pause_us

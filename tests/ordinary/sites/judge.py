@@ -147,7 +147,9 @@ def _has_overloaded(plan, record, outlet):
 def _unsold_outlets(plan, record):
     for stay, visit in record.visits.items():
         if stay not in plan.stays and _got_wh(record, stay) <= STARTED_WH:
-            yield Failure("cannot sell", stay.outlet, f"page: {visit.page}")
+            yield Failure(
+                "no power" if visit.has_paid else "cannot sell", stay.outlet, f"page: {visit.page}"
+            )
 
 
 # Money.

@@ -24,6 +24,7 @@ def priced(element, price):
         (Tariff(elements=(FLAT, priced(ENERGY, 400_001)), minimum=50_000), True),
         (Tariff(elements=(FLAT, ENERGY), minimum=50_001), True),
         (Tariff(elements=(FLAT, ENERGY, FLAT), minimum=50_000), True),
+        (Tariff(elements=(FLAT,)), False),
         (Tariff(elements=(ENERGY, FLAT), minimum=50_000), True),
     ],
 )
