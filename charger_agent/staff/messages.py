@@ -126,6 +126,8 @@ class OutletView(msgspec.Struct, frozen=True, kw_only=True):
     """The car's departure time; 0 if it has none. [µs since 1970]"""
     expected_wh: int = 0
     """The requested energy; 0 if it is unknown. [Wh]"""
+    mark: str = ""
+    """If its sale is marked: the gap, and what has been billed since."""
 
 
 class SiteEventKind(StrEnum):

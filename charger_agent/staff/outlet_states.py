@@ -3,6 +3,7 @@
 import datetime as dt
 
 from charger_agent.site import Outlet
+from charger_agent.staff.marked_sales import SaleMark
 from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.running_site import RunningSite
 from charger_agent.visit import ChargingVisit
@@ -113,7 +114,14 @@ def _view(
         starts_at_us=planner.waits_until_us(visit) if visit else 0,
         ready_by_us=visit.agreed.ready_by_us if visit else 0,
         expected_wh=planner.expected_wh(visit) if visit else 0,
+        mark=_mark_text(sale) if sale else "",
     )
+
+
+def _mark_text(sale: DialogueState) -> str:
+    if sale.gap is None:
+        return ""
+    return SaleMark.of(sale.gap, energy_wh=delivered_wh(sale), cost=cost_so_far(sale)).text
 
 
 def cost_so_far(sale: DialogueState) -> int:

@@ -61,7 +61,8 @@ def why_text(outlet: OutletView) -> str:
     """Return an outlet's reason, and the power that is kept for it although it is not drawn."""
     reserved_w = round(outlet.reserved_w or 0, -2)
     is_named = reserved_w >= RESERVED_NAMED_W and outlet.limited_by in {"", "car"}
-    return "; ".join(filter(None, (outlet.why, f"{kw_text(reserved_w)} kW reserved" * is_named)))
+    reserved = f"{kw_text(reserved_w)} kW reserved" * is_named
+    return "; ".join(filter(None, (outlet.mark, outlet.why, reserved)))
 
 
 def kwh_text(energy_wh: int) -> str:

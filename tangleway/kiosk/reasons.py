@@ -103,7 +103,7 @@ class Reason(StrEnum):
     NO_SUCH_PLACE = translatable("this site has no such place: scan the code again")
     IN_USE = translatable("this place is in use now")
     OTHER_CAR_HERE = translatable("this place is in use by another car")
-    OTHER_CAR_CAME = translatable("another car has come meanwhile: load the page again")
+    OTHER_CAR_CAME = "another car has come meanwhile: load the page again"
     STILL_PLUGGED_IN = translatable(
         "the car that charged here before is still plugged in; if it is yours, unplug it and plug"
         " it in again"
@@ -150,7 +150,12 @@ class Reason(StrEnum):
     REFUSED = translatable("the site cannot sell this now: try again, or tell its staff")
 
 
-REWORDED = {Reason.STOPPED: translatable("you stopped the charge")}
+REWORDED = {
+    Reason.STOPPED: translatable("you stopped the charge"),
+    Reason.OTHER_CAR_CAME: translatable(
+        "another car may have come meanwhile: pay again if yours is plugged in"
+    ),
+}
 """What pages show instead of a sentence that journals contain."""
 
 _STOPS: dict[str, Reason] = {

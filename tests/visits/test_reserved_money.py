@@ -114,7 +114,7 @@ async def test_a_sale_ends_at_a_station_that_is_out_of_service_and_hides_its_cab
         await wait(5 * MINUTE)  # Until then, the charge would resume if the fault passed.
     await wait(45)
     assert await reserved(driver) == pytest.approx(0, abs=0.03)
-    assert ("out of order" if is_closed else "Another car") in await driver.phone.open()
+    assert ("out of order" if is_closed else "may have come") in await driver.phone.open()
 
 
 @visit(usual=3)

@@ -9,7 +9,7 @@ LONG_GAP_S, NIGHT_S = 900, 12 * 3_600
 NOTICED_S = 150
 """How long a site may take to notice that a trouble has begun, or has ended."""
 
-MARK = re.compile(r"could not see your cable from .*?billed since: \D?([\d.]*\d)")
+MARK = re.compile(r"could not see your cable from .*?Billed since: \D?([\d.]*\d)")
 
 OUTAGE = re.compile("out of order|does not work|does not answer|offline|interrupted")
 
@@ -46,7 +46,7 @@ def _is_reason_true(plan, record, stay):
         "another car may have come": has_next_car or may_end(plan, stay),
         "cable was pulled": not is_plugged or _has_lost_end(plan, stay),
         "no cable was plugged in": not is_plugged,
-        "you have stopped it": bool(stay.stops_s),
+        "you stopped": bool(stay.stops_s),
     }
     if is_plugged and OUTAGE.search(page):  # All troubles are over, so staff must know of this one.
         return bool(record.shown[plan.story_s + plan.heals_s][stay.outlet].alert)

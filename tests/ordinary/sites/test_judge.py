@@ -12,7 +12,7 @@ USUAL = Form("TxProfile", 7, "Absolute")
 STAYS, LEAVES = Stay(1, 0), Stay(2, 0, leaves_s=300)
 PLAN = Plan("ocpp16", 16, 20, {1: Device(), 2: Device()}, [STAYS, LEAVES])
 STOPS = ((0, 10), (200, 0))
-MARK = "The site could not see your cable from 1:00 to 2:00. Energy billed since: €%s."
+MARK = "The site could not see your cable from 1:00 to 2:00. Billed since: %s € for 1 kWh."
 
 
 def observed(amperes=((0, 10), (1_200, 10))):

@@ -1,0 +1,207 @@
+"""A driver who has paid and stays plugged in gets a charge after an outage, and a true page."""
+
+import re
+
+import pytest
+
+from charger_agent.staff.wording import why_text
+from tangleway.accounting.sales_files import SalesFiles
+from tangleway.accounting.sales_list import SalesList
+from tests.ordinary.sites.energy_judge import METER_STEP_WH
+from tests.ordinary.sites.judge import findings, outcome
+from tests.ordinary.sites.one_driver import play
+from tests.ordinary.sites.page_judge import MARK, marked_sales
+from tests.ordinary.sites.plan import PRICE, Stay, Trouble
+from tests.ordinary.sites.scripted import played_rightly, site
+from tests.ordinary.sites.stage import play as play_plan
+from tests.support.shares import slow_after
+from tests.visits.virtual_time import wait
+
+pytestmark = pytest.mark.heavy
+
+FULL_W = 11_040
+
+NIGHTS = [
+    ("alfen", "visitor", "link down", 30, FULL_W),
+    ("keba", "visitor", "link down", 30, 0),
+    ("ocpp16", "member", "reboot", 1_200, FULL_W),
+    ("ocpp16", "visitor", "link down", 1_200, FULL_W),
+    ("ocpp201", "visitor", "reboot", 600, FULL_W),
+    ("keba", "visitor", "link down", 30, FULL_W),
+    ("alfen", "visitor", "site restart", 30, FULL_W),
+    ("goe", "visitor", "site restart", 30, 0),
+    ("ocpp16", "visitor", "reboot", 1_200, FULL_W),
+    ("ocpp201", "card", "reboot", 1_200, FULL_W),
+    ("own", "visitor", "reboot", 1_200, FULL_W),
+    ("own", "visitor", "site restart", 1_200, 0),
+    ("alfen", "visitor", "fault", 1_200, FULL_W),
+    ("ocpp201", "visitor", "fault", 1_200, 0),
+    ("ocpp16", "owner", "reboot", 1_200, FULL_W),
+]
+
+
+@pytest.mark.parametrize(("driver", "payer", "kind", "for_s", "before_w"), slow_after(3, NIGHTS))
+def test_a_paid_car_charges_after_an_outage(driver, payer, kind, for_s, before_w):
+    """With a power of 0, the car waits for its timer until the outage is over."""
+
+    async def steps(at):
+        at.plug_in()
+        at.draw(before_w)
+        await at.pay()
+        await wait(100)
+        await at.trouble(kind, for_s)
+        await wait(60)
+        at.draw(FULL_W)
+        await wait(60)
+        assert at.power_w == FULL_W
+
+    play(steps, driver, payer)
+
+
+LATE_CABLES = [
+    ("ocpp201", 3, 20, 660),
+    ("own", 130, 20, 660),
+    ("ocpp201", 3, 20, 300),
+    ("ocpp16", 3, 20, 660),
+    ("ocpp16", 3, 120, 660),
+    ("ocpp201", 130, 20, 660),
+    ("keba", 3, 20, 660),
+    ("keba", 25, 20, 660),
+    ("goe", 25, 20, 660),
+]
+
+
+@pytest.mark.parametrize(("driver", "paid_s", "cable_s", "for_s"), slow_after(2, LATE_CABLES))
+def test_a_cable_that_comes_during_an_outage_gets_its_charge(driver, paid_s, cable_s, for_s):
+    """After a minute, the purchase has no agreement, so no start reaches the device."""
+
+    async def steps(at):
+        await at.pay()
+        await wait(paid_s)
+        outage = at.site.beside(at.trouble("link down", for_s))
+        await wait(cable_s)
+        assert "tap Stop" in await at.page() or paid_s < 60
+        at.plug_in()
+        await outage
+        await wait(100)
+        assert at.power_w == FULL_W
+
+        at.bay.unplug()
+        await wait(40)
+        billed_wh = float(re.search(r"([\d.]+) kWh", await at.page())[1]) * 1_000
+        unsold_wh = sum(
+            it.energy_wh for it in (await at.staff_view()).events if it.kind == "unsold"
+        )
+        is_exact = at.plan.is_ocpp and paid_s < 60  # Its start names the purchase.
+        missing_wh = at.bay.cable.energy_wh - billed_wh - unsold_wh * (not is_exact)
+        assert -10 <= missing_wh <= (10 if is_exact else METER_STEP_WH)
+
+    play(steps, driver)
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "own"]))
+def test_a_purchase_whose_cable_never_comes_ends_after_its_outage(driver):
+    async def steps(at):
+        await at.pay()
+        await wait(3)
+        await at.trouble("link down", 660)
+        await wait(90)
+        assert "No cable was plugged in" in await at.page()
+
+    play(steps, driver)
+
+
+@pytest.mark.parametrize(
+    ("driver", "kind", "marked"),
+    slow_after(
+        1,
+        [
+            ("ocpp201", "link down", 0),
+            ("keba", "link down", 0),
+            ("ocpp16", "reboot", 1),
+            ("alfen", "site restart", 1),
+        ],
+    ),
+)
+def test_only_a_car_that_nothing_recognises_marks_its_sale(driver, kind, marked):
+    plan = site(driver, Stay(1, 0), troubles=[Trouble(kind, 1, 100, 1_100)], for_s=150)
+    assert marked_sales(played_rightly(plan)) == marked
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["keba", "goe", "ocpp16"]))
+def test_a_swap_that_the_device_shows_ends_the_purchase(driver):
+    stays = Stay(1, 0, leaves_s=130), Stay(1, 160, plugs_first=True, pays=False)
+    plan = site(driver, *stays, troubles=[Trouble("link down", 1, 100, 100)], for_s=60)
+    assert outcome(findings(plan, play_plan(plan))) == "right"
+
+
+@pytest.mark.parametrize(
+    ("driver", "kind"), slow_after(1, [("own", "link down"), ("ocpp16", "reboot")])
+)
+def test_staff_can_refund_a_hidden_swap_and_the_next_driver_can_buy(driver, kind):
+    async def steps(at):
+        at.plug_in()
+        await at.pay()
+        await wait(100)
+        assert "tap Stop" not in await at.page()
+        outage = at.site.beside(at.trouble(kind, 1_000))
+        await wait(200)
+        assert "tap Stop" in await at.page()
+        at.bay.unplug()
+        own_wh = at.bay.cable.energy_wh
+        await wait(60)
+        at.plug_in()
+        await outage
+        await wait(150)
+        assert MARK.search(await at.page())
+        assert "cable unseen for 16m" in why_text((await at.staff_view()).outlets[0])
+
+        await at.person.press("Stop")
+        await wait(40)
+        since = float(MARK.search(await at.page())[1])
+        others = (at.bay.cable.energy_wh - own_wh) * PRICE / 1_000
+        assert 0.1 < others - 0.01 <= since
+        files = SalesFiles(journal=at._file, receipts=at.site.folder / "receipts")
+        (row,), _ = SalesList([files], books=[]).read(None, None)
+        assert row.gap.amount / 1e6 == pytest.approx(since, abs=0.005)
+        assert (row.gap.ended - row.gap.began).seconds == pytest.approx(1_000, abs=30)
+
+        await at.pay(await at.new_person())
+        await wait(40)
+        assert at.power_w == FULL_W
+
+    play(steps, driver, stores_sales=True)
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["own", "ocpp201"]))
+def test_the_page_names_the_time_for_a_replug(driver):
+    async def steps(at):
+        at.plug_in()
+        at.draw(0)
+        await at.pay()
+        await wait(30)
+        at.bay.unplug()
+        await wait(15)
+        assert "again within 30 seconds" in await at.page()
+        await wait(30)
+        at.plug_in()
+        await wait(30)
+        page = await at.page()
+        assert "Charge again" in page
+        assert "has come" not in page
+
+    play(steps, driver)
+
+
+def test_a_marked_sale_at_an_own_outlet_stays_stopped():
+    async def steps(at):
+        at.plug_in()
+        await wait(60)
+        await at.trouble("reboot", 1_000)
+        await wait(60)
+        assert at.power_w == FULL_W
+        await at._command(verb="stop", target="1")
+        await wait(90)
+        assert at.power_w == 0
+
+    play(steps, "ocpp16", "owner")
