@@ -25,6 +25,7 @@ _CALL_FOR_STAFF = re.compile(r": (tell|ask|call) the staff( of this site)?$")
 _FOR_DRIVERS = {
     "you have stopped it": "the driver has stopped it",
     "you have left": "the driver has left",
+    "another car has come meanwhile: load the page again": "another car may have come",
     "your car": "the car",
     "your card": "the driver's card",
     "your bank": "the driver's bank",
