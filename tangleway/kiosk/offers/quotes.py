@@ -65,8 +65,10 @@ class ShownPrice(msgspec.Struct, frozen=True, kw_only=True):
     """A member's minimum charge, which does not wait for low prices. [Wh]"""
     accepts_ready_by: bool = True
     """False if the site's owner has switched that choice off."""
+    waits_for_sun: bool = False
+    """Whether a car with a departure time waits for the roof's surplus, instead of low prices."""
     time_zone: str = ""
-    """The site's time zone, if its prices follow the clock."""
+    """The site's time zone, if its prices follow the clock or its cars wait for the sun."""
     must_wait: bool = False
     """Whether the outlet needs its whole rated power, and other cars use that for now."""
     is_estimate: bool = False

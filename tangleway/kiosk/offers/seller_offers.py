@@ -328,6 +328,7 @@ class SellerOffers:
             has_no_ticket=has_no_ticket,
             group=group,
             accepts_ready_by=details.get("ready_by") is not False,
+            waits_for_sun=details.get("waits_for_sun") is True,
             time_zone=str(details.get("time_zone", "")),
         )
 

@@ -32,7 +32,7 @@ class PriceRow(NamedTuple):
 
 
 class ComingDay(NamedTuple):
-    """The values of `coming_day.html` and `ready_by.html`."""
+    """The values of `coming_day.html`."""
 
     outline: str
     """The chart, as the path of an SVG."""
@@ -41,6 +41,11 @@ class ComingDay(NamedTuple):
     rows: list[PriceRow]
     lowest: PriceRow
     highest: PriceRow
+
+
+class ReadyChoices(NamedTuple):
+    """The values of `ready_by.html`."""
+
     hours: list[tuple[str, str]]
     """The times by which a car can be ready: the value for the form, and its name."""
     energies: list[tuple[str, str]]
@@ -57,29 +62,42 @@ def coming_day(quote: ShownPrice, words: Wording, *, now_us: int) -> ComingDay |
     def x_of(at_us: int) -> int:
         return (at_us - now_us) * WIDTH // US_PER_DAY
 
-    def local(at_us: int) -> dt.datetime:
-        return dt.datetime.fromtimestamp(at_us // US_PER_S, zone)
-
     rows = [
         PriceRow(words.time_of_day(at_us, zone), rate_text(ElementKind.ENERGY, price, words))
         for at_us, price in prices
     ]
     steps = (f"H{x_of(at_us)}V{HEIGHT - price * HEIGHT // highest}" for at_us, price in prices)
-    hour_us = round(local(now_us).replace(minute=0, second=0).timestamp()) * US_PER_S
-    hours_us = range(hour_us + US_PER_HOUR, hour_us + US_PER_DAY, US_PER_HOUR)
     return ComingDay(
         outline=f"M0 {HEIGHT}{''.join(steps)}H{WIDTH}V{HEIGHT}Z",
         ticks=[
             (x_of(at_us), words.time_of_day(at_us, zone))
-            for at_us in hours_us
-            if not local(at_us).hour % TICK_HOURS and x_of(at_us) <= WIDTH - LABEL_WIDTH
+            for at_us, local in _coming_hours(now_us, zone).items()
+            if not local.hour % TICK_HOURS and x_of(at_us) <= WIDTH - LABEL_WIDTH
         ],
         rows=rows,
         lowest=rows[amounts.index(min(amounts))],
         highest=rows[amounts.index(highest)],
-        hours=[(f"{local(at_us):%H:%M}", words.time_of_day(at_us, zone)) for at_us in hours_us],
+    )
+
+
+def ready_choices(quote: ShownPrice, words: Wording, *, now_us: int) -> ReadyChoices:
+    """Return the times and energies from which a visitor can choose."""
+    hours = _coming_hours(now_us, quote.zone).items()
+    return ReadyChoices(
+        hours=[(f"{local:%H:%M}", words.time_of_day(at_us, quote.zone)) for at_us, local in hours],
         energies=[(kwh, words.energy(wh, "0")) for kwh, wh in ENERGIES_WH.items()],
     )
+
+
+def _coming_hours(now_us: int, zone: dt.tzinfo | None) -> dict[int, dt.datetime]:
+    """Return the local time of each full hour of the coming day. [µs since the Unix epoch]"""
+
+    def local(at_us: int) -> dt.datetime:
+        return dt.datetime.fromtimestamp(at_us // US_PER_S, zone)
+
+    hour_us = round(local(now_us).replace(minute=0, second=0).timestamp()) * US_PER_S
+    hours_us = range(hour_us + US_PER_HOUR, hour_us + US_PER_DAY, US_PER_HOUR)
+    return {at_us: local(at_us) for at_us in hours_us}
 
 
 def with_chosen_request(quote: ShownPrice, fields: Mapping[str, object]) -> ShownPrice:
@@ -89,7 +107,8 @@ def with_chosen_request(quote: ShownPrice, fields: Mapping[str, object]) -> Show
         OldFormError: The form has no such time.
     """
     ready_by = str(fields.get("ready_by", ""))
-    if not ready_by or quote.tariff.schedule is None or not quote.accepts_ready_by:
+    may_wait = quote.tariff.schedule is not None or quote.waits_for_sun
+    if not (ready_by and may_wait and quote.accepts_ready_by):
         return quote
     try:
         return quote.with_wish(ready_by, energy_wh=ENERGIES_WH.get(str(fields.get("kwh")), 0))

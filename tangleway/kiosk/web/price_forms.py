@@ -11,7 +11,7 @@ from ledger_core.units import US_PER_S, ceil_div
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.web.bank_pages import BankForm, BankPages
-from tangleway.kiosk.web.coming_day import coming_day
+from tangleway.kiosk.web.coming_day import coming_day, ready_choices
 from tangleway.kiosk.web.forms import Seal
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.price_texts import price_texts
@@ -91,10 +91,12 @@ class PriceForms:
         now_us, minimum = self._kiosk.now_us(), ceil_div(quote.tariff.minimum, CENT) * CENT
         tariff = replace(quote.tariff, minimum=minimum)
         day = coming_day(quote, words, now_us=now_us) if tariff.schedule else None
+        may_wait = quote.accepts_ready_by and (day or quote.waits_for_sun)
         return {
             "quote": quote,
             "prices": price_texts(tariff.at(now_us), quote.service, words, changes=bool(day)),
             "day": day,
+            "ready": ready_choices(quote, words, now_us=now_us) if may_wait else None,
             "due": due_of(quote) if quote.stay else 0,
             "balance": balance,
             "seal": self._seal_new_sale(quote, phone),
