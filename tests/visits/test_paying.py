@@ -186,6 +186,7 @@ async def test_the_purchase_waits_for_a_replug_if_the_station_has_given_up(site)
     await driver.pay(takes_s=70)
     await wait(30)
     assert "pull out the cable, and plug it in again" in await driver.phone.open()
+    assert "You have 30 seconds" in driver.phone.text
     await driver.replug()
     await driver.expect_energy()
     await driver.charge(0.5)
