@@ -1,11 +1,15 @@
 """Passes the seed of a sweep's case to its simulations, and to the global random generators."""
 
+import importlib.util
 import random
+import sys
 from collections import deque
 from collections.abc import Container, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
+from functools import cache
+from types import BuiltinMethodType, MethodType, ModuleType
 from typing import Any
 
 import numpy as np
@@ -19,6 +23,8 @@ GENERATOR_TYPES = (
 
 NUMPY_SEED_BITS = 32
 
+DASK_MODULES = ("dask.sizeof", "distributed.", "tornado.")
+"""The beginnings of the modules that run in Dask's own threads, beside a case."""
 
 FileSeed = tuple[int, str]
 """The seed in a scenario's file, and a mark by which its table is recognised in any copy. A sweep
@@ -61,6 +67,8 @@ def kept_generators() -> Iterator[None]:
 @contextmanager
 def seeded_case(seed: int, of_files: frozenset[FileSeed] = frozenset()) -> Iterator[CaseSeed]:
     """Seed the global generators, and the simulations of a `with` block."""
+    if "distributed" in sys.modules:
+        _give_dask_own_generator()
     random.seed(seed)
     shifts = range(0, seed.bit_length(), NUMPY_SEED_BITS)
     words = [(seed >> shift) % 2**NUMPY_SEED_BITS for shift in shifts]
@@ -72,6 +80,28 @@ def seeded_case(seed: int, of_files: frozenset[FileSeed] = frozenset()) -> Itera
         yield case
     finally:
         _CASE.reset(token)
+
+
+def _give_dask_own_generator() -> None:
+    """Keep Dask from drawing a case's random numbers, as it does to sample a message's size."""
+    shared, own = global_generators()[0], _second_random_module()
+    for name in [each for each in list(sys.modules) if each.startswith(DASK_MODULES)]:
+        variables = getattr(sys.modules.get(name), "__dict__", {})
+        for key, value in list(variables.items()):
+            if value is random:
+                variables[key] = own
+            elif type(value) in (MethodType, BuiltinMethodType) and value.__self__ is shared:
+                variables[key] = getattr(own, value.__name__)
+
+
+@cache
+def _second_random_module() -> ModuleType:
+    """Return a copy of the module `random`, which has its own global generator."""
+    spec = random.__spec__
+    assert spec is not None and spec.loader is not None, "it is an ordinary module"  # noqa: PT018
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
 
 
 def adopt_file_seed(table: dict[str, Any]) -> None:

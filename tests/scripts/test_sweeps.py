@@ -22,7 +22,7 @@ from tangleway.cli.example import examples_folder
 from tests.support.shares import slow_after
 
 ON_DASK = """
-import os, pathlib
+import os, pathlib, random, time, types
 import distributed
 import tangleway as tw
 
@@ -40,6 +40,10 @@ def build(kw):
 def rows(**where):
     return tw.sweep(build, {"kw": [11, 22]}, seeds=2, **where)
 
+def draws():  # Meanwhile, a worker's own thread receives the next cases.
+    rows = [{"number": time.sleep(0.005) or random.random()} for _ in range(10)]
+    return types.SimpleNamespace(sales=rows)
+
 alone = rows(processes=1)
 assert len(alone) == 8 and alone[0]["kwh"] != alone[2]["kwh"]
 assert rows(processes=2) == alone
@@ -48,6 +52,7 @@ with distributed.Client(
 ) as client:
     fuse.touch()
     assert rows(executor=client) == alone
+    assert tw.sweep(draws, seeds=12, executor=client) == tw.sweep(draws, seeds=12, processes=1)
 assert not fuse.exists()
 """
 
