@@ -47,7 +47,7 @@ def with_defaults(written: Table) -> Table:
     """Return a copy of a scenario's table with the keys that it has left out.
 
     Raises:
-        ScenarioError: A seller has both a `price` and a tariff.
+        ScenarioError: A seller has both a `price` and a tariff, or neither.
     """
     scenario: Table = _copied(written)
     _add_names(scenario)
@@ -61,8 +61,9 @@ def with_defaults(written: Table) -> Table:
     unlimited = [
         car for car in cars if "funds" not in car and _lacks_budget(car, has_gates=has_gates)
     ]
-    for step in _tables(scenario, "vehicle.itinerary"):
-        complete_step(step, only_place=place)
+    for car in cars:
+        for step in _tables(car, "itinerary"):
+            complete_step(step, only_place=place, has_till="till" in car)
     if unlimited and scenario != written:
         for car in unlimited:
             car["funds"] = ENOUGH_FUNDS
@@ -183,6 +184,8 @@ def _add_tariffs(scenario: Table) -> None:
     classes = sorted({"car", *(str(each.get("vehicle_class", "car")) for each in cars)})
     for kind in (*PRICE_KINDS, "toll_gate"):
         for path, seller in tables_at(scenario, kind):
+            if seller.keys().isdisjoint({"price", "pricing"}):
+                raise ScenarioError(f'{path}price is missing: add one such as "0.40", or pricing')
             if "price" not in seller or not isinstance(seller.setdefault("pricing", {}), dict):
                 continue
             pricing, price = seller["pricing"], seller.pop("price")

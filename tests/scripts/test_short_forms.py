@@ -97,6 +97,11 @@ def test_trips_with_their_own_accounts_need_no_budget():
     assert paid(charger=[SITE], vehicle=[car]) == [4, 0, 4]
 
 
+def test_a_car_with_a_till_needs_a_budget_for_its_trip_tokens():
+    with pytest.raises(InputError, match="the key budget is missing"):
+        loaded(till=[{}], vehicle=[{"fresh_account": True, "till": "till", "itinerary": [CHARGE]}])
+
+
 def test_only_cars_without_a_budget_get_more_money():
     cars = [[CHARGE], [CHARGE | {"budget": "9"}], [{"step": "drive"}]]
     scenario = loaded(
@@ -198,6 +203,8 @@ def test_mistakes_in_a_price_name_its_key(kind, seller):
     for price in ("cheap", -1, [1]):
         with pytest.raises(InputError, match=rf"{kind}\[0\]\.price\b"):
             loaded(**ROAD, **{kind: [seller | {"price": price}]})
+    with pytest.raises(InputError, match=rf"{kind}\[0\]\.price is missing"):
+        loaded(**ROAD, **{kind: [seller]})
     with pytest.raises(InputError, match="sets it too"):
         loaded(**ROAD, **{kind: [seller | {"price": "2", "pricing": {"tariff": {}}}]})
 

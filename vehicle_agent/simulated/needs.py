@@ -208,13 +208,14 @@ PAID_STEPS = ("charge", "park", "buy", "leave")
 """The steps that have a budget."""
 
 
-def complete_step(step: dict[str, Any], *, only_place: object) -> None:
+def complete_step(step: dict[str, Any], *, only_place: object, has_till: bool) -> None:
     """Add the keys that a step may leave out in a scenario, but not on a real network.
 
     Args:
         only_place: The name of the map's place; None if it has several.
+        has_till: Whether the car buys trip tokens for its whole budget, which must then be given.
     """
-    if step.get("step") in PAID_STEPS:
+    if step.get("step") in PAID_STEPS and not has_till:
         step.setdefault("budget", SPEND_MAX)
     elif step.get("step") == "drive" and only_place is not None:
         step.setdefault("to", only_place)

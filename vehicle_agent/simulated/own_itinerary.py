@@ -172,7 +172,8 @@ class OwnItinerary:
 
         if self._settings.clock.epoch_us:  # Only the agents of a scenario share a beginning.
             first, *others = self._car.roads.places
-            complete_step(table, only_place=None if others else first)
+            has_till = self._settings.till is not None
+            complete_step(table, only_place=None if others else first, has_till=has_till)
 
         where = Path(f"step {number} of {self._settings.name}")
         [step] = from_table(
