@@ -30,14 +30,12 @@ class Auction(tw.Seller):
 
 def bidder(value):
     buy = {"step": "buy", "item": "slot", "budget": "10"}
-    steps = [buy, {"step": "drive", "to": "hub", "depart_s": "08:15"}, buy]
-    car = {"name": f"bids-{value}", "place": "hub", "funds": "10", "patience_s": "2 min"}
+    steps = [buy, {"step": "drive", "depart_s": "08:15"}, buy]
+    car = {"name": f"bids-{value}", "funds": "10", "patience_s": "2 min"}
     return car | {"negotiate": lambda talk: min(value, talk.ask), "itinerary": steps}
 
 
-town = {"begins_at": "08:00", "place": [{"name": "hub", "position_m": [0, 0]}]}
-town["shop"] = [{"name": "auction", "place": "hub", "seller": Auction}]
-town["vehicle"] = [bidder(value) for value in (4, 9, 6)]
-run = tw.simulate(town)
+bidders = [bidder(value) for value in (4, 9, 6)]
+run = tw.simulate({"begins_at": "08:00", "shop": [{"seller": Auction}], "vehicle": bidders})
 for sale in run.sales:
     print(f"{sale['buyer']} wins, and pays {sale['paid']:.2f}")

@@ -24,13 +24,11 @@ class BatterySwap(tw.Seller):
         print(f"{sale.time:%H:%M} swap for {sale.price:.2f}, takings {self.takings:.2f}")
 
 
-buy = {"step": "buy", "item": "pack", "budget": "8"}
-car = {"place": "depot", "funds": "20", "patience_s": "20 min", "itinerary": [buy]}
+car = {"patience_s": "20 min", "itinerary": [{"step": "buy", "item": "pack"}]}
 town = {
     "begins_at": "08:00",
-    "place": [{"name": "depot", "position_m": [0, 0]}],
-    "shop": [{"name": "swap", "place": "depot", "seller": BatterySwap}],
-    "vehicle": [car | {"name": f"car-{n}", "starts_s": f"08:0{n}"} for n in (1, 2, 3, 4)],
+    "shop": [{"name": "swap", "seller": BatterySwap}],
+    "vehicle": [car | {"starts_s": f"08:0{n}"} for n in (1, 2, 3, 4)],
 }
 town["vehicle"][1]["negotiate"] = lambda talk: 4 if talk.round == 0 else talk.ask
 

@@ -13,6 +13,6 @@ def price_for(request):
 
 if __name__ == "__main__":
     town = tw.read_scenario(Path(__file__).with_name("town.toml"))
-    town["charger"][0]["pricing"]["hook"] = price_for
+    town["charger"][0]["pricing"] = {"hook": price_for}
     for sale in tw.simulate(town).sales:
         print("{start_h:5.2f} h  {seller:5}  {kwh:4.1f} kWh at {price:.2f}".format(**sale))

@@ -22,11 +22,11 @@ if __name__ == "__main__":  # A real site imports this file: control = "cheap_ho
     prices = [0.20 if hour in range(11, 15) else 0.40 for hour in range(24)]
 
     town = tw.read_scenario(Path(__file__).with_name("town.toml")) | {"begins_at": "08:00"}
-    charge = {"step": "charge", "energy_wh": "15 kWh", "leaves_s": "17:00", "budget": "20"}
-    staff = {"name": "staff", "count": 4, "place": "office", "funds": "30", "itinerary": [charge]}
+    charge = {"step": "charge", "energy_wh": "15 kWh", "leaves_s": "17:00"}
+    staff = {"name": "staff", "count": 4, "place": "office", "itinerary": [charge]}
     office = town["charger"][0] | {"site_power_w": "22 kW"}
     midday = {"from_hour": 11, "until_hour": 15, "percent": 50}
-    office["pricing"] |= {"follows_clock": True, "hours": [midday]}
+    office["pricing"] = {"follows_clock": True, "hours": [midday]}
     results = {}
     for name, control in {"uncontrolled": lambda _: {}, "cheap hours": cheap_hours}.items():
         fast = tw.replay(sessions, limit_kw=22, prices=prices, control=control)

@@ -11,16 +11,11 @@ def evening_peak(site: tw.SiteState) -> dict[str, int]:
     return {car.outlet: -7_000 if is_peak and car.sells_at <= 0.60 else 0 for car in site.cars}
 
 
-pricing = {"published": True, "tariff": {"elements": [{"kind": "energy", "price": "0.30"}]}}
-depot = {"name": "depot", "place": "yard", "outlets": 4, "site_power_w": "44 kW", "funds": "30"}
-vans = {"name": "van", "count": 4, "place": "yard", "funds": "20", "charge_percent": 60}
-town = {
-    "begins_at": "17:00",
-    "place": [{"name": "yard", "position_m": [0, 0]}],
-    "charger": [depot | {"pricing": pricing, "control": evening_peak}],
-}
+depot = {"outlets": 4, "site_power_w": "44 kW", "price": "0.30", "funds": "30"}
+town = {"begins_at": "17:00", "charger": [depot | {"control": evening_peak}]}
+vans = {"name": "van", "count": 4, "charge_percent": 60}
 
-charge = {"step": "charge", "energy_wh": "12 kWh", "leaves_s": "07:00", "budget": "15"}
+charge = {"step": "charge", "energy_wh": "12 kWh", "leaves_s": "07:00"}
 sells = {"price": "0.52", "energy_wh": "10 kWh", "keeps_percent": 30}
 for name, step in {"only waiting": charge, "selling": charge | {"sells": sells}}.items():
     run = tw.simulate(town | {"vehicle": [vans | {"itinerary": [step]}]})

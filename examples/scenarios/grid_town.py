@@ -10,19 +10,17 @@ for x in range(SIZE):
         neighbours = [f"{x - 1}-{y}"] * (x > 0) + [f"{x}-{y - 1}"] * (y > 0)
         town["road"] += [{"ends": [f"{x}-{y}", other]} for other in neighbours]
 
-prices = {"tariff": {"elements": [{"kind": "energy", "price": "0.40"}]}}
 for place in ("5-5", "5-15", "15-5", "15-15"):
-    site = {"outlets": 2, "site_power_w": "44 kW", "slice_wh": "2 kWh", "pricing": prices}
-    town["charger"].append({"name": f"site-{place}", "place": place, **site})
+    town["charger"].append({"place": place, "outlets": 2, "slice_wh": "2 kWh", "price": "0.40"})
 town["shop"] = [{"name": "foam", "place": "10-10", "item": "wash", "price": "8"}]
 
 steps = [
-    {"step": "charge", "energy_wh": "10 kWh", "budget": "9"},
-    {"step": "buy", "item": "wash", "budget": "10"},
+    {"step": "charge", "energy_wh": "10 kWh"},
+    {"step": "buy", "item": "wash"},
     {"step": "drive", "to": "0-0"},
 ]
 vary = {"place": [place["name"] for place in town["place"]], "delay_s": [0, "1 h"]}
-cars = {"name": "car", "count": 8, "place": "0-0", "funds": "30", "vary": vary}
+cars = {"count": 8, "place": "0-0", "vary": vary}
 town["vehicle"] = [{**cars, "itinerary": steps}]
 
 run = tw.simulate(town)

@@ -27,16 +27,9 @@ def stubborn(talk):
 
 
 def town(strategy):
-    tariff = {"elements": [{"kind": "energy", "price": "0.50"}]}
-    pricing = {"tariff": tariff, "negotiate": charger, "floor_percent": 60}
-    charge = {"step": "charge", "energy_wh": "10 kWh", "budget": "8"}
-    car = {"name": "car", "place": "mill", "funds": "20", "itinerary": [charge]}
-    site = {"name": "mill", "place": "mill", "outlets": 1, "site_power_w": "22 kW"}
-    return {
-        "place": [{"name": "mill", "position_m": [0, 0]}],
-        "charger": [site | {"pricing": pricing}],
-        "vehicle": [car | {"negotiate": strategy}],
-    }
+    site = {"outlets": 1, "price": "0.50", "pricing": {"negotiate": charger, "floor_percent": 60}}
+    car = {"negotiate": strategy, "itinerary": [{"step": "charge", "energy_wh": "10 kWh"}]}
+    return {"charger": [site], "vehicle": [car]}
 
 
 if __name__ == "__main__":

@@ -16,25 +16,23 @@ def earn_and_charge(car):
         return None
     if car.balance >= 5:
         return {"step": "charge", "energy_wh": "10 kWh", "budget": "5"}
-    return {"step": "drive", "to": "hub", "depart_s": car.time_s + 1_800}
+    return {"step": "drive", "depart_s": car.time_s + 1_800}
 
 
 def buy_reports(city):
     if city.step % 2:
-        return {"step": "drive", "to": "hub", "depart_s": city.time_s + 1_500}
+        return {"step": "drive", "depart_s": city.time_s + 1_500}
     return {"step": "buy", "item": "report", "budget": "3"} if city.hour < 17 else None
 
 
-cars, here = ("car-1", "car-2", "car-3"), {"place": "hub"}
-pricing = {"published": True, "tariff": {"elements": [{"kind": "energy", "price": "0.40"}]}}
+cars = ("car-1", "car-2", "car-3")
 fleet = {"name": "car", "count": 3, "funds": "0.10", "charge_percent": 20}
 city = {"name": "city", "funds": "100", "itinerary": buy_reports}
 town = {
     "begins_at": "08:00",
-    "place": [{"name": "hub", "position_m": [0, 0]}],
-    "charger": [here | {"name": "hub", "outlets": 3, "site_power_w": "66 kW", "pricing": pricing}],
-    "shop": [here | {"name": f"reports-{car}", "seller": Reports, "owner": car} for car in cars],
-    "vehicle": [here | fleet | {"itinerary": earn_and_charge}, here | city],
+    "charger": [{"outlets": 3, "price": "0.40"}],
+    "shop": [{"seller": Reports, "owner": car} for car in cars],
+    "vehicle": [fleet | {"itinerary": earn_and_charge}, city],
 }
 run = tw.simulate(town)
 for car in cars:

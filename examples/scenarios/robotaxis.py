@@ -13,13 +13,13 @@ def next_step(car: tw.VehicleState) -> dict[str, object] | None:
     if car.hour >= 12:
         return None
     if car.charge_percent < 20:
-        return {"step": "charge", "to_percent": 60, "budget": "20"}
+        return {"step": "charge", "to_percent": 60}
     destination = car.random.choice([place for place in places if place != car.place])
     hailed_s = car.time_s + car.random.expovariate(1 / 300)
     return {"step": "drive", "to": destination, "depart_s": hailed_s}
 
 
-taxis = {"name": "taxi", "count": 4, "place": "home", "funds": "100", "itinerary": next_step}
+taxis = {"name": "taxi", "count": 4, "place": "home", "itinerary": next_step}
 town["vehicle"] = [taxis | {"vary": {"charge_percent": [25, 40]}}]
 run = tw.simulate(town)
 

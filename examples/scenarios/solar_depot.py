@@ -9,25 +9,19 @@ import tangleway as tw
 
 
 def vans(name, comes, leaves):
-    charge = {"step": "charge", "energy_wh": "40 kWh", "leaves_s": leaves, "budget": "30"}
-    van = {"name": name, "count": 2, "place": "yard", "funds": "50", "charge_percent": 10}
+    charge = {"step": "charge", "energy_wh": "40 kWh", "leaves_s": leaves}
+    van = {"name": name, "count": 2, "charge_percent": 10}
     return van | {"starts_s": comes, "itinerary": [charge]}
 
 
 building_w = [24_000 if 7 <= hour < 18 else 5_000 for hour in range(24)]
 roof_w = [max(0, 25_000 - 700 * (hour - 13) ** 2) for hour in range(24)]
-depot = {"name": "depot", "place": "yard", "site_power_w": "30 kW"}
-depot["outlets"] = [{"name": name, "power_w_max": "11 kW"} for name in ("left", "right")]
+depot = {"name": "depot", "site_power_w": "30 kW", "price": "0.35"}  # where the file has no price
+depot["outlets"] = [{"power_w_max": "11 kW"}] * 2
 depot["meter"] = {"driver": "simulated", "options": {"building_w": building_w}}
-depot["pricing"] = {
-    "published": True,
-    "tariff": {"elements": [{"kind": "energy", "price": 0.35}]},  # for hours without a price
-    "prices_file": Path(__file__).with_name("day_ahead.csv"),
-    "prices_plus": 0.15,
-}
+depot["pricing"] = {"prices_file": Path(__file__).with_name("day_ahead.csv"), "prices_plus": 0.15}
 town = {
     "begins_at": "2026-06-01 08:00",
-    "place": [{"name": "yard", "position_m": [0, 0]}],
     "vehicle": [vans("day", "08:00", "16:00"), vans("night", "18:00", "06:00")],
 }
 

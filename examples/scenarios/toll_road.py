@@ -11,13 +11,12 @@ def driver(hour_value):
     def score(offer, _conditions):
         return offer.price / 1_000_000 + hour_value * offer.duration_s / 3600
 
-    car = {"name": f"car-{hour_value}", "place": "west", "funds": "10", "policy": score}
-    return car | {"itinerary": [{"step": "drive", "to": "east"}]}
+    return {"place": "west", "policy": score, "itinerary": [{"step": "drive", "to": "east"}]}
 
 
 # The bridge takes 6 minutes, and the ring road 12.
 places = {"west": [0, 0], "ring": [2_500, 4_330], "east": [5_000, 0]}
-bridge = {"name": "bridge", "road": ["west", "east"], "at_m": 2_500}
+bridge = {"road": ["west", "east"], "at_m": 2_500}
 town = {
     "place": [{"name": name, "position_m": at} for name, at in places.items()],
     "road": [{"ends": ends} for ends in (["west", "east"], ["west", "ring"], ["ring", "east"])],
@@ -27,7 +26,7 @@ town = {
 
 moved = {}
 for toll in (0.0, 0.5, 1.0, 1.5, 2.0, 3.0):
-    bridge["pricing"] = {"classes": {"car": toll}}
+    bridge["price"] = toll
     drives = tw.simulate(town).steps
     moved[toll] = sum(drive["km"] > 6 for drive in drives)
     income = sum(drive["paid"] for drive in drives)

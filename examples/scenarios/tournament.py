@@ -20,15 +20,9 @@ SEEDS = range(30)
 
 
 def agreed_prices(strategy):
-    tariff = {"elements": [{"kind": "energy", "price": "0.50"}]}
-    pricing = {"tariff": tariff, "negotiate": moody, "floor_percent": 60}
-    site = {"name": "mill", "place": "mill", "outlets": 1, "site_power_w": "22 kW"}
-    car = {"name": "car", "place": "mill", "funds": "20", "negotiate": strategy}
-    town = {
-        "place": [{"name": "mill", "position_m": [0, 0]}],
-        "charger": [site | {"pricing": pricing}],
-        "vehicle": [car | {"itinerary": [{"step": "charge", "energy_wh": "2 kWh", "budget": "8"}]}],
-    }
+    site = {"outlets": 1, "price": "0.50", "pricing": {"negotiate": moody, "floor_percent": 60}}
+    car = {"negotiate": strategy, "itinerary": [{"step": "charge", "energy_wh": "2 kWh"}]}
+    town = {"charger": [site], "vehicle": [car]}
     for seed in SEEDS:
         rounds = tw.simulate(town, seed=seed).negotiations
         yield from (row["ask"] for row in rounds if row["outcome"] == "agreed")

@@ -12,9 +12,7 @@ def driver(number):
     """Return a driver who values an hour at 5 to 24. Twenty leave a minute apart, four later."""
     hour_value = 5 + number * 7 % 20
     return {
-        "name": f"car-{number}",
         "place": "west",
-        "funds": "10",
         "policy": lambda offer, _: offer.price / 1e6 + hour_value * offer.duration_s / 3_600,
         "starts_s": 60 * number if number < 20 else 900 * (number - 18),
         "itinerary": [{"step": "drive", "to": "east"}],
@@ -22,12 +20,13 @@ def driver(number):
 
 
 places = {"west": [0, 0], "ring": [2_500, 4_330], "east": [5_000, 0]}
-pricing = {"classes": {"car": "0.20"}, "hook": toll}
 town = {
     "begins_at": "08:00",
     "place": [{"name": name, "position_m": at} for name, at in places.items()],
     "road": [{"ends": ends} for ends in (["west", "east"], ["west", "ring"], ["ring", "east"])],
-    "toll_gate": [{"name": "lane", "road": ["west", "east"], "at_m": 200, "pricing": pricing}],
+    "toll_gate": [
+        {"road": ["west", "east"], "at_m": 200, "price": "0.20", "pricing": {"hook": toll}}
+    ],
     "vehicle": [driver(number) for number in range(24)],
 }
 run = tw.simulate(town)

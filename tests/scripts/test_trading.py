@@ -91,7 +91,7 @@ def balance(card):
 def test_a_price_function_asks_the_same_at_a_real_charger(street, stack, monkeypatch):
     monkeypatch.syspath_prepend(EXAMPLES)
     town = tw.read_story(EXAMPLES / "town.toml")
-    town["charger"][0]["pricing"]["hook"] = "busy_price:price_for"
+    town["charger"][0]["pricing"] = {"hook": "busy_price:price_for"}
     town["vehicle"][0] |= {"count": 1, "vary": {"energy_wh": ["100 Wh", "100 Wh"]}}
     [simulated] = tw.simulate(town).sales
 
