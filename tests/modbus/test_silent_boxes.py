@@ -18,7 +18,7 @@ SILENT_S = 300.0
 
 @pytest.mark.parametrize("restarts", [False, True], ids=["agent goes on", "agent restarts"])
 def test_a_silent_box_keeps_its_share(restarts):
-    """Its car goes on, so a neighbour gets what the connection has left, and all after that."""
+    """Its car goes on, so a neighbour gets what the connection has left, and half after that."""
     sums_w, neighbour_w = {False: 0, True: 0}, {False: 0, True: 0}
 
     async def fall_silent(bench):
@@ -44,6 +44,7 @@ def test_a_silent_box_keeps_its_share(restarts):
         "wallbe",
         BOXES["wallbe"],
         fall_silent,
+        cars=(0, 90),
         wanted_wh=2_500,
         slice_wh=200,
         limit_s=800,
@@ -52,4 +53,4 @@ def test_a_silent_box_keeps_its_share(restarts):
     )
     assert max(sums_w.values()) <= SITE_W
     assert 5_000 <= neighbour_w[False] <= SITE_W - 11_000
-    assert neighbour_w[True] > 10_000
+    assert neighbour_w[True] > 8_000
