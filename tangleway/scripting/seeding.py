@@ -98,7 +98,7 @@ def _give_dask_own_generator() -> None:
 def _second_random_module() -> ModuleType:
     """Return a copy of the module `random`, which has its own global generator."""
     spec = random.__spec__
-    assert spec is not None and spec.loader is not None, "it is an ordinary module"  # noqa: PT018
+    assert spec.loader is not None, "it is an ordinary module"
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     return module
