@@ -8,7 +8,11 @@ from tangleway.table_readers import COLUMN_NAMES, DateOrder, TableOptions
 
 
 def table_options(
-    columns: Mapping[str, str], dates: str | None, decimal: str, *, further: Sequence[str] = ()
+    columns: Mapping[str, str] | None,
+    dates: str | None,
+    decimal: str,
+    *,
+    further: Sequence[str] = (),
 ) -> TableOptions:
     """Return the options for reading a file.
 
@@ -18,6 +22,7 @@ def table_options(
     Raises:
         InputError: An option is invalid.
     """
+    columns = {} if columns is None else columns
     if not hasattr(columns, "items"):
         raise InputError('columns must be a dict, such as {"start": "Begin"}')
     names = (*COLUMN_NAMES, *further)
