@@ -54,6 +54,24 @@ async def ended(office: Central) -> dict[str, Any]:
     return last()[-1]
 
 
+async def test_it_sends_no_more_than_real_firmware(office: Central) -> None:
+    async with fake_station("ocpp2.0.1", office.url) as station:
+        station.plug_in(1, 11_000)
+        await start(office)
+        await office.event_log.heard("TransactionEvent", 1)
+        station.plug_in(1, 0)
+        station.unplug(1)
+        last = await ended(office)
+
+    first, *later = office.event_log.all("TransactionEvent")
+    changes = [each for each in later if each["triggerReason"] == "ChargingStateChanged"]
+    assert first["evse"]["id"] == 1
+    assert not any("evse" in each for each in later)
+    assert ["meterValue" in each for each in changes] == [False]
+    measurands = [each["measurand"] for each in last["meterValue"][0]["sampledValue"]]
+    assert measurands == ["Energy.Active.Import.Register"]
+
+
 @pytest.mark.parametrize("plugs_first", [True, False])
 async def test_a_whole_charge(office: Central, plugs_first: bool) -> None:
     """Plugged before or after the start: one transaction, metered, ended by the car."""

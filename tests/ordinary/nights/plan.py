@@ -9,6 +9,7 @@ from random import Random
 from typing import NamedTuple
 
 from tests.ordinary.nights.shares import drawn_session
+from tests.ordinary.stacks import drawn_stack
 
 HABITS = {
     "a resident comes": 0.65,
@@ -51,6 +52,14 @@ OTHER_HABITS_16 = (
 )  # fmt: skip
 """The emulator's habits, all equally likely. Those that need staff or an option are left out:
 `inoperative` and `locks_after_stop`."""
+
+FITS_A_STACK = frozenset(
+    {
+        "no_profiles", "level_zero", "no_relative", "values_on_request", "lower_case_keys",
+        "quoted_measurands", "few_measurands", "no_vendor", "long_tags", "neutral_currents",
+    }
+)  # fmt: skip
+"""The habits that a station can have beside those of EVerest or MicroOcpp."""
 
 PAYERS = ("member",) * 4 + ("agent",) * 2 + ("visitor",) * 2
 
@@ -182,7 +191,16 @@ def generated_night(seed, *, has_plain_stations=False):
     )
     if not has_plain_stations:
         night.habits = dict(_station_habits(dice, night))
+        _add_stacks(night, Random(f"{seed}/stacks"))
     return night
+
+
+def _add_stacks(night, chance):
+    for outlet in range(1, night.outlets + 1):
+        habits = night.habits.get(outlet, ())
+        stack = drawn_stack(chance, night.driver, takes_limits="no_profiles" not in habits)
+        if stack and FITS_A_STACK.issuperset(habits):
+            night.habits[outlet] = habits + stack
 
 
 def _station_habits(dice, night):

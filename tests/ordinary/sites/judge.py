@@ -11,6 +11,7 @@ from typing import NamedTuple
 from tests.ordinary.sites.energy_judge import energy_faults, interruption_faults
 from tests.ordinary.sites.page_judge import may_end, page_faults
 from tests.ordinary.sites.plan import AMPERE_W, PRICE
+from tests.ordinary.sites.rows_judge import is_stuck, row_faults
 from tests.ordinary.sites.swaps import OUTAGES, accepted_swap
 
 OVERLOAD_S = 120
@@ -26,7 +27,7 @@ USUAL_FORM = ("TxProfile", 7, "Absolute")
 
 OF_LIMITS = ("limits refused", "limits ignored")
 
-EMPTY = {"no power", "pays again", "needs its whole rating"}
+EMPTY = {"no power", "pays again", "plugs in again", "needs its whole rating"}
 """The causes that mean a paid car without power."""
 
 ESTIMATE_OFF = 2
@@ -45,7 +46,7 @@ class Accepted(Failure):
 
 def findings(plan, record):
     checks = (_overloads, _starved_cars, _unsold_outlets, _bills, _energy)
-    checks += (_alerts, _shown_powers, _profiles, _pages)
+    checks += (_alerts, _shown_powers, _profiles, _pages, _rows)
     return [each for check in checks for each in check(plan, record)]
 
 
@@ -128,6 +129,8 @@ def _starved_cars(plan, record):
         told = f"row: {rows[stay.outlet].text}; page: {visit.page}"
         if not visit.is_running and may_end(plan, stay) and gets_power:
             yield Accepted("pays again", stay.outlet, told)
+        elif visit.was_replugged and gets_power and is_stuck(plan, record, stay.outlet, at_s):
+            yield Accepted("plugs in again", stay.outlet, told)
         elif _has_overloaded(plan, record, stay.outlet) and rows[stay.outlet].alert:
             yield Accepted("needs its whole rating", stay.outlet, told)
         else:
@@ -185,8 +188,15 @@ def _pages(plan, record):
 # What staff see.
 
 
+def _rows(plan, record):
+    for each in row_faults(plan, record):
+        yield Failure(*each)
+
+
 def _alerts(plan, record):
     for outlet, row in record.shown[_judged_s(plan)].items():
+        if is_stuck(plan, record, outlet, _judged_s(plan)):
+            continue
         if row.alert and not (
             plan.has(outlet, "no limits") or _has_overloaded(plan, record, outlet)
         ):

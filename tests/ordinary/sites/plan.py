@@ -3,6 +3,8 @@
 import random
 from dataclasses import dataclass, field, fields
 
+from tests.ordinary.stacks import drawn_stack
+
 AMPERE_W = 690
 PRICE = 0.40
 """[€/kWh]"""
@@ -159,7 +161,15 @@ def generated_plan(seed, *, is_imperfect=True, is_troubled=True):
         _add_troubles(plan, luck)
     if is_imperfect:
         _add_flaws(plan, flaws)
+        _add_stacks(plan, random.Random(f"{seed}/stacks"))
     return plan
+
+
+def _add_stacks(plan, chance):
+    for device in plan.devices.values() if plan.is_ocpp else ():
+        stack = drawn_stack(chance, plan.driver, takes_limits="no limits" not in device.habits)
+        if not device.is_second and set(device.habits) <= {"no limits"}:
+            device.habits += stack
 
 
 def _stays(outlet, chance):

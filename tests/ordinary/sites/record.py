@@ -72,6 +72,8 @@ class Visit:
     """What has left the card in the end. [€]"""
     refunded: float = 0
     """What has come back to the card after staff have refunded the excess of that. [€]"""
+    was_replugged: bool = False
+    """Whether the page has asked for a replug after the judgement, and got one."""
     later_wh: float | None = None
     """What a car without power gets after the others have left, if necessary by paying again."""
 
@@ -93,6 +95,8 @@ class Record:
     """For each time at which staff have looked, each outlet's `Row`."""
     other_alerts: list = field(default_factory=list)
     """The alerts at the judgement that are about no outlet."""
+    earlier_alerts: dict = field(default_factory=dict)
+    """The same, for each time at which staff have looked."""
     unsold_wh: dict = field(default_factory=dict)
     """The energy without a sale that the site has recorded at each outlet."""
     forms: dict = field(default_factory=dict)

@@ -193,6 +193,7 @@ class Stage:
             for it in view.outlets
         }
         self.record.other_alerts = [f"{name}: {text}" for name, text in alerts.items()]
+        self.record.earlier_alerts[at_s] = self.record.other_alerts
         self.say("shown:", *map(tuple, rows.values()), *self.record.other_alerts)
 
     async def _show(self, target=""):
@@ -253,11 +254,26 @@ class Stage:
 
     async def _try_again(self, stay):
         visit, since_s = self.record.visits[stay], story_s()
-        if not visit.is_running:
+        if await self._is_asked_to_replug(stay):
+            self.bays[stay.outlet].unplug()
+            await wait(10)
+            self.bays[stay.outlet].plug_in(stay)
+            visit.was_replugged = True
+            await wait(10)  # A purchase that has had energy ends with its cable.
+        if not visit.is_running or (visit.was_replugged and self._got_wh(stay)):
             await self._pay(stay)
         await self._wait_for_energy(stay, since_s)
         visit.later_wh = self._got_wh(stay, since_s)
         self._leave(stay)
+
+    async def _is_asked_to_replug(self, stay):
+        """Watch the page of an outlet with such an alert; it changes while the site tries again."""
+        alert = self.record.shown[self.plan.story_s + self.plan.heals_s][stay.outlet].alert
+        for _ in range(5 if "plug the car in again" in alert else 0):
+            if "plug it in again" in await self._people[stay].phone.open():
+                return True
+            await wait(15)
+        return False
 
     async def _try_outlet(self, outlet):
         stay = Stay(outlet, round(story_s()))

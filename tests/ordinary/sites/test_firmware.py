@@ -5,6 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
+from tests.ordinary.sites.judge import findings
 from tests.ordinary.sites.plan import Stay, Trouble
 from tests.ordinary.sites.scripted import played_rightly, site
 from tests.ordinary.sites.stage import Stage, play, until
@@ -12,7 +13,7 @@ from tests.support.shares import slow_after
 
 pytestmark = pytest.mark.heavy
 
-EVEREST, MICRO = ("everest",), ("microocpp",)
+EVEREST = ("everest",)
 MICRO_201 = ("microocpp", "no limits")
 FULL_W = 11_040
 
@@ -155,3 +156,8 @@ def test_a_station_that_has_refused_a_second_start_by_chance_still_sells(driver)
     with patch.object(Stage, "_stay", pay_again):
         record = play(plan)
     assert [record.traces[1].power_w(at_s) for at_s in (490, 530)] == [0, FULL_W]
+
+
+def test_after_a_fault_the_page_asks_for_a_replug_that_helps():
+    plan = site("ocpp201", Stay(1, 0), troubles=[Trouble("fault", 1, 60, 20)], habits=EVEREST)
+    assert [each.cause for each in findings(plan, played_rightly(plan))] == ["plugs in again"]

@@ -51,6 +51,17 @@ async def test_transactions_of_201():
     assert await OpenTransactions("CS1", notes).load() == {"T1": TOKEN}
 
 
+async def test_the_evse_of_a_transaction_is_kept_until_its_end():
+    notes = await kept(name="ocpp201/CS1/T1", value=TOKEN.encode())
+    await OpenTransactions("CS1", notes).add("T2", "", 2)
+
+    restarted = OpenTransactions("CS1", notes)
+    await restarted.load()
+    assert [restarted.evse_of(each) for each in ("T1", "T2")] == [0, 2]
+    await restarted.remove("T2")
+    assert list(await notes.notes("ocpp201")) == ["ocpp201/CS1/T1"]
+
+
 async def test_messages_for_a_back_end():
     """What waited for it before the restart is still told, in order."""
     frame = f'[2,"{NUMBER}","StartTransaction",{{"connectorId":1,"idTag":"{TOKEN}"}}]'

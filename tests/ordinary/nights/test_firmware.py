@@ -1,0 +1,24 @@
+"""Nights at stations that behave like EVerest or MicroOcpp."""
+
+import pytest
+
+from tests.ordinary.nights.garage import play
+from tests.ordinary.nights.judge import failures
+from tests.ordinary.nights.plan import Night, Outage, Stay
+from tests.support.shares import slow_after
+
+pytestmark = pytest.mark.heavy
+
+
+@pytest.mark.parametrize(
+    ("driver", "stack"),
+    slow_after(1, [("ocpp16", "everest"), ("ocpp201", "everest"), ("ocpp16", "microocpp")]),
+)
+def test_a_car_that_waits_for_cheap_hours_outlasts_a_restart(driver, stack):
+    stay = Stay(1, "visitor", 24.5, 30.1, 10, ready=30, named_kwh=10)
+    night = Night([stay], [Outage(24.8, "restart", 2)], driver=driver, habits={1: (stack,)})
+    outcomes = play(night)
+
+    assert failures(night, outcomes) == [], outcomes[stay].lines
+    assert max(each.kwh for each in outcomes[stay].cable if each.hour < 25) == 0
+    assert outcomes[stay].kwh == pytest.approx(10, abs=0.1)
