@@ -181,7 +181,15 @@ class AlignedValues:
             )
 
 
+class FullEvents:
+    """Each event of OCPP 2 has its EVSE and a meter value, which the specification allows."""
+
+    def _leave_out_fields(self, *_, **__):
+        pass
+
+
 HABITS = {
+    "full events": FullEvents,
     "aligned values": AlignedValues,
     "no limits": emulated("no_profiles"),
     "no power values": NoPowerValues,

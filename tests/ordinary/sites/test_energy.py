@@ -93,7 +93,8 @@ def test_a_slow_meter_does_not_trip_the_energy_limit_of_a_go_e():
 
 def test_stations_with_full_power_after_a_pause_do_not_switch_each_other_off_and_on():
     stays = Stay(1, 0), Stay(2, 60)
-    plan = site("ocpp201", *stays, outlet_a=32, site_a=32, habits=("full after pause",))
+    habits = ("full after pause", "full events")  # The site sees each excess at once.
+    plan = site("ocpp201", *stays, outlet_a=32, site_a=32, habits=habits)
     record = play(plan)
     assert sum(len(restarts_s(record, each)) for each in stays) <= 3
     assert any("paused repeatedly" in row.text for row in record.shown[240].values())
