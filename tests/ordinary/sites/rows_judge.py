@@ -114,6 +114,9 @@ def _waiting_cars(plan, record, outlet):
     if [each.kind for each in troubles] != ["site restart"]:
         return
     (restart,) = troubles
+    before = [row for at_s, row in _looks(record, outlet) if at_s < restart.at_s]
+    if before and before[-1].text.startswith("plugged"):  # Its driver has not paid yet.
+        return
     for stay in (each for each in plan.stays if each.outlet == outlet):
         has_paid = record.visits[stay].has_paid and stay.comes_s + SETTLES_S <= restart.at_s
         if not has_paid or stay.needs_wh or trace.power_w(restart.at_s - 1):
