@@ -51,6 +51,11 @@ class WrittenValues:
         """Return the value that was last written to a register."""
         return self._values[register].words
 
+    def forget_if_old(self, register: WrittenRegister, *, at_s: float) -> None:
+        """Make a value due unless it was written within `REPEAT_S`. [real s]"""
+        if (written := self._values.get(register)) and at_s - written.at_s >= REPEAT_S:
+            del self._values[register]
+
     def forget_all(self) -> None:
         """Make all values due, because the wallbox may have lost them."""
         self._values.clear()
