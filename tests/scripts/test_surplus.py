@@ -86,3 +86,11 @@ def test_the_setting_needs_a_meter_and_warns_if_its_failure_stops_all_cars():
 def test_the_example_prints_what_the_manual_shows(capsys):
     runpy.run_path(str(ROOT / "examples/scenarios/solar_office.py"))
     assert capsys.readouterr().out in (ROOT / "docs/charging/solar.md").read_text()
+
+
+def test_the_site_buys_no_energy_so_a_car_that_would_sell_orders_only_its_own():
+    town = office([1_000 * kw for kw in NOON_KW], funds="50")
+    town["vehicle"][0]["itinerary"][0]["sells"] = {"price": "0.52", "energy_wh": "10 kWh"}
+    with pytest.warns(UserWarning, match="so it only charges"):
+        run = tw.simulate(town)
+    assert (run.steps[0]["kwh"], run.solar_percent) == (14, 100)

@@ -9,8 +9,8 @@ from vehicle_agent.simulated.market.sellers import SEEK_S
 from vehicle_agent.simulated.needs import Charge
 
 NO_BUYER = (
-    "no charger at its place buys energy, so it only charges: drive to one that has control and"
-    " simulated outlets"
+    "no charger at its place buys energy, so it only charges: drive to one that has your own"
+    " control function and simulated outlets"
 )
 KEEPS_ALL = "it sells nothing, because its charge stays below keeps_percent: lower that"
 LOSS = "it has earned less than the replaced energy costs: raise sells.price"
