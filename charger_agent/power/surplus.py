@@ -46,7 +46,8 @@ class SolarSurplus:
         return self._if_known(self._latest_w if self._is_exact else self._mean_w())
 
     def _if_known(self, power_w: float) -> int | None:
-        is_working = self._meter.building_w is not None and not self._meter.fault
+        meter = self._meter
+        is_working = meter.building_w is not None and not (meter.fault or meter.may_be_frozen)
         return max(0, round(power_w)) if is_working else None
 
     def _add(self, phases_w: tuple[float, ...]) -> None:

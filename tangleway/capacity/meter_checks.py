@@ -22,6 +22,9 @@ RIPPLE_W, RIPPLES, CHANGES_KEPT = 50, 3, 8
 REPEATS_MAX = 2
 """How often such a meter may repeat a value by chance while cars charge."""
 
+STILL_S = 900.0
+"""How long such a meter may keep one value while no car charges. [simulated s]"""
+
 SAMPLED_S = 65.0
 """A change that lasts this long cannot fall between two values of a meter. [simulated s]"""
 
@@ -86,6 +89,12 @@ class RepeatCheck:
         elif value.at_s < self._stale_since_s + SAMPLED_S:
             self._stale_since_s = math.inf
         return self._stale_since_s < math.inf
+
+    def may_be_frozen(self, now_s: float) -> bool:
+        """Return whether the ripple has been missing for long. Only a car's start can prove it."""
+        if not self._shows_ripple or self._may_be_balanced(self._changes[-1]):
+            return False
+        return now_s > self._changes[-1].at_s + STILL_S
 
     def _add_change(self, value: GridValue) -> None:
         if self._changes:

@@ -68,6 +68,10 @@ class CheckedReading:
         self._retest_at_s, self._retest_s = math.inf, RETEST_S
         self.direction = DirectionCheck(connection_w)
 
+    def may_be_frozen(self, now_s: float) -> bool:
+        """Return whether the meter has kept one value for unusually long."""
+        return self._repeats.may_be_frozen(now_s)
+
     def add(
         self, at_s: float, phases_w: tuple[float, ...], outlets: OutletReading, *, is_sent: bool
     ) -> MeterResult | None:

@@ -17,14 +17,15 @@ METER = {"driver": f"{__name__}:RoofMeter", "silent_w": 4_200}
 class RoofMeter:
     """A meter that shows the cars less the surplus, with a little ripple."""
 
-    bays, surplus_w = (), 0
+    bays, surplus_w, frozen_w = (), 0, None
 
     def __init__(self, _setup):
         pass
 
     async def run(self, receive):
         for count in range(10**6):
-            receive(sum(bay.outlet.power_w for bay in self.bays) - self.surplus_w + count % 7)
+            cars_w = sum(bay.outlet.power_w for bay in self.bays)
+            receive(self.frozen_w or cars_w - self.surplus_w + count % 7)
             await wait(20)
 
 
@@ -109,3 +110,19 @@ def test_staff_read_why_a_car_does_not_wait():
         "11.0 of 11 kW: station's maximum; not waiting for the sun: no departure time",
         "11.0 of 11 kW: station's maximum; not waiting for the sun: minimum charge first",
     ]
+
+
+def test_a_car_stops_waiting_if_the_meter_freezes_while_no_car_charges(monkeypatch):
+    stay = Stay(1, "member", 9, 10, 10, ready=17, named_kwh=10, minimum_kwh=0)
+
+    async def observe(garage):
+        await garage.until(9.05)
+        monkeypatch.setattr(RoofMeter, "frozen_w", 503)
+        await garage.until(9.25)
+        (before,) = await reasons(garage)
+        await garage.until(9.45)
+        return before, *await reasons(garage)
+
+    before, after = watch(Night([stay]), observe, control="surplus", meter=METER)
+    assert before.startswith("waiting for the sun")
+    assert after == "4.1 of 11 kW: building meter is silent, 4.2 kW"
