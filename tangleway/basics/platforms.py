@@ -10,6 +10,7 @@ import signal
 import stat
 import sys
 import warnings
+from contextlib import suppress
 
 GROUP_AND_OTHERS = stat.S_IRWXG | stat.S_IRWXO
 """File permissions of all users but the owner."""
@@ -21,7 +22,14 @@ HANGUP_SIGNALS: tuple[signal.Signals, ...] = tuple(
 
 
 def prepare_process() -> None:
-    """On Windows, choose the event loop and the encoding that other systems have anyway."""
+    """Make `PYTHONPATH` absolute, because a command's processes run in other folders.
+
+    On Windows, also choose the event loop and the encoding that other systems have anyway.
+    """
+    if path := os.environ.get("PYTHONPATH"):
+        with suppress(OSError):  # The working folder may have been deleted.
+            os.environ["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, path.split(os.pathsep)))
+
     if sys.platform == "win32":
         import asyncio
 

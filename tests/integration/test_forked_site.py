@@ -70,12 +70,13 @@ def has_in_memory(process, text):
     return False
 
 
-def test_parts_share_only_code_and_a_restart_is_a_new_program(owner, tmp_path):
+def test_parts_share_only_code_and_a_restart_is_a_new_program(owner, tmp_path, monkeypatch):
     secret = secrets.token_hex()
+    monkeypatch.setenv("PYTHONPATH", ".", prepend=os.pathsep)  # That is not the site's folder.
     (owner.folder / "secrets.py").write_text("PASSWORD = 'not a standard module'")
     owner.edit(r"^# notify = .*", f'notify = "http://127.0.0.1:{free_port()}/{secret}"')
     with (tmp_path / "of the shell").open("w") as file:
-        parts = start(owner, pass_fds=[file.fileno()])
+        parts = start(owner, pass_fds=[file.fileno()], cwd=owner.folder.parent)
     command, server = owner.process.pid, server_of(owner)
 
     assert children_of(server) == set(parts.values())
