@@ -188,7 +188,9 @@ def _with_whole_stay(receipt: SalesReceipt, visit: list[VisitorSale]) -> SalesRe
     entry, last = visit[0], visit[-1]
     if not (_has_cost(entry) or entry.quote.stay):
         started = min(started, moment(entry.began_us).astimezone(zone))
-    if last.may_owe and last.left_us:  # The car has left on a promise.
+    if said_us := max(each.said_left_us * each.is_said_left for each in visit):
+        ended = max(started, moment(said_us).astimezone(zone))
+    elif last.may_owe and last.left_us:  # The car has left on a promise.
         ended = max(started, min(ended, moment(last.left_us).astimezone(zone)))
     elif not _has_cost(last) and (last.left_us or last.exit_paid_us):  # Nothing more was due.
         ended = max(ended, moment(last.began_us).astimezone(zone))

@@ -3,6 +3,7 @@
 import re
 from contextlib import aclosing
 from http import HTTPStatus
+from operator import attrgetter
 from pathlib import Path
 
 import msgspec
@@ -19,7 +20,7 @@ from tangleway.kiosk.sales import refunds
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.negotiation import Element, ElementKind, Tariff
 from tangleway.settings import load
-from tests.support.kiosk.parked_visitors import ended
+from tests.support.kiosk.parked_visitors import ended, parked
 from tests.support.kiosk.refunded_stays import refund
 from tests.support.kiosk.town_kiosk import MEMBERS, TownKiosk, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
@@ -284,3 +285,22 @@ async def test_a_receipt_ends_with_the_exit_although_nothing_more_was_due(town, 
             first = await ended(at, first.number)
             [receipt] = await ReceiptIssuer(at.kiosk, tmp_path, None).documents_of(first)
     assert receipt.content.ended.timestamp() == pytest.approx(left_s, abs=3)
+
+
+async def test_a_receipt_ends_when_its_driver_says_that_the_car_has_left(town, tmp_path):
+    square = car_park(pricing=SQUARE.pricing, leave_within_s=30)
+    async with town.playing(limit_s=100_000), open_shop(town, square) as shop:
+        card, number = await parked(town, "square")
+        async with town_kiosk(town, "square") as at:
+            first = await ended(at, number)
+            await town.clock.sleep(60)
+            shop.trade.cars[0].note_doubt(left_us := town.clock.now_us())
+            await town.clock.sleep(120)
+            await at.kiosk.confirm_left(first)
+            await at.kiosk.begin("late", card, await at.kiosk.way_out(first))
+            last = await ended(at, "late")
+            assert last.paid
+            for sale in filter(attrgetter("paid"), (first, last)):
+                await save_proof(town, LiveSale(sale), tmp_path)
+            [receipt] = await ReceiptIssuer(at.kiosk, tmp_path, None).documents_of(last)
+    assert receipt.content.ended.timestamp() == pytest.approx(left_us / 1e6, abs=2)
