@@ -139,6 +139,14 @@ async def test_an_ordinary_failover_needs_no_validator(starting):
         assert node.opens_within(0)
 
 
+async def test_a_failover_to_a_moved_folder_needs_no_lost_validator(starting, tmp_path):
+    with DataDirectory(tmp_path / "data") as directory:
+        directory.mark_as_copy()
+    async with starting(has_followed=True) as node:
+        node.hear("city", "toll")
+        assert node.opens_within(60)
+
+
 async def test_a_new_ledger_opens_without_a_warning(starting):
     with capture_logs() as logs:
         async with starting(is_shared=False) as node:
