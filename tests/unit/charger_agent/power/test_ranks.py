@@ -65,8 +65,8 @@ def test_what_the_function_knows_of_the_cars(monkeypatch):
     bench.visit("b", demand_w=50_000).meter.add(10_001)
     assert OwnRanks(RULE, None).of(bench.visits, 100) == {"a": 1, "b": 0}
     assert [astuple(*call.args) for call in rule.call_args_list] == [
-        ("a", 60, 400, 10_000, 3_000, 7_000, 5_000, 0, math.inf),
-        ("b", 100, math.inf, 10_000, 10_001, 0, 32 * A, 0, math.inf),
+        ("a", 60, 400, 10_000, 3_000, 7_000, 5_000, 0, math.inf, 0),
+        ("b", 100, math.inf, 10_000, 10_001, 0, 32 * A, 0, math.inf, 0),
     ]
 
 
