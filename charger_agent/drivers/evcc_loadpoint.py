@@ -13,6 +13,9 @@ TOTAL = "chargeTotalImport"
 SESSION = "sessionEnergy"
 """evcc's key for the energy since the car was plugged in, or since evcc has started. [Wh]"""
 
+ERASED = ("mode", "connected", TOTAL)
+"""Keys whose values evcc erases only when it stops or starts."""
+
 SAME_EVENT_S = 2.0
 """Longest time between a change of the mode and the message about its cause. [real s]"""
 
@@ -39,7 +42,7 @@ class Loadpoint:
         if value:
             self._values[key], self._received_at_s[key] = value, at_s
             self.is_down &= key != "mode"
-        elif key in ("mode", "connected", TOTAL):
+        elif key in ERASED:
             self.is_down = True
             self._values[SESSION] = "0"
 

@@ -132,6 +132,7 @@ class MqttCharger(MqttDevice):
     def end_sale_of_car(self) -> None:
         """End the sale of the car that has left, because the next car has bought nothing yet."""
         self.expect_meter_restart()
+        self._same_car.see_unplugging()
         self._blocked_by = None
         self._overridden_since_s = None
         self.record_delivery_end(StopReason.CABLE)

@@ -150,6 +150,16 @@ def test_a_sale_survives_a_restart(event, default_mode):
     check_one_sale(bench, risk_wh=2 * INTERVAL_WH)
 
 
+def test_a_sale_survives_a_long_restart_that_resets_the_cars_count():
+    async def restart(bench):
+        await plug_in(bench)
+        await bench.flowed(300)
+        await bench.do("crash")
+
+    bench = sell_slowly(restart, wanted_wh=1_400, restart_s="200")
+    check_one_sale(bench, risk_wh=2 * INTERVAL_WH)
+
+
 @pytest.mark.parametrize("mode", ["pv", "off"])
 def test_a_sale_survives_the_mode_of_a_known_car(mode):
     check_one_sale(sell_slowly(car_known_after="6", car_mode=mode, car_percent="40"))

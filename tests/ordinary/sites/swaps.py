@@ -9,6 +9,8 @@ REPORTS_S = 10
 """How long a device that is back may take to show its cable."""
 
 KNOWS_NO_CARS = {"own", "alfen"}
+REPORTS_BOOTS = {"goe"}
+"""A count that has fallen in a known reboot shows no other car."""
 OUTAGES = ("link down", "messages lost", "reboot", "site restart")
 HIDING = (*OUTAGES, "fault")
 
@@ -59,7 +61,8 @@ def _hiding_troubles(plan, record, stay):
     if not plan.is_ocpp:
         is_traceless = trace.between_wh(visit.plugged_s, visit.unplugged_s) < TRACELESS_WH
         is_blind = is_traceless or plan.driver in KNOWS_NO_CARS
-        return plan.troubles_at(stay.outlet, *HIDING) if is_blind else []
+        kinds = HIDING if is_blind else ["reboot"] * (plan.driver in REPORTS_BOOTS)
+        return plan.troubles_at(stay.outlet, *kinds) if kinds else []
 
     # Only a transaction shows a change afterwards, and only if the site has learned of its start.
     kinds = {"fault", "reboot"} if visit.had_transaction else set(HIDING)

@@ -205,3 +205,34 @@ def test_a_marked_sale_at_an_own_outlet_stays_stopped():
         assert at.power_w == 0
 
     play(steps, "ocpp16", "owner")
+
+
+@pytest.mark.parametrize(
+    ("for_s", "is_site_off", "before_w"),
+    slow_after(1, [(1_000, False, FULL_W), (120, True, FULL_W), (120, False, 0)]),
+)
+def test_a_goe_that_loses_its_count_in_a_power_cut_goes_on(for_s, is_site_off, before_w):
+    async def steps(at):
+        at.plug_in()
+        await at.pay()
+        await wait(100)
+        at.draw(before_w)
+        await wait(20)
+        kinds = ["reboot", *["site restart"] * is_site_off]
+        outages = [at.site.beside(at.trouble(kind, for_s)) for kind in kinds]
+        await wait(60)
+        at.bay.meter.begin_car()
+        for outage in outages:
+            await outage
+        await wait(60)
+        at.draw(FULL_W)
+        await wait(60)
+        assert at.power_w == FULL_W
+        assert bool(MARK.search(await at.page())) == (for_s > 900)
+
+        await at.person.press("Stop")
+        await wait(40)
+        billed_wh = float(re.search(r"([\d.]+) kWh", await at.page())[1]) * 1_000
+        assert billed_wh == pytest.approx(at.bay.cable.energy_wh, abs=20)
+
+    play(steps, "goe")
