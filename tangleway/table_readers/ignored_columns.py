@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from tangleway.table_readers.columns import WantedColumn, matches_patterns
-from tangleway.table_readers.number_columns import MONEY, holds_ids, holds_numbers
+from tangleway.table_readers.number_columns import MONEY, holds_ids, holds_numbers, names_thing
 from tangleway.table_readers.numbers import is_empty
 from tangleway.table_readers.questions import VALUE_LENGTH_MAX
 from tangleway.table_readers.tables import TextTable
@@ -157,7 +157,8 @@ def ignored_column_notes(
 
 def may_name_outlets(sheet: TextTable, column: int) -> bool:
     """Return whether a column in our own layout may have names, unlike `charger_kw`."""
-    if _input_topic(sheet.header[column]) is not None:
+    name = sheet.header[column]
+    if _input_topic(name) is not None and not names_thing(name):
         return False
     return holds_ids(sheet, column) or not holds_numbers(sheet, column)
 

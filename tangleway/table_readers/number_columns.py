@@ -24,15 +24,18 @@ THINGS = """
 """What a session's table may identify by a number."""
 
 _NUMBERING = "(?:id|no|nr|num|number|nummer|numero|idx|index|name|code|key|label|ref)"
-_BEFORE = "(?:charge|charging|load|parking|numero)?"
+_BEFORE = "(?:charge|charging|load|parking|numero|power(?=outlet|port))?"
 _AFTER = "(?:de|di)?(?:recharge|ricarica|carga|ladowania)?"
 _THING = f"(?:{'|'.join(THINGS.split())})"
 
-_NUMBERED = re.compile(rf"{_BEFORE}{_THING}{{1,2}}{_AFTER}{_NUMBERING}?|{_NUMBERING}")
+_NUMBERED = re.compile(rf"{_BEFORE}{_THING}{{1,2}}{_AFTER}(?P<label>{_NUMBERING})?|{_NUMBERING}")
 """Matches the joined words of a heading such as `charger`, `charge_point_no` or `userid`."""
 
-_MEASURED = re.compile(r".*\d[.,]0*[1-9].*|.*(?:wh?|va|%)", re.IGNORECASE)
-"""Matches a cell that cannot be the number of a thing: it has a fraction, or a unit."""
+_MEASURED = re.compile(r".*\d[.,]0*[1-9].*|(?!\d\d?w$).*(?:wh?|va|%)", re.IGNORECASE)
+"""Matches a cell that has a fraction or a unit. `2W` is rather an outlet on the west side."""
+
+_DOTTED = re.compile(r"\d+\.\d+")
+"""Matches the numbers of a station and its connector, such as `2.1`."""
 
 MONEY = """
     =cost, =costs, price, =fee, =fees, *preis, *kosten, prix, prijs, =pris, tarif, =paid, payment,
@@ -55,8 +58,23 @@ def holds_ids(sheet: TextTable, column: int) -> bool:
     words = words_of(name)
     if matches_patterns(name, IDS) or (not words and column == 0):  # As pandas writes its index.
         return True
-    is_numbered = _NUMBERED.fullmatch("".join(words)) is not None
-    return is_numbered and not any(map(_MEASURED.fullmatch, _sample(sheet, column)))
+    if not (found := _NUMBERED.fullmatch("".join(words))):
+        return False
+    cells = set(_sample(sheet, column))
+    return (
+        bool(found["label"]) or _are_connectors(cells) or not any(map(_MEASURED.fullmatch, cells))
+    )
+
+
+def names_thing(heading: str) -> bool:
+    """Return whether a heading is only that of a thing or its number, such as `power_outlet`."""
+    return _NUMBERED.fullmatch("".join(words_of(heading))) is not None
+
+
+def _are_connectors(cells: set[str]) -> bool:
+    """Return whether cells count connectors from 1, unlike powers such as 3.7 and 7.2."""
+    has_first = any(cell.endswith(".1") for cell in cells)
+    return len(cells) > 1 and has_first and all(map(_DOTTED.fullmatch, cells))
 
 
 def _sample(sheet: TextTable, column: int) -> list[str]:

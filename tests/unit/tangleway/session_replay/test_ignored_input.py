@@ -76,6 +76,28 @@ def test_a_number_still_names_an_outlet(heading):
     assert tw.replay([CAR | {heading: 12}]).sessions[0]["outlet"] == "12"
 
 
+@pytest.mark.parametrize(
+    ("heading", "names"),
+    [
+        ("connector", ["1.1", "1.2", "2.1"]),
+        ("charger", ["1E", "1W", "2W"]),
+        ("outlet_no", ["3.7", "7.4", "11"]),
+        ("power_outlet", ["A", "B", "C"]),
+        ("power_outlet", ["7", "8", "9"]),
+    ],
+)
+def test_names_that_resemble_quantities_still_name_outlets(heading, names):
+    run = tw.replay([CAR | {heading: name} for name in names])
+
+    assert [each["outlet"] for each in run.sessions] == names
+
+
+@pytest.mark.parametrize("powers", [[3.7, 7.2], [11.1, 22], [11.1, 11.1], ["3700 W", "7400 W"]])
+def test_powers_under_a_plain_heading_name_no_outlets(powers):
+    with pytest.warns(UserWarning, match="'charger'"):
+        tw.replay([CAR | {"charger": each} for each in powers])
+
+
 def test_a_user_may_choose_any_column_for_the_outlets():
     row = CAR | {"charger_kw": 11}
 
