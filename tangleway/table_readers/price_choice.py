@@ -4,7 +4,7 @@ A replay also chooses between the prices for buying and those for selling.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import islice
 from typing import Literal
 
@@ -139,14 +139,21 @@ def _columns_of_other_clocks(sheet: TextTable, *, is_zoned: bool) -> set[int]:
     return {column for column, is_utc in times.items() if is_utc != is_zoned}
 
 
+def possible_prices(sheet: TextTable) -> Iterator[int]:
+    """Yield the columns of numbers whose headings do not rule out prices."""
+    for column, name in enumerate(sheet.header):
+        is_amount = matches_patterns(name, AMOUNTS) and not money_unit(words_of(name)).currency
+        is_other = is_amount or PRICE_COLUMNS[1].rules_out(name)
+        if not is_other and _mostly_has(sheet, column, _is_price):
+            yield column
+
+
 def columns_by_side(sheet: TextTable) -> dict[Side, set[int]]:
     """Return the columns whose headings and numbers suggest prices for buying, and for selling."""
     sides: dict[Side, set[int]] = {"buying": set(), "selling": set()}
     price = PRICE_COLUMNS[1]
-    for column, name in enumerate(sheet.header):
-        is_amount = matches_patterns(name, AMOUNTS) and not money_unit(words_of(name)).currency
-        if is_amount or price.rules_out(name) or not _mostly_has(sheet, column, _is_price):
-            continue
+    for column in possible_prices(sheet):
+        name = sheet.header[column]
         if matches_patterns(name, SELLING):
             sides["selling"].add(column)
         elif matches_patterns(name, BUYING) or price.rank(name) is not None:

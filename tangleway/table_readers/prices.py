@@ -16,7 +16,12 @@ from tangleway.table_readers.columns import SAMPLE, column_counter, find_columns
 from tangleway.table_readers.day_hours import SPRING, DayHours, changes_clock
 from tangleway.table_readers.documents import ENOUGH
 from tangleway.table_readers.errors import PastFileError
-from tangleway.table_readers.price_choice import Side, columns_by_side, price_columns
+from tangleway.table_readers.price_choice import (
+    Side,
+    columns_by_side,
+    possible_prices,
+    price_columns,
+)
 from tangleway.table_readers.price_columns import (
     CLOCK_COLUMN,
     END_COLUMN,
@@ -80,6 +85,8 @@ class EnergyPrices(msgspec.Struct, frozen=True, kw_only=True):
     """The heading of the prices."""
     selling_columns: tuple[str, ...] = ()
     """The file's headings that suggest prices for selling; only set if a side was asked for."""
+    unread_columns: tuple[str, ...] = ()
+    """The headings of other numbers that may be prices; only set if a side was asked for."""
 
     def at(self, time_s: float) -> float:
         """Return the price at a given time; NaN if the price is unknown. [s since 1970]"""
@@ -172,6 +179,7 @@ def _prices_in(
     lengths_s = times.stated_lengths_s(series, start_times)
     secondary_s = _secondary_times(series, start_times)
     selling = sorted(columns_by_side(sheet)["selling"]) if side else ()
+    unread = [at for at in possible_prices(sheet) if at not in positions.values()] if side else ()
     return EnergyPrices(
         times_s=tuple(at_s for at_s, _ in prices),
         per_kwh=tuple(price * unit.factor for _, price in prices),
@@ -187,6 +195,7 @@ def _prices_in(
         has_conflicts=_has_conflicts(start_times, values, used=set(prices)),
         column=sheet.header[column],
         selling_columns=tuple(sheet.header[each] for each in selling),
+        unread_columns=tuple(filter(None, (sheet.header[each] for each in unread))),
     )
 
 

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from tangleway.table_readers.errors import PastFileError
 from tangleway.table_readers.price_columns import CLOCK_COLUMN, PRICE_COLUMNS
 from tangleway.table_readers.prices import EnergyPrices, read_prices
+from tangleway.table_readers.questions import VALUE_LENGTH_MAX
 from tangleway.table_readers.tables import TableOptions, TextTable
 
 PREFIX = "selling_"
@@ -30,6 +31,11 @@ SHARE_MIN, SHARE_MAX = 1 / 8, 3
 SAME_PRICES = (
     "selling_prices are the same as prices, because one option chooses both: add --column"
     " selling_{}=NAME"
+)
+
+UNREAD_COLUMN = (
+    "selling_prices are the same as prices, although their table also has {!r}: choose their column"
+    " with --column selling_price=NAME"
 )
 
 SAME_UNIT = (
@@ -90,6 +96,9 @@ def read_selling_prices(
     is_same = (prices.column, prices.per_kwh) == (buying.column, buying.per_kwh)
     if is_same and (both := shared.keys() & {"price", "series"}):
         return replace(prices, notes=(*prices.notes, SAME_PRICES.format(max(both))))
+    if is_same and prices.unread_columns and "price" not in own:
+        unread = prices.unread_columns[0][:VALUE_LENGTH_MAX]
+        return replace(prices, notes=(*prices.notes, UNREAD_COLUMN.format(unread)))
     return prices
 
 

@@ -79,6 +79,24 @@ def test_the_buying_column_is_not_taken_for_selling_in_silence():
         replayed(selling_prices=frame)
 
 
+@pytest.mark.parametrize("heading", ["compensation", "buyback", "payout"])
+def test_an_unknown_heading_beside_the_buying_prices_is_named(heading):
+    frame = table("price EUR/kWh", heading)
+    both = {"prices": frame, "selling_prices": frame}
+
+    _, [warning] = replayed(**both)
+    assert repr(heading) in warning
+    assert 'columns={"selling_price": "NAME"}' in warning
+    assert replayed(**both, columns={"selling_price": "price EUR/kWh"}) == (-4, ())
+    assert replayed(**both, columns={"selling_price": heading})[0] == -1
+
+
+def test_a_table_with_one_price_may_serve_both_sides():
+    frame = table("price EUR/kWh", "volume MWh")
+
+    assert replayed(prices=frame, selling_prices=frame) == (-4, ())
+
+
 def test_each_table_has_its_own_unit_and_headings():
     prices, columns = table("price", buying_by=1_000, time="t"), {"unit": "EUR/MWh", "time": "t"}
     named, in_cents = table("", "price EUR/kWh"), table("", "price", selling_by=100)
