@@ -189,6 +189,11 @@ def _add_tariffs(scenario: Table) -> None:
             if "price" not in seller or not isinstance(seller.setdefault("pricing", {}), dict):
                 continue
             pricing, price = seller["pricing"], seller.pop("price")
+            if callable(price):
+                raise ScenarioError(
+                    f'{path}price: write an amount such as "0.40", and put the function that'
+                    " changes it in pricing.hook"
+                )
             if both := pricing.keys() & {"tariff", "classes"}:
                 raise ScenarioError(f"{path}price: pricing.{min(both)} sets it too: delete one")
             if kind in PRICE_KINDS:

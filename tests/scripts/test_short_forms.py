@@ -209,6 +209,12 @@ def test_mistakes_in_a_price_name_its_key(kind, seller):
         loaded(**ROAD, **{kind: [seller | {"price": "2", "pricing": {"tariff": {}}}]})
 
 
+@pytest.mark.parametrize(("kind", "size"), [("charger", "outlets"), ("car_park", "bays")])
+def test_a_function_as_price_is_referred_to_the_hook(kind, size):
+    with pytest.raises(InputError, match=rf"{kind}\[0\]\.price: .*pricing\.hook"):
+        tw.simulate({kind: [{size: 1, "price": lambda _: 0.3}], "vehicle": []})
+
+
 def test_a_short_scenario_survives_the_file_for_real_processes(tmp_path):
     scenario = loaded(charger=[SITE], vehicle=[{"itinerary": [CHARGE]}])
     (file := tmp_path / "town.toml").write_text(dump(scenario), "utf-8")
