@@ -1,0 +1,23 @@
+"""A car's count continues after a known reboot, within the limit for hidden cables."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from charger_agent.drivers.agent_ports import MemoryNotes
+from charger_agent.drivers.same_car import SameCar
+
+
+@pytest.mark.parametrize(
+    ("booted_s", "gap_s", "device_wh"),
+    [(30, 12 * 3_600 - 1, 5_000), (30, 12 * 3_600 + 1, None), (-30, 60, None)],
+    ids=["a reboot", "too long", "no reboot"],
+)
+async def test_a_count_that_has_fallen(booted_s, gap_s, device_wh):
+    now_us = seen_us = 1_800_000_000_000_000
+    car = SameCar("1", MemoryNotes(), SimpleNamespace(now_us=lambda: now_us))
+    await car.device_wh(5_000, total_wh=90_000, step_wh=1, is_on=True)
+
+    car.see_boot(seen_us + booted_s * 10**6)
+    now_us += int(gap_s * 10**6)
+    assert await car.device_wh(0, total_wh=90_000, step_wh=1, is_on=False) == device_wh
