@@ -15,12 +15,21 @@ from tangleway.runtime import JournalReader
 CLOCKS_DIFFER_US = 10 * US_PER_S
 """How much earlier than its command a refund may be dated by the node's clock. [µs]"""
 
+ACCEPTED = ("were refunded", "the refund is saved", "will be refunded automatically")
+"""How the outcome of an accepted refund is worded; journals have nothing but its sentence."""
+
+
+def was_refused(outcome: str) -> bool:
+    """Return whether a command has failed. An empty outcome is unknown, as after a crash."""
+    return bool(outcome) and not any(each in outcome for each in ACCEPTED)
+
 
 class _Command(NamedTuple):
     at_us: int
     target: str
     """The ids of a receipt's sessions, or their first digits."""
     reason: str
+    outcome: str
 
 
 class RefundReasons:
@@ -30,7 +39,7 @@ class RefundReasons:
         self._journals = journals
 
     def reason_for(self, sessions: Sequence[str], *, service: Service, paid_us: int) -> str:
-        """Return the reason of the last command before a refund: earlier ones have failed."""
+        """Return the reason of the last command before a refund that was not refused."""
         commands = self._of_sites if service is Service.CHARGE else self._of_gates
         named = sorted(
             each
@@ -38,6 +47,7 @@ class RefundReasons:
             if each.at_us < paid_us + CLOCKS_DIFFER_US
             and any(it.startswith(tuple(each.target.lower().split())) for it in sessions)
         )
+        named = [each for each in named if not was_refused(each.outcome)] or named
         before = [each for each in named if each.at_us <= paid_us]
         return next((each.reason for each in (*reversed(before), *named)), "")
 
@@ -47,7 +57,7 @@ class RefundReasons:
         for path in self._journals:
             with JournalReader(path) as journal:
                 events = journal.read(refund_commands)
-            commands += [_Command(each.at_us, each.target, each.reason) for each in events]
+            commands += [_Command(it.at_us, it.target, it.reason, it.text) for it in events]
         return commands
 
     @cached_property
@@ -60,7 +70,7 @@ class RefundReasons:
                 notes = journal.named_notes(ORDER_NOTE).values()
             orders = (msgspec.json.decode(each, type=NotedOrder) for each in notes)
             commands += [
-                _Command(each.at_us, each.order.who, each.order.reason)
+                _Command(each.at_us, each.order.who, each.order.reason, each.outcome)
                 for each in orders
                 if each.order.verb is Verb.REFUND
             ]

@@ -24,6 +24,7 @@ from tangleway.dashboard.periods import DAY, MONTH, WEEK, Period
 from tangleway.negotiation import Service
 from tangleway.runtime import SqlJournal
 from tangleway.runtime.accounts import save_period
+from tangleway.runtime.sessions.refunds import ALREADY_REFUNDED
 from tests.integration import year_of_sales
 from tests.integration.dated_sales import AMSTERDAM, SQUARE, at, refund, sell
 from tests.integration.exported_sales import entry_of
@@ -177,14 +178,22 @@ async def test_a_seller_on_another_machine_says_what_its_list_lacks(tmp_path):
         await until(lambda: "Only sales seen since" in picture(app), "the note")
 
 
+@pytest.mark.parametrize("outcome", ["1.00 € will be refunded automatically", ""])
 async def test_a_refunded_parking_session_has_the_reason_of_the_command_that_was_paid(
-    journal, tmp_path
+    journal, tmp_path, outcome
 ):
     await save_period(journal, replace(SQUARE, currency="EUR"))
     await sell(journal, b"a", 4 * TOKEN, "2027-01-05 10:00")
-    for time_of_day, reason in {"09:00": "too much", "09:30": "barrier", "09:40": "again"}.items():
+    commands = {
+        "09:00": ("too much", "only 4.00 € were paid"),
+        "09:10": ("barrier", outcome),
+        "09:20": ("during the outage", ALREADY_REFUNDED),
+        "09:40": ("again", ALREADY_REFUNDED),
+    }
+    for time_of_day, (reason, result) in commands.items():
         order = OperatorCommand(verb=Verb.REFUND, who="616161616161", reason=reason)
-        noted = NotedOrder(at_us=at(f"2027-01-07 {time_of_day}"), user=0, order=order)
+        at_us = at(f"2027-01-07 {time_of_day}")
+        noted = NotedOrder(at_us=at_us, user=0, order=order, outcome=result)
         await journal.note(f"{ORDER_NOTE}{noted.at_us}", msgspec.json.encode(noted))
     await refund(journal, b"a", TOKEN, "2027-01-07 09:30:01")
 

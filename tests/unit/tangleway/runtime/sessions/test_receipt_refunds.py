@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from ledger_core import Currency, InputError, RefusedError, UnavailableError
+from tangleway.accounting.refund_reasons import was_refused
 from tangleway.runtime import DebtEntry, DebtKind, LedgerUnavailableError
 from tangleway.runtime.sessions.receipt_refunds import LEDGER_TIMEOUT_S, refund_receipt
 from tangleway.runtime.sessions.refunds import ATTEMPT_EVERY_S
@@ -90,6 +91,19 @@ async def test_staff_wait_only_once_for_an_offline_node(town, ids):
         town.ledger.offline = 0
         await town.clock.sleep(3 * ATTEMPT_EVERY_S)
     assert town.balance("anna") == GRANT
+
+
+async def test_a_journal_tells_accepted_refunds_from_refused_ones(town, ids):
+    async with refunds_of(town, gate(), currency=EURO) as refunds:
+        paid, _ = await refund_receipt(refunds, ids[:1], "")
+        with pytest.raises(RefusedError) as second:
+            await refund_receipt(refunds, ids[:1], "")
+        town.ledger.offline = 10**6
+        with pytest.raises(LedgerUnavailableError) as saved:
+            await refund_receipt(refunds, ids[1:], "")
+
+    outcomes = (paid, saved.value, saved.value.__cause__, second.value)
+    assert [was_refused(str(each)) for each in outcomes] == [False, False, False, True]
 
 
 async def test_a_returned_advance_is_neither_cost_nor_refund(town):
