@@ -140,7 +140,8 @@ class SiteLink:
         if reply.exit_code:
             return reply.text, 0
         view = msgspec.convert(reply.facts, SiteView)
-        return ". ".join(staff.event_words(each)[1] for each in view.events), view.refunded
+        sales = (each for each in view.events if each.kind is staff.SiteEventKind.SALE)
+        return ". ".join(staff.event_words(each)[1] for each in sales), view.refunded
 
     async def send(self, verb: str, **fields: str) -> SiteReply:
         """Send a command, and return the reply; an error is a reply with an exit code."""

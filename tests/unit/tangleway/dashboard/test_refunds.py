@@ -5,6 +5,7 @@ import datetime as dt
 import pytest
 from msgspec.structs import replace
 
+from charger_agent.staff import SiteEventKind
 from ledger_core import Currency, RefusedError, using_currency
 from tangleway.dashboard.drawing.booked_sales import booked_columns
 from tangleway.dashboard.drawing.spans import Tone
@@ -14,7 +15,7 @@ from tests.support.dashboard.received import model_of, news, records
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.evening_site import HISTORY, SALES, VIEW
 from tests.unit.tangleway.dashboard.still import picture
-from tests.unit.tangleway.dashboard.still_site import StillSales, site_app
+from tests.unit.tangleway.dashboard.still_site import StillSales, StillSite, site_app
 
 REDUCED = replace(
     SALES[-1],
@@ -87,6 +88,14 @@ async def test_an_outlets_refunded_sale_is_not_asked_about_again():
 
         await shown(app, "already has a refund")
         assert "Refund receipt" not in picture(app)
+
+
+async def test_the_question_describes_the_sale_without_earlier_failed_commands():
+    [sale] = HISTORY.sales
+    failed = replace(sale, kind=SiteEventKind.COMMAND, code="refund", text="'x' is no amount")
+    site = StillSite(replace(VIEW, events=(sale, failed)), HISTORY)
+
+    assert await site.describe_sale(sale.receipt) == ("3c3c3c3c3c3c, 22.00 kWh, 9.00 €, Flat 2", 0)
 
 
 def test_a_refund_looks_paid():
