@@ -24,6 +24,8 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """When the car has written it; 0 if there is no report. [µs since 1970]"""
     has_stopped: bool = False
     """Whether a car's agent has ended, or a site together with its own node and broker."""
+    is_waiting: bool = False
+    """Whether one of `runner_faults` keeps a site with its own node and broker from opening."""
     activity: str = ""
     """What the car does, in a few words."""
     balance: int | None = None

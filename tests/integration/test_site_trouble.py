@@ -92,7 +92,8 @@ def a_reboot_after_quiet_days(owner, machine):
     (command,) = re.findall(r"run `tangleway (.*)`", owner.said)
     until_notified(owner, command)
     assert command in owner.attempt("site show").stderr
-    assert command in owner.attempt("status . --timeout 0.5").stdout
+    [alert] = re.findall(r"(?m)^alert .*", owner.attempt("status . --timeout 0.5").stdout)
+    assert command in alert
     assert "is open" not in owner.said
 
     owner.do(command)

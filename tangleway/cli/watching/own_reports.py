@@ -31,6 +31,9 @@ from tangleway.runtime import PeerUnreachableError, ask_agent
 SITE_TIMEOUT_S = 2.0
 """How long `status` waits for a site, which may be frozen. [s]"""
 
+WAITED_FOR = frozenset({"date", "disk space"})
+"""The faults during which `site run` does not open a site."""
+
 
 def car_files(paths: Sequence[Path]) -> dict[str, Path]:
     """Return the cars' files by name: `van-1` for `van-1.toml`; with its folder if two share it."""
@@ -93,10 +96,12 @@ def _runs_own_ledger(path: Path) -> bool:
 
 def _read_seller(journal: Path, name: str, *, is_host: bool) -> LocalReport:
     socket = site_socket(journal, name)
+    runner_faults = runner_alerts(socket)
     return LocalReport(
         faults=read_local_report(report_file(journal.parent, name)).faults,
-        runner_faults=runner_alerts(socket),
+        runner_faults=runner_faults,
         has_stopped=is_host and _is_closed(runner_socket(socket)),
+        is_waiting=is_host and not WAITED_FOR.isdisjoint(runner_faults) and _is_closed(socket),
     )
 
 

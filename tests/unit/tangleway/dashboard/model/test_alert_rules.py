@@ -224,6 +224,16 @@ def test_a_stopped_site_is_named_instead_of_its_own_node_and_broker():
     assert keys(model, is_last_look=True) == ["silent mill"]
 
 
+@pytest.mark.parametrize("about", ["date", "disk space"])
+@pytest.mark.parametrize("is_waiting", [True, False])
+def test_a_site_that_waits_to_open_explains_its_own_node_and_broker(about, is_waiting):
+    waiting = report(0, "mill", runner_faults={about: "wrong: fix it"}, is_waiting=is_waiting)
+    model = watched(waiting, to=0, owner=MILL)
+
+    outages = [] if is_waiting else ["offline broker", "offline ledger"]
+    assert keys(model, is_last_look=True) == [f"fault mill {about}", *outages]
+
+
 def test_a_runner_explains_its_silent_charger():
     cause = report(2, "mill", runner_faults={"disk space": "it is full: delete files"})
     (alert,) = watched(ONLINE, KILLED, cause, to=5, owner=MILL).alerts.open
