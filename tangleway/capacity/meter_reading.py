@@ -67,6 +67,8 @@ class CheckedReading:
         self._repeats = RepeatCheck()
         self._retest_at_s, self._retest_s = math.inf, RETEST_S
         self.direction = DirectionCheck(connection_w)
+        self.cars_follow_sun = False
+        """Whether the cars slow down under a cloud, which can look like a reversed meter."""
 
     def may_be_frozen(self, now_s: float) -> bool:
         """Return whether the meter has kept one value for unusually long."""
@@ -105,12 +107,19 @@ class CheckedReading:
         costs_power = self._as_shown.limit_w > self._as_import.limit_w + VISIBLE_W
         if direction.score == FOLLOWS or direction.is_reversed or value.cars_w <= VISIBLE_W:
             self._retest_at_s = math.inf
+        elif self._can_await_sun(outlets.measured):
+            return
         elif value.at_s >= self._retest_at_s and direction.is_settled(value.at_s):
             self._retest_at_s, self._retest_s = math.inf, min(RETEST_MAX_S, 2 * self._retest_s)
             for free in (self._as_shown, self._as_import):
                 free.hold_below(self._test_limit_w(outlets.measured))
         elif costs_power:
             self._retest_at_s = min(self._retest_at_s, value.at_s + self._retest_s)
+
+    def _can_await_sun(self, draw: SiteDraw) -> bool:
+        """Return whether a test would pause cars whose next rise with the sun is a test, too."""
+        can_rise = self._as_import.limit_w > draw.load_w + 2 * VISIBLE_W
+        return self.cars_follow_sun and can_rise and self._test_limit_w(draw) < self._start_w
 
     def _test_limit_w(self, draw: SiteDraw) -> float:
         """Return a limit that halves the cars' power; if a smaller step shows, one without a pause.
