@@ -62,6 +62,10 @@ class ConnectorState:
         """Store that a transaction has shown a connected car. [µs since 1970]"""
         self.ev_connected_at_us = at_us
 
+    def store_used_start(self) -> None:
+        """Store that the connected cable has had a transaction."""
+        self.is_start_used = True
+
     def assume_no_transaction(self) -> None:
         """Store that a transaction is over, although the station has not reported that."""
         self.store_flow(is_charging=False)
