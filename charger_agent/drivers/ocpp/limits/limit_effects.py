@@ -74,7 +74,8 @@ class LimitEffects:
     An accepted limit counts once its effect is seen. It is sent in the next of the `WAYS` if a
     fresh value stays above it, or if no power flows while the station reports that it withholds it.
     When the meter agrees, the usual way is tested again, and the other one is saved only if that
-    fails again. So a late station, meter or car changes nothing.
+    fails again. So a late station, meter or car changes nothing. If no other way gets the credit,
+    the next search waits as long as this one has lasted.
 
     A station that drops limits while its car rests reports nothing wrong. So a higher limit that
     does not wake a car from a low one is sent once in the next way, too. A higher limit is also
@@ -371,6 +372,8 @@ class LimitEffects:
         self._is_lost_at_resume = self._may_be_chance = self._has_tried_all = False
         connector.session.tried_ways.clear()
 
+        if not (is_same_limit and connector.session.trial_way):  # The station may only be late.
+            self._limits.delay_s = max(self._limits.delay_s, delay_s)
         if is_same_limit:
             await self._compare_ways(delay_s)
         else:  # The new limit may have ended the excess, so the way gets no credit.
