@@ -101,6 +101,8 @@ class Record:
     """The energy without a sale that the site has recorded at each outlet."""
     forms: dict = field(default_factory=dict)
     """For each outlet, the form of its limit at the judgement, and of each transaction's first."""
+    ends_s: dict = field(default_factory=dict)
+    """For each outlet, when its station has ended transactions."""
     tried_forms: set = field(default_factory=set)
     """All forms that any outlet has got."""
     lost_profiles: set = field(default_factory=set)

@@ -13,6 +13,7 @@ SETTLES_S = 60
 
 HIDING = (*OUTAGES, "fault", "frozen meter", "node down")
 METER_WORDS = ("bills may be wrong", "have it checked")
+REPLUG = "plug the car in again"
 WITHOUT_SALE = ("free", "plugged", "faulted", "offline")
 
 
@@ -98,14 +99,29 @@ def _passing_site_alerts(plan, record):
 
 
 def is_stuck(plan, record, outlet, at_s):
-    """Return whether an alert rightly asks for a replug: a trouble has ended the only start."""
+    """Return whether an alert asks for a replug, in a case that the threat model accepts.
+
+    The cable's only transaction has ended by a fault, or before the site knew that habit.
+    """
     stays = [it for it in plan.stays if it.outlet == outlet and it.comes_s <= at_s]
     if not stays or not plan.has(outlet, "everest") or 0 < stays[-1].leaves_s < at_s - EMPTY_S:
         return False
-    # These make the station end a transaction, or leave the site no other way to stop its power.
-    causes = plan.troubles_at(outlet, "fault", "limits ignored", "limits refused", "messages lost")
-    is_hit = any(each.ends_s > stays[-1].comes_s and each.at_s < at_s for each in causes)
-    return is_hit and "plug the car in again" in record.shown[at_s][outlet].alert
+    ends_s = [each for each in record.ends_s[outlet] if stays[-1].comes_s < each <= at_s]
+    if not ends_s or REPLUG not in record.shown[at_s][outlet].alert:
+        return False
+    if _lasts(plan.troubles_at(outlet, "fault"), ends_s[0], more_s=0):
+        return True
+    # Even before it knows the habit, the site needs a reason to end a transaction.
+    reasons = plan.troubles_at(outlet, "limits ignored", "limits refused", "messages lost")
+    has_reason = _lasts(reasons, ends_s[0], more_s=RECOVERS_S)
+    return has_reason and not _knows_habit(plan, record, outlet, ends_s[0])
+
+
+def _knows_habit(plan, record, outlet, at_s):
+    """Return whether the settings or an earlier alert say that a station starts only once."""
+    outlets = [each for each in plan.devices if plan.station_of(each) == plan.station_of(outlet)]
+    earlier = (row for each in outlets for seen_s, row in _looks(record, each) if seen_s < at_s)
+    return plan.has(outlet, "starts_once is set") or any(REPLUG in row.alert for row in earlier)
 
 
 def _waiting_cars(plan, record, outlet):

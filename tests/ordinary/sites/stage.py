@@ -308,6 +308,7 @@ class Stage:
                 visit.staff_text = "; ".join(it.reason for it in events if it.kind == "sale")
             if self.plan.is_ocpp:
                 record.forms[number] += [first for first, *_ in bay.forms.values()]
+                record.ends_s[number] = bay.ends_s
                 record.tried_forms.update(*bay.forms.values())
                 record.lost_profiles |= set() if bay.has_owners_profile else {number}
 

@@ -5,7 +5,7 @@ from collections import deque
 from tangleway.lab.fakes.ocpp_link import QueuedCall
 from tangleway.lab.fakes.ocpp_profiles import TX_DEFAULT, Profile
 from tangleway.lab.fakes.ocpp_station import FakeConnector
-from tests.ordinary.sites.cable import Bay
+from tests.ordinary.sites.cable import Bay, story_s
 from tests.ordinary.sites.plan import AMPERE_W
 from tests.ordinary.sites.record import Form
 from tests.support.drivers.setups import fake_setup
@@ -61,6 +61,7 @@ class Troubled:
 
     def _end_transaction(self, connector, *arguments):
         connector.meter.read_now()
+        self.bays[connector.number].ends_s.append(story_s())
         super()._end_transaction(connector, *arguments)
 
 
@@ -200,6 +201,7 @@ HABITS = {
     "full after pause": emulated("full_after_pause"),
     "starts with cable": emulated("", start_points="EVConnected"),
     "everest": emulated("everest", resumes="false"),
+    "starts_once is set": emulated(""),
     "microocpp": emulated("microocpp", resumes="true"),
 }
 
@@ -211,6 +213,8 @@ class StationBay(Bay):
         super().__init__(site, plan, number)
         self.site, self.forms, self.last_limit = site, {}, None
         self._name, self._number = f"CP{plan.station_of(number)}", 2 if first else 1
+        self._is_known_to_start_once = plan.has(number, "starts_once is set")
+        self.ends_s = []
         self.station = first.station if first else self._new_station(plan, number, url)
         self.station.bays[self._number] = self
         self.cable.on_change = self.station.refresh
@@ -243,7 +247,8 @@ class StationBay(Bay):
 
     @property
     def options(self):
-        return {"station": self._name, "connector": self._number}
+        options = {"station": self._name, "connector": self._number}
+        return options | ({"starts_once": True} if self._is_known_to_start_once else {})
 
     @property
     def has_owners_profile(self):

@@ -5,15 +5,20 @@ from unittest.mock import patch
 
 import pytest
 
-from tests.ordinary.sites.judge import findings
+from charger_agent.drivers.ocpp.v201.transaction_events import OpenTransactions
+from tests.ordinary.sites import supply_stage
+from tests.ordinary.sites.cable import story_s
+from tests.ordinary.sites.judge import findings, outcome
 from tests.ordinary.sites.plan import Stay, Trouble
 from tests.ordinary.sites.scripted import played_rightly, site
 from tests.ordinary.sites.stage import Stage, play, until
+from tests.ordinary.sites.supply_plan import Operator, Period, Supply, supplied
 from tests.support.shares import slow_after
 
 pytestmark = pytest.mark.heavy
 
 EVEREST = ("everest",)
+KNOWN = (*EVEREST, "starts_once is set")
 MICRO_201 = ("microocpp", "no limits")
 FULL_W = 11_040
 
@@ -41,7 +46,14 @@ def rows(record, outlet=1):
 # A restart of the site.
 
 
-def test_both_charges_of_a_station_outlast_a_restart():
+@pytest.mark.parametrize("is_upgrade", [False, True])
+def test_both_charges_of_a_station_outlast_a_restart(is_upgrade, monkeypatch):
+    async def add_as_before(book, transaction, token, evse, add=OpenTransactions.add):
+        """Up to 0.8.0, a site has saved no EVSE."""
+        await add(book, transaction, token, evse * (story_s() > 70))
+
+    if is_upgrade:
+        monkeypatch.setattr(OpenTransactions, "add", add_as_before)
     plan = site("ocpp201", Stay(1, 0), Stay(2, 20), troubles=restart(70), site_a=32, for_s=120)
     record = played_rightly(one_station(plan))
     assert [each.power_w(200) for each in record.traces.values()] == [FULL_W, FULL_W]
@@ -161,3 +173,33 @@ def test_a_station_that_has_refused_a_second_start_by_chance_still_sells(driver)
 def test_after_a_fault_the_page_asks_for_a_replug_that_helps():
     plan = site("ocpp201", Stay(1, 0), troubles=[Trouble("fault", 1, 60, 20)], habits=EVEREST)
     assert [each.cause for each in findings(plan, played_rightly(plan))] == ["plugs in again"]
+
+
+@pytest.mark.parametrize(("driver", "for_s"), slow_after(1, [("ocpp16", 150), ("ocpp201", 300)]))
+def test_refused_limits_end_no_transaction_at_a_station_that_is_known_to_start_once(driver, for_s):
+    refusals = [Trouble("limits refused", 1, 60, for_s)]
+    plan = site(driver, Stay(1, 0), Stay(2, 80), troubles=refusals, for_s=300, habits=KNOWN)
+    assert findings(plan, play(plan)) == []
+
+
+def test_such_a_station_is_still_stopped_if_it_overloads_the_site():
+    refusals = [Trouble("limits refused", 1, 60, 300)]
+    plan = site("ocpp16", Stay(1, 0), troubles=refusals, for_s=30, habits=KNOWN)
+    supply = Supply(32, operator=Operator(Period(100, 300, amperes=8)))
+    trace = supply_stage.play(supplied(plan, supply)).traces[1]
+    assert [trace.power_w(at_s) for at_s in (90, 220)] == [FULL_W, 0]
+
+
+def test_the_judge_accepts_a_replug_without_a_fault_only_while_the_habit_is_unknown():
+    refusals = [Trouble("limits refused", 1, 60, 150)]
+    plan = site("ocpp16", Stay(1, 0), Stay(2, 80), troubles=refusals, habits=EVEREST)
+    record = play(plan)
+    assert outcome(findings(plan, record)) == "empty"
+    plan.devices[1].habits = KNOWN
+    assert outcome(findings(plan, record)) == "wrong and empty"
+
+
+def test_a_transaction_whose_first_event_was_lost_belongs_to_the_purchase_that_awaits_it():
+    stays, outage = (Stay(1, 0, leaves_s=50), Stay(1, 100)), Trouble("messages lost", 1, 115, 100)
+    plan = site("ocpp201", *stays, troubles=[outage], for_s=120, habits=EVEREST)
+    assert findings(plan, play(plan)) == []

@@ -26,6 +26,7 @@ def causes(outlet, row, troubles, *, at_s=400, site_alerts=()):
         visits={each: Visit(0, has_paid=True) for each in plan.stays},
         shown={at_s: {1: Row(0, "waiting, for its turn"), 2: Row(0, "free, ")} | {outlet: row}},
         earlier_alerts={at_s: site_alerts},
+        ends_s={1: [each.at_s for each in troubles]},
     )
     return [cause for cause, *_ in row_faults(plan, record)]
 

@@ -1,5 +1,6 @@
 """Checks at a connector's meter that its limits have an effect."""
 
+import math
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple
 
@@ -138,6 +139,20 @@ class LimitEffects:
         is_waiting = self._delayed_since_us > 0 and not self._connector.is_car_resting
         return is_waiting and not self._meter.session.energy_wh and waited_s < START_DELAY_S
 
+    @property
+    def is_left_to_expire(self) -> bool:
+        """Whether a refused pause waits for the end of the last limit, as in an outage.
+
+        At a station that starts only once, ending the transaction would leave the car empty.
+        """
+        connector, accepted = self._connector, self._connector.session.accepted_limit
+        can_expire = self._limits.can_pause(connector) and not connector.fallback_w
+        if accepted is None or not (can_expire and self._station.starts_once(connector)):
+            return False
+        ends_s = accepted.station_until_s + DELAY_MAX_S * self._clock.speed
+        is_off = connector.state.draws_no_power and not self._meter.excess_since_us
+        return is_off or self._clock.story_s() < ends_s < math.inf
+
     async def check(self) -> None:
         """Check that the station follows its limit; if not, send it again or in another way.
 
@@ -246,7 +261,7 @@ class LimitEffects:
         began_us, value_us = meter.excess_since_us, meter.current_value_at_us
         is_rising = meter.measured_w > CHARGING_W_MIN
         is_ignored = is_rising and value_us - began_us > PAUSE_IGNORED_S * US_PER_S
-        if is_ignored and not connector.session.is_enabled:
+        if is_ignored and not (connector.session.is_enabled or self.is_left_to_expire):
             raise DriverFaultedError(
                 f"{self._name} delivers {meter.register.power_w} W, but only"
                 f" {connector.allowed_w} W are allowed: have its limits checked"

@@ -705,10 +705,13 @@ class TransactionControl:
             if self._pausing is asyncio.current_task():
                 self._connector.session.is_enabled = False
             raise
-        if not await self._pause_by_limit() and self._connector.transaction is not None:
-            await self._stop_to_go_on()
-            session = self._connector.session
-            self._connector.gap.starts_again |= session.is_enabled and session.stopped is None
+        while not await self._pause_by_limit() and self._connector.transaction is not None:
+            if not self.effects.is_left_to_expire:
+                await self._stop_to_go_on()
+                session = self._connector.session
+                self._connector.gap.starts_again |= session.is_enabled and session.stopped is None
+                return
+            await self._clock.sleep(REFUSING_S / self._clock.speed)
 
     async def _pause_by_limit(self) -> bool:
         """Set a limit of 0; return whether this stops the power."""
