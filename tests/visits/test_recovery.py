@@ -36,13 +36,13 @@ async def test_a_charge_outlasts_one_ground_fault_and_a_second_waits_for_staff(s
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_fault_of_over_15_minutes_ends_the_purchase(site):
+async def test_a_purchase_goes_on_after_a_fault_of_over_15_minutes_and_says_so(site):
     await site.charger(kw=11)
     driver = await arrive(site, 1)
     await wait(30)
     await ground_fault(site, 16 * MINUTE)
-    await driver.phone.open()
-    assert (driver.outlet.power_w, driver.phone.button("Stop")) == (0, None)
+    assert "could not see your cable" in await driver.phone.open()
+    assert driver.outlet.power_w == 11_000
 
 
 @visit(usual=4, drivers=["ocpp16"])
