@@ -109,7 +109,9 @@ async def test_a_sale_ends_at_a_station_that_is_out_of_service_and_hides_its_cab
         site.agent.trade.site.outlets["1"].set_closed(True)
         interrupt(site)
     else:
-        site.stack.enter_context(patch("charger_agent.sale.plug_in.UNSEEN_MAX_S", 5 * MINUTE))
+        site.stack.enter_context(
+            patch("charger_agent.sale.plug_in_states.UNSEEN_MAX_S", 5 * MINUTE)
+        )
         site.station.break_down(1)
         await wait(5 * MINUTE)  # Until then, the charge would resume if the fault passed.
     await wait(45)
