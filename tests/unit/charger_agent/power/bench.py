@@ -111,7 +111,7 @@ class PowerBench:
                 began_at_s=now_s,
             ),
             demand_w=32 * A,
-            awaits_voucher=False,
+            off_reasons=set(),
             stage=Stage.ON,
             car=CarIdentity.KNOWN,
             meter=OutletMeter(power_w_max=32 * A, slice_wh=100, at_s=now_s),

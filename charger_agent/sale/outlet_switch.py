@@ -1,0 +1,172 @@
+"""Switches an outlet during a sale, and knows why its power is off.
+
+A visit has one set of `OffReason`s. `OutletSwitch.switch` switches the device off if the set has
+any of them, and on if it is empty:
+
+- VOUCHER: the buyer's first voucher has not come, or its next one is late. A payment ends this.
+- SHARE: the outlet's share of the site's power is below the lowest limit that its device can keep.
+  This ends when more power is free.
+- REFUSED_LIMIT: the device has refused a limit. This ends when the site may try a limit again.
+
+In two more cases the outlet is off, and only the sale's next request for power can switch it on:
+
+- Its device has failed, or the site has restarted; see `switch_off_if_failing`. A station that is
+  only offline may charge on by itself.
+- The device has no session of this sale: it has yet to begin (stages NEW and CATCHING_UP), or the
+  car has its energy and only pays an idle fee (CHARGED).
+
+An outlet that is on may still deliver nothing, if its limit is 0 W or its car takes no power.
+"""
+
+import contextlib
+
+from charger_agent.drivers import ChargerDriver, LimitExpiry, fail_safe_of, runs_alone
+from charger_agent.power.site_power import SitePower
+from charger_agent.suspicions import TroubleKind
+from charger_agent.visit import ChargingVisit, OffReason, OutletTrouble, Stage
+from tangleway.negotiation import Cause, CodedReason, StopReason
+from tangleway.runtime import (
+    DeliveryOverError,
+    DevicePorts,
+    DriverError,
+    DriverRefusedError,
+    DriverSilentError,
+)
+
+KEEPS_SHARE_S = 5.0
+"""How long a station keeps its share of the site's power while a voucher is late. [simulated s]"""
+
+TOO_STRONG = (
+    "the charger accepts no power limits, and its rated power is more than the site has: set a"
+    " lower power_w_max in the device and here"
+)
+
+
+class OutletSwitch:
+    """The power switch of one sale's outlet."""
+
+    def __init__(
+        self, visit: ChargingVisit, driver: ChargerDriver, *, power: SitePower, ports: DevicePorts
+    ) -> None:
+        self._visit, self._name = visit, visit.outlet.name
+        self._driver, self._power = driver, power
+        self._clock, self._log = ports.clock, ports.log
+
+    async def switch(self, reasons: set[OffReason]) -> None:
+        """Switch the power and the session's clock off for some reasons, or on if there are none.
+
+        They become the visit's reasons only if this succeeds.
+        """
+        visit = self._visit
+        if reasons:
+            try:
+                await self._driver.enable(False)
+            except DriverSilentError as error:
+                fail_safe = fail_safe_of(self._driver)
+                if fail_safe is None or fail_safe.dies_by is LimitExpiry.AGENT:
+                    raise
+                self._log.warning("could not pause an outlet", outlet=self._name, reason=str(error))
+            visit.move_to(Stage.OFF)
+            visit.clock.pause(self._clock.story_s())
+        else:
+            now_s, earlier_pauses_s = self._clock.story_s(), visit.clock.paused_s
+            visit.clock.go_on(now_s)
+            visit.meter.go_on(now_s, paused_s=visit.clock.paused_s - earlier_pauses_s)
+            await self._driver.enable(True)
+            visit.move_to(Stage.ON)
+        visit.off_reasons = reasons
+
+    # VOUCHER
+
+    def await_voucher(self) -> None:
+        """Record that a voucher is late.
+
+        A station's car keeps its share of the site's power, because vouchers usually arrive soon.
+        Otherwise, the limits of all other outlets would rise now, and fall again a moment later.
+        """
+        self._visit.awaits_voucher = True
+        if runs_alone(self._driver):
+            self._visit.keeps_share_until_s = self._clock.story_s() + KEEPS_SHARE_S
+
+    def release_unused_share(self) -> None:
+        """Let others have the share of an outlet that is off, unless it waits for a larger one."""
+        visit = self._visit
+        awaits_share = OffReason.SHARE in visit.off_reasons and not visit.awaits_voucher
+        is_kept = awaits_share or self._clock.story_s() < visit.keeps_share_until_s
+        if visit.clock.is_paused and not is_kept:
+            self._power.request(visit.outlet, 0)
+
+    # SHARE
+
+    async def switch_on_if_share_suffices(self) -> None:
+        """Send the outlet its limit, and then switch it on if its device can keep that limit.
+
+        Raises:
+            DeliveryOverError: The outlet needs its whole rating, and the site can never supply it.
+        """
+        visit, power = self._visit, self._power
+        if await power.send_first_limit(visit):
+            visit.off_reasons.discard(OffReason.SHARE)
+            await self.switch(visit.off_reasons)
+            return
+
+        visit.off_reasons.add(OffReason.SHARE)
+        may_wait = visit.agreed.goes_on and power.suspicions.needs_rating(self._name)
+        if power.never_fits(self._name) and not may_wait:
+            visit.trouble = OutletTrouble(TOO_STRONG, TroubleKind.NO_POWER)
+            raise DeliveryOverError(TOO_STRONG, why=StopReason.FAULT)
+        visit.clock.pause(self._clock.story_s())
+
+    async def await_share(self) -> None:
+        """Switch off an outlet whose share has become too small."""
+        self._log.info(
+            "pausing an outlet until more power is free: it does not accept so low a limit",
+            outlet=self._name,
+        )
+        self._power.cut_power_if_distrusted(self._name)
+        await self.switch(self._visit.off_reasons | {OffReason.SHARE})
+
+    # REFUSED_LIMIT
+
+    def check_refused_limit(self) -> bool:
+        """Keep the outlet off until a refused limit may be tried again; return whether it waits."""
+        visit, awaited = self._visit, self._power.suspicions.awaiting_test(self._name)
+        if visit.is_on or awaited is not TroubleKind.REFUSING:
+            visit.off_reasons.discard(OffReason.REFUSED_LIMIT)
+            return False
+        visit.off_reasons.add(OffReason.REFUSED_LIMIT)
+        self._power.request(visit.outlet, 0)
+        return True
+
+    # What follows from the reasons.
+
+    @property
+    def may_retry(self) -> bool:
+        """Whether the outlet is off for a reason that may be over without a new voucher."""
+        reasons = self._visit.off_reasons
+        if not reasons or OffReason.VOUCHER in reasons:
+            return False
+        return OffReason.REFUSED_LIMIT in reasons or self._power.may_switch_on(self._name)
+
+    @property
+    def obstacle(self) -> str:
+        """The outlet's alert if a suspicion keeps its power off, for buyer and staff; or empty.
+
+        Waiting only because other cars have the power does not count.
+        """
+        name, suspicions = self._name, self._power.suspicions
+        cannot_be_on = suspicions.needs_rating(name) and not self._power.site.could_carry(name)
+        is_suspected = cannot_be_on or OffReason.REFUSED_LIMIT in self._visit.off_reasons
+        alert = suspicions.alert(name) if is_suspected else ""
+        return alert and CodedReason(alert, Cause.DEVICE_FAULT)
+
+    # An outage.
+
+    async def switch_off_if_failing(self) -> None:
+        """While a sale waits for a device that still answers, make sure that no power flows."""
+        kind = self._visit.trouble and self._visit.trouble.kind
+        if kind is TroubleKind.REFUSING:
+            await self._driver.enable(False)  # If it refuses that, too, the sale ends.
+        elif kind is TroubleKind.FAULT:
+            with contextlib.suppress(DriverError, DriverRefusedError):  # Faulty devices refuse.
+                await self._driver.enable(False)
