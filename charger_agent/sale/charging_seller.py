@@ -326,7 +326,7 @@ class ChargingSeller(BaseSeller):
             is_empty=awaits_car and self._sees_no_car(terms.place),
             bills_idle=is_charged,
             waits_until_us=self.planner.waits_until_us(visit) if self._is_planned else 0,
-            is_stalled_by_buyer=delivery.is_stalled_by_buyer,
+            is_stalled_by_buyer=delivery.idle_fee.is_stalled_by_buyer,
             power_w=0 if cable_of(self.drivers[terms.place]) else int(visit.power_w),
             is_power_estimated=visit.is_power_estimated,
             has_unread_outage=delivery.has_unread_outage,
