@@ -106,7 +106,7 @@ async def test_no_debt_grows_before_ready_by_where_cars_can_wait(sun, owed_s) ->
         assert bench.debt == pytest.approx(owed_s, abs=5)
 
 
-async def test_a_blocking_fee_goes_on_after_a_restart() -> None:
+async def test_an_idle_fee_continues_after_a_restart() -> None:
     """The time to unplug is not renewed, and the time in which the site was off is free."""
     async with Bench(has_blocking_fee=True) as bench:
         await charge_and_stop_late(bench, late_s=0)

@@ -57,29 +57,30 @@ async def test_offers_the_strongest_free_outlet(site: Site) -> None:
         ),
     ],
 )
-async def test_declines_with_a_reason(site: Site, service: Service, needs: Needs, why: str) -> None:
-    """What is not sold here, for nothing, or in a far future, is not offered."""
+async def test_a_refusal_names_its_reason(
+    site: Site, service: Service, needs: Needs, why: str
+) -> None:
+    """Other services, empty orders and starts in the far future get no offer."""
     memory = memory_of(service, needs)
     assert site.trade.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
-async def test_nonsense_is_no_offer(site: Site) -> None:
-    """A call for more energy than there is money ends in the error that the desk expects."""
+async def test_an_order_beyond_the_largest_amount_raises_an_error(site: Site) -> None:
+    """The seller's session expects this error."""
     memory = memory_of(Service.CHARGE, Needs(energy_wh=2**63))
     with pytest.raises(ValueError, match="amount_max"):
         site.trade.offer_or_refuse(memory, call_of(memory), None)
 
 
-async def test_the_price_follows_the_load(site: Site) -> None:
-    """A busy site is more expensive for the next one; who has agreed keeps its price."""
+async def test_the_price_rises_with_the_sites_load(site: Site) -> None:
     await site.charge(1, demand_w=11_000)
     memory = memory_of(Service.CHARGE, NEEDS, 2)
     terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
     assert terms.tariff == tariff(energy=500)
 
 
-async def test_callers_at_the_same_time_are_offered_different_places(site: Site) -> None:
-    """As long as there are enough; who bargains stays with its own."""
+async def test_simultaneous_buyers_are_offered_different_outlets(site: Site) -> None:
+    """This holds while there are enough. A buyer keeps its outlet in a counter-offer."""
     places, memories = [], [memory_of(Service.CHARGE, NEEDS, number) for number in (1, 2, 3)]
     for memory in memories:
         terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
@@ -97,8 +98,7 @@ async def test_a_counter_offer_moves_the_offered_price(site: Site) -> None:
     assert agreed(memory, terms).tariff == tariff(energy=370)
 
 
-async def test_a_reservation_is_billed_and_covered(site: Site) -> None:
-    """The time between promise and start stands in the registers, and in the hold."""
+async def test_reserved_time_is_billed_and_covered_by_the_hold(site: Site) -> None:
     site = Site(pricing=Pricing(tariff=tariff(energy=400, reservation=3_600)))
     memory, terms = site.agree()
     kept_s = (terms.start_by_us - site.clock.now_us()) / 1e6 * SPEED
@@ -113,8 +113,8 @@ async def test_a_reservation_is_billed_and_covered(site: Site) -> None:
     assert reading.since(opening).reserved_s == 600
 
 
-async def test_a_promise_whose_time_is_long_over_is_given_to_others(site: Site) -> None:
-    """Even if its dialogue never said so; the late car is told."""
+async def test_an_expired_reservation_frees_its_outlet(site: Site) -> None:
+    """This holds even if its dialogue never ends. The late car gets an error."""
     memory, terms = site.agree()
     await site.clock.advance((terms.start_by_us - site.clock.now_us()) / 1e6 + 60)
     _, other = site.agree(2)
@@ -123,8 +123,7 @@ async def test_a_promise_whose_time_is_long_over_is_given_to_others(site: Site) 
         await site.trade.arrived(memory)
 
 
-async def test_power_is_shared(site: Site) -> None:
-    """Two cars get what there is, half each as the weaker outlet allows; one alone gets all."""
+async def test_two_cars_share_the_sites_power_and_one_gets_all(site: Site) -> None:
     first = await site.charge(1)
     second = await site.charge(2)
     shared = await site.run(90, first, second)
@@ -138,7 +137,7 @@ async def test_power_is_shared(site: Site) -> None:
 async def test_a_limit_is_not_renewed_once_all_is_delivered(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A device that takes seconds for that would give away what flows meanwhile."""
+    """A slow device would deliver unpaid energy while the limit is being sent."""
     memory, terms = site.agree(needs=Needs(energy_wh=60, power_w_max=22_000))
     await site.trade.arrived(memory)
     await site.trade.deliver(terms, 22_000)
@@ -160,8 +159,7 @@ async def test_a_limit_is_not_renewed_once_all_is_delivered(
     assert 0 < renewals == len(reported_at_wh)
 
 
-async def test_a_seller_that_falls_silent_stops_delivering(site: Site) -> None:
-    """Limits that nobody renews die by themselves in the device, within a part of a slice."""
+async def test_a_limit_that_is_not_renewed_expires_within_a_slice(site: Site) -> None:
     terms = await site.charge()
     await site.story(600)
     energy_wh = (await site.trade.read(terms)).energy_wh
@@ -169,8 +167,7 @@ async def test_a_seller_that_falls_silent_stops_delivering(site: Site) -> None:
     assert share_wh / 1.15 < energy_wh <= share_wh  # it would be all of it at 253 V
 
 
-async def test_a_broken_outlet_harms_no_other_session() -> None:
-    """The one session fails, the other one goes on; what is broken is told."""
+async def test_a_faulty_outlet_does_not_affect_other_sessions() -> None:
     broken = OutletSettings(name="left", options={"fault_at_s": 60.0})
     site = Site(outlets=(broken, TWO[1]))
     first = await site.charge(1)
@@ -186,8 +183,7 @@ async def test_a_broken_outlet_harms_no_other_session() -> None:
     assert used.energy_wh > 150
 
 
-async def test_an_outlet_that_breaks_says_so_and_still_has_its_registers() -> None:
-    """The delivery can end at once, and what was given until then is billed."""
+async def test_a_fault_is_reported_and_the_energy_before_it_is_billed() -> None:
     site = Site(outlets=(OutletSettings(name="left", options={"fault_at_s": 60.0}),))
     terms = await site.charge()
     await site.run(60, terms)
@@ -197,8 +193,7 @@ async def test_an_outlet_that_breaks_says_so_and_still_has_its_registers() -> No
     assert (await site.trade.end(terms)).energy_wh == pytest.approx(22_000 / 60, rel=0.02)
 
 
-async def test_an_outlet_that_is_broken_takes_no_car() -> None:
-    """It is found out when the car comes, offered to nobody for a while, then again."""
+async def test_a_fault_at_arrival_takes_the_outlet_out_of_service_for_a_while() -> None:
     site = Site(outlets=(OutletSettings(name="left", options={"fault_at_s": 1.0}),))
     memory, _ = site.agree()
     await site.story(10)
@@ -211,8 +206,7 @@ async def test_an_outlet_that_is_broken_takes_no_car() -> None:
     assert isinstance(site.trade.offer_or_refuse(other, call_of(other), None), Terms)
 
 
-async def test_a_pause_counts_nothing(site: Site) -> None:
-    """Neither energy nor time pass while a voucher is missing."""
+async def test_neither_energy_nor_time_is_billed_during_a_pause(site: Site) -> None:
     terms = await site.charge()
     await site.story(60)
     await site.trade.pause(terms)
@@ -226,8 +220,7 @@ async def test_a_pause_counts_nothing(site: Site) -> None:
 
 
 @pytest.mark.heavy
-async def test_who_is_put_off_to_cheaper_hours_pays_no_time(site: Site) -> None:
-    """The site gains by it, so the hours before cost nothing."""
+async def test_a_deferred_car_is_not_billed_for_its_wait(site: Site) -> None:
     terms = await site.charge()
     site.trade.defer_charging(frozenset({terms.place}))
     await site.run(30, terms)  # Until the power has gone down.
@@ -240,7 +233,7 @@ async def test_who_is_put_off_to_cheaper_hours_pays_no_time(site: Site) -> None:
     assert used.energy_wh == pytest.approx(22_000 / 60, rel=0.02)
 
 
-async def test_who_gets_no_power_pays_no_time() -> None:
+async def test_a_car_without_a_share_is_not_billed_for_its_wait() -> None:
     """Behind 6 kW only one of two cars can charge on three phases, and the other one waits."""
     outlets = tuple(OutletSettings(name=name, options={"phases": 3}) for name in "ab")
     site = Site(outlets=outlets, site_power_w=6_000)
@@ -252,8 +245,7 @@ async def test_who_gets_no_power_pays_no_time() -> None:
     assert (waited.time_s, waited.idle_s) == (0, 0)
 
 
-async def test_a_car_that_wants_no_more_is_idle(site: Site) -> None:
-    """From then on its time is idle time."""
+async def test_time_counts_as_idle_when_a_car_requests_no_power(site: Site) -> None:
     terms = await site.charge()
     await site.story(60)
     await site.trade.read(terms)
@@ -287,8 +279,9 @@ async def test_the_end_stops_the_power(site: Site) -> None:
         (State.SETTLED, "free"),
     ],
 )
-async def test_a_restart_keeps_what_is_promised(site: Site, state: State, outlet: str) -> None:
-    """What was promised or taken is so again, and what was only offered is free."""
+async def test_a_restart_restores_reservations_and_sales_but_no_offers(
+    site: Site, state: State, outlet: str
+) -> None:
     memory, _ = site.agree()
     memory.state = state
     new = Site()
@@ -317,8 +310,7 @@ async def test_a_sale_at_a_closed_outlet_goes_on_after_a_restart(site: Site, tmp
     assert "closed" in new.trade.reserve_or_refuse(terms).reason
 
 
-async def test_a_place_that_is_no_longer_there(site: Site) -> None:
-    """Settings that were changed between two starts end no agent."""
+async def test_a_restart_tolerates_an_outlet_that_was_removed_from_the_settings(site: Site) -> None:
     memory, terms = site.agree()
     new = Site(outlets=(OutletSettings(name="other"),))
     assert new.trade.reserve_or_refuse(terms).reason == "outlet 'left' no longer exists"
@@ -327,8 +319,7 @@ async def test_a_place_that_is_no_longer_there(site: Site) -> None:
     assert new.trade.site.occupancy == 0
 
 
-async def test_a_site_keeps_to_what_it_may_draw(site: Site) -> None:
-    """A source that allows less lowers what cars get at once, and nobody below its share."""
+async def test_the_cars_limits_follow_the_grid_operators_limit(site: Site) -> None:
     first, second = await site.charge(1), await site.charge(2, 11_000)
     watching = asyncio.create_task(site.trade.watch())
     site.trade.capacity.set(CapacitySource.OPERATOR, 10_000, valid_for_s=15, guaranteed_w=4_200)
@@ -345,8 +336,10 @@ async def test_a_site_keeps_to_what_it_may_draw(site: Site) -> None:
 
 
 @pytest.mark.parametrize("is_there", [False, True])
-async def test_after_a_crash_an_outlet_keeps_what_it_was_told(monkeypatch, *, is_there) -> None:
-    """It is silent, or still charges: what it may draw is nobody else's until its limit dies."""
+async def test_after_a_crash_an_outlet_keeps_its_share_until_its_limit_expires(
+    monkeypatch, *, is_there
+) -> None:
+    """It is silent or still charges, so no other outlet may use that power."""
     journal = MemoryJournal()
     await Site(journal=journal).charge()
     site = Site(journal=journal)
@@ -381,8 +374,8 @@ class Locking(SimulatedCharger):
         type(self).is_locked = on
 
 
-async def test_a_cable_is_let_go_as_soon_as_its_device_answers() -> None:
-    """Also after a crash: nobody's car stays behind."""
+async def test_a_cable_is_unlocked_as_soon_as_its_device_answers() -> None:
+    """This also holds after a crash of the site."""
     outlets = (OutletSettings(name="left", driver=f"{__name__}:Locking"),)
     site = Site(outlets=outlets)
     await site.trade.open()

@@ -41,8 +41,7 @@ from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
 
 
-def test_seconds_are_served_or_idle() -> None:
-    """What the car does while they pass decides."""
+def test_each_second_counts_as_charging_time_or_idle_time() -> None:
     stay = OutletStay(started_s=100, reserved_s=59.9)
     assert stay.opening(energy_wh=5, at_us=1) == Reading(at_us=1, energy_wh=5)
     stay.advance(until_s=160.7, idle=False)
@@ -51,8 +50,7 @@ def test_seconds_are_served_or_idle() -> None:
     assert reading == Reading(at_us=2, energy_wh=8, time_s=60, idle_s=40, reserved_s=59)
 
 
-def test_parts_of_seconds_are_not_lost() -> None:
-    """Many short steps count as many rounded_down seconds as one long one."""
+def test_fractions_of_seconds_add_up() -> None:
     stay = OutletStay(started_s=0)
     for step in range(1, 101):
         stay.advance(until_s=step * 0.3, idle=step % 2 == 0)
@@ -60,16 +58,14 @@ def test_parts_of_seconds_are_not_lost() -> None:
     assert reading.time_s + reading.idle_s == 30
 
 
-def test_a_clock_set_back_counts_nothing() -> None:
-    """Registers stay where they are."""
+def test_a_clock_that_is_set_back_changes_no_register() -> None:
     stay = OutletStay(started_s=0)
     stay.advance(until_s=10, idle=False)
     stay.advance(until_s=3, idle=True)
     assert stay.reading(energy_wh=0, at_us=0) == Reading(at_us=0, time_s=10)
 
 
-def test_counting_goes_on_after_a_restart() -> None:
-    """The last reading is where the registers begin again."""
+def test_registers_continue_from_the_last_reading_after_a_restart() -> None:
     before = Reading(at_us=1, energy_wh=50, time_s=60, idle_s=5, reserved_s=7)
     stay = OutletStay(started_s=500, reserved_s=99, before=before)
     stay.advance(until_s=502, idle=True)
@@ -122,8 +118,8 @@ class Charge:
         return ""
 
 
-def test_a_meter_that_is_read_often_outruns_no_clock() -> None:
-    """Buyers look at the sum of a slice, however many values made it."""
+def test_frequent_readings_bill_no_more_than_the_power_allows() -> None:
+    """Buyers check the sum of a slice, however many values it has."""
     meter = OutletMeter(power_w_max=POWER_W, slice_wh=SLICE_WH, at_s=0)
     meter.take(MeterValue(at_s=0, energy_wh=0, power_w=0), 0)
     for tenth in range(1, 301):
@@ -132,15 +128,15 @@ def test_a_meter_that_is_read_often_outruns_no_clock() -> None:
 
 
 def test_no_more_is_billed_than_was_ordered() -> None:
-    """What a slow device gives after that is the seller's own loss."""
+    """If a slow device delivers more, the seller bears the loss."""
     meter = OutletMeter(power_w_max=POWER_W, slice_wh=SLICE_WH, at_s=0, energy_wh_max=100)
     for at_s, energy_wh in ((0, 7), (10, 60), (30, 180)):
         meter.take(MeterValue(at_s=at_s, energy_wh=energy_wh, power_w=POWER_W), at_s)
     assert (meter.energy_wh, meter.delivered_wh) == (107, 100)
 
 
-def test_nothing_is_concluded_from_a_silence_before_a_pause() -> None:
-    """A device whose link was away gave nothing meanwhile: its limit had died."""
+def test_an_outage_before_a_pause_is_no_meter_fault() -> None:
+    """The device delivered nothing while it was offline, because its limit had expired."""
     meter = OutletMeter(power_w_max=POWER_W, slice_wh=SLICE_WH, at_s=0)
     for at_s, energy_wh in ((0, 0), (10, 50)):
         meter.take(MeterValue(at_s=at_s, energy_wh=energy_wh, power_w=POWER_W), at_s)
@@ -164,8 +160,8 @@ def test_nothing_is_concluded_from_a_silence_before_a_pause() -> None:
     ],
     ids=str,
 )
-def test_honest_meters_are_believed(habit: dict[str, Any], power_w: int) -> None:
-    """Coarse ones, and those that are heard once a minute; in the end all is billed but a step."""
+def test_coarse_and_slow_meters_are_accepted(habit: dict[str, Any], power_w: int) -> None:
+    """All energy is billed, except for the meter's last step."""
     charge = Charge(**habit)
     assert charge.go_on(3_600, power_w) == ""
     billed_wh = charge.meter.energy_wh - charge.value.energy_wh
@@ -175,15 +171,14 @@ def test_honest_meters_are_believed(habit: dict[str, Any], power_w: int) -> None
 
 @pytest.mark.parametrize("counts", [0.0, 0.001, 0.33])
 @pytest.mark.parametrize("power_w", [3_700, 22_000])
-def test_power_that_is_not_counted_ends_within_a_slice(power_w: int, counts: float) -> None:
-    """A register that stands still, that names the wrong unit, or sees one phase of three."""
+def test_uncounted_energy_is_detected_within_a_slice(power_w: int, counts: float) -> None:
+    """The register stands still, has the wrong unit, or counts only one of three phases."""
     charge = Charge(opening_wh=51_234, counts=counts)
     assert "the meter has counted" in charge.go_on(10_000, power_w)
     assert charge.given_wh * (1 - counts) <= SLICE_WH + 2 * power_w / 3600 + 1
 
 
-def test_a_register_that_stops_later_is_found_as_soon() -> None:
-    """What was counted before does not speak for it."""
+def test_a_register_that_stops_during_a_charge_is_detected_within_a_slice() -> None:
     charge = Charge(opening_wh=51_234)
     assert charge.go_on(3_000, 11_000) == ""
     charge.opening_wh, charge.counts = charge.value.energy_wh, 0.0
@@ -196,10 +191,10 @@ def test_a_register_that_stops_later_is_found_as_soon() -> None:
     ("before_s", "is_enabled", "patience_s"),
     [(0, True, BEGINS_S), (600, True, PAUSES_S), (0, False, BEGINS_S), (600, False, 60)],
 )
-def test_a_charger_that_gives_nothing_is_noticed(
+def test_a_charger_that_delivers_nothing_is_detected(
     before_s: int, is_enabled: bool, patience_s: float
 ) -> None:
-    """Sooner where it says so itself; a slice's time at full power passes at least."""
+    """That is sooner if it reports that it is off, but never before a slice's time."""
     assert patience_s >= HELD_S
     charge = Charge()
     assert charge.go_on(before_s, 11_000) == ""
@@ -210,15 +205,14 @@ def test_a_charger_that_gives_nothing_is_noticed(
 
 
 def test_a_car_may_begin_late_and_pause() -> None:
-    """It charges on, and pays no time in which nothing came."""
+    """It charges on, and is not billed for the time without power."""
     charge = Charge()
     for seconds, power_w in ((100, 0), (600, 11_000), (280, 0), (600, 11_000), (290, 0)):
         assert charge.go_on(seconds, power_w) == ""
     assert charge.uncharged_s == pytest.approx(100 + 280 + 290 - 3 * BILLED_PAUSE_S, abs=4)
 
 
-def test_a_site_without_power_is_no_fault_of_the_outlet() -> None:
-    """Nor is a car that asks for none."""
+def test_a_share_of_zero_is_no_fault_of_the_outlet() -> None:
     charge = Charge()
     for second in range(1, 5_000):
         charge.meter.take(MeterValue(at_s=second, energy_wh=0, power_w=0), second)
@@ -227,8 +221,8 @@ def test_a_site_without_power_is_no_fault_of_the_outlet() -> None:
 
 
 @pytest.mark.parametrize("energy_wh", [0, 4_999, 5_000 + STEPS_WH[0] + 100])
-def test_what_no_meter_shows_is_no_reading(energy_wh: int) -> None:
-    """And the next value counts as if it had never been."""
+def test_a_register_that_falls_or_jumps_is_rejected(energy_wh: int) -> None:
+    """The next value counts as if the rejected one had never come."""
     charge = Charge(opening_wh=5_000)
     with pytest.raises(DriverImplausibleError, match=r"the meter (fell|jumped)"):
         charge.meter.take(MeterValue(at_s=1, energy_wh=energy_wh, power_w=0), 1)
@@ -236,8 +230,8 @@ def test_what_no_meter_shows_is_no_reading(energy_wh: int) -> None:
     assert charge.meter.energy_wh == charge.value.energy_wh
 
 
-def test_a_register_that_stays_odd_is_shown_as_it_is() -> None:
-    """The dialogue ends the delivery for it, and the last word of the meter is no bill."""
+def test_a_register_that_stays_implausible_is_passed_on() -> None:
+    """The dialogue then refuses that value, and ends the delivery."""
     charge = Charge(opening_wh=5_000)
     fallen = MeterValue(at_s=1, energy_wh=7, power_w=0)
     for _ in range(IMPLAUSIBLE_MAX):
@@ -247,14 +241,13 @@ def test_a_register_that_stays_odd_is_shown_as_it_is() -> None:
 
 
 @pytest.mark.parametrize("number", [None, "12 Wh", math.nan, math.inf, 10**40, [1], b"1"])
-def test_what_is_no_number_is_no_reading(number: object) -> None:
-    """Drivers may show anything."""
+def test_a_value_that_is_no_valid_number_is_rejected(number: object) -> None:
     with pytest.raises(DriverImplausibleError, match="have it checked"):
         rounded_down(number, "energy", maximum=10**15)
 
 
 def test_fractions_are_rounded_down() -> None:
-    """Some drivers show them, and a charger that rests shows less than nothing."""
+    """Some drivers report fractions, and an idle charger may report a negative power."""
     assert [rounded_down(each, "power", maximum=10) for each in (3.99, -0.5, True)] == [3, 0, 1]
 
 
@@ -371,8 +364,8 @@ async def rig(monkeypatch: pytest.MonkeyPatch) -> Rig:
     return rig
 
 
-async def test_a_session_is_told_from_its_reservation_to_its_end(rig: Rig) -> None:
-    """With one token, the reason of its end, and what the meter has signed."""
+async def test_a_device_gets_the_commands_of_a_session_in_order(rig: Rig) -> None:
+    """All have one token. The last has the reason of the end."""
     memory, terms = rig.agree()
     await settle()
     token = session_token(memory.dialogue)
@@ -396,8 +389,7 @@ async def test_a_session_is_told_from_its_reservation_to_its_end(rig: Rig) -> No
     assert "cancel" not in rig.device.told
 
 
-async def test_watchers_are_told_what_flows_and_how_full_the_car_is(rig: Rig) -> None:
-    """Power as the meter shows it, energy of all sessions, and the battery where it is known."""
+async def test_the_status_shows_power_energy_and_state_of_charge(rig: Rig) -> None:
     _, terms = rig.agree()
     reported = rig.trade.status
     assert (reported["power_w"], reported["delivered_wh"], reported["charge_percent"]) == (
@@ -417,16 +409,15 @@ async def test_watchers_are_told_what_flows_and_how_full_the_car_is(rig: Rig) ->
     assert rig.trade.status["power_w"] == {"left": 0}
 
 
-async def test_a_car_that_does_not_come_frees_the_device(rig: Rig) -> None:
-    """Its reservation is cancelled."""
+async def test_a_no_show_cancels_the_devices_reservation(rig: Rig) -> None:
     _, terms = rig.agree()
     await settle()
     await rig.trade.free(terms, State.NO_SHOW)
     assert rig.device.told[-1] == "cancel"
 
 
-async def test_the_cost_is_that_of_the_signed_bill(rig: Rig) -> None:
-    """Piece by piece, and final once the dialogue has ended."""
+async def test_the_display_shows_the_cost_of_the_signed_bill(rig: Rig) -> None:
+    """The cost is final once the dialogue has ended."""
     memory, _ = rig.agree()
     pieces = [Reading(at_us=at_us, energy_wh=at_us) for at_us in (0, 100, 300)]
     chunks = (
@@ -458,8 +449,9 @@ async def test_a_late_payment_does_not_reach_the_next_cars_session(rig: Rig) -> 
 
 
 @pytest.mark.parametrize("why", [StopReason.LOCAL, StopReason.EMERGENCY, StopReason.CABLE])
-async def test_a_device_that_ends_by_itself_ends_the_delivery(rig: Rig, why: StopReason) -> None:
-    """With its reason."""
+async def test_a_stop_by_the_device_ends_the_delivery_with_its_reason(
+    rig: Rig, why: StopReason
+) -> None:
     memory, terms = rig.agree()
     await rig.trade.arrived(memory)
     await rig.trade.deliver(terms, 22_000)
@@ -470,8 +462,8 @@ async def test_a_device_that_ends_by_itself_ends_the_delivery(rig: Rig, why: Sto
     assert over.value.why is why
 
 
-async def test_what_ends_in_a_pause_does_not_begin_again(rig: Rig) -> None:
-    """A voucher that comes after the end gives no power to whoever is plugged in now."""
+async def test_a_late_voucher_does_not_resume_a_session_that_the_device_has_ended(rig: Rig) -> None:
+    """Another car may be plugged in by now."""
     memory, terms = rig.agree()
     await rig.trade.arrived(memory)
     await rig.trade.deliver(terms, 22_000)
@@ -484,8 +476,7 @@ async def test_what_ends_in_a_pause_does_not_begin_again(rig: Rig) -> None:
     assert not (await rig.device.status()).enabled
 
 
-async def test_a_meter_that_lies_ends_the_delivery(rig: Rig) -> None:
-    """Nothing is billed that can not be, and the reason is told."""
+async def test_an_implausible_meter_value_ends_the_delivery(rig: Rig) -> None:
     memory, terms = rig.agree()
     await rig.trade.arrived(memory)
     await rig.trade.deliver(terms, 22_000)
@@ -496,8 +487,7 @@ async def test_a_meter_that_lies_ends_the_delivery(rig: Rig) -> None:
     assert over.value.why is StopReason.METER
 
 
-async def test_a_device_that_vanishes_comes_back_into_service(rig: Rig) -> None:
-    """Nobody is offered its outlet meanwhile, and nobody has to do anything."""
+async def test_an_outlet_is_out_of_service_only_while_its_device_is_offline(rig: Rig) -> None:
     memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000), 2)
     watching = asyncio.create_task(rig.trade.watch())
     for is_far in (True, False, True, False):
@@ -509,7 +499,7 @@ async def test_a_device_that_vanishes_comes_back_into_service(rig: Rig) -> None:
     watching.cancel()
 
 
-async def test_a_device_that_was_not_there_at_the_start_is_opened_later(
+async def test_a_device_that_is_offline_at_the_start_is_opened_later(
     monkeypatch: pytest.MonkeyPatch, rig: Rig
 ) -> None:
     """The site opens without it."""
@@ -526,8 +516,8 @@ async def test_a_device_that_was_not_there_at_the_start_is_opened_later(
     watching.cancel()
 
 
-def test_tokens_differ() -> None:
-    """Twenty characters, the same for a dialogue each time, without case."""
+def test_session_tokens_are_unique_and_repeatable() -> None:
+    """They have twenty characters, and differ in more than their case."""
     tokens = {session_token(number.to_bytes(16, "big")) for number in range(500)}
     assert len({token.casefold() for token in tokens}) == 500
     assert {len(token) for token in tokens} == {20}

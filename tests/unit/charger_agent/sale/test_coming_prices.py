@@ -51,12 +51,12 @@ async def test_a_night_follows_the_clocks_of_the_site(at, hours):
     assert day_of(*site(at, **NIGHT)) == {0: 0.40, 4: 0.20, 4 + hours: 0.40}
 
 
-async def test_the_posted_price_holds_where_the_file_has_none(tmp_path):
+async def test_the_list_price_applies_where_the_file_has_none(tmp_path):
     file = write(tmp_path / "p.csv", {"18:00": 100, "19:00": -500, "21:00": 0, "22:00": 0})
     assert day_of(*site(**NIGHT, **file)) == {0: 0.299, 1: 0, 2: 0.40, 3: 0.18, 5: 0.20, 12: 0.40}
 
 
-async def test_a_file_that_is_unreadable_or_has_run_out_is_an_alert_until_it_is_mended(tmp_path):
+async def test_an_unreadable_or_outdated_file_is_an_alert_until_it_is_fixed(tmp_path):
     path = tmp_path / "p.csv"
     prices, clock = site(**write(path, {"17:30": 100, "17:45": 100}))
     assert "has no price for this hour" in prices.faults["price file"]

@@ -255,7 +255,9 @@ async def test_the_rest_of_an_order_costs_what_is_left_of_its_start_fee() -> Non
 
 
 @pytest.mark.parametrize("is_unplugged", [True, False])
-async def test_another_cable_or_a_complete_order_has_no_rest(*, is_unplugged: bool) -> None:
+async def test_a_new_cable_or_a_complete_order_means_a_full_start_fee(
+    *, is_unplugged: bool
+) -> None:
     async with Bench(start_fee=500) as bench:
         bench.device.plug_in()
         await fee_of(bench, time_s=50, energy_wh=10_000 if is_unplugged else 500)

@@ -133,7 +133,7 @@ async def test_a_fault_in_a_session_takes_the_outlet_out_of_service(site: Site) 
 
 
 @pytest.mark.heavy
-async def test_a_charger_that_gives_nothing_is_not_sold_again_and_again(
+async def test_an_outlet_that_delivers_nothing_is_not_sold_repeatedly(
     site: Site, log: list[Any]
 ) -> None:
     """One line says why; the next car is served at once, the same one waits longer each time."""
@@ -182,8 +182,7 @@ async def test_an_outlet_that_has_stopped_giving_power_is_tested_again_with_the_
         assert isinstance(site.offer(), Terms)
 
 
-async def test_time_in_which_nothing_came_costs_nothing(site: Site) -> None:
-    """A car pays seconds in which it was charged."""
+async def test_time_without_power_is_not_billed(site: Site) -> None:
     terms = await site.charge()
     await site.clock.advance(30)
     before = await site.trade.read(terms)
@@ -195,8 +194,7 @@ async def test_time_in_which_nothing_came_costs_nothing(site: Site) -> None:
     assert last.since(before).time_s == pytest.approx(10, abs=2)
 
 
-async def test_a_session_that_delivers_speaks_for_its_outlet(site: Site) -> None:
-    """After it, a fault is the first one again."""
+async def test_a_successful_sale_resets_the_outlets_count_of_faults(site: Site) -> None:
     device = site.devices["000"]
     for _ in range(3):
         terms = await site.charge()
@@ -228,8 +226,7 @@ async def test_a_device_that_missed_its_stop_is_stopped_when_it_answers(site: Si
     assert not device.enabled
 
 
-async def test_a_car_that_finds_a_dead_outlet_is_the_last_one(site: Site) -> None:
-    """It is sent away, and nobody else is sent there."""
+async def test_an_outlet_that_is_offline_at_arrival_is_no_longer_offered(site: Site) -> None:
     memory = memory_of(Service.CHARGE, NEEDS, 99)
     terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
     assert site.trade.reserve_or_refuse(terms) is None
@@ -239,7 +236,7 @@ async def test_a_car_that_finds_a_dead_outlet_is_the_last_one(site: Site) -> Non
     assert site.offer() == "no outlet is free, 1 out of service: it is away"
 
 
-async def test_a_site_waits_only_once_for_a_device_that_is_away() -> None:
+async def test_a_site_waits_only_once_for_an_offline_device() -> None:
     """Its devices are opened before it says "ready", and again when it begins to sell."""
     site = Site(2)
     offline = site.devices["000"]
@@ -256,7 +253,7 @@ async def test_a_site_waits_only_once_for_a_device_that_is_away() -> None:
 
 
 @pytest.mark.parametrize("outlets", [8, 250])
-async def test_devices_are_reached_side_by_side(outlets: int) -> None:
+async def test_devices_are_opened_concurrently(outlets: int) -> None:
     """A site of many slow devices opens as fast as one of them."""
     site = Site(outlets)
     for device in site.devices.values():
@@ -266,8 +263,8 @@ async def test_devices_are_reached_side_by_side(outlets: int) -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("outlets", [8, 250])
-async def test_a_reading_waits_for_its_own_device_alone(outlets: int) -> None:
-    """Status, meter and limit of its own are three answers, however many cars come and go."""
+async def test_a_reading_waits_only_for_its_own_device(outlets: int) -> None:
+    """It needs three answers (status, meter and limit), however many cars come and go."""
     site = Site(outlets, site_power_w=(outlets - 1) * 4_000)
     await site.trade.open()
     cars = [await site.charge(4_000) for _ in range(outlets - 1)]
@@ -332,14 +329,12 @@ LOSS = (
 )
 
 
-def test_what_is_not_bounded_is_told_with_its_remedies() -> None:
-    """In energy and in money."""
+def test_the_warning_of_an_unlimited_loss_names_its_remedies() -> None:
     settings = settings_of()
     assert unlimited_loss_warning(settings, settings.outlets[0], OBEDIENT) == LOSS
 
 
-def test_what_is_bounded_is_told_in_full() -> None:
-    """The slice is what the device can keep, and what flows when the agent dies comes on top."""
+def test_the_loss_at_risk_includes_the_slice_and_the_limits_expiry() -> None:
     settings = settings_of()
     assert loss_at_risk(settings, settings.outlets[0], CAREFUL) == (
         "up to 918 Wh: 734 Wh before the next payment, and 184 Wh in the 30 s until a limit"
@@ -374,7 +369,9 @@ def test_a_fast_scenario_has_no_real_devices() -> None:
         ("Careful", "at_risk", CheckVerdict.SKIPPED, "up to 918 Wh"),
     ],
 )
-async def test_the_doctor_says_it(driver: str, name: str, verdict: CheckVerdict, text: str) -> None:
+async def test_the_doctor_reports_the_loss_at_risk(
+    driver: str, name: str, verdict: CheckVerdict, text: str
+) -> None:
     """A warning is no failure, and no `ok` either."""
     outlets = [{"name": "left", "driver": f"{__name__}:{driver}"}]
     [found] = await check_up(settings_of(outlets=outlets), SystemClock())

@@ -147,7 +147,7 @@ async def test_a_buyer_gets_the_outlet_that_it_names_or_none(site: Site) -> None
     assert site.place(ANNA, "2") == "outlet '2' is reserved"
 
 
-async def test_who_names_no_outlet_gets_one_without_a_cable(site: Site) -> None:
+async def test_a_buyer_that_names_no_outlet_gets_one_without_a_cable(site: Site) -> None:
     """It never charges a car that somebody else has plugged in."""
     await site.plug("1")
     assert [site.place(ANNA) for _ in range(3)] == ["2"] * 3
@@ -190,8 +190,7 @@ async def test_a_kiosks_visitor_keeps_no_agent_from_its_car(
     await site.charge("kiosk", "2")  # The agent has bought no more than the visitor.
 
 
-async def test_who_has_paid_for_nothing_keeps_nobody_from_buying(site: Site) -> None:
-    """A session in which nothing has flowed says nothing about a car."""
+async def test_a_sale_without_energy_does_not_block_other_buyers(site: Site) -> None:
     await site.plug("2")
     memory, terms = site.ask(EVE, "2")
     assert isinstance(terms, Terms)
@@ -200,8 +199,8 @@ async def test_who_has_paid_for_nothing_keeps_nobody_from_buying(site: Site) -> 
     assert site.place(ANNA, "2") == "2"
 
 
-async def test_an_outlet_with_a_cable_is_kept_for_half_a_minute(site: Site) -> None:
-    """Whoever says that it comes in an hour keeps nobody waiting who stands there."""
+async def test_an_outlet_with_a_cable_is_reserved_for_only_half_a_minute(site: Site) -> None:
+    """A buyer that arrives in an hour must not block the driver who is there."""
     await site.plug("2")
     _, terms = site.ask(EVE, "2", in_s=3_600)
     assert isinstance(terms, Terms)
@@ -212,8 +211,8 @@ async def test_an_outlet_with_a_cable_is_kept_for_half_a_minute(site: Site) -> N
     assert site.place(ANNA, "2") == "2"
 
 
-async def test_nobody_is_kept_from_buying_again_and_again(site: Site) -> None:
-    """After one promise that nobody came to, the first buyer that starts has the outlet."""
+async def test_repeated_reservations_cannot_block_an_outlet(site: Site) -> None:
+    """After one no-show, the first buyer that starts gets the outlet."""
     await site.plug("2")
     _, terms = site.ask(EVE, "2")
     assert isinstance(terms, Terms)
@@ -312,7 +311,7 @@ async def test_a_late_driver_pays_for_no_other_car(site: Site) -> None:
     assert site.place(ANNA) == "1"
 
 
-async def test_who_has_left_pays_for_no_other_car(site: Site) -> None:
+async def test_a_buyer_whose_car_has_left_pays_for_no_other_car(site: Site) -> None:
     """Its agent may still ask when the next car comes."""
     await site.plug("1")
     memory, terms = site.ask(ANNA, "1")
@@ -342,8 +341,8 @@ async def test_an_outlet_can_be_kept_for_accounts() -> None:
         assert (site.place(ANNA), site.place(BEN)) == ("2", "1")
 
 
-async def test_how_long_a_cable_has_been_in_is_told(site: Site) -> None:
-    """So that a person can say whether the car is its own."""
+async def test_an_offer_says_how_long_the_cable_has_been_in(site: Site) -> None:
+    """A driver can then tell whether it is their car."""
     _, terms = site.ask(ANNA, "2")
     assert isinstance(terms, Terms)
     assert site.trade.seen_car(terms).plugged_in_s is None

@@ -46,7 +46,7 @@ async def debt_after(bench: Bench, time_s: int) -> int:
 
 
 @pytest.mark.parametrize(("other", "time_s"), [("ben", 0), ("ben", 1), ("kiosk", 1)])
-async def test_a_tiny_sale_does_not_end_the_blocking_fee(other: str, time_s: int) -> None:
+async def test_a_tiny_sale_does_not_end_the_idle_fee(other: str, time_s: int) -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "anna", time_s=10)
         await buy(bench, other, time_s=time_s)
@@ -55,7 +55,7 @@ async def test_a_tiny_sale_does_not_end_the_blocking_fee(other: str, time_s: int
         assert bench.debtors == {ANNA}
 
 
-async def test_many_accounts_do_not_end_it_either() -> None:
+async def test_sales_of_many_accounts_do_not_end_the_idle_fee() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "anna", time_s=2)
         for number in range(2 * ACCOUNTS_MAX):
@@ -66,7 +66,7 @@ async def test_many_accounts_do_not_end_it_either() -> None:
 
 
 @pytest.mark.parametrize("other", ["anna", "ben", "kiosk"])
-async def test_sales_for_a_full_car_do_not_pause_the_blocking_fee(other: str) -> None:
+async def test_sales_for_a_full_car_do_not_pause_the_idle_fee(other: str) -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "anna", time_s=1)
         bench.device.is_full = True
@@ -184,7 +184,7 @@ async def test_an_order_below_6_a_takes_no_outlet_out_of_service() -> None:
         assert isinstance(bench.ask("anna"), DialogueState)
 
 
-async def test_a_sale_that_goes_on_in_time_keeps_its_outlet() -> None:
+async def test_a_sale_that_resumes_before_a_takeover_keeps_its_outlet() -> None:
     async with Bench() as bench:
         stalled = await stall(bench, "no voucher")
         await bench.wait(PAUSED_MAX_S + 110, stalled)
