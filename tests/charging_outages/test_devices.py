@@ -1,4 +1,4 @@
-"""The nights leave out no driver, and the manual names the devices at which a charge ends."""
+"""The nights leave out no driver, and the manual names the devices that recognise a car."""
 
 import re
 import tomllib
@@ -24,9 +24,6 @@ def test_the_nights_play_each_device_that_tells_cars_apart():
     assert set(COUNTS_PER_CAR) == set(DRIVERS) - {"modbus", "simulated"} | emulated_maps
 
 
-def test_the_manual_says_for_each_register_map_whether_a_charge_goes_on():
-    rows = re.findall(
-        r"^\| Modbus: (.*) \| .* \| (goes on|ends after 15 s) \|$", MANUAL.read_text(), re.MULTILINE
-    )
-    named = {name: end == "goes on" for names, end in rows for name in re.findall(r"\w+", names)}
-    assert named == MAPS
+def test_the_manual_names_the_register_maps_that_recognise_a_car():
+    (row,) = re.findall(r"\| Modbus: (.*) \| this car's energy \|", MANUAL.read_text())
+    assert set(re.findall(r"\w+", row)) == {name for name, tells_cars in MAPS.items() if tells_cars}
