@@ -1,4 +1,4 @@
-"""The suite that drivers must pass lets a right one pass, and finds each rule that one breaks."""
+"""The driver suite passes a correct driver, and finds each rule that a faulty one breaks."""
 
 import inspect
 
@@ -11,19 +11,19 @@ from tests.conformance import wallbox
 from tests.conformance.wallbox import RightDriver, WallboxRig
 
 TESTS = {
-    name: test
+    test.__name__: test
     for name, test in inspect.getmembers(ChargerDriverSuite(), inspect.ismethod)
     if name.startswith("test_") and list(inspect.signature(test).parameters) == ["rig"]
 }
-"""All that need nothing but a rig."""
+"""The tests that need only a rig."""
 
 
 class TestRightDriver(ChargerDriverSuite):
-    """A driver that keeps the contract, of a box with the habits of real ones."""
+    """A driver that keeps the contract, for a wallbox with the quirks of real ones."""
 
     @pytest.fixture(params=[0, 1_400], ids=["safe", "with-fallback"])
     async def rig(self, request):
-        """Return it, open."""
+        """Return the rig with an open driver."""
         async with WallboxRig(RightDriver, fallback_w=request.param) as rig:
             yield rig
 
@@ -44,28 +44,37 @@ async def failures(driver, **setup):
     ("driver", "broken"),
     [
         (RightDriver, set()),
-        (wallbox.ForgetsReboots, {"a_reboot_is_made_good"}),
-        (wallbox.LengthensLimits, {"a_reboot_lengthens_no_limit"}),
-        (wallbox.SwitchesOn, {"a_reboot_switches_nothing_on", "a_reboot_lengthens_no_limit"}),
-        (wallbox.CountsOnePhase, {"energy_is_that_of_all_phases", "the_next_car_begins_anew"}),
-        (wallbox.TakesOldNews, {"old_news_change_nothing"}),
-        (wallbox.LeavesItOn, {"a_lost_link_ends_delivery"}),
+        (wallbox.ForgetsReboots, {"the_limit_is_restored_after_a_reboot"}),
+        (wallbox.LengthensLimits, {"a_reboot_does_not_extend_a_limit"}),
+        (
+            wallbox.SwitchesOn,
+            {"a_reboot_does_not_start_charging", "a_reboot_does_not_extend_a_limit"},
+        ),
+        (
+            wallbox.CountsOnePhase,
+            {"the_meter_counts_all_phases", "the_next_car_needs_a_new_session"},
+        ),
+        (wallbox.TakesOldNews, {"repeated_and_late_messages_are_ignored"}),
+        (wallbox.LeavesItOn, {"a_limit_expires_while_the_device_is_offline"}),
         (
             wallbox.ClearsNothing,
-            {"a_late_limit_lets_go_on", "a_limit_that_was_reached_is_no_end"},
+            {
+                "charging_resumes_after_a_limit_was_renewed_late",
+                "charging_resumes_after_a_limit_expired_offline",
+            },
         ),
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-async def test_a_broken_rule_is_found(driver, broken):
-    """Each wrong driver fails where its rule is tried; the right one nowhere."""
+async def test_the_suite_finds_each_broken_rule(driver, broken):
+    """Each faulty driver fails the test of its rule, and the correct one fails none."""
     found = await failures(driver)
     assert found >= broken
     assert bool(found) == bool(broken)
 
 
 class OldRig(ChargerRig):
-    """What a rig had to be able to do at first, and no more."""
+    """A rig with only the required methods."""
 
     def __init__(self, rig):
         self._rig, self.driver = rig, rig.driver
@@ -84,8 +93,8 @@ class OldRig(ChargerRig):
         await self._rig.break_down()
 
 
-async def test_a_rig_without_the_abilities_says_what_is_not_tried():
-    """It passes what it passed before, and each other test is skipped with what the rig lacks."""
+async def test_tests_are_skipped_if_the_rig_lacks_an_optional_method():
+    """The basic tests pass, and each skipped test names the missing method."""
     reasons = []
     for test in TESTS.values():
         async with WallboxRig(wallbox.ForgetsReboots) as rig:
@@ -103,8 +112,8 @@ async def test_a_rig_without_the_abilities_says_what_is_not_tried():
     }
 
 
-async def test_a_device_that_goes_on_says_so():
-    """Where nothing in the device ends a limit it is not judged by that, and the reason is told."""
+async def test_the_offline_test_is_skipped_if_limits_do_not_expire():
+    """The driver's `fail_safe` declares this, and the reason for the skip points to the manual."""
 
     class Honest(RightDriver):
         fail_safe = FailSafe(dies_by=LimitExpiry.AGENT, then="goes on", after_power_cut="is off")
@@ -113,4 +122,4 @@ async def test_a_device_that_goes_on_says_so():
         with pytest.raises(
             pytest.skip.Exception, match="the manual on drivers says what such a device"
         ):
-            await TESTS["test_a_lost_link_ends_delivery"](rig)
+            await TESTS["test_a_limit_expires_while_the_device_is_offline"](rig)

@@ -36,6 +36,7 @@ from charger_agent import (
 )
 from charger_agent.drivers import budget_of, meant_w
 from tangleway.lab.driver_suite.bench_clocks import WireClock
+from tangleway.lab.driver_suite.old_names import with_old_test_names
 
 TOKEN = session_token(bytes(16))
 """Token of the session in these tests."""
@@ -217,10 +218,11 @@ def assert_about(
     )
 
 
+@with_old_test_names
 class ChargerDriverSuite:
     """Tests for the contract in `charger_agent.drivers.contract`."""
 
-    async def test_it_begins_safe(self, rig: ChargerRig) -> None:
+    async def test_no_power_flows_after_open(self, rig: ChargerRig) -> None:
         """After `open` no power flows, even if a car is plugged in."""
         status = await rig.driver.status()
         assert (status.connection, status.enabled) == (ConnectionState.AVAILABLE, False)
@@ -240,7 +242,7 @@ class ChargerDriverSuite:
     @pytest.mark.parametrize(
         ("demand_share", "limit_share"), [(0.5, 1.0), (1.0, 0.5), (2.0, 1.0), (2.0, 2.0)]
     )
-    async def test_power_is_the_least_of_all(
+    async def test_power_is_the_lowest_of_demand_limit_and_rating(
         self, rig: ChargerRig, demand_share: float, limit_share: float
     ) -> None:
         """The power is the lowest of the car's demand, the limit and the rated power."""
@@ -255,7 +257,7 @@ class ChargerDriverSuite:
         assert (status.connection, status.enabled) == (ConnectionState.CHARGING, True)
         assert status.limit_w == min(limit_w, rig.power_w_max)
 
-    async def test_a_limit_dies_by_itself(self, rig: ChargerRig) -> None:
+    async def test_a_limit_expires_without_a_command(self, rig: ChargerRig) -> None:
         """When a limit has expired, only the fallback power remains, without any command."""
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=60)
         first_wh = await rig.energy_wh_in(600)
@@ -273,7 +275,7 @@ class ChargerDriverSuite:
         monkeypatch.setattr(WireClock, "speed", 2.0)
 
     @pytest.mark.usefixtures("double_speed")
-    async def test_a_limit_lasts_story_seconds(self, rig: ChargerRig) -> None:
+    async def test_a_limit_expires_in_simulated_time(self, rig: ChargerRig) -> None:
         """A driver that takes `valid_for_s` for real seconds keeps its limit for too long."""
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=60)
         limit_wh = (rig.power_w_max * 60 + rig.fallback_w * 90) / 3_600
@@ -290,7 +292,7 @@ class ChargerDriverSuite:
         await rig.driver.set_limit(half_w, valid_for_s=120)
         assert_about(await rig.energy_wh_in(100), power_w=half_w, story_s=100, driver=rig.driver)
 
-    async def test_a_limit_of_nothing_stops(self, rig: ChargerRig) -> None:
+    async def test_a_limit_of_zero_stops_charging(self, rig: ChargerRig) -> None:
         """Zero watts are a valid limit."""
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         await rig.driver.set_limit(0, valid_for_s=600)
@@ -302,7 +304,7 @@ class ChargerDriverSuite:
         ("power_w", "valid_for_s"),
         [(-1, 60), (1_000, 0), (1_000, -5), (1_000, VALID_FOR_S_MAX * 1.01)],
     )
-    async def test_wrong_limits_are_refused(
+    async def test_invalid_limits_are_refused(
         self, rig: ChargerRig, power_w: int, valid_for_s: float
     ) -> None:
         """A negative power, or a validity of zero or forever, changes nothing."""
@@ -312,7 +314,7 @@ class ChargerDriverSuite:
             await rig.driver.set_limit(power_w, valid_for_s=valid_for_s)
         assert await rig.driver.status() == before
 
-    async def test_disabling_stops(self, rig: ChargerRig) -> None:
+    async def test_disabling_stops_charging(self, rig: ChargerRig) -> None:
         """Power stops when the outlet is disabled, and returns when it is enabled again."""
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         for _ in range(2):
@@ -324,14 +326,14 @@ class ChargerDriverSuite:
             await rig.energy_wh_in(60), power_w=rig.power_w_max, story_s=60, driver=rig.driver
         )
 
-    async def test_pulling_the_cable_stops(self, rig: ChargerRig) -> None:
+    async def test_unplugging_stops_charging(self, rig: ChargerRig) -> None:
         """Without a car no power flows."""
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         await rig.unplug()
         assert await rig.energy_wh_in(60) == 0
         assert (await rig.driver.status()).connection is ConnectionState.AVAILABLE
 
-    async def test_the_register_never_falls(self, rig: ChargerRig) -> None:
+    async def test_the_energy_register_never_decreases(self, rig: ChargerRig) -> None:
         """The energy register grows or stays the same, whatever happens in a session."""
         shown = [(await rig.driver.meter()).energy_wh]
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=90)
@@ -345,7 +347,7 @@ class ChargerDriverSuite:
         assert shown == sorted(shown)
         assert shown[-1] > shown[0]
 
-    async def test_a_fault_stops_and_is_told(self, rig: ChargerRig) -> None:
+    async def test_a_fault_stops_charging_and_is_reported(self, rig: ChargerRig) -> None:
         """A faulty device delivers no power, reports the reason, and cannot be switched on."""
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=VALID_FOR_S_MAX)
         await rig.break_down()
@@ -361,7 +363,7 @@ class ChargerDriverSuite:
         await rig.driver.enable(False)
         assert (await rig.driver.status()).connection is ConnectionState.FAULTED
 
-    async def test_closing_stops(self, rig: ChargerRig) -> None:
+    async def test_closing_the_driver_stops_charging(self, rig: ChargerRig) -> None:
         """After `close` no power flows; closing again changes nothing."""
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         assert await rig.energy_wh_after_closing(60) == 0
@@ -369,7 +371,7 @@ class ChargerDriverSuite:
         for _ in range(2):
             await rig.driver.close()
 
-    async def test_a_session_is_finished(self, rig: ChargerRig) -> None:
+    async def test_finishing_a_session_stops_charging(self, rig: ChargerRig) -> None:
         """No power flows after the end of a session, and ending a session twice is harmless.
 
         This test is only for devices that have sessions.
@@ -384,7 +386,7 @@ class ChargerDriverSuite:
         assert await rig.energy_wh_in(60) == 0
         assert not (await rig.driver.status()).enabled
 
-    async def test_a_lost_link_ends_delivery(self, rig: ChargerRig) -> None:
+    async def test_a_limit_expires_while_the_device_is_offline(self, rig: ChargerRig) -> None:
         """If a device cannot be reached, its power limit expires.
 
         The next car then gets only the fallback power.
@@ -417,7 +419,7 @@ class ChargerDriverSuite:
             "the device continues for the next car"
         )
 
-    async def test_a_lost_link_is_taken_up_again(self, rig: ChargerRig) -> None:
+    async def test_the_driver_reconnects_after_a_lost_connection(self, rig: ChargerRig) -> None:
         """No call hangs while the connection is lost.
 
         After the driver reconnects, the device has its settings again.
@@ -433,7 +435,7 @@ class ChargerDriverSuite:
         await rig.join()
         await self._expect_as_set(rig, half_w)
 
-    async def test_a_limit_that_was_reached_is_no_end(self, rig: ChargerRig) -> None:
+    async def test_charging_resumes_after_a_limit_expired_offline(self, rig: ChargerRig) -> None:
         """If a limit expires while the connection is lost, the next limit lets the car continue."""
         rig.need("cut", "join")
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=60)
@@ -443,7 +445,7 @@ class ChargerDriverSuite:
         await rig.back()
         await self._check_power_returns(rig)
 
-    async def test_a_late_limit_lets_go_on(self, rig: ChargerRig) -> None:
+    async def test_charging_resumes_after_a_limit_was_renewed_late(self, rig: ChargerRig) -> None:
         """The car continues to charge after a limit that was renewed too late.
 
         If it cannot continue, the driver reports why.
@@ -453,7 +455,7 @@ class ChargerDriverSuite:
         await rig.wait(600)
         await self._check_power_returns(rig)
 
-    async def test_a_reboot_is_made_good(self, rig: ChargerRig) -> None:
+    async def test_the_limit_is_restored_after_a_reboot(self, rig: ChargerRig) -> None:
         """After a reboot of the device, the driver restores its limit and lets it continue."""
         rig.need("reboot")
         half_w = rig.power_w_max // 2
@@ -462,7 +464,7 @@ class ChargerDriverSuite:
         await rig.reboot()
         await self._expect_as_set(rig, half_w)
 
-    async def test_a_reboot_lengthens_no_limit(self, rig: ChargerRig) -> None:
+    async def test_a_reboot_does_not_extend_a_limit(self, rig: ChargerRig) -> None:
         """A limit that is restored after a restart still expires at its original time."""
         rig.need("reboot")
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=300)
@@ -473,7 +475,7 @@ class ChargerDriverSuite:
         limit_wh = (rig.power_w_max * 100 + rig.fallback_w * 1_100) / 3_600
         assert await rig.flowed_wh_in(1_200) <= limit_wh + _step_wh(rig.driver)
 
-    async def test_a_reboot_switches_nothing_on(self, rig: ChargerRig) -> None:
+    async def test_a_reboot_does_not_start_charging(self, rig: ChargerRig) -> None:
         """A restarted device delivers nothing to a car without a sale."""
         rig.need("reboot")
         await rig.plug_in(rig.power_w_max)
@@ -481,7 +483,7 @@ class ChargerDriverSuite:
         assert not (await rig.back()).enabled
         assert await rig.flowed_wh_in(600) == 0
 
-    async def test_the_next_car_begins_anew(self, rig: ChargerRig) -> None:
+    async def test_the_next_car_needs_a_new_session(self, rig: ChargerRig) -> None:
         """The next car needs a new sale.
 
         Its energy is measured correctly even if the register restarts at 0.
@@ -503,7 +505,7 @@ class ChargerDriverSuite:
         counted_wh = (await rig.driver.meter()).energy_wh - before_wh
         assert counted_wh >= LEAST_SHARE * first_wh - _step_wh(rig.driver)
 
-    async def test_energy_is_that_of_all_phases(self, rig: ChargerRig) -> None:
+    async def test_the_meter_counts_all_phases(self, rig: ChargerRig) -> None:
         """Power and register match a meter beside the device, not a single phase."""
         rig.need("delivered_wh")
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
@@ -511,7 +513,7 @@ class ChargerDriverSuite:
         power_w = (await rig.driver.meter()).power_w
         assert_about(flowed_wh, power_w=power_w, story_s=300, driver=rig.driver)
 
-    async def test_old_news_change_nothing(self, rig: ChargerRig) -> None:
+    async def test_repeated_and_late_messages_are_ignored(self, rig: ChargerRig) -> None:
         """A repeated message counts once, and a late message does not replace the current state."""
         rig.need("repeat")
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=3_600)

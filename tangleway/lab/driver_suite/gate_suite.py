@@ -17,6 +17,7 @@ from parking_agent import (
     Position,
     lane_of,
 )
+from tangleway.lab.driver_suite.old_names import with_old_test_names
 
 PULSE_S_MAX = 60.0
 """Longest opening time that every gate driver must accept. [simulated s]"""
@@ -59,10 +60,11 @@ class GateRig(ABC):
         assert self.seen() in (position, None)
 
 
+@with_old_test_names
 class GateDriverSuite:
     """Tests for the contract in `parking_agent.drivers.contract`."""
 
-    async def test_it_begins_shut(self, rig: GateRig) -> None:
+    async def test_the_barrier_is_closed_at_first(self, rig: GateRig) -> None:
         """After `open` has connected the driver, the barrier is closed and stays closed."""
         await rig.expect(Position.CLOSED)
         assert await rig.driver.vehicle_present() is False
@@ -76,7 +78,7 @@ class GateDriverSuite:
         assert all(isinstance(capability, Capability) for capability in capabilities)
         assert (lane_of(rig.driver) is not None) == (Capability.LANE in capabilities)
 
-    async def test_it_sees_vehicles(self, rig: GateRig) -> None:
+    async def test_the_sensor_reports_vehicles(self, rig: GateRig) -> None:
         """A driver with a sensor reports the vehicle on it."""
         sees = Capability.PRESENCE in rig.driver.capabilities
         await rig.vehicle_comes()
@@ -84,7 +86,7 @@ class GateDriverSuite:
         await rig.vehicle_leaves()
         assert await rig.driver.vehicle_present() is False
 
-    async def test_the_pulse_ends_by_itself(self, rig: GateRig) -> None:
+    async def test_the_barrier_closes_without_a_command(self, rig: GateRig) -> None:
         """The barrier opens, and closes without a command, even if the sensor is read."""
         await rig.driver.pulse_open(10)
         await rig.wait(rig.move_s)
@@ -93,7 +95,7 @@ class GateDriverSuite:
         await rig.wait(11)
         await rig.expect(Position.CLOSED)
 
-    async def test_a_restart_ends_no_pulse(self, rig: GateRig) -> None:
+    async def test_the_barrier_closes_on_time_after_an_agent_restart(self, rig: GateRig) -> None:
         """The barrier closes at the planned time, even if the agent restarts while it is open."""
         await rig.driver.pulse_open(10)
         await rig.wait(rig.move_s)
@@ -103,7 +105,7 @@ class GateDriverSuite:
         await rig.wait(11)
         await rig.expect(Position.CLOSED)
 
-    async def test_a_pulse_prolongs_a_pulse(self, rig: GateRig) -> None:
+    async def test_a_second_pulse_extends_the_opening_time(self, rig: GateRig) -> None:
         """A second command to open extends the time for which the gate is open.
 
         It never shortens this time.
@@ -117,7 +119,7 @@ class GateDriverSuite:
         await rig.wait(3 + rig.move_s)
         await rig.expect(Position.CLOSED)
 
-    async def test_it_never_closes_on_a_vehicle(self, rig: GateRig) -> None:
+    async def test_the_barrier_never_closes_on_a_vehicle(self, rig: GateRig) -> None:
         """The barrier stays open while a vehicle is below it, and closes afterwards."""
         if Capability.PRESENCE not in rig.driver.capabilities and rig.seen() is None:
             pytest.skip("it has no vehicle sensor: wire a safety loop to the barrier")
@@ -132,14 +134,14 @@ class GateDriverSuite:
         await rig.expect(Position.CLOSED)
 
     @pytest.mark.parametrize("seconds", [0, -1, PULSE_S_MAX * 1.01])
-    async def test_wrong_pulses_are_refused(self, rig: GateRig, seconds: float) -> None:
+    async def test_invalid_opening_times_are_refused(self, rig: GateRig, seconds: float) -> None:
         """An opening time of zero or infinity is refused, and the barrier does not move."""
         with pytest.raises(DriverRefusedError):
             await rig.driver.pulse_open(seconds)
         await rig.wait(1)
         await rig.expect(Position.CLOSED)
 
-    async def test_a_fault_is_told(self, rig: GateRig) -> None:
+    async def test_a_fault_is_reported(self, rig: GateRig) -> None:
         """A broken device raises errors; its barrier opens or closes as `opens_on_fault` says."""
         await rig.break_down()
         with pytest.raises(DriverError):
@@ -149,7 +151,7 @@ class GateDriverSuite:
         await rig.wait(rig.move_s)
         await rig.expect(Position.OPEN if rig.opens_on_fault else Position.CLOSED)
 
-    async def test_it_closes_after_the_agent_has_gone(self, rig: GateRig) -> None:
+    async def test_the_barrier_closes_while_the_agent_is_offline(self, rig: GateRig) -> None:
         """The device itself closes the barrier in time, even if no agent is connected."""
         await rig.driver.pulse_open(10)
         await rig.driver.close()
