@@ -1,13 +1,17 @@
-"""The old name of `charger_agent.power.power_sharing`, with the names that releases had there."""
+"""The released module `charger_agent.power_sharing`, whose parts are in `charger_agent.power`."""
 
-import sys
 from operator import attrgetter
 
+from charger_agent.old_names.lone_sharing import LoneLimitWatch, LonePowerSharing
 from charger_agent.power import outlet_draw, power_sharing
-from charger_agent.power.power_sharing import LimitWatch, PowerSharing
+from charger_agent.power.wiring import SharedLimit
 from charger_agent.suspicions import RETRY_LIMITS_S
 
-vars(power_sharing).update(
+vars().update({name: each for name, each in vars(power_sharing).items() if name[0] != "_"})
+vars().update(
+    LimitWatch=LoneLimitWatch,
+    PowerSharing=LonePowerSharing,
+    SharedLimit=SharedLimit,
     DIES_AFTER_S=power_sharing.LIMIT_DURATION_MIN_S,
     EXCEEDS_S=outlet_draw.EXCEEDS_S,
     IDLE_DRAW_W=outlet_draw.IDLE_DRAW_W,
@@ -20,11 +24,11 @@ vars(power_sharing).update(
 )
 
 for _class, _old, _new in (
-    (LimitWatch, "take", "check_power"),
-    (PowerSharing, "has_answered", "record_answer"),
-    (PowerSharing, "has_begun_anew", "forget_old_limits"),
-    (PowerSharing, "keep_short", "set_duration_max"),
-    (PowerSharing, "remember", "restore_limits"),
+    (LoneLimitWatch, "take", "check_power"),
+    (LonePowerSharing, "has_answered", "record_answer"),
+    (LonePowerSharing, "has_begun_anew", "forget_old_limits"),
+    (LonePowerSharing, "keep_short", "set_duration_max"),
+    (LonePowerSharing, "remember", "restore_limits"),
 ):
     setattr(_class, _old, getattr(_class, _new))
 
@@ -33,6 +37,4 @@ for _old, _new in {
     "stuck_w": "stuck_w",
     "unreached_w": "unexpiring_w",
 }.items():
-    setattr(PowerSharing, _old, property(attrgetter(f"_state.{_new}")))
-
-sys.modules[__name__] = power_sharing
+    setattr(LonePowerSharing, _old, property(attrgetter(f"_state.{_new}")))

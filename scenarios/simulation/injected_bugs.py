@@ -21,7 +21,7 @@ import numpy as np
 from charger_agent import DriverSilentError
 from charger_agent.drivers import ChargerDriver, fail_safe_of, keeps_limits, unconfirmed_w
 from charger_agent.drivers.simulated import SimulatedCharger
-from charger_agent.power import power_sharing
+from charger_agent.power import limit_watch, power_sharing
 from charger_agent.site import SiteLimits
 from ledger_core import (
     SIGNATURES_MAX,
@@ -345,7 +345,8 @@ MISTAKES: tuple[tuple[str, type | ModuleType, object, Callable[..., object]], ..
     ("forgets_debts", CustomerAccounts, CustomerAccounts.terms, _trust_everybody),
     ("forgets_phases", SiteLimits, SiteLimits.uneven_wires, _find_no_uneven_wire),
     ("trusts_switches", power_sharing, keeps_limits, _always_keeps_limits),
-    ("trusts_switches", power_sharing, unconfirmed_w, _assume_no_power),
+    ("trusts_switches", limit_watch, keeps_limits, _always_keeps_limits),
+    ("trusts_switches", limit_watch, unconfirmed_w, _assume_no_power),
     ("trusts_silence", SimulatedCharger, SimulatedCharger.set_limit, _set_limit_ignoring_silence),
     ("trusts_expiry", power_sharing, fail_safe_of, _return_none),
     ("keeps_fees", SellerDialogue, SellerDialogue.earned, _earn_whole_bill),

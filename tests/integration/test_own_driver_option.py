@@ -65,7 +65,7 @@ def test_a_driver_that_mixes_up_its_seconds_fails(tmp_path) -> None:
     mistake = (
         "async def _expire_limit(self, s): await super()._expire_limit(s * self._setup.clock.speed)"
     )
-    done = run_web_example(tmp_path, mistake, "-k", "story_seconds or dies_by_itself")
+    done = run_web_example(tmp_path, mistake, "-k", "simulated_time or without_a_command")
     assert "1 failed, 1 passed" in done.stdout
     assert "valid_for_s is simulated time" in done.stdout
 
@@ -93,7 +93,7 @@ def test_what_is_wrong_is_said() -> None:
 
 def test_without_hands_it_is_skipped_with_the_reason() -> None:
     """A real device wants a car plugged in; where nobody can be asked that test does not pass."""
-    done = run_pytest("--driver", "simulated", "-k", "pulling_the_cable", "-rs")
+    done = run_pytest("--driver", "simulated", "-k", "unplugging", "-rs")
     assert done.returncode == 0
     assert "please plug a car in that takes 11000 W" in done.stdout
     assert "passed" not in done.stdout

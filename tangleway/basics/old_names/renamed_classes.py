@@ -1,4 +1,4 @@
-"""Keeps a renamed class importable from each module whose released signatures mention it.
+"""Keeps a class importable by its old name from each module whose released signatures mention it.
 
 An import hook gives these modules a `__getattr__`, so that their source only has today's names.
 """
@@ -41,6 +41,7 @@ MODULES = {
     "charger_agent.drivers.agent_ports:DeviceListener as Door": "charger_agent.drivers.agent_ports",
     "tangleway.negotiation:Fact": "tangleway.negotiation.buyer tangleway.runtime.ledger.checks",
     "parking_agent.agent:GateHousehold": "parking_agent.toll",
+    "charger_agent.drivers:GuestHost": "charger_agent.power.power_sharing",
     "tangleway.runtime:Hearer": """
         tangleway.extras.channels.subscriber tangleway.lab.benchmarks.channel_tape
         tangleway.runtime.links.link

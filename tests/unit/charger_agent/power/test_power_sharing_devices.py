@@ -6,12 +6,19 @@ import math
 import pytest
 
 from charger_agent.drivers import DeviceBudget, MemoryNotes
-from charger_agent.power.power_sharing import LimitDuration, PowerSharing, PowerState
+from charger_agent.power.outlet_limit import LimitDuration
+from charger_agent.power.power_sharing import PowerSharing
+from charger_agent.power.power_state import PowerState
+from charger_agent.power.wiring import SharedLimit, SiteLimits
 from tangleway.runtime import DriverRefusedError, DriverSilentError, ManualClock, pass_turns
 from tests.unit.charger_agent.power.bench import NEVER_EXPIRES, A, Station, Wallbox
 
 SILENT, REFUSED = DriverSilentError("away"), DriverRefusedError("no")
 STEPLESS = {"phases": 0, "budget": DeviceBudget()}
+
+
+def limits_of(site_a):
+    return SiteLimits(power=SharedLimit(power_w=site_a * A, outlets=("a", "b")))
 
 
 class TwoOutlets(PowerSharing):
@@ -23,7 +30,7 @@ class TwoOutlets(PowerSharing):
         super().__init__(
             {"a": self.a, "b": self.b},
             clock=self.clock,
-            site_power_w=32 * A,
+            limits=limits_of(32),
             valid_for_s=valid_for_s,
             ratings_w=dict.fromkeys("ab", 32 * A),
             on_stuck=lambda: self.stuck_reports.append(self.state.stuck_w),
@@ -59,7 +66,7 @@ def test_a_limit_lasts_until_its_energy_may_have_flowed(limit_w, drawn_w, lasts_
         (Station, {"stepped_down_w": 16 * A}, 1_800),
     ],
 )
-async def test_when_a_limit_of_an_hour_is_renewed(device, traits, due_s):
+async def test_the_renewal_time_depends_on_the_kind_of_device(device, traits, due_s):
     site = TwoOutlets(device(**traits), valid_for_s=3_600)
     await site.wait(100)
     await site.give(a=16)
@@ -72,7 +79,7 @@ async def test_when_a_limit_of_an_hour_is_renewed(device, traits, due_s):
 
 
 @pytest.mark.parametrize("device", [Wallbox, Station])
-async def test_a_limit_of_nothing_is_sent_once_for_each_car(device):
+async def test_a_limit_of_zero_is_sent_once_for_each_car(device):
     site = TwoOutlets(device())
     assert site.steady_s("a") == 0
     for cars in (1, 2):
@@ -96,7 +103,7 @@ async def test_a_limit_of_nothing_is_sent_once_for_each_car(device):
         ({}, 90, 0, [], []),
     ],
 )
-async def test_when_a_change_from_19_a_is_sent(
+async def test_a_change_is_sent_only_if_it_is_noticeable(
     *, device, traits, after_s, share_a, at_once, by_renewal
 ):
     site = TwoOutlets(device(**traits))
@@ -155,7 +162,9 @@ async def test_a_failed_limit_is_tried_again_only_by_its_own_sale():
         (Station, {"unconfirmed_w": 7 * A}, SILENT, [7, 7, 7]),
     ],
 )
-async def test_what_a_failed_rise_reserves_as_the_limits_expire(device, traits, error, reserved_a):
+async def test_a_failed_increase_stays_reserved_while_it_may_be_valid(
+    device, traits, error, reserved_a
+):
     site = TwoOutlets(device(**traits))
     await site.give(a=10)
     await site.wait(10)
@@ -179,7 +188,7 @@ async def test_the_higher_of_two_unanswered_limits_counts(fail_safe, after_s, re
     assert site.state.unexpiring_w == ({"a": 20 * A} if fail_safe else {})
 
 
-async def test_a_lasting_limit_is_freed_only_by_an_answer_well_after_its_end():
+async def test_a_non_expiring_limit_is_freed_only_by_a_much_later_answer():
     site = TwoOutlets(Wallbox(fail_safe=NEVER_EXPIRES))
     await site.give(a=20, b=10)
     await site.wait(129)
@@ -257,11 +266,12 @@ async def test_power_is_passed_on_when_the_car_has_had_time_to_follow():
         assert (site.b.reported_a, site.stuck_reports) == (reported_a, [])
 
 
-async def test_a_fallback_is_reserved_but_no_excess():
+async def test_fallback_power_is_reserved_and_does_not_count_as_excess():
     site = TwoOutlets(Wallbox(), fallbacks_w={"a": 10 * A})
     await site.give(a=6)
     assert not site.compare("a", 10 * A, is_on=True, at_s=0, current_a=10)
-    assert (site.room_w("b", {}), site.steady_s("a"), site.state.stuck_w) == (22 * A, 90, {})
+    assert site.headroom().free_w("b") == 22 * A
+    assert (site.steady_s("a"), site.state.stuck_w) == (90, {})
 
 
 @pytest.mark.parametrize(
@@ -275,9 +285,7 @@ async def test_a_fallback_is_reserved_but_no_excess():
         (Station, 30, SILENT, 20),
     ],
 )
-async def test_what_counts_after_a_crash_that_follows_a_change_from_20_a(
-    device, then_a, error, restored_a
-):
+async def test_a_changed_limit_is_restored_after_a_crash(device, then_a, error, restored_a):
     notes = MemoryNotes()
     await TwoOutlets(Wallbox(), notes=notes).give(a=20)
     second, third = (TwoOutlets(device(error=error), notes=notes) for _ in range(2))
@@ -290,7 +298,7 @@ async def test_what_counts_after_a_crash_that_follows_a_change_from_20_a(
         assert third.reserved_w("a") == amperes * A
 
 
-async def test_after_a_crash_a_lasting_limit_counts_as_saved_or_else_as_rated():
+async def test_after_a_crash_a_non_expiring_limit_counts_as_saved_or_as_rated():
     notes, devices = MemoryNotes(), [Wallbox(fail_safe=NEVER_EXPIRES) for _ in "ab"]
     await TwoOutlets(*devices, notes=notes).give(a=10)
     site = TwoOutlets(*devices, notes=notes)
@@ -300,7 +308,7 @@ async def test_after_a_crash_a_lasting_limit_counts_as_saved_or_else_as_rated():
 
 
 @pytest.mark.parametrize(("is_on", "counted_a"), [(True, 32), (False, 0)])
-def test_a_distrusted_outlet_counts_whole_while_it_is_on(is_on, counted_a):
+def test_a_distrusted_outlet_reserves_its_rating_while_it_is_on(is_on, counted_a):
     site = TwoOutlets(Wallbox())
     site.compare("a", 0, is_on=is_on, at_s=0)
     site.limit_watch.distrust("a")
@@ -312,14 +320,14 @@ async def test_only_a_fall_of_the_sites_power_is_checked_without_a_reading(site_
     site = TwoOutlets(Wallbox())
     await site.give(a=32)
     site.a.answers.clear()
-    site.plan({"a": 20 * A}, site_power_w=site_a * A)
+    site.plan({"a": 20 * A}, limits=limits_of(site_a))
     await pass_turns()
     await site.wait(10)
     await site.close()
     assert (site.stuck_reports, site.clock.sleepers) == (reports, 0)
 
 
-async def test_a_limit_counts_while_it_is_on_its_way():
+async def test_a_pending_limit_is_reserved():
     site = TwoOutlets(Wallbox(fail_safe=NEVER_EXPIRES))
     await site.wait(100)
     site.a.answers.clear()
@@ -342,16 +350,3 @@ async def test_a_shorter_unanswered_limit_does_not_end_a_longer_one():
     for each in (site, restarted):
         await each.wait(89)
         assert each.reserved_w("a") == 20 * A
-
-
-@pytest.mark.parametrize("share_a", [0, 9])
-async def test_used_alone_it_lowers_a_plan_that_leaves_no_room_for_a_fallback(share_a):
-    drivers = {"a": Wallbox(), "b": Wallbox()}
-    sharing = PowerSharing(
-        drivers, clock=ManualClock(), site_power_w=32 * A, valid_for_s=90, fallbacks_w={"a": 10 * A}
-    )
-    for site_a in (32, 16):
-        sharing.plan({"a": share_a * A, "b": 22 * A}, site_power_w=site_a * A)
-        await pass_turns(100)
-    await sharing.close()
-    assert drivers["b"].reported_a == [22, 6]
