@@ -382,7 +382,7 @@ async def test_the_same_piece_again_and_out_of_order() -> None:
             answer = await station.answer_to(piece(number, energy_wh))
             assert answer[2]["idTokenInfo"] == {"status": "Accepted"}
             assert await station.works()
-        assert station.driver._connector.meter.session.energy_wh == 10
+        assert station.driver._connector.meter.counter.energy_wh == 10
         assert station.driver._connector.meter.distrust_reason == ""
 
 

@@ -29,7 +29,7 @@ RARER = {
     "charger_agent.drivers.ocpp.charger.STEP_S": STEADY_S + 15,
     "charger_agent.drivers.ocpp.meter.value_times.INTERVAL_MAX_S": STEADY_S,
     "charger_agent.drivers.ocpp.meter.value_times.SILENT_S": STEADY_S + 15,
-    "charger_agent.drivers.ocpp.meter.session_meter.GAP_S": STEADY_S + 30,
+    "charger_agent.drivers.ocpp.meter.energy_counter.GAP_S": STEADY_S + 30,
     "charger_agent.drivers.ocpp.charger.SILENT_S": STEADY_S + 15,
     "charger_agent.drivers.ocpp.charger.COST_EVERY_S": 3_600,
     "charger_agent.outlet_meter.AGE_MAX_S": STEADY_S + 30,

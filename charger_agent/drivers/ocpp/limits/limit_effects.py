@@ -124,7 +124,7 @@ class LimitEffects:
     @property
     def needs_values(self) -> bool:
         """Whether the meter disagrees with the limit, so that it must be read often."""
-        return bool(self._meter.excess_since_us or self._allowed_since_us)
+        return bool(self._meter.transaction.excess_since_us or self._allowed_since_us)
 
     @property
     def is_settled(self) -> bool:
@@ -137,7 +137,7 @@ class LimitEffects:
         """Whether the station withholds the first power, and may still just be waiting."""
         waited_s = (self._clock.now_us() - self._delayed_since_us) / US_PER_S
         is_waiting = self._delayed_since_us > 0 and not self._connector.is_car_resting
-        return is_waiting and not self._meter.session.energy_wh and waited_s < START_DELAY_S
+        return is_waiting and not self._meter.counter.energy_wh and waited_s < START_DELAY_S
 
     @property
     def is_left_to_expire(self) -> bool:
@@ -178,7 +178,7 @@ class LimitEffects:
         has_resumed = seen_us != connector.state.resumed_at_us
         if self._has_voltage_drifted or (has_resumed and self._may_have_lost_limit):
             await self._send_again()
-        elif self._meter.excess_since_us:
+        elif self._meter.transaction.excess_since_us:
             await self._correct_excess()
         elif self._detect_withheld_power():
             await self._send_in_next_way(is_excess=False)
@@ -208,7 +208,7 @@ class LimitEffects:
 
     def record_forced_stop(self) -> None:
         """Raise the alert if the site ends a transaction that still exceeds its limit."""
-        if self._meter.excess_since_us:
+        if self._meter.transaction.excess_since_us:
             self._connector.session.limit_fault = EXCEEDS
 
     @property
@@ -220,7 +220,9 @@ class LimitEffects:
         is_withheld = connector.state.withheld_since_us and connector.allowed_w >= CHARGING_W_MIN
         is_stuck = self._reached_w < connector.allowed_w and self._draws(self._reached_w)
         return is_due and bool(
-            self._meter.excess_since_us or is_stuck or (is_withheld and not self._does_power_flow)
+            self._meter.transaction.excess_since_us
+            or is_stuck
+            or (is_withheld and not self._does_power_flow)
         )
 
     @property
@@ -234,7 +236,8 @@ class LimitEffects:
 
     @property
     def _has_voltage_drifted(self) -> bool:
-        accepted, voltage_v = self._connector.session.accepted_limit, self._meter.voltage_v
+        accepted = self._connector.session.accepted_limit
+        voltage_v = self._meter.transaction.voltage_v
         is_current = accepted is not None and accepted.is_in_amperes
         drift_v = abs(voltage_v - accepted.voltage_v) if accepted and is_current else 0
         return drift_v * VOLTAGE_SHARE > voltage_v
@@ -252,14 +255,14 @@ class LimitEffects:
 
     @property
     def _start_limit_ends_s(self) -> float:
-        return self._meter.began_s + self._connector.session.start_limit_s
+        return self._meter.transaction.began_s + self._connector.session.start_limit_s
 
     async def _correct_excess(self) -> None:
         """Repeat a limit that may only have been lost; then send it in the other ways."""
         connector, meter = self._connector, self._meter
         # If values are rare, a single one does not show that this continues.
-        began_us, value_us = meter.excess_since_us, meter.current_value_at_us
-        is_rising = meter.measured_w > CHARGING_W_MIN
+        began_us, value_us = meter.transaction.excess_since_us, meter.current_value_at_us
+        is_rising = meter.transaction.measured_w > CHARGING_W_MIN
         is_ignored = is_rising and value_us - began_us > PAUSE_IGNORED_S * US_PER_S
         if is_ignored and not (connector.session.is_enabled or self.is_left_to_expire):
             raise DriverFaultedError(
@@ -329,11 +332,11 @@ class LimitEffects:
     @property
     def _does_power_flow(self) -> bool:
         meter = self._meter
-        if meter.session.has_power_values:
+        if meter.counter.has_power_values:
             return meter.register.power_w >= FLOWS_W and not meter.times.is_resting
         # A coarse register moves rarely; once it has moved, its steps are known.
-        unseen_w = meter.session.unseen_w_max(meter.times.measured_s)
-        return meter.session.energy_wh > 0 and unseen_w >= CHARGING_W_MIN
+        unseen_w = meter.counter.unseen_w_max(meter.times.measured_s)
+        return meter.counter.energy_wh > 0 and unseen_w >= CHARGING_W_MIN
 
     async def _send_in_next_way(self, *, is_excess: bool) -> None:
         """Send the limit in a way that this session has not tried; without one, raise an alert."""
@@ -347,7 +350,7 @@ class LimitEffects:
         self._sent_at_us = self._clock.now_us()
         self._exceeded_w = connector.allowed_w if is_excess else None
         self._may_be_chance = self.is_start_delayed
-        since_us = self._meter.excess_since_us or self._allowed_since_us
+        since_us = self._meter.transaction.excess_since_us or self._allowed_since_us
         self._disagreed_since_us = self._disagreed_since_us or since_us
         comparison, self._comparison = self._comparison, None
         self._has_failed_again = comparison is not None

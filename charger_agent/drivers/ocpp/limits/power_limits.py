@@ -477,6 +477,6 @@ class StationLimits:
             limit,
             power_w=limit.power_at_w(now_s, fallback_w=connector.fallback_w),
             station_until_s=max(now_s, limit.until_s) + self.answer_s * self._clock.speed,
-            voltage_v=connector.meter.voltage_v,
+            voltage_v=connector.meter.transaction.voltage_v,
             is_in_amperes=self.profiles.unit_of(way) == "A",
         )

@@ -241,7 +241,8 @@ def _in_unit(connector: Connector, power_w: int, *, unit: str, least_a: int) -> 
     if connector.gives_direct_current:
         # Until the voltage is known, only the station's own rating bounds a low guess.
         is_unlimited = power_w >= connector.power_w_max
-        voltage_v = connector.meter.voltage_v or (LOW_BATTERY_V if is_unlimited else HIGH_BATTERY_V)
+        assumed_v = LOW_BATTERY_V if is_unlimited else HIGH_BATTERY_V
+        voltage_v = connector.meter.transaction.voltage_v or assumed_v
     limit = power_in_unit(power_w, unit=unit, voltage_v=voltage_v)
     if unit == "A" and limit < LEAST_A and not connector.gives_direct_current:
         limit = 0.0  # No car charges with it, and some stations would round it up.

@@ -46,7 +46,6 @@ class ValueTimes:
 
     def begin(self, dated_us: int | None, *, ago_s: float, is_idle: bool) -> None:
         """Start with a transaction that began some time ago, at a date by the station's clock."""
-        self._longest_s = 0.0
         self._store(dated_us, delay_s=ago_s, is_idle=is_idle)
 
     def delay_s(self, dated_us: int | None) -> float:

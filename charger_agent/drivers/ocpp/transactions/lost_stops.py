@@ -108,7 +108,7 @@ class LostStops:
             await self._clock.sleep(CHECK_INTERVAL_S)  # Its answer has the last energy.
         still_s = 2 * CHECK_INTERVAL_S
         while True:
-            running, meter = connector.transaction, connector.meter.session
+            running, meter = connector.transaction, connector.meter.counter
             if running is None or not self.is_watched(connector):
                 return
             # With a cable, only the next meter value may show that the transaction goes on.
@@ -149,7 +149,7 @@ class LostStops:
             is_latest = [*connector.sold_transactions][-1:] in ([], [transaction])
             follows_wh = None
             if connector.transaction is not None or not is_latest:
-                follows_wh = max(billed.until_wh, connector.meter.start_wh or 0)
+                follows_wh = max(billed.until_wh, connector.meter.transaction.start_wh or 0)
             self._station.unsold.report_end(
                 connector,
                 transaction,

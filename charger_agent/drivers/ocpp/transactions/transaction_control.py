@@ -27,7 +27,7 @@ from charger_agent.drivers.contract import ConnectionState, SessionBounds
 from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.limits.limit_effects import LimitEffects
 from charger_agent.drivers.ocpp.limits.possible_limits import PowerLimit
-from charger_agent.drivers.ocpp.meter.session_meter import STILL_WH
+from charger_agent.drivers.ocpp.meter.energy_counter import STILL_WH
 from charger_agent.drivers.ocpp.meter.value_times import SILENT_S
 from charger_agent.drivers.ocpp.station import Station
 from charger_agent.drivers.ocpp.transactions.sessions import TransactionPhase, TransactionStep
@@ -380,7 +380,7 @@ class TransactionControl:
         confirmed_us = max(self.started_with_cable_us, connector.state.ev_connected_at_us)
         is_unconfirmed = confirmed_us < asked_us
         if connector.transaction is not None:
-            return is_unconfirmed and (is_empty or is_answer) and not self._meter.session.energy_wh
+            return is_unconfirmed and (is_empty or is_answer) and not self._meter.counter.energy_wh
         if not connector.has_cable:
             return connector.is_awaited and is_empty
         return is_answer and is_unconfirmed and self._may_be_busy
@@ -390,7 +390,7 @@ class TransactionControl:
         """When a transaction last showed a cable; 0 if none has. [µs since 1970]"""
         if self._station.may_start_without_cable:
             return self._connector.state.ev_connected_at_us
-        return self._meter.began_at_us
+        return self._meter.transaction.began_at_us
 
     @property
     def may_have_started(self) -> bool:
@@ -449,13 +449,14 @@ class TransactionControl:
         now_us = self._clock.now_us()
         latest_us = max(self._meter.current_value_at_us, self._value_requested_at_us)
         age_s = (now_us - latest_us) / US_PER_S
-        if latest_us < max(self._meter.began_at_us, self._station.connection.connected_at_us):
+        began_at_us = self._meter.transaction.began_at_us
+        if latest_us < max(began_at_us, self._station.connection.connected_at_us):
             return True
-        if self._meter.session.needs_value:
+        if self._meter.counter.needs_value:
             return now_us - latest_us >= IMPLAUSIBLE_RETRY_US
 
         is_in_doubt = self.effects.needs_values
-        is_ending = self._meter.measured_w and self._missing_wh(ahead_s=FRESH_S) <= 0
+        is_ending = self._meter.transaction.measured_w and self._missing_wh(ahead_s=FRESH_S) <= 0
         if self._bounds is None or is_in_doubt or is_ending or self._may_end_unseen:
             return age_s * self._clock.speed >= FRESH_S
         if latest_us < self._changed_at_us + FOLLOW_S * US_PER_S <= now_us:
@@ -469,7 +470,7 @@ class TransactionControl:
         Power that returns after a rest matters under any limit: only a value ends the idle time.
         """
         connector = self._connector
-        matters = connector.allowed_w < connector.power_w_max or self._meter.session.energy_wh > 0
+        matters = connector.allowed_w < connector.power_w_max or self._meter.counter.energy_wh > 0
         return max(connector.power_changed_at_us, connector.state.resumed_at_us if matters else 0)
 
     @property
@@ -498,7 +499,7 @@ class TransactionControl:
         changed_us = max(self._changed_at_us, self._station.connection.connected_at_us)
         is_in_doubt = (
             not self.effects.is_settled
-            or self._meter.session.needs_value
+            or self._meter.counter.needs_value
             or times.is_catching_up
             or times.is_overdue(self._station.sample_s, asked_ago_s=math.inf)
         )
@@ -531,7 +532,7 @@ class TransactionControl:
             return
         if self._missing_wh() <= MISSING_WH_MAX:
             self.reached = self._bounds.ends_for
-            self._meter.session.is_stopped_by_estimate = self._meter.session.withheld_wh > STILL_WH
+            self._meter.counter.is_stopped_by_estimate = self._meter.counter.withheld_wh > STILL_WH
             self._log.info("the agreed energy has been delivered", connector=self._name)
             if self.reached is StopReason.CREDIT:
                 self._station.withdraw_credit(connector)
@@ -542,7 +543,7 @@ class TransactionControl:
         connector, times = self._connector, self._meter.times
         if self._bounds is None:
             return math.inf
-        power_w = min(self._meter.measured_w, self._meter.register.power_w)
+        power_w = min(self._meter.transaction.measured_w, self._meter.register.power_w)
         if self._station.takes_limits:
             power_w = min(power_w, metered_w_max(max(connector.allowed_w, connector.least_limit_w)))
         is_steady = connector.power_changed_at_us <= self._meter.current_value_at_us
@@ -550,7 +551,7 @@ class TransactionControl:
         if not is_steady or times.is_resting or times.is_missing(self._station.sample_s):
             flowing_s = 0.0
         counted_wh = self._meter.register.energy_wh - self._bounded_from_wh
-        counted_wh += int(self._meter.session.withheld_wh) if not times.is_resting else 0
+        counted_wh += int(self._meter.counter.withheld_wh) if not times.is_resting else 0
         return self._bounds.energy_wh - counted_wh - power_w * flowing_s / S_PER_HOUR
 
     # --- the limit
@@ -655,7 +656,8 @@ class TransactionControl:
         if accepted is None:  # It has the limit that was sent with the request to start.
             if self._limits.is_unguarded(connector):  # It may have dropped that one, too.
                 return False
-            return now_s < self._meter.began_s + min(connector.session.start_limit_s, REFUSING_S)
+            began_s = self._meter.transaction.began_s
+            return now_s < began_s + min(connector.session.start_limit_s, REFUSING_S)
         is_low_enough = accepted.power_w <= connector.allowed_w
         return is_low_enough and now_s < min(accepted.station_until_s, self._refused_s + REFUSING_S)
 
@@ -799,7 +801,7 @@ class TransactionControl:
         Args:
             since_us: When the station was asked to end the transaction. [µs since 1970]
         """
-        connector, meter = self._connector, self._meter.session
+        connector, meter = self._connector, self._meter.counter
         moved_us, shown_wh = since_us, meter.register_wh
         connector.move(TransactionStep.READ)
         try:
@@ -883,11 +885,11 @@ class TransactionControl:
         connector, times = self._connector, self._meter.times
         connected_at_us = self._station.connection.connected_at_us
         is_just_back = self._clock.now_us() - connected_at_us < QUEUE_S * US_PER_S
-        is_unheard = max(self._meter.began_at_us, self._meter.current_value_at_us) < connected_at_us
+        latest_us = max(self._meter.transaction.began_at_us, self._meter.current_value_at_us)
         return connector.transaction is not None and (
             times.is_catching_up
             or times.is_missing(self._station.sample_s)
-            or (is_just_back and is_unheard)
+            or (is_just_back and latest_us < connected_at_us)
         )
 
     def check_plausible(self) -> None:

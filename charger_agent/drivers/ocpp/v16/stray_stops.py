@@ -60,8 +60,8 @@ def _match(
 
     if connector and connector.transaction and connector.transaction.id == str(started.id):
         has_tag |= connector.matches_tag(tag)
-        last_wh = connector.meter.session.latest_value_wh or last_wh
-        continues = connector.meter.session.may_continue(stop_wh, at_s=now_s)
+        last_wh = connector.meter.counter.latest_value_wh or last_wh
+        continues = connector.meter.counter.may_continue(stop_wh, at_s=now_s)
     elif connector and connector.transaction and int(connector.transaction.id) > started.id:
         continues = False  # Its end was lost: the register has gone on in a later sale.
     is_idle = connector is not None and connector.state.is_idle

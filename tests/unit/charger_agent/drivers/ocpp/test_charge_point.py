@@ -236,9 +236,9 @@ async def test_one_odd_value_is_left_out(charger: Ocpp16Charger, point: Point, v
     charger._connector.session.is_enabled = True
     mine = (await point.start(meter=20_000))["transactionId"]
     assert await point.meter(value, transactionId=mine) == {}
-    assert charger._connector.meter.session.energy_wh == 0
+    assert charger._connector.meter.counter.energy_wh == 0
     await point.meter("20012", transactionId=mine)
-    assert charger._connector.meter.session.energy_wh == 12
+    assert charger._connector.meter.counter.energy_wh == 12
     assert charger._connector.meter.distrust_reason == ""
 
 
@@ -251,7 +251,7 @@ async def test_a_meter_that_makes_no_sense_is_found_out(
     for number in range(1, 7):
         await point.meter(str(number**3 * 100_003), transactionId=mine)
     assert "keeps sending odd values" in charger._connector.meter.distrust_reason
-    assert charger._connector.meter.session.energy_wh == 0
+    assert charger._connector.meter.counter.energy_wh == 0
 
 
 @pytest.mark.parametrize("number", [0, -1, None])
@@ -264,7 +264,7 @@ async def test_a_stop_without_an_id_is_that_of_the_only_transaction(
     await point.start(meter=20_000)
     await point.say("StopTransaction", transactionId=number, meterStop=20_020, timestamp=NOW)
     assert charger._connector.transaction is None
-    assert charger._connector.meter.session.energy_wh == 20
+    assert charger._connector.meter.counter.energy_wh == 20
     assert await charger._station.book.open_transactions() == []
 
 
@@ -282,12 +282,12 @@ async def test_who_names_the_transaction_before_means_the_running_one(
     )
     await point.start(meter=20_020, at="2026-03-01T10:00:09Z")
     await point.meter("20032", transactionId=before)
-    assert charger._connector.meter.session.energy_wh == 12
+    assert charger._connector.meter.counter.energy_wh == 12
     await point.say("StopTransaction", **stop)
     assert charger._connector.transaction is not None
     await point.say("StopTransaction", **stop | {"meterStop": 20_040})
     assert charger._connector.transaction is None
-    assert charger._connector.meter.session.energy_wh == 20
+    assert charger._connector.meter.counter.energy_wh == 20
     assert await charger._station.book.open_transactions() == []
 
 

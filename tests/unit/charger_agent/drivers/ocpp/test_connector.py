@@ -20,7 +20,7 @@ OUTLET_W = 22_000
 
 
 class HandClock(SystemClock):
-    """Both times by hand."""
+    """A clock whose real and simulated time the test sets."""
 
     now_s = 1_000_000.0
 
@@ -31,8 +31,8 @@ class HandClock(SystemClock):
         return self.now_s
 
 
-def test_a_value_that_comes_again_shows_no_power_of_now():
-    """A station that has missed our answer repeats it: its meter does not stand still for that."""
+def test_a_repeated_value_does_not_count_as_a_stuck_meter():
+    """A station repeats a value if it has missed the answer."""
     clock = HandClock()
     connector = Connector(1, power_w_max=OUTLET_W, fallback_w=0, clock=clock)
     connector.begin("TOKEN")
@@ -50,8 +50,8 @@ def test_a_value_that_comes_again_shows_no_power_of_now():
 
 
 @pytest.mark.parametrize("again", ["newest", "first", "of the same second"])
-def test_old_news_are_not_the_present(again):
-    """What comes twice, or behind a newer value, leaves the meter as of when it showed itself."""
+def test_repeated_and_late_values_do_not_update_the_register(again):
+    """The register keeps the time of the newest value."""
     clock = HandClock()
     connector = Connector(1, power_w_max=OUTLET_W, fallback_w=0, clock=clock)
     connector.begin("TOKEN")
@@ -100,7 +100,25 @@ def running_connector():
     return connector
 
 
-def test_a_start_that_is_withdrawn_too_late_runs():
+def test_each_transaction_gets_a_new_meter_and_continues_the_billed_register():
+    clock = HandClock()
+    connector = Connector(1, power_w_max=OUTLET_W, fallback_w=0, clock=clock)
+    meter = connector.meter
+    connector.begin("TOKEN")
+    for number in range(2):
+        connector.set_started(StationTransaction(str(number), "TOKEN"), 5_000)
+        started = meter.transaction
+        assert (started.counter.energy_wh, started.measured_w, started.excess_since_us) == (0, 0, 0)
+        assert (started.began_wh, meter.load) == (60 * number, None)
+
+        clock.now_s += 10
+        connector.process_sample(Sample(registers=(Register(5_060, 1.0),), power_w=OUTLET_W))
+        assert (started.measured_w, started.excess_since_us) == (21_600, clock.now_us())
+        connector.set_ended(StopReason.SELLER)
+    assert meter.register.energy_wh == 120
+
+
+def test_withdrawing_a_start_does_not_end_a_running_transaction():
     connector = running_connector()
     connector.move(TransactionStep.WITHDRAW)
     assert connector.session.phase is TransactionPhase.RUNNING

@@ -1,18 +1,18 @@
-"""A session's energy is right, whichever registers a station reports."""
+"""A transaction's energy is correct, whichever registers a station reports."""
 
 import pytest
 
-from charger_agent.drivers.ocpp.meter.session_meter import SessionMeter
+from charger_agent.drivers.ocpp.meter.energy_counter import EnergyCounter
 
 RATED_W, EVERY_S = 22_000, 3.0
 LIFE_WH = 1_234_000
-"""What the main meter shows when a car comes."""
+"""The main meter's value when the car arrives."""
 
 
 def played(
     start_wh, *, values, stop=None, power_w=None, step_wh=1.0, samples=20, flows_w=RATED_W, old=()
 ):
-    """Return a meter that has heard of a charge at full power, and what really flowed. [Wh]
+    """Return a counter after a charge at full power, and the energy that really flowed. [Wh]
 
     Args:
         start_wh: What the start says.
@@ -24,7 +24,7 @@ def played(
         flows_w: What flows.
         old: Numbers of samples that are told as old ones.
     """
-    meter = SessionMeter(start_wh, at_s=0.0, power_w_max=RATED_W)
+    meter = EnergyCounter(start_wh, at_s=0.0, power_w_max=RATED_W)
     energy_wh = 0.0
     for number in range(1, samples + 1):
         energy_wh = flows_w * number * EVERY_S / 3_600
@@ -38,12 +38,12 @@ def played(
 
 
 def life(energy_wh, _=0):
-    """Return what the main meter shows."""
+    """Return the main meter's values."""
     return [int(LIFE_WH + energy_wh)]
 
 
 def life_stop(energy_wh):
-    """Return what a stop says of it."""
+    """Return the main meter's value in the stop message."""
     return int(LIFE_WH + energy_wh)
 
 
@@ -82,16 +82,16 @@ def life_stop(energy_wh):
         "no values at all",
     ],
 )
-def test_what_flowed_is_counted(start_wh, values, stop):
-    """Each is what stations really send; no more than one value's energy may be missing."""
+def test_the_delivered_energy_is_counted(start_wh, values, stop):
+    """Real stations send each of these; at most one interval's energy may be missing."""
     meter, energy_wh = played(start_wh, values=values, stop=stop)
     assert energy_wh - 20 <= meter.energy_wh <= energy_wh + 0.1
     assert not meter.needs_value
     assert not meter.stands_still
 
 
-def test_a_register_that_begins_anew_goes_on():
-    """After a power cut it counts from 0 again, and its stop does as well."""
+def test_counting_continues_after_a_register_restarts():
+    """After a power cut it counts from 0 again, also in the stop message."""
     cut_wh = RATED_W * 10 * EVERY_S / 3_600
     meter, energy_wh = played(
         LIFE_WH,
@@ -109,16 +109,16 @@ def test_a_register_that_begins_anew_goes_on():
     ],
     ids=["called kWh", "called Wh"],
 )
-def test_whole_kilowatt_hours_are_filled_by_power(values, step_wh):
-    """Between two steps its station's power tells what flows, and never more than does."""
+def test_the_power_fills_the_steps_of_a_coarse_register(values, step_wh):
+    """The estimate between two steps never exceeds the real energy."""
     meter, energy_wh = played(LIFE_WH, values=values, step_wh=step_wh, power_w=RATED_W, samples=100)
     assert energy_wh - 20 <= meter.energy_wh <= energy_wh + 1
     assert not meter.stands_still
 
 
 @pytest.mark.parametrize("start_wh", [1_234, LIFE_WH], ids=["kWh called Wh", "broken"])
-def test_a_register_that_stands_still_while_power_flows(start_wh):
-    """It is found out within three minutes, and the power counts until then."""
+def test_a_stuck_register_is_detected(start_wh):
+    """This takes at most three minutes, and the power counts until then."""
     meter, energy_wh = played(
         start_wh, values=lambda wh, _: [start_wh], power_w=RATED_W, samples=55
     )
@@ -126,15 +126,15 @@ def test_a_register_that_stands_still_while_power_flows(start_wh):
     assert energy_wh - 20 <= meter.energy_wh <= energy_wh
 
 
-def test_a_car_that_takes_nothing_is_no_broken_meter():
+def test_an_idle_car_does_not_count_as_a_stuck_register():
     """Register and power agree."""
     meter, _ = played(LIFE_WH, values=lambda wh, _: [LIFE_WH], power_w=0, samples=100)
     assert not meter.stands_still
     assert meter.energy_wh == 0
 
 
-def test_old_values_count_for_nothing():
-    """What a queue brings later was counted, or belongs to somebody before."""
+def test_old_values_are_ignored():
+    """A queued value is already counted, or belongs to an earlier transaction."""
     meter, energy_wh = played(
         LIFE_WH,
         values=lambda wh, n: [LIFE_WH - 300 + 10 * n] if n in range(8, 12) else life(wh),
@@ -143,7 +143,7 @@ def test_old_values_count_for_nothing():
     assert energy_wh - 1 <= meter.energy_wh <= energy_wh
 
 
-def test_chaos_is_told():
-    """Nobody can say what flowed where no value continues another."""
+def test_erratic_values_are_reported_as_implausible():
+    """The energy is unknown if no value continues another."""
     meter, _ = played(LIFE_WH, values=lambda wh, n: [n * n * n * 1_000_003], samples=6)
     assert meter.is_implausible

@@ -60,7 +60,7 @@ DIGITS_WH = (100, 10, 1)
 
 @dataclass(slots=True, eq=False)
 class _TrackedRegister:
-    """A register that a `SessionMeter` tracks."""
+    """A register that an `EnergyCounter` tracks."""
 
     last_wh: float
     at_s: float
@@ -79,7 +79,7 @@ class _TrackedRegister:
         return self.last_wh - self.offset_wh
 
 
-class SessionMeter:
+class EnergyCounter:
     """Computes the energy of one transaction from the station's messages.
 
     Stations report several registers for the same energy: the main meter's total since manufacture
@@ -92,7 +92,7 @@ class SessionMeter:
     energy is calculated from the station's reported power.
 
     The main register is the tracked register that the session's energy currently follows, usually
-    the one that shows the most. `SessionMeter.energy_wh` is the sum of three parts:
+    the one that shows the most. `EnergyCounter.energy_wh` is the sum of three parts:
 
     - counted energy: the most that any register has shown since the transaction started;
     - late energy: what a register that lags behind the reported power does not show yet;
