@@ -13,7 +13,7 @@ from websockets.asyncio.client import connect
 
 from charger_agent import Pricing
 from charger_agent.drivers.ocpp.connection import listener
-from charger_agent.drivers.ocpp.connection.payloads import OCPP16
+from charger_agent.drivers.ocpp.connection.dialects import OCPP16
 from tangleway.basics import limits
 from tangleway.basics.connections import allow_many_files
 from tangleway.negotiation import Cancel, Cfp, Confirm, Needs, Service, State

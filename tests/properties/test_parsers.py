@@ -16,7 +16,7 @@ import pytest
 from hypothesis import example, given, settings, strategies as st
 
 from charger_agent.drivers.ocpp.connection import wire
-from charger_agent.drivers.ocpp.connection.payloads import SampledValue, power, total
+from charger_agent.drivers.ocpp.meter.samples import SampledValue, power, total
 from ledger_core import InputError, parse_amount
 from tangleway.runtime.links.topics import parse_topic
 from tangleway.settings import SettingsError, read_table

@@ -2,8 +2,9 @@
 
 from collections.abc import Awaitable, Callable
 
+from charger_agent.drivers.ocpp.connection.dialects import OCPP16, Dialect
 from charger_agent.drivers.ocpp.connection.frame_trace import TracedFrame, masked_frames
-from charger_agent.drivers.ocpp.connection.payloads import OCPP16, Dialect, Payload
+from charger_agent.drivers.ocpp.connection.payloads import Payload
 from charger_agent.drivers.ocpp.connection.wire import StationConnection
 from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.states.connector_state import UNAVAILABLE

@@ -100,6 +100,7 @@ MODULES = {
         tangleway.runtime.sessions.tolls
     """,
     "tangleway.runtime:SellerDesk": "tangleway.runtime.sessions.selling",
+    "tangleway.negotiation:SignedValue": "charger_agent.drivers.ocpp.connection.payloads",
     "tangleway.runtime:SiteDoor": """
         charger_agent.settings parking_agent.settings vehicle_agent.settings
     """,

@@ -29,16 +29,11 @@ from websockets.exceptions import InvalidHandshake, WebSocketException
 from websockets.typing import Subprotocol
 
 from charger_agent.drivers.agent_ports import DriverNotes
+from charger_agent.drivers.ocpp.connection.dialects import Dialect, Fault
 from charger_agent.drivers.ocpp.connection.listener import PING_S, PONG_S, Socket
-from charger_agent.drivers.ocpp.connection.payloads import (
-    Dialect,
-    Fault,
-    Payload,
-    check_request,
-    connector_states,
-    read_as_meant,
-    valid_part,
-)
+from charger_agent.drivers.ocpp.connection.payloads import Payload, connector_states
+from charger_agent.drivers.ocpp.connection.schemas import check_request, valid_part
+from charger_agent.drivers.ocpp.connection.tolerant_reading import read_as_meant
 from charger_agent.drivers.ocpp.connection.wire import (
     FRAME_SIZE_MAX,
     Answer,

@@ -31,12 +31,12 @@ from websockets.typing import Subprotocol
 
 from charger_agent.drivers.agent_ports import DriverClock
 from charger_agent.drivers.ocpp.connection.certificate import ServerCertificate
+from charger_agent.drivers.ocpp.connection.dialects import DIALECTS, OCPP16, Dialect
 from charger_agent.drivers.ocpp.connection.handshakes import (
     HANDSHAKE_S,
     HandshakeLog,
     IncomingConnection,
 )
-from charger_agent.drivers.ocpp.connection.payloads import DIALECTS, OCPP16, Dialect
 from charger_agent.drivers.ocpp.connection.wire import (
     FRAME_SIZE_MAX,
     UNWANTED,

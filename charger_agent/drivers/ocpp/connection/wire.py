@@ -26,15 +26,11 @@ from typing import Any, NamedTuple, NoReturn, Protocol
 from structlog.typing import FilteringBoundLogger
 
 from charger_agent.drivers.agent_ports import DriverClock
-from charger_agent.drivers.ocpp.connection.payloads import (
-    CLOCK_UNTIL_US,
-    DEPTH_MAX,
+from charger_agent.drivers.ocpp.connection.dialects import TRANSACTION_ACTIONS, Dialect, Fault
+from charger_agent.drivers.ocpp.connection.payloads import CLOCK_UNTIL_US, Payload
+from charger_agent.drivers.ocpp.connection.schemas import DEPTH_MAX, check_response
+from charger_agent.drivers.ocpp.connection.tolerant_reading import (
     INTEGER_MAX,
-    TRANSACTION_ACTIONS,
-    Dialect,
-    Fault,
-    Payload,
-    check_response,
     is_exact,
     read_as_meant,
 )

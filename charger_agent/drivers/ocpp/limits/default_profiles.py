@@ -18,7 +18,6 @@ from functools import partial
 from itertools import chain, repeat
 
 from charger_agent.drivers.contract import LEAST_A
-from charger_agent.drivers.ocpp.connection.payloads import Sample
 from charger_agent.drivers.ocpp.connector import CHARGING_W_MIN, Connector
 from charger_agent.drivers.ocpp.limits.charging_profiles import (
     DEFAULT_ID,
@@ -29,6 +28,7 @@ from charger_agent.drivers.ocpp.limits.charging_profiles import (
 )
 from charger_agent.drivers.ocpp.limits.limit_ways import WAYS, LimitWay
 from charger_agent.drivers.ocpp.limits.station_profiles import LimitedStation, StationProfiles
+from charger_agent.drivers.ocpp.meter.samples import Sample
 from charger_agent.drivers.plausibility import metered_w_max
 from ledger_core.units import US_PER_S
 from tangleway.runtime import DriverRefusedError, DriverSilentError

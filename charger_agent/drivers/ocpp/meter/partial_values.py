@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from charger_agent.drivers.ocpp.connection.payloads import Register, Sample, sum_registers
+from charger_agent.drivers.ocpp.meter.samples import Register, Sample, sum_registers
 
 
 class SinglePhases:

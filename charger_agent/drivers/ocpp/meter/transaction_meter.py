@@ -3,9 +3,9 @@
 from dataclasses import KW_ONLY, dataclass, replace
 
 from charger_agent.drivers.agent_ports import DriverClock
-from charger_agent.drivers.ocpp.connection.payloads import Register, Sample
 from charger_agent.drivers.ocpp.meter.energy_counter import EnergyCounter
 from charger_agent.drivers.ocpp.meter.partial_values import IntervalSum, SinglePhases
+from charger_agent.drivers.ocpp.meter.samples import Register, Sample
 from charger_agent.drivers.ocpp.meter.value_times import ValueTimes
 from ledger_core.units import US_PER_S
 

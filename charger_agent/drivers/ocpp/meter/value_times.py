@@ -1,7 +1,7 @@
 """When a transaction's meter values were measured, and when the next one is due."""
 
 from charger_agent.drivers.agent_ports import DriverClock
-from charger_agent.drivers.ocpp.connection.payloads import Sample
+from charger_agent.drivers.ocpp.meter.samples import Sample
 from ledger_core.units import US_PER_S
 
 INTERVAL_MAX_S = 60.0

@@ -15,9 +15,9 @@ from typing import Protocol
 import msgspec
 
 from charger_agent.drivers.contract import DriverSetup
-from charger_agent.drivers.ocpp.connection.payloads import Sample
 from charger_agent.drivers.ocpp.connection.wire import StationConnection
 from charger_agent.drivers.ocpp.connector import Connector
+from charger_agent.drivers.ocpp.meter.samples import Sample
 from charger_agent.drivers.ocpp.transactions.unsold_transactions import UnsoldTransactions
 from charger_agent.station_outlet import OVERBILLED, OverbilledEnergy
 from tangleway.runtime import DriverRefusedError, DriverSilentError

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from charger_agent.drivers import MemoryNotes
-from charger_agent.drivers.ocpp.connection.payloads import Register, Sample
 from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.limits.possible_limits import CLOCK_ERROR_S, PossibleLimits
+from charger_agent.drivers.ocpp.meter.samples import Register, Sample
 from charger_agent.drivers.ocpp.transactions.sessions import (
     StationTransaction,
     TransactionPhase,

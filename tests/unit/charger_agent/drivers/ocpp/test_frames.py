@@ -4,7 +4,8 @@ from decimal import Decimal
 
 import pytest
 
-from charger_agent.drivers.ocpp.connection.payloads import DEPTH_MAX, OCPP16, OCPP201, Fault
+from charger_agent.drivers.ocpp.connection.dialects import OCPP16, OCPP201, Fault
+from charger_agent.drivers.ocpp.connection.schemas import DEPTH_MAX
 from charger_agent.drivers.ocpp.connection.wire import (
     Call,
     CallError,

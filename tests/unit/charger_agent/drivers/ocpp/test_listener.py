@@ -14,13 +14,15 @@ from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed, InvalidStatus
 from websockets.typing import Subprotocol
 
+from charger_agent.drivers.ocpp.connection.dialects import OCPP16, Fault
 from charger_agent.drivers.ocpp.connection.listener import (
     GONE,
     Socket,
     StationListener,
     good_passwords,
 )
-from charger_agent.drivers.ocpp.connection.payloads import OCPP16, Fault, Payload, check_request
+from charger_agent.drivers.ocpp.connection.payloads import Payload
+from charger_agent.drivers.ocpp.connection.schemas import check_request
 from charger_agent.drivers.ocpp.connection.wire import (
     FRAME_SIZE_MAX,
     REPLACED,

@@ -6,15 +6,9 @@ from typing import Any
 
 import pytest
 
-from charger_agent.drivers.ocpp.connection.payloads import (
-    OCPP16,
-    OCPP201,
-    Fault,
-    check_request,
-    check_response,
-    read_as_meant,
-    valid_part,
-)
+from charger_agent.drivers.ocpp.connection.dialects import OCPP16, OCPP201, Fault
+from charger_agent.drivers.ocpp.connection.schemas import check_request, check_response, valid_part
+from charger_agent.drivers.ocpp.connection.tolerant_reading import read_as_meant
 from charger_agent.errors import CallRefusedError
 
 START = {
@@ -57,8 +51,10 @@ def without(name: str) -> dict[str, Any]:
         ),
     ],
 )
-def test_what_a_start_may_not_be(payload: dict[str, Any], fault: Fault, words: str) -> None:
-    """Each fault has its name; of several one is told, always the same."""
+def test_an_invalid_start_is_refused_with_its_fault(
+    payload: dict[str, Any], fault: Fault, words: str
+) -> None:
+    """If there are several faults, the same one is always reported."""
     with pytest.raises(CallRefusedError, match=words) as refused:
         check_request(OCPP16, "StartTransaction", as_decimals(payload))
     assert refused.value.fault == fault
@@ -75,13 +71,12 @@ def test_what_a_start_may_not_be(payload: dict[str, Any], fault: Fault, words: s
         "1970-01-01T00:00:00Z",
     ],
 )
-def test_times_as_stations_write_them(timestamp: str) -> None:
+def test_the_time_formats_of_real_stations_are_accepted(timestamp: str) -> None:
     """With and without fractions and zone, and from a clock that was never set."""
     check_request(OCPP16, "StartTransaction", START | {"timestamp": timestamp})
 
 
-def test_values_outside_of_their_words_and_steps() -> None:
-    """Enumerations and multiples are about values."""
+def test_unknown_enum_values_and_wrong_steps_are_value_faults() -> None:
     status = {"connectorId": 1, "errorCode": "NoError", "status": "Sleeping"}
     with pytest.raises(CallRefusedError) as refused:
         check_request(OCPP16, "StatusNotification", status)
@@ -92,8 +87,8 @@ def test_values_outside_of_their_words_and_steps() -> None:
 
 
 @pytest.mark.parametrize(("limit", "fits"), [(21.4, True), (0, True), (16, True), (4.11, False)])
-def test_tenths_are_exact(limit: float, fits: bool) -> None:
-    """21.4 is a multiple of 0.1, whatever floats make of it."""
+def test_multiples_of_a_tenth_are_checked_exactly(limit: float, fits: bool) -> None:
+    """21.4 is a multiple of 0.1, although it is not as a float."""
     profile = {
         "chargingProfileId": 1,
         "stackLevel": 0,
@@ -112,15 +107,15 @@ def test_tenths_are_exact(limit: float, fits: bool) -> None:
         check_request(OCPP16, "SetChargingProfile", order)
 
 
-def test_answers_are_checked_where_it_matters() -> None:
-    """A status that there is not is no answer; what is missing inside of a list harms nothing."""
+def test_only_the_outer_fields_of_an_answer_are_checked() -> None:
+    """An unknown status is refused, but a field may be missing inside a list."""
     with pytest.raises(CallRefusedError, match="status breaks enum"):
         check_response(OCPP16, "ClearCache", {"status": "Perhaps"})
     check_response(OCPP16, "GetConfiguration", {"configurationKey": [{"key": "A"}]})
 
 
-def test_others_are_told_what_fits() -> None:
-    """An odd value goes with its whole entry: without its unit it would mean something else."""
+def test_only_the_valid_part_of_a_request_is_forwarded() -> None:
+    """The whole entry is removed: without its unit, a value would mean something else."""
     good, odd = {"value": "7"}, {"value": "50", "measurand": "Frequency", "unit": "Hz"}
     value = {"timestamp": START["timestamp"], "sampledValue": [odd, good]}
     reported = valid_part(OCPP16, "MeterValues", {"connectorId": 1, "meterValue": [value]})
@@ -132,7 +127,7 @@ def test_others_are_told_what_fits() -> None:
 
 @pytest.mark.parametrize("dialect", [OCPP16, OCPP201])
 def test_every_action_has_both_schemas(dialect: Any) -> None:
-    """Nothing but a fault of the payload comes out, for any action there is."""
+    """For every action, a check can only fail because of the payload."""
     for action in dialect.actions:
         for check in (check_request, check_response):
             with pytest.raises(CallRefusedError):
@@ -177,21 +172,21 @@ REPORTED_STOP = {"transactionId": 7, "meterStop": 500, "timestamp": NOW}
         ),
     ],
 )
-def test_what_is_meant(action, payload, meant):
-    """Empty is not there, text is a number where one belongs, words keep their meaning."""
+def test_invalid_fields_are_read_as_they_were_meant(action, payload, meant):
+    """Empty fields are dropped, numbers in text are converted, and words are kept."""
     reported, _ = read_as_meant(OCPP16, action, payload)
     assert reported == meant
 
 
-def test_what_is_odd_is_told():
-    """With its place and its value; what is right is not."""
+def test_deviations_are_reported():
+    """Each has its field and its value; valid fields are not reported."""
     assert read_as_meant(OCPP16, "StopTransaction", REPORTED_STOP)[1] == ()
     (odd,) = read_as_meant(OCPP16, "StopTransaction", REPORTED_STOP | {"reason": "Remotely"})[1]
     assert (odd.field, odd.value) == ("reason", "Remotely")
 
 
-def test_one_value_is_a_list_of_one():
-    """And a number is taken for the text that it should be."""
+def test_a_single_value_is_read_as_a_list():
+    """A number is also converted where the schema expects text."""
     value = {"timestamp": NOW, "sampledValue": {"value": 12, "unit": "Hz"}}
     reported, oddities = read_as_meant(
         OCPP16, "MeterValues", {"connectorId": 1, "meterValue": value}
@@ -207,8 +202,7 @@ def test_one_value_is_a_list_of_one():
     }
 
 
-def test_events_of_201():
-    """Definitions of other types are followed."""
+def test_schema_references_of_ocpp_201_are_followed():
     event = {
         "eventType": "updated",
         "seqNo": "4",
