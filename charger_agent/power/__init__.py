@@ -1,5 +1,6 @@
 """A site's power: what the connection allows, each car's share, and the outlets' limits.
 
-Start with `site_power`. It gets the shares from `allocation`, has `power_sharing` send them, and
-compares them with the meters in `outlet_draw`.
+Start with `site_power`. Its `site_shares` get the shares from `allocation`, and have
+`power_sharing` send them; `limit_watch` compares them with the meters. `power_state` lists the
+state that these modules share.
 """

@@ -5,19 +5,12 @@ from collections.abc import Mapping
 import structlog
 from structlog.typing import FilteringBoundLogger
 
-from charger_agent.drivers import (
-    ChargerDriver,
-    keeps_limits,
-    least_limit_w,
-    unconfirmed_w,
-)
+from charger_agent.drivers import ChargerDriver, keeps_limits, least_limit_w, unconfirmed_w
 from charger_agent.power.outlet_draw import OutletDraw
 from charger_agent.power.power_state import PowerState
 from charger_agent.station_outlet import OutletLoad, station_of
 from charger_agent.suspicions import Suspicions
-from tangleway.runtime import (
-    Clock,
-)
+from tangleway.runtime import Clock
 
 
 class LimitWatch:

@@ -7,14 +7,10 @@ from typing import NamedTuple
 
 import msgspec
 
-from charger_agent.drivers import (
-    metered_w_max,
-)
+from charger_agent.drivers import metered_w_max
 from charger_agent.power.allocation import PowerClaim
 from ledger_core.units import S_PER_HOUR
-from tangleway.runtime import (
-    DeviceCallQueue,
-)
+from tangleway.runtime import DeviceCallQueue
 
 
 class LimitDuration(NamedTuple):

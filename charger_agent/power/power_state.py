@@ -11,13 +11,13 @@ from charger_agent.power.restart_delays import RestartDelays
 class PowerState:
     """What each outlet asks for, may draw, and draws.
 
-    `SitePower` records what cars ask for, `allocate` turns that into shares, `PowerSharing` sends
+    `SiteShares` records what cars ask for, `allocate` turns that into shares, `PowerSharing` sends
     these as limits, and `LimitWatch` compares them with the meters. All work on the same state,
     which is their `Site`. Every table is by the outlet's name.
     """
 
     def __init__(self, names: Iterable[str]) -> None:
-        # Cars and their shares, written by `SitePower`.
+        # Cars and their shares, written by `SitePower` and its parts.
         self.demands_w: dict[str, int] = {}
         """What the cars ask for, in the order in which they came. [W]"""
         self.claims = {name: PowerClaim() for name in names}

@@ -48,7 +48,7 @@ def outlet(name: str, driver: type[SimulatedCharger] = SimulatedCharger) -> Outl
     )
 
 
-async def test_a_charger_that_ignores_its_limit_overloads_nothing_for_long() -> None:
+async def test_a_charger_that_ignores_its_limit_causes_no_lasting_overload() -> None:
     """The other car waits from then on, and the charger is off when the site has less power."""
     site = Site(outlets=(outlet("a", Overruled), outlet("b")), site_power_w=SITE_W)
     await site.trade.open()
@@ -85,7 +85,7 @@ class SaysTooMuch(SimulatedCharger):
         return replace(value, power_w=value.power_w * 1_000)
 
 
-async def test_a_power_that_no_energy_confirms_takes_nothing_from_others() -> None:
+async def test_power_that_the_register_does_not_confirm_is_not_reserved() -> None:
     """It is a wrong unit, and both cars charge."""
     site = Site(outlets=(outlet("a", SaysTooMuch), outlet("b")), site_power_w=SITE_W)
     await site.trade.open()
@@ -110,7 +110,7 @@ async def test_a_charger_that_follows_its_limit_late_gets_limits_again() -> None
 
 
 @pytest.mark.parametrize("building_w", [None, 0])
-async def test_whoever_charges_without_a_sale_counts_once(building_w: int | None) -> None:
+async def test_a_car_without_a_sale_is_counted_once(building_w: int | None) -> None:
     """A meter at the connection shows that power already; else the driver need not tell it."""
     meter = None
     if building_w is not None:
@@ -135,7 +135,7 @@ class Hosting(SimulatedCharger):
         self.room_w = room_w
 
 
-async def test_a_guest_host_is_told_what_the_sales_leave() -> None:
+async def test_a_guest_host_gets_the_power_that_the_sales_leave() -> None:
     site = Site(outlets=(outlet("a"), outlet("b", Hosting)), site_power_w=SITE_W)
     await site.trade.open()
     await site.charge(1, 15_000)

@@ -41,7 +41,7 @@ async def test_two_cars_share_until_one_needs_no_power(site_a, limits_a, how):
     assert bench.limits_a == [0, min(32, site_a)]
 
 
-async def test_a_station_may_tell_its_least_limit_late():
+async def test_a_station_may_report_its_minimum_limit_late():
     bench = PowerBench(14)
     await bench.clock.advance(1)
     first, _ = await bench.come("a"), await bench.come("b")
@@ -64,7 +64,7 @@ async def test_a_car_gets_what_its_neighbour_leaves(takes_a, limits_a):
 
 
 @pytest.mark.parametrize(("got_wh", "turn_s"), [(999, 900), (1_000, 3_600)])
-async def test_a_turn_ends_without_any_news(got_wh, turn_s):
+async def test_a_turn_ends_without_a_new_message(got_wh, turn_s):
     bench = PowerBench(10)
     first, second = await bench.come("a"), await bench.come("b")
     second.meter.add(got_wh)
@@ -102,7 +102,7 @@ async def test_a_full_car_is_full_until_it_charges_again_or_leaves(site_a):
         ({"demand_w": 0}, CONNECTED, False),
     ],
 )
-async def test_only_a_car_that_refuses_offered_power_rests(car, status, rests):
+async def test_only_a_car_that_refuses_offered_power_counts_as_idle(car, status, rests):
     bench = PowerBench()
     visit = await bench.come("a", **car)
     for _ in range(2):
@@ -124,7 +124,9 @@ async def test_only_a_car_that_refuses_offered_power_rests(car, status, rests):
         ({"demand_w": 0}, "waiting", True, False),
     ],
 )
-async def test_why_a_second_car_gets_nothing(car, state, waits, is_in_queue):
+async def test_the_reason_why_a_second_car_gets_no_power_is_reported(
+    car, state, waits, is_in_queue
+):
     bench = PowerBench(10)
     visits = await bench.come("a"), await bench.come("b")
     visits[1].meter.add(1)
@@ -217,7 +219,7 @@ async def test_a_stations_limit_ends_with_what_can_be_billed(car, site, left_h, 
     assert bench.a.valid_for_s == pytest.approx(valid_s)
 
 
-async def test_a_resting_car_gets_no_short_limits_for_a_small_rest():
+async def test_an_idle_car_gets_no_short_limits_for_a_small_remainder():
     bench = PowerBench()
     bench.site.resting = {"a"}
     bench.power.lengthen_limits(bench.visit("a", is_for_visitor=True), order_wh=1)
@@ -260,7 +262,7 @@ async def test_a_site_with_room_for_all_follows_a_lower_total():
     ("metered", "car_phases", "sure_w"),
     [(0, 1, 9_000), (1, 1, 3_000), (1, 2, 6_000), (3, 1, 9_000)],
 )
-def test_only_power_that_surely_flows_is_not_the_buildings(metered, car_phases, sure_w):
+def test_uncertain_outlet_power_counts_as_building_load(metered, car_phases, sure_w):
     bench = PowerBench(32, Station(metered_phases=metered, load=OutletLoad(0, 1)))
     bench.visit("a", power_w=9_000).outlet.expect_car(phases=car_phases, power_w=0)
     bench.b.load = OutletLoad(0, 500)
@@ -269,7 +271,7 @@ def test_only_power_that_surely_flows_is_not_the_buildings(metered, car_phases, 
     assert bench.power.powers_w == {"a": 9_000, "b": 0}
 
 
-async def test_the_loads_of_the_cars():
+async def test_each_car_is_listed_with_its_remaining_energy():
     bench = PowerBench()
     for name, demand_w, got_wh in (("a", 5_000, 4_000), ("b", math.inf, 10_001)):
         bench.visit(name, demand_w=demand_w).meter.add(got_wh)

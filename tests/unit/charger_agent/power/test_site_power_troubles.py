@@ -142,7 +142,7 @@ def test_only_an_outlet_without_limits_can_be_too_strong_for_its_site():
 
 
 @pytest.mark.parametrize("is_sold", [False, True])
-async def test_a_switched_outlet_counts_whole_as_soon_as_it_is_on(is_sold):
+async def test_a_switched_outlet_reserves_its_rating_as_soon_as_it_is_on(is_sold):
     bench = PowerBench(40, Wallbox(keeps_limits=False))
     await bench.come("b")
     bench.a.unconfirmed_w = 32 * A
@@ -172,7 +172,7 @@ async def test_a_car_with_too_much_power_for_one_phase_counts_on_three(power_w, 
 @pytest.mark.parametrize(
     ("status", "fault", "left_a"), [(CONNECTED, "", 32), (CHARGING, "", 8), (CONNECTED, "dead", 8)]
 )
-async def test_after_a_restart_a_lasting_limit_counts_until_its_outlet_is_idle(
+async def test_after_a_restart_a_non_expiring_limit_counts_until_its_outlet_is_idle(
     status, fault, left_a
 ):
     bench = PowerBench(40, Wallbox(fail_safe=NEVER_EXPIRES, reported=status))
@@ -201,7 +201,7 @@ async def watch(bench, amperes, *, energy_wh=0, after_s=(0, 5)):
 
 
 @pytest.mark.parametrize(("site", "valid_s"), [({}, 86_400), ({"meter": METER}, 60)])
-async def test_a_guest_shares_like_everybody_until_it_leaves(site, valid_s):
+async def test_a_guest_gets_a_normal_share_until_it_leaves(site, valid_s):
     bench = PowerBench(32, Station(has_guest=True), **site)
     await bench.come("b")
     await watch(bench, 0)
@@ -213,7 +213,7 @@ async def test_a_guest_shares_like_everybody_until_it_leaves(site, valid_s):
 
 
 @pytest.mark.parametrize(("got_wh", "try_a"), [(999, 10), (1_000, 0)])
-async def test_a_resting_guest_is_tried_soon_unless_it_has_charged(got_wh, try_a):
+async def test_an_idle_guest_is_probed_soon_unless_it_has_charged(got_wh, try_a):
     bench = PowerBench(32, Station(has_guest=True))
     await bench.come("b")
     await watch(bench, 0, energy_wh=5_000)
@@ -253,7 +253,7 @@ async def test_a_guest_that_gets_no_limits_counts_by_its_meter():
         pytest.param(CHARGING, 0, replace(METER, counts_outlets=False), 8, id="not counted there"),
     ],
 )
-async def test_what_an_unsold_wallbox_leaves_of_40_a(status, power_w, meter, left_a):
+async def test_an_unsold_wallbox_lowers_the_share_of_its_neighbour(status, power_w, meter, left_a):
     bench = PowerBench(40, Wallbox(power_w=power_w), meter=meter)
     await bench.power.watch_unsold("a", status)
     await bench.come("b")

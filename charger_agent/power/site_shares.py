@@ -1,0 +1,260 @@
+"""Keeps the outlets' shares of a site's power up to date.
+
+`share` calculates all shares (see `allocate`), and `PowerSharing` sends them to the devices as
+limits. That happens again when a car asks for other power, or when a meter shows that a car takes
+more or less than its share. Cars with and without a sale are treated alike.
+
+Some outlets do not follow their shares. A *switched* one accepts no limits, so it is on only while
+the site has its whole rated power for it. One that is offline or *stuck* above its share keeps what
+it may draw. If its meter shows that it does harm, it is stopped.
+"""
+
+import math
+from collections.abc import Callable, Mapping
+
+from charger_agent.drivers import (
+    VALID_FOR_S_MAX,
+    ChargerDriver,
+    cable_of,
+    least_limit_w,
+    metered_w_max,
+    news_of,
+    phases_of,
+    whole_ampere_w,
+)
+from charger_agent.old_names.guest_hosts import serve_guest_hosts
+from charger_agent.power.allocation import Allocation
+from charger_agent.power.backstop import harmful_offenders
+from charger_agent.power.power_sharing import PowerSharing
+from charger_agent.power.ranks import OwnRanks
+from charger_agent.power.wiring import Headroom
+from charger_agent.settings import ChargerSettings
+from charger_agent.site import Outlet, Site
+from charger_agent.station_outlet import OutletLoad, station_of
+from charger_agent.visit import ChargingVisit
+from tangleway.runtime import DevicePorts
+
+REVIEW_S = 5.0
+"""The interval at which shares are calculated again while time alone may change them.
+[simulated s]"""
+
+
+class SiteShares:
+    """Each outlet's share of a site's power.
+
+    Args:
+        drivers: The outlets' drivers, by name.
+        visits: Returns the state of each sale that uses an outlet.
+        lasts_s: See `PowerSharing`.
+    """
+
+    def __init__(
+        self,
+        settings: ChargerSettings,
+        ports: DevicePorts,
+        *,
+        site: Site,
+        drivers: Mapping[str, ChargerDriver],
+        visits: Callable[[], list[ChargingVisit]],
+        lasts_s: Callable[[int], float] | None,
+    ) -> None:
+        self._settings, self._log, self._clock = settings, ports.log, ports.clock
+        self.site, self._drivers, self._visits = site, drivers, visits
+
+        self.sharing = PowerSharing(
+            drivers,
+            clock=ports.clock,
+            state=site,
+            limits=site.limits,
+            on_stuck=self.share,
+            valid_for_s=settings.limit_valid_s or VALID_FOR_S_MAX,
+            fallbacks_w={each.name: each.fallback_w for each in settings.outlets},
+            ratings_w={each.name: each.power_w_max for each in settings.outlets},
+            log=ports.log,
+            notes=ports.journal,
+            lasts_s=lasts_s,
+        )
+        serve_guest_hosts(drivers, self.sharing.headroom)
+
+        self.stations = {name: it for name, each in drivers.items() if (it := station_of(each))}
+        """The drivers of the outlets that belong to stations."""
+        self.can_be_short = settings.has_variable_power or not site.carries_all
+        """Whether the outlets together can ask for more than the site has."""
+        self.ranks = OwnRanks(settings.sharing, ports.log) if settings.sharing else None
+        self.review_at_s = math.inf
+        """When a reading must calculate the shares again, even without news. [simulated s]"""
+
+    def request(self, outlet: Outlet, demand_w: int) -> None:
+        """Give a car its share of the power that it asks for; with 0, others get its share. [W]"""
+        has_changed = self.read_device_limits(outlet)
+        limit_w = max(outlet.limit_for_w(demand_w), outlet.device_least_w)
+        claim = self.site.claims[outlet.name]
+        claim.switched_s = claim.switched_s or self._clock.story_s()
+        if self.site.demand(outlet.name, limit_w if demand_w else 0) or has_changed:
+            self.share()
+
+    def read_device_limits(self, outlet: Outlet) -> bool:
+        """Store which limits a device takes, as it may tell late; return whether that is new."""
+        driver, station = self._drivers[outlet.name], self.stations.get(outlet.name)
+        before = outlet.ampere_w, outlet.device_least_w, outlet.is_unguarded
+        now = whole_ampere_w(driver), least_limit_w(driver), bool(station and station.is_unguarded)
+        outlet.ampere_w, outlet.device_least_w, outlet.is_unguarded = now
+        return before != now
+
+    def share(self, *, site_power_w: int | None = None) -> None:
+        """Share the site's power among the connected cars, or a new total power. [W]"""
+        if site_power_w is not None:
+            self.site.capacity_w = site_power_w
+        stuck_w = self.site.stuck_w
+        self._plan()
+        if self._stop_offenders() or self.site.stuck_w != stuck_w:
+            self._plan()
+
+    @property
+    def _has_room(self) -> bool:
+        """Whether the site can supply all outlets' ratings at once, so that nothing is shared.
+
+        This is false once a meter has shown that an outlet draws more than its rating.
+        """
+        if self._settings.control:  # The site must learn which limits are too low for a car.
+            return False
+        is_whole = self.site.capacity_w == self.site.left_w == self.site.power_w_max
+        return is_whole and not self.can_be_short and not self.site.draws
+
+    def _plan(self) -> None:
+        site, sharing, now_s = self.site, self.sharing, self._clock.story_s()
+        for name in site.unexpiring_w.keys() - site.unreached_w.keys():
+            self._log.warning(
+                "an outlet does not answer; its share of the power stays reserved, because its"
+                " limit does not expire",
+                outlet=name,
+                power_w=site.unexpiring_w[name],
+            )
+        offline = [name for name in site.guests_first_wh if not self.stations[name].is_online]
+        fixed = (*site.stuck_w, *site.unexpiring_w, *sorted(site.silent), *offline)
+        site.unreached_w = {name: sharing.reserved_w(name) for name in fixed}
+        site.switched = self.sharing.limit_watch.switched
+        site.stopping = {name for name in site.stopping if site.switched.get(name)}
+
+        if self._has_room:
+            site.delayed = frozenset()
+            sharing.plan(site.asked_w(), has_room=True)
+            site.allocation, self.review_at_s = Allocation(), math.inf
+            return
+
+        for name, rank in self.ranks.of(self._visits(), now_s).items() if self.ranks else ():
+            site.claims[name].rank = rank
+        site.delayed = site.restart_delays.delayed(now_s)
+        site.allocation = shares_w = site.allotments_w(now_s)
+        self._record_pauses(shares_w, now_s)
+        may_change = is_short = False
+        for name, share_w in shares_w.items():
+            claim = site.claims[name]
+            if share_w < claim.most_w and name not in site.waiting:
+                is_short, awaits_turn = True, not share_w and claim.least_w > 0
+                may_change |= claim.is_resting or awaits_turn or bool(site.guests_first_wh)
+        sharing.plan(shares_w, limits=site.limits)
+        self.review_at_s = now_s + REVIEW_S if may_change or fixed or site.stuck_w else math.inf
+        if self.ranks and is_short:
+            self.review_at_s = min(self.review_at_s, self.ranks.until_s)
+        if site.delayed:
+            self.review_at_s = min(self.review_at_s, now_s + REVIEW_S)
+
+    def _record_pauses(self, shares_w: Mapping[str, int], now_s: float) -> None:
+        """Tell the `RestartDelays` which real cars lose their power by the new shares."""
+        site = self.site
+        for name, claim in site.claims.items():
+            if not claim.limit_w or shares_w.get(name) or claim.is_resting:
+                continue
+            is_charging = (
+                site.demands_w.get(name) and self.sharing.limit_w(name) and name not in site.silent
+            )
+            if is_charging and cable_of(self._drivers[name]) is None:
+                site.restart_delays.record_pause(name, now_s)
+                site.delayed = site.restart_delays.delayed(now_s)
+
+    def record_estimate(self, name: str, *, is_estimated: bool) -> None:
+        """Record whether an outlet's latest power was calculated from its register."""
+        if is_estimated:
+            self.site.estimated.add(name)
+        else:
+            self.site.estimated.discard(name)
+
+    def compare(self, name: str, load: OutletLoad, *, is_on: bool) -> None:
+        """Compare an outlet's load with its limit, and share the power again if necessary."""
+        if self._has_room:
+            outlet = self.site.outlets[name]
+            by_current_w = (load.current_a or 0) * outlet.voltage_v * phases_of(self._drivers[name])
+            if max(load.power_w, by_current_w) <= metered_w_max(outlet.power_w_max):
+                return
+        has_changed = self.sharing.compare(
+            name,
+            load.power_w,
+            is_on=is_on,
+            energy_wh=load.energy_wh,
+            at_s=load.at_s,
+            current_a=load.current_a,
+        )
+        if has_changed or self._clock.story_s() >= self.review_at_s:
+            self.share()
+
+    def observe_use(self, name: str, *, flows: bool) -> None:
+        """Learn how much of its share a car uses, and give the rest to the others."""
+        claim = self.site.claims[name]
+        if not self.sharing.limit_w(name):
+            claim.idle_at_s = None
+            return
+        if flows and self._has_room:  # Nobody needs what it leaves.
+            claim.is_resting, claim.idle_at_s = False, None
+            return
+
+        before = (claim.is_resting, claim.demand_w)
+        if self.sharing.limit_w(name) == claim.limit_w or not flows or claim.is_resting:
+            load_w = draw.load_w if (draw := self.site.draws.get(name)) else claim.limit_w
+            ampere_w = self.site.outlets[name].voltage_v * phases_of(self._drivers[name])
+            claim.observe(load_w if flows else 0, self._clock.story_s(), ampere_w=ampere_w)
+        if before != (claim.is_resting, claim.demand_w):
+            self.share()
+
+    def forget_car(self, name: str) -> None:
+        """Forget a car that has left, and give its share to the others."""
+        if self.site.caps_w.pop(name, None) == 0:
+            self.site.waiting -= {name}
+        self.site.forget_car(name)
+        self.site.restart_delays.forget(name)
+        if self.site.demand(name, 0) or name in self.site.unreached_w:
+            self.share()
+        self.site.claims[name].switched_s = 0.0  # The next car queues from its own arrival.
+
+    def _stop_offenders(self) -> bool:
+        """Stop outlets whose excess overloads the site or leaves a car nothing; True if any."""
+        site, watch = self.site, self.sharing.limit_watch
+        draws = {name: draw for name, draw in site.draws.items() if name not in site.stopping}
+        offenders = [name for name, draw in draws.items() if draw.is_offender or draw.is_overdue]
+        if not offenders:
+            return False
+        excess_w = {name: draw.load_w - draw.limit_w for name, draw in draws.items()}
+        offenders.sort(key=lambda name: -excess_w[name])
+        can_wait = not any(draws[name].is_overdue for name in offenders)
+        if can_wait and excess_w[offenders[0]] < max(excess_w.values()):
+            return False  # A worse outlet may be the next to be judged.
+        loads_w = {name: draw.load_w for name, draw in draws.items()}
+        # An offline outlet may well use all that it is allowed.
+        loads_w |= {name: self.sharing.reserved_w(name) for name in self.site.silent}
+        harmful = list(harmful_offenders(site, offenders, loads_w, now_s=self._clock.story_s()))
+        is_overloaded = not Headroom(site.limits, loads_w).carries({})
+        if not is_overloaded:  # The others can wait, but such a car could never go on.
+            harmful = [
+                n for n in harmful if not (n in self.stations and self.stations[n].starts_once)
+            ]
+        for name in harmful:
+            watch.distrust(name, is_proven=is_overloaded and draws[name].is_offender)
+            site.stopping.add(name)
+            self.cut_power_if_distrusted(name)
+            news_of(self._drivers[name]).set()
+        return bool(harmful)
+
+    def cut_power_if_distrusted(self, name: str) -> None:
+        """End the transaction of a station that a limit of 0 would not stop."""
+        if name in self.stations and self.sharing.limit_watch.ignores_limits(name):
+            self.stations[name].cut_power()
