@@ -37,10 +37,19 @@ TRADE_MEMBERS = """add_blocking add_stall arrived awaits_device bills_idle capac
     signed site status watch"""
 
 
-@pytest.mark.parametrize("name", NAMES)
+MOVED_AWAY = {
+    "drivers.ocpp.connection.payloads": "SignedValue",
+    "power.power_sharing": "GuestHost LimitWatch PowerState",
+    "power.site_power": "Outlet",
+}
+"""Classes that released signatures of an inner module mention, and that a split has moved."""
+
+
+@pytest.mark.parametrize("name", NAMES | MOVED_AWAY)
 def test_a_module_has_its_released_names(name):
     module = importlib.import_module(f"charger_agent.{name}")
-    assert [each for each in NAMES[name].split() if not hasattr(module, each)] == []
+    names = (NAMES | MOVED_AWAY)[name].split()
+    assert [each for each in names if not hasattr(module, each)] == []
 
 
 async def test_the_seller_has_its_released_members():

@@ -41,7 +41,9 @@ MODULES = {
     "charger_agent.drivers.agent_ports:DeviceListener as Door": "charger_agent.drivers.agent_ports",
     "tangleway.negotiation:Fact": "tangleway.negotiation.buyer tangleway.runtime.ledger.checks",
     "parking_agent.agent:GateHousehold": "parking_agent.toll",
-    "charger_agent.drivers:GuestHost": "charger_agent.power.power_sharing",
+    "charger_agent.drivers:GuestHost": """
+        charger_agent.power.power_sharing charger_agent.power_sharing
+    """,
     "tangleway.runtime:Hearer": """
         tangleway.extras.channels.subscriber tangleway.lab.benchmarks.channel_tape
         tangleway.runtime.links.link
@@ -74,6 +76,7 @@ MODULES = {
         vehicle_agent.simulated.market.appraisal vehicle_agent.simulated.progress
     """,
     "parking_agent.operator_console:OperatorConsole as OperatorHand": "parking_agent.agent",
+    "charger_agent:Outlet": "charger_agent.power.site_power",
     "charger_agent:OutletTakenError": "charger_agent.errors",
     "parking_agent.trade:ParkingTrade": """
         parking_agent.agent parking_agent.operator_console parking_agent.parking_seller
