@@ -45,7 +45,7 @@ RENAMED_TESTS = {
 }
 """The old and the new name of each suite's renamed tests, without `test_`."""
 
-_SuiteT = TypeVar("_SuiteT", bound=type[Any])
+_SuiteT = TypeVar("_SuiteT", bound=type)
 
 
 class _OtherName:
@@ -65,6 +65,12 @@ def with_old_test_names(suite: _SuiteT) -> _SuiteT:
     for old, new in pairs:
         setattr(suite, old, _OtherName(vars(suite)[new]))
         setattr(vars(suite)[new], old, True)  # `-k` also matches a function's attributes.
+    _watch_subclasses(suite, pairs)
+    return suite
+
+
+def _watch_subclasses(suite: type[Any], pairs: list[tuple[str, str]]) -> None:
+    """Let an override in a future subclass hide the test's other name from pytest."""
 
     def init_subclass(cls: type, /, **options: object) -> None:
         super(suite, cls).__init_subclass__(**options)
@@ -76,4 +82,3 @@ def with_old_test_names(suite: _SuiteT) -> _SuiteT:
                 setattr(cls, old, _OtherName(nearest[new]))
 
     suite.__init_subclass__ = cast("Any", classmethod(init_subclass))
-    return suite
