@@ -150,7 +150,7 @@ class LimitEffects:
         if accepted is None or not (can_expire and self._station.starts_once(connector)):
             return False
         ends_s = accepted.station_until_s + DELAY_MAX_S * self._clock.speed
-        is_off = connector.state.draws_no_power and not self._meter.excess_since_us
+        is_off = connector.state.draws_no_power and not self._meter.transaction.excess_since_us
         return is_off or self._clock.story_s() < ends_s < math.inf
 
     async def check(self) -> None:
