@@ -5,13 +5,15 @@ any of them, and on if it is empty:
 
 - VOUCHER: the buyer's first voucher has not come, or its next one is late. A payment ends this.
 - SHARE: the outlet's share of the site's power is below the lowest limit that its device can keep.
-  This ends when more power is free.
+  The share is also 0 while the car waits to charge later, and for a while after repeated pauses or
+  an ignored limit. A device whose limits do not work needs its whole rating. This ends when the
+  outlet gets enough.
 - REFUSED_LIMIT: the device has refused a limit. This ends when the site may try a limit again.
 
-In two more cases the outlet is off, and only the sale's next request for power can switch it on:
+In two more cases the outlet is off:
 
-- Its device has failed, or the site has restarted; see `switch_off_if_failing`. A station that is
-  only offline may charge on by itself.
+- Its device has failed, or the site has restarted; see `switch_off_if_failing`. The sale's next
+  request for power switches it on again. A station that is only offline may charge on by itself.
 - The device has no session of this sale: it has yet to begin (stages NEW and CATCHING_UP), or the
   car has its energy and only pays an idle fee (CHARGED).
 

@@ -4,7 +4,8 @@ A *plug-in* is the time in which one cable is in an outlet. It begins when the d
 cable, and its *number* is the time of that. `next_state` has all rules. A plug-in ends only if
 
 - the device reports an empty outlet, or that the car has left;
-- the device reports that the cable may have changed, or its register counts for another car;
+- the device reports that the cable may have changed;
+- after a pause or an outage, its count of the car's energy has fallen, or is no longer reported;
 - the car may have moved to another outlet during a fault;
 - the outlet was *unseen* for over `UNSEEN_MAX_S`, and nothing recognises the car afterwards.
 
