@@ -24,10 +24,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ledger_core.units import US_PER_S
-from tangleway.negotiation.endings import REPLUG_S
-
-UNSEEN_MAX_S = 12 * 3_600.0
-"""How long any device may hide a cable until its plug-in ends: one night. [real s]"""
+from tangleway.negotiation.endings import REPLUG_S, UNSEEN_MAX_S
 
 RECOGNISED_WH = 200.0
 """A car that has taken less may leave no trace in a total: two steps of the coarsest meter. [Wh]"""

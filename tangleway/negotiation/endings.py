@@ -18,6 +18,9 @@ from tangleway.negotiation.messages import (
 CAR_CHANGE_S = 15.0
 """The shortest time in which one car can leave and another be plugged in. [real s]"""
 
+UNSEEN_MAX_S = 12 * 3_600.0
+"""How long any device may hide a cable until its plug-in ends: one night. [real s]"""
+
 REPLUG_S = 30
 """How long a driver may take to pull a cable and plug it in again, before any energy. [real s]"""
 
