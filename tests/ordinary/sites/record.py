@@ -102,7 +102,7 @@ class Record:
     forms: dict = field(default_factory=dict)
     """For each outlet, the form of its limit at the judgement, and of each transaction's first."""
     ends_s: dict = field(default_factory=dict)
-    """For each outlet, when its station has ended transactions."""
+    """For each outlet, when a transaction has ended, or has lost the start that gives it an id."""
     tried_forms: set = field(default_factory=set)
     """All forms that any outlet has got."""
     lost_profiles: set = field(default_factory=set)

@@ -281,6 +281,9 @@ class StationBay(Bay):
             return
         elif trouble.kind == "messages lost":  # The first may be under way; the others are lost.
             first = [link._queue[0]] if link._queue and link._open_call else []
+            for lost in [*link._queue][len(first) :]:
+                if lost.action == "StartTransaction":
+                    self.station.bays[lost.payload()["connectorId"]].ends_s.append(story_s())
             link._queue.clear()
             link._queue.extend(first)
         elif trouble.kind == "reboot":
