@@ -118,7 +118,7 @@ class DefaultProfiles:
                 )
                 if is_free and connector.number in self.refused:
                     with contextlib.suppress(DriverSilentError):
-                        await self._restore_default(connector)
+                        await self.restore_default(connector)
                     connector.notify_waiters()
             if not self.refused or self._profiles.are_unsupported:
                 return
@@ -130,7 +130,7 @@ class DefaultProfiles:
             if not connector.transaction:
                 await self.set_default(connector)
             elif sent.purpose == TX:
-                await self._restore_default(connector)
+                await self.restore_default(connector)
 
     async def set_default(self, connector: Connector) -> None:
         """Set a connector's default, or remove one that is no longer wanted."""
@@ -150,9 +150,9 @@ class DefaultProfiles:
             with contextlib.suppress(DriverRefusedError):
                 await self._send_guest_limit(connector)
             return
-        await self._restore_default(connector)
+        await self.restore_default(connector)
 
-    async def _restore_default(self, connector: Connector) -> None:
+    async def restore_default(self, connector: Connector) -> None:
         """Give the default its fallback, and record whether the station accepts that."""
         if not self._profiles.sets_default or await self._find_default(connector):
             self.refused.discard(connector.number)
@@ -210,7 +210,7 @@ class DefaultProfiles:
         number, before = connector.number, self.sent_ways.get(connector.number)
         was_default = before is not None and before.purpose == TX_DEFAULT
         if way.purpose == TX and was_default:
-            await self._restore_default(connector)
+            await self.restore_default(connector)
             await self._remove_guard(connector)
         self.sent_ways[number] = way
         if way.purpose == TX or way == before:

@@ -154,7 +154,7 @@ class TransactionControl:
         self._ordered_at_us = 0  # when a start or stop was last requested; a refused start aside
         self._refused_s = math.inf  # since when the station refuses limits
         self._retry_at_s = 0.0  # when a refused limit is sent again
-        self._has_charged_unlimited = False  # whether the last transaction ran with all refused
+        self._unlimited_at_us = 0  # the start of the last transaction, if it ran with all refused
 
         self.effects = LimitEffects(station, station.limits, connector, send_again=self.limit)
         self._starting: asyncio.Task[None] | None = None
@@ -602,7 +602,7 @@ class TransactionControl:
             for pause_s in (*LIMIT_AGAIN_S, 0.0):
                 with contextlib.suppress(DriverRefusedError):
                     await self._limits.send(connector)
-                    self._has_charged_unlimited = False
+                    self._unlimited_at_us = 0
                     return
                 if self._limits.profiles.are_unsupported:
                     break
@@ -925,12 +925,13 @@ class TransactionControl:
         """
         connector, limits = self._connector, self._limits
         has_worked = self._station.learned_quirks.known.is_way_proven
-        if connector.state.connection is ConnectionState.CHARGING and limits.is_unguarded(
-            connector
-        ):
-            # Each further test would overload the site, and its car would never charge.
-            has_worked &= not self._has_charged_unlimited
-            self._has_charged_unlimited = True
+        if connector.state.connection is ConnectionState.CHARGING:
+            before_us = self._unlimited_at_us
+            self._unlimited_at_us = self._meter.transaction.began_at_us
+            if 0 < before_us < self._unlimited_at_us:  # It may have lost its default, too.
+                await limits.defaults.restore_default(connector)
+            # Each further test could overload the site, and its car would never charge.
+            has_worked &= not (before_us and limits.may_be_lost(connector))
         may_do_without = (limits.has_room or limits.may_be_lost(connector)) and not has_worked
         if not (may_do_without or limits.profiles.are_unsupported):
             raise DriverRefusedError(
