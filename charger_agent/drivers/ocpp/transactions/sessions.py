@@ -103,6 +103,8 @@ class ConnectorSession:
     [simulated s]"""
     may_be_busy: bool = False
     """Whether the station may refuse the requested start only because of an earlier sale."""
+    unlocked_at_us: int = 0
+    """When the site last unlocked the cable to end a transaction without an id. [µs since 1970]"""
     ended_at_us: int = 0
     """When a transaction of the session last ended; 0 if none has. [µs since 1970]"""
     stopped_at_us: int = 0

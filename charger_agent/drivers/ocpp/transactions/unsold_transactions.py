@@ -309,6 +309,8 @@ async def start_instead_of_unpaid(station: _Station, connector: Connector) -> No
                 and await station.end_unknown_transaction(connector)
             ):
                 continue
+            if connector.transaction is not None:  # The session's own one was in the way.
+                break
             if not had_unpaid:  # The refusal has another cause.
                 if connector.has_cable:
                     raise StartRefusedError(str(error)) from error
