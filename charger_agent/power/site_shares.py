@@ -23,7 +23,7 @@ from charger_agent.drivers import (
     whole_ampere_w,
 )
 from charger_agent.old_names.guest_hosts import serve_guest_hosts
-from charger_agent.power.allocation import Allocation
+from charger_agent.power.allocation import TURN_S, Allocation
 from charger_agent.power.backstop import harmful_offenders
 from charger_agent.power.power_sharing import PowerSharing
 from charger_agent.power.ranks import OwnRanks
@@ -243,16 +243,19 @@ class SiteShares:
         loads_w |= {name: self.sharing.reserved_w(name) for name in self.site.silent}
         harmful = list(harmful_offenders(site, offenders, loads_w, now_s=self._clock.story_s()))
         is_overloaded = not Headroom(site.limits, loads_w).carries({})
-        if not is_overloaded:  # The others can wait, but such a car could never go on.
-            harmful = [
-                n for n in harmful if not (n in self.stations and self.stations[n].starts_once)
-            ]
+        if not is_overloaded:
+            harmful = [name for name in harmful if not self._is_spared(name)]
         for name in harmful:
             watch.distrust(name, is_proven=is_overloaded and draws[name].is_offender)
             site.stopping.add(name)
             self.cut_power_if_distrusted(name)
             news_of(self._drivers[name]).set()
         return bool(harmful)
+
+    def _is_spared(self, name: str) -> bool:
+        """Return whether the others wait for an offender's turn, as it could never start again."""
+        starts_once = name in self.stations and self.stations[name].starts_once
+        return starts_once and self.site.draws[name].exceeded_s < TURN_S
 
     def cut_power_if_distrusted(self, name: str) -> None:
         """End the transaction of a station that a limit of 0 would not stop."""

@@ -12,6 +12,9 @@ from tests.support.drivers.setups import fake_setup
 from tests.support.processes.fake_station import KINDS
 from tests.visits.stage import PROTOCOLS
 
+OWNERS_PROFILE = 900
+"""With a connector's number, the id of its owner's profile."""
+
 
 class Connector(FakeConnector):
     meter = None
@@ -189,7 +192,37 @@ class FullEvents:
         pass
 
 
+class HoldsQueue:
+    """After a start without a link, it sends its queue only 20 s after it has reconnected."""
+
+    def _begin_transaction(self, *arguments):
+        if not self.link.is_up:
+            held = []
+            self.link.queue = held.append
+            self.bays[1].site.beside(self._send_late(held))
+        super()._begin_transaction(*arguments)
+
+    async def _send_late(self, held):
+        while not self.link.is_up:
+            await self.clock.sleep(1)
+        await self.clock.sleep(20)
+        del self.link.queue
+        for message in held:
+            self.link.queue(message)
+
+
+class FullWhileIgnoring:
+    """While it ignores limits, it also forgets the earlier ones."""
+
+    def refresh(self, *connectors):
+        if self.bays and "limits ignored" in self.bays[1].troubles:
+            self.profiles = [it for it in self.profiles if it.number < OWNERS_PROFILE + 10]
+        super().refresh(*connectors)
+
+
 HABITS = {
+    "holds queue": HoldsQueue,
+    "full while ignoring": FullWhileIgnoring,
     "full events": FullEvents,
     "aligned values": AlignedValues,
     "no limits": emulated("no_profiles"),
@@ -223,7 +256,7 @@ class StationBay(Bay):
         connector = Connector(self._number, self.cable, power_habits=habits)
         connector.meter, self.station.connectors[self._number] = self.meter, connector
         self._profile = Profile(
-            number=900 + self._number,
+            number=OWNERS_PROFILE + self._number,
             connector=self._number,
             level=0,
             word=TX_DEFAULT,

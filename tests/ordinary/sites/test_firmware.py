@@ -190,6 +190,27 @@ def test_such_a_station_is_still_stopped_if_it_overloads_the_site():
     assert [trace.power_w(at_s) for at_s in (90, 220)] == [FULL_W, 0]
 
 
+@pytest.mark.parametrize(("for_s", "later_w"), [(200, [FULL_W / 2] * 2), (600, [0, FULL_W])])
+def test_a_car_waits_for_one_turn_beside_such_a_station_that_ignores_its_limits(for_s, later_w):
+    deaf, habits = Trouble("limits ignored", 1, 60, for_s), (*KNOWN, "full while ignoring")
+    plan = site("ocpp16", Stay(1, 0), Stay(2, 80), troubles=[deaf], habits=habits)
+    plan.story_s, plan.heals_s = 80, 440
+    with patch("charger_agent.power.site_shares.TURN_S", 380):
+        traces = play(plan).traces.values()
+    assert [each.power_w(250) for each in traces] == [FULL_W, 0]
+    assert [each.power_w(510) for each in traces] == later_w
+
+
+@pytest.mark.parametrize(
+    ("kind", "for_s", "habits"),
+    [("site restart", 18, ("boots on reconnect",)), ("link down", 90, ("holds queue",))],
+)
+def test_a_start_that_waits_in_the_queue_is_not_taken_for_a_lost_one(kind, for_s, habits):
+    outage = Trouble(kind, 1, 13, for_s, variant=kind == "site restart")
+    plan = site("ocpp16", Stay(1, 0), troubles=[outage], for_s=120, habits=habits)
+    assert findings(plan, play(plan)) == []
+
+
 def test_the_judge_accepts_a_replug_without_a_fault_only_while_the_habit_is_unknown():
     refusals = [Trouble("limits refused", 1, 60, 150)]
     plan = site("ocpp16", Stay(1, 0), Stay(2, 80), troubles=refusals, habits=EVEREST)
