@@ -2,10 +2,24 @@
 
 import textwrap
 
-from rich.cells import cell_len as cell_len, set_cell_size as set_cell_size
-
 FILLER = "\0"
 """Stands for the second cell of a wide character while `textwrap` counts characters."""
+
+
+def cell_len(text: str) -> int:
+    """Return the number of cells that a text fills."""
+    if text.isascii() and text.isprintable():
+        return len(text)
+    from rich import cells
+
+    return cells.cell_len(text)
+
+
+def set_cell_size(text: str, columns: int) -> str:
+    """Return a text that is cut or padded to exactly so many columns."""
+    from rich import cells  # noqa: PLC0415 (as above)
+
+    return cells.set_cell_size(text, columns)
 
 
 def padded(text: str, columns: int, *, right: bool = False) -> str:
