@@ -116,6 +116,8 @@ def is_stuck(plan, record, outlet, at_s):
     # Even before it knows the habit, the site needs a reason to end a transaction.
     reasons = plan.troubles_at(outlet, "limits ignored", "limits refused", "messages lost")
     reasons += [it for it in plan.troubles_at(outlet, "frozen meter") if it.for_s >= DEAD_S]
+    if ends_s[0] <= stays[-1].comes_s + SETTLES_S:  # The first payment needs the node.
+        reasons += plan.troubles_at(outlet, "node down")
     has_reason = _lasts(reasons, ends_s[0], more_s=RECOVERS_S)
     return has_reason and not _knows_habit(plan, record, outlet, ends_s[0])
 

@@ -182,6 +182,14 @@ def test_refused_limits_end_no_transaction_at_a_station_that_is_known_to_start_o
     assert findings(plan, play(plan)) == []
 
 
+def test_such_a_station_charges_after_the_node_was_down_for_the_first_payment():
+    outage = Trouble("node down", 1, 11, 60, variant=True)
+    plan = site("ocpp16", Stay(1, 0), troubles=[outage], for_s=120, habits=KNOWN)
+    record = play(plan)
+    assert findings(plan, record) == []
+    assert [record.traces[1].power_w(at_s) for at_s in (25, 60, 150)] == [FULL_W, 0, FULL_W]
+
+
 def test_such_a_station_is_still_stopped_if_it_overloads_the_site():
     refusals = [Trouble("limits refused", 1, 60, 300)]
     plan = site("ocpp16", Stay(1, 0), troubles=refusals, for_s=30, habits=KNOWN)
