@@ -10,14 +10,14 @@ def cell_len(text: str) -> int:
     """Return the number of cells that a text fills."""
     if text.isascii() and text.isprintable():
         return len(text)
-    from rich import cells
+    from rich import cells  # Agents import this module, and must not load rich.
 
     return cells.cell_len(text)
 
 
 def set_cell_size(text: str, columns: int) -> str:
     """Return a text that is cut or padded to exactly so many columns."""
-    from rich import cells  # noqa: PLC0415 (as above)
+    from rich import cells
 
     return cells.set_cell_size(text, columns)
 
