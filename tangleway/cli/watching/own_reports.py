@@ -1,6 +1,7 @@
 """Finds the reports that the cars and sellers in `--config` leave on this machine."""
 
 import os
+import socket
 from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -78,7 +79,7 @@ def first_site(paths: Sequence[Path]) -> FoundSite | None:
 def add_site_alerts(model: Model, paths: Sequence[Path]) -> None:
     """Add what only the first site's socket reports, such as badges, as the dashboard does."""
     with suppress(PeerUnreachableError):
-        if site := first_site(paths):
+        if hasattr(socket, "AF_UNIX") and (site := first_site(paths)):
             reply = ask_site(site.socket, SiteCommand(verb="show"), within_s=SITE_TIMEOUT_S)
             view = None if reply.exit_code else msgspec.convert(reply.facts, SiteView)
             merge_alerts(model, view, is_last_look=True)
