@@ -122,7 +122,8 @@ async def _run_alone(folder: Path, inner: Path, recipient: Recipient, *, prometh
 
     async def run_parts(running: AsyncExitStack) -> None:
         await runner.start(running, [node_part(inner)])
-        welcome = asyncio.create_task(announce_opening(folder, data, has_broker=has_broker))
+        opening = announce_opening(folder, data, has_broker=has_broker, is_single=True)
+        welcome = asyncio.create_task(opening)
         running.push_async_callback(end_tasks, welcome)
         await run_broker(folder, has_broker)
 

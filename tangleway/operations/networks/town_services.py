@@ -12,6 +12,7 @@ from ledger_core import InputError
 from tangleway.basics.terminal_lines import say
 from tangleway.dashboard.headless import BrokerTarget, LedgerTarget, Targets
 from tangleway.node.operators import INVITATION, Invitation
+from tangleway.node.process import clock_warning
 from tangleway.node.store import awaited_validators
 from tangleway.operations.folders.network_folder import POLICY
 from tangleway.operations.networks.alert_service import AlertService
@@ -66,17 +67,27 @@ async def run_broker(folder: Path, is_running: asyncio.Event, *, machine: int = 
             broker, has_run = await _next_login(inner, broker), True
 
 
-async def announce_opening(folder: Path, data: Path, *, has_broker: asyncio.Event) -> None:
+async def announce_opening(
+    folder: Path, data: Path, *, has_broker: asyncio.Event, is_single: bool = False
+) -> None:
     """Print for which validators a started node waits, and the welcome once the town is open.
+
+    Scripts may start the validators only after the words "is open". So only a restored town of
+    several machines, which needs all of them, waits without these words.
 
     Args:
         data: The node's data directory.
+        is_single: Whether the town has one machine.
     """
     await has_broker.wait()
     invitation, printed = Invitation.read(node_folder(folder) / INVITATION), list[str]()
     while (awaited := awaited_validators(data)) is not None:
+        awaits_date = not (awaited or printed) and bool(clock_warning(data))
+        if awaits_date:
+            awaited = [key.name for key in invitation.trusted.validators]
         if awaited and awaited != printed:
-            emit(f"{invitation.network} waits for its validators: {', '.join(printed := awaited)}")
+            waits = "is open only to" if is_single or awaits_date else "waits for"
+            emit(f"{invitation.network} {waits} its validators: {', '.join(printed := awaited)}")
         await asyncio.sleep(OPEN_INTERVAL_S)
     _welcome(folder, invitation)
 
