@@ -60,7 +60,8 @@ def test_a_refusal_names_its_limit(message):
 
 
 def test_the_stated_nesting_works():
-    assert len(tw.replay([ROW | {"more": nested(200)}]).sessions) == 1
+    with pytest.warns(UserWarning, match="ignoring column .more a a"):  # It ends in a number.
+        assert len(tw.replay([ROW | {"more": nested(200)}]).sessions) == 1
 
 
 @pytest.mark.parametrize("pack", [bytes, gzip.compress])
