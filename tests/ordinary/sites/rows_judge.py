@@ -43,6 +43,7 @@ def _empty_outlet(plan, record, outlet):
     """An outlet without a car or a driver is free, and shows no power."""
     stays = [each for each in plan.stays if each.outlet == outlet]
     hiding = plan.troubles_at(outlet, *HIDING)
+    refusals = [] if plan.is_ocpp else plan.troubles_at(outlet, "limits refused")
     for at_s, row in _looks(record, outlet):
         if _lasts(hiding, at_s, more_s=RECOVERS_S):
             continue
@@ -50,6 +51,8 @@ def _empty_outlet(plan, record, outlet):
             continue
         if row.power_w:
             yield "power without a car", f"{row.power_w} W at {at_s} s; {row.text}"
+        elif row.text.startswith("faulted") and _lasts(refusals, at_s, more_s=EMPTY_S):
+            continue  # A wallbox that refuses every command cannot sell.
         elif (
             row.text
             and not row.text.startswith("free")

@@ -17,10 +17,10 @@ BILLS = "its meter has counted too much, so bills may be wrong"
 REPLUG = "it may start only once for each cable, so plug the car in again"
 
 
-def causes(outlet, row, troubles, *, at_s=400, site_alerts=()):
+def causes(outlet, row, troubles, *, at_s=400, site_alerts=(), driver="ocpp16"):
     """Return what the judge finds if staff once see a row. The first car never gets power."""
     devices = {1: Device(habits=("everest",)), 2: Device()}
-    plan = Plan("ocpp16", 16, 20, devices, [WAITS, LEAVES], troubles)
+    plan = Plan(driver, 16, 20, devices, [WAITS, LEAVES], troubles)
     record = Record(
         traces={1: Trace(), 2: Trace((0, 11_040), (100, 0))},
         visits={each: Visit(0, has_paid=True) for each in plan.stays},
@@ -56,6 +56,12 @@ def test_a_planted_row_is_found(outlet, row, troubles, found):
 )
 def test_a_lasting_request_to_replug_needs_a_trouble_that_ends_a_transaction(trouble, found):
     assert causes(1, Row(0, "waiting, ", REPLUG), [trouble], at_s=900) == found
+
+
+@pytest.mark.parametrize(("for_s", "found"), [(400, []), (200, ["not free"])])
+def test_a_wallbox_is_faulted_only_while_it_refuses_commands(for_s, found):
+    refusal = Trouble("limits refused", 2, 80, for_s)
+    assert causes(2, Row(0, "faulted, "), [refusal], driver="keba") == found
 
 
 def test_a_passing_alert_about_a_station_needs_a_cause():
