@@ -93,8 +93,11 @@ PLAIN_TESTS := tests/unit/ledger_core \
 	$(addprefix tests/unit/tangleway/node/,audit process server validator) \
 	$(addprefix tests/integration/test_,engines.py validators.py)
 
+# It may run beside the second tier, so it keeps its own lists of failed tests.
+plain: REPEATED := .venv/repeated-plain-tests
 plain: $(SETUP)
-	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,-r fE $(PLAIN_TESTS),-n 2)
+	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,\
+		-o cache_dir=.venv/plain-cache -r fE $(PLAIN_TESTS),-n 2)
 
 # A run beside the second tier must not overwrite its list of failed tests.
 NO_CACHE := -p no:cacheprovider
