@@ -2,7 +2,6 @@
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import replace
 
 from tangleway.extras.grid import (
     FEEDER_ROLE,
@@ -12,7 +11,7 @@ from tangleway.extras.grid import (
     FeederSite,
 )
 from tangleway.negotiation import Booking, Needs, Service
-from tangleway.runtime import BuyerSession, ClockSettings, MemoryLink
+from tangleway.runtime import BuyerSession, ClockSettings
 from tests.support.patience import beside
 from tests.support.town.shopper import Shopper
 from tests.support.town.town import LEDGER, Town, key_of
@@ -49,7 +48,6 @@ def feeder(**changes) -> FeederSettings:
 async def open_feeder(town: Town, settings: FeederSettings) -> AsyncIterator[FeederAgent]:
     """Run a feeder for the length of a block."""
     async with town.runtime(settings, FEEDER_ROLE) as runtime:
-        runtime = replace(runtime, new_link=lambda: MemoryLink(town.broker))
         agent = FeederAgent(settings, runtime)
         async with beside(agent.run()):
             yield agent

@@ -1,13 +1,11 @@
 """Scripted sellers that keep a car's money on hold."""
 
-import dataclasses
 from contextlib import AsyncExitStack
 from typing import Any
 
 import msgspec
 
 from tangleway.negotiation import Cancel
-from tangleway.runtime import MemoryLink
 from tests.support.town.cars import MILL, car
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller
 from tests.support.town.shops import tariff
@@ -24,7 +22,6 @@ async def lived(town: Town, stack: AsyncExitStack, **changes: Any) -> Any:
     """Let a car live, and return why it left out a step."""
     settings = car(**changes)
     runtime = await stack.enter_async_context(town.runtime(settings, "vehicle"))
-    runtime = dataclasses.replace(runtime, new_link=lambda: MemoryLink(town.broker))
     return await VehicleAgent(settings, runtime).run()
 
 
