@@ -14,6 +14,7 @@ SETTLES_S = 60
 """How long a purchase takes to begin, to end, or to go on after a restart."""
 
 HIDING = (*OUTAGES, "fault", "frozen meter", "node down")
+REFUSALS = ("limits refused", "starts refused")
 METER_WORDS = ("bills may be wrong", "have it checked")
 REPLUG = "plug the car in again"
 WITHOUT_SALE = ("free", "plugged", "faulted", "offline")
@@ -43,7 +44,7 @@ def _empty_outlet(plan, record, outlet):
     """An outlet without a car or a driver is free, and shows no power."""
     stays = [each for each in plan.stays if each.outlet == outlet]
     hiding = plan.troubles_at(outlet, *HIDING)
-    refusals = [] if plan.is_ocpp else plan.troubles_at(outlet, "limits refused")
+    refusals = [] if plan.is_ocpp else plan.troubles_at(outlet, *REFUSALS)
     for at_s, row in _looks(record, outlet):
         if _lasts(hiding, at_s, more_s=RECOVERS_S):
             continue
@@ -52,7 +53,7 @@ def _empty_outlet(plan, record, outlet):
         if row.power_w:
             yield "power without a car", f"{row.power_w} W at {at_s} s; {row.text}"
         elif row.text.startswith("faulted") and _lasts(refusals, at_s, more_s=EMPTY_S):
-            continue  # A wallbox that refuses every command cannot sell.
+            continue  # A wallbox that refuses commands cannot sell.
         elif (
             row.text
             and not row.text.startswith("free")

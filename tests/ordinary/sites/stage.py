@@ -238,8 +238,11 @@ class Stage:
                 self._leave(stay)
 
         free = sorted(self.bays.keys() - {each.outlet for each in paid})
-        for stay in starved:
-            await self._try_again(stay)
+        while starved:
+            if has_no_limits and len(starved) > 1:  # The site decides whose turn comes next.
+                await wait(30)
+                starved.sort(key=self._is_starved)
+            await self._try_again(starved.pop(0))
         if free:
             await wait(30)
             await asyncio.gather(*map(self._try_outlet, free))
