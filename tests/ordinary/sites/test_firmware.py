@@ -5,6 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
+from charger_agent.drivers.ocpp.transactions import transaction_control
 from charger_agent.drivers.ocpp.v201.transaction_events import OpenTransactions
 from tests.ordinary.sites import supply_stage
 from tests.ordinary.sites.cable import story_s
@@ -175,10 +176,20 @@ def test_after_a_fault_the_page_asks_for_a_replug_that_helps():
     assert [each.cause for each in findings(plan, played_rightly(plan))] == ["plugs in again"]
 
 
-@pytest.mark.parametrize(("driver", "for_s"), slow_after(1, [("ocpp16", 150), ("ocpp201", 300)]))
-def test_refused_limits_end_no_transaction_at_a_station_that_is_known_to_start_once(driver, for_s):
-    refusals = [Trouble("limits refused", 1, 60, for_s)]
-    plan = site(driver, Stay(1, 0), Stay(2, 80), troubles=refusals, for_s=300, habits=KNOWN)
+@pytest.mark.parametrize(
+    ("driver", "from_s", "for_s", "habits"),
+    slow_after(
+        1,
+        [
+            ("ocpp16", 60, 150, EVEREST),
+            ("ocpp201", 0, 200, EVEREST),  # It refuses the first limit, too.
+            ("ocpp201", 60, 900, KNOWN),
+        ],
+    ),
+)
+def test_refused_limits_end_no_transaction_unless_they_last(driver, from_s, for_s, habits):
+    refusals = [Trouble("limits refused", 1, from_s, for_s)]
+    plan = site(driver, Stay(1, 0), Stay(2, 80), troubles=refusals, for_s=300, habits=habits)
     assert findings(plan, play(plan)) == []
 
 
@@ -222,7 +233,8 @@ def test_a_start_that_waits_in_the_queue_is_not_taken_for_a_lost_one(kind, for_s
 def test_the_judge_accepts_a_replug_without_a_fault_only_while_the_habit_is_unknown():
     refusals = [Trouble("limits refused", 1, 60, 150)]
     plan = site("ocpp16", Stay(1, 0), Stay(2, 80), troubles=refusals, habits=EVEREST)
-    record = play(plan)
+    with patch.object(transaction_control, "KEEPS_TRANSACTION_S", 0):
+        record = play(plan)
     assert outcome(findings(plan, record)) == "empty"
     plan.devices[1].habits = KNOWN
     assert outcome(findings(plan, record)) == "wrong and empty"

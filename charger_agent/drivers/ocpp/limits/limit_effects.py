@@ -141,15 +141,12 @@ class LimitEffects:
 
     @property
     def is_left_to_expire(self) -> bool:
-        """Whether a refused pause waits for the end of the last limit, as in an outage.
-
-        At a station that starts only once, ending the transaction would leave the car empty.
-        """
+        """Whether a refused pause can wait for the end of the last limit, as in an outage."""
         connector, accepted = self._connector, self._connector.session.accepted_limit
-        can_expire = self._limits.can_pause(connector) and not connector.fallback_w
-        if accepted is None or not (can_expire and self._station.starts_once(connector)):
+        if connector.fallback_w or not self._limits.can_pause(connector):
             return False
-        ends_s = accepted.station_until_s + DELAY_MAX_S * self._clock.speed
+        ends_s = accepted.station_until_s if accepted else self._start_limit_ends_s
+        ends_s += DELAY_MAX_S * self._clock.speed
         is_off = connector.state.draws_no_power and not self._meter.transaction.excess_since_us
         return is_off or self._clock.story_s() < ends_s < math.inf
 
