@@ -103,3 +103,11 @@ async def test_the_way_that_the_site_has_learned_is_shown(site):
     text = next(each.text for each in found.checks if each.name == "profiles")
     assert text.startswith("TxDefaultProfile in A at stack level 0")
     assert await journal.notes("") == {f"{DRIVER_NOTE}ocpp habits/CP0": learned}
+
+
+@visit(usual=0, drivers=["ocpp201"])
+async def test_a_station_that_sends_nothing_on_request_fails_no_check(site):
+    settings, _ = open_stations(site, 1, habits="microocpp")
+    (outlet,) = await check_up(settings, site.clock)
+    assert CheckVerdict.FAILED not in verdicts(outlet).values()
+    assert verdicts(outlet)["clock"] is CheckVerdict.SKIPPED
