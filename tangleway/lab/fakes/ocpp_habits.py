@@ -70,6 +70,9 @@ class Habit(StrEnum):
     """It marks no event as `offline`, and names a charging state only when that changes."""
     THINS_QUEUE = "thins_queue"
     """In an outage, it keeps only the oldest meter value of a transaction."""
+    JAMS_ON_REFUSAL = "jams_on_refusal"
+    """If the answer to an event refuses its token while more events wait, that EVSE never sends
+    another event, even after a power cut. Its transactions still give power."""
     NO_END_AFTER_POWER_CUT = "no_end_after_power_cut"
 
     # Only with OCPP 1.6.
@@ -106,7 +109,13 @@ STACKS = {
     ),
     "microocpp": Stack(
         habits=(Habit.QUEUES_STATES,),
-        ocpp2_habits=(Habit.NO_PROFILES, Habit.NO_TRIGGERS, Habit.NEVER_OFFLINE, Habit.THINS_QUEUE),
+        ocpp2_habits=(
+            Habit.NO_PROFILES,
+            Habit.NO_TRIGGERS,
+            Habit.NEVER_OFFLINE,
+            Habit.THINS_QUEUE,
+            Habit.JAMS_ON_REFUSAL,
+        ),
         options={"resumes": "true", "connection_timeout_s": "30"},
     ),
 }

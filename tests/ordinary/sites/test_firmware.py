@@ -5,6 +5,7 @@ from unittest.mock import patch
 
 import pytest
 
+from charger_agent.drivers.ocpp.charger import OcppCharger
 from charger_agent.drivers.ocpp.transactions import transaction_control
 from charger_agent.drivers.ocpp.v201.transaction_events import OpenTransactions
 from tests.ordinary.sites import supply_stage
@@ -15,6 +16,7 @@ from tests.ordinary.sites.scripted import played_rightly, site
 from tests.ordinary.sites.stage import Stage, play, until
 from tests.ordinary.sites.supply_plan import Operator, Period, Supply, supplied
 from tests.support.shares import slow_after
+from tests.visits.virtual_time import wait
 
 pytestmark = pytest.mark.heavy
 
@@ -86,6 +88,18 @@ def test_a_charge_outlasts_a_restart_at_a_station_that_repeats_no_state():
     assert played_rightly(plan).traces[1].power_w(140) == FULL_W
 
 
+def test_a_paid_start_that_is_reported_before_its_sale_goes_on_is_not_refused(monkeypatch):
+    """After a refusal, MicroOcpp would give power and never report it."""
+
+    async def begin_late(charger, token, begin=OcppCharger.begin):
+        await wait(5)  # The station has reconnected by then.
+        await begin(charger, token)
+
+    monkeypatch.setattr(OcppCharger, "begin", begin_late)
+    record = play(site("ocpp201", Stay(1, 0), troubles=restart(15), for_s=120, habits=MICRO_201))
+    assert record.traces[1].power_w(140) == rows(record)[-1].power_w == FULL_W
+
+
 # What staff and drivers see.
 
 
@@ -106,7 +120,8 @@ def test_a_queue_with_a_gap_raises_no_alert_about_the_meter():
     [("link down", False, MICRO_201), ("link down", True, ()), ("site restart", True, MICRO_201)],
 )
 def test_an_outlet_is_free_after_its_car_has_left_in_an_outage(kind, is_silent, habits):
-    stay = Stay(1, 0, leaves_s=120, plugs_first=True)
+    """It leaves just after a meter value, which looks new by the date of the queued status."""
+    stay = Stay(1, 0, leaves_s=122.5, plugs_first=True)
     outage = Trouble(kind, 1, 60, 120, variant=is_silent)
     plan = site("ocpp201", stay, troubles=[outage], site_a=32, for_s=120, habits=habits)
     assert rows(played_rightly(plan))[-1].text.startswith("free")

@@ -108,7 +108,7 @@ class UnsoldTransactions:
             await self._clock.sleep(END_BY_ITSELF_S)
         finally:
             self._refused.discard(transaction)
-        if await self._station.is_running(transaction):
+        if await self._is_unpaid(transaction, None, before=None):  # Its sale may have gone on.
             self.end_unpaid(transaction, number)
 
     def end_abandoned(self, connector: Connector, transaction: StationTransaction) -> None:
