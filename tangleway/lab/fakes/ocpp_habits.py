@@ -56,6 +56,8 @@ class Habit(StrEnum):
     INOPERATIVE = "inoperative"
     QUEUES_STATES = "queues_states"
     """It repeats no state after an outage, but first sends the states of that outage."""
+    AWAITS_STATE_ANSWER = "awaits_state_answer"
+    """If a state or its answer is lost, it sends no request until it gets any answer or boots."""
     ONE_QUEUE = "one_queue"
     """No state or meter value overtakes the messages about a transaction."""
     STARTS_ONCE = "starts_once"
@@ -65,7 +67,7 @@ class Habit(StrEnum):
 
     # Only with OCPP 2.
     NO_TRIGGERS = "no_triggers"
-    """It sends nothing on request, and has no `GetTransactionStatus`."""
+    """It sends only a heartbeat on request, and has no `GetTransactionStatus`."""
     NEVER_OFFLINE = "never_offline"
     """It marks no event as `offline`, and names a charging state only when that changes."""
     THINS_QUEUE = "thins_queue"
@@ -108,7 +110,7 @@ STACKS = {
         ocpp2_habits=(Habit.NO_END_AFTER_POWER_CUT,),
     ),
     "microocpp": Stack(
-        habits=(Habit.QUEUES_STATES,),
+        habits=(Habit.QUEUES_STATES, Habit.AWAITS_STATE_ANSWER),
         ocpp2_habits=(
             Habit.NO_PROFILES,
             Habit.NO_TRIGGERS,

@@ -127,6 +127,14 @@ def test_an_outlet_is_free_after_its_car_has_left_in_an_outage(kind, is_silent, 
     assert rows(played_rightly(plan))[-1].text.startswith("free")
 
 
+@pytest.mark.parametrize(("driver", "habits"), [("ocpp16", ("microocpp",)), ("ocpp201", MICRO_201)])
+def test_a_station_whose_status_is_lost_reports_again(driver, habits):
+    """Its car leaves while the link is silent, and the station waits for that answer."""
+    stay, outage = Stay(1, 0, leaves_s=70, plugs_first=True), Trouble("link down", 1, 50, 60, True)
+    plan = site(driver, stay, troubles=[outage], site_a=32, for_s=90, habits=habits)
+    assert rows(played_rightly(plan))[-1].text.startswith("free")
+
+
 def test_the_page_of_a_full_car_never_says_that_it_charges():
     pages = []
 

@@ -341,6 +341,11 @@ class StationLink:
         with contextlib.suppress(TimeoutError, WireClosedError):
             await self._send(frame)
 
+    async def send_unasked_answer(self) -> None:
+        """Send an empty answer that belongs to no request."""
+        with contextlib.suppress(TimeoutError, WireClosedError):
+            await self._send(result_frame(UNREADABLE_ID, {}))
+
     async def _send(self, frame: str) -> None:
         async with self._clock.timeout(SEND_S):
             await self._wire.send(self._traced(frame))
@@ -385,6 +390,8 @@ class StationConnection:
         """When the station last sent a message before its present connection. [µs since 1970]"""
         self.connected_at_us = 0
         """When the station last connected. [µs since 1970]"""
+        self.woken_at_us = 0
+        """When `wake_if_stuck` last acted, so that a status may be lost. [µs since 1970]"""
         self.has_answered = False
         """Whether the station has ever answered a request with anything but an error."""
         self.station_clock = StationClock(clock)
@@ -397,6 +404,7 @@ class StationConnection:
         self._link: StationLink | None = None
         self._connected = asyncio.Event()
         self._tasks: set[asyncio.Task[None]] = set()
+        self._requested_at_us = 0  # when the station's last request arrived
 
     @property
     def is_open(self) -> bool:
@@ -454,12 +462,32 @@ class StationConnection:
     async def let_finish(self) -> None:
         """Wait until the station has reported what the agent's last commands have changed.
 
-        If MicroOcpp misses the answer to a status, it sends no request until its next reboot.
+        If MicroOcpp misses the answer to a status, it sends no request until `wake_if_stuck`.
         """
         for _ in range(QUIET_WAITS):
             if not self.is_open or self.clock.now_us() - self.received_at_us >= QUIET_S * US_PER_S:
                 return
             await self.clock.sleep(QUIET_S)
+
+    async def wake_if_stuck(self) -> None:
+        """Free a station that answers, but has sent no request since it has connected.
+
+        MicroOcpp waits for the answer to a lost status forever, even on a new connection. An answer
+        with any id ends that wait. OCPP has no such answer, so only a station gets it that agrees
+        to send a heartbeat and does not, and only once.
+        """
+        if not self.woken_at_us <= self._requested_at_us < self.connected_at_us:
+            return
+        try:
+            await self.require_accepted("TriggerMessage", {"requestedMessage": "Heartbeat"})
+        except (DriverRefusedError, DriverSilentError):
+            return
+        await self.clock.sleep(UNANSWERED_S)
+        if self._link is None or self._requested_at_us >= self.connected_at_us:
+            return
+        self.log.warning("the station sends no requests; it may be waiting for a lost answer")
+        self.woken_at_us = self.clock.now_us()
+        await self._link.send_unasked_answer()
 
     async def disconnect(self) -> None:
         """Close the connection. The station is expected to reconnect."""
@@ -542,7 +570,7 @@ class StationConnection:
             self.log.exception("a background task for the station failed")
 
     async def _answer(self, call: Call) -> Payload:
-        self.received_at_us = self.clock.now_us()
+        self.received_at_us = self._requested_at_us = self.clock.now_us()
         return await self._handler(call)
 
     def _add_task(self, task: asyncio.Task[None]) -> None:
