@@ -24,6 +24,9 @@ START_DELAY_S = 480.0
 ZERO_LASTS_S = 2.0
 """How long a station that `STOPS_AT_ZERO` keeps a transaction without power. [simulated s]"""
 
+CIPHERS = "AES128-GCM-SHA256:AES256-GCM-SHA384"
+"""What a station with `LISTS_CIPHERS` lists."""
+
 MEASURANDS = "MeterValuesSampledData"
 FEW_MEASURANDS = frozenset(
     {"Energy.Active.Import.Register", "Power.Active.Import", "Current.Import", "Voltage"}
@@ -62,6 +65,13 @@ class Habit(StrEnum):
     """No state or meter value overtakes the messages about a transaction."""
     STARTS_ONCE = "starts_once"
     """Only a new cable or a power cut allows a second start. OCPP 2 accepts the request anyway."""
+    JAMS_WHEN_REOPENED = "jams_when_reopened"
+    """Out of service and back with a used cable, it reports and starts nothing until a second
+    cable has been pulled."""
+    KEEPS_FIRST_START = "keeps_first_start"
+    """While a start waits for its cable, it accepts and ignores other requests to start."""
+    LISTS_CIPHERS = "lists_ciphers"
+    """It has the setting `SupportedCiphers12`, which is not in the standard."""
     WAITS_AS_CONNECTED = "waits_as_connected"
     """Until its first power, a transaction is `Preparing` or `EVConnected`, not `SuspendedEVSE`."""
 
@@ -106,7 +116,14 @@ class Stack:
 
 STACKS = {
     "everest": Stack(
-        habits=(Habit.STARTS_ONCE, Habit.WAITS_AS_CONNECTED, Habit.ONE_QUEUE),
+        habits=(
+            Habit.STARTS_ONCE,
+            Habit.JAMS_WHEN_REOPENED,
+            Habit.KEEPS_FIRST_START,
+            Habit.LISTS_CIPHERS,
+            Habit.WAITS_AS_CONNECTED,
+            Habit.ONE_QUEUE,
+        ),
         ocpp2_habits=(Habit.NO_END_AFTER_POWER_CUT,),
     ),
     "microocpp": Stack(

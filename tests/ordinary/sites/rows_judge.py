@@ -127,7 +127,9 @@ def is_stuck(plan, record, outlet, at_s):
 
 
 def _knows_habit(plan, record, outlet, at_s):
-    """Return whether the settings or an earlier alert say that a station starts only once."""
+    """Return whether its make, the settings or an earlier alert say that it starts only once."""
+    if not plan.has(outlet, "other make"):
+        return True
     outlets = [each for each in plan.devices if plan.station_of(each) == plan.station_of(outlet)]
     earlier = (row for each in outlets for seen_s, row in _looks(record, each) if seen_s < at_s)
     return plan.has(outlet, "starts_once is set") or any(REPLUG in row.alert for row in earlier)

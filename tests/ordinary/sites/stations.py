@@ -2,6 +2,7 @@
 
 from collections import deque
 
+from tangleway.lab.fakes.ocpp_habits import Habit
 from tangleway.lab.fakes.ocpp_link import QueuedCall
 from tangleway.lab.fakes.ocpp_profiles import TX_DEFAULT, Profile
 from tangleway.lab.fakes.ocpp_station import FakeConnector
@@ -220,6 +221,15 @@ class FullWhileIgnoring:
         super().refresh(*connectors)
 
 
+class OtherMake:
+    """It behaves like EVerest, but the site cannot know that from its settings."""
+
+    def __init__(self, setup):
+        super().__init__(setup)
+        self.habits -= {Habit.JAMS_WHEN_REOPENED}
+        self.values = {key: value for key, value in self.values.items() if "Ciphers" not in key}
+
+
 HABITS = {
     "holds queue": HoldsQueue,
     "full while ignoring": FullWhileIgnoring,
@@ -234,6 +244,7 @@ HABITS = {
     "full after pause": emulated("full_after_pause"),
     "starts with cable": emulated("", start_points="EVConnected"),
     "everest": emulated("everest", resumes="false"),
+    "other make": OtherMake,
     "starts_once is set": emulated(""),
     "microocpp": emulated("microocpp", resumes="true"),
 }

@@ -21,7 +21,8 @@ from tests.visits.virtual_time import wait
 pytestmark = pytest.mark.heavy
 
 EVEREST = ("everest",)
-KNOWN = (*EVEREST, "starts_once is set")
+UNKNOWN = (*EVEREST, "other make")
+KNOWN = (*UNKNOWN, "starts_once is set")
 MICRO_201 = ("microocpp", "no limits")
 FULL_W = 11_040
 
@@ -173,7 +174,7 @@ def test_only_the_first_driver_who_pays_again_must_plug_in_again(driver, restart
     first = Stay(1, 0, leaves_s=330, plugs_first=True, stops_s=60)
     second = Stay(1, 400, plugs_first=True, stops_s=460)
     restart = Trouble("site restart", 1, restarts_s, 10, variant=True)
-    plan = site(driver, first, second, troubles=[restart], for_s=220, habits=EVEREST)
+    plan = site(driver, first, second, troubles=[restart], for_s=220, habits=UNKNOWN)
     with patch.object(Stage, "_stay", pay_again):
         record = play(plan)
 
@@ -204,8 +205,8 @@ def test_after_a_fault_the_page_asks_for_a_replug_that_helps():
     slow_after(
         1,
         [
-            ("ocpp16", 60, 150, EVEREST),
-            ("ocpp201", 0, 200, EVEREST),  # It refuses the first limit, too.
+            ("ocpp16", 60, 150, UNKNOWN),
+            ("ocpp201", 0, 200, UNKNOWN),  # It refuses the first limit, too.
             ("ocpp201", 60, 900, KNOWN),
         ],
     ),
@@ -255,7 +256,7 @@ def test_a_start_that_waits_in_the_queue_is_not_taken_for_a_lost_one(kind, for_s
 
 def test_the_judge_accepts_a_replug_without_a_fault_only_while_the_habit_is_unknown():
     refusals = [Trouble("limits refused", 1, 60, 150)]
-    plan = site("ocpp16", Stay(1, 0), Stay(2, 80), troubles=refusals, habits=EVEREST)
+    plan = site("ocpp16", Stay(1, 0), Stay(2, 80), troubles=refusals, habits=UNKNOWN)
     with patch.object(transaction_control, "KEEPS_TRANSACTION_S", 0):
         record = play(plan)
     assert outcome(findings(plan, record)) == "empty"

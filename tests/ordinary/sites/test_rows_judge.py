@@ -19,7 +19,7 @@ REPLUG = "it may start only once for each cable, so plug the car in again"
 
 def causes(outlet, row, troubles, *, at_s=400, site_alerts=(), driver="ocpp16"):
     """Return what the judge finds if staff once see a row. The first car never gets power."""
-    devices = {1: Device(habits=("everest",)), 2: Device()}
+    devices = {1: Device(habits=("everest", "other make")), 2: Device()}
     plan = Plan(driver, 16, 20, devices, [WAITS, LEAVES], troubles)
     record = Record(
         traces={1: Trace(), 2: Trace((0, 11_040), (100, 0))},

@@ -1,12 +1,16 @@
 """Lets a station that starts only once for each cable start again, without anybody unplugging.
 
-The option `starts_once` names such a station. Otherwise it is learned when a start fails at a used
-cable. That may have had another cause, so such a station always gets an ordinary request first.
+The option `starts_once` names such a station, and EVerest is known by its settings. Otherwise it is
+learned when a start fails at a used cable. That may have had another cause, so such a station
+always gets an ordinary request first.
 
 The first payer may be a stranger who stops at once. Usually the transaction is then only paused:
 see `OcppCharger.keep_for_next_sale`. But it must end if the station cannot pause, or if its meter
 signs each transaction. The next sale then *reopens* the connector: it takes it out of service and
 back, which leads from `Finishing` to `Preparing` (OCPP 1.6, 4.9: transitions F8 and H2).
+
+EVerest is never reopened. Its cable stays used, and it would miss the next unplugging, so
+that even a new cable could not start.
 
 The statuses in between are held back, because they would look like a fault and a new cable.
 
@@ -25,6 +29,7 @@ from charger_agent.drivers.contract import ConnectionState
 from charger_agent.drivers.ocpp.connection.payloads import Payload
 from charger_agent.drivers.ocpp.connection.wire import StationConnection
 from charger_agent.drivers.ocpp.connector import Connector
+from charger_agent.drivers.ocpp.provisioning import StationFeatures
 from charger_agent.drivers.ocpp.staff_calls import availability_request
 from tangleway.negotiation import CAR_CHANGE_S, StopReason
 from tangleway.runtime import DriverRefusedError, DriverSilentError
@@ -50,6 +55,7 @@ class _Station(Protocol):
     """What this module needs of a station."""
 
     identity: str
+    features: StationFeatures
     connection: StationConnection
     connectors: dict[int, Connector]
 
@@ -83,6 +89,8 @@ class SecondStarts:
 
         The session ends unless the cable is still in afterwards: a later one may be a stranger's.
         """
+        if self._station.features.is_everest:
+            return
         if (task := self._start_task(connector, self._reopen)) is not None:
             self._held[connector.number] = {}
             task.add_done_callback(partial(self._release_after, connector))
