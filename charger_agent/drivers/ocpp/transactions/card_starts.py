@@ -8,6 +8,9 @@ station has ended it because of the 0 A, the sale asks for a remote start after 
 
 A station that cannot hold 0 A gets `Accepted` only when the sale has its power. If it is unclear
 which cable is meant there, the id is refused, and `KioskLink` arranges a remote start.
+
+A remote start is held, too, if it comes between two sessions of a driver who waits: its cable was
+late, or the agent has restarted. A refusal might use up the only start that the cable has.
 """
 
 import asyncio
@@ -108,7 +111,7 @@ class CardStarts:
         # At a connector that is no outlet, an accepted id would charge for free.
         if await self._needs_verdict(action, request) and not self._kiosk.has_unsold_connectors:
             verdict = await self._ask(action, request)
-        if verdict is KioskAnswer.PAYS:
+        if verdict is KioskAnswer.PAYS or self._is_late_start(action, request):
             self._accept(token)
         elif verdict is not KioskAnswer.NOT_NOW:
             self._accepted_until_us.pop(token.casefold(), None)
@@ -124,6 +127,18 @@ class CardStarts:
         is_decided = verdict is not KioskAnswer.NOT_NOW
         self._kiosk.process_request(action, request, answer, is_decided=is_decided)
         return answer
+
+    def _is_late_start(self, action: str, request: Payload) -> bool:
+        """Return whether a request starts with the token of a session that no longer waits."""
+        is_start = action == "StartTransaction" or request.get("eventType") == "Started"
+        if not (is_start and is_ours(token_in(request))):
+            return False
+        number = request.get("connectorId") or request.get("evse", {}).get("id", 0)
+        connector = self._station.connectors.get(number)
+        if connector is None or not connector.expects_late_start:
+            return False
+        is_own = connector.matches_tag(token_in(request)) and connector.session.stopped is None
+        return not (is_own or connector.is_awaited) and self._station.limits.holds_power_back
 
     def _record_end_at_zero(self, request: Payload) -> None:
         """Record if a request of either version ends a held transaction with the reason `Other`."""
@@ -216,6 +231,12 @@ class CardStarts:
         """Return whether a transaction at a connector waits for its sale."""
         return connector.number in self._held
 
+    def is_sold_or_held(self, transaction: str) -> bool:
+        """Return whether a transaction has a sale, or waits for one."""
+        sold = [each.transaction for each in self._station.connectors.values() if each.transaction]
+        held = [each.transaction for each in self._held.values()]
+        return any(each.id == transaction for each in (*sold, *held))
+
     def hold(
         self,
         connector: Connector,
@@ -232,6 +253,8 @@ class CardStarts:
         if connector.is_awaited:  # A sale has just asked for a start here.
             self._set_started(connector, transaction, start_wh)
             return
+        if is_ours(transaction.token):  # What it has delivered until the sale counts as unsold.
+            start_wh = None
         held = self._held[connector.number] = _HeldStart(transaction, start_wh)
         self._station.connection.start_task(partial(self._sell, connector, held, is_car=is_car))
 
@@ -250,11 +273,15 @@ class CardStarts:
             return self._held.get(connector.number) is not held
 
         try:
-            while not is_gone() and await station.is_running(transaction.id):
-                verdict = await self._kiosk.buy_at(connector, transaction.token, is_car=is_car)
-                if verdict is not KioskAnswer.NOT_NOW:
+            if is_ours(transaction.token) and not is_gone():  # Its request has allowed power.
+                await station.limits.withhold_power(connector, transaction.id)
+                verdict = KioskAnswer.PAYS
+            while verdict is KioskAnswer.NOT_NOW:
+                if is_gone() or not await station.is_running(transaction.id):
                     break
-                await self._clock.sleep(RETRY_S)
+                verdict = await self._kiosk.buy_at(connector, transaction.token, is_car=is_car)
+                if verdict is KioskAnswer.NOT_NOW:
+                    await self._clock.sleep(RETRY_S)
             if verdict is KioskAnswer.PAYS:
                 await connector.wait_until(is_gone, within_s=SALE_S)
             if not is_gone() and await station.is_running(transaction.id):
@@ -273,7 +300,8 @@ class CardStarts:
 
         if await self._station.is_running(held.transaction.id):
             self._set_started(connector, held.transaction, held.start_wh)
-        elif held.has_ended_at_zero:  # Some then report `Available`, although the cable is in.
+        # After an end at 0 A, some report `Available`, although the cable is in.
+        elif held.has_ended_at_zero or is_ours(held.transaction.token):
             return False
         else:
             connector.give_up_start(StopReason.LOCAL if connector.has_cable else StopReason.CABLE)

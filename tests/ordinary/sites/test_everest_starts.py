@@ -1,0 +1,60 @@
+"""EVerest has one start for each cable, and the site must not spoil it."""
+
+import asyncio
+from functools import partial
+from unittest.mock import patch
+
+import pytest
+
+from charger_agent.drivers.ocpp.connector import Connector
+from tests.ordinary.sites.cable import story_s
+from tests.ordinary.sites.plan import Stay
+from tests.ordinary.sites.scripted import site
+from tests.ordinary.sites.stage import Stage, play, until
+from tests.ordinary.sites.test_firmware import EVEREST, FULL_W, pay_again, restart
+from tests.support.shares import slow_after
+
+pytestmark = pytest.mark.heavy
+
+DRIVERS = ["ocpp201", "ocpp16"]
+
+
+def plug_in_after(wait):
+    """Let each driver pay at once, and plug in after a wait."""
+
+    async def arrive(stage, stay):
+        await stage._pay(stay)
+        await wait()
+        stage.record.visits[stay].plugged_s = story_s()
+        stage.bays[stay.outlet].plug_in(stay)
+
+    return patch.object(Stage, "_arrive", arrive)
+
+
+def test_a_cable_that_comes_just_after_its_session_has_given_up(monkeypatch):
+    """The station waits for two minutes, and the session for one."""
+    has_given_up = asyncio.Event()
+
+    def give_up_start(connector, reason, give_up=Connector.give_up_start):
+        give_up(connector, reason)
+        has_given_up.set()
+
+    monkeypatch.setattr(Connector, "give_up_start", give_up_start)
+    with plug_in_after(has_given_up.wait):
+        record = play(site("ocpp201", Stay(1, 0), for_s=110, habits=EVEREST))
+    assert record.traces[1].power_w(105) == FULL_W
+
+
+@pytest.mark.parametrize("driver", slow_after(1, DRIVERS))
+def test_a_paid_car_that_is_plugged_in_while_the_site_restarts(driver):
+    with plug_in_after(partial(until, 35)):
+        record = play(site(driver, Stay(1, 0), troubles=restart(25), for_s=130, habits=EVEREST))
+    assert record.traces[1].power_w(170) == FULL_W
+
+
+@pytest.mark.parametrize("driver", slow_after(1, DRIVERS))
+def test_even_the_first_driver_can_stop_and_pay_again(driver):
+    plan = site(driver, Stay(1, 0, plugs_first=True, stops_s=30), for_s=190, habits=EVEREST)
+    with patch.object(Stage, "_stay", pay_again):
+        record = play(plan)
+    assert [record.traces[1].power_w(at_s) for at_s in (60, 100)] == [0, FULL_W]
