@@ -386,11 +386,15 @@ class Socket:
         Many stations do not answer pings, so any other message also shows that they are online.
         """
         silent_s, has_answered = 0.0, False
+        pong: asyncio.Future[float] | None = None
         with contextlib.suppress(ConnectionClosed):
             # Once a station has answered a ping, a single silent round closes its connection.
             while silent_s < (PING_S if has_answered else SILENT_S):
                 self._received.clear()
                 await clock.sleep(PING_S)
+                if pong is not None:  # A message may have ended the last round before it.
+                    has_answered |= pong.done()
+                    pong.cancel()
                 pong = asyncio.ensure_future(await self._connection.ping())
                 pong.add_done_callback(lambda done: done.cancelled() or done.exception())
                 received = asyncio.create_task(self._received.wait())
@@ -401,7 +405,6 @@ class Socket:
                     pong.result()  # This raises an error if the connection was closed meanwhile.
                 has_answered = has_answered or pong.done()
                 silent_s = 0.0 if pong.done() or received.done() else silent_s + PING_S + PONG_S
-                pong.cancel()
                 received.cancel()
             await self._connection.close(GONE, "nothing was heard")
 

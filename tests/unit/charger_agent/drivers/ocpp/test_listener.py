@@ -205,6 +205,28 @@ async def test_a_silent_station_is_given_up(pongs: int, pings: int) -> None:
     assert (wire.pings, wire.closed) == (pings, GONE)
 
 
+async def test_a_pong_counts_even_if_a_message_came_first() -> None:
+    """A station whose car charges sends a message between any two pings."""
+    pongs: list[asyncio.Future[float]] = []
+
+    class Busy(Silent):
+        async def ping(self) -> asyncio.Future[float]:
+            pongs.append(await super().ping())
+            return pongs[-1]
+
+    class BusyClock(QuickClock):
+        async def sleep(self, real_s: float) -> None:
+            if wire.frames:
+                await socket.receive()
+                if pongs and not pongs[-1].done():
+                    pongs[-1].set_result(0.0)
+
+    wire = Busy(frames=2, pongs=0)
+    socket = Socket(wire)  # type: ignore[arg-type]
+    await socket.watch(BusyClock())
+    assert (wire.pings, wire.closed) == (3, GONE)
+
+
 async def test_a_station_that_talks_is_there() -> None:
     """Whether it answers pings or not: the silence is counted from what was last heard."""
     wire = Silent(frames=5, pongs=1)
