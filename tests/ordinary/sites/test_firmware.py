@@ -136,6 +136,15 @@ def test_a_station_whose_status_is_lost_reports_again(driver, habits):
     assert rows(played_rightly(plan))[-1].text.startswith("free")
 
 
+@pytest.mark.parametrize("for_s", slow_after(1, [70, 1_200]))
+def test_a_paid_start_is_awaited_until_a_stuck_station_is_woken(for_s):
+    """The car comes while the link is silent, so the start waits behind the lost status."""
+    outage = Trouble("link down", 1, 13, for_s, variant=True)
+    plan = site("ocpp201", Stay(1, 0), troubles=[outage], site_a=32, for_s=60, habits=MICRO_201)
+    record = played_rightly(plan)
+    assert (record.traces[1].power_w(for_s + 60), record.unsold_wh[1]) == (FULL_W, 0)
+
+
 def test_the_page_of_a_full_car_never_says_that_it_charges():
     pages = []
 

@@ -46,6 +46,13 @@ UNANSWERED_S = 5.0
 """The time limit for a kind of request that the station has not answered before. Some stations
 carry out such requests without ever answering them. [real s]"""
 
+QUEUE_S = 5.0
+"""How long a station that has reconnected may take to send its stored messages. [real s]"""
+
+STUCK_S = 30.0
+"""How long after it has connected a station may still have to be freed by `wake_if_stuck`. [real
+s]"""
+
 CALLS_WAITING_MAX = 64
 """Maximum number of requests from a station that wait for an answer. Nothing more is read from the
 station until there are fewer. Usually there is only one, or some more when the station empties its
@@ -412,6 +419,17 @@ class StationConnection:
         return self._link is not None and self._link.is_open
 
     @property
+    def may_send_queue(self) -> bool:
+        """Whether the station has only just reconnected or been woken, or may still be stuck."""
+        since_us = max(self.connected_at_us, self.woken_at_us)
+        wait_s = STUCK_S if self._may_be_stuck else QUEUE_S
+        return self.clock.now_us() - since_us < wait_s * US_PER_S
+
+    @property
+    def _may_be_stuck(self) -> bool:
+        return self.woken_at_us <= self._requested_at_us < self.connected_at_us
+
+    @property
     def unsupported(self) -> set[str]:
         """The actions that the station has refused as such, since it has connected."""
         return set() if self._link is None else self._link.unsupported
@@ -476,7 +494,7 @@ class StationConnection:
         with any id ends that wait. OCPP has no such answer, so only a station gets it that agrees
         to send a heartbeat and does not, and only once.
         """
-        if not self.woken_at_us <= self._requested_at_us < self.connected_at_us:
+        if not self._may_be_stuck:
             return
         try:
             await self.require_accepted("TriggerMessage", {"requestedMessage": "Heartbeat"})

@@ -24,6 +24,7 @@ from structlog.typing import FilteringBoundLogger
 
 from charger_agent.drivers.agent_ports import DriverClock
 from charger_agent.drivers.contract import ConnectionState, SessionBounds
+from charger_agent.drivers.ocpp.connection.wire import QUEUE_S
 from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.limits.limit_effects import LimitEffects
 from charger_agent.drivers.ocpp.limits.possible_limits import PowerLimit
@@ -50,9 +51,6 @@ seconds. This is less than the time limit of a call to a device. [real s]"""
 START_SLACK_S = 5.0
 """How much longer the driver waits for the cable than the station does, because the station's
 message may be late. [real s]"""
-
-QUEUE_S = 5.0
-"""How long a station that has reconnected may take to send its stored messages. [real s]"""
 
 START_AGAIN_S = 60.0
 """How long a station waits for the cable (`ConnectionTimeOut`). After this time, the agent sends a
@@ -400,8 +398,7 @@ class TransactionControl:
     @property
     def may_have_started(self) -> bool:
         """Whether a transaction may have started while the station was offline."""
-        back_us = self._clock.now_us() - self._station.connection.connected_at_us
-        is_back = self._station.is_connected and back_us > QUEUE_S * US_PER_S
+        is_back = self._station.is_connected and not self._station.connection.may_send_queue
         return self._connector.is_awaited and not is_back
 
     @property
