@@ -35,6 +35,9 @@ class RegisterValue(NamedTuple):
     """Whether a guest has taken the energy up to this value, so that a back end bills it."""
     follows_wh: float | None = None
     """For a value that newer ones have overtaken: up to where these have covered it. [Wh]"""
+    queued_s: float = 0.0
+    """For a value that only serves as the account's first: how long ago it was measured. [real
+    s]"""
 
 
 class UnsoldEnergy(NamedTuple):

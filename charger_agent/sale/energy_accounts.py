@@ -90,6 +90,10 @@ class EnergyAccount:
     def _add(self, value: RegisterValue) -> float:
         register, now_s = self._register, self._clock.story_s()
         is_first, skipped_wh = register.value_wh is None, register.skipped_wh
+        if value.queued_s:
+            if not is_first:
+                return 0.0
+            now_s -= value.queued_s * self._clock.speed + register.late_s
         if value.follows_wh is None:
             rise_wh = register.rise_wh(value.energy_wh, at_s=now_s, step_wh=self._step_wh)
         else:

@@ -1,9 +1,11 @@
-"""No energy is both on a bill and recorded as unsold."""
+"""All energy is on a bill or recorded as unsold, and none is both."""
 
 import pytest
 
+from tests.ordinary.sites.energy_judge import HALF_CENT_WH, unaccounted_wh
 from tests.ordinary.sites.plan import Stay, Trouble
 from tests.ordinary.sites.scripted import played_rightly, site
+from tests.ordinary.sites.stage import play
 
 pytestmark = pytest.mark.heavy
 
@@ -16,3 +18,12 @@ def test_what_the_next_purchase_bills_after_a_frozen_meter_is_not_unsold():
         site("alfen", stay, troubles=troubles, outlet_a=32, site_a=33, for_s=330)
     )
     assert record.unsold_wh[1] > 0, "the rest of the frozen time is on no bill"
+
+
+def test_an_outlets_first_values_count_although_they_come_from_a_queue():
+    """Its first car ever comes and goes while the site is off, so all values arrive at once."""
+    stay, restart = Stay(1, 0, leaves_s=100), Trouble("site restart", 1, 15, 100, variant=True)
+    habits = ("microocpp", "no limits")
+    record = play(site("ocpp201", stay, troubles=[restart], site_a=32, for_s=60, habits=habits))
+    assert record.traces[1].energy_wh(115) > 150
+    assert abs(unaccounted_wh(record, 1)) < HALF_CENT_WH + 2
