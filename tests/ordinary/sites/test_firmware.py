@@ -136,11 +136,22 @@ def test_a_station_whose_status_is_lost_reports_again(driver, habits):
     assert rows(played_rightly(plan))[-1].text.startswith("free")
 
 
-@pytest.mark.parametrize("for_s", slow_after(1, [70, 1_200]))
-def test_a_paid_start_is_awaited_until_a_stuck_station_is_woken(for_s):
+@pytest.mark.parametrize(
+    ("driver", "habits", "for_s"),
+    slow_after(
+        2,
+        [
+            ("ocpp201", MICRO_201, 70),
+            ("ocpp16", ("microocpp",), 70),  # Its wait for the cable ends before a ping fails.
+            ("ocpp201", MICRO_201, 1_200),
+            ("ocpp16", ("microocpp",), 1_200),
+        ],
+    ),
+)
+def test_a_paid_start_is_awaited_until_a_stuck_station_is_woken(driver, habits, for_s):
     """The car comes while the link is silent, so the start waits behind the lost status."""
     outage = Trouble("link down", 1, 13, for_s, variant=True)
-    plan = site("ocpp201", Stay(1, 0), troubles=[outage], site_a=32, for_s=60, habits=MICRO_201)
+    plan = site(driver, Stay(1, 0), troubles=[outage], site_a=32, for_s=60, habits=habits)
     record = played_rightly(plan)
     assert (record.traces[1].power_w(for_s + 60), record.unsold_wh[1]) == (FULL_W, 0)
 

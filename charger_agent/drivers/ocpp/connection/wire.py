@@ -487,6 +487,17 @@ class StationConnection:
                 return
             await self.clock.sleep(QUIET_S)
 
+    async def is_answering(self) -> bool:
+        """Return whether the link works now; pings show a silent one only after a while."""
+        if self.clock.now_us() - self.received_at_us < QUEUE_S * US_PER_S:
+            return True
+        try:
+            with contextlib.suppress(DriverRefusedError):
+                await self.call("TriggerMessage", {"requestedMessage": "Heartbeat"})
+        except DriverSilentError:
+            return False
+        return True
+
     async def wake_if_stuck(self) -> None:
         """Free a station that answers, but has sent no request since it has connected.
 

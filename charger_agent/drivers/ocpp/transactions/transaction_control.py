@@ -52,6 +52,9 @@ START_SLACK_S = 5.0
 """How much longer the driver waits for the cable than the station does, because the station's
 message may be late. [real s]"""
 
+UNNOTICED_S = 60.0
+"""How long a link may be silent until the pings show it. [real s]"""
+
 START_AGAIN_S = 60.0
 """How long a station waits for the cable (`ConnectionTimeOut`). After this time, the agent sends a
 new request to start. [real s]"""
@@ -318,6 +321,8 @@ class TransactionControl:
         if waited_s > START_S and self._may_reopen and self._station.may_be_used(connector):
             self._begin_starting(reopens=True)  # In OCPP 2, EVerest accepts a start and ignores it.
         elif waited_s > wait_s + START_SLACK_S:
+            if waited_s < wait_s + UNNOTICED_S and await self._may_start_be_unheard():
+                return
             self._has_plug_in_timed_out = True
             had_cable = connector.state.plugged_at_us < connector.session.start_requested_at_us
             if had_cable and connector.has_cable:
@@ -339,6 +344,11 @@ class TransactionControl:
                 await self._request_start()
             except DriverRefusedError as error:  # It may be about to start.
                 self._log.info("the station refused a repeated start", reason=str(error))
+
+    async def _may_start_be_unheard(self) -> bool:
+        """Return whether a silent link may hide the awaited start, or it has come meanwhile."""
+        is_answering = await self._station.connection.is_answering()
+        return not (is_answering and self._connector.is_awaited)
 
     @property
     def _has_start_failed(self) -> bool:
@@ -386,7 +396,7 @@ class TransactionControl:
             return is_unconfirmed and (is_empty or is_answer) and not self._meter.counter.energy_wh
         if not connector.has_cable:
             return connector.is_awaited and is_empty
-        return is_answer and is_unconfirmed and self._may_be_busy
+        return is_answer and is_unconfirmed and (self._may_be_busy or connector.is_awaited)
 
     @property
     def started_with_cable_us(self) -> int:
