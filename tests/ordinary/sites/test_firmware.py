@@ -8,6 +8,7 @@ import pytest
 from charger_agent.drivers.ocpp.charger import OcppCharger
 from charger_agent.drivers.ocpp.transactions import transaction_control
 from charger_agent.drivers.ocpp.v201.transaction_events import OpenTransactions
+from tangleway.lab.fakes.ocpp201 import FakeOcpp201
 from tests.ordinary.sites import supply_stage
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.judge import findings, outcome
@@ -154,6 +155,23 @@ def test_a_paid_start_is_awaited_until_a_stuck_station_is_woken(driver, habits, 
     plan = site(driver, Stay(1, 0), troubles=[outage], site_a=32, for_s=60, habits=habits)
     record = played_rightly(plan)
     assert (record.traces[1].power_w(for_s + 60), record.unsold_wh[1]) == (FULL_W, 0)
+
+
+def test_a_start_that_a_power_cut_has_stripped_of_its_evse_is_sold(monkeypatch):
+    """MicroOcpp stores a start that waits for its cable, but not what it has yet to report."""
+
+    def as_recorded(station, event, *more, leave_out=FakeOcpp201._leave_out_fields, **named):
+        leave_out(station, event, *more, **named)
+        if event["eventType"] == "Started" and story_s() < 60:
+            del event["evse"], event["idToken"], event["meterValue"]
+            del event["transactionInfo"]["remoteStartId"]
+            event["triggerReason"] = "CablePluggedIn"
+
+    monkeypatch.setattr(FakeOcpp201, "_leave_out_fields", as_recorded)
+    stays, cut = (Stay(1, 0), Stay(2, 70)), Trouble("reboot", 1, 13, 20)
+    plan = site("ocpp201", *stays, troubles=[cut], site_a=32, for_s=60, habits=MICRO_201)
+    trace = played_rightly(one_station(plan)).traces[1]
+    assert [trace.power_w(at_s) for at_s in (35, 45, 110)] == [FULL_W] * 3
 
 
 def test_the_page_of_a_full_car_never_says_that_it_charges():
