@@ -138,6 +138,20 @@ async def test_few_keys_are_asked_for_at_once():
         assert charger._station.configuration.values == CONFIGURATION
 
 
+async def test_everest_is_recognised_by_few_keys():
+    """It ignores a request that comes just after its boot, and is asked for few from then on."""
+
+    def report(order):
+        rows = [{"key": key, "value": "1", "readonly": True} for key in order["key"]]
+        return {"configurationKey": [each for each in rows if each["key"] == "SupportedCiphers12"]}
+
+    async with open_driver() as charger, point_at(charger) as point:
+        point.says["GetConfiguration"] = report
+        charger._station.learned_quirks.known.tells_few_keys = True
+        await charger._station.provisioning.wait_until_done()
+        assert charger.starts_once
+
+
 async def test_a_registered_tag_begins_the_session():
     """Where a station takes no other, the settings name it."""
     async with open_driver(id_tag="04A2B3C4D5") as charger, point_at(charger) as point:
