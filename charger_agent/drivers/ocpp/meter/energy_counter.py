@@ -401,7 +401,9 @@ class EnergyCounter:
             interval_s = at_s - self._moved_at_s
             self._pace_w = grown_wh * S_PER_HOUR / interval_s
             self._mean_power.add(grown_wh, interval_s)
-        self._moves_without_power = 0 if self._power_w else self._moves_without_power + 1
+        # The start of OCPP 1.6 has whole watt-hours, so a fraction more is no movement.
+        has_moved = register.energy_wh >= 1
+        self._moves_without_power = 0 if self._power_w else self._moves_without_power + has_moved
         self._counted_wh, self._moved_at_s = register.energy_wh, at_s
         self._uncounted_by_power_wh = self._uncounted_s = 0.0
         if register is not self._zero_register and self._zero_register in self._tracked:

@@ -147,3 +147,11 @@ def test_erratic_values_are_reported_as_implausible():
     """The energy is unknown if no value continues another."""
     meter, _ = played(LIFE_WH, values=lambda wh, n: [n * n * n * 1_000_003], samples=6)
     assert meter.is_implausible
+
+
+def test_a_fraction_beyond_a_whole_start_value_proves_no_power():
+    """In OCPP 1.6, EVerest starts with whole watt-hours, and then sends hundredths."""
+    meter = EnergyCounter(LIFE_WH, at_s=0.0, power_w_max=RATED_W)
+    meter.add_power(0, at_s=0.6)
+    meter.add_value(LIFE_WH + 0.4, at_s=0.6)
+    assert meter.rising_w == 0
