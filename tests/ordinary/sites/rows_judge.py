@@ -70,6 +70,8 @@ def _may_wait(plan, record, outlet, at_s):
     stay, outages = gone[-1], plan.troubles_at(outlet, *OUTAGES)
     if "the sale is ending" in record.shown[at_s][outlet].text:
         return at_s <= stay.leaves_s + SETTLES_S
+    if "must be plugged in again" in record.shown[at_s][outlet].text:  # It awaits that replug.
+        return at_s <= stay.leaves_s + SETTLES_S
     is_hidden = _lasts(outages, stay.leaves_s, more_s=0)
     if is_hidden and plan.has(outlet, "drops refused start"):  # It never reports that state.
         return True

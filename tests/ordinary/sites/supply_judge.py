@@ -37,6 +37,8 @@ def judged(plan, record, judge):
     currents = [*_overloads_of_limits(plan, record), *_shares_and_alerts(plan, record)]
     if plan.supply.building and plan.supply.building.setup.mistake:
         currents = _behind_wrong_meter(plan, record, currents)
+        right_alert = ALERTS[plan.supply.building.setup.mistake]
+        found = [each for each in found if right_alert not in each.detail]
     found = [*(each for each in found if each not in blind), *currents]
     return [each for each in found if judge is not failures or not isinstance(each, Accepted)]
 

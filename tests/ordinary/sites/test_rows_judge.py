@@ -38,6 +38,7 @@ def causes(outlet, row, troubles, *, at_s=400, site_alerts=(), driver="ocpp16"):
         (2, Row(12_000, "free, "), [], ["power without a car"]),
         (2, Row(0, "plugged, waiting for a badge"), [OUTAGE], ["not free"]),
         (2, Row(0, "resting, the sale is ending"), [], ["not free"]),
+        (2, Row(0, "waiting, the cable must be plugged in again"), [], ["not free"]),
         (2, Row(0, "offline, "), [Trouble("link down", 2, 80, 600)], []),
         (2, Row(0, "free, ", "it does not answer"), [], ["false alert"]),
         (2, Row(0, "free, ", BILLS), [OUTAGE], ["false alert"]),
