@@ -107,7 +107,7 @@ def test_a_night_with_everything(seed):
 
 
 @pytest.mark.seeds(0)
-@pytest.mark.parametrize("device", slow_after(5, COUNTS_PER_CAR))
+@pytest.mark.parametrize("device", slow_after(2, COUNTS_PER_CAR))
 def test_a_short_night_at_each_device(device, seed):
     """The site is killed once and updated once; all others fail, too."""
     wanted_wh = 1_600 if device in STATIONS else 1_300  # Stations charge on without their site.

@@ -93,7 +93,7 @@ async def test_a_stranger_at_each_cable(flood, town, monkeypatch, station):
 @pytest.mark.parametrize(
     ("stop_s", "cable_s", "start_delay_s"),
     slow_after(
-        2, [(2, 20, 0.3), (2, 70, 0.3), (19, 20, 0.3), (24, 20, 8), (40, 90, 8), (59, 59, 8)]
+        1, [(2, 20, 0.3), (2, 70, 0.3), (19, 20, 0.3), (24, 20, 8), (40, 90, 8), (59, 59, 8)]
     ),
 )
 async def test_a_stranger_who_stops_before_any_energy(

@@ -257,7 +257,7 @@ def complaint(seed: int, faults: Faults, terms: Terms = ORDINARY) -> str:
     return ""
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", slow_after(5, range(20)))
 def test_a_seed_decides_everything(seed: int) -> None:
     """The same seed gives the same frames, and without a planted fault no complaint."""
     worlds = World(seed, ROUGH, ORDINARY), World(seed, ROUGH, ORDINARY)

@@ -47,10 +47,10 @@ def put_town_back(release, folder):
 @pytest.mark.parametrize(
     ("release", "gantries"),
     slow_after(
-        2,
+        1,
         [
-            ("7744058d", 0),
             ("53238072", 1),
+            ("7744058d", 0),
             ("105a37eb", 1),
             ("c509a979", 1),
             ("38c4e5b8", 1),

@@ -225,7 +225,7 @@ def stack(tmp_path, monkeypatch):
         yield stack
 
 
-@pytest.mark.parametrize("function", slow_after(2, SITE_FUNCTIONS))
+@pytest.mark.parametrize("function", slow_after(1, SITE_FUNCTIONS))
 def test_a_site_follows_its_limit_uses_its_default_and_exits(stack, tmp_path, function):
     (tmp_path / "hang").touch()
     site = Site(stack, tmp_path, function)

@@ -114,7 +114,7 @@ SHARING = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("name", slow_after(6, SHARING))
+@pytest.mark.parametrize("name", slow_after(3, SHARING))
 @visit(usual=4, drivers=["ocpp16"])
 async def test_cars_get_their_shares(site, name):
     habit, more = SHARING[name]
