@@ -9,9 +9,8 @@ import pytest
 from charger_agent.drivers.ocpp.connector import Connector
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.plan import Stay
-from tests.ordinary.sites.scripted import site
+from tests.ordinary.sites.scripted import EVEREST, FULL_W, pay_again, restart, site
 from tests.ordinary.sites.stage import Stage, play, until
-from tests.ordinary.sites.test_firmware import EVEREST, FULL_W, pay_again, restart
 from tests.support.shares import slow_after
 
 pytestmark = pytest.mark.heavy

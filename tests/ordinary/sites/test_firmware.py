@@ -13,7 +13,7 @@ from tests.ordinary.sites import supply_stage
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.judge import findings, outcome
 from tests.ordinary.sites.plan import Stay, Trouble
-from tests.ordinary.sites.scripted import played_rightly, site
+from tests.ordinary.sites.scripted import EVEREST, FULL_W, pay_again, played_rightly, restart, site
 from tests.ordinary.sites.stage import Stage, play, until
 from tests.ordinary.sites.supply_plan import Operator, Period, Supply, supplied
 from tests.support.shares import slow_after
@@ -21,21 +21,15 @@ from tests.visits.virtual_time import wait
 
 pytestmark = pytest.mark.heavy
 
-EVEREST = ("everest",)
 UNKNOWN = (*EVEREST, "other make")
 KNOWN = (*UNKNOWN, "starts_once is set")
 MICRO_201 = ("microocpp", "no limits")
-FULL_W = 11_040
 
 
 @pytest.fixture(autouse=True)
 def frequent_looks():
     with patch("tests.ordinary.sites.stage.SHOW_INTERVAL_S", 20):
         yield
-
-
-def restart(at_s):
-    return [Trouble("site restart", 1, at_s, 20, variant=True)]
 
 
 def one_station(plan):
@@ -190,18 +184,6 @@ def test_the_page_of_a_full_car_never_says_that_it_charges():
 
 
 # Stations that start only once for each cable.
-
-
-async def pay_again(stage, stay, first=Stage._stay):
-    """Let a driver who has tapped Stop pay again, and read the page."""
-    stage.site.beside(first(stage, stay))
-    await until(stay.stops_s + 40)
-    await stage._pay(stay)
-    await until(stay.stops_s + 150)
-    stage.record.visits[stay].page = await stage._people[stay].phone.open()
-    if stay.leaves_s:
-        await until(stay.leaves_s - 20)
-        await stage._people[stay].press("Stop")
 
 
 @pytest.mark.parametrize(
