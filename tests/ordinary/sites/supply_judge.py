@@ -19,6 +19,7 @@ from tests.ordinary.sites.judge import (
 )
 from tests.ordinary.sites.plan import AMPERE_W
 from tests.ordinary.sites.record import Trace
+from tests.ordinary.sites.rows_judge import ALERT_S
 from tests.ordinary.sites.supply_plan import SuppliedPlan
 
 OF_CURRENTS = (_overloads, _starved_cars, _alerts)
@@ -39,8 +40,22 @@ def judged(plan, record, judge):
         currents = _behind_wrong_meter(plan, record, currents)
         right_alert = ALERTS[plan.supply.building.setup.mistake]
         found = [each for each in found if right_alert not in each.detail]
-    found = [*(each for each in found if each not in blind), *currents]
+    found = [each for each in found if each not in blind and not _names_silence(plan, each)]
+    found += currents
     return [each for each in found if judge is not failures or not isinstance(each, Accepted)]
+
+
+def _names_silence(plan, failure):
+    """Return whether a passing alert is about a meter or an operator that was silent then."""
+    if (failure.cause, failure.outlet) != ("false alert", 0):
+        return False
+    sources = {"building meter": plan.supply.building, "operator": plan.supply.operator}
+    at_s = int(failure.detail.split()[-2])
+    return any(
+        name in failure.detail and 0 <= at_s - each.silence.at_s <= each.silence.for_s + ALERT_S
+        for name, each in sources.items()
+        if each and each.silence
+    )
 
 
 def _behind_wrong_meter(plan, record, found):

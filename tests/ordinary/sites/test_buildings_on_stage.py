@@ -28,7 +28,7 @@ pytestmark = pytest.mark.heavy
 FUSE_A = 25
 
 
-@pytest.mark.seeds(*slow_after(1, [0, 4, 5, 9, 18, 40]))
+@pytest.mark.seeds(*slow_after(1, [0, 4, 5, 9, 18, 40, 122322968]))
 def test_a_generated_site_with_all_kinds_of_limits_recovers(seed):
     plan = with_limits(generated_plan(seed), seed)
     assert judged(plan, play(plan), failures) == []
