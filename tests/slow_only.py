@@ -5,11 +5,14 @@ import pytest
 EXCEPTIONS = {
     "They assert what only a long run shows": (
         "test_a_car_parks_for_ten_days",
+        "test_a_rest_outlasts_the_time_that_a_fast_charger_has_agreed_to",
         "test_a_year_of_sales_is_small_and_starts_quickly",
         "test_killed_nodes_are_replaced_quickly",
         "test_payments_become_final_during_a_flood",
         "test_rate_and_memory_stay_flat",
+        "test_sales_take_time_in_proportion_to_their_number",
         "test_the_nodes_memory_is_level_from_the_fifth_minute_of_a_flood",
+        "test_they_stay_the_same_however_often",
     ),
     "They saturate the processor, and would disturb tests in real time": (
         "test_a_ledger_grows",
@@ -67,6 +70,7 @@ EXCEPTIONS = {
         "test_a_site_that_leaves_with_ledger_keeps_its_journal",
     ),
     "They simulate many hours, and every check plays a shorter case of the same kind": (
+        "test_a_night_with_everything",
         "test_channels_hold_in_trouble",
         "test_parks_overnight_which_costs_more_than_a_charge_may",
         "test_pays_two_hours_by_bank_card",

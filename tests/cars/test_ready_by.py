@@ -6,6 +6,7 @@ import pytest
 
 from tangleway.negotiation import HourPrice
 from tests.cars.road import AT_M, KWH_PRICE, trip
+from tests.support.shares import slow_after
 from tests.visits.virtual_time import HOUR, MINUTE, now, wait
 
 BY_ITSELF = {
@@ -16,7 +17,7 @@ BY_ITSELF = {
 
 @pytest.mark.heavy
 @trip
-@pytest.mark.parametrize("how", [*BY_ITSELF, "by a call", "at a named outlet"])
+@pytest.mark.parametrize("how", slow_after(2, [*BY_ITSELF, "by a call", "at a named outlet"]))
 async def test_a_car_waits_for_the_cheap_hours_in_one_agreement(road, how):
     await wait(45 * MINUTE)  # The day begins at 18:00.
     await road.site(follows_clock=True, hours=(HourPrice(from_hour=19, until_hour=6, percent=50),))

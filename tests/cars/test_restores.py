@@ -92,7 +92,7 @@ class RestoreDay:
 
 
 @trip
-@pytest.mark.seeds(*slow_after(3, range(9)))
+@pytest.mark.seeds(*slow_after(1, range(9)))
 async def test_no_crossing_is_paid_twice_after_a_restore(road, seed):
     day, restored = RestoreDay(road, seed), ("anna", "bridge", "ring")[seed % 3]
     await day.open()

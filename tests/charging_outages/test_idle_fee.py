@@ -7,6 +7,7 @@ from charger_agent.sale.between_bills import UNPLUG_S
 from tangleway.runtime.sessions import stalls
 from tangleway.runtime.sessions.customers import CUSTOMER_NOTE, CustomerNote
 from tests.charging_outages.outlet import PRICING, play, price_of
+from tests.support.shares import slow_after
 
 SECOND_PRICE = 1_000
 """Of a second of blocking. [base units]"""
@@ -37,7 +38,7 @@ def paid_s(outlet):
     return (outlet.sold.paid - price_of(outlet.sold.wh)) / SECOND_PRICE
 
 
-@pytest.mark.parametrize("device", ["goe", "ocpp16", "everest"])
+@pytest.mark.parametrize("device", slow_after(2, ["goe", "ocpp16", "everest"]))
 def test_a_charged_car_pays_from_its_hold_and_owes_the_rest(device):
     async def scenario(outlet):
         await outlet.flowed(WANTED_WH - 2)

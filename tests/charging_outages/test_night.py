@@ -90,6 +90,7 @@ def check_undisturbed_price(outlet, wanted_wh):
     assert outlet.sold.paid == price_of(outlet.sold.wh), about
 
 
+@pytest.mark.slow
 @pytest.mark.seeds(0)
 def test_a_night_with_everything(seed):
     """Eight hours of power, 12 restarts, 10 lost connections, and a clock that is set twice."""

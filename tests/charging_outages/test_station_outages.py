@@ -41,7 +41,7 @@ class ShortQueue(ChargePoint):
 @pytest.mark.parametrize(
     ("kind", "off_s", "wanted_wh"),
     slow_after(
-        4,
+        2,
         [
             (ChargePoint, 30, 600),
             (ChargingStation, 120, 600),

@@ -10,6 +10,7 @@ import pytest
 
 from ledger_core.engines.compiled_code import find_folder, is_compiled, start_compiler
 from tests.support.ledger.compiled_kernels import needs_numba
+from tests.support.shares import slow_after
 
 pytestmark = needs_numba
 
@@ -111,7 +112,7 @@ def test_any_damage_is_noticed_before_loading(cache_copy, pattern, damage):
     assert not is_compiled(cache_copy)
 
 
-@pytest.mark.parametrize("program", ["node", "script"])
+@pytest.mark.parametrize("program", slow_after(1, ["script", "node"]))
 def test_damaged_machine_code_is_rebuilt_while_the_plain_engine_runs(cache_copy, program):
     zero_a_block(max(cache_copy.glob("kernels_*/tables.*.nbc"), key=os.path.getsize))
     if program == "node":

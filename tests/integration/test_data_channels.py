@@ -215,7 +215,9 @@ async def test_by_command(broker: str, tmp_path: Path, carrier: str) -> None:
     assert found["messages"] >= 3
 
 
-@pytest.mark.parametrize("place", [{}, {"publish": "tcp://127.0.0.1:*"}], ids=["mqtt", "zmq"])
+@pytest.mark.parametrize(
+    "place", slow_after(1, [{"publish": "tcp://127.0.0.1:*"}, {}]), ids=["zmq", "mqtt"]
+)
 async def test_messages_are_sold(broker: str, tmp_path: Path, place: dict[str, str]) -> None:
     """A sensor sells its readings by command, and who buys them reads and pays."""
     async with running_node(tmp_path) as site, site.client() as ledger:

@@ -142,6 +142,7 @@ async def test_a_whole_session(scene: Scene, plugs_first: bool) -> None:
     assert len(chunks) >= 4, "it is paid slice by slice"
 
 
+@pytest.mark.parametrize("scene", slow_after(1, VERSIONS), indirect=True, ids=["ocpp16", "ocpp201"])
 async def test_the_cable_is_pulled(scene: Scene) -> None:
     """The car leaves in the middle and comes back: each time it pays what it has got, no more."""
     scene.station.tell("plug", watts=CAR_W)

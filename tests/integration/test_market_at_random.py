@@ -109,7 +109,7 @@ async def idle(town: Town) -> None:
         await town.clock.sleep(1)
 
 
-@pytest.mark.seeds(*slow_after(3, range(12)))
+@pytest.mark.seeds(*slow_after(1, range(12)))
 async def test_a_town_in_bad_weather(seed: int) -> None:
     """Each dialogue ends, both sides and the ledger tell the same, and no slice is exceeded."""
     town = await Town.of(*NAMES)

@@ -150,7 +150,7 @@ def at(*kinds: str) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("scene", [*kinds, *others], indirect=True)
 
 
-@at(*KINDS)
+@at("goe")
 async def test_the_broker_restarts_in_a_session(scene: Scene) -> None:
     """Negotiated, started, metered, paid per slice, stopped, settled: the restart ends nothing."""
     driving = scene.street.start_driving()

@@ -21,6 +21,7 @@ from tests.support.node.street import id_of
 from tests.support.patience import until
 from tests.support.processes.node_process import ANN, BEN, END_S, SUPPLY, NodeSite, running_node
 from tests.support.processes.postgres_server import PASSWORD, PostgresServer, store_of
+from tests.support.shares import slow_after
 
 
 async def test_a_kill_loses_nothing_and_the_audit_passes(
@@ -172,7 +173,7 @@ async def test_a_password_is_told_to_nobody(
         assert done == 0
 
 
-@pytest.mark.parametrize("form", ["records", "jsonl", "tiles"])
+@pytest.mark.parametrize("form", slow_after(1, ["records", "jsonl", "tiles"]))
 async def test_a_ledger_leaves_the_server(
     tmp_path: Path, postgres_server: PostgresServer, form: str
 ) -> None:

@@ -122,7 +122,9 @@ def test_wrong_days_and_old_copies_cost_nothing(town: Scenario, seed: int) -> No
     assert not failures(outcome), "\n".join(outcome.told)
 
 
-@pytest.mark.parametrize(("parents", "at_s"), [("final", 9.0), ("final", 17.0), ("any", 17.0)])
+@pytest.mark.parametrize(
+    ("parents", "at_s"), slow_after(1, [("final", 9.0), ("final", 17.0), ("any", 17.0)])
+)
 def test_seconds_that_nobody_has_signed_cost_no_seller(
     town: Scenario, monkeypatch: pytest.MonkeyPatch, parents: str, at_s: float
 ) -> None:

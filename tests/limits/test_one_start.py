@@ -88,7 +88,7 @@ async def test_a_stranger_at_each_cable(flood, town, monkeypatch, station):
         assert len(kerb.asked("ChangeAvailability")) == 2 * flood.times
 
 
-@pytest.mark.parametrize("kind", [OneStart16, OneStart201, Signs16, Signs201])
+@pytest.mark.parametrize("kind", slow_after(2, [OneStart16, OneStart201, Signs16, Signs201]))
 @pytest.mark.parametrize("refuses", [False, True], ids=["takes orders", "refuses a second order"])
 @pytest.mark.parametrize(
     ("stop_s", "cable_s", "start_delay_s"),

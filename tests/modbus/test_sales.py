@@ -58,7 +58,7 @@ GAPS_S |= {"keba": (0.5, 5.0), "heidelberg": (0.1, 0.0)}
 
 
 @pytest.mark.parametrize("answer_s", slow_after(1, [0.0, 0.3]))
-@pytest.mark.parametrize("family", slow_after(3, GAPS_S))
+@pytest.mark.parametrize("family", slow_after(1, GAPS_S))
 def test_two_kilowatt_hours_by_usual_settings(family, answer_s):
     """In slices of 200 Wh or two steps of the meter, asked no faster than the family allows."""
     box = type("Box", (BOXES[family],), {"answer_s": answer_s})

@@ -7,6 +7,7 @@ from tangleway.capacity import CapacitySource
 from tangleway.lab.fakes.evcc import FakeEvcc
 from tangleway.runtime.links.broker_refusals import BrokerRefusals
 from tests.support.chargers.mqtt_site import POWERS_W, play, plug_in
+from tests.support.shares import slow_after
 
 INTERVAL = {"beat": "4"}
 """evcc's interval. [s]"""
@@ -192,11 +193,14 @@ class WithheldMinimum(FakeEvcc):
 
 @pytest.mark.parametrize(
     "options",
-    [
-        {"min_current": "8"},
-        {"min_current": "8", "habit": WithheldMinimum},
-        {"car_min_current": "8", "car_known_after": "7"},
-    ],
+    slow_after(
+        2,
+        [
+            {"min_current": "8"},
+            {"min_current": "8", "habit": WithheldMinimum},
+            {"car_min_current": "8", "car_known_after": "7"},
+        ],
+    ),
     ids=["loadpoint", "withheld", "car"],
 )
 def test_a_current_below_the_minimum_pauses_the_sale(options):

@@ -15,7 +15,7 @@ from tests.support.shares import slow_after
 SCENARIO = Path(__file__).with_name("trouble.toml")
 
 
-@pytest.mark.seeds(2, 5, 11)
+@pytest.mark.seeds(*slow_after(1, (2, 5, 11)))
 def test_parking_in_trouble(seed):
     """All invariants hold, and every car has got out."""
     outcome = simulate(load_scenario(SCENARIO), seed)

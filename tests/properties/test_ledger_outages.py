@@ -44,6 +44,7 @@ from tests.support.node.street import (
     sign,
     signed,
 )
+from tests.support.shares import slow_after
 
 SELLERS = [KeyPair.from_seed(bytes([number]) * 32) for number in range(20, 24)]
 OUTAGES = 4
@@ -191,7 +192,7 @@ async def judged(node: Node) -> list[Verdict]:
     return found
 
 
-@pytest.mark.seeds(*range(5))
+@pytest.mark.seeds(*slow_after(2, range(5)))
 async def test_whoever_delivered_is_paid_after_an_outage(tmp_path: Path, seed: int) -> None:
     """In any order, also when the hold has ended meanwhile."""
     await Town(tmp_path / "data", seed).play()

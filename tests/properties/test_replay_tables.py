@@ -10,6 +10,7 @@ import polars as pl
 import pytest
 
 import tangleway as tw
+from tests.support.shares import slow_after
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
@@ -59,7 +60,7 @@ def least_laxity(car):
 
 
 @pytest.mark.parametrize("times", ["hours", "local", "zoned"])
-@pytest.mark.parametrize("seed", range(130_000, 130_003))
+@pytest.mark.parametrize("seed", slow_after(1, range(130_000, 130_003)))
 def test_each_form_of_sessions_gives_the_same_result(seed, times, tmp_path):
     rows = generated_sessions(Random(seed), times=times)
     # Workbooks cannot store time zones.

@@ -132,6 +132,7 @@ def test_same_verdicts_and_same_state(**case):
     check_same(**case)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600 + EXAMPLES // 10)
 @settings(max_examples=EXAMPLES)
 @given(**CASES)

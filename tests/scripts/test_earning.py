@@ -17,6 +17,7 @@ from tangleway.runtime.sessions import sale_history
 from tangleway.wallet import encode_address
 from tests.support.depot import depot, outlets, pricing, read, van
 from tests.support.project import ROOT
+from tests.support.shares import slow_after
 
 BUY = {"step": "buy", "item": "wash", "budget": "3"}
 
@@ -51,7 +52,9 @@ def run_guide(words):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("fault", [[], [{"kill": "depot", "at_s": 5_000, "away_s": 60}]])
+@pytest.mark.parametrize(
+    "fault", slow_after(1, [[{"kill": "depot", "at_s": 5_000, "away_s": 60}], []])
+)
 def test_a_charger_sees_running_and_recent_sales(fault):
     seen = {}
 
@@ -199,7 +202,7 @@ def shop_with_past(monkeypatch, count, ask):
     return answers[0]
 
 
-@pytest.mark.heavy
+@pytest.mark.slow
 def test_sales_take_time_in_proportion_to_their_number(monkeypatch):
     def measure(request):
         times_s = {}
@@ -324,7 +327,7 @@ def test_a_wrong_owner_is_refused(shops, message):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("kind", ["buy", "drive"])
+@pytest.mark.parametrize("kind", slow_after(1, ["buy", "drive"]))
 def test_refunds_of_its_shop_fail_no_purchase_of_a_car(kind):
     class Broken(tw.Seller):
         item, price, capacity = "junk", 0.1, 20

@@ -54,12 +54,15 @@ def test_a_late_sale_costs_as_much_as_an_early_one(service):
 
 @pytest.mark.parametrize(
     ("step", "site"),
-    [
-        (STEPS["parking"] | {"duration_s": "8 h", "budget": "20"}, {}),
-        ({"leaves_s": "23:00"}, {"pricing": pricing(hours=NIGHT, follows_clock=True)}),
-        ({"leaves_s": "18:00"}, {"pricing": pricing(IDLE_FEE)}),
-        ({"leaves_s": "18:00"}, {"site_power_w": "3 kW"}),
-    ],
+    slow_after(
+        2,
+        [
+            (STEPS["parking"] | {"duration_s": "8 h", "budget": "20"}, {}),
+            ({"leaves_s": "23:00"}, {"pricing": pricing(hours=NIGHT, follows_clock=True)}),
+            ({"leaves_s": "18:00"}, {"pricing": pricing(IDLE_FEE)}),
+            ({"leaves_s": "18:00"}, {"site_power_w": "3 kW"}),
+        ],
+    ),
     ids=["parked", "waits for a price", "idle", "charges steadily"],
 )
 def test_rare_signs_of_life_save_messages_and_change_no_result(step, site, monkeypatch):

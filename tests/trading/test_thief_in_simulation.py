@@ -14,7 +14,9 @@ TILL, SITE, DATA = (
 )
 
 
-@pytest.mark.parametrize("scenario", [TILL, SITE, DATA], ids=lambda scenario: scenario.stem)
+@pytest.mark.parametrize(
+    "scenario", slow_after(2, [TILL, SITE, DATA]), ids=lambda scenario: scenario.stem
+)
 @pytest.mark.seeds(*slow_after(1, [1, 87838406, 87838407]))
 def test_thieves_gain_nothing(scenario: Path, seed: int) -> None:
     """All that must hold does, in each seed."""

@@ -43,6 +43,7 @@ async def test_a_full_car_preheats_in_the_morning(site, idle_s):
     await driver.leave()
 
 
+@pytest.mark.slow
 @visit(usual=4, drivers=["ocpp16"])
 async def test_a_rest_outlasts_the_time_that_a_fast_charger_has_agreed_to(site):
     await site.charger(kw=350)

@@ -12,7 +12,7 @@ from tests.visits.virtual_time import HOUR, MINUTE, rest, wait
 
 @pytest.mark.parametrize(
     ("fail", "off_s"),
-    slow_after(2, [("mute", 30), ("mute", 2 * MINUTE), ("cut", 2 * MINUTE), ("mute", 3 * HOUR)]),
+    slow_after(1, [("mute", 30), ("mute", 2 * MINUTE), ("cut", 2 * MINUTE), ("mute", 3 * HOUR)]),
 )
 @visit(usual=4)
 async def test_the_car_charges_on_and_the_bill_equals_the_register(site, fail, off_s):

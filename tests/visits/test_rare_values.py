@@ -17,7 +17,7 @@ async def test_150_kw_with_a_value_a_minute(site):
 
 
 @pytest.mark.parametrize(
-    ("kw", "every_s"), slow_after(3, [(11, 60), (22, 60), (50, 60), (350, 60), (22, 10), (350, 10)])
+    ("kw", "every_s"), slow_after(2, [(11, 60), (22, 60), (50, 60), (350, 60), (22, 10), (350, 10)])
 )
 @visit(usual=4)
 async def test_six_minutes_at_full_power(site, kw, every_s):

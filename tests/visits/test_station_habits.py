@@ -254,7 +254,7 @@ async def test_an_alert_names_what_helps(site, habit, advice):
 @pytest.mark.parametrize(
     ("habits", "keeps_cable"),
     slow_after(
-        4,
+        3,
         [
             ("", True),
             ("locks_after_stop", True),

@@ -19,7 +19,7 @@ from tests.support.shares import slow_after
 pytestmark = pytest.mark.heavy
 
 
-@pytest.mark.seeds(*slow_after(3, [5, 8, 16, 200087, 200148, 200000, 200051, 200168, 98, 26]))
+@pytest.mark.seeds(*slow_after(2, [5, 8, 16, 200087, 200148, 200000, 200051, 200168, 98, 26]))
 def test_a_generated_building_meets_all_conditions(seed):
     plan = generated_plan(seed)
     verdict = Verdict(plan, play(plan))

@@ -7,6 +7,7 @@ import pytest
 from tests.ordinary.nights.garage import play
 from tests.ordinary.nights.judge import failures
 from tests.ordinary.nights.plan import Night, Stay, generated_night
+from tests.support.shares import slow_after
 
 pytestmark = pytest.mark.heavy
 
@@ -17,7 +18,7 @@ def test_an_outdated_status_hides_neither_a_cable_nor_a_full_car():
     assert failures(night, play(night)) == []
 
 
-@pytest.mark.parametrize("driver", ["ocpp16", "ocpp201"])
+@pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "ocpp201"]))
 def test_a_card_charges_although_its_station_ends_the_held_transaction(driver):
     first, second = Stay(1, "member", 10, 11, 4), Stay(2, "member", 10.1, 11, 2)
     night = Night([first, second], site_a=16, driver=driver, habits={2: ("stops_at_zero",)})

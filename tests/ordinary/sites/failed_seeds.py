@@ -1,6 +1,6 @@
 """The seeds of generated sites that have ever failed. Each is now right, or an accepted case."""
 
-CHECKED = (160058, 161115, 162001, 162138, 163194, 164027, 162130, 162161, 87838401)
+CHECKED = (161115, 162001, 164027, 160058, 162138, 163194, 162130, 162161, 87838401)
 """One short seed for each kind of fault. Every check plays the first ones; `make long`, all."""
 
 OTHERS = (

@@ -40,7 +40,7 @@ NIGHTS = [
 ]
 
 
-@pytest.mark.parametrize(("driver", "payer", "kind", "for_s", "before_w"), slow_after(3, NIGHTS))
+@pytest.mark.parametrize(("driver", "payer", "kind", "for_s", "before_w"), slow_after(2, NIGHTS))
 def test_a_paid_car_charges_after_an_outage(driver, payer, kind, for_s, before_w):
     """With a power of 0, the car waits for its timer until the outage is over."""
 

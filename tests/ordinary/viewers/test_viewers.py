@@ -39,7 +39,7 @@ PLANTED = {
 }
 
 
-@pytest.mark.parametrize("error", PLANTED)
+@pytest.mark.parametrize("error", slow_after(2, PLANTED))
 def test_the_judge_notices_a_planted_error(error, monkeypatch):
     monkeypatch.setattr(*PLANTED[error])
     assert faults(play(8))

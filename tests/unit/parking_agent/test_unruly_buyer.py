@@ -15,6 +15,7 @@ from tangleway.negotiation import PAY_LATER, WAY_IS_FREE, Needs, Service, State,
 from tangleway.runtime import DeliveryOverError, DriverSilentError, MemoryJournal
 from tests.support.dialogues.memories import memory_of
 from tests.support.parking.park_bench import DAY_S, SPEED, SensedPark, books_a_minute
+from tests.support.shares import slow_after
 from tests.support.town.shops import HOUR_PRICE, tariff
 
 PASS_S = 150
@@ -104,7 +105,7 @@ class UnrulyBuyer:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", slow_after(5, range(20)))
 async def test_no_order_of_requests_makes_time_free(park: SensedPark, seed: int) -> None:
     buyer = UnrulyBuyer(park, await park.enter(), random.Random(seed))
     (parked,) = park.trade.cars

@@ -10,6 +10,7 @@ import pytest
 from charger_agent import Outlet, Site
 from charger_agent.power.allocation import PowerClaim, allocate
 from charger_agent.power.wiring import SharedLimit, SiteLimits, Wiring
+from tests.support.shares import slow_after
 from tests.unit.charger_agent.power.garage import (
     AMPERE_W,
     AllKnowingGarage,
@@ -127,7 +128,7 @@ def test_no_wire_is_overloaded_and_no_share_is_useless(seed):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("meter_s", [10, 60])
+@pytest.mark.parametrize("meter_s", slow_after(1, [10, 60]))
 def test_a_garage_at_32_a(meter_s):
     """`STAYS=file.csv` plays a month of published stays instead of an invented week."""
     file = os.environ.get("STAYS")

@@ -17,6 +17,7 @@ from tangleway.extras.community.readings import MonthReadings
 from tangleway.extras.community.settings import CommunitySettings, Direction
 from tangleway.extras.community.usual_surplus import UsualSurplus
 from tests.support.community.community_folder import random_wh, wide
+from tests.support.shares import slow_after
 
 pytestmark = pytest.mark.heavy
 
@@ -270,7 +271,7 @@ def large_month(name, members, *, seed, divided="by need"):
 
 
 @pytest.mark.parametrize("divided", ["by need", "fixed shares"])
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", slow_after(2, range(6)))
 def test_no_energy_and_no_money_appears(seed, divided):
     settings, readings = large_month("2026-10", 1 + 3 * seed, seed=seed, divided=divided)
     result = month_bills(settings, readings, {})

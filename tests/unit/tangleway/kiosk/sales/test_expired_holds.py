@@ -7,13 +7,16 @@ from ledger_core.units import S_PER_HOUR
 from tangleway.negotiation import State
 from tests.support.kiosk.parked_visitors import FOREVER
 from tests.support.kiosk.town_kiosk import town_kiosk
+from tests.support.shares import slow_after
 from tests.support.town.shops import LEDGER, car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
 pytestmark = pytest.mark.heavy
 
 
-@pytest.mark.parametrize(("outage_s", "end"), [(0, State.RECLAIMED), (S_PER_HOUR, State.SETTLED)])
+@pytest.mark.parametrize(
+    ("outage_s", "end"), slow_after(1, [(0, State.RECLAIMED), (S_PER_HOUR, State.SETTLED)])
+)
 async def test_the_visitor_pays_what_the_car_park_gets_after_a_long_outage(
     town: Town, outage_s: int, end: State
 ) -> None:

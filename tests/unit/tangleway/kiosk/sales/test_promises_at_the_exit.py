@@ -397,7 +397,7 @@ async def test_a_promise_is_kept_if_the_car_park_allows_more_time(town: Town) ->
         assert (await ended(at, "leaving")).paid > 0
 
 
-@pytest.mark.parametrize("is_ledger_back", [True, False])
+@pytest.mark.parametrize("is_ledger_back", slow_after(1, [True, False]))
 async def test_a_promise_is_kept_if_the_exit_is_broken_for_long(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_ledger_back: bool
 ) -> None:

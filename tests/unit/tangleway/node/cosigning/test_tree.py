@@ -9,7 +9,7 @@ from tangleway.node.cosigning.tree import TILE_RECORDS, TILES_MAX, Tree
 from tangleway.node.errors import LogDamagedError, PrunedError, SnapshotDamagedError
 from tangleway.node.log import LogEntry
 from tests.support.node.memory_log import MemoryLog
-from tests.support.shares import one_in
+from tests.support.shares import one_in, slow_after
 
 SIZE = 3 * TILE_RECORDS + 77
 
@@ -143,7 +143,7 @@ async def test_it_proves_what_follows(base: int) -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("base", one_in(3, BASES))
-@pytest.mark.parametrize("size", [257, 700])
+@pytest.mark.parametrize("size", slow_after(1, [257, 700]))
 async def test_it_goes_on_from_what_was_stored(base: int, size: int) -> None:
     """Restored in the middle it is the tree that was never put away."""
     if base > size:

@@ -6,6 +6,7 @@ import pytest
 
 from charger_agent import OutletSettings, Pricing
 from tangleway.negotiation import Element, ElementKind, Service, Tariff
+from tests.support.shares import slow_after
 from tests.support.town.cars import MILL, car
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
 from tests.support.town.shops import car_park, charger, tariff
@@ -94,7 +95,7 @@ class WantsAReservation(SellsNothing):
     energy_wh_max = ENERGY_WH
 
 
-@pytest.mark.parametrize("policy", ["balanced", "fastest", "cheapest"])
+@pytest.mark.parametrize("policy", slow_after(1, ["balanced", "fastest", "cheapest"]))
 @pytest.mark.parametrize(
     "kind",
     [SellsNothing, SellsOneWattHour, ClaimsAGigawatt, WantsAMinimum, WantsAReservation],
