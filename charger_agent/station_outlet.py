@@ -104,10 +104,6 @@ class StationOutlet(Protocol):
         """Whether a car gets no second transaction until it is plugged in again."""
 
     @property
-    def is_refusal_recent(self) -> bool:
-        """Whether the station has begun to refuse limits so recently that this may still pass."""
-
-    @property
     def hides_cable(self) -> bool:
         """Whether the site has paused a session, and the station cannot show a new cable."""
 

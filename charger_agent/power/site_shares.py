@@ -253,11 +253,9 @@ class SiteShares:
         return bool(harmful)
 
     def _is_spared(self, name: str) -> bool:
-        """Return whether the others wait for an offender, because it might never start again."""
-        if (station := self.stations.get(name)) is None:
-            return False
-        is_its_turn = station.starts_once and self.site.draws[name].exceeded_s < TURN_S
-        return is_its_turn or station.is_refusal_recent
+        """Return whether the others wait for an offender's turn, as it could never start again."""
+        starts_once = name in self.stations and self.stations[name].starts_once
+        return starts_once and self.site.draws[name].exceeded_s < TURN_S
 
     def cut_power_if_distrusted(self, name: str) -> None:
         """End the transaction of a station that a limit of 0 would not stop."""

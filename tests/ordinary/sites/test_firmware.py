@@ -6,7 +6,6 @@ from unittest.mock import patch
 import pytest
 
 from charger_agent.drivers.ocpp.charger import OcppCharger
-from charger_agent.drivers.ocpp.transactions import transaction_control
 from charger_agent.drivers.ocpp.v201.transaction_events import OpenTransactions
 from tangleway.lab.fakes.ocpp201 import FakeOcpp201
 from tests.ordinary.sites import supply_stage
@@ -225,16 +224,36 @@ def test_after_a_fault_the_page_asks_for_a_replug_that_helps():
     slow_after(
         1,
         [
-            ("ocpp16", 60, 150, UNKNOWN),
-            ("ocpp201", 0, 200, UNKNOWN),  # It refuses the first limit, too.
+            ("ocpp16", 60, 150, EVEREST),
+            ("ocpp201", 0, 200, EVEREST),  # It refuses the first limit, too.
             ("ocpp201", 60, 900, KNOWN),
         ],
     ),
 )
-def test_refused_limits_end_no_transaction_unless_they_last(driver, from_s, for_s, habits):
+def test_refused_limits_end_no_transaction_at_such_a_station(driver, from_s, for_s, habits):
     refusals = [Trouble("limits refused", 1, from_s, for_s)]
     plan = site(driver, Stay(1, 0), Stay(2, 80), troubles=refusals, for_s=300, habits=habits)
     assert findings(plan, play(plan)) == []
+
+
+@pytest.mark.parametrize(
+    ("driver", "from_s", "for_s", "variant"),
+    slow_after(
+        2,
+        [
+            ("ocpp16", 60, 200, True),
+            ("ocpp201", 0, 200, False),
+            ("ocpp201", 60, 900, True),
+            ("ocpp16", 60, 900, False),
+        ],
+    ),
+)
+def test_such_a_station_charges_when_its_meter_works_again(driver, from_s, for_s, variant):
+    frozen = Trouble("frozen meter", 1, from_s, for_s, variant=variant)
+    plan = site(driver, Stay(1, 0), troubles=[frozen], for_s=600, habits=EVEREST)
+    record = play(plan)
+    assert findings(plan, record) == []
+    assert record.traces[1].power_w(frozen.ends_s + 590) == FULL_W
 
 
 def test_such_a_station_charges_after_the_node_was_down_for_the_first_payment():
@@ -277,8 +296,7 @@ def test_a_start_that_waits_in_the_queue_is_not_taken_for_a_lost_one(kind, for_s
 def test_the_judge_accepts_a_replug_without_a_fault_only_while_the_habit_is_unknown():
     refusals = [Trouble("limits refused", 1, 60, 150)]
     plan = site("ocpp16", Stay(1, 0), Stay(2, 80), troubles=refusals, habits=UNKNOWN)
-    with patch.object(transaction_control, "KEEPS_TRANSACTION_S", 0):
-        record = play(plan)
+    record = play(plan)
     assert outcome(findings(plan, record)) == "empty"
     plan.devices[1].habits = KNOWN
     assert outcome(findings(plan, record)) == "wrong and empty"

@@ -270,6 +270,12 @@ class EnergyCounter:
         ):
             self._tracked.append(self._zero_register)
 
+    def forget_standstill(self) -> None:
+        """Give a register that stands still a new chance, and drop the energy that it withholds."""
+        if self.stands_still:
+            self._uncounted_by_power_wh -= self.withheld_wh
+            self._uncounted_s = 0.0
+
     def may_continue(self, value_wh: float, *, at_s: float) -> bool:
         """Return whether a value can follow the earlier values of a tracked meter register. [Wh]"""
         return any(

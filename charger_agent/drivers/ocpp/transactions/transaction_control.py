@@ -108,10 +108,6 @@ earlier limit is still valid. [simulated s]"""
 REFUSING_S = 15.0
 """How long a station may refuse a limit before it is sent in another way. [simulated s]"""
 
-KEEPS_TRANSACTION_S = 600.0
-"""How long a station may refuse limits until its transaction is ended. Nobody may know yet that it
-starts only once for each cable, and its car would then stay empty. [simulated s]"""
-
 ENDING_S = 1.0
 """If a station refuses a limit, the transaction may have ended. This is how long to wait for a
 report of its end. [real s]"""
@@ -158,7 +154,6 @@ class TransactionControl:
         self._started_empty_at_us = 0  # when the station last accepted a start without a cable
         self._ordered_at_us = 0  # when a start or stop was last requested; a refused start aside
         self._refused_s = math.inf  # since when the station refuses limits
-        self._refusals_began_s = -math.inf  # the same, but it outlasts an accepted limit
         self._retry_at_s = 0.0  # when a refused limit is sent again
         self._unlimited_at_us = 0  # the start of the last transaction, if it ran with all refused
 
@@ -638,7 +633,7 @@ class TransactionControl:
         try:
             await self._limits.send(self._connector)
         except DriverRefusedError:
-            self._refusals_began_s = self._refused_s = min(self._refused_s, self._clock.story_s())
+            self._refused_s = min(self._refused_s, self._clock.story_s())
             # The report of the end may wait in a long queue, which the connector's state overtakes.
             if self._connector.state.is_idle or await self._wait_for_end(ENDING_S):
                 return
@@ -678,11 +673,6 @@ class TransactionControl:
         """Whether the station refuses new limits, but still follows the one set at the start."""
         is_waiting = self._clock.story_s() < self._retry_at_s
         return self._connector.session.accepted_limit is None and is_waiting
-
-    @property
-    def is_refusal_recent(self) -> bool:
-        """Whether the station has begun to refuse limits so recently that this may still pass."""
-        return self._clock.story_s() < self._refusals_began_s + KEEPS_TRANSACTION_S
 
     # --- pauses
 
@@ -725,8 +715,8 @@ class TransactionControl:
                 self._connector.session.is_enabled = False
             raise
         while not await self._pause_by_limit() and self._connector.transaction is not None:
-            is_kept = self.is_refusal_recent or self._station.starts_once(self._connector)
-            if not (is_kept and self.effects.is_left_to_expire):
+            # Where a station starts only once, ending the transaction would leave the car empty.
+            if not (self._station.starts_once(self._connector) and self.effects.is_left_to_expire):
                 await self._stop_to_go_on()
                 session = self._connector.session
                 self._connector.gap.starts_again |= session.is_enabled and session.stopped is None

@@ -68,7 +68,7 @@ class Wallbox:
 class Station(Wallbox):
     runs_alone = is_online = limits_guests = True
     has_guest = is_unguarded = withholds_power = False
-    has_unsold_transaction = starts_once = is_refusal_recent = False
+    has_unsold_transaction = starts_once = False
     load = stepped_down_w = None
 
     def cut_power(self):
