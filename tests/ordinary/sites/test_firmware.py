@@ -256,6 +256,14 @@ def test_such_a_station_charges_when_its_meter_works_again(driver, from_s, for_s
     assert record.traces[1].power_w(frozen.ends_s + 590) == FULL_W
 
 
+def test_the_frozen_power_of_a_paused_transaction_takes_nothing_from_other_cars():
+    frozen = Trouble("frozen meter", 1, 60, 400, variant=True)
+    plan = site("ocpp16", Stay(1, 0), Stay(2, 300), troubles=[frozen], for_s=600, habits=EVEREST)
+    record = play(plan)
+    assert findings(plan, record) == []
+    assert record.traces[2].power_w(400) == FULL_W
+
+
 def test_such_a_station_charges_after_the_node_was_down_for_the_first_payment():
     outage = Trouble("node down", 1, 11, 60, variant=True)
     plan = site("ocpp16", Stay(1, 0), troubles=[outage], for_s=120, habits=KNOWN)
