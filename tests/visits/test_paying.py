@@ -9,6 +9,7 @@ from ledger_core import TOKEN
 from tangleway.kiosk.sales.buying import VisitorPurchases
 from tangleway.runtime import EarlyPorts, SqlJournal
 from tests.support.shares import slow_after
+from tests.visits.habit_stage import having
 from tests.visits.stage import visit
 from tests.visits.virtual_time import MINUTE, now, rest, wait
 
@@ -81,6 +82,20 @@ async def test_the_cable_comes_minutes_after_the_payment(site, after_s):
     await driver.scan()
     await driver.pay()
     await wait(after_s)
+    await driver.plug()
+    await driver.expect_energy()
+    await driver.charge(0.5)
+    await driver.leave()
+
+
+@visit(usual=4, drivers=["ocpp16"])
+async def test_a_late_cable_keeps_the_only_start_that_it_has(site):
+    """The site has stopped waiting, but the station still follows its last request to start."""
+    await site.charger(habit=having("everest"))
+    driver = await site.driver()
+    await driver.scan()
+    await driver.pay()
+    await wait(150)
     await driver.plug()
     await driver.expect_energy()
     await driver.charge(0.5)

@@ -383,6 +383,8 @@ class TransactionControl:
     def is_cable_assumed(self) -> bool:
         """Whether only a start shows a car: stations answer one with `Preparing` or `Occupied`."""
         connector, asked_us = self._connector, self._started_empty_at_us
+        if self._station.cards.holds(connector) and not self._station.may_start_without_cable:
+            return False
         is_empty = connector.state.connection is ConnectionState.AVAILABLE
         is_answer = 0 <= connector.state.plugged_at_us - asked_us < QUEUE_S * US_PER_S
         confirmed_us = max(self.started_with_cable_us, connector.state.ev_connected_at_us)
