@@ -29,6 +29,8 @@ from tests.support.shares import slow_after
 CAR_W = 11_000
 """What the car at the plug draws. [W]"""
 
+SAMPLE_S = 60
+
 
 @dataclass(frozen=True)
 class Version:
@@ -87,7 +89,7 @@ async def scene(
         name="CP1-1",
         power_w_max=CAR_W,
         driver=version.driver,
-        options={"station": "CP1", "listen": listen, "sample_s": 60},
+        options={"station": "CP1", "listen": listen, "sample_s": SAMPLE_S},
     )
     async with AsyncExitStack() as stack:
         broker = await stack.enter_async_context(
@@ -114,14 +116,14 @@ def check_sold(sold: Sequence[Entry], charged_wh: int, *, slice_wh: int = SLICE_
     assert charged_wh - slice_wh * len(sold) <= sold_wh <= charged_wh
 
 
-async def settled(scene: Scene) -> list[Entry]:
+async def settled(scene: Scene, *, slice_wh: int = SLICE_WH) -> list[Entry]:
     """Wait for the end, hold the site's books against the station, and return them."""
     sold = await scene.street.check_books()
     await scene.station.until_true(
         lambda: len(scene.station.all("ended")) == len(sold), "as many ends as sessions"
     )
     assert len(scene.station.all("began")) == len(sold)
-    check_sold(sold, scene.charged_wh())
+    check_sold(sold, scene.charged_wh(), slice_wh=slice_wh)
     return sold
 
 
@@ -168,7 +170,8 @@ async def test_the_link_is_cut(scene: Scene) -> None:
     await scene.station.until("suspended")
     scene.station.tell("join")
     await driving
-    await settled(scene)
+    # If the limit has expired just short of the order, only the next meter value shows its end.
+    await settled(scene, slice_wh=SLICE_WH + CAR_W * SAMPLE_S // 3_600)
 
 
 @pytest.mark.slow
