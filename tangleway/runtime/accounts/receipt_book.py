@@ -47,6 +47,7 @@ from tangleway.runtime.accounts.book_database import (
     document_columns,
 )
 from tangleway.runtime.accounts.documents import SaleDocument, credit_note
+from tangleway.runtime.bulk_reading import rows_at_once
 
 BOOK_FILE = "issued.db"
 """The book's name in a folder of receipts."""
@@ -122,8 +123,13 @@ class ReceiptBook:
 
     def sales_by_session(self) -> dict[str, str]:
         """Return the key of the sale for each session that has a receipt."""
-        rows = self._rows(DOCUMENTS, "sessions", "sale")
-        return {session: row.sale for row in rows for session in row.sessions.split()}
+        if not self.exists():
+            return {}
+        chosen = select(DOCUMENTS.c.sessions, DOCUMENTS.c.sale)
+        with self._database.transaction() as file:
+            has_table = inspect(file).has_table(DOCUMENTS.name)
+            rows = rows_at_once(file, chosen, tuple[str, str]) if has_table else []
+        return {session: sale for sessions, sale in rows for session in sessions.split()}
 
     def lacks_documents_of(self, other: Self) -> bool:
         """Return whether another book has a document that this one lacks, or has issued again."""

@@ -36,6 +36,7 @@ from sqlalchemy import (
     and_,
     bindparam,
     delete,
+    func,
     or_,
     select,
     text,
@@ -47,6 +48,7 @@ from sqlmodel import create_engine
 
 from tangleway.basics.private_files import make_private, narrow
 from tangleway.negotiation import State
+from tangleway.runtime.bulk_reading import rows_at_once
 from tangleway.runtime.errors import (
     JournalDamagedError,
     JournalUnavailableError,
@@ -394,13 +396,15 @@ class SqlJournal:
     async def dialogues(self) -> set[str]:
         """Return the ids of all dialogues, without reading them."""
         ids = select(table_of(DialogueRow).c.dialogue)
-        rows = await self._transact(lambda file: file.execute(ids).cursor.fetchall())
+        rows = await self._transact(lambda file: rows_at_once(file, ids, tuple[str]))
         return {dialogue for (dialogue,) in rows}
 
     async def notes_other_than(self, beginning: str, usual: bytes) -> list[str]:
         """Return the names that start with `beginning`, of the notes whose value is not `usual`."""
         note = table_of(NoteRow).c
-        chosen = select(note.name).where(begins_with(note.name, beginning), note.value != usual)
+        # Most notes have this beginning, so the index of names would be slower than a scan.
+        begins = func.instr(note.name, beginning) == 1
+        chosen = select(note.name).where(begins, note.value != usual)
         return await self._transact(lambda file: sorted(file.execute(chosen).scalars()))
 
     async def archivable(self) -> list[str]:

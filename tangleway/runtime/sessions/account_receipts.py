@@ -40,9 +40,6 @@ BUYER_WAITS_S = 3.0
 RETRY_S = 5.0
 """The interval at which parked cars are checked, and failed documents are tried again. [real s]"""
 
-NEVER_US = 1 << 62
-"""A time after all sales. [µs since 1970]"""
-
 
 class AccountReceipts:
     """The documents of a seller that keeps a book of receipts.
@@ -141,10 +138,9 @@ class AccountReceipts:
         with JournalReader(Path(self._runtime.settings.journal)) as journal:
             refunded = SellerAccounts.of(journal.named_notes(*ACCOUNT_NOTES)).paid_refunds
             sales = [
-                (sale.ended_at_us, sale.dialogue)
-                for service in Service
-                for sale in journal.sales(service, since_us=0, until_us=NEVER_US)
-                if sale.dialogue in refunded or sale.dialogue not in issued
+                (ended_us, dialogue)
+                for dialogue, ended_us in journal.sale_ends().items()
+                if dialogue in refunded or dialogue not in issued
             ]
         return [dialogue for _, dialogue in sorted(sales) if not self._has_kiosks_proof(dialogue)]
 

@@ -1,0 +1,26 @@
+"""Reads tens of thousands of small rows from SQLite in one step.
+
+`sqlite3` releases the interpreter's lock for each row. While another thread is busy, taking it back
+costs more than the query.
+"""
+
+from typing import Any, TypeVar
+
+import msgspec
+from sqlalchemy import Connection, Select, func
+
+_Row = TypeVar("_Row")
+
+
+def rows_at_once(connection: Connection, query: Select[Any], row: type[_Row]) -> list[_Row]:
+    """Return the rows of a query of texts and numbers, in no certain order.
+
+    Args:
+        row: A type of tuple with one item for each column.
+
+    Raises:
+        msgspec.MsgspecError: A row is damaged.
+    """
+    as_json = func.json_group_array(func.json_array(*query.selected_columns))
+    found = connection.execute(query.with_only_columns(as_json)).scalar_one()
+    return msgspec.json.decode(found, type=list[row])  # type: ignore[valid-type]
