@@ -72,8 +72,9 @@ FLOOD_S ?= 20
 # Their slow cases need Wine, and run in `make windows`.
 WINDOWS_TESTS := tests/windows tests/integration/test_other_systems.py
 
-# They time a node under a flood, so no other test may run beside them.
-TIMED_TESTS := $(addprefix tests/integration/test_,fairness_benchmark.py flooded_finality.py)
+# They time a node under a flood, or a growing ledger, so no other test may run beside them.
+TIMED_TESTS := $(addprefix tests/integration/test_,fairness_benchmark.py flooded_finality.py) \
+	tests/unit/ledger_core/engines/test_growth.py
 
 long: slow  ## before a release: the slow tests, other versions of Python and libraries, and Wine
 	@.ci/run release
