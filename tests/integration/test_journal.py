@@ -472,6 +472,16 @@ async def test_questions_are_answered_by_an_index(path: Path) -> None:
     await journal.close()
 
 
+async def test_unusual_notes_are_found_by_the_beginning_of_their_names(path: Path) -> None:
+    journal = await SqlJournal.open(path)
+    for name in ("receipt/b", "receipt/a", "old/receipt/c", "Receipt/d"):
+        await journal.note(name, b"due")
+    await journal.note("receipt/e", b"kept")
+    found = await journal.notes_other_than("receipt/", b"kept")
+    await journal.close()
+    assert found == ["receipt/a", "receipt/b"]
+
+
 async def test_notes_survive_the_program(path: Path) -> None:
     """Who opens the file again finds them."""
     journal = await SqlJournal.open(path)
