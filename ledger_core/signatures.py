@@ -36,7 +36,8 @@ def verify_by_sodium(
     Returns:
         Whether each signature is valid, bool, shape (n,).
     """
-    signed, keys = row_bytes(np.hstack([signatures, messages])), row_bytes(public_keys)
+    signed = row_bytes(np.hstack([signatures, messages]))
+    keys = row_bytes(public_keys)
     return _results_by_row(len(keys), lambda row: is_signed(signed[row], keys[row]))
 
 

@@ -126,7 +126,8 @@ class TipPool:
             *_without_repetitions(records["parent_b"]),
         )
         newest = slice(-self._capacity, None)
-        own, issuers = row_bytes(ids[newest]), records["issuer"][newest].copy()
+        own = row_bytes(ids[newest])
+        issuers = records["issuer"][newest].copy()
         self._arrived.append(_Arrival(dict.fromkeys(parents), own, issuers, at))
         self._arrived_count += len(own)
         if self._arrived_count >= 2 * self._capacity and not self._try_dropping_older_arrivals():
@@ -154,7 +155,8 @@ class TipPool:
         arrived, self._arrived, self._arrived_count = self._arrived, [], 0
         if replaces_all:
             tips = [tip for arrival in arrived for tip in arrival.tips()][-self._capacity :]
-            self._tips, self._tips_by_age = tips, deque(tips)
+            self._tips = tips
+            self._tips_by_age = deque(tips)
             self._places = {tip.id: place for place, tip in enumerate(tips)}
             assert len(self._places) == len(tips), "no record is accepted twice"
             self._recent.extend(tips)
@@ -183,7 +185,8 @@ class TipPool:
         ids = {record_id for arrival in latest for record_id in arrival.ids}
         if not all(arrival.parents.keys().isdisjoint(ids) for arrival in latest):
             return False
-        self._arrived, self._arrived_count = latest[::-1], count
+        self._arrived = latest[::-1]
+        self._arrived_count = count
         return True
 
     def _add_recent(self, tip: _Tip, *, has_child: bool) -> None:

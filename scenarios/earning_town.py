@@ -3,7 +3,8 @@
 from charger_agent.power.control_function import SiteState
 from vehicle_agent.simulated.own_itinerary import VehicleState
 
-PEAK_FROM_H, PEAK_UNTIL_H = 18.0, 18.5
+PEAK_FROM_H = 18.0
+PEAK_UNTIL_H = 18.5
 
 LAST_RIDE_H = 18.9
 

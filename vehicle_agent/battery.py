@@ -109,7 +109,8 @@ class BatteryModel(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
         corners = [self.capacity_wh * point.percent / 100 for point in self.curve]
         hours = 0.0
         for (low_wh, low), (high_wh, high) in pairwise(zip(corners, self.curve, strict=True)):
-            begin_wh, end_wh = max(low_wh, from_wh), min(high_wh, to_wh)
+            begin_wh = max(low_wh, from_wh)
+            end_wh = min(high_wh, to_wh)
             if begin_wh < end_wh:
                 slope = (high.power_w - low.power_w) / (high_wh - low_wh)
                 begin_w = low.power_w + slope * (begin_wh - low_wh)

@@ -35,7 +35,8 @@ SEEK = """
 
 def draw(folder: Path) -> None:
     """Run the demo, and write two screens, `run_page.png` and `run_report.svg`."""
-    recording, page = folder / "demo.rec", folder / "demo.html"
+    recording = folder / "demo.rec"
+    page = folder / "demo.html"
     state = tempfile.gettempdir()  # So that no user's home directory is in the picture.
     options = ("--headless", "--record", str(recording), "--report", str(page))
     summary = shown_by("demo", *options, columns=COLUMNS, rows=50, XDG_STATE_HOME=state)

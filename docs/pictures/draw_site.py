@@ -29,7 +29,8 @@ CARD = re.compile(r"card +(\w{4}-\w{4}-\w{4})")
 
 def draw(folder: Path) -> None:
     """Run a site, and write `phone_page.png`."""
-    site, address = folder / "mill", f"http://127.0.0.1:{free_port()}"
+    site = folder / "mill"
+    address = f"http://127.0.0.1:{free_port()}"
     options = ["--operator", "Mill Lane Charging", "--grid-limit", "44 kW", "--address", address]
     stations = [word for name in ("CP1", "CP2", "CP3") for word in ("--station", f"{name}:2")]
     _site("new", site, "--emulated", "--yes", *options, *stations)

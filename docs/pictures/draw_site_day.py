@@ -46,8 +46,9 @@ BUILDING_KW = (
     9,
 )
 
-FIRST_H, NOW_H = 21, 45.67
-"""Hours since the midnight before the first car arrives."""
+# Hours since the midnight before the first car arrives.
+FIRST_H = 21
+NOW_H = 45.67
 
 STAYS = [
     Stay(5, "member", 21.1, 23, 15),
@@ -111,7 +112,8 @@ async def _last_hour(garage: StaffedGarage) -> tuple[SiteView, SiteHistory, list
 
 async def _sales_of(garage: StaffedGarage) -> list[ListedSale]:
     """Return the site's sales. The simulation keeps them in memory, so they are saved first."""
-    file, entries = garage.site.folder / "staff.db", await garage.sales_journal.sessions()
+    file = garage.site.folder / "staff.db"
+    entries = await garage.sales_journal.sessions()
     engine = open_engine(file)
     with engine.begin() as connection:
         upsert(connection, DialogueRow, [dialogue_values(each) for each in entries])

@@ -33,7 +33,8 @@ def shown_by(*arguments: str, columns: int, rows: int, **variables: str) -> str:
         "COLUMNS": str(columns),
         "LINES": str(rows),
     }
-    command, shown = ["tangleway", *arguments], b""
+    command = ["tangleway", *arguments]
+    shown = b""
     with subprocess.Popen(
         command,
         stdin=line,

@@ -10,7 +10,8 @@ import tangleway as tw
 from tangleway.lab.street import EmulatedStreet
 
 HERE = Path(__file__).resolve().parent
-PLATE, OUTLET = "M-AN 4711", 2
+PLATE = "M-AN 4711"
+OUTLET = 2
 RECEIPTS = "tangleway/cards/*/receipts/*.json"
 
 
@@ -25,7 +26,8 @@ async def replay(street, car):
     for point in ElementTree.parse(HERE / "track.gpx").iterfind(".//{*}trkpt"):
         time = datetime.fromisoformat(point.findtext("{*}time"))
         await asyncio.sleep((time - (before or time)).total_seconds())
-        before, place = time, (float(point.get("lat")), float(point.get("lon")))
+        before = time
+        place = (float(point.get("lat")), float(point.get("lon")))
         car.report(latitude=place[0], longitude=place[1], plugged=False)
         await street.see({PLATE: place})
 

@@ -10,7 +10,9 @@ import libsumo  # TraCI's calls, without a socket
 import tangleway as tw
 from tangleway.lab.street import EmulatedStreet, location_at
 
-HERE, STEP_S, OUTLET = Path(__file__).resolve().parent, 0.5, 2
+HERE = Path(__file__).resolve().parent
+STEP_S = 0.5
+OUTLET = 2
 STOPS_M = (99, 199, 260, 319)  # the toll gate, the entry, the charger and the exit
 ROAD = "--grid --grid.x-number 2 --grid.y-number 1 --grid.length 450 -X never -o road.xml"
 SUMO = f"sumo -n road.xml -X never --step-length {STEP_S} --time-to-teleport -1 --no-step-log"
@@ -20,7 +22,9 @@ async def main():
     async with EmulatedStreet.open(HERE, runs=HERE) as street, AsyncExitStack() as stack:
         libsumo.start(SUMO.split())
         libsumo.route.add("east", ["A0B0"])
-        cars, sumo, plugged = {}, libsumo.vehicle, None
+        cars = {}
+        sumo = libsumo.vehicle
+        plugged = None
         for plate in (f"M-TW {number * 437}" for number in range(1, 21)):
             own = {"card": await street.new_card(plate), "plate": plate, "sellers": street.sellers}
             opening = tw.Vehicle.open(**own, tell=partial(print, plate))

@@ -8,7 +8,9 @@ NOW = time.time_ns() // 1_000  # The ledger has no clock: times are arguments, i
 tokens = core.parse_amount  # Amounts are integers: tokens("1") is 1,000,000.
 alice, bob, carol = (core.KeyPair.generate() for _ in range(3))
 first = core.genesis(alice, network=1, target=alice.public_key, amount=tokens("100"), issued_at=NOW)
-ledger, log = core.Ledger(first), [first]  # The ledger keeps balances, and we keep the history.
+# The ledger keeps balances, and we keep the history.
+ledger = core.Ledger(first)
+log = [first]
 common = {"network": 1, "parents": [ledger.genesis_id] * 2, "issued_at": NOW, "valid_for": 600}
 
 
@@ -45,11 +47,13 @@ for label in ("warm-up batch", "timed batch"):
     batch = [pay(bob, tokens("0.0001"), start + n) for n in range(10_000)]
     began_s = time.process_time()
     submit(label, batch)
-rate, engine = len(batch) / (time.process_time() - began_s), core.engine_in_use()
+rate = len(batch) / (time.process_time() - began_s)
+engine = core.engine_in_use()
 print(f"{rate:,.0f} transfers a second (engine: {engine.name}). {engine.reason}")
 
 # A Merkle proof convinces anyone who trusts the root, without the other transactions.
-tree, payment_id = core.Frontier(), core.id_of_record(payment)
+tree = core.Frontier()
+payment_id = core.id_of_record(payment)
 levels = tree.append(core.record_ids(log))
 index = ledger.position(payment_id)
 path = core.inclusion_proof(index, ledger.size, lambda level, n: levels[level][n])

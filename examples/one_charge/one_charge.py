@@ -11,11 +11,17 @@ from dataclasses import dataclass
 import ledger_core as core
 from tangleway import negotiation as protocol
 
-NETWORK, DIALOGUE_ID = 1, bytes(16)
-START_US, HOLD_S = 1_800_000_000_000_000, 7_200
-POWER_W, WANTED_WH, LIST_PRICE = 12_000, 600, "0.40"
+NETWORK = 1
+DIALOGUE_ID = bytes(16)
+START_US = 1_800_000_000_000_000
+HOLD_S = 7_200
+POWER_W = 12_000
+WANTED_WH = 600
+LIST_PRICE = "0.40"
 
-tokens, money = core.parse_amount, core.format_price  # text to millionths of a token, and back
+# These convert text to millionths of a token, and back.
+tokens = core.parse_amount
+money = core.format_price
 
 
 @dataclass
@@ -77,7 +83,8 @@ def car_acts(command):
             return car.accept(now())
         case protocol.Confirmed():
             terms = car.terms
-            amount, digest = terms.limits.amount_max, terms.digest()
+            amount = terms.limits.amount_max
+            digest = terms.digest()
             hold = sign(core.hold, target=terms.seller, amount=amount, sequence=0, digest=digest)
             car.prepared(core.id_of_record(hold), terms.hold_until_us)
             submit(hold)
@@ -90,7 +97,8 @@ def car_acts(command):
             )
             return car.voucher_signed(voucher, now())
         case protocol.AskLedger():
-            paid, settled = ledger.balance(car.terms.seller), protocol.ExternalEvent.SETTLED
+            paid = ledger.balance(car.terms.seller)
+            settled = protocol.ExternalEvent.SETTLED
             return car.ledger_said(settled, transaction=accepted_ids[-1], amount=paid)
     return []
 
@@ -189,7 +197,8 @@ def new_state(role, partner):
     )
 
 
-car_key, charger_key = core.KeyPair.generate(), core.KeyPair.generate()
+car_key = core.KeyPair.generate()
+charger_key = core.KeyPair.generate()
 funds = {"target": car_key.public_key, "amount": tokens("10")}
 ledger = core.Ledger(core.genesis(car_key, network=NETWORK, issued_at=START_US, **funds))
 accepted_ids = [ledger.genesis_id, ledger.genesis_id]

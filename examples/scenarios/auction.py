@@ -5,7 +5,9 @@ Each car comes twice. Before 08:10, its counter-offer is its bid. Afterwards, it
 
 import tangleway as tw
 
-RESERVE, OPENING_PRICE, CLOSES_S = 1, 10, 8 * 3_600 + 600
+RESERVE = 1
+OPENING_PRICE = 10
+CLOSES_S = 8 * 3_600 + 600
 
 
 class Auction(tw.Seller):

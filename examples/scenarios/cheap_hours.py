@@ -40,7 +40,8 @@ if __name__ == "__main__":  # A real site imports this file: control = "cheap_ho
 
         figure, (load, cost) = plt.subplots(1, 2, figsize=(11, 4), layout="constrained")
         for label, (power, total) in results.items():
-            hours, kw = [row["hour"] for row in power], [row["kw"] for row in power]
+            hours = [row["hour"] for row in power]
+            kw = [row["kw"] for row in power]
             load.step(hours, kw, "-" if "replay" in label else "--", where="post", label=label)
             cost.bar_label(cost.barh(label, total), fmt="%.2f", label_type="center")
         load.set(xlabel="hour of the day", ylabel="load (kW)", ylim=(0, 30))

@@ -7,7 +7,9 @@ from scipy import optimize, sparse
 
 import tangleway as tw
 
-LIMIT_KW, PEAK_PRICE = 35, 15  # The demand charge is for each kW of the highest quarter hour.
+# The demand charge is for each kW of the highest quarter hour.
+LIMIT_KW = 35
+PEAK_PRICE = 15
 PRICES = np.repeat([0.15, 0.30, 0.20, 0.35], 6)  # For each hour of a day.
 RULES = {
     "equal shares": None,
@@ -22,8 +24,10 @@ def optimum(cars):
     spans = (4 * cars[["arrival_h", "departure_h"]]).round().astype(int).to_numpy()
     car, quarter = np.array([(i, q) for i, span in enumerate(spans) for q in range(*span)]).T
     # The variables are each car's kW in each of its quarter hours, and then the peak.
-    ones, at = np.ones(len(car)), np.arange(len(car))
-    kwh, kw = sparse.coo_array((ones / 4, (car, at))), sparse.coo_array((ones, (quarter, at)))
+    ones = np.ones(len(car))
+    at = np.arange(len(car))
+    kwh = sparse.coo_array((ones / 4, (car, at)))
+    kw = sparse.coo_array((ones, (quarter, at)))
     reward = 100 * PEAK_PRICE  # A delivered kWh outweighs any cost.
     plan = optimize.linprog(
         np.append((PRICES[quarter // 4 % 24] - reward) / 4, PEAK_PRICE),
@@ -35,7 +39,8 @@ def optimum(cars):
 
 
 # A month at a workplace. For your own sessions, use a file's name or a DataFrame instead.
-random, days = np.random.default_rng(1), np.arange(30).repeat(20)
+random = np.random.default_rng(1)
+days = np.arange(30).repeat(20)
 arrival = 24 * days + random.uniform(6, 13, len(days))
 stay_h = random.uniform(2, 10, len(days))
 sessions = pd.DataFrame({"arrival": arrival, "departure": arrival + stay_h, "max_kw": 11})
@@ -51,7 +56,8 @@ loads_kw["optimum"] = optimum(cars)
 kw = pd.DataFrame(loads_kw).fillna(0)
 energy_cost = kw.mul(PRICES[kw.index.astype(int) % 24], axis=0).sum() / 4
 table = pd.DataFrame({"demand met (%)": 100 * kw.sum() / 4 / cars.wanted_kwh.sum()})
-table["peak (kW)"], table["cost"] = kw.max(), energy_cost + PEAK_PRICE * kw.max()
+table["peak (kW)"] = kw.max()
+table["cost"] = energy_cost + PEAK_PRICE * kw.max()
 print(table.round(1))
 
 figure, axes = plt.subplots(1, 3, figsize=(11, 3), sharey=True, layout="constrained")

@@ -31,7 +31,8 @@ class Charging(gym.Env):
 
     def observe(self):
         """For each car: 1, its spare time, and what waiting could save a kWh."""
-        seen, state = np.zeros((4, 3), np.float32), self.site.state
+        seen = np.zeros((4, 3), np.float32)
+        state = self.site.state
         for car in state.cars if state else ():
             spare_h = car.leaves_in_s / 3600 - car.missing_wh / car.power_w_max
             lowest = min(state.prices[: round(car.leaves_in_s / 900)])
@@ -40,9 +41,11 @@ class Charging(gym.Env):
 
 
 def mean_reward(weights, days):
-    env, total = Charging(), 0
+    env = Charging()
+    total = 0
     for day in days:
-        seen, done = env.reset(seed=day)[0], False
+        seen = env.reset(seed=day)[0]
+        done = False
         while not done:
             seen, reward, done, _, _ = env.step(np.sign(seen @ weights))
             total += reward
@@ -50,10 +53,13 @@ def mean_reward(weights, days):
 
 
 if __name__ == "__main__":  # The cross-entropy method: sample around the best weights so far.
-    draw, mean, spread = np.random.default_rng(1), [0, 0, 0], [0.1, 1, 1]
+    draw = np.random.default_rng(1)
+    mean = [0, 0, 0]
+    spread = [0.1, 1, 1]
     for _ in range(4):
         tried = draw.normal(mean, spread, (16, 3))
         best = tried[np.argsort([mean_reward(weights, range(4)) for weights in tried])[-4:]]
-        mean, spread = best.mean(axis=0), best.std(axis=0)
+        mean = best.mean(axis=0)
+        spread = best.std(axis=0)
     for name, weights in {"uncontrolled": [1, 0, 0], "learned": mean}.items():
         print(f"{name}: {-mean_reward(weights, range(1000, 1020)):.2f} a day, on 20 new days")

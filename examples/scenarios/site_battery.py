@@ -4,7 +4,10 @@ import math
 
 import tangleway as tw
 
-LIMIT_KW, BATTERY_KW, EFFICIENCY, STEP_H = 20, 30, 0.95, 0.25
+LIMIT_KW = 20
+BATTERY_KW = 30
+EFFICIENCY = 0.95
+STEP_H = 0.25
 
 roof_kw = [max(0, 30 * math.sin((hour - 5.5) * math.pi / 12)) for hour in range(24)]
 building_kw = [4 - kw for kw in roof_kw]  # A negative load is a surplus.
@@ -18,7 +21,9 @@ for capacity_kwh in (0, 50, 100):
     site = tw.ReplaySite(
         vans, limit_kw=LIMIT_KW, prices=0.30, building_kw=building_kw, whole_days=True
     )
-    stored_kwh = cost = missing_kwh = 0
+    stored_kwh = 0
+    cost = 0
+    missing_kwh = 0
     while site.state:
         # A van that is almost full spreads its rest over the step, and leaves power to the others.
         cars = site.state.cars
@@ -33,5 +38,6 @@ for capacity_kwh in (0, 50, 100):
             kw = -min(max(0, needed_kw), BATTERY_KW, stored_kwh * EFFICIENCY / STEP_H)
             stored_kwh += kw / EFFICIENCY * STEP_H
         row = site.step(watts, other_kw=kw)
-        cost, missing_kwh = cost + row["grid_cost"], missing_kwh + row["missing_kwh"]
+        cost += row["grid_cost"]
+        missing_kwh += row["missing_kwh"]
     print(f"{capacity_kwh:3} kWh: the site pays {cost:.2f}, and vans lack {missing_kwh:.1f} kWh")

@@ -27,7 +27,8 @@ town = {
 
 runs = {}
 for case, sun in {"no roof": None, "solar roof": {"surplus_w": roof_w}}.items():
-    run = runs[case] = tw.simulate(town | {"charger": [depot | {"sun": sun}]})
+    run = tw.simulate(town | {"charger": [depot | {"sun": sun}]})
+    runs[case] = run
     missing = sum(step["wanted_kwh"] - step["kwh"] for step in run.steps)
     paid = sum(step["paid"] for step in run.steps)
     print(f"{case}: {missing:.0f} kWh missing, {paid:.2f} paid")

@@ -28,7 +28,11 @@ figure.savefig("tangle_graph.png")
 
 def mean_tips(rate, delay, count=10_000):
     """Transactions arrive at random, approve two random tips, and are hidden for a delay."""
-    draw, now, tips, hidden, sizes = random.Random(1), 0, [0], deque(), []  # noqa: S311
+    draw = random.Random(1)  # noqa: S311
+    now = 0
+    tips = [0]
+    hidden = deque()
+    sizes = []
     for new in range(1, count):
         now += draw.expovariate(rate)
         while hidden and hidden[0][0] <= now:

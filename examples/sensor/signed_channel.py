@@ -38,7 +38,8 @@ class SignedChannel:
     def slice_of(self, message: bytes, now_us: int, slice_key: bytes) -> list:
         """Return the three publications for one message, given 32 new random bytes as its key."""
         # Numbers must rise even after a restart, so they are the time.
-        number = self._last_slice = max(now_us, self._last_slice + 1)
+        number = max(now_us, self._last_slice + 1)
+        self._last_slice = number
         granted = f"{self._origin}\nkey of slice {number}\n{_base64(slice_key)}\n"
         grant = number.to_bytes(8, "big") + slice_key + self._key.sign(granted.encode())
 

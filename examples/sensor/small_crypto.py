@@ -15,7 +15,8 @@ _64_BITS = (1 << 64) - 1
 
 def _root_digits(prime: int, degree: int) -> int:
     """Return the first 64 bits after the point of a prime's square or cube root."""
-    scaled, root = prime << 64 * degree, 0
+    scaled = prime << 64 * degree
+    root = 0
     for bit in range(68, -1, -1):
         if (root | 1 << bit) ** degree <= scaled:
             root |= 1 << bit
@@ -39,13 +40,15 @@ def sha512(message: bytes) -> bytes:
     for start in range(0, len(message), 128):
         words = [int.from_bytes(message[at : at + 8], "big") for at in range(start, start + 128, 8)]
         for _ in range(64):
-            early, late = words[-15], words[-2]
+            early = words[-15]
+            late = words[-2]
             mixed = (_rotated(early, 1, 8) ^ early >> 7) + (_rotated(late, 19, 61) ^ late >> 6)
             words.append((words[-16] + words[-7] + mixed) & _64_BITS)
 
         a, b, c, d, e, f, g, h = state
         for step in range(80):
-            choice, majority = g ^ e & (f ^ g), a & b | c & (a | b)
+            choice = g ^ e & (f ^ g)
+            majority = a & b | c & (a | b)
             first = h + (_rotated(e, 14, 18) ^ (e << 64 | e) >> 41) + choice
             first += _ROUND_CONSTANTS[step] + words[step]
             second = (_rotated(a, 28, 34) ^ (a << 64 | a) >> 39) + majority
@@ -67,10 +70,16 @@ _BASE = (_BASE_X, _BASE_Y, 1, _BASE_X * _BASE_Y % _FIELD)
 
 def _added(one: tuple, other: tuple) -> tuple:
     """Return the sum of two points in extended coordinates (RFC 8032, section 5.1.4)."""
-    (x1, y1, z1, t1), (x2, y2, z2, t2) = one, other
-    a, b = (y1 - x1) * (y2 - x2) % _FIELD, (y1 + x1) * (y2 + x2) % _FIELD
-    c, d = t1 * t2 * _TWICE_D % _FIELD, 2 * z1 * z2 % _FIELD
-    e, f, g, h = b - a, d - c, d + c, b + a
+    x1, y1, z1, t1 = one
+    x2, y2, z2, t2 = other
+    a = (y1 - x1) * (y2 - x2) % _FIELD
+    b = (y1 + x1) * (y2 + x2) % _FIELD
+    c = t1 * t2 * _TWICE_D % _FIELD
+    d = 2 * z1 * z2 % _FIELD
+    e = b - a
+    f = d - c
+    g = d + c
+    h = b + a
     return e * f % _FIELD, g * h % _FIELD, f * g % _FIELD, e * h % _FIELD
 
 
@@ -154,7 +163,8 @@ def encrypt(message: bytes, nonce: bytes, key: bytes, *, associated: bytes) -> b
 
     covered = b"".join(part + bytes(-len(part) % 16) for part in (associated, encrypted))
     covered += struct.pack("<QQ", len(associated), len(encrypted))
-    factor, tag = int.from_bytes(stream[:16], "little") & _POLY_CLAMP, 0
+    factor = int.from_bytes(stream[:16], "little") & _POLY_CLAMP
+    tag = 0
     for at in range(0, len(covered), 16):
         tag = (
             (tag + int.from_bytes(covered[at : at + 16] + b"\x01", "little")) * factor % _POLY_PRIME

@@ -35,9 +35,12 @@ class FakeSerialCharger:
 
     def __init__(self, clock: StoryTime, *, rated_w: int = RATED_W) -> None:
         self.outlet = OutletPhysics(clock, rated_w=rated_w)
-        self._is_on, self._safe_w, self._limit_w = False, 0, 0
+        self._is_on = False
+        self._safe_w = 0
+        self._limit_w = 0
         self._timer: Timer | None = None
-        self._starts, self._began_wh = 1, 0.0
+        self._starts = 1
+        self._began_wh = 0.0
         self._ours, theirs = pty.openpty()
         tty.setraw(theirs)
         self.port = os.ttyname(theirs)
@@ -108,10 +111,12 @@ class FakeSerialCharger:
 
         The charger loses all settings, and its meter starts at 0.
         """
-        self._is_on, self._safe_w = False, 0
+        self._is_on = False
+        self._safe_w = 0
         self._set_limit(0, 0)
         self._settle()
-        self._starts, self._began_wh = self._starts + 1, self.outlet.energy_wh
+        self._starts += 1
+        self._began_wh = self.outlet.energy_wh
 
     def _state(self) -> str:
         if self.outlet.fault:

@@ -80,7 +80,8 @@ class SerialCharger:
         self._port = options.port
         self._setup = setup
         self._register = PlausibleRegister(setup.power_w_max)
-        self._limit_w, self._until_s = setup.fallback_w, float("inf")
+        self._limit_w = setup.fallback_w
+        self._until_s = float("inf")
         self._enabled = False
         # The charger's start for which it has all orders; empty if that is uncertain.
         self._last_command = ""
@@ -92,9 +93,11 @@ class SerialCharger:
 
     async def open(self) -> None:
         """Open the line and set the power that is allowed when no limit is valid."""
-        self._enabled, self._until_s = False, float("inf")
+        self._enabled = False
+        self._until_s = float("inf")
         self._limit_w = self._setup.fallback_w
-        self._reader = reader = asyncio.StreamReader()
+        reader = asyncio.StreamReader()
+        self._reader = reader
         try:
             self._line = os.open(self._port, os.O_RDWR | os.O_NOCTTY | os.O_NONBLOCK)
             tty.setraw(self._line)
@@ -115,7 +118,8 @@ class SerialCharger:
             await self._send_command("OFF")
         self._transport.close()
         os.close(self._line)
-        self._transport, self._enabled = None, False
+        self._transport = None
+        self._enabled = False
 
     async def status(self) -> ChargerStatus:
         """Return the charger's state."""
@@ -152,7 +156,8 @@ class SerialCharger:
         """Return the meter's current value; a register that falls or jumps raises an error."""
         _, start = await self._state()
         counted_wh, power_w = (int(word) for word in await self._ask("METER?", "METER"))
-        at_s, is_new = self._setup.clock.story_s(), start != self._counted
+        at_s = self._setup.clock.story_s()
+        is_new = start != self._counted
         energy_wh = self._register.take(counted_wh, at_s=at_s, has_restarted=is_new)
         self._counted = start
         return MeterValue(at_s=at_s, energy_wh=energy_wh, power_w=power_w)

@@ -335,7 +335,8 @@ def _is_own_group(group_id: int) -> bool:
     import pwd
 
     try:
-        user, group = pwd.getpwuid(os.geteuid()), grp.getgrgid(group_id)
+        user = pwd.getpwuid(os.geteuid())
+        group = grp.getgrgid(group_id)
     except KeyError:
         return False
     return user.pw_gid == group_id != 0 and {group.gr_name, *group.gr_mem} == {user.pw_name}

@@ -109,7 +109,8 @@ def operation(*names: str) -> Callable[[Emitter], Callable[..., None]]:
         # Numba needs the names of the arguments, and star arguments have none.
         parameters = [Parameter(name, Parameter.POSITIONAL_ONLY) for name in ("context", *names)]
         definition.__signature__ = Signature(parameters)  # type: ignore[attr-defined]
-        definition.__name__, definition.__doc__ = emit.__name__, emit.__doc__
+        definition.__name__ = emit.__name__
+        definition.__doc__ = emit.__doc__
         made: Callable[..., None] = intrinsic(definition)
         return made
 
@@ -155,7 +156,8 @@ def _emit_call(emit: Emitter, builder: Value, operands: Sequence[tuple[Value, ..
         function.linkage = "internal"
         for attribute in ("noinline", "nounwind"):
             function.attributes.add(attribute)
-        inner, arguments = ir.IRBuilder(function.append_basic_block()), iter(function.args)
+        inner = ir.IRBuilder(function.append_basic_block())
+        arguments = iter(function.args)
         _emit_inline(emit, inner, [tuple(next(arguments) for _ in parts) for parts in operands])
         inner.ret_void()
     builder.call(function, values)

@@ -24,7 +24,8 @@ def _primes() -> Iterator[int]:
 
 def _integer_root(number: int, degree: int) -> int:
     """Return the integer part of a number's root, found by bisection."""
-    low, high = 0, 1 << number.bit_length() // degree + 1
+    low = 0
+    high = 1 << number.bit_length() // degree + 1
     while high - low > 1:
         middle = (low + high) // 2
         low, high = (middle, high) if middle**degree <= number else (low, middle)

@@ -92,7 +92,8 @@ class Checkpoint:
                 "The checkpoint lacks a line for its origin, size or root: fetch it again."
             )
         origin, size_text, root_text, *extensions = lines
-        size, root = from_decimal(size_text), from_base64(root_text)
+        size = from_decimal(size_text)
+        root = from_base64(root_text)
         if size is None or root is None:
             raise CheckpointFormatError(
                 "The checkpoint's size is not a number, or its root is not Base 64: fetch it again."

@@ -150,7 +150,8 @@ def verify_log_proof(proof: LogProof, leaf: bytes, policy: Policy) -> CosignedCh
     1
     """
     cosigned = verify_checkpoint(proof.note, policy)
-    size, root = cosigned.checkpoint.size, cosigned.checkpoint.root
+    size = cosigned.checkpoint.size
+    root = cosigned.checkpoint.root
     verify_inclusion(leaf, index=proof.index, size=size, path=proof.path, root=root)
     return cosigned
 

@@ -83,7 +83,8 @@ class Frontier:
             )
         assert self._size + len(ids) <= SIZE_MAX
         grown: list[Bytes] = []
-        level, rows = 0, ids
+        level = 0
+        rows = ids
         while len(rows):
             grown.append(rows)
             rows = self._add_to_level(level, rows)

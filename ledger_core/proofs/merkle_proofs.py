@@ -53,11 +53,13 @@ def inclusion_proof(index: int, size: int, read: ReadSubtree) -> list[bytes]:
     >>> [hash[:2].hex() for hash in inclusion_proof(0, 3, read)]
     ['0001', '0002']
     """
-    index, size = as_integer(index, "index"), as_integer(size, "size")
+    index = as_integer(index, "index")
+    size = as_integer(size, "size")
     if not 0 <= index < size:
         raise TreeSizeError(f"A tree of {size} leaves has no leaf {index}: take a larger tree.")
     path: list[bytes] = []
-    start, stop = 0, size
+    start = 0
+    stop = size
     while stop - start > 1:
         middle = start + _left_width(stop - start)
         if index < middle:
@@ -86,13 +88,15 @@ def consistency_proof(old_size: int, new_size: int, read: ReadSubtree) -> list[b
     >>> consistency_proof(3, 3, lambda level, index: bytes(32))
     []
     """
-    old_size, new_size = as_integer(old_size, "old_size"), as_integer(new_size, "new_size")
+    old_size = as_integer(old_size, "old_size")
+    new_size = as_integer(new_size, "new_size")
     if not 0 <= old_size <= new_size:
         raise TreeSizeError(
             f"The old tree has {old_size} leaves, the new one only {new_size}: swap the sizes."
         )
     path: list[bytes] = []
-    start, stop = 0, new_size
+    start = 0
+    stop = new_size
     while stop != old_size and old_size:
         middle = start + _left_width(stop - start)
         if old_size <= middle:
@@ -124,8 +128,10 @@ def verify_inclusion(
 
     >>> verify_inclusion(bytes(32), index=0, size=1, path=[], root=bytes(32))
     """
-    leaf, root = as_id(leaf, "leaf"), as_id(root, "root")
-    index, size = as_integer(index, "index"), as_integer(size, "size")
+    leaf = as_id(leaf, "leaf")
+    root = as_id(root, "root")
+    index = as_integer(index, "index")
+    size = as_integer(size, "size")
     if not 0 <= index < size:
         raise InclusionError(f"The tree has {size} leaves, so none at position {index}.")
     if len(leaf) != HASH_SIZE or len(path) != _path_length(index, size):
@@ -134,14 +140,18 @@ def verify_inclusion(
             f" {_path_length(index, size)}."
         )
     # The indexes of the current node and of the last node on its level; odd means a right child.
-    node, last, computed = index, size - 1, leaf
+    node = index
+    last = size - 1
+    computed = leaf
     for neighbour in (as_id(each, "hash") for each in path):
         while node == last and not node & 1:
             # The last node of a level has no neighbour and is moved up unchanged.
-            node, last = node >> 1, last >> 1
+            node = node >> 1
+            last = last >> 1
         pair = (neighbour, computed) if node & 1 else (computed, neighbour)
         computed = node_hash(*pair)
-        node, last = node >> 1, last >> 1
+        node = node >> 1
+        last = last >> 1
     if computed != root:
         raise InclusionError(
             f"The transaction at position {index} is not in the signed checkpoint."
@@ -165,10 +175,8 @@ def verify_consistency(
 
     >>> verify_consistency([], old_size=1, new_size=1, old_root=bytes(32), new_root=bytes(32))
     """
-    old_root, new_root = (
-        as_id(old_root, "old_root") if old_size else b"",
-        as_id(new_root, "new_root"),
-    )
+    old_root = as_id(old_root, "old_root") if old_size else b""
+    new_root = as_id(new_root, "new_root")
     if not 0 <= old_size <= new_size:
         raise ConsistencyError(f"The tree shrank from {old_size} to {new_size} leaves.")
     if old_size in (0, new_size):
@@ -224,18 +232,24 @@ def _both_roots(
     `last` that of the new tree's last node there. A left neighbour belongs to both trees, a right
     one only to the new tree.
     """
-    node, last = old_size - 1, new_size - 1
+    node = old_size - 1
+    last = new_size - 1
     while node & 1:  # Go up to the old tree's last complete subtree, whose hash comes first.
-        node, last = node >> 1, last >> 1
-    old = new = hashes[0]
+        node = node >> 1
+        last = last >> 1
+    old = hashes[0]
+    new = old
     for neighbour in hashes[1:]:
         if not last:
             return None
         if node & 1 or node == last:
-            old, new = node_hash(neighbour, old), node_hash(neighbour, new)
+            old = node_hash(neighbour, old)
+            new = node_hash(neighbour, new)
             while node and not node & 1:  # Skip the levels on which it had no neighbour.
-                node, last = node >> 1, last >> 1
+                node = node >> 1
+                last = last >> 1
         else:
             new = node_hash(new, neighbour)
-        node, last = node >> 1, last >> 1
+        node = node >> 1
+        last = last >> 1
     return None if last else (old, new)

@@ -165,10 +165,13 @@ class Snapshot:
         Freeing hundreds of megabytes at once would block all other threads.
         """
         header = np.zeros((), _HEADER)
-        header["magic"], header["version"] = _MAGIC, SNAPSHOT_VERSION
+        header["magic"] = _MAGIC
+        header["version"] = SNAPSHOT_VERSION
         header["network"] = self.network
         header["genesis_id"] = np.frombuffer(self.genesis_id, np.uint8)
-        header["supply"], header["size"], header["at_us"] = self.supply, self.size, self.at_us
+        header["supply"] = self.supply
+        header["size"] = self.size
+        header["at_us"] = self.at_us
         for name in ("accounts", "holds", "closed"):
             header[name] = len(getattr(self, name))
         yield header.tobytes() + self.tree[_SIZE_BYTES:]
@@ -243,7 +246,8 @@ class Snapshot:
             yield "it is of a ledger without a genesis"
         if not _is_rising(self.accounts["key"]) or not _is_rising(self.holds["id"]):
             yield "accounts or holds are duplicated or not in order"
-        balances, amounts = self.accounts["balance"], self.holds["amount"]
+        balances = self.accounts["balance"]
+        amounts = self.holds["amount"]
         if balances.min(initial=0) < 0 or self.accounts["next_sequence"].min(initial=0) < 0:
             yield "an account has a negative balance or number"
         if amounts.min(initial=1) < 1 or self.holds["ends_at"].min(initial=1) < 1:
@@ -314,12 +318,14 @@ def _are_in_sorted(keys: Bytes, rising: Bytes) -> bool:
     if not len(rising):
         return not len(keys)
     columns = _sortable_columns(keys)
-    low, high = np.zeros(len(keys), np.int64), np.full(len(keys), len(rising))
+    low = np.zeros(len(keys), np.int64)
+    high = np.full(len(keys), len(rising))
     for _ in range(len(rising).bit_length()):
         middle = (low + high) // 2
         middle_columns = _sortable_columns(rising[np.minimum(middle, len(rising) - 1)])
         is_before = (low < high) & _are_smaller(middle_columns, columns)
-        low, high = np.where(is_before, middle + 1, low), np.where(is_before, high, middle)
+        low = np.where(is_before, middle + 1, low)
+        high = np.where(is_before, high, middle)
     return bool((rising[np.minimum(low, len(rising) - 1)] == keys).all())
 
 

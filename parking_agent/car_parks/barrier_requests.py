@@ -145,7 +145,8 @@ class BarrierRequests:
 
         With an offer, a kiosk would sell the way out twice, or take the car for gone.
         """
-        account, pays_promise = memory.partner, call.needs.place == PAID_LATER
+        account = memory.partner
+        pays_promise = call.needs.place == PAID_LATER
         if pays_promise:
             parked = self._site.find_promising_car(account, call.stay)
         else:

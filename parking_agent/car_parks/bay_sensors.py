@@ -81,7 +81,8 @@ class BaySensors:
     async def _monitor_bay(self, bay: str, sensor: VehicleSensor, see: SeeBay) -> None:
         calls = DeviceCallQueue(self._ports.clock, self._ports.log)
         news = sensor.news if isinstance(sensor, PushSensor) else None
-        is_open, is_settled = False, True
+        is_open = False
+        is_settled = True
         logged = ""
         try:
             while True:

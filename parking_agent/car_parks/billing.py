@@ -97,7 +97,8 @@ class StayBilling:
     def settle_until(self, parked: ParkedCar, left_us: int) -> None:
         """Record that a car's time is paid until it has left. [µs since 1970]"""
         debt = self.debt_until(parked, left_us)
-        parked.paid, parked.paid_until_us = parked.paid + debt.amount, debt.paid_until_us
+        parked.paid += debt.amount
+        parked.paid_until_us = debt.paid_until_us
 
     def why_outdated(self, terms: Terms) -> Refusal | None:
         """Return why an offer for a stay can no longer be accepted; None if it can.
@@ -166,7 +167,8 @@ class StayBilling:
         )
 
     def _record_time_in_accounts(self, parked: ParkedCar, sale: DialogueState) -> None:
-        from_us, time_s = parked.counts_from_us - parked.excused_us, sale.bill.usage.stay_s
+        from_us = parked.counts_from_us - parked.excused_us
+        time_s = sale.bill.usage.stay_s
         if sale.parked is not None:
             from_us = parked.unrecorded_from_us(self._site.now_us())
             time_s += sale.parked.unbilled_s

@@ -43,7 +43,8 @@ class Departures:
         self._billing = billing
         self._barriers = barriers
         self.way_out = WayOut(self._exit_ports(), barriers.exit_barrier, barriers.rules)
-        self._started_us = self._assigned_us = site.now_us()
+        self._started_us = site.now_us()
+        self._assigned_us = self._started_us
 
     def _exit_ports(self) -> ExitPorts:
         return ExitPorts(
@@ -118,8 +119,10 @@ class Departures:
         A car has left unless it is seen again within `BAY_LEFT_S`, even if the agent or the sensor
         fails meanwhile.
         """
-        bay, now_us = self._site.car_park.bays[name], self._site.now_us()
-        emptied_us, had_car = self._site.stays.site.emptied_us, self._site.access.has_car(name)
+        bay = self._site.car_park.bays[name]
+        now_us = self._site.now_us()
+        emptied_us = self._site.stays.site.emptied_us
+        had_car = self._site.access.has_car(name)
         if name in emptied_us:
             if has_left := now_us >= emptied_us[name] + BAY_LEFT_S * US_PER_S:
                 await self._note_bay_left(bay, emptied_us[name])
@@ -152,7 +155,8 @@ class Departures:
     async def _note_seen_leaving(self, parked: ParkedCar, at_us: int) -> None:
         """Stop a car's bill and free its bay. Unless it pays within `DRIVE_OUT_S`, it is gone."""
         if parked.seen_leaving_us is None:
-            parked.seen_leaving_us = parked.seen_inside_us = at_us
+            parked.seen_leaving_us = at_us
+            parked.seen_inside_us = at_us
             self._free_bay(parked)
             await self._site.save(parked)
 
@@ -241,7 +245,8 @@ class Departures:
             return
         unknown.stay = parked.stay
         if unknown.is_paid and not self._site.sales.has_bill(parked):
-            parked.promised, unknown.is_paid = 0, False
+            parked.promised = 0
+            unknown.is_paid = False
             self._billing.settle_until(parked, unknown.at_us)
 
     def believe_left(self, account: bytes, stay: bytes | None) -> ParkedCar | None:
@@ -319,5 +324,6 @@ class Departures:
         for parked in self._site.stays.departed_with_traces:
             kept_until_us = (parked.said_left_us or 0) + SAID_LEFT_KEPT_S * US_PER_S
             if self._site.now_us() > kept_until_us and not self.way_out.has_just_left(parked):
-                parked.plate, parked.is_word_unconfirmed = None, False
+                parked.plate = None
+                parked.is_word_unconfirmed = False
                 await self._site.save(parked)

@@ -92,7 +92,8 @@ class ExitBarrier:
         await self.open_lane(lane)
         self.cameras.note_opening(lane, plate)
         self.closes_us = self.now_us() + self.pulse_us
-        self.opened_lane, self.refused_us = lane, None
+        self.opened_lane = lane
+        self.refused_us = None
 
     @property
     def is_open(self) -> bool:

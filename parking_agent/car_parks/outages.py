@@ -27,7 +27,8 @@ class Outages:
 
     async def excuse_outage(self) -> None:
         """Take the time since the agent has stopped out of all stays."""
-        site, now_us = self._site.stays.site, self._site.now_us()
+        site = self._site.stays.site
+        now_us = self._site.now_us()
         if site.online_us is None:
             return
         cars = (*self._site.cars, *self._site.presumed_gone)
@@ -76,7 +77,8 @@ class Outages:
                     await self._excuse_queue(self.exit_blocked_us - excused_us)
                     excused_us = self.exit_blocked_us
             else:
-                self.exit_blocked_us = excused_us = 0
+                self.exit_blocked_us = 0
+                excused_us = 0
             seen_us = now_us if is_occupied else None
 
     async def _excuse_queue(self, waited_us: int) -> None:

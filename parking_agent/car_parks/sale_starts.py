@@ -107,7 +107,8 @@ class SaleStarts:
         Raises:
             DeliveryOverError: An id would name two records, or some time would have two bills.
         """
-        sale, now_s = self._site.sales.open(terms.dialogue), self._site.clock.story_s()
+        sale = self._site.sales.open(terms.dialogue)
+        now_s = self._site.clock.story_s()
         if sale.visit is not None:
             sale.visit.time.go_on(now_s)
             return
@@ -226,7 +227,9 @@ class SaleStarts:
         parked.note_entry_opened()
         parked.plate = arrival.plate
         self._site.sales.open(terms.dialogue).arrival = None
-        parked.since_us = parked.paid_until_us = parked.counts_from_us = now_us
+        parked.since_us = now_us
+        parked.paid_until_us = now_us
+        parked.counts_from_us = now_us
         self._site.inside.enter(terms.buyer, terms.dialogue)
         return parked
 

@@ -29,8 +29,10 @@ class SiteBarriers:
 
     def __init__(self, site: ParkingSite) -> None:
         self._site = site
-        settings, ports = site.settings, site.ports
-        self.connections = shared = BarrierConnections(ports)
+        settings = site.settings
+        ports = site.ports
+        shared = BarrierConnections(ports)
+        self.connections = shared
         self.entry = join_barriers(settings.ways_in, ports, is_exit=False, connections=shared)
         self.exit = join_barriers(settings.ways_out, ports, is_exit=True, connections=shared)
         # The first lane's settings stand for all; `Lanes` itself uses each lane's opening time.

@@ -81,11 +81,13 @@ class StaffList:
 
     def clear(self) -> None:
         """Remove all miscounts, because the car park is empty."""
-        self._exits, self._stays.site.strangers_us = [], []
+        self._exits = []
+        self._stays.site.strangers_us = []
 
     def forget_old(self, now_us: int) -> None:
         """Remove the old miscounts that no car can explain."""
-        from_us, site = now_us - LISTED_US, self._stays.site
+        from_us = now_us - LISTED_US
+        site = self._stays.site
         oldest_us = min([from_us, *(parked.since_us for parked in self._stays)])
         listed = {parked.stay for parked in self._stays.unconfirmed_departures}
         self._exits = [

@@ -324,7 +324,8 @@ def covered_s(tariff: Tariff, amount: int, *, booked_s: float, elapsed_s: float)
 
 def _paid_s(tariff: Tariff, amount: int, *, booked_s: float, longest_s: int) -> int:
     """Return the longest stay that costs at most an amount. [simulated s]"""
-    low_s, high_s = 0, longest_s
+    low_s = 0
+    high_s = longest_s
     while low_s < high_s:  # More time never costs less, so the last paid second can be searched.
         middle_s = (low_s + high_s + 1) // 2
         if tariff.cost(usage_of(middle_s, booked_s)) <= amount:

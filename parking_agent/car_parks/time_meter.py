@@ -54,7 +54,8 @@ class TimeMeter:
 
     def _billed_until_s(self, visit: ParkingVisit) -> float:
         """Return the current time, or when the car was seen leaving. [simulated s]"""
-        now_s, ends_us = self._site.clock.story_s(), visit.parked.bill_ends_us
+        now_s = self._site.clock.story_s()
+        ends_us = visit.parked.bill_ends_us
         return now_s if ends_us is None else min(now_s, self._site.steady_time.story_s(ends_us))
 
     def news(self, terms: Terms) -> asyncio.Event | None:
@@ -98,7 +99,8 @@ class TimeMeter:
         A car that asks to leave is at the exit, and pays until now. Any other pays at most until
         it was seen leaving (`ParkedCar.bill_ends_us`).
         """
-        visit, until_s = self._visit_of(terms), self._site.clock.story_s()
+        visit = self._visit_of(terms)
+        until_s = self._site.clock.story_s()
         if visit.is_late_payment:
             return self._reading(visit, at_s=until_s)
         if visit.memory is None or visit.memory.wants_out:

@@ -88,7 +88,8 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
         """Record a pass: for a new payment, or for a second opening if the stay has ended."""
         self.exit_by_us = until_us
         if not self.is_out:
-            self.openings, self.has_second_exit = 0, False
+            self.openings = 0
+            self.has_second_exit = False
 
     def note_pass_revoked(self) -> None:
         """Record that the car's pass, if any, no longer opens the exit."""
@@ -107,7 +108,9 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
     def note_exit_opened(self, now_us: int, *, is_recognised: bool) -> None:
         """Record an opening for a vehicle at the exit, and whether it has this car's plate."""
         self.openings += 1
-        self.left_us, self.is_passing, self.has_second_exit = now_us, True, self.is_out
+        self.left_us = now_us
+        self.is_passing = True
+        self.has_second_exit = self.is_out
         if self.was_recognised or not self.has_left:
             self.was_recognised = is_recognised
 
@@ -141,14 +144,19 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
 
         Plates may be mixed up, so the driver of this stay can still ask for a second opening.
         """
-        self.left_us, self.openings, self.was_recognised = ticket.left_us, 1, True
+        self.left_us = ticket.left_us
+        self.openings = 1
+        self.was_recognised = True
         self.note_gone()
 
     def note_gone(self) -> None:
         """End the stay for good, because the car is known to be outside."""
-        self.is_in = self.is_out = True
-        self.is_presumed_gone = self.is_word_unconfirmed = False
-        self.may_have_left_us = self.said_left_us = None
+        self.is_in = True
+        self.is_out = True
+        self.is_presumed_gone = False
+        self.is_word_unconfirmed = False
+        self.may_have_left_us = None
+        self.said_left_us = None
 
     # --- if no device has seen the car go
 
@@ -172,14 +180,16 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
     def note_presumed_gone(self) -> None:
         """End the stay of a car that may have left, by a guess."""
         if self.may_have_left_us is not None:
-            self.is_out = self.is_presumed_gone = True
+            self.is_out = True
+            self.is_presumed_gone = True
             self.counted_within_us = None
 
     def note_said_left(self) -> None:
         """End the stay of a car that may have left, by its driver's word."""
         if (left_us := self.may_have_left_us) is not None:
             self.note_gone()
-            self.said_left_us, self.is_word_unconfirmed = left_us, True
+            self.said_left_us = left_us
+            self.is_word_unconfirmed = True
             if self.may_have_used_own_opening:
                 self.counted_within_us = self.unclear_us
 
@@ -188,11 +198,14 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
         if resumes and self.said_left_us is not None:
             self.may_have_left_us, self.said_left_us = self.said_left_us, None
             self.out_since_us = 0  # It waits at no exit, so its time costs money.
-        self.is_word_unconfirmed, self.counted_within_us = self.said_left_us is not None, None
+        self.is_word_unconfirmed = self.said_left_us is not None
+        self.counted_within_us = None
         self.note_presumed_gone()
 
     def note_resumed(self) -> None:
         """Continue the stay of a car that was presumed gone, but pays or asks to leave."""
         if self.is_presumed_gone:
-            self.is_out = self.is_presumed_gone = False
-            self.counted_within_us = self.seen_leaving_us = None
+            self.is_out = False
+            self.is_presumed_gone = False
+            self.counted_within_us = None
+            self.seen_leaving_us = None

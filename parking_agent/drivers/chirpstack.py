@@ -102,7 +102,8 @@ class ChirpStackSensor(PushSensor):
             return
         self._known_ids.append(uplink.deduplication_id)
 
-        options, sent_us = self._options, time_of(uplink.time)
+        options = self._options
+        sent_us = time_of(uplink.time)
         if not uplink.object:
             self._log_ignored(message, "it has no `object`: add a codec to its device profile")
         has_codec_failed = uplink.object is None and bool(uplink.data)

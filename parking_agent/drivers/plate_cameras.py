@@ -116,7 +116,8 @@ class FrigateCamera(_BrokerCamera):
 
     def __init__(self, setup: SensorSetup) -> None:
         options = driver_options(setup.options, FrigateOptions, driver="frigate")
-        prefix, self._name = options.prefix, options.camera
+        prefix = options.prefix
+        self._name = options.camera
         status_topics = [f"{prefix}/available", f"{prefix}/{self._name}/status/detect"]
         super().__init__(setup, broker=options.broker, status_topics=status_topics)
         self.link.listen(f"{prefix}/tracked_object_update", self._handle_update)
@@ -179,7 +180,8 @@ class MqttCamera(_BrokerCamera):
 
     def __init__(self, setup: SensorSetup) -> None:
         options = driver_options(setup.options, MqttCameraOptions, driver="mqtt")
-        self._path, self._unread = options.path, {text.lower() for text in options.unread}
+        self._path = options.path
+        self._unread = {text.lower() for text in options.unread}
         status_topics = [options.status_topic] if options.status_topic else []
         super().__init__(setup, broker=options.broker, status_topics=status_topics)
         self.link.listen(options.topic, self._handle_message)

@@ -195,7 +195,8 @@ class ShellyLoop(RelayLoop):
     shared_options = ShellyAddress.__struct_fields__
 
     def __init__(self, setup: SensorSetup) -> None:
-        self._options = options = driver_options(setup.options, ShellyLoopOptions, driver="shelly")
+        options = driver_options(setup.options, ShellyLoopOptions, driver="shelly")
+        self._options = options
         self._source = f"tangleway/{setup.gate}-loop-{setup.random.getrandbits(48):012x}"
         super().__init__(
             setup,

@@ -79,7 +79,8 @@ class VehiclePresence:
         """
         if said_us > now_us + AHEAD_S_MAX * US_PER_S or said_us < self._sent_us:
             return False
-        self._is_present, self._has_message = is_present, True
+        self._is_present = is_present
+        self._has_message = True
         self._sent_us = said_us
         return True
 
@@ -317,7 +318,8 @@ def meaning_of(
     if not isinstance(value, str | int | float | bool):
         return None
 
-    comparable, absent_values = _comparable(value), {_comparable(word) for word in absent}
+    comparable = _comparable(value)
+    absent_values = {_comparable(word) for word in absent}
     if comparable in {_comparable(word) for word in present}:
         return True
     if comparable in absent_values:

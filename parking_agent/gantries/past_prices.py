@@ -17,7 +17,8 @@ class PastPrices:
     """A gantry's price lists, by the time from which each applies. [µs since 1970]"""
 
     def __init__(self, current: TollPricing, lists: dict[int, TollPricing] | None = None) -> None:
-        self._current, self._lists = current, lists or {}
+        self._current = current
+        self._lists = lists or {}
 
     @classmethod
     async def load(cls, journal: Journal, current: TollPricing, *, now_us: int) -> Self:

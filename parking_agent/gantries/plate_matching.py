@@ -51,7 +51,9 @@ class PlateMatching:
         is_free: Callable[[], bool],
     ) -> None:
         self.camera = camera
-        self._unpaid, self._clock, self._is_free = unpaid, clock, is_free
+        self._unpaid = unpaid
+        self._clock = clock
+        self._is_free = is_free
         self._read_us: dict[str, int] = {}
         """When each plate of the last minute was last read, by its letters."""
         self._seen: deque[SeenCrossing] = deque(maxlen=WAITING_MAX)
@@ -87,7 +89,8 @@ class PlateMatching:
         async with self._lock:
             now_us = self._clock.now_us()
             self._read_camera(now_us)
-            seen, paid = list(self._seen), list(self._paid)
+            seen = list(self._seen)
+            paid = list(self._paid)
             if not (seen or paid) and abs(now_us - self._saved_us) < EXPIRY_INTERVAL_US:
                 return
 
@@ -101,7 +104,8 @@ class PlateMatching:
                 self._file_fault = str(error)
             else:
                 self._unmatched += unmatched
-                self._saved_us, self._file_fault = now_us, ""
+                self._saved_us = now_us
+                self._file_fault = ""
 
     async def unpaid_plates(self) -> UnpaidPlates | None:
         """Return the number and the latest times of the unpaid crossings; None if unknown."""

@@ -62,7 +62,9 @@ class DebtCheck:
     """Verifies the debts that a gate has loaded, and then keeps its checkpoint up to date."""
 
     def __init__(self, loaded: UncollectedTolls, book: TrustBook, runtime: Runtime) -> None:
-        self._loaded, self._book, self._runtime = loaded, book, runtime
+        self._loaded = loaded
+        self._book = book
+        self._runtime = runtime
         self._notes = JournalNotes(runtime.journal, CHECKPOINT_NOTE, DebtCheckpoint)
         self._checkpoint = DebtCheckpoint()
         self._repaid = dict(loaded.repaid)
@@ -109,7 +111,8 @@ class DebtCheck:
 
     async def _verify(self, payer: bytes) -> None:
         """Cancel an account's debts that were paid, or may have been."""
-        tolls, journal = self._tolls[payer], self._runtime.journal
+        tolls = self._tolls[payer]
+        journal = self._runtime.journal
         first = min(map(self._first_unknown_number, tolls))
         since_us = self._loaded.opened_us[tolls[0].dialogue] - CLOCK_SKEW_MAX_US
         history = await self._history(payer, first=first, since_us=since_us)
@@ -118,7 +121,8 @@ class DebtCheck:
         for payment, amount in (await self._lost_tolls(history, first, since_us)).items():
             paid_us = int(history.records[payment]["issued_at"]) + CLOCK_SKEW_MAX_US
             for toll in tolls:
-                debt, is_open = self._loaded.amount_of(toll), toll.dialogue not in self._repaid
+                debt = self._loaded.amount_of(toll)
+                is_open = toll.dialogue not in self._repaid
                 is_earlier = self._loaded.opened_us[toll.dialogue] <= paid_us
                 if is_open and is_earlier and debt <= amount - self._cancelled_by(payment):
                     await journal.note(REPAID_NOTE + toll.dialogue.hex(), payment)
@@ -150,7 +154,8 @@ class DebtCheck:
         if (await self._runtime.questions.account(payer)).next_sequence <= first:
             return _History({}, is_complete=True)
 
-        records, is_complete = [], False
+        records = []
+        is_complete = False
         async for transaction in latest_first(self._runtime.ledger, payer):
             records.append(record := transaction.record)
             is_numbered = record["kind"] in rules.SEQUENCED and record["issuer"].tobytes() == payer
@@ -162,8 +167,10 @@ class DebtCheck:
 
     async def _lost_tolls(self, history: _History, first: int, since_us: int) -> dict[bytes, int]:
         """Return how much debt each toll that the journal lacks can have paid, by its id."""
-        journal, gate = self._runtime.journal, self._runtime.wallet.public_key
-        amounts, refunded = dict[bytes, int](), Counter[bytes]()
+        journal = self._runtime.journal
+        gate = self._runtime.wallet.public_key
+        amounts = dict[bytes, int]()
+        refunded = Counter[bytes]()
         for payment, record in history.records.items():
             digest = record["digest"].tobytes()
             if record["kind"] != Kind.TRANSFER or not any(digest):  # A toll names its terms.

@@ -23,7 +23,8 @@ class NodeWatch:
     """
 
     def __init__(self, runtime: Runtime, *, timeout_s: float) -> None:
-        self._runtime, self._timeout_s = runtime, timeout_s
+        self._runtime = runtime
+        self._timeout_s = timeout_s
         self._is_silent = asyncio.Event()
         self._probed_s = -math.inf
         self.is_stalled = False

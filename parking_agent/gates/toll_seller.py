@@ -223,7 +223,8 @@ class TollGateSeller(TollSeller):
         self._connections = BarrierConnections(ports)
         self._opening: asyncio.Task[None] | None = None  # Opens the connection, not the barrier.
         # No plate is saved here, so their key need not be secret.
-        keyed, now_us = dataclasses.replace(ports, secret=account), ports.clock.now_us
+        keyed = dataclasses.replace(ports, secret=account)
+        now_us = ports.clock.now_us
         self._cameras = Cameras({BARRIER: settings.gate}, self.gates, keyed, now_us=now_us)
         self._first_car = FirstCarCheck(
             self._driver, self._cameras, clock=ports.clock, now_us=now_us
@@ -337,7 +338,8 @@ class TollGateSeller(TollSeller):
                 self._open_soon()
             return Opening.ENTRY
 
-        plate, toll = self._plate_that_has_paid(call), self._latest_toll
+        plate = self._plate_that_has_paid(call)
+        toll = self._latest_toll
         if plate is None or toll is None or toll.buyer != memory.partner or self.turned_away:
             return None
         self._open_soon(plate)
@@ -430,7 +432,8 @@ class TollGateSeller(TollSeller):
         """Return a buyer's toll at its arrival, or why it cannot pass. [base units]"""
         if (public := self._toll_tariff(call.needs, arrival_us=arrival_us)) is None:
             return Refusal(f"vehicles of class {call.needs.vehicle_class!r} cannot pass here")
-        place, ahead_s = self._settings.name, self._ahead_s(arrival_us)
+        place = self._settings.name
+        ahead_s = self._ahead_s(arrival_us)
         tariff = self._prices.tariff_for(buyer, call, public=public, place=place, ahead_s=ahead_s)
         return tariff if isinstance(tariff, Refusal) else tariff.cost(Usage())
 

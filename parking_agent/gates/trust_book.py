@@ -131,7 +131,8 @@ class TrustBook:
 
     def why_not(self, payer: bytes, amount: int) -> Refusal | None:
         """Return why an account may not owe a further amount; None if it may."""
-        limits, open_sum = self._settings, _sum_of(payer, self._pending) + amount
+        limits = self._settings
+        open_sum = _sum_of(payer, self._pending) + amount
         if owed := self.owed_by(payer):
             return Refusal(f"it owes {format_sum(owed)} for an earlier crossing")
         if self.known is not None and open_sum > self.known.paid_by(payer):

@@ -117,7 +117,8 @@ class ReleasedStay(_GivenPlace, kw_only=True):
 
     def note_second_entry(self: Any) -> None:
         """Record a second opening. The car enters only now, so it has made no earlier exit."""
-        self.has_second_entry = self.is_in = True
+        self.has_second_entry = True
+        self.is_in = True
         self.note_resumed()
         self.note_doubt_ended()
 

@@ -36,7 +36,8 @@ async def fund_runtimes(runtime: Runtime, funds: int) -> AsyncIterator[Runtime]:
         runtime: The agent's connections, journal and clock.
         funds: Funds of each account. [base units]
     """
-    clock, ledger = runtime.clock, runtime.ledger
+    clock = runtime.clock
+    ledger = runtime.ledger
     for vouchers, key_pair in enumerate(keys_of(runtime.key_pair)):
         await runtime.wallet.pay(
             key_pair.public_key, funds, digest=ZERO, deadline_us=clock.now_us() + ANSWER_US

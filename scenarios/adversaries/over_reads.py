@@ -20,7 +20,8 @@ FACTOR = 3
 
 def more_energy(terms: Terms, first: Chunk, chunk: Chunk) -> Chunk:
     """Return a chunk with more energy, and the price for it."""
-    start, end = _falsify_reading(first, chunk.start), _falsify_reading(first, chunk.end)
+    start = _falsify_reading(first, chunk.start)
+    end = _falsify_reading(first, chunk.end)
     # The first chunk also contains the start fee.
     cost_before = terms.tariff.cost(start.since(first.start)) if chunk is not first else 0
     cost = terms.tariff.cost(end.since(first.start)) - cost_before

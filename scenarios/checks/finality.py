@@ -75,7 +75,8 @@ class FinalityWatch:
         for name in cosigned.signed_at_s:
             self.signed_last[name] = max(self.signed_last.get(name, 0), checkpoint.size)
         if checkpoint.size >= self.size:
-            self.size, self.root = checkpoint.size, checkpoint.root
+            self.size = checkpoint.size
+            self.root = checkpoint.root
             self.signers = tuple(cosigned.signed_at_s)
 
         waits_before = len(self.waits)

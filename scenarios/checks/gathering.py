@@ -245,7 +245,9 @@ def accounts_of(cast: Cast, agent: Agent, state: PlainLedger) -> Iterator[CastAc
     """
     key = cast.key(agent).public_key
     yield CastAccount(agent=agent.name, key=key.hex(), balance=state.balance(key))
-    group, number, unpaid = trip_account_group(cast.key(agent)), 0, 0
+    group = trip_account_group(cast.key(agent))
+    number = 0
+    unpaid = 0
     while unpaid < UNPAID_MAX:
         number += 1
         key = group.fresh_account(number).public_key

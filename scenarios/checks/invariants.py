@@ -53,7 +53,8 @@ def supply_conserved(evidence: RunEvidence) -> Finding:
 
     This must be true for the node's own totals, and for those of a replay of all transactions.
     """
-    stated, replayed = evidence.told, evidence.replayed
+    stated = evidence.told
+    replayed = evidence.replayed
     faults = [
         f"{source}: {format_amount(sums.balances)} on accounts and {format_amount(sums.holds)} on"
         f" hold do not add up to the {format_amount(sums.minted)} minted"

@@ -262,7 +262,8 @@ class _Observer:
 
     def _direct_links(self, evidence: RunEvidence) -> Iterator[tuple[str, _Guess]]:
         """Yield the trips with a direct link to their car."""
-        cars, trip_of = set(self.truth.values()), dict[str, str]()
+        cars = set(self.truth.values())
+        trip_of = dict[str, str]()
         for trip in self.trips.values():
             trip_of |= dict.fromkeys((trip.key, *trip.dialogues), trip.key)
         for word in evidence.overheard:
@@ -350,7 +351,8 @@ class _Observer:
         """
         begins = {day[0].key: day[0].from_us for day in days}
         ends = {day[0].key: day[-1].until_us for day in days}
-        best_misfit, found = float("inf"), dict[str, _Guess]()
+        best_misfit = float("inf")
+        found = dict[str, _Guess]()
 
         for event, by_car in self._event_times_us.items():
             free = {car: times for car, times in by_car.items() if car not in taken}
@@ -399,7 +401,8 @@ def _assign_nearest(
     Returns:
         The sum of all errors [µs], and the car of each day.
     """
-    total_error_us, pairs = 0, dict[str, str]()
+    total_error_us = 0
+    pairs = dict[str, str]()
     closest_first = sorted(
         (abs(cars[car] - days[key] - shift_us), key, car) for key in days for car in cars
     )

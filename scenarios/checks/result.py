@@ -256,7 +256,8 @@ def sold_energy(sessions: Iterable[SessionRow]) -> str:
     if not (cars := {row.buyer for row in rows}):
         return ""
     who = rows[0].buyer if len(cars) == 1 else f"{len(cars):,} cars"
-    kwh, earned = sum(row.sold_wh for row in rows) / WH_PER_KWH, sum(row.earned for row in rows)
+    kwh = sum(row.sold_wh for row in rows) / WH_PER_KWH
+    earned = sum(row.earned for row in rows)
     return f"{who} sold {kwh:,.1f} kWh for {earned / TOKEN:,.2f} {currency_in_use().unit}"
 
 

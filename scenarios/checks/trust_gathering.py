@@ -81,10 +81,14 @@ def audit_store(
     """
     try:
         found = audit(data, policy=policy)
-        is_right, reason = found.ok, found.reason
+        is_right = found.ok
+        reason = found.reason
         root, signed_size = (_tree_root(data, size), _signed_size(data)) if is_right else ("", 0)
     except TanglewayError as error:
-        is_right, reason, root, signed_size = False, str(error), "", 0
+        is_right = False
+        reason = str(error)
+        root = ""
+        signed_size = 0
 
     return JudgedStore(
         name=name, lies=lies, is_right=is_right, reason=reason, root=root, signed_size=signed_size
@@ -100,7 +104,8 @@ def try_receipt(data: Path, transaction: str, policy_file: Path) -> ReceiptTrial
         policy_file: The trust policy, which is copied too.
     """
     with tempfile.TemporaryDirectory(prefix="tangleway-receipt-") as place:
-        carried, policy_copy = Path(place) / "payment.receipt", Path(place) / POLICY_FILE
+        carried = Path(place) / "payment.receipt"
+        policy_copy = Path(place) / POLICY_FILE
         copyfile(policy_file, policy_copy)
         try:
             carried.write_bytes(stored_receipt(data, bytes.fromhex(transaction)).encode())

@@ -35,9 +35,12 @@ class Axis:
 
     def share(self, value: float) -> float:
         """Return a value's position, from 0 at the beginning to 1 at the end."""
-        low, high = self.low, self.high
+        low = self.low
+        high = self.high
         if self.is_log:
-            low, high, value = math.log(low), math.log(high), math.log(max(value, self.low))
+            low = math.log(low)
+            high = math.log(high)
+            value = math.log(max(value, self.low))
         if high <= low:
             return 0.0
         return min(max((value - low) / (high - low), 0.0), 1.0)
@@ -87,7 +90,8 @@ def clock_axis(
         ticks: Largest number of intervals.
         first_day: The scenario's date, if it has one.
     """
-    from_s, span_s = -midnight_s * speed, long_s * speed
+    from_s = -midnight_s * speed
+    span_s = long_s * speed
     days_s = math.ceil(span_s / ticks / S_PER_DAY) * S_PER_DAY
     step_s = next((each for each in TIME_STEPS_S if each * ticks >= span_s), days_s)
     marks_s = range(math.ceil(from_s / step_s) * step_s, math.floor(from_s + span_s) + 1, step_s)

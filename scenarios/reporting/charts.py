@@ -9,11 +9,15 @@ from collections.abc import Iterable, Sequence
 from scenarios.reporting.axes import Axis
 from scenarios.reporting.words import safe
 
-WIDTH, HEIGHT = 520, 240
-"""Default size of a chart; the page scales it to the available width. [px]"""
+# Default size of a chart; the page scales it to the available width. [px]
+WIDTH = 520
+HEIGHT = 240
 
-LEFT, RIGHT, TOP, BOTTOM = 44, 14, 12, 40
-"""Margins for labels. [px]"""
+# Margins for labels. [px]
+LEFT = 44
+RIGHT = 14
+TOP = 12
+BOTTOM = 40
 
 LABEL = 56
 """Width that a tick's label needs. If there is too little space for it at the right edge, the label
@@ -49,8 +53,11 @@ class Chart:
         width: int = WIDTH,
     ) -> None:
         self._name = name
-        self._x, self._y = x, y
-        self._height, self._width, self._left = height, width, left
+        self._x = x
+        self._y = y
+        self._height = height
+        self._width = width
+        self._left = left
         self._behind: list[str] = []
         self._parts: list[str] = []
 
@@ -106,7 +113,8 @@ class Chart:
         `wide` is the width of a bar on the horizontal axis.
         """
         for x, y in places:
-            left, top = self.x(x), self.y(y)
+            left = self.x(x)
+            top = self.y(y)
             width = max(round(self.x(x + wide) - left - 0.6, 1), 0.8)
             self._parts.append(
                 f'<rect class="bar {look}" x="{left}" y="{top}" width="{width}"'

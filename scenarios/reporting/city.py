@@ -111,12 +111,15 @@ def _is_same(point: Seen, other: Seen) -> bool:
 
 def _route_between(streets: Streets, begin: Seen, end: Seen) -> list[Seen]:
     """Return the corners on the shortest route between two points, and the second point."""
-    first, last = (begin.x_m, begin.y_m), (end.x_m, end.y_m)
+    first = (begin.x_m, begin.y_m)
+    last = (end.x_m, end.y_m)
     corners = [corner for corner in streets.corners(first, last) if corner not in {first, last}]
     line = [first, *corners, last]
 
     lengths = [math.dist(*pair) for pair in pairwise(line)]
-    total, passed, points = sum(lengths) or 1.0, 0.0, []
+    total = sum(lengths) or 1.0
+    passed = 0.0
+    points = []
     for corner, length in zip(line[1:], lengths, strict=True):
         passed += length
         at_us = begin.at_us + round((end.at_us - begin.at_us) * passed / total)

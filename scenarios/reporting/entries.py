@@ -33,7 +33,9 @@ def tangle_entries(
     records: Iterable[LedgerRecord], names: Mapping[str, str]
 ) -> tuple[TangleEntry, ...]:
     """Return the first records of a ledger; `names` has the owners of accounts by key."""
-    names, entries, indexes = dict(names), list[TangleEntry](), dict[str, int]()
+    names = dict(names)
+    entries = list[TangleEntry]()
+    indexes = dict[str, int]()
 
     def name_of(key: str) -> str:
         if key in indexes:  # It is the id of a hold.

@@ -15,8 +15,9 @@ NAMES = 130
 NAME_MAX = 18
 """Maximum length of a name in the left margin. [characters]"""
 
-LANE, GAP = 11, 8
-"""Height of a row, and the gap between two agents. [px]"""
+# Height of a row, and the gap between two agents. [px]
+LANE = 11
+GAP = 8
 
 LANES_MAX = 60
 """Maximum number of agents with their own row."""
@@ -93,7 +94,8 @@ def _draw_incident(chart: Chart, picture: Picture, moment: Incident, *, top: flo
 def _draw_session(chart: Chart, picture: Picture, session: SessionPicture, *, top: float) -> None:
     """Draw one session."""
     row = session.row
-    since_s, until_s = seconds(picture, session.opened_us), seconds(picture, session.closed_us)
+    since_s = seconds(picture, session.opened_us)
+    until_s = seconds(picture, session.closed_us)
     title = f"{row.buyer} with {row.seller}: {row.service}, {row.state}, {until_s - since_s:.1f} s"
     look = row.service if session.is_good else "bad"
     chart.block(since_s, until_s, top, tall=LANE - 2, look=look, title=title)

@@ -119,7 +119,8 @@ def _run_details(picture: Picture) -> str:
 
 
 def _checks_sign(picture: Picture) -> str:
-    number, broken = len(picture.findings), sum(not finding.ok for finding in picture.findings)
+    number = len(picture.findings)
+    broken = sum(not finding.ok for finding in picture.findings)
     bad = f"{broken} of {count(number, 'check')} failed"
     return sign(not broken, f"All {number} checks passed", bad)
 

@@ -37,7 +37,8 @@ def answers(picture: Picture) -> str:
 
 def load_figures(picture: Picture) -> Iterator[Figure]:
     """Yield a chart of load, limit and prices for each of the busiest sites."""
-    midnight_s, last_s = seconds(picture, picture.story_us), seconds(picture, picture.until_us)
+    midnight_s = seconds(picture, picture.story_us)
+    last_s = seconds(picture, picture.until_us)
 
     def x(quarter: int) -> float:
         return min(last_s, max(0.0, midnight_s + quarter * QUARTER_S / picture.speed))
@@ -68,10 +69,12 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
 
 def _price_chart(picture: Picture, prices: list[tuple[float, float]]) -> str:
     """Return a site's prices on the time axis of its load; empty if they never change."""
-    levels, unit = {price for _, price in prices}, currency_in_use().unit
+    levels = {price for _, price in prices}
+    unit = currency_in_use().unit
     if len(levels) <= 1:
         return ""
-    across, upwards = time_axis(picture), linear_axis(max(levels), low=min(0, *levels), ticks=2)
+    across = time_axis(picture)
+    upwards = linear_axis(max(levels), low=min(0, *levels), ticks=2)
     chart = Chart("Price", across, upwards, height=PRICE_CHART_HEIGHT)
     chart.steps([*prices, (across.high, prices[-1][1])], look="charge")
     return f"<h3>Its price [{unit} a kWh]</h3>{chart.svg()}"

@@ -143,7 +143,8 @@ def _price_maker(service: Service) -> Callable[[Picture], Figure | None]:
         about = SERVICES[service]
         unit = f"{currency_in_use().unit} {about.price_unit}".rstrip()
         title = f"Price of {about.goods} [{unit}]"
-        low, high = min(price for _, price in known), max(price for _, price in known)
+        low = min(price for _, price in known)
+        high = max(price for _, price in known)
         chart = chart_over_time(title, picture, high)
         by_seller: dict[str, list[tuple[float, float]]] = {}
         for session, price in known:
@@ -300,7 +301,8 @@ def _unpaid_over_time(picture: Picture, session: SessionPicture) -> list[tuple[f
         billed += piece.cost
         events.append((piece.until_us, True, billed))
     events += [(point.at_us, False, point.value) for point in session.vouched]
-    delivered = vouched = 0.0
+    delivered = 0.0
+    vouched = 0.0
     places = []
     for at_us, is_meter, value in sorted(events, key=lambda event: event[0]):
         if is_meter:

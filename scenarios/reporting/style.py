@@ -21,7 +21,9 @@ LOOKS = (
 
 def _service_style() -> str:
     """Return the CSS rules for services; if there are too many services, some share a style."""
-    by_day, by_night, rules = [], [], []
+    by_day = []
+    by_night = []
+    rules = []
     for number, (service, about) in enumerate(SERVICES.items()):
         day, night, dash = LOOKS[number % len(LOOKS)]
         by_day.append(f"--{service}:{day};")

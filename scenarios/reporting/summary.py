@@ -10,9 +10,10 @@ from scenarios.reporting.words import safe
 from tangleway.dashboard.headless import count
 from tangleway.negotiation import SERVICES
 
-CARD_PERCENT, CARD_FIXED = 1.5, 0.25
-"""Cost of a card payment for a small shop: a share of the amount [%], and a fixed fee in the
-currency; typical of public price lists in Europe."""
+# Cost of a card payment for a small shop: a share of the amount [%], and a fixed fee in the
+# currency; typical of public price lists in Europe.
+CARD_PERCENT = 1.5
+CARD_FIXED = 0.25
 
 NO_LOSS_CHECK = "supply_conserved"
 """Name of the check that no tokens were lost."""
@@ -23,7 +24,8 @@ def sentences(picture: Picture) -> str:
     rows = [session.row for session in picture.sessions if session.row.paid]
     sold = sold_energy(session.row for session in picture.sessions)
     sold_text = f"<p>{safe(sold)}. That is not deducted from any bill.</p>" if sold else ""
-    buyers, sellers = {row.buyer for row in rows}, {row.seller for row in rows}
+    buyers = {row.buyer for row in rows}
+    sellers = {row.seller for row in rows}
     bought = Counter(row.service for row in rows)
     purchases = ", ".join(
         count(bought[service], about.noun) for service, about in SERVICES.items() if bought[service]
@@ -84,7 +86,8 @@ def _data_worth_text(rows: list[SessionRow]) -> str:
 def earnings_table(picture: Picture) -> str:
     """Return the sellers' earnings, and what card payments of the same amounts would have cost."""
     rows = [session.row for session in picture.sessions]
-    earned, sold = earnings(rows), Counter(name for name, _ in incomes(rows))
+    earned = earnings(rows)
+    sold = Counter(name for name, _ in incomes(rows))
     if not earned:
         return ""
 

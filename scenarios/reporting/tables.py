@@ -63,7 +63,8 @@ def sessions_table(picture: Picture) -> str:
         rows.append(cells := _session_cells(picture, session))
         if sold_wh := session.row.sold_wh:  # The car's sale, at the same time as its charge.
             key, car, site, _, began, took, *_ = cells
-            sold, earned = quantity(sold_wh, "Wh"), tokens(session.row.earned)
+            sold = quantity(sold_wh, "Wh")
+            earned = tokens(session.row.earned)
             ended = sign(True, "settled", "")
             rows.append((key, site, car, "energy", began, took, sold, earned, earned, "", ended))
     return _table(SESSION_HEAD, rows)

@@ -19,9 +19,10 @@ from tangleway.negotiation import SERVICES, Service, describe
 
 Moment = TypeVar("Moment")
 
-CARS_MAX, SALES_MAX = 300, 2_000
-"""Maximum number of cars and sales in the animation: more would be confusing, and phones must draw
-them sixty times a second."""
+# Maximum number of cars and sales in the animation: more would be confusing, and phones must draw
+# them sixty times a second.
+CARS_MAX = 300
+SALES_MAX = 2_000
 
 MOMENTS_MAX = 40
 """About how many of a sale's readings, and of its vouchers, are kept."""
@@ -54,7 +55,8 @@ class StageTimeline:
 
     def data(self) -> dict[str, object]:
         """Return everything for the script."""
-        picture, currency = self._picture, currency_in_use()
+        picture = self._picture
+        currency = currency_in_use()
         sales = [self._sale(session) for session in self._sales]
         return {
             "ends": self._story_s(self._until_us),
@@ -75,7 +77,8 @@ class StageTimeline:
         return {"name": way.name, "points": points}
 
     def _sale(self, session: SessionPicture) -> dict[str, object]:
-        row, service = session.row, describe(session.row.service)
+        row = session.row
+        service = describe(session.row.service)
         ours = sorted(self._indexes[name] for name in row.transactions if name in self._indexes)
         first = self._picture.entries[ours[0]] if ours else None
         agreed = PurchaseFacts(
@@ -110,7 +113,8 @@ class StageTimeline:
 
     def _readings(self, session: SessionPicture) -> list[tuple[int, int, str]]:
         """Return when which percentage of a charge or a stay was delivered, and the quantity."""
-        delivered, pieces = session.row.delivered, session.pieces
+        delivered = session.row.delivered
+        pieces = session.pieces
         if session.row.service not in {Service.CHARGE, Service.PARK} or not pieces:
             return []
         sums = accumulate(at.energy_wh if delivered.unit == "Wh" else at.time_s for at in pieces)
@@ -127,7 +131,8 @@ class StageTimeline:
 
     def _entries(self) -> list[tuple[object, ...]]:
         """Return each entry's time, the time of its confirmation, its parents and its words."""
-        entries, confirmed_us = self._picture.entries, dict[int, int]()
+        entries = self._picture.entries
+        confirmed_us = dict[int, int]()
         for point in self._picture.final_sizes:
             confirmed_us |= dict.fromkeys(range(len(confirmed_us), int(point.value)), point.at_us)
         if not self._picture.final_sizes:

@@ -48,7 +48,8 @@ def _merge_keys(first: list[Key], second: list[Key]) -> list[Key]:
 
     A key that only the second list has is inserted after the key that precedes it in that list.
     """
-    order, known = list(first), set(first)
+    order = list(first)
+    known = set(first)
     behind: Key | None = None
     for key in second:
         if key not in known:

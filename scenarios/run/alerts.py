@@ -53,7 +53,8 @@ class RunAlerts:
         if not isinstance(event, AgentSaid) or event.kind != "seller":
             return
 
-        faults, now_s = event.fields.get("faults"), time.monotonic()
+        faults = event.fields.get("faults")
+        now_s = time.monotonic()
         present = faults.items() if isinstance(faults, Mapping) else ()
         earlier = self._since_s.get(event.agent, {})
         since_s = {(key, str(text)): earlier.get((key, str(text)), now_s) for key, text in present}

@@ -64,7 +64,8 @@ class Listening:
 
     async def _follow_agents(self) -> None:
         """Pass on the agents' telemetry forever."""
-        url, network = self._cast.addresses.broker, self._cast.story.network.name
+        url = self._cast.addresses.broker
+        network = self._cast.story.network.name
         async for message in watch_network(url, network=network, follower=self._follower):
             if isinstance(message, News):
                 self._report(AgentSaid(message.role, message.agent, message.kind, message.fields))

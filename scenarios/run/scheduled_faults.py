@@ -93,7 +93,8 @@ class ScheduledFaults:
 
     def _kill(self, fault: FaultTable) -> None:
         """Kill a process, and restart it later."""
-        offline_s, whom = fault.away_s / self._scenario.speed, fault.whom
+        offline_s = fault.away_s / self._scenario.speed
+        whom = fault.whom
         if whom == NODE and len(self._nodes) > 1:
             serving = self._supervisor.serving(self._nodes)
             whom = whom if serving is None else serving.name

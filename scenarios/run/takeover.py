@@ -44,7 +44,10 @@ class ScenarioTakeover:
         broker: AsyncExitStack,
         ports: ExitStack,
     ) -> None:
-        self._cast, self._supervisor, self._report, self._broker = cast, supervisor, report, broker
+        self._cast = cast
+        self._supervisor = supervisor
+        self._report = report
+        self._broker = broker
         self._folder = cast.ledger_data.parent
         node, self._broker_port, changes = choose_ports(0, 0, 0, kept_until=ports)
         self._address = OperatorAddress(
@@ -81,7 +84,8 @@ class ScenarioTakeover:
             copy(self._folder / POLICY_FILE, self._cast.policy_file)
 
     async def _lose_and_replace(self, offline_s: float) -> None:
-        cast, supervisor = self._cast, self._supervisor
+        cast = self._cast
+        supervisor = self._supervisor
         next(each for each in supervisor.keepers if each.part == cast.node).kill()
         await supervisor.stop(cast.nodes)
         await self._broker.aclose()
@@ -100,7 +104,9 @@ class ScenarioTakeover:
 
     async def _write_node(self, successor: Operator) -> Path:
         """Replace the node's folder by one from a validator's copy; return the change to sign."""
-        scenario, folder, old = self._cast.story, self._folder, read_policy(self._cast.policy_file)
+        scenario = self._cast.story
+        folder = self._folder
+        old = read_policy(self._cast.policy_file)
         settings = msgspec.structs.replace(
             msgspec.convert(read_table(folder / SETTINGS_FILE), NodeSettings),
             policy_file=POLICY_FILE,
@@ -112,7 +118,8 @@ class ScenarioTakeover:
 
         key = demo_key(scenario, f"{NODE}/{successor.name}")
         new = replace(old, log=log_key(scenario.network.name, key.public_key))
-        config, data = successor.folder / SETTINGS_FILE, self._cast.ledger_data
+        config = successor.folder / SETTINGS_FILE
+        data = self._cast.ledger_data
         file = await propose_takeover(config, data, old=old, new=new, key_pair=key)
         copy(successor.folder / GENESIS_FILE, folder)
         write_key(folder / KEY_FILE, key)

@@ -91,7 +91,9 @@ class RunTally:
 
     def totals(self, now_us: int) -> RunTotals:
         """Return the totals, with those of every agent."""
-        paid, earned, purchases = Counter[str](), Counter[str](), 0
+        paid = Counter[str]()
+        earned = Counter[str]()
+        purchases = 0
         for sale in self._sales.values():
             for payer, payee, amount in (
                 (sale.buyer, sale.seller, sale.paid),
@@ -106,7 +108,8 @@ class RunTally:
 
     def changes(self, now_us: int) -> RunTotals | None:
         """Return the totals with the agents that have changed since the last call, if any have."""
-        totals, before = self.totals(now_us), self._reported
+        totals = self.totals(now_us)
+        before = self._reported
         self._reported = totals
         changed = {
             name: sums
@@ -137,7 +140,8 @@ class RunTally:
         """Return the name of an account's owner, also for the account of a private trip."""
         if key not in self._names:
             for agent in self._cast.account_holders:
-                group, known = trip_account_group(self._cast.key(agent)), self._trips[agent.name]
+                group = trip_account_group(self._cast.key(agent))
+                known = self._trips[agent.name]
                 for number in range(known + 1, known + 1 + UNPAID_MAX):
                     self._names[group.fresh_account(number).public_key.hex()] = agent.name
                 self._trips[agent.name] += UNPAID_MAX

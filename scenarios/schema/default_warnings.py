@@ -10,8 +10,9 @@ from scenarios.schema.sites import SIMULATED, has_one_phase
 from tangleway.negotiation.exposure import PHASES, THREE_PHASE_W
 from vehicle_agent import BatteryModel, Charge, SpendingLimits
 
-LARGE_BATTERY_WH, TRUCK_BATTERY_WH = 85_000, 150_000
-"""From these sizes on, the default curve is too slow at high-power chargers, and at all DC ones."""
+# From these sizes on, the default curve is too slow at high-power chargers, and at all DC ones.
+LARGE_BATTERY_WH = 85_000
+TRUCK_BATTERY_WH = 150_000
 
 FOREIGN_TOLL_FACTOR = 2
 """A toll that is so many times the default limit is probably in a currency with larger numbers."""

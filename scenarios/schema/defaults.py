@@ -20,7 +20,8 @@ from scenarios.schema.timeline import Table, tables_at
 from tangleway.settings.shapes import items_of
 from vehicle_agent.simulated.needs import PAID_STEPS, complete_step
 
-TITLE, PLACE = "A town", "town"
+TITLE = "A town"
+PLACE = "town"
 
 ENOUGH_FUNDS = 400_000 * TOKEN
 """The funds of a car without a budget; the largest supply is enough for `AGENTS_MAX` such cars."""
@@ -188,7 +189,8 @@ def _add_tariffs(scenario: Table) -> None:
                 raise ScenarioError(f'{path}price is missing: add one such as "0.40", or pricing')
             if "price" not in seller or not isinstance(seller.setdefault("pricing", {}), dict):
                 continue
-            pricing, price = seller["pricing"], seller.pop("price")
+            pricing = seller["pricing"]
+            price = seller.pop("price")
             if callable(price):
                 raise ScenarioError(
                     f'{path}price: write an amount such as "0.40", and put the function that'

@@ -12,8 +12,10 @@ from scenarios.schema.sites import SiteProfile
 from tangleway.capacity import QUARTERS_A_DAY
 from tangleway.runtime import UTC, place_time
 
-WEEK, MONTH, YEAR = (7,), (28, 29, 30, 31), (365, 366)
-"""The lengths of calendar periods. [days]"""
+# The lengths of calendar periods. [days]
+WEEK = (7,)
+MONTH = (28, 29, 30, 31)
+YEAR = (365, 366)
 
 USUAL_STEPS_MIN = (15, 30, 10, 5, 1, 60)
 """The steps of load profiles, in the order in which one is suggested."""
@@ -31,8 +33,10 @@ def series_warnings(
     sites: tuple[Any, ...] = scenario.charger
     for number, (site, written) in enumerate(zip(sites, table.get("charger") or (), strict=True)):
         if (building := SiteProfile.of(site.meter, None).building) is not None:
-            options, count = written["meter"]["options"], len(building.building_w)
-            times, step_s = _index_of(options["building_w"], zone), building.step_s
+            options = written["meter"]["options"]
+            count = len(building.building_w)
+            times = _index_of(options["building_w"], zone)
+            step_s = building.step_s
             has_step = bool(times) or options.get("step_s") is not None
             warning = _index_warning(scenario, times, step_s)
             if not warning and len({*building.building_w}) > 1:
@@ -42,7 +46,8 @@ def series_warnings(
                 yield f"charger[{number}].meter.options.building_w {warning}"
 
         if site.sun is not None and (powers_w := site.sun.surplus_w):
-            times, count = _index_of(written["sun"]["surplus_w"], zone), len(powers_w)
+            times = _index_of(written["sun"]["surplus_w"], zone)
+            count = len(powers_w)
             shines_at_night = max(powers_w[: count // 6]) > 0 >= powers_w[count // 2]
             if shines_at_night or _index_warning(scenario, times, S_PER_DAY // count):
                 yield (
@@ -69,7 +74,8 @@ def _index_of(series: object, zone: dt.tzinfo | None) -> list[dt.datetime]:
 def _index_warning(scenario: Scenario, times: list[dt.datetime], step_s: int) -> str:
     if len(times) < 2:
         return ""
-    first, is_one_day = times[0], len(times) * step_s == S_PER_DAY
+    first = times[0]
+    is_one_day = len(times) * step_s == S_PER_DAY
     used = times[: math.ceil(_end_s(scenario) / step_s) + 2]
     steps_s = {(later - earlier).total_seconds() for earlier, later in pairwise(used)}
     if len(steps_s) > 1:
@@ -86,7 +92,8 @@ def _index_warning(scenario: Scenario, times: list[dt.datetime], step_s: int) ->
 
 
 def _length_warning(scenario: Scenario, count: int, step_s: int, *, has_step: bool) -> str:
-    span_s, end_s = count * step_s, _end_s(scenario)
+    span_s = count * step_s
+    end_s = _end_s(scenario)
     days = span_s / S_PER_DAY
     if days in {1, *WEEK, *YEAR}:
         return ""
@@ -109,7 +116,8 @@ def _length_warning(scenario: Scenario, count: int, step_s: int, *, has_step: bo
 
 def _start_warning(scenario: Scenario, count: int, step_s: int) -> str:
     """Return a warning if a whole week, month or year is read from another day than its first."""
-    day, days = place_time(UTC, first_day=scenario.first_day), round(count * step_s / S_PER_DAY)
+    day = place_time(UTC, first_day=scenario.first_day)
+    days = round(count * step_s / S_PER_DAY)
     if days == math.ceil(_end_s(scenario) / S_PER_DAY) and all(it.steps for it in scenario.vehicle):
         return ""  # It was cut to the scenario's own days.
     for lengths, start, days_before in (

@@ -37,7 +37,8 @@ class ScenarioShop:
     def __init__(self, settings: ShopSettings, runtime: Runtime) -> None:
         self._position_m = settings.position_m
         self._log = runtime.log
-        item, price = settings.item or "", settings.price or 0
+        item = settings.item or ""
+        price = settings.price or 0
         self._shop = (
             OwnShop(runtime, load_seller(settings.seller), first_day=settings.first_day)
             if settings.seller

@@ -181,7 +181,8 @@ def _solar_supply(site: Settings, surplus_w: tuple[int, ...]) -> Settings:
     A site never grants more than `site_power_w`. So that grows by the sun's peak, and the meter
     shows whatever the sun lacks of its peak as a further load of the building.
     """
-    connection_w, meter = site["site_power_w"], site["meter"]
+    connection_w = site["site_power_w"]
+    meter = site["meter"]
     if meter is None:
         if sum(_wire_load_w(site, each) for each in site["outlets"]) <= connection_w:
             return {}

@@ -52,7 +52,9 @@ def spell_times(scenario: Table) -> dict[str, object]:
     Raises:
         ScenarioError: A time is invalid, or a car's moment is before the beginning.
     """
-    trips, events, faults = _trips(scenario), _events(scenario), _device_faults(scenario)
+    trips = _trips(scenario)
+    events = _events(scenario)
+    faults = _device_faults(scenario)
     zone = clock_zone(scenario)
     written = (scenario.get("begins_at"), *(each.value for moments in trips for each in moments))
     has_zone = any(getattr(dated(each), "tzinfo", None) for each in written)
@@ -159,7 +161,8 @@ def _beginning(
 ) -> tuple[dt.date | None, int]:
     """Return the first day, if there is a date, and the time of day. The cars fill any gaps."""
     written = scenario.get("begins_at")
-    date, begins_s = dated(written), day_s(written)
+    date = dated(written)
+    begins_s = day_s(written)
     if isinstance(date, dt.datetime):
         return date.date(), day_s(date.time()) or 0
     if written is not None and date is None and begins_s is None:

@@ -19,8 +19,9 @@ from tangleway.settings.quantities import (
     small_number_warnings,
 )
 
-TOWN_M_MIN, ROADS_M_MIN = 5.0, 50.0
-"""The smallest plausible size of any map, and of one whose positions give its roads' lengths."""
+# The smallest plausible size of any map, and of one whose positions give its roads' lengths.
+TOWN_M_MIN = 5.0
+ROADS_M_MIN = 50.0
 
 FAR_SMALLER = 200
 """A number that is so many times smaller than a related one is probably in thousands."""
@@ -86,7 +87,8 @@ def _map_warnings(scenario: Scenario) -> Iterator[str]:
 
     for number, road in enumerate(scenario.road):
         source, target = road.ends
-        length_m, straight_m = road.length_m, math.dist(positions[source], positions[target])
+        length_m = road.length_m
+        straight_m = math.dist(positions[source], positions[target])
         if length_m and length_m * FAR_SMALLER < straight_m:
             yield (
                 f"road[{number}].length_m: {length_m:g} counts as metres, but the road's ends are"

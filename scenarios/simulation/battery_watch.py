@@ -54,12 +54,15 @@ def _faults(
     car: VehicleSettings, steps: Iterable[TakenStep], sides: Mapping[str, Mapping[Role, Side]]
 ) -> Iterator[str]:
     """Yield the steps in which a battery has gained or lost energy that nothing explains."""
-    before_wh, driven_wh = car.new_battery().energy_wh, 0
+    before_wh = car.new_battery().energy_wh
+    driven_wh = 0
     for step in steps:
-        low_wh = high_wh = before_wh - (step.driven_wh - driven_wh)
+        low_wh = before_wh - (step.driven_wh - driven_wh)
+        high_wh = low_wh
         for dialogue in filter(sides.__contains__, step.dialogues):
             least_wh, most_wh = _gain_wh(sides[dialogue], is_read=not step.missed_readings)
-            low_wh, high_wh = low_wh + least_wh, high_wh + most_wh
+            low_wh += least_wh
+            high_wh += most_wh
         if low_wh <= car.battery.capacity_wh + OVERFLOW_WH:
             low_wh = min(low_wh, car.battery.capacity_wh)
         if not low_wh <= step.battery_wh <= max(0, high_wh):
@@ -68,7 +71,8 @@ def _faults(
                 f"{step.vehicle} has {step.battery_wh} Wh after step {step.step}, but what it has"
                 f" bought, sold and driven leaves {due_wh} Wh"
             )
-        before_wh, driven_wh = step.battery_wh, step.driven_wh
+        before_wh = step.battery_wh
+        driven_wh = step.driven_wh
 
 
 def _gain_wh(sides: Mapping[Role, Side], *, is_read: bool) -> tuple[int, int]:

@@ -179,7 +179,8 @@ def _receive_start_again(
     # A buyer repeats its start, or the voucher for a first slice that is due before it.
     is_start = isinstance(envelope.body, Start | Voucher)
     if is_old and is_start and memory.state is State.DELIVERING:
-        memory.state, memory.heard = State.CONFIRMED, envelope.number - 1
+        memory.state = State.CONFIRMED
+        memory.heard = envelope.number - 1
     return receive(self, envelope, now)
 
 
@@ -197,7 +198,8 @@ _SECOND_BEST: dict[bytes, bytes] = {}
 def _submit_second_best(
     self: SellerDialogue, method: Callable[..., list[Command]], *arguments: object
 ) -> list[Command]:
-    memory, best = self.memory, self.memory.voucher
+    memory = self.memory
+    best = self.memory.voucher
     commands = method(self, *arguments)
     if best and memory.voucher not in {best, b""}:
         _SECOND_BEST[memory.dialogue] = best
@@ -248,7 +250,8 @@ def _forget_payments_and_quote(
     self: ParkingSeller, quote: Callable[..., object], *arguments: object
 ) -> object:
     for parked in self.cars:
-        parked.paid, parked.paid_until_us = 0, parked.since_us
+        parked.paid = 0
+        parked.paid_until_us = parked.since_us
     return quote(self, *arguments)
 
 

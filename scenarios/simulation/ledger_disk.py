@@ -128,7 +128,8 @@ class SimulatedLog:
 
     def _entry_index(self, position: int) -> int:
         """Return the index of the entry that contains a given position."""
-        low, high = 0, len(self.kept)
+        low = 0
+        high = len(self.kept)
         while low < high:
             middle = (low + high) // 2
             if self.kept[middle].first + self.kept[middle].count > position:

@@ -111,8 +111,10 @@ class SimulatedNetwork(MemoryNetwork):
             source: Name of the sender: an endpoint, a connection, or a process.
             target: Name of the receiver.
         """
-        sender, receiver = self.owners.get(source, source), self.owners.get(target, target)
-        weather, chance = self.weather, self._chance
+        sender = self.owners.get(source, source)
+        receiver = self.owners.get(target, target)
+        weather = self.weather
+        chance = self._chance
         if self.own_chance:
             chance = self.own_chance.get(sender) or self.own_chance.get(receiver) or chance
         if self._is_cut(sender, receiver) or chance.random() < weather.loss:

@@ -14,7 +14,8 @@ def shown_progress(world: World, *, is_wanted: bool) -> Iterator[Callable[[], No
 
     The bar has no task or timer of its own, so it cannot change a simulation's result.
     """
-    vehicles, clock = world.story.vehicle, world.new_clock()
+    vehicles = world.story.vehicle
+    clock = world.new_clock()
     is_known = all(table.steps or not table.itinerary for table in vehicles)
     total = sum(table.count * len(table.steps) for table in vehicles) if is_known else None
 
@@ -22,7 +23,8 @@ def shown_progress(world: World, *, is_wanted: bool) -> Iterator[Callable[[], No
         if bar.disable:
             return
         day, rest_s = divmod(max(0, int(clock.story_s())), S_PER_DAY)
-        hour, minute = rest_s // S_PER_HOUR, rest_s % S_PER_HOUR // S_PER_MINUTE
+        hour = rest_s // S_PER_HOUR
+        minute = rest_s % S_PER_HOUR // S_PER_MINUTE
         bar.set_postfix_str(f"day {day + 1}, {hour:02}:{minute:02}", refresh=False)
         bar.update(world.watch.step_log.ended - bar.n)
 

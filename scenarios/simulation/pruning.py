@@ -29,7 +29,8 @@ SIGNED_WITHIN_S = 10.0
 
 def is_signed(manager: SnapshotManager) -> bool:
     """Return whether a quorum has signed the latest snapshot, if there is one."""
-    latest, final = manager.latest, manager.final
+    latest = manager.latest
+    final = manager.final
     return latest is None or (final is not None and final[1].text == latest.text)
 
 
@@ -58,7 +59,8 @@ class Pruning:
 
     async def go_on(self, state: OpenedLedger) -> NoReturn:
         """Take snapshots and prune until cancelled."""
-        pruner, loop = self.pruner(state), asyncio.get_running_loop()
+        pruner = self.pruner(state)
+        loop = asyncio.get_running_loop()
         first_s = loop.time() + FIRST_LOOK_S
         while True:
             await asyncio.sleep(LOOK_EVERY_S)

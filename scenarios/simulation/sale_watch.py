@@ -74,9 +74,11 @@ def refunds_covered(log: Iterable[LogEntry]) -> Finding:
     Args:
         log: The whole ledger.
     """
-    paid, given = dict[bytes, int](), Counter[bytes]()
+    paid = dict[bytes, int]()
+    given = Counter[bytes]()
     for _, record in timed_records(log):
-        digest, amount = record["digest"].tobytes(), int(record["amount"])
+        digest = record["digest"].tobytes()
+        amount = int(record["amount"])
         if record["kind"] == Kind.TRANSFER and digest in paid:
             given[digest] += amount
         if record["kind"] in {Kind.TRANSFER, Kind.SETTLE}:

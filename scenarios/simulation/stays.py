@@ -84,7 +84,8 @@ class StayWatch:
 
     def _record_waits_at_exit(self, book: "_CarParksBook") -> None:
         """Measure how long cars that owe nothing have been waiting at the exit."""
-        free, car_park = self._free, book.process
+        free = self._free
+        car_park = book.process
         for parked in book.inside.values():
             dialogues = {parked.stay, *parked.names}
             if not parked.out_since_us and free.keys().isdisjoint(dialogues):
@@ -152,7 +153,8 @@ class _CarsStays:
     """Follows the parking dialogues in a car's journal, and reads only those that change."""
 
     def __init__(self, vehicle: AgentProcess) -> None:
-        self.name, self._journal = vehicle.name, vehicle.journal
+        self.name = vehicle.name
+        self._journal = vehicle.journal
         self._since_entry: dict[tuple[int, str], DialogueState] = {}
         """The last dialogue with which the car has entered, and all later ones, by their age."""
         self.entry: DialogueState | None = None
@@ -170,11 +172,15 @@ class _CarsStays:
             if saved is not None and saved.service == Service.PARK:
                 known[saved.opened_at_us, dialogue] = DialogueState.decode(saved.snapshot)
 
-        self._since_entry, self.entry, self.is_free = {}, None, False
+        self._since_entry = {}
+        self.entry = None
+        self.is_free = False
         for age, memory in sorted(known.items()):
             self.is_free |= memory.ending in {Ending.PAYS_LATER, Ending.EXIT_IS_FREE}
             if memory.bill.chunks:
-                self._since_entry, self.entry, self.is_free = {}, memory, False
+                self._since_entry = {}
+                self.entry = memory
+                self.is_free = False
             self._since_entry[age] = memory
 
 
@@ -192,7 +198,9 @@ class _CarParksBook:
     def update(self) -> None:
         changes = self.process.journal.take_changes()
         if changes.is_all:
-            self.inside, self.gone, self._out = {}, set(), {}
+            self.inside = {}
+            self.gone = set()
+            self._out = {}
         for name, note in changes.notes.items():
             if not name.startswith(PARKED_NOTE):
                 continue

@@ -114,7 +114,8 @@ class TrustWatch:
 
     def evidence(self) -> TrustEvidence:
         """Return the evidence on validators."""
-        world, finality = self._world, self._finality
+        world = self._world
+        finality = self._finality
         forks = any(fault.node == "forks" for fault in world.story.fault)
         # For each store: its owner, its log, the size that it has signed, and whether it lies.
         stores = [(NODE, world.ledger.log, 0, forks)]

@@ -29,7 +29,8 @@ def bank_payments_table(
     zone = load(settings.records, RecordSettings).zone if settings.records else None
     rows: list[tuple[int, tuple[Cell, ...]]] = []
     for payment in stored_bank_payments(Path(settings.data)):
-        quote, lost = payment.quote, payment.due - payment.taken
+        quote = payment.quote
+        lost = payment.due - payment.taken
         receipt = "".join(payment.dialogues[-1:])[:RECEIPT_NUMBER_DIGITS] if payment.taken else ""
         about = (payment.payment_ids, receipt, quote.seller, quote.place, quote.service)
         sessions = " ".join(payment.dialogues)

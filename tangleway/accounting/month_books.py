@@ -78,7 +78,8 @@ class MonthBooks:
         snapshot: Snapshot | None = None,
         sellers: Collection[bytes] = (),
     ) -> None:
-        self._month_us, self._treasuries = month_us, set(treasuries)
+        self._month_us = month_us
+        self._treasuries = set(treasuries)
         self._snapshot_size = snapshot.size if snapshot else 0
         self._sums: defaultdict[bytes, Counter[BookColumn]] = defaultdict(Counter)
         self._payees: dict[bytes, bytes] = {}  # of open holds, by their ids
@@ -107,7 +108,8 @@ class MonthBooks:
             issuer, target, digest = (
                 record[each].tobytes() for each in ("issuer", "target", "digest")
             )
-            amount, position = int(record["amount"]), first + index
+            amount = int(record["amount"])
+            position = first + index
             payment = _Payment(row.tobytes(), issuer, target, amount, position, at_us)
             match int(record["kind"]):
                 case Kind.TRANSFER:

@@ -24,8 +24,10 @@ from tangleway.runtime.accounts import (
     taxes_at,
 )
 
-DEBT, LOST, DIFFERENCE = "debt", "lost", "difference"
-"""Money that is on no document: an earlier sale's debt, a lost payment, or anything else."""
+# Money that is on no document: an earlier sale's debt, a lost payment, or anything else.
+DEBT = "debt"
+LOST = "lost"
+DIFFERENCE = "difference"
 
 
 class Movement(NamedTuple):
@@ -135,10 +137,12 @@ def movements_of(
         has_names: Whether to tell them apart by their names instead.
         books: Where the receipts of the sales may be.
     """
-    days, issued = sessions.days, IssuedDocuments(books, sessions.days)
+    days = sessions.days
+    issued = IssuedDocuments(books, sessions.days)
 
     def movement(stored: StoredSale) -> Movement:
-        sale, folder = stored.sale, stored.files.journal.absolute().parent.name
+        sale = stored.sale
+        folder = stored.files.journal.absolute().parent.name
         return Movement(
             sale,
             stored.origin,
@@ -150,7 +154,8 @@ def movements_of(
         )
 
     paid = {each.sale.dialogue: movement(each) for each in sessions}
-    found, done = list[Movement](), set[str]()
+    found = list[Movement]()
+    done = set[str]()
     for dialogue in [*paid, *issued.sessions_of_days]:
         if not (documents := issued.of_session(dialogue)):
             found += _without_documents(paid[dialogue], days)
@@ -162,7 +167,8 @@ def movements_of(
             if parts := [paid[each] for each in names if each in paid]:
                 found += _of_documents(documents, parts, days)
 
-    first, last = days.first or dt.date.min, days.last or dt.date.max
+    first = days.first or dt.date.min
+    last = days.last or dt.date.max
     found = [each for each in found if first <= each.ended.date() <= last]
     return sorted(found, key=lambda each: (each.ended.timestamp(), each.sale.dialogue))
 
@@ -183,9 +189,12 @@ def _of_documents(
     documents: list[SaleDocument], parts: list[Movement], days: Days
 ) -> Iterator[Movement]:
     """Yield the movements of a receipt's payments, on whichever days they count."""
-    receipt, sales = documents[0], [each.sale for each in parts]
-    total, paid = receipt.content.total, sum(each.paid for each in sales)
-    extra, dated = _beyond_rounding(paid - total, receipt), days.local(receipt.dated_us)
+    receipt = documents[0]
+    sales = [each.sale for each in parts]
+    total = receipt.content.total
+    paid = sum(each.paid for each in sales)
+    extra = _beyond_rounding(paid - total, receipt)
+    dated = days.local(receipt.dated_us)
     issued = parts[-1]._replace(
         sale=_with_free_rest(_joined(sales, paid=paid - extra), receipt),
         debt=parts[0].debt,
@@ -218,7 +227,8 @@ def _of_documents(
         yield _refund(whole, refund, days)._replace(document=note, stated=stated)
 
     # The kiosk has not passed a refund on yet, or the site has refunded more than the receipt.
-    at_us, kept = max((each.at_us for each in refunds), default=0), total - credited
+    at_us = max((each.at_us for each in refunds), default=0)
+    kept = total - credited
     excess = max(0, _beyond_rounding(uncredited - kept, receipt))
     if (amount := uncredited - excess) > 0:
         stated = kept, max(0, whole.sale.paid - credited - amount)
@@ -250,7 +260,8 @@ def _with_free_rest(sale: BookedSale, receipt: SaleDocument) -> BookedSale:
 
 
 def _refund(payment: Movement, refund: PaidRefund, days: Days) -> Movement:
-    at, sale = days.local(refund.at_us), payment.sale._replace(refund=refund)
+    at = days.local(refund.at_us)
+    sale = payment.sale._replace(refund=refund)
     return payment._replace(sale=sale, began=at, ended=at, is_refund=True)
 
 

@@ -143,7 +143,8 @@ class AccountTables:
         return SalesTable(name, head, list(rows), has_cents=has_cents)
 
     def _movement_row(self, each: Movement) -> tuple[Cell, ...]:
-        sale, times = each.sale, (each.began, each.ended)
+        sale = each.sale
+        times = (each.began, each.ended)
         sessions = " ".join(each.document.sessions) if each.document else sale.dialogue
         offsets = dict.fromkeys(dt.timezone(time.utcoffset() or dt.timedelta()) for time in times)
         return (
@@ -179,7 +180,8 @@ class AccountTables:
         if not currency:
             return [""] * len(self._tax_head)
 
-        gross, taxes = 0, dict.fromkeys(self._taxes, 0)
+        gross = 0
+        taxes = dict.fromkeys(self._taxes, 0)
         for each in group:
             rates = self._taxes_of(each) if taxes and not each.other else ()
             for sign, kept in zip((-1, 1), each.kept, strict=True):
@@ -219,10 +221,12 @@ def _grouped(
 
 def _paid_and_refunded(group: Iterable[Movement], currency: Currency) -> tuple[int, int]:
     """Return the sums of sales and of refunds, each movement rounded. [base units]"""
-    paid = refunded = 0
+    paid = 0
+    refunded = 0
     for each in group:
         before, after = map(currency.round, each.kept)
-        paid, refunded = paid + max(0, after - before), refunded + max(0, before - after)
+        paid += max(0, after - before)
+        refunded += max(0, before - after)
     return paid, refunded
 
 
@@ -233,7 +237,9 @@ def _payments(group: list[Movement]) -> list[Cell]:
 
 def _prices(each: Movement) -> tuple[Cell, Cell, Cell]:
     """Return the start fee, the unit price and the minimum price; a refund has none."""
-    terms, about, currency = each.sale.terms, SERVICES[each.sale.service], each.origin.currency
+    terms = each.sale.terms
+    about = SERVICES[each.sale.service]
+    currency = each.origin.currency
     if terms is None or not (each.is_sale or each.sale.is_lost):
         return Decimal(0), Decimal(0), Decimal(0)
     fee = 0 if about.paid_at_once else terms.tariff.price(ElementKind.FLAT)

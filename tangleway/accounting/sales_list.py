@@ -43,7 +43,9 @@ class SalesList:
         kiosks: Sequence[Path] = (),
         zone: dt.tzinfo | None = None,
     ) -> None:
-        self._sellers, self._books, self._kiosks = sellers, books, kiosks
+        self._sellers = sellers
+        self._books = books
+        self._kiosks = kiosks
         self._journals = [each.journal for each in sellers if each.journal.is_file()]
         self._brief = BriefReading()
         with SoldSessions(sellers, (), Days(zone=zone)) as sessions:
@@ -57,12 +59,15 @@ class SalesList:
         days = Days(first, last, self.zone)
         with SoldSessions(self._sellers, list(Service), days, brief=self._brief) as sessions:
             movements = movements_of(sessions, has_folders=False, books=self._books)
-        payers, marks = self._payers(movements), self._marks()
+        payers = self._payers(movements)
+        marks = self._marks()
         buyers = self._kiosks_buyers([it for it in movements if it.sale.dialogue not in payers])
 
-        rows, reasons = [], RefundReasons(self._journals)
+        rows = []
+        reasons = RefundReasons(self._journals)
         for each in movements:
-            document, dialogue = each.document, each.sale.dialogue
+            document = each.document
+            dialogue = each.sale.dialogue
             who, reason = payers.get(dialogue, ("", ""))
             who = (document.member if document else "") or who or buyers.get(dialogue, "")
             parts = document.sessions if document else (dialogue,)
@@ -140,10 +145,14 @@ class SalesList:
 def _row(
     each: Movement, parts: Sequence[str], *, buyer: str, reason: str, refunded: int
 ) -> ListedSale:
-    sale, document, currency = each.sale, each.document, each.origin.currency
-    about, tariff = SERVICES[sale.service], sale.terms.tariff if sale.terms else None
+    sale = each.sale
+    document = each.document
+    currency = each.origin.currency
+    about = SERVICES[sale.service]
+    tariff = sale.terms.tariff if sale.terms else None
     before, after = each.kept
-    amount, is_sale = currency.round(after) - currency.round(before), each.is_sale
+    amount = currency.round(after) - currency.round(before)
+    is_sale = each.is_sale
     if refunded:
         refunded = min(amount, currency.round(sale.paid) - currency.round(sale.paid - refunded))
     return ListedSale(

@@ -17,7 +17,8 @@ NotifyDelay = Annotated[float, msgspec.Meta(ge=1, le=3_600)]
 FAULT_READERS = "fault readers"
 """The key under which a site's drivers share a set of functions that return alerts by topic."""
 
-CAR_PARK, KIOSK_DEBTS = "car park ", "kiosk's debts"
+CAR_PARK = "car park "
+KIOSK_DEBTS = "kiosk's debts"
 TOLL_GATE = "toll gate "
 """How a site names the faults that it passes on for its other parts."""
 

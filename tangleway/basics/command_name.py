@@ -49,7 +49,8 @@ def install_advice(extra: str) -> str:
 
     The name `tangleway` is not published, so the command names the source of this copy.
     """
-    origin, repository = _origin(), _source_repository()
+    origin = _origin()
+    repository = _source_repository()
     if repository and "UV" in os.environ and program_outside_path():
         return f"start it with uvx --from {shlex.quote(f'{NAME}[{extra}] @ {repository}')} {NAME}"
 

@@ -291,7 +291,8 @@ class ZmqConnectionLimit:
     def _clients(self) -> list[tuple[str, int]]:
         """Return the client and descriptor of each connection; those with a stake come last."""
         with_stake = {peer for peers in self._stakes.values() for peer in peers() if peer}
-        strangers, customers = [], []
+        strangers = []
+        customers = []
         for descriptor, connection in self._open.items():
             if connection.peer in with_stake:
                 customers.append((connection.peer.hex(), descriptor))

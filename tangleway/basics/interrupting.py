@@ -37,7 +37,9 @@ def run_limited(work: Callable[[], _Result], limit_s: float) -> _Result:
     """
     if sys.platform == "win32" or threading.current_thread() is not threading.main_thread():
         return work()
-    ends_s, ended, thread_id = time.monotonic() + limit_s, threading.Event(), threading.get_ident()
+    ends_s = time.monotonic() + limit_s
+    ended = threading.Event()
+    thread_id = threading.get_ident()
     is_running = True
 
     def watch() -> None:
@@ -82,7 +84,8 @@ def await_limited(awaitable: Awaitable[_Result], limit_s: float) -> Generator[An
     async def whole() -> _Result:
         return await awaitable
 
-    steps, ends_s = whole(), time.monotonic() + limit_s
+    steps = whole()
+    ends_s = time.monotonic() + limit_s
     resume = partial(steps.send, None)
     while True:
         try:

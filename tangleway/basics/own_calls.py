@@ -38,13 +38,15 @@ DECISION_TIMEOUT_S = 10.0
 SHORT_WAIT_S = 0.25
 """How long the event loop waits for a function whose previous call still runs. [real s]"""
 
-WINDOW_S, WAITING_MAX_S = 10.0, 3.0
-"""Strangers can cause calls, so in each window the event loop waits only so long for one function,
-and then skips it. [real s]"""
+# Strangers can cause calls, so in each window the event loop waits only so long for one function,
+# and then skips it. [real s]
+WINDOW_S = 10.0
+WAITING_MAX_S = 3.0
 
-LATE_CALLS_FREE, PAUSE_PER_CALL_S = 32, 1.0
-"""Each further call that has never returned lengthens the pause between calls, so that a day of
-hanging costs only about 450 threads. [real s]"""
+# Each further call that has never returned lengthens the pause between calls, so that a day of
+# hanging costs only about 450 threads. [real s]
+LATE_CALLS_FREE = 32
+PAUSE_PER_CALL_S = 1.0
 
 GRACE_S = 30.0
 """How long one late call may continue, for example to load a model at its first use. [real s]"""
@@ -90,7 +92,8 @@ class OwnCall(Generic[Result]):
 
     def run_again_here(self, limit_s: float) -> None:
         """Call the function in the event loop's thread, and forget an earlier outcome."""
-        self.error, self._work = None, partial(run_limited, self._work, limit_s)
+        self.error = None
+        self._work = partial(run_limited, self._work, limit_s)
         self.ran_in_loop = True
         self.run()
 
@@ -116,7 +119,8 @@ class OwnCall(Generic[Result]):
     def interrupt_after(self, wait_s: float) -> None:
         """End a call that still runs after some time: an endless loop slows all other threads."""
         if not self.done.wait(wait_s):
-            thread_id, error = ctypes.c_ulong(self._thread_id), ctypes.py_object(SystemExit)
+            thread_id = ctypes.c_ulong(self._thread_id)
+            error = ctypes.py_object(SystemExit)
             ctypes.pythonapi.PyThreadState_SetAsyncExc(thread_id, error)
 
     def _fail(self, error: BaseException) -> None:
@@ -129,14 +133,16 @@ class _SharedThread:
     """Runs calls in the same thread, or in a new one while that is busy."""
 
     def __init__(self) -> None:
-        self._executor, self._lock = SerialDaemonExecutor(), threading.Lock()
+        self._executor = SerialDaemonExecutor()
+        self._lock = threading.Lock()
         self._is_free: Callable[[], bool] = lambda: True
 
     def submit(self, call: OwnCall[Result]) -> Future[None]:
         with self._lock:
             if not self._is_free():
                 return DaemonExecutor().submit(call.run)
-            future, done = self._executor.submit(call.run), call.done
+            future = self._executor.submit(call.run)
+            done = call.done
             self._is_free = lambda: done.is_set() or future.done()
             return future
 
@@ -171,13 +177,20 @@ class OwnCaller:
         may_be_slow: bool = False,
         now_s: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._subject, self._agent, self._key, self._log = subject, agent, key, log
-        self._default, self._timeout_s = default, timeout_s
-        self._moves_devices, self._now_s = moves_devices, now_s
-        self._has_own_threads, self._needs_loop = moves_devices or may_be_slow, False
+        self._subject = subject
+        self._agent = agent
+        self._key = key
+        self._log = log
+        self._default = default
+        self._timeout_s = timeout_s
+        self._moves_devices = moves_devices
+        self._now_s = now_s
+        self._has_own_threads = moves_devices or may_be_slow
+        self._needs_loop = False
         self._latest: OwnCall[object] | None = None
         self._late: list[OwnCall[object]] = []
-        self._window_ends_s, self._waited_s = -math.inf, 0.0
+        self._window_ends_s = -math.inf
+        self._waited_s = 0.0
         self.alert = ""
         """What was wrong with the latest call; empty if it has succeeded."""
 
@@ -204,7 +217,8 @@ class OwnCaller:
             return call
 
         if call.began_s >= self._window_ends_s:
-            self._window_ends_s, self._waited_s = call.began_s + WINDOW_S, 0.0
+            self._window_ends_s = call.began_s + WINDOW_S
+            self._waited_s = 0.0
         if self._waited_s >= WAITING_MAX_S:
             call.skip(
                 f"{self._subject} took {WAITING_MAX_S:g} s of the last {WINDOW_S:g} s: make it"
@@ -231,7 +245,8 @@ class OwnCaller:
         Args:
             check: Converts an answer that came in time, or raises an error.
         """
-        call, timeout_s = self._new_call(work), self._timeout_s or DECISION_TIMEOUT_S
+        call = self._new_call(work)
+        timeout_s = self._timeout_s or DECISION_TIMEOUT_S
         try:
             if is_simulation():
                 call.run()

@@ -46,7 +46,8 @@ def time_limit(seconds: float | None) -> AbstractAsyncContextManager[object]:
 async def _limit_during_cleanup(seconds: float | None) -> AsyncIterator[None]:
     import asyncio
 
-    task, limit = asyncio.current_task(), asyncio.timeout(seconds)
+    task = asyncio.current_task()
+    limit = asyncio.timeout(seconds)
     assert task is not None
     requests = task.cancelling()
     try:

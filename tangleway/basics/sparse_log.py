@@ -30,7 +30,8 @@ class SparseLog:
             event: The line's sentence, which must not depend on what a stranger sends.
         """
         if (period := self._now_us() // PERIOD_US) != self._period:
-            self._period, self._written = period, {}
+            self._period = period
+            self._written = {}
         if self._written.get(event, 0) >= STRANGERS_LOG_LINES.most:
             self._left_out[event] = self._left_out.get(event, 0) + 1
             return

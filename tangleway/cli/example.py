@@ -179,7 +179,8 @@ def example(
         return
     if name not in EXAMPLES:
         raise InputError(f"there is no example {name!r}: choose one of {', '.join(EXAMPLES)}")
-    found, folder = EXAMPLES[name], to or Path(name)
+    found = EXAMPLES[name]
+    folder = to or Path(name)
     money = named_currency(currency)
     _copy(examples_folder() / (found.folder or name), folder, prefix=name if found.folder else "")
     for file in folder.glob("*.toml") if money else ():

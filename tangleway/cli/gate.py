@@ -324,7 +324,8 @@ def _status_lines(facts: Mapping[str, Any]) -> list[str]:
         lines.append(f"{toll['state']:<9} {text}: {UNCOLLECTED[toll['state']]}")
 
     for sale in facts["paid"]:
-        paid, refunded = format_money(sale["paid"]), sale["credited"]
+        paid = format_money(sale["paid"])
+        refunded = sale["credited"]
         refund_text = f", {format_sum(refunded)} refunded" if refunded else ""
         text = f"{sale['session'][:8]}  {_time_text(sale['at_us'])}  {sale['place']}, {paid}"
         lines.append(f"paid      {text}{refund_text}")

@@ -289,11 +289,14 @@ for _verb, _program in AGENT_PROGRAMS.items():
     _example = f"Example: tangleway {_verb} {_program.example}"
     _command: Callable[..., int]
     if _verb == "toll":
-        _command, _example = _run_toll_gate, f"{_example} --with-ledger"
+        _command = _run_toll_gate
+        _example = f"{_example} --with-ledger"
     elif _verb == "parking":
-        _command, _example = _run_car_park, f"{_example} --with-ledger"
+        _command = _run_car_park
+        _example = f"{_example} --with-ledger"
     elif _program.has_site_ledger:
-        _command, _example = _seller_verb(_verb, _program.module), f"{_example} --with-ledger"
+        _command = _seller_verb(_verb, _program.module)
+        _example = f"{_example} --with-ledger"
     elif _verb == "vehicle":
         _command = _run_vehicle
     else:

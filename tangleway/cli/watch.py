@@ -140,7 +140,8 @@ def watch(
         )
         count_printed = asyncio.run(post(networks, wanted, new_printer))
     else:
-        targets, clock = _targets_of(source.resolved, first), SystemClock()
+        targets = _targets_of(source.resolved, first)
+        clock = SystemClock()
         _, count_printed = asyncio.run(listen(targets, wanted, received=new_printer(), clock=clock))
 
     return UnavailableError.exit_code if count is not None and count_printed < count else 0

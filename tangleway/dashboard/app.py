@@ -80,8 +80,9 @@ HEIGHTS: list[tuple[int, str]] | None = [(0, "-tiny"), (20, "-short"), (32, "-ta
 """Style classes of the dashboard. Each applies if the terminal has at least this number of
 lines."""
 
-EXPORTS, CRASH_LOG = "exports", "dashboard-crash.log"
-"""Names of the folder for exports and of the crash report, in the state folder."""
+# Names of the folder for exports and of the crash report, in the state folder.
+EXPORTS = "exports"
+CRASH_LOG = "dashboard-crash.log"
 
 UPDATES_PER_S = 2.0
 """How often the visible parts are updated. More would take time without showing more, because
@@ -151,7 +152,8 @@ class DashboardApp(ViewApp):
         exports = None if state is None else state / EXPORTS
         super().__init__(viewer, exports=exports, newer=newer)
         self.signs = Signs(has_colour=not self.no_color, ascii=ascii)
-        self._site, self._past = site, past
+        self._site = site
+        self._past = past
         self._forget = forget
         self.is_on_call = on_call or start == ALERTS
         self._gates = gates

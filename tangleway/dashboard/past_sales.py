@@ -151,7 +151,8 @@ class JournalSales:
         Args:
             ahead: The period that will probably be requested next.
         """
-        self._wanted, self._ahead = period, ahead
+        self._wanted = period
+        self._ahead = ahead
         if period not in self._periods and not self.trouble:
             self._has_request.set()
         return self._periods.get(period)
@@ -218,7 +219,8 @@ class JournalSales:
         try:
             source = await asyncio.to_thread(self._opening) if self.source is None else self.source
             self.source = source
-            now_us, wanted = model.now_us, self._wanted
+            now_us = model.now_us
+            wanted = self._wanted
             self._wanted = None
             version, open_sales = await asyncio.to_thread(source.poll)
             today = self.day_of(now_us)
@@ -227,14 +229,20 @@ class JournalSales:
                 if await self._update(period, version, now_us=now_us) and period == wanted:
                     show()
         except (TanglewayError, OSError) as error:
-            self.source, self.trouble, self._periods, self._open = None, plain(str(error)), {}, []
+            self.source = None
+            self.trouble = plain(str(error))
+            self._periods = {}
+            self._open = []
             model.booked = {}
             return
 
-        self.trouble, self._open, self._polled_us = "", open_sales, now_us
+        self.trouble = ""
+        self._open = open_sales
+        self._polled_us = now_us
         self._version = version
         sales = [row.sale for each in periods for row in self._periods[each].rows]
-        model.booked, model.booked_us = _earnings(sales, source.sellers, today), model.now_us
+        model.booked = _earnings(sales, source.sellers, today)
+        model.booked_us = model.now_us
 
     async def _read_ahead(self) -> None:
         ahead, self._ahead = self._ahead, None
@@ -257,7 +265,8 @@ class JournalSales:
 
     def _read(self, period: Period, version: object, now_us: int) -> ReadPeriod:
         assert self.source is not None
-        began_s, by_day = time.thread_time(), Counter[dt.date]()
+        began_s = time.thread_time()
+        by_day = Counter[dt.date]()
         sales, missing = self.source.read(*period)
         for each in filter(_is_present_money, sales):
             by_day[each.ended.date()] += each.amount
@@ -289,7 +298,8 @@ def _is_present_money(sale: ListedSale) -> bool:
 
 def _earnings(sales: list[ListedSale], sellers: set[str], today: dt.date) -> dict[str, Earnings]:
     """Return each seller's sums of today and this week."""
-    week, earnings = Period.around(today, WEEK), {}
+    week = Period.around(today, WEEK)
+    earnings = {}
     sales = [each for each in sales if week.has(each.ended.date()) and _is_present_money(each)]
     for name in sorted(sellers | {each.seller for each in sales}):
         own = [each for each in sales if each.seller == name]
@@ -306,7 +316,8 @@ def _earnings(sales: list[ListedSale], sellers: set[str], today: dt.date) -> dic
 
 
 def _booked_session(sale: ListedSale) -> BookedSession:
-    ended_us, is_sale = round(sale.ended.timestamp() * US_PER_S), sale.kind == SALE
+    ended_us = round(sale.ended.timestamp() * US_PER_S)
+    is_sale = sale.kind == SALE
     return BookedSession(
         sale=sale,
         dialogue=sale.receipt if is_sale else f"{sale.receipt} {sale.kind} {sale.amount}",

@@ -4,7 +4,9 @@ import calendar
 import datetime as dt
 from typing import NamedTuple, Self
 
-DAY, WEEK, MONTH = "day", "week", "month"
+DAY = "day"
+WEEK = "week"
+MONTH = "month"
 
 
 class Period(NamedTuple):

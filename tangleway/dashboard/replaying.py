@@ -44,7 +44,8 @@ class ReplayViewer:
     @property
     def playback_state(self) -> str:
         """The speed and position of the playback."""
-        began_us, ended_us = self._recording.began_us, self._recording.ended_us
+        began_us = self._recording.began_us
+        ended_us = self._recording.ended_us
         place = f"{_clock_text(self._at_us - began_us)}/{_clock_text(ended_us - began_us)}"
         pace = "PAUSED" if self._paused else f"x{SPEEDS[self._speed_index]:g}"
         return f"REPLAY {'END' if self._at_us >= ended_us else pace} {place}"

@@ -124,7 +124,8 @@ class RunWindowApp(DashboardApp):
         """Update everything; if the runner has ended, close the dashboard."""
         if os.getppid() == self._runner:
             super().update_content()
-            run, now_us = self.viewer.shown.run, self.viewer.shown.now_us
+            run = self.viewer.shown.run
+            now_us = self.viewer.shown.now_us
             if run.ended_us and not self._is_touched and now_us - run.ended_us > LAST_LOOK_S * 1e6:
                 self.exit(0)
             return

@@ -99,7 +99,9 @@ class SiteLink:
         view = None if reply.exit_code else msgspec.convert(reply.facts, SiteView)
         self.trouble = reply.text if reply.exit_code else ""
         if view is None:
-            self._answered, self.history, self._history_asked_us = None, None, 0
+            self._answered = None
+            self.history = None
+            self._history_asked_us = 0
             self._stored_events = await self._read_events()
             return
 
@@ -114,7 +116,8 @@ class SiteLink:
 
     def _with_peak(self, view: SiteView, history: SiteHistory) -> SiteView:
         """Add the highest power seen today; sites up to 0.5.0 report only means, which can fall."""
-        today, total_w = max(history.revenue, default=None), view.power_w + (view.building_w or 0)
+        today = max(history.revenue, default=None)
+        total_w = view.power_w + (view.building_w or 0)
         self._peaks_w = {today: max(self._peaks_w.get(today, 0), history.peak_today_w, total_w)}
         return msgspec.structs.replace(view, peak_w=self._peaks_w[today])
 

@@ -24,7 +24,7 @@ def merge_sessions(model: Model, view: SiteView, todays_sales: Iterable[SiteEven
 
     def session_of(receipt: str, *, outlet: str, who: str, at_us: int) -> ShownSession:
         if (session := known.get(receipt)) is None:
-            session = known[receipt] = ShownSession(
+            session = ShownSession(
                 dialogue=receipt,
                 receipt=receipt,
                 service=Service.CHARGE,
@@ -36,6 +36,7 @@ def merge_sessions(model: Model, view: SiteView, todays_sales: Iterable[SiteEven
                 since_us=at_us,
                 heard_us=at_us,
             )
+            known[receipt] = session
             model.add_session(session)
         if who and session.buyer not in model.agents:
             session.buyer = plain(who, NAME_LENGTH_MAX)
@@ -46,15 +47,20 @@ def merge_sessions(model: Model, view: SiteView, todays_sales: Iterable[SiteEven
         number = sale.receipt[:RECEIPT_NUMBER_DIGITS]
         session = session_of(number, outlet=sale.outlet, who=sale.who, at_us=sale.at_us)
         if session.dialogue == number or session.state == UNKNOWN:
-            session.state, session.ended, session.since_us = sale.code, True, sale.at_us
-            session.quantity, session.reason = sale.energy_wh, plain(sale.text)
-            session.billed = session.paid = sale.cost
+            session.state = sale.code
+            session.ended = True
+            session.since_us = sale.at_us
+            session.quantity = sale.energy_wh
+            session.reason = plain(sale.text)
+            session.billed = sale.cost
+            session.paid = session.billed
         session.unearned = max(0, session.paid - sale.cost)  # Sites up to 0.4.0 do not publish it.
 
     running = {each.receipt: each for each in view.outlets if each.receipt}
     for number, outlet in running.items():
         session = session_of(number, outlet=outlet.name, who=outlet.who, at_us=outlet.since_us)
-        session.metered, session.running_cost = outlet.energy_wh, outlet.cost
+        session.metered = outlet.energy_wh
+        session.running_cost = outlet.cost
         session.outlet_state = str(outlet.state)
     for number, session in known.items():
         if not session.ended and number not in running:  # It has ended without a sale.

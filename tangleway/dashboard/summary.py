@@ -43,14 +43,16 @@ def summary(model: Model) -> Iterator[str]:
 
     earned = model.earnings()
     if earned.sellers:
-        today, week = money(earned.sold_today), money_in_sentence(earned.sold_week)
+        today = money(earned.sold_today)
+        week = money_in_sentence(earned.sold_week)
         whose = f", by {len(earned.sellers)} sellers" if len(earned.sellers) > 1 else ""
         sales = count(earned.sales_today, "sale")
         if unreported := unreported_sellers(model):
             whose += f"; {unreported_text(unreported)}"
         yield f"earned    today {today} in {sales}, this week {week}{whose}"
     if earned.refunded_week:
-        today, week = money(earned.refunded_today), money_in_sentence(earned.refunded_week)
+        today = money(earned.refunded_today)
+        week = money_in_sentence(earned.refunded_week)
         yield f"refunded  today {today}, this week {week}"
     if earned.refunded_today:  # `site show` has this sum.
         yield f"net       today {money(earned.sold_today - earned.refunded_today)}"
@@ -80,7 +82,8 @@ def _session_counts(model: Model) -> Counter[str]:
 
     A steady session is published rarely, so running ones are counted from their sellers' status.
     """
-    counts, counted = Counter[str](), set()
+    counts = Counter[str]()
+    counted = set()
     for agent in model.agents.values():
         if agent.places and agent.is_present(model.now_us):
             counted.add(agent.name)
@@ -132,17 +135,16 @@ def _place_lines(model: Model, role: str, nouns: str) -> Iterator[str]:
     """Yield how many outlets or bays are free, taken and out of service."""
     sites = [agent for agent in model.agents.values() if agent.role == role and agent.places]
     if sites:
-        taken, out = (
-            sum(site.places_taken for site in sites),
-            sum(site.places_out for site in sites),
-        )
+        taken = sum(site.places_taken for site in sites)
+        out = sum(site.places_out for site in sites)
         free = sum(site.places for site in sites) - taken - out
         yield f"{nouns:9} {free} free, {taken} taken, {out} out of service"
 
 
 def _ledger_lines(model: Model) -> Iterator[str]:
     """Yield the status of the ledger."""
-    ledger, tangle = model.ledger, model.tangle
+    ledger = model.ledger
+    tangle = model.tangle
     if ledger.is_conserved is None:
         yield "ledger    no data yet"
         return
@@ -151,6 +153,7 @@ def _ledger_lines(model: Model) -> Iterator[str]:
     if ledger.ordered_by:
         yield f"operators {ledger.operators_text}"
     verdict = "conserved" if ledger.is_conserved else "NOT CONSERVED"
-    balances, holds = money_in_sentence(ledger.balances), money_in_sentence(ledger.holds)
+    balances = money_in_sentence(ledger.balances)
+    holds = money_in_sentence(ledger.holds)
     sums = f"{balances} in accounts and {holds} on hold"
     yield f"supply    {money(ledger.supply)} = {sums}: {verdict}"

@@ -46,7 +46,8 @@ class CardCover(msgspec.Struct, frozen=True, kw_only=True):
 
 async def cover_of(cards: PrepaidCards, kiosk: Kiosk) -> CardCover:
     """Return what the kiosk owes and has now."""
-    account, book = await kiosk.account_balance(), await cards.book()
+    account = await kiosk.account_balance()
+    book = await cards.book()
     in_purchases = sum(
         held.amount
         for number, held in book.held.items()

@@ -206,8 +206,11 @@ class Desk:
         return DeskAnswer(code=code, number=number_of(await self._cards.named(code)), cover=cover)
 
     async def _change_card(self, request: CardChange) -> DeskAnswer:
-        cards, by, reason = self._cards, request.by, request.reason
-        card, amount = await cards.named(request.card), 0
+        cards = self._cards
+        by = request.by
+        reason = request.reason
+        card = await cards.named(request.card)
+        amount = 0
         if isinstance(request, BlockCard):
             await cards.set_blocked(card, is_blocked=request.is_blocked, by=by, reason=reason)
             if request.is_blocked:

@@ -20,7 +20,8 @@ async def warn_when_low(buyer: CardBuyer, *, up_to: int) -> None:
         buyer: Buys with the kiosk's account.
         up_to: The highest price of a purchase. [base units]
     """
-    runtime, was_low = buyer.runtime, False
+    runtime = buyer.runtime
+    was_low = False
     while True:
         with suppress(UnavailableError):
             balance = await buyer.balance()

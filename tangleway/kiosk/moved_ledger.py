@@ -45,7 +45,8 @@ async def has_moved_lately(runtime: Runtime) -> bool:
 
 async def adopt_ledger(runtime: Runtime) -> None:
     """Save the ledger's network number; if it has changed, forget what depends on the old one."""
-    journal, number = runtime.journal, b"%d" % runtime.network_number
+    journal = runtime.journal
+    number = b"%d" % runtime.network_number
     saved = (await journal.notes(NETWORK_NOTE)).get(NETWORK_NOTE)
     if saved == number:
         return

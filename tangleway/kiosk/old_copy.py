@@ -140,7 +140,8 @@ async def _spent(payments: list[Records], runtime: Runtime) -> int:
         payments: The payments, the latest first.
     """
     account = runtime.wallet.public_key
-    holds, transfers = dict[bytes, int](), Counter[bytes]()
+    holds = dict[bytes, int]()
+    transfers = Counter[bytes]()
     for payment in payments:
         if payment["kind"] == Kind.HOLD:
             holds[record_ids(payment).tobytes()] = int(payment["amount"])
@@ -151,7 +152,8 @@ async def _spent(payments: list[Records], runtime: Runtime) -> int:
         record = transaction.record
         if record.tobytes() == payments[-1].tobytes():
             break
-        target, amount = record["target"].tobytes(), int(record["amount"])
+        target = record["target"].tobytes()
+        amount = int(record["amount"])
         if target in holds:
             holds[target] = amount
         elif record["kind"] == Kind.TRANSFER and target == account:

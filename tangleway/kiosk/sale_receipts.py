@@ -137,7 +137,8 @@ class ReceiptIssuer:
 
     def _new_receipt(self, sales: list[VisitorSale], visit: list[VisitorSale]) -> SaleDocument:
         """Return the receipt of some sales; `visit` also has those without a cost."""
-        first, last = sales[0], sales[-1]
+        first = sales[0]
+        last = sales[-1]
         sessions = [self._session(sale, each) for sale in sales for each in _sessions_of(sale)]
         seller = self._book.seller_at(self._records, sessions[-1][0].ended_at_us)
         currency = self._kiosk.currency
@@ -184,8 +185,11 @@ class ReceiptIssuer:
 
 def _with_whole_stay(receipt: SalesReceipt, visit: list[VisitorSale]) -> SalesReceipt:
     """Return a receipt with the times of entry and exit, where its bills do not have them."""
-    zone, started, ended = receipt.ended.tzinfo, receipt.started, receipt.ended
-    entry, last = visit[0], visit[-1]
+    zone = receipt.ended.tzinfo
+    started = receipt.started
+    ended = receipt.ended
+    entry = visit[0]
+    last = visit[-1]
     if not (_has_cost(entry) or entry.quote.stay):
         started = min(started, moment(entry.began_us).astimezone(zone))
     if said_us := max(each.said_left_us * each.is_said_left for each in visit):

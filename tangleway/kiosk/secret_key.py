@@ -36,7 +36,8 @@ async def load_or_create_secret(folder: Path, journal: Journal) -> bytes:
         MissingFileError: The key that belongs to the journal is missing.
         KeyFileError: The key cannot be read or written.
     """
-    file, otherwise = folder / KEY_FILE, "to continue without the cards that were sold"
+    file = folder / KEY_FILE
+    otherwise = "to continue without the cards that were sold"
     saved = (await journal.notes(FINGERPRINT_NOTE)).get(FINGERPRINT_NOTE)
     if not file.exists():
         if saved or await journal.notes(BALANCE_NOTE):

@@ -48,8 +48,9 @@ from tangleway.settings import load
 SALES_SEARCHED_MAX = 1_000
 """Maximum number of sales that a report looks at, the latest first."""
 
-REFUSALS_KEPT, PROBLEMS_REPORTED_MAX = 50, 50
-"""Maximum number of refused badges that are remembered, and of bad rows in a report."""
+# Maximum number of refused badges that are remembered, and of bad rows in a report.
+REFUSALS_KEPT = 50
+PROBLEMS_REPORTED_MAX = 50
 
 SHORTFALL_SHOWN_US = 3 * US_PER_DAY
 """How long after its Stop a charge with a shortfall is listed: a site has two days to bill it, and
@@ -113,8 +114,11 @@ class SiteStaffDesk:
         otherwise: Callable[[bytes, int], Awaitable[bytes]],
         alerts: Callable[[], dict[str, str]] = dict,
     ) -> None:
-        self._kiosk, self._payments, self._ids = kiosk, payments, ids
-        self._otherwise, self._alerts = otherwise, alerts
+        self._kiosk = kiosk
+        self._payments = payments
+        self._ids = ids
+        self._otherwise = otherwise
+        self._alerts = alerts
         self._own_outlets = OwnOutlets(kiosk, payments.members)
         self._refused: deque[tuple[str, KioskPurchase, str]] = deque(maxlen=REFUSALS_KEPT)
         """The site, the attempt, and the badge if it is unknown."""
@@ -162,7 +166,8 @@ class SiteStaffDesk:
         return KioskReport()
 
     async def _start_free(self, request: StartFreeCharge) -> KioskPurchase:
-        kiosk, number = self._kiosk, secrets.token_urlsafe(NUMBER_SIZE)
+        kiosk = self._kiosk
+        number = secrets.token_urlsafe(NUMBER_SIZE)
         if not kiosk.sells_at(request.seller):
             raise RefusedError(f"the kiosk does not sell for {request.seller}: add it to sellers")
         if kiosk.sales_at(request.seller, request.outlet):
@@ -179,7 +184,8 @@ class SiteStaffDesk:
         return self._purchase(live.sale)
 
     def _stop(self, request: StopPurchases) -> tuple[KioskPurchase, ...]:
-        sales, place = self._kiosk.sales, (request.seller, request.outlet)
+        sales = self._kiosk.sales
+        place = (request.seller, request.outlet)
         user = sales.user_of(*place)
         stopped = [user] if user else sales.sales_at(*place)
         for live in stopped:
@@ -293,11 +299,13 @@ class SiteStaffDesk:
         code = "badge_refused" if payers else "unknown_badge"
         if expired is not None:
             link = "car's link" if expired.is_car else "RFID link"
-            code, error = LINK_EXPIRED, f"the {link} has expired: {RENEW_LINK}"
+            code = LINK_EXPIRED
+            error = f"the {link} has expired: {RENEW_LINK}"
         elif not payers:
             error = "the badge is neither a member's nor linked to a prepaid card"
         elif member and not any(payers.values()):
-            code, error = "monthly_limit", "the member's monthly limit is reached"
+            code = "monthly_limit"
+            error = "the member's monthly limit is reached"
         attempt = KioskPurchase(
             id=secrets.token_hex(NUMBER_SIZE),
             outlet=read.likely_outlet,

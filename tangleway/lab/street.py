@@ -113,7 +113,9 @@ class EmulatedStreet:
 
     async def new_card(self, name: str) -> Path:
         """Return the file of a new card with 100 €."""
-        key, file, bank = KeyPair.generate(), self.folder / f"{name}.card", self._bank.runtime
+        key = KeyPair.generate()
+        file = self.folder / f"{name}.card"
+        bank = self._bank.runtime
         write_card(file, msgspec.structs.replace(self._bank_card, key=key.seed.hex()))
         until_us = bank.clock.now_us() + START_TIMEOUT_S * US_PER_S
         await bank.wallet.pay(key.public_key, CARD_AMOUNT, digest=bytes(32), deadline_us=until_us)
@@ -248,7 +250,8 @@ class EmulatedStreet:
             tell=lambda _: None,
             options=options,
         )
-        self._devices[name] = device = find_fake(kind).load()(setup)
+        device = find_fake(kind).load()(setup)
+        self._devices[name] = device
         self._stack.push_async_callback(end_tasks, asyncio.create_task(device.run()))
 
 

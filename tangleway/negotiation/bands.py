@@ -82,7 +82,8 @@ def elements_up_to_maximum(
         return [Element(kind=ElementKind.FLAT, price=maximum)]
 
     # A binary search for the longest stay that costs no more than the maximum.
-    below_s, above_s = 0, exceeded_at_s
+    below_s = 0
+    above_s = exceeded_at_s
     while above_s - below_s > 1:
         middle_s = (below_s + above_s) // 2
         if stay_cost(lines, middle_s) <= maximum:

@@ -62,11 +62,13 @@ class Deposit:
             hold_until_us=deposit_until_us(self._terms),
         )
         check_voucher(self._terms, due, voucher, now_us=now.at_us)
-        memory.hold, memory.voucher = due.hold, voucher
+        memory.hold = due.hold
+        memory.voucher = voucher
 
     def may_have_missed_car(self, now: Instant) -> bool:
         """Return whether the car may have come by now, and waited in vain for an offline seller."""
-        deposit, call = self._memory.deposit, self._memory.call
+        deposit = self._memory.deposit
+        call = self._memory.call
         if deposit is None or call is None:
             return False
         earliest_us = max(deposit.start.at_us, call.needs.arrival_us - EARLY_S * US_PER_S)
@@ -76,8 +78,10 @@ class Deposit:
         """Make the deposit the sale's whole bill, which its voucher covers."""
         memory = self._memory
         assert memory.deposit is not None, "one was asked for"
-        memory.bill, memory.vouched = deposit_bill(memory.deposit), 1
-        memory.first, memory.latest = memory.deposit.start, memory.deposit.end
+        memory.bill = deposit_bill(memory.deposit)
+        memory.vouched = 1
+        memory.first = memory.deposit.start
+        memory.latest = memory.deposit.end
         memory.delivered = memory.deposit.cost
 
     def set_aside(self, now: Instant, *, is_place_empty: bool) -> None:
@@ -85,7 +89,8 @@ class Deposit:
 
         A buyer that starts within `DEPOSIT_S` has had no more of the place than anybody gets free.
         """
-        memory, deposit = self._memory, self._memory.deposit
+        memory = self._memory
+        deposit = self._memory.deposit
         assert deposit is not None, "one was asked for"
         was_kept = now.at_us > deposit.start.at_us + DEPOSIT_S * US_PER_S
         is_due = was_kept and is_place_empty and not memory.may_have_missed_car
@@ -97,7 +102,9 @@ class Deposit:
                 voucher=memory.voucher,
                 since_us=now.at_us,
             )
-        memory.deposit, memory.voucher, memory.hold_until_us = None, b"", 0
+        memory.deposit = None
+        memory.voucher = b""
+        memory.hold_until_us = 0
 
     def is_car_overdue(self, now: Instant) -> bool:
         """Return whether a suspended deposit has waited long enough for its car."""
@@ -113,10 +120,13 @@ class Deposit:
 
     def restore(self) -> bytes:
         """Make a suspended deposit due again; return the delivery's hold, which pays nothing."""
-        memory, suspended = self._memory, self._memory.suspended_deposit
+        memory = self._memory
+        suspended = self._memory.suspended_deposit
         assert suspended is not None, "one was suspended"
         delivery_hold = memory.hold
-        memory.deposit, memory.voucher = suspended.chunk, suspended.voucher
-        memory.hold, memory.hold_until_us = suspended.hold, suspended.hold_until_us
+        memory.deposit = suspended.chunk
+        memory.voucher = suspended.voucher
+        memory.hold = suspended.hold
+        memory.hold_until_us = suspended.hold_until_us
         memory.suspended_deposit = None
         return delivery_hold

@@ -64,7 +64,8 @@ def pack_bill(bill: Bill) -> bytes | None:
     """Return a bill in its packed form; None if it is empty, or could not be restored exactly."""
     if not bill.chunks:
         return None
-    rows, total = [(*_numbers_of(bill.chunks[0].start), 0)], 0
+    rows = [(*_numbers_of(bill.chunks[0].start), 0)]
+    total = 0
     for chunk in bill.chunks:
         total += chunk.cost
         rows.append((*_numbers_of(chunk.end), total))

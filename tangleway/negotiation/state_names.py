@@ -64,7 +64,10 @@ class State(StrEnum):
     """The ledger refused the payment."""
 
 
-S, P, E = State, Performative, ExternalEvent  # Abbreviations for the tables below.
+# Abbreviations for the tables below.
+S = State
+P = Performative
+E = ExternalEvent
 
 PHASES = {
     **dict.fromkeys(State, Phase.ENDED),

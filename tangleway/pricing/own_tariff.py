@@ -48,7 +48,8 @@ def _at_price(request: PriceRequest, price: int) -> Tariff:
 
 
 def _check_kinds(tariff: Tariff, request: PriceRequest) -> None:
-    service, usual = SERVICES[request.service], {each.kind for each in request.tariff.elements}
+    service = SERVICES[request.service]
+    usual = {each.kind for each in request.tariff.elements}
     billed = BILLED_KINDS[request.service] | usual
     if unbilled := [
         each.kind for each in tariff.elements if each.price and each.kind not in billed
@@ -57,7 +58,8 @@ def _check_kinds(tariff: Tariff, request: PriceRequest) -> None:
     elif request.service is Service.PARK and (
         {each.kind for each in tariff.elements} == {ElementKind.PARKING_TIME} != usual
     ):
-        unbilled, problem = [ElementKind.PARKING_TIME], "which only applies after the booked time"
+        unbilled = [ElementKind.PARKING_TIME]
+        problem = "which only applies after the booked time"
     else:
         return
     raise UnusableAnswerError(

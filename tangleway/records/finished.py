@@ -156,7 +156,8 @@ def _paid_toll(receipt: SessionReceipt) -> PaidSession | None:
         FrameError: The seller has not signed the terms.
     """
     ledger = Receipt.parse(receipt.ledger.encode())
-    record, offer = parse_records(ledger.record)[0], unseal(receipt.propose).body
+    record = parse_records(ledger.record)[0]
+    offer = unseal(receipt.propose).body
     if record["kind"] != Kind.TRANSFER or not isinstance(offer, Propose):
         return None
     is_bound = ledger.binds_terms(offer.terms.encode())

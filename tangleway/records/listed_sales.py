@@ -7,7 +7,8 @@ from typing import NamedTuple, Self
 
 import msgspec
 
-SALE, REFUND = "sale", "refund"
+SALE = "sale"
+REFUND = "refund"
 
 PLACE_NOUNS = {"charge": "outlet", "park": "bay"}
 
@@ -126,7 +127,10 @@ class SalesSum(NamedTuple):
 
     @classmethod
     def of(cls, rows: Iterable[ListedSale]) -> Self:
-        sales, energy_wh, revenue, refunded = 0, 0, Counter[str](), Counter[str]()
+        sales = 0
+        energy_wh = 0
+        revenue = Counter[str]()
+        refunded = Counter[str]()
         for row in rows:
             sales += row.kind == SALE
             energy_wh += row.energy_wh

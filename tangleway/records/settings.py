@@ -183,7 +183,8 @@ class RecordSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
         """Yield a sentence for each probable mistake; see `settings_warnings`."""
         lowest, highest = USUAL_RATES
         for index, tax in enumerate(self.taxes):
-            rate, key = Decimal(tax.percentage), f"taxes[{index}].percentage"
+            rate = Decimal(tax.percentage)
+            key = f"taxes[{index}].percentage"
             if 0 < rate < lowest:
                 meant = f"{(rate * 100).normalize():f}"
                 yield f"{key}: {rate} means only {rate} %: write {meant} for {meant} %"

@@ -25,8 +25,9 @@ SAMPLES_NOTE = "disk/free"
 
 DAY_US = 24 * S_PER_HOUR * US_PER_S
 
-SAMPLES_MIN, SAMPLES_MAX = 4, 15
-"""A forecast needs three days, so that one large copy raises no alert. It looks back two weeks."""
+# A forecast needs three days, so that one large copy raises no alert. It looks back two weeks.
+SAMPLES_MIN = 4
+SAMPLES_MAX = 15
 
 ALERT_DAYS = 42
 """An alert begins this long before the disk is full: an owner may be away for weeks. [days]"""

@@ -35,7 +35,8 @@ class OwnChecks:
     """
 
     def __init__(self, runtime: Runtime, endpoint: Callable[[], str] | None = None) -> None:
-        self._runtime, self._endpoint = runtime, endpoint
+        self._runtime = runtime
+        self._endpoint = endpoint
         self._findings = TownFindings()
         self._answered_us: dict[str, int] = {}
         self._lacked_broker: dict[str, bool] = {}
@@ -52,7 +53,8 @@ class OwnChecks:
 
     async def check(self) -> None:
         """Check everything that is due."""
-        runtime, problems = self._runtime, self._runtime.problems
+        runtime = self._runtime
+        problems = self._runtime.problems
         problems["debts"] = runtime.debts.problem
         self._take_findings(self._findings)
 
@@ -79,7 +81,8 @@ class OwnChecks:
 
     def _check_broker(self, about: str, on: Runtime) -> None:
         """Report a broker that is missing at two checks, so that a start is no fault."""
-        is_missing, was_missing = not on.discovery.has_broker, self._lacked_broker.get(about)
+        is_missing = not on.discovery.has_broker
+        was_missing = self._lacked_broker.get(about)
         self._runtime.problems[about] = NO_BROKER if is_missing and was_missing else ""
         self._lacked_broker[about] = is_missing
 
@@ -93,13 +96,15 @@ class OwnChecks:
         except (UnavailableError, TimeoutError):
             self._runtime.problems[about] = NO_NODE
         else:
-            self._runtime.problems[about], self._answered_us[about] = "", on.clock.now_us()
+            self._runtime.problems[about] = ""
+            self._answered_us[about] = on.clock.now_us()
 
     def _take_findings(self, findings: TownFindings) -> None:
         """Adopt only the finding about the present address, and never a stranger's words."""
         if self._endpoint is None:
             return
-        self._findings, own = findings, unreachable_alert("", self._endpoint())
+        self._findings = findings
+        own = unreachable_alert("", self._endpoint())
         alerts = findings.alerts if findings.is_current(self._runtime.clock.now_us()) else ()
         is_named = any(each.problem == own.problem for each in alerts)
         self._runtime.problems[own.about] = own.problem if is_named else ""

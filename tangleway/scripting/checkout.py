@@ -161,7 +161,8 @@ class PurchaseLoop(ABC):
             self._emit("Your charge was never interrupted: it goes on.")
             return visit
 
-        now_us, latest = self._buyer.runtime.clock.now_us(), visit.latest
+        now_us = self._buyer.runtime.clock.now_us()
+        latest = visit.latest
         if latest is not None and latest.service is Service.TOLL:
             gate = f"{latest.partner_name}@{latest.partner.hex()}"
             name, _, digits = self._order.seller.partition("@")

@@ -61,7 +61,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # it has no types
 
     def copy_of(self, value: object) -> Copy:
         self.dump(value)
-        names, warnings = frozenset(self.names), tuple(self.warnings)
+        names = frozenset(self.names)
+        warnings = tuple(self.warnings)
         return Copy(self._file.getvalue(), names, self.has_generator, warnings)
 
     def reducer_override(self, value: Any) -> object:  # noqa: ANN401 (any value)
@@ -155,7 +156,8 @@ class CommonCopy:
     def sequel(self, value: object) -> Copy:
         """Return a copy that shares objects and global variables with this one; see `load_all`."""
         pickler = _Pickler(is_result=False)
-        pickler.memo, pickler.globals_ref = self._pickler.memo, dict(self._pickler.globals_ref)
+        pickler.memo = self._pickler.memo
+        pickler.globals_ref = dict(self._pickler.globals_ref)
         return pickler.copy_of(value)
 
 

@@ -40,7 +40,9 @@ class Fingerprint(NamedTuple):
 
 def fingerprint(value: object) -> Fingerprint:
     """Return the fingerprint of any value. Parts that cannot be read count by their type."""
-    digest, names, has_generator = hashlib.blake2b(digest_size=16), set[str](), False
+    digest = hashlib.blake2b(digest_size=16)
+    names = set[str]()
+    has_generator = False
     seen: dict[int, object] = {id(each): each for each in global_generators()}
     waiting = [value]
 

@@ -38,7 +38,8 @@ def table_frame(run: object, name: str, layouts: Mapping[str, FrameLayout]) -> "
     """
     if not isinstance(name, str) or name not in layouts:  # type: ignore[redundant-expr]  # input
         raise InputError(f"there is no table {name!r}: choose {' or '.join(map(repr, layouts))}")
-    rows, layout = getattr(run, name), layouts[name]
+    rows = getattr(run, name)
+    layout = layouts[name]
     if layout.sites:
         curves = over_common_period(power_curves(rows, layout.sites))
         rows = [row for curve in curves for row in curve.rows]

@@ -42,7 +42,8 @@ def plot_power(
             )
 
     if has_dates:
-        dates, zone = optional_module("matplotlib.dates", "plot"), edges[0].tzinfo
+        dates = optional_module("matplotlib.dates", "plot")
+        zone = edges[0].tzinfo
         ax.xaxis.set_major_formatter(dates.ConciseDateFormatter(ax.xaxis.get_major_locator(), zone))
     ax.set(xlabel="time" if has_dates else "hour", ylabel="power (kW)")
     ax.update_datalim([(0, 0)], updatex=False)

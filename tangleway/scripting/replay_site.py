@@ -141,7 +141,8 @@ class ReplaySite:
     __copy__ = copy
 
     def __deepcopy__(self, memo: dict[int, Any]) -> Self:
-        twin = memo[id(self)] = object.__new__(type(self))
+        twin = object.__new__(type(self))
+        memo[id(self)] = twin
         memo[id(self._study)] = self._study
         vars(twin).update(copy.deepcopy(vars(self), memo))
         return twin

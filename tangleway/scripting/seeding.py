@@ -56,7 +56,8 @@ def global_generators() -> tuple[object, object]:
 @contextmanager
 def kept_generators() -> Iterator[None]:
     """Restore the global generators after a `with` block."""
-    python_state, numpy_state = random.getstate(), np.random.get_state(legacy=False)
+    python_state = random.getstate()
+    numpy_state = np.random.get_state(legacy=False)
     try:
         yield
     finally:
@@ -84,7 +85,8 @@ def seeded_case(seed: int, of_files: frozenset[FileSeed] = frozenset()) -> Itera
 
 def _give_dask_own_generator() -> None:
     """Keep Dask from drawing a case's random numbers, as it does to sample a message's size."""
-    shared, own = global_generators()[0], _second_random_module()
+    shared = global_generators()[0]
+    own = _second_random_module()
     for name in [each for each in list(sys.modules) if each.startswith(DASK_MODULES)]:
         variables = getattr(sys.modules.get(name), "__dict__", {})
         for key, value in list(variables.items()):
@@ -128,7 +130,8 @@ def file_seeds(used_ids: Container[int]) -> frozenset[FileSeed]:
 
 def default_seed(table: Mapping[str, Any]) -> object:
     """Return the seed of a simulation that was given none; None for the default one."""
-    case, own = _CASE.get(), table.get("seed")
+    case = _CASE.get()
+    own = table.get("seed")
     if case is None:
         return own
     if own is None or (

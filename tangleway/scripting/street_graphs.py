@@ -20,9 +20,10 @@ from vehicle_agent.simulated.roads.road_map import (
 
 MERCATOR_RADIUS_M = 6_378_137
 
-STRETCH_MIN, STRETCH_MAX = 1.02, 20
-"""If straight lines are so many times longer than their roads, the projection stretches them or is
-in feet. With a still larger factor, it is the lengths that have another unit."""
+# If straight lines are so many times longer than their roads, the projection stretches them or is
+# in feet. With a still larger factor, it is the lengths that have another unit.
+STRETCH_MIN = 1.02
+STRETCH_MAX = 20
 
 WORDS_SHOWN = 5
 """Maximum number of unknown speed limits that a warning quotes."""
@@ -102,7 +103,8 @@ def _road(street: _Street, positions: Positions) -> dict[str, Any]:
 def _sumo_streets(net: Any) -> Iterator[_Street]:  # noqa: ANN401
     for edge in net.getEdges(withInternal=False):
         if lanes := [lane for lane in edge.getLanes() if lane.allows("passenger")]:
-            source, target = edge.getFromNode().getID(), edge.getToNode().getID()
+            source = edge.getFromNode().getID()
+            target = edge.getToNode().getID()
             limit_kmh = max(lane.getSpeed() for lane in lanes) * KMH_PER_M_PER_S
             # SUMO's lanes end at the edge of a junction, but a car also drives across that.
             straight_m = math.dist(*(net.getNode(end).getCoord()[:2] for end in (source, target)))

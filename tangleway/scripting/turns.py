@@ -22,7 +22,8 @@ _LOOPS: list[asyncio.AbstractEventLoop] = []
 @contextmanager
 def own_turn() -> Iterator[None]:
     """Wait until no other thread simulates, and warn once if that one is paused."""
-    times_s, has_warned = _times_s(), False
+    times_s = _times_s()
+    has_warned = False
     while not _TURN.acquire(timeout=PAUSED_S):
         earlier_s, times_s = times_s, _times_s()
         if times_s and times_s == earlier_s and not has_warned:

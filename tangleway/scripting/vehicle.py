@@ -79,7 +79,9 @@ class Vehicle:
     """
 
     def __init__(self, car: RealCar) -> None:
-        self._car, self._buyer, self._runtime = car, car.buyer, car.buyer.runtime
+        self._car = car
+        self._buyer = car.buyer
+        self._runtime = car.buyer.runtime
         self._buying = asyncio.Lock()
 
     @classmethod
@@ -128,8 +130,10 @@ class Vehicle:
             heading: The direction of travel: 0 is north, and 90 is east. [degrees]
             charging: Whether the battery charges. With this, the car notices a stranger's cable.
         """
-        north, east = _number("latitude", latitude, 90), _number("longitude", longitude, 180)
-        speed_kmh, heading = _number("speed_kmh", speed_kmh), _number("heading", heading)
+        north = _number("latitude", latitude, 90)
+        east = _number("longitude", longitude, 180)
+        speed_kmh = _number("speed_kmh", speed_kmh)
+        heading = _number("heading", heading)
         values = {
             CarValue.CHARGE: _number("charge_percent", charge_percent, 100),
             CarValue.CHARGING: _number("charging", charging),
@@ -227,7 +231,8 @@ class Vehicle:
             outlet: Where the car is plugged in; empty to find its cable by the time.
             ready_by: Such as "07:00", to wait for low prices; None to charge at once.
         """
-        energy_wh, limit = positive_quantity(energy, "wh", option="energy"), self._amount(at_most)
+        energy_wh = positive_quantity(energy, "wh", option="energy")
+        limit = self._amount(at_most)
         ready_by_us = self._time_us(ready_by)
         with self._reporting_failure(seller):
             site = await self._find(seller, Service.CHARGE)
@@ -252,7 +257,8 @@ class Vehicle:
         ready_by: str | dt.time | dt.datetime | None = None,
     ) -> list[SiteOffer]:
         """Return what a charge costs at the nearest sites that have room, the cheapest first."""
-        energy_wh, signals = positive_quantity(energy, "wh", option="energy"), self._car.signals
+        energy_wh = positive_quantity(energy, "wh", option="energy")
+        signals = self._car.signals
         sites = self._car.sites()
         near = [
             each for each in sites if not within_m < signals.distance_m(each.location) < math.inf

@@ -62,7 +62,8 @@ def in_currency(past: PastSessions, rate: float, *, currency: str) -> PastSessio
 
 def knows_payments(played: PlayedPast) -> bool:
     """Return whether the drivers' payments are known in the currency of the energy prices."""
-    past, currency = played.site.past, played.prices.currency
+    past = played.site.past
+    currency = played.prices.currency
     return is_same_currency(past.currency or currency, currency) and any(
         session.paid is not None for session in past.sessions
     )
@@ -103,7 +104,8 @@ def verdict(played: PlayedPast) -> str:
     """Return the best strategy and its advantage, in a sentence or two."""
     if warning := played.site.past.account().warning():
         return f"No saving is shown, because {warning}."
-    currency, strategy = played.prices.currency, best_strategy(played)
+    currency = played.prices.currency
+    strategy = best_strategy(played)
 
     at_once, best = (balance_of(played, name).rounded for name in (AT_ONCE, strategy))
     gain = best.remains - at_once.remains

@@ -14,8 +14,9 @@ USUAL_W = 11_000
 PER_KWH_MAX = 5
 """A higher usual price is probably in cents or for a megawatt-hour."""
 
-SELLING_FACTOR_MAX, BUYING_FACTOR_MAX = 4, 50
-"""A price of at least 1 that is so many times the other side's is probably in cents."""
+# A price of at least 1 that is so many times the other side's is probably in cents.
+SELLING_FACTOR_MAX = 4
+BUYING_FACTOR_MAX = 50
 
 WATTS_AS_KW = range(1_000_001, 1_000_000_000)
 """The powers that result if usual watts are read as kilowatts. Scripts write higher limits to
@@ -80,7 +81,8 @@ def load_warnings(site: PastSite, *, cars_peak_w: float) -> Iterator[str]:
     def is_watts(power_w: int) -> bool:
         return power_w in WATTS_AS_KW and power_w > FAR_ABOVE * cars_peak_w > 0
 
-    highest_w, lowest_w = max(site.others_w), min(site.others_w)
+    highest_w = max(site.others_w)
+    lowest_w = min(site.others_w)
     if highest_w > site.limit_w:
         yield (
             f"building_kw reaches {highest_w / 1_000:g}, which is above limit_kw: check that both"
@@ -117,7 +119,8 @@ def price_warnings(
 
 def spread_warnings(buying: Sequence[float], selling: Sequence[float]) -> Iterator[str]:
     """Yield a warning if the prices of only one side seem to be in cents."""
-    buys, sells = _usual_size(buying), _usual_size(selling)
+    buys = _usual_size(buying)
+    sells = _usual_size(selling)
     is_spread = sells > SELLING_FACTOR_MAX * buys or buys > BUYING_FACTOR_MAX * sells
     if is_spread and min(buys, sells) > 0 and max(buys, sells) >= 1:
         yield (

@@ -19,9 +19,10 @@ WRONG_ONE_IN = 100
 CONFIRMED_FACTOR = 1.25
 """The fastest sessions are plausible if they exceed the next one by no more than this factor."""
 
-FEW, AC_W_MAX = 10, 23_000
-"""With fewer sessions, a single fast one may be the only one that shows an outlet's power. It is
-then plausible up to the power of an AC outlet. [W]"""
+# With fewer sessions, a single fast one may be the only one that shows an outlet's power. It is
+# then plausible up to the power of an AC outlet. [W]
+FEW = 10
+AC_W_MAX = 23_000
 
 
 def mean_w(session: PastSession) -> int:

@@ -130,7 +130,8 @@ def _strategies_table(played: PlayedPast) -> str:
 
 
 def _strategy_cells(played: PlayedPast, strategy: str) -> Iterable[str]:
-    outcome, balance = played.outcomes[strategy], balance_of(played, strategy).rounded
+    outcome = played.outcomes[strategy]
+    balance = balance_of(played, strategy).rounded
     if knows_payments(played):
         yield f"<b>{_money_text(played, balance.remains)}</b>"
         yield _money_text(played, balance.paid)
@@ -153,7 +154,8 @@ def _number_cells(cells: Iterable[str]) -> str:
 
 def _busiest_week_figure(played: PlayedPast) -> str:
     """Draw each strategy's load in the week in which charging at once has its peak."""
-    site, once = played.site, played.outcomes[AT_ONCE].quarters_wh
+    site = played.site
+    once = played.outcomes[AT_ONCE].quarters_wh
     busiest = max(range(len(once)), key=once.__getitem__)
     midnight = busiest - site.shown_quarter(busiest) % QUARTERS_A_DAY
     first = max(0, midnight - 3 * QUARTERS_A_DAY)

@@ -43,7 +43,8 @@ class ReplayPrices:
         count = site.quarters + PRICES_SHOWN
         given = replace(_timed(market), zone="") if market else buying
         self.buying = values.of(0 if given is None else given, "prices", count=count)
-        self.selling, self.has_selling = self.buying, selling is not None
+        self.selling = self.buying
+        self.has_selling = selling is not None
         self.warnings = [*_price_warnings(market or buying, self.buying, "prices")]
 
         sold = None

@@ -34,7 +34,8 @@ class SteppedRules(OwnRules):
 
     def __deepcopy__(self, memo: dict[int, Any]) -> Self:
         """Share the input and the cars that have left, which would be slow to copy."""
-        twin = memo[id(self)] = copy.copy(self)
+        twin = copy.copy(self)
+        memo[id(self)] = twin
         shared = (self._site, self._per_kwh, self._selling, self.state)
         memo.update({id(each): each for each in shared})
         for flat in (self._charges, self._other_wh, self.names.known, self.outlets):
@@ -80,15 +81,23 @@ class SteppedRules(OwnRules):
         assert self.state is not None, "the replay has not ended"
         self._step_caps_w = self._check.checked(watts, self.state)
         self.names.check(watts, source="step got")
-        state, since_s, until_s = self.state, self._now_s, self._step_end_s
-        others_w, missed_wh = self.building_w + other_w, self._outcome.missed_wh
+        state = self.state
+        since_s = self._now_s
+        until_s = self._step_end_s
+        others_w = self.building_w + other_w
+        missed_wh = self._outcome.missed_wh
         at = self._quarter - self._site.first_quarter
-        earlier_wh, sold_earlier_wh = self.quarters_wh[at], self.sold_wh[at]
+        earlier_wh = self.quarters_wh[at]
+        sold_earlier_wh = self.sold_wh[at]
 
-        self._other_w, self._distribute_at_s = other_w, since_s
+        self._other_w = other_w
+        self._distribute_at_s = since_s
         self._play_until(until_s)
 
-        cars_wh = sold_wh = cost = grid_cost = 0.0
+        cars_wh = 0.0
+        sold_wh = 0.0
+        cost = 0.0
+        grid_cost = 0.0
         for quarter, hours in quarters_of(since_s, until_s):
             at = quarter - self._site.first_quarter
             part_wh, earlier_wh = self.quarters_wh[at] - earlier_wh, 0.0
@@ -139,12 +148,14 @@ class SteppedRules(OwnRules):
         The tables offset a surplus within a whole quarter hour, so a short step may correct the
         cost of the steps before it.
         """
-        at, past_s = quarter - self._site.first_quarter, self._now_s - quarter * QUARTER_S
+        at = quarter - self._site.first_quarter
+        past_s = self._now_s - quarter * QUARTER_S
         is_over = past_s >= QUARTER_S or self.state is None
         building_wh = self._site.others_w[at] * (QUARTER_S if is_over else past_s) / S_PER_HOUR
         cars_wh = self.quarters_wh[at] + self.sold_wh[at]
         price = paid_price(self._per_kwh[at], cars_wh, others_wh=building_wh + self._other_wh[at])
-        cost, booked = price * cars_wh / WH_PER_KWH, self._quarter_cost
+        cost = price * cars_wh / WH_PER_KWH
+        booked = self._quarter_cost
         self._quarter_cost = 0.0 if is_over else cost
         return cost - booked
 

@@ -32,8 +32,9 @@ from tangleway.table_readers import (
 
 PIECE_BYTES = 1 << 22
 
-GZIP, PARQUET = b"\x1f\x8b", b"PAR1"
-"""The first bytes of these formats."""
+# The first bytes of these formats.
+GZIP = b"\x1f\x8b"
+PARQUET = b"PAR1"
 
 _EMPTY = frozenset({"nan", "NaT", "<NA>", "None"})
 """The texts of missing values in Python, NumPy and pandas."""
@@ -119,7 +120,9 @@ def _file_table(file: str | os.PathLike[str]) -> str | TextTable:
 
 def _content(source: io.BufferedIOBase, file: object) -> bytes:
     """Read a file in pieces, and stop as soon as it is too large."""
-    content, rows, row_end = io.BytesIO(), 0, None
+    content = io.BytesIO()
+    rows = 0
+    row_end = None
     while piece := source.read(PIECE_BYTES):
         row_end = _row_end(piece) if row_end is None else row_end
         rows += piece.count(row_end) if row_end else 0

@@ -43,7 +43,8 @@ class QuarterValues:
     def __init__(
         self, site: PastSite, span_s: tuple[int, int], options: TableOptions, *, whole_days: bool
     ) -> None:
-        self._site, self._options = site, options
+        self._site = site
+        self._options = options
         self._since_s, self._until_s = (site.since_s, site.until_s) if whole_days else span_s
         self._first, self._last = ("midnight",) * 2 if whole_days else ("arrival", "departure")
         self.warnings: list[str] = []
@@ -79,7 +80,8 @@ class QuarterValues:
 
     def _of_series(self, given: Any, what: str, count: int) -> list[float]:  # noqa: ANN401 (a dict or a Series)
         pairs = list(given.items())
-        times, values = [time for time, _ in pairs], [value for _, value in pairs]
+        times = [time for time, _ in pairs]
+        values = [value for _, value in pairs]
         has_default_index = hasattr(given, "index") and times == list(range(len(times)))
         if has_default_index and len(times) == QUARTERS_A_DAY:
             self.warnings.append(
@@ -159,7 +161,8 @@ class QuarterValues:
         """Return each quarter hour's mean, if each value holds until the next one."""
         means = []
         for quarter in range(self._site.first_quarter, self._site.first_quarter + count):
-            start_s, end_s = quarter * QUARTER_S, (quarter + 1) * QUARTER_S
+            start_s = quarter * QUARTER_S
+            end_s = (quarter + 1) * QUARTER_S
             first = max(0, bisect_right(times_s, start_s) - 1)
             mean = values[first]
             for at in range(first + 1, bisect_left(times_s, end_s)):

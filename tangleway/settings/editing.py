@@ -69,7 +69,8 @@ def _change_strings(values: dict[Any, Any] | list[Any], change: Callable[[str], 
         if isinstance(value, dict | list):
             has_changed |= _change_strings(value, change)
         elif isinstance(value, str) and (changed := change(value)) != value:
-            values[key], has_changed = changed, True
+            values[key] = changed
+            has_changed = True
     return has_changed
 
 

@@ -36,7 +36,8 @@ def allowed_by(pattern: str) -> str | None:
     first, rest, times, least, most = shape.groups()
 
     # The sets of characters with a name, then the other characters one by one.
-    names, signs = [], rest
+    names = []
+    signs = rest
     for characters, name in _RANGES:
         if characters in signs:
             signs = signs.replace(characters, "")
@@ -47,7 +48,8 @@ def allowed_by(pattern: str) -> str | None:
 
     first_length = 0 if first is None else 1
     if times != "+":
-        low, high = int(least) + first_length, int(most or least) + first_length
+        low = int(least) + first_length
+        high = int(most or least) + first_length
         allowed = f"{low if low == high else f'{low} to {high}'} {allowed}"
     # If only letters and digits are allowed, the start needs no rule of its own.
     start = ", starting with a letter or digit" if first_length and signs else ""

@@ -32,7 +32,8 @@ def _cached(function: Callable[[Any], _ResultT]) -> Callable[[Any], _ResultT]:
             if len(results) >= CACHED_MAX:
                 results.clear()
             # Keeping the annotation keeps its id in use.
-            found = results[id(annotation)] = annotation, function(annotation)
+            found = annotation, function(annotation)
+            results[id(annotation)] = found
         return found[1]
 
     return cached

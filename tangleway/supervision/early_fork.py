@@ -91,7 +91,8 @@ def _inherited_files() -> list[int] | None:
 def _fork() -> socket.socket | None:
     """Fork the server. In the server, return its socket; in the command, None."""
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    command, blocked = os.getpid(), fork_server.block_stop_signals()
+    command = os.getpid()
+    blocked = fork_server.block_stop_signals()
     try:
         server = os.fork()
     finally:

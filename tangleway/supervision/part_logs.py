@@ -18,7 +18,8 @@ class PartLog:
     """The log file of one part, from its present end on."""
 
     def __init__(self, name: str, file: Path) -> None:
-        self._name, self._file = name, file
+        self._name = name
+        self._file = file
         self._position = file.stat().st_size if file.exists() else 0
 
     def new_warnings(self) -> Iterator[str]:

@@ -9,8 +9,9 @@ from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.supervision.events import ProcessDied, ProcessEvent
 from tangleway.supervision.keeper import is_hopeless
 
-DEATHS_ALERTED, DEATHS_WITHIN_S = 3, 3_600.0
-"""A part keeps dying if it has died so often within so many seconds."""
+# A part keeps dying if it has died so often within so many seconds.
+DEATHS_ALERTED = 3
+DEATHS_WITHIN_S = 3_600.0
 
 STABLE_MIN_S = 60.0
 """Its alert ends when it has run for twice `notify_after_s`, but at least this long. [s]"""
@@ -25,7 +26,8 @@ class RunnerFaults:
     """
 
     def __init__(self, data: Path, *, ledger: Path | None, notify_after_s: float) -> None:
-        self._data, self._ledger = data, ledger
+        self._data = data
+        self._ledger = ledger
         self._stable_s = max(STABLE_MIN_S, 2 * notify_after_s)
         self._deaths: dict[str, ProcessDied] = {}  # The latest one of each part.
         self._death_times_s = defaultdict[str, deque[float]](lambda: deque(maxlen=DEATHS_ALERTED))
@@ -46,7 +48,8 @@ class RunnerFaults:
         return {name: text for name, text in problems.items() if text}
 
     def _process_problem(self, name: str) -> str:
-        death, times_s = self._deaths[name], self._death_times_s[name]
+        death = self._deaths[name]
+        times_s = self._death_times_s[name]
         if is_hopeless(death):
             return f"it has stopped ({death.last_line}): correct that, and start everything again"
         is_often = len(times_s) == DEATHS_ALERTED and times_s[-1] - times_s[0] < DEATHS_WITHIN_S

@@ -94,7 +94,8 @@ def prices_in_utc(prices: EnergyPrices, clock: PlaceClock) -> EnergyPrices:
     rows = rows_by_utc(prices.times_s, clock)
 
     def length_s(time_s: int) -> float:
-        local_s, stated_s = prices.times_s[rows[time_s]], prices.lengths_s[rows[time_s]]
+        local_s = prices.times_s[rows[time_s]]
+        stated_s = prices.lengths_s[rows[time_s]]
         if S_PER_HOUR < stated_s <= S_PER_DAY:  # The clocks may change during a night's rate.
             return clock.moment_s(local_s + round(stated_s)) - time_s
         return stated_s
@@ -132,7 +133,8 @@ def priced(past: PastSessions, prices: EnergyPrices) -> PastSessions:
     Raises:
         PastFileError: No session has prices.
     """
-    since_s, until_s = prices.times_s[0], prices.times_s[-1] + S_PER_HOUR
+    since_s = prices.times_s[0]
+    until_s = prices.times_s[-1] + S_PER_HOUR
     inside = tuple(
         session
         for session in past.sessions

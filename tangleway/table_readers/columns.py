@@ -306,7 +306,8 @@ def _without_copies(sheet: TextTable, columns: Sequence[int], *, has_parts: bool
     for row in sheet.rows():
         values = [column.value(row) for column in compared]
         for pair in tuple(shifts):
-            one, other = values[pair[0]], values[pair[1]]
+            one = values[pair[0]]
+            other = values[pair[1]]
             if one is not None and other is not None:
                 shifts[pair].add(0.0 if _is_nearly_equal(one, other) else other - one)
             if (one is None) != (other is None) or not _are_copies(

@@ -12,9 +12,10 @@ HOURS_A_DAY = 24
 PARTS_A_DAY_MAX = 100
 """Maximum number of intervals in a day: 25 hours of quarter hours, when clocks change in autumn."""
 
-SPRING, AUTUMN = frozenset({3, 4}), frozenset({9, 10, 11})
-"""Months in which clocks change in the northern hemisphere. They change on a Sunday, whose third
-hour is missing in spring and repeated in autumn."""
+# Months in which clocks change in the northern hemisphere. They change on a Sunday, whose third
+# hour is missing in spring and repeated in autumn.
+SPRING = frozenset({3, 4})
+AUTUMN = frozenset({9, 10, 11})
 
 
 def is_hour(text: str) -> bool:
@@ -68,7 +69,8 @@ class DayHours:
         number -= self._lowest
 
         # In autumn, the fourth of 25 hours repeats the third. In spring, the third hour is missing.
-        counts, parts = self._counts[day_s], self._parts_an_hour
+        counts = self._counts[day_s]
+        parts = self._parts_an_hour
         has_23_hours = len(counts) == max(counts) == (HOURS_A_DAY - 1) * parts
         if max(counts) - self._lowest >= HOURS_A_DAY * parts:
             number -= parts * (number >= 3 * parts)

@@ -65,7 +65,9 @@ def document_table(
             names = _field_names(itertools.islice(table, 100))
             rank = (count_columns(names), len(table) > 1, -depth, len(table))
             if rank > best or (not records and names):
-                best, records, context = rank, table, beside
+                best = rank
+                records = table
+                context = beside
         if (best[0] >= ENOUGH and best[1]) or not level:
             break
     if not records:

@@ -31,9 +31,10 @@ BATTERY_WH = 130_000
 OUTLIER_FACTOR = 5
 """A session above `BATTERY_WH` is doubtful if it has so many times the usual energy."""
 
-GROWING_MIN, LARGE_GROWING_MIN = 7, 3
-"""So many sessions in a row that only grow are doubtful: by chance, one file in 5,000 has seven.
-Fewer are enough if they are above `BATTERY_WH`."""
+# So many sessions in a row that only grow are doubtful: by chance, one file in 5,000 has seven.
+# Fewer are enough if they are above `BATTERY_WH`.
+GROWING_MIN = 7
+LARGE_GROWING_MIN = 3
 
 METER_WH = 100
 """Accepted difference between a session's energy and its meter readings. In large sessions, a
@@ -214,7 +215,8 @@ def _energy_reader(
         return value * (WH[unit[1].lower()] if unit else factor)
 
     def difference(row: Row) -> float | None:
-        before, after = read(row, 0), read(row, 1)
+        before = read(row, 0)
+        after = read(row, 1)
         return None if before is None or after is None else after - before
 
     return difference if len(columns) == 2 else read

@@ -17,7 +17,8 @@ from tangleway.table_readers.times import duration_s
 ROWS = frozenset({"tr", "row"})
 CELLS = frozenset({"td", "th", "cell"})
 
-CONTRACT, DAY_AHEAD = "contract_marketagreement.type", "A01"
+CONTRACT = "contract_marketagreement.type"
+DAY_AHEAD = "A01"
 SEQUENCE = "classificationsequence_attributeinstancecomponent.position"
 """Numbers the auctions of one day. The first is the common one of Europe's exchanges."""
 
@@ -82,7 +83,8 @@ class _Reader(HTMLParser):
         return rows
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        self._tag = tag = tag.rpartition(":")[2]
+        tag = tag.rpartition(":")[2]
+        self._tag = tag
         self._texts[tag] = ""
         if tag == "timeseries":
             self._texts |= {CONTRACT: "", SEQUENCE: ""}
@@ -125,7 +127,8 @@ class _Reader(HTMLParser):
             unit = f"{texts.get('currency_unit.name')}/{texts.get('price_measure_unit.name')}"
             self.rows.append(["start", f"price ({unit})", "auction", "area"])
         rank = texts.get(CONTRACT, "") not in {"", DAY_AHEAD}, texts.get(SEQUENCE, "") > "1"
-        rows, price = self.auctions[rank].setdefault(step_s, []), ""
+        rows = self.auctions[rank].setdefault(step_s, [])
+        price = ""
         for position in range(min(int(length_s // step_s), POINTS_MAX)):
             price = points.get(position + 1, price)
             at = begins + timedelta(seconds=position * step_s)

@@ -113,7 +113,8 @@ def find_payment_column(sheet: TextTable, positions: dict[str, int], *, decimal:
         read = NumberColumn("", cells, decimal=decimal or ".").read
         return [read(cell) or 0.0 for cell in cells]
 
-    prices, energies = numbers(positions["paid"]), numbers(positions["energy"])
+    prices = numbers(positions["paid"])
+    energies = numbers(positions["energy"])
     products = [price * energy for price, energy in zip(prices, energies, strict=True)]
     for column in range(len(sheet.header)):
         if column in {positions["paid"], positions["energy"]} or not any(products):

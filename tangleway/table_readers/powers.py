@@ -18,8 +18,10 @@ class PowerColumn:
     """Reads the column `max_kw`."""
 
     def __init__(self, sheet: TextTable, column: int, options: TableOptions) -> None:
-        self._column, self._name = column, sheet.header[column]
-        words, cells = words_of(self._name), list(sheet.cells(column))
+        self._column = column
+        self._name = sheet.header[column]
+        words = words_of(self._name)
+        cells = list(sheet.cells(column))
         self.is_measured = "max_kw" not in options.columns and "".join(words) != "maxkw"
         """Whether these are an export's readings, as the user has not chosen the column."""
         decimal = options.decimal or likely_decimal(cells)

@@ -75,7 +75,8 @@ def price_unit(
 
     # The unit is unknown, but the size of the prices may show it.
     sizes = sorted(abs(each) / PER_EURO.get(money.currency, 1) for each in values) or [0.0]
-    usual, highest = sizes[-1 - len(sizes) // 4], sizes[-1]
+    usual = sizes[-1 - len(sizes) // 4]
+    highest = sizes[-1]
     if usual < PER_KWH_BELOW and highest < SPIKE_BELOW:
         note = "the prices have no unit; assuming kilowatt-hour"
         return PriceUnit(1.0, money.currency, (note,), guessed="kWh")

@@ -25,8 +25,9 @@ PRICE_OPTIONS = (*(each.name for each in (*PRICE_COLUMNS, CLOCK_COLUMN)), "serie
 
 SELLING_OPTIONS = tuple(PREFIX + each for each in PRICE_OPTIONS)
 
-SHARE_MIN, SHARE_MAX = 1 / 8, 3
-"""Selling prices within these multiples of the buying prices confirm that both have one unit."""
+# Selling prices within these multiples of the buying prices confirm that both have one unit.
+SHARE_MIN = 1 / 8
+SHARE_MAX = 3
 
 SAME_PRICES = (
     "selling_prices are the same as prices, because one option chooses both: add --column"

@@ -32,8 +32,9 @@ SECONDARY = "secondary auction"
 _SECONDARY_NAME = re.compile(rf"{SECONDARY}|(sequence )+[2-9]", re.IGNORECASE)
 """Matches the cells that mark a price as not being from the main day-ahead auction."""
 
-USUAL_PAYMENT, OTHER_PAYMENT = "DIRECT_DEBIT", "NON_DIRECT_DEBIT"
-"""Octopus lists a variable tariff once for each of these payment methods, in either order."""
+# Octopus lists a variable tariff once for each of these payment methods, in either order.
+USUAL_PAYMENT = "DIRECT_DEBIT"
+OTHER_PAYMENT = "NON_DIRECT_DEBIT"
 
 SEVERAL_PRICES = "some times have several prices; using the first one"
 

@@ -12,9 +12,10 @@ SAME_MIN = 5
 """Minimum number of sessions for a warning that all payments are equal, so the column may contain
 the price per kilowatt-hour instead."""
 
-WHOLE_STAY_S_MAX, USUAL_STAY_S_MAX = S_PER_DAY, 3 * S_PER_DAY
-"""If the usual session is longer, numbers probably count minutes or periods instead of hours. The
-first limit applies if all of them are whole numbers. [s]"""
+# If the usual session is longer, numbers probably count minutes or periods instead of hours. The
+# first limit applies if all of them are whole numbers. [s]
+WHOLE_STAY_S_MAX = S_PER_DAY
+USUAL_STAY_S_MAX = 3 * S_PER_DAY
 
 SWAPPED_MIN = 3
 """So many sessions of a month that would last a night if day and month were swapped are no

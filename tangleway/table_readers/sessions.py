@@ -98,7 +98,8 @@ def read_sessions(
     for number, row in enumerate(filter(None, sheet.rows())):  # As pandas numbers them.
         if any(row):
             found.add(number, row)
-    sessions, stays = found.finish(), found.stays
+    sessions = found.finish()
+    stays = found.stays
     left_unused = [each for each in wanted if options.columns.get(each.name) == ""]
     if own_columns:  # Without outlets, `charger_kw` is still no name that the user has dropped.
         left_unused = [each for each in left_unused if each.name not in NAMING]
@@ -147,7 +148,8 @@ def _find_needed_columns(
     """
     found = find_columns(sheet, wanted, options.columns)
     # An unclear column does not count as missing: the user is already asked to choose it.
-    positions, unclear = found.positions, found.unclear.keys()
+    positions = found.positions
+    unclear = found.unclear.keys()
     # If the headings do not name both times, look for columns whose cells are times.
     if not {"start", "end"} <= positions.keys() | unclear:
         times = stay_columns(sheet)
@@ -245,7 +247,9 @@ class _SessionCollector:
         assert stays is not None
         assert energy is not None
         assert payments is not None
-        self.stays, self._energy, self.payments = stays, energy, payments
+        self.stays = stays
+        self._energy = energy
+        self.payments = payments
 
         self._outlet = OutletColumn(sheet, positions, options.columns)
         self.power = None
@@ -260,7 +264,8 @@ class _SessionCollector:
         self.left_out: list[LeftOutRow] = []
         self.reversed_sessions: list[PastSession] = []
         self._seen: set[tuple[int, int, float, str]] = set()
-        self._sum_wh = self._totalled_wh = 0.0
+        self._sum_wh = 0.0
+        self._totalled_wh = 0.0
         # By start, end and outlet: the refunds, and the payments of rows that repeat a session.
         self._refunds: dict[tuple[int, int, str], set[float]] = {}
         self._repeated_payments: dict[tuple[int, int, str], float] = {}
@@ -308,7 +313,9 @@ class _SessionCollector:
 
     def _fault_of(self, session: PastSession, *, has_energy: bool) -> RowFault | None:
         """Return why a session is invalid. Remember what a later step needs from such a row."""
-        start_s, end_s, energy_wh = session.start_s, session.end_s, session.energy_wh
+        start_s = session.start_s
+        end_s = session.end_s
+        energy_wh = session.energy_wh
         # Some files list all costs as negative amounts.
         if session.paid is not None and session.paid < 0 and self.payments.has_positive:
             self._refunds.setdefault((start_s, end_s, session.outlet), set()).add(session.paid)

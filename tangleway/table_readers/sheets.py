@@ -210,7 +210,8 @@ def _guess_header(text: str, separator: str) -> tuple[int, int, int, str]:
             is_heading = len(above) == len(row)
             return (0, -above_number, len(above), separator) if is_heading else (0, 0, 0, "")
         if filled:
-            above, above_number = [] if any(is_value) else row, number
+            above = [] if any(is_value) else row
+            above_number = number
     return (0, 0, 0, "")
 
 

@@ -19,7 +19,9 @@ class SpareColumn:
     """
 
     def __init__(self, sheet: TextTable, column: int, energies: EnergyColumn) -> None:
-        self._column, self._name, self._energies = column, sheet.header[column], energies
+        self._column = column
+        self._name = sheet.header[column]
+        self._energies = energies
         self._unusable = ""
         self._highest_wh = 0.0
 

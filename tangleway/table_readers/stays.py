@@ -132,7 +132,8 @@ class Stays:
         start = sheet.header[column]
         is_ocpi = sheet.is_document and start.split(" ")[-1] in OCPI_TIMES
         named = "UTC" if is_ocpi else named_zone(words_of(start))
-        self.is_zoned, self.mixes_zones = time.is_zoned or named == "UTC", time.mixes_zones
+        self.is_zoned = time.is_zoned or named == "UTC"
+        self.mixes_zones = time.mixes_zones
 
         if "zone" in self._positions:
             self.zone = self._zone_of_rows(sheet)
@@ -150,7 +151,8 @@ class Stays:
 
     def _zone_of_rows(self, sheet: TextTable) -> str:
         """Return the zone that most rows name, or one that explains their offsets."""
-        names, offsets = Counter[str](), []
+        names = Counter[str]()
+        offsets = []
         for row in sheet.rows():
             zone = zone_in(cell := _cell(row, self._positions, "zone"))
             if isinstance(zone, PlaceClock):
@@ -170,7 +172,8 @@ class Stays:
         if self._plain_columns:
             start, end = self._plain_columns
             if start < len(row) > end:
-                start_s, end_s = self._time_s(row[start]), self._time_s(row[end])
+                start_s = self._time_s(row[start])
+                end_s = self._time_s(row[end])
                 if start_s is not None and end_s is not None:
                     return start_s, end_s
         shown_s = self._read_time(row, "start")
@@ -195,7 +198,8 @@ class Stays:
 
     def since_start_s(self, row: Sequence[str], cell: str) -> int | None:
         """Return how long after a row's arrival the time in a cell is."""
-        start_s, at_s = self._read_time(row, "start"), self._time_s(cell)
+        start_s = self._read_time(row, "start")
+        at_s = self._time_s(cell)
         return None if start_s is None or at_s is None else at_s - start_s
 
     def _read_time(self, row: Sequence[str], what: str) -> int | None:
@@ -283,7 +287,8 @@ def _length_reader(
     """
     if "duration" not in positions or "end" in positions:
         return lambda _: None
-    column, name = positions["duration"], sheet.header[positions["duration"]]
+    column = positions["duration"]
+    name = sheet.header[positions["duration"]]
     cells = [cell for cell in sheet.cells(column) if not is_empty(cell)]
     if any(duration_s(cell) is not None for cell in cells):
         return lambda row: duration_s(_cell(row, positions, "duration"))

@@ -57,7 +57,8 @@ def read_pairs(sheet: TextTable, options: TableOptions) -> TimedValues:
     Raises:
         PastFileError: The table is ambiguous, or has no value.
     """
-    times, cells = list(sheet.cells(0)), list(sheet.cells(1))
+    times = list(sheet.cells(0))
+    cells = list(sheet.cells(1))
     name = sheet.header[1]
     column = (
         HourColumn(name, times, decimal=options.decimal)
@@ -97,8 +98,10 @@ def read_load(table: str | TextTable, options: TableOptions) -> TimedValues:
     find_by_content(sheet, found, (TIME_COLUMN, LOAD_COLUMN))
     found.questions.check()
 
-    times, column = RowTimes(sheet, found.positions, options), found.positions["load"]
-    starts_s, name = times.start_times(sheet), sheet.header[column]
+    times = RowTimes(sheet, found.positions, options)
+    column = found.positions["load"]
+    starts_s = times.start_times(sheet)
+    name = sheet.header[column]
     cells = [row[column] if column < len(row) else "" for row in sheet.rows()]
     number = NumberColumn(name, cells, decimal=options.decimal)
     unit = next((each for each in (number.unit.lower(), *words_of(name)) if each in _KILO), "kw")

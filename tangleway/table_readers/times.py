@@ -420,7 +420,8 @@ def _possible_orders(match: re.Match[str]) -> set[DateOrder]:
         return {DateOrder.DAY_FIRST}  # With dots, the day always comes first.
     if not match["a"].isdigit():
         return {DateOrder.MONTH_FIRST}
-    first, second = int(match["a"]), int(match["b"])
+    first = int(match["a"])
+    second = int(match["b"])
     orders = {DateOrder.DAY_FIRST} if 0 < second <= 12 and 0 < first <= 31 else set()
     return orders | ({DateOrder.MONTH_FIRST} if 0 < first <= 12 and 0 < second <= 31 else set())
 

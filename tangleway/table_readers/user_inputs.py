@@ -19,7 +19,8 @@ def with_user_inputs(sheet: TextTable) -> TextTable:
     """Return the table with a column for each answer, if it has the column `userInputs`."""
     if USER_INPUTS not in sheet.header:
         return sheet
-    column, width = sheet.header.index(USER_INPUTS), len(sheet.header)
+    column = sheet.header.index(USER_INPUTS)
+    width = len(sheet.header)
 
     def rows() -> Iterator[Sequence[str]]:
         for row in sheet.rows():

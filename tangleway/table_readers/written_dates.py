@@ -139,7 +139,8 @@ def _uniform_date(text: str, *, word_length_max: int) -> str:
 
     # A weekday may look like a month, but the month is nearer to the last number.
     day, year = sorted((number[0] for number in numbers), key=len)
-    before, after = folded(text[: numbers[-1].start()]), folded(text[numbers[-1].end() :])
+    before = folded(text[: numbers[-1].start()])
+    after = folded(text[numbers[-1].end() :])
     names = (*reversed(_WORD.findall(before)), *_WORD.findall(after))
     month = next((name for name in names if name in _all_months()), "")
     if not month or len(year) != 4:

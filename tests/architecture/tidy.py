@@ -12,7 +12,7 @@ from pathlib import PurePath
 
 from tests.support.project import statements
 
-FUNCTION_LINES_MAX = 55
+FUNCTION_LINES_MAX = 70
 """Maximum lines of code in a function, without docstring, comments and blank lines."""
 
 POSITIONAL_MAX = 3

@@ -42,7 +42,8 @@ class GpsdReceiver:
     def __init__(self, address: str, signals: CarSignals, runtime: Runtime) -> None:
         self._address = address
         self._signals = signals
-        self._clock, self._log = runtime.clock, runtime.log
+        self._clock = runtime.clock
+        self._log = runtime.log
         self._has_warned = False
         self._no_receiver_since_us = 0
 

@@ -107,7 +107,8 @@ def is_idle_word(text: str, own_words: Mapping[str, CarState]) -> bool:
 
 
 def _own_state(text: str, own_words: Mapping[str, CarState]) -> CarState | None:
-    word, number = _normalised(text), number_in(text)
+    word = _normalised(text)
+    number = number_in(text)
     for own_word, own_state in own_words.items():
         # Numbers are compared by value. If neither text is a number, the words are compared.
         if number_in(own_word) == number and (number is not None or _normalised(own_word) == word):
@@ -129,7 +130,8 @@ def value_of(
     Raises:
         ValueError: The text is neither a number nor a known word.
     """
-    word, number = _normalised(text), number_in(text)
+    word = _normalised(text)
+    number = number_in(text)
     if kind is not CarValue.CHARGE and (own_state := _own_state(text, own_words or {})):
         return VALUES[own_state].get(kind)
 

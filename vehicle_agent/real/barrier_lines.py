@@ -39,15 +39,20 @@ class BarrierLines:
         sellers: ListedSellers,
         lines: OwnerLines,
     ) -> None:
-        self._clock, self._has_restarted = runtime.clock, runtime.boot > 1
-        self._signals, self._places, self._sellers = signals, places, sellers
-        self._lines, self._car = lines, BarrierGeometry(signals)
+        self._clock = runtime.clock
+        self._has_restarted = runtime.boot > 1
+        self._signals = signals
+        self._places = places
+        self._sellers = sellers
+        self._lines = lines
+        self._car = BarrierGeometry(signals)
         self._latest_opening_us = 0
         self._latest_opened: Approach | None = None
 
     def explain_if_late(self, approach: Approach, *, was_open: bool) -> None:
         """Explain an opening for which the driver may have waited."""
-        name, self._latest_opening_us = approach.advert.agent, self._clock.now_us()
+        name = approach.advert.agent
+        self._latest_opening_us = self._clock.now_us()
         self._latest_opened = approach
         late = f"The barrier of {name} may have opened late"
         if self._has_restarted and not was_open and not self._signals.was_seen_moving:
@@ -85,7 +90,8 @@ class BarrierLines:
 
     async def _explain_if_without_stay(self, approach: Approach) -> None:
         """Explain an exit that is not asked, because the agent has not opened the entry."""
-        signals, advert = self._signals, approach.advert
+        signals = self._signals
+        advert = approach.advert
         has_stood = max(approach.began_us, signals.moved_us) < self._ago(OPEN_AGAIN_S)
         if not has_stood or signals.is_at_cable or not signals.is_standing:
             return
@@ -119,7 +125,8 @@ class BarrierLines:
 
     async def _explain_if_shut(self, approach: Approach) -> None:
         """Explain a barrier at which the car may wait, although its position does not show that."""
-        signals, advert = self._signals, approach.advert
+        signals = self._signals
+        advert = approach.advert
         if approach.refused_us or signals.last(CarValue.PLUGGED):
             return
         is_inside = any(each.is_inside for each in self._places.car_parks.values())
@@ -148,7 +155,8 @@ class BarrierLines:
 
     def _explain_if_left_behind(self, approach: Approach) -> None:
         """Explain a barrier without a camera that has opened, but perhaps for another car."""
-        signals, name = self._signals, approach.advert.agent
+        signals = self._signals
+        name = approach.advert.agent
         if approach.reads_plates or self._places.opened_us(approach) >= self._ago(LEFT_BEHIND_S):
             return
         if self._lines.trouble or approach.turn.is_lane_empty or signals.is_at_cable:

@@ -82,7 +82,8 @@ class CarBuyer(CardBuyer):
         await self.toll_adverts.load()
         resumed = await self.reopen()
         await budget.load(resumed)
-        self._budget, self._accepting = budget, asyncio.Lock()
+        self._budget = budget
+        self._accepting = asyncio.Lock()
         return resumed
 
     async def watch_sellers(self) -> None:
@@ -198,8 +199,11 @@ class CarBuyer(CardBuyer):
 
     async def _affordable_charge(self, offer: PricedOffer, budget: CarBudget) -> PricedOffer:
         """Return an offer for as much of a charge as the money allows, without the way home."""
-        balance, left, kept = await self.balance(), budget.left(), budget.way_home()
-        money, wanted = min(balance, left) - kept, offer.order.at_most
+        balance = await self.balance()
+        left = budget.left()
+        kept = budget.way_home()
+        money = min(balance, left) - kept
+        wanted = offer.order.at_most
         if not balance or money >= (wanted or offer.terms.limits.amount_max):
             return await self._within(offer, wanted or left)
 
@@ -260,7 +264,8 @@ def _is_minimum_too_expensive(offer: PricedOffer, budget: CarBudget) -> bool:
 
 def _allowed_for(offer: PricedOffer, budget: CarBudget) -> int:
     """Return the most that an offer may cost; raise an `OverLimitError` if it is too expensive."""
-    terms, left = offer.terms, budget.left()
+    terms = offer.terms
+    left = budget.left()
     kwh_price = offer.planned_terms.tariff.price(ElementKind.ENERGY)
     if budget.kwh_price_max is not None and kwh_price > budget.kwh_price_max:
         raise OverLimitError(

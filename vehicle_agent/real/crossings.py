@@ -33,8 +33,9 @@ CROSSING_NOTE = "crossing/"
 OWED_DAYS = 30
 """How long a car tries to pay: as long as a gantry keeps the crossing."""
 
-PAUSE_MIN_S, PAUSE_MAX_S = 2.0, 30.0
-"""The pause between two attempts doubles from the first to the second. [real s]"""
+# The pause between two attempts doubles from the first to the second. [real s]
+PAUSE_MIN_S = 2.0
+PAUSE_MAX_S = 30.0
 
 CALL_TIMEOUT_S = 15.0
 """How long a program waits for the first attempt. [real s]"""
@@ -90,8 +91,12 @@ class GantryCrossings:
         lines: OwnerLines,
         start: StartTask,
     ) -> None:
-        self._settings, self._sellers, self._lines, self._start = settings, sellers, lines, start
-        self._buyer, self._runtime = buyer, buyer.runtime
+        self._settings = settings
+        self._sellers = sellers
+        self._lines = lines
+        self._start = start
+        self._buyer = buyer
+        self._runtime = buyer.runtime
         self._clock = buyer.runtime.clock
         self._notes = JournalNotes(buyer.runtime.journal, CROSSING_NOTE, _SavedCrossing)
         self._crossings: list[Crossing] = []
@@ -136,7 +141,8 @@ class GantryCrossings:
 
     async def close_call(self, crossing: Crossing, *, is_paid: bool) -> None:
         """Record what a call returns. After a paid crossing, the next call pays for a new one."""
-        crossing.saved.is_returned, crossing.saved.is_deferred = is_paid, not is_paid
+        crossing.saved.is_returned = is_paid
+        crossing.saved.is_deferred = not is_paid
         await self._save(crossing)
 
     def has_met(self, seller: str) -> bool:
@@ -188,7 +194,8 @@ class GantryCrossings:
         await self._notes.set(crossing.key, None)
 
     async def _pay_patiently(self, crossing: Crossing) -> None:
-        pause_s, until_us = PAUSE_MIN_S, crossing.order.crossed_us + OWED_DAYS * US_PER_DAY
+        pause_s = PAUSE_MIN_S
+        until_us = crossing.order.crossed_us + OWED_DAYS * US_PER_DAY
         while self._clock.now_us() < until_us:
             try:
                 await self._pay(crossing)
@@ -196,7 +203,8 @@ class GantryCrossings:
                 if not self._goes_on_after(error, crossing):
                     return
             else:
-                crossing.saved.is_paid, crossing.error = True, None
+                crossing.saved.is_paid = True
+                crossing.error = None
                 await self._save(crossing)
                 self._lines.allow_repeats(crossing.gantry)
                 if crossing.visit.cost:

@@ -18,8 +18,9 @@ LEG_MIN_M = 50.0
 SURE_LEG_M = 1_000.0
 """The longest leg that counts however long it has taken: 15 s at 240 km/h. [m]"""
 
-GAP_MAX_S, GAP_MAX_M = 300.0, 10_000.0
-"""The longest gap that is bridged, as in a tunnel. After more, the car may have taken any road."""
+# The longest gap that is bridged, as in a tunnel. After more, the car may have taken any road.
+GAP_MAX_S = 300.0
+GAP_MAX_M = 10_000.0
 
 NEAR_M = 400.0
 """With reports every 15 s, one of them is so near to a gantry, even at 190 km/h. [m]"""

@@ -23,7 +23,8 @@ def files_for_car() -> Iterator[None]:
         InputError: The process's hard limit is too low for it.
     """
     allow_many_files()
-    files, cars = allowed_files(), len(_open_cars) + 1
+    files = allowed_files()
+    cars = len(_open_cars) + 1
     if sys.platform != "win32" and files < OTHER_FILES + cars * FILES_PER_CAR:
         raise InputError(
             f"this process may open only {files:,} files, too few for car number {cars}: raise its"

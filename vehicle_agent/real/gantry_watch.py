@@ -18,11 +18,13 @@ ADVERTS_INTERVAL_S = 10.0
 NEEDED_INTERVAL_S = 15
 """How often a source must report a position, so that the car notices all gantries."""
 
-SLOW_LEG_S, SLOW_LEGS = 20.0, 3
-"""A source is too slow after so many legs in a row that each took longer; one may be a tunnel."""
+# A source is too slow after so many legs in a row that each took longer; one may be a tunnel.
+SLOW_LEG_S = 20.0
+SLOW_LEGS = 3
 
-JUMP_LEGS, JUMP_US = 4, 120 * US_PER_S
-"""A second crossing within so many legs and so soon is a position that has jumped back."""
+# A second crossing within so many legs and so soon is a position that has jumped back.
+JUMP_LEGS = 4
+JUMP_US = 120 * US_PER_S
 
 WAITING_LEGS_MAX = 10_000
 
@@ -40,12 +42,17 @@ class GantryWatch:
         sellers: ListedSellers,
         lines: OwnerLines,
     ) -> None:
-        self._discovery, self._clock = runtime.discovery, runtime.clock
-        self._signals, self._adverts, self._crossings = signals, adverts, crossings
-        self._sellers, self._lines = sellers, lines
+        self._discovery = runtime.discovery
+        self._clock = runtime.clock
+        self._signals = signals
+        self._adverts = adverts
+        self._crossings = crossings
+        self._sellers = sellers
+        self._lines = lines
         self._path = DrivenPath()
         self._legs: asyncio.Queue[PathLeg] = asyncio.Queue(WAITING_LEGS_MAX)
-        self._leg_count = self._slow_legs = 0
+        self._leg_count = 0
+        self._slow_legs = 0
         self._crossed: dict[str, tuple[int, int]] = {}
         """The leg's number and the time of each gantry's latest crossing."""
         self._warned_of: set[str] = set()

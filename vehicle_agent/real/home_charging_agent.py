@@ -17,7 +17,8 @@ class HomeChargingAgent:
 
     def __init__(self, settings: VehicleSettings, runtime: Runtime) -> None:
         assert settings.wish is not None, "the settings have a charge request"
-        self._charge_request, self._runtime = settings.wish, runtime
+        self._charge_request = settings.wish
+        self._runtime = runtime
         self._signals = MqttCar(settings.wish.data, runtime)
         self._settings = CarSettings(
             card="",

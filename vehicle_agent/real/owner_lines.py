@@ -26,7 +26,8 @@ class OwnerLines:
     """Words what a car does, and passes each line to `show`. No line has a position or a plate."""
 
     def __init__(self, show: Callable[[str], object], clock: Clock) -> None:
-        self._show, self._clock = show, clock
+        self._show = show
+        self._clock = clock
         self._shown: list[tuple[str, str]] = []  # Each line with its seller's name.
         self.trouble: CarTrouble | None = None
         """The latest failure, until that seller serves the car or the car leaves."""
@@ -76,7 +77,8 @@ class OwnerLines:
         """Show a failure once, even if the sums in its line change."""
         is_new = self._is_new(re.sub(r"[\d.,]+", "", line), seller)
         if is_new or self.trouble is None:
-            name, now_us = seller_name(seller), self._clock.now_us()
+            name = seller_name(seller)
+            now_us = self._clock.now_us()
             self.trouble = CarTrouble(kind=kind, seller=name, line=visible(line), since_us=now_us)
             self._keep(line)
         if is_new:

@@ -44,7 +44,9 @@ class OwnerReport:
     """
 
     def __init__(self, car: RealCar, *, title: str) -> None:
-        self._car, self._runtime, self._title = car, car.buyer.runtime, title
+        self._car = car
+        self._runtime = car.buyer.runtime
+        self._title = title
         self._balance: int | None = None
         self._earlier = LocalReport()  # That of the previous run.
         self._checks = OwnChecks(self._runtime)
@@ -53,7 +55,8 @@ class OwnerReport:
     @asynccontextmanager
     async def running(self, name: str = CAR) -> AsyncIterator[None]:
         """Write the report with a name, and post its alerts, during a block."""
-        runtime, settings = self._runtime, self._car.settings
+        runtime = self._runtime
+        settings = self._car.settings
         if runtime.folder is None:
             yield
             return
@@ -77,7 +80,8 @@ class OwnerReport:
 
     def present(self) -> LocalReport:
         """Return the car's state."""
-        signals, budget = self._car.signals, self._car.budget
+        signals = self._car.signals
+        budget = self._car.budget
         outcome = self._car.lines if self._car.lines.latest else self._earlier
         return LocalReport(
             at_us=self._runtime.clock.now_us(),
@@ -92,7 +96,8 @@ class OwnerReport:
 
     def faults(self) -> dict[str, str]:
         """Return what the owner must mend. Waits that end by themselves are no faults."""
-        car, faults = self._car, dict(self._runtime.problems)
+        car = self._car
+        faults = dict(self._runtime.problems)
         if self._balance is not None and self._balance < car.budget.daily_need():
             low = LowCardError.of(self._balance, ", less than a day may need")
             faults["card"] = str(low).replace("the card", "it", 1)
@@ -116,7 +121,8 @@ class OwnerReport:
             await self._runtime.clock.sleep(BALANCE_INTERVAL_S)
 
     def _activity(self) -> str:
-        car, signals = self._car, self._car.signals
+        car = self._car
+        signals = self._car.signals
         parks = [seller for seller, each in car.places.car_parks.items() if each.is_inside]
         if site := car.budget.charging_site():
             doing = f"{'waits' if signals.current(CarValue.CHARGING) == 0 else 'charges'} at {site}"

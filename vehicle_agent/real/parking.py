@@ -68,7 +68,10 @@ class CarParkVisit:
     def __init__(
         self, order: PurchaseOrder, buyer: CarBuyer, *, budget: CarBudget, lines: OwnerLines
     ) -> None:
-        self._order, self._buyer, self._budget, self._lines = order, buyer, budget, lines
+        self._order = order
+        self._buyer = buyer
+        self._budget = budget
+        self._lines = lines
         self._clock = buyer.runtime.clock
         self._lock = asyncio.Lock()
         self._renews_us = 0
@@ -76,8 +79,9 @@ class CarParkVisit:
         self.visit = buyer.new_visit(order)
         self.is_seen_out = True
         """False from an exit that the car has asked for by its position, until it is behind it."""
-        self.entry_opened_us = self.exit_opened_us = 0
-        """When each barrier has last opened; 0 if not in this run. [µs since the Unix epoch]"""
+        # When each barrier has last opened; 0 if not in this run. [µs since the Unix epoch]
+        self.entry_opened_us = 0
+        self.exit_opened_us = 0
 
     async def load(self) -> None:
         """Continue the stay that an earlier run has saved."""
@@ -124,14 +128,16 @@ class CarParkVisit:
                 await self._buyer.ask_at_barrier(order, stay=self._stay)
             else:
                 await self._begin_stay(car)
-            self.entry_opened_us, self.exit_opened_us = self._clock.now_us(), 0
+            self.entry_opened_us = self._clock.now_us()
+            self.exit_opened_us = 0
 
     async def _begin_stay(self, car: CarDetails) -> None:
         if self._has_promised:
             await self._pay_promise()
         # `has_left` ends an earlier stay about which the car park is in doubt.
         offer = await self._ask_for_time(self._with(car=car, has_left=True), stay=b"")
-        self.visit, self._blind_openings = self._buyer.new_visit(self._order), 0
+        self.visit = self._buyer.new_visit(self._order)
+        self._blind_openings = 0
         await self._begin(offer)
         self._lines.tell(f"Parking at {offer.deal.memory.partner_name}, {offer.terms.place}.")
 
@@ -174,7 +180,8 @@ class CarParkVisit:
                 await self._leave(car)
 
     async def _leave(self, car: CarDetails) -> None:
-        session, was_inside = self._buyer.open_session(self.visit), self.is_inside
+        session = self._buyer.open_session(self.visit)
+        was_inside = self.is_inside
         if session is not None and session.memory.phase is Phase.OPEN:
             await self._check_first_at_exit(car)
             await session.stop("the car leaves")
@@ -267,7 +274,8 @@ class CarParkVisit:
             await self._clock.sleep(ASK_INTERVAL_S if self.is_inside else OPEN_AGAIN_S)
 
     async def _look_after_stay(self) -> None:
-        now_us, latest = self._clock.now_us(), self.visit.latest
+        now_us = self._clock.now_us()
+        latest = self.visit.latest
         if latest is not None and latest.phase is Phase.OPEN:
             return
         if self.is_inside and self._was_ended_at_exit:
@@ -339,7 +347,8 @@ class CarParkVisit:
                 await self._record_exit()
             if not self._has_promised:
                 await self._buyer.forget()
-                self.visit, self._blind_openings = self._buyer.new_visit(self._order), 0
+                self.visit = self._buyer.new_visit(self._order)
+                self._blind_openings = 0
 
     async def pause(self) -> None:
         """Pay for the time so far, and leave the car parked."""

@@ -21,8 +21,9 @@ from vehicle_agent.real.settings import CarSettings
 from vehicle_agent.real.spending import CarBudget
 from vehicle_agent.real.tolls import TollRoad
 
-TOLL_KEY, STAY_KEY = "toll/", "stay/"
-"""The keys of saved visits; the seller follows, as `name@key`."""
+# The keys of saved visits; the seller follows, as `name@key`.
+TOLL_KEY = "toll/"
+STAY_KEY = "stay/"
 
 ResultT = TypeVar("ResultT")
 
@@ -43,7 +44,10 @@ class BarrierPlaces:
         start: StartTask,
     ) -> None:
         self._vehicle_class = settings.vehicle_class
-        self._buyer, self._budget, self._lines, self._start = buyer, budget, lines, start
+        self._buyer = buyer
+        self._budget = budget
+        self._lines = lines
+        self._start = start
         self.checksum = plate_checksum(settings.plate) if settings.plate else None
         self.car_parks: dict[str, CarParkVisit] = {}
         self._gates: dict[str, TollRoad] = {}

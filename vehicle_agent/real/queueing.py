@@ -55,9 +55,12 @@ class BarrierTurn:
     ) -> None:
         self._empty_s = EMPTY_INSIDE_S if has_stay else EMPTY_S
         self._refused_at = signals.location
-        self._checksum, self._signals, self._clock = checksum, signals, clock
+        self._checksum = checksum
+        self._signals = signals
+        self._clock = clock
         self._cause: Cause | None = None
-        self._since_us = self._refused_us = 0
+        self._since_us = 0
+        self._refused_us = 0
         self._refusals = 0
         self.held_back_us = 0
         """Since when the car has let others go first, without asking."""
@@ -96,10 +99,13 @@ class BarrierTurn:
             return None
         if cause is not self._cause or (cause is Cause.NO_CAR_AT_BARRIER and self._has_rolled):
             self._refused_at = self._signals.location
-            self._cause, self._since_us, self._refusals = cause, self._clock.now_us(), 0
+            self._cause = cause
+            self._since_us = self._clock.now_us()
+            self._refusals = 0
             if cause is Cause.NO_CAR_AT_BARRIER and self.held_back_us:  # There was no queue.
                 self._since_us = self.held_back_us
-        self._refusals, self.held_back_us = self._refusals + 1, 0
+        self._refusals += 1
+        self.held_back_us = 0
         self._refused_us = self._clock.now_us()
         if self.is_elsewhere:
             return BESIDE_PAUSE_S

@@ -47,7 +47,8 @@ class RequestedEnergy:
     ) -> None:
         self._car = car
         self._clock = clock
-        self._to_percent, self._has_target = to_percent, to_percent < PERCENT_MAX
+        self._to_percent = to_percent
+        self._has_target = to_percent < PERCENT_MAX
         self._ages_while_parked = ages_while_parked
         self.capacity_wh = capacity_wh
         self.forget()
@@ -64,7 +65,8 @@ class RequestedEnergy:
     def begin_charge(self) -> None:
         """Start to follow the energy of an agreement."""
         self._percent = self._car.last(CarValue.CHARGE)
-        self._energy_wh, self._enough_wh = 0, math.inf
+        self._energy_wh = 0
+        self._enough_wh = math.inf
 
     def record_energy(self, energy_wh: int) -> None:
         """Estimate from each new state of charge when the car will have enough.
@@ -72,10 +74,12 @@ class RequestedEnergy:
         Without this, a charge that began without a state of charge would run until a slow source
         reports again, which can be half an hour too long.
         """
-        percent, self._energy_wh = self._car.last(CarValue.CHARGE), energy_wh
+        percent = self._car.last(CarValue.CHARGE)
+        self._energy_wh = energy_wh
         if percent is not None and percent != self._percent and self._car.looks_rarely:
             lacking_wh = (self._to_percent - percent) / 100 * self.capacity_wh
-            self._percent, self._enough_wh = percent, energy_wh + lacking_wh * ORDERED_SHARE
+            self._percent = percent
+            self._enough_wh = energy_wh + lacking_wh * ORDERED_SHARE
 
     def is_enough(self) -> bool:
         """Return whether the car has what its owner wants, by its report or the estimate."""

@@ -50,7 +50,8 @@ class SourceLines:
 
     async def _outage(self) -> str:
         """Return the line about a source that has not delivered for an hour, if that matters."""
-        signals, now_us = self._signals, self._clock.now_us()
+        signals = self._signals
+        now_us = self._clock.now_us()
         if problem := signals.lasting_problem:
             return f"{problem[0].upper()}{problem[1:]}."
         if not signals.is_lost:

@@ -53,7 +53,8 @@ class CarBudget:
         passes_barriers: Callable[[], bool] = lambda: False,
     ) -> None:
         self._passes_barriers = passes_barriers
-        self.purse, self.kwh_price_max = limits, kwh_price_max
+        self.purse = limits
+        self.kwh_price_max = kwh_price_max
         self._charge_request = charge_request
         self._clock = runtime.clock
         self._journal = runtime.journal
@@ -162,7 +163,8 @@ class CarBudget:
             OverLimitError: Another purchase has taken the money since the offer.
             LossLimitError: Sellers have taken too much without a delivery today.
         """
-        terms, purchase = offer.terms, offer.deal.memory
+        terms = offer.terms
+        purchase = offer.deal.memory
         assert purchase.call is not None, "an offer follows a call"
         if terms.limits.amount_max > self.left() and not may_exceed:
             raise OverLimitError("the spending limits leave too little money")

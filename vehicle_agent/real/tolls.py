@@ -40,7 +40,9 @@ class TollRoad:
     """
 
     def __init__(self, order: PurchaseOrder, buyer: CarBuyer, lines: OwnerLines) -> None:
-        self._order, self._buyer, self._lines = order, buyer, lines
+        self._order = order
+        self._buyer = buyer
+        self._lines = lines
         self._clock = buyer.runtime.clock
         self._lock = asyncio.Lock()
         self.latest: Visit | None = None
@@ -121,7 +123,8 @@ class TollRoad:
             await self._buyer.decline(offer, "the car has paid")
             raise OfferRefusedError("the car has paid, but is still at the gate: call the staff")
 
-        visit, toll = self._buyer.new_visit(self._order), offer.deal.memory
+        visit = self._buyer.new_visit(self._order)
+        toll = offer.deal.memory
         purchase = await self._buyer.buy(offer, visit=visit)
         if offer.deal.pays_offline and not toll.opened:
             self._lines.not_bought(order.seller, SHUT_WHILE_OFFLINE)
@@ -130,6 +133,7 @@ class TollRoad:
             raise UnavailableError(SHUT_WHILE_OFFLINE)
         if not is_paid:
             raise OfferRefusedError(toll.reason or "the gate has not taken the payment")
-        self.latest, self.opened_us = visit, self._clock.now_us()
+        self.latest = visit
+        self.opened_us = self._clock.now_us()
         self._lines.paid(visit)
         return True

@@ -85,7 +85,8 @@ class OwnItinerary:
         self._function = import_function(name)
         self._settings = settings
         self._car = car
-        self._clock, self._caller = clock, caller
+        self._clock = clock
+        self._caller = caller
         histories = _HISTORIES.setdefault(asyncio.get_running_loop(), {})
         self._history = histories.setdefault(name, NumberHistory())
         self._second_began = (0, clock.story_s())  # At which step, and when.
@@ -106,7 +107,9 @@ class OwnItinerary:
         return answer
 
     async def _ask(self, index: int, *, skipped: str, balance: int) -> Itinerary | OwnFunctionError:
-        settings, car, now_s = self._settings, self._car, round(self._clock.story_s(), 3)
+        settings = self._settings
+        car = self._car
+        now_s = round(self._clock.story_s(), 3)
         state = VehicleState(
             name=settings.name,
             step=index,
@@ -165,7 +168,8 @@ class OwnItinerary:
                 f'an itinerary returned {answer!r}: return a step such as {{"step": "drive", "to":'
                 ' "mill"}, a list of steps, or None'
             )
-        table, starts_s = plain_values(answer), self._settings.starts_s
+        table = plain_values(answer)
+        starts_s = self._settings.starts_s
         for key in TIME_KEYS:
             if (at_s := self._moment_s(key, table.get(key), earliest_s=earliest_s)) is not None:
                 table[key] = max(0.0, at_s - starts_s)

@@ -247,7 +247,8 @@ class ProgressStore:
         """Add the energy to the battery that the visit has got since the last call."""
         if self.visit is None:
             return
-        battery, agreements = self._car.battery, self.visit.agreements
+        battery = self._car.battery
+        agreements = self.visit.agreements
         if (more_wh := self.visit.energy_wh - self._charged_wh) > 0:
             if any(each.sells for each in agreements):
                 # The car may learn of a bill before the sale that has made room for its energy.
@@ -264,7 +265,8 @@ class ProgressStore:
         now = self.now
         entry = await self._runtime.journal.session(now.dialogue) if now.dialogue else None
         if entry is not None:
-            memory, passed = DialogueState.decode(entry.snapshot), now.passed
+            memory = DialogueState.decode(entry.snapshot)
+            passed = now.passed
             if memory.service is Service.TOLL and (memory.paid or memory.opened):
                 passed = (*passed, now.gate)
             spent = now.spent + (0 if memory.service is Service.TOLL else cost_of(memory))
@@ -278,7 +280,8 @@ class ProgressStore:
             await self.write()
             return
         self._gates_paid_before = now.passed
-        self.visit, self._charged_wh = None, 0
+        self.visit = None
+        self._charged_wh = 0
         self.now = Progress(
             itinerary=now.itinerary,
             place=now.place,

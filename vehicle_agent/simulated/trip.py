@@ -32,7 +32,9 @@ class Trip:
 
     def __init__(self, context: StepContext, *, policy: BuyingPolicy) -> None:
         self._context = context
-        self._clock, self._car, self._progress = context.clock, context.car, context.progress
+        self._clock = context.clock
+        self._car = context.car
+        self._progress = context.progress
         self._accounts = context.accounts
         self._resumed: list[BuyerSession] = []
 
@@ -88,7 +90,8 @@ class Trip:
     async def resume(self) -> None:
         """Reopen interrupted dialogues, and end those that the current step does not continue."""
         self._context.expenses.add_earlier(await self._context.runtime.journal.sessions())
-        self._context.sessions.goes_on = self._context.sessions.keeps_reservations = True
+        self._context.sessions.goes_on = True
+        self._context.sessions.keeps_reservations = True
         self._resumed = await self._context.sessions.resume(self._accounts.wallets)
         self._context.expenses.add(*self._resumed)
         await self._progress.reopen_visit(self._resumed)
@@ -109,11 +112,13 @@ class Trip:
 
     async def balance(self) -> int:
         """Return the car's money on the ledger; while the node is offline, the last known one."""
-        wallet, known = self._context.runtime.wallet, self._progress.now.balance
+        wallet = self._context.runtime.wallet
+        known = self._progress.now.balance
         if isinstance(wallet.ledger, InstantBalances):
             balance = await self._accounts.instant_balance(wallet.ledger)
         else:
-            balance, own = None, self._accounts if self._accounts.has_trip else wallet
+            balance = None
+            own = self._accounts if self._accounts.has_trip else wallet
             with contextlib.suppress(TimeoutError, UnavailableError):
                 async with self._clock.timeout(NODE_ANSWERS_S):
                     balance = await own.balance()

@@ -18,7 +18,8 @@ from ledger_core.engines.key_index import Int64s
 @part
 def number_of(key: Key, sheet: Sheet) -> np.int64:
     """Return the account number of a key in the working copy. A new key gets the next number."""
-    accounts, count = sheet.accounts, sheet.counts[ACCOUNT_COUNT]
+    accounts = sheet.accounts
+    count = sheet.counts[ACCOUNT_COUNT]
     number = find_or_add(key, count, accounts.table)
     if number == count:
         sheet.counts[ACCOUNT_COUNT] += 1
@@ -34,7 +35,8 @@ def number_accounts(sheet: Sheet) -> int:
     Returns:
         The number of keys that got a number, including keys without an account.
     """
-    records, accounts = sheet.records, sheet.accounts
+    records = sheet.records
+    accounts = sheet.accounts
     for index in range(len(records)):
         accounts.issuers[index] = number_of(read_key(records, index, ISSUER), sheet)
         kind = kind_of(records, index)

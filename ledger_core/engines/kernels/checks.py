@@ -33,16 +33,27 @@ AMOUNT, SEQUENCE, _ISSUED_AT, DIGEST = (
 )
 
 _VERSION = np.uint64(VERSION)
-_BYTE, _SHORT = np.uint64(0xFF), np.uint64(0xFFFF)
-_KIND_SHIFT, _NETWORK_SHIFT, _VALID_FOR_SHIFT = np.uint64(8), np.uint64(16), np.uint64(32)
-_SUPPLY_MAX, _NOTHING = np.uint64(SUPPLY_MAX), np.uint64(0)
+_BYTE = np.uint64(0xFF)
+_SHORT = np.uint64(0xFFFF)
+_KIND_SHIFT = np.uint64(8)
+_NETWORK_SHIFT = np.uint64(16)
+_VALID_FOR_SHIFT = np.uint64(32)
+_SUPPLY_MAX = np.uint64(SUPPLY_MAX)
+_NOTHING = np.uint64(0)
 _ISSUED_AT_CUT = np.uint64(2 * TIME_MAX_US)
-_SKEW, _SECOND = np.int64(CLOCK_SKEW_MAX_US), np.int64(US_PER_S)
+_SKEW = np.int64(CLOCK_SKEW_MAX_US)
+_SECOND = np.int64(US_PER_S)
 
-TRANSFER, DATA, HOLD = int(Kind.TRANSFER), int(Kind.DATA), int(Kind.HOLD)
-_SETTLE, RELEASE, RECLAIM = int(Kind.SETTLE), int(Kind.RELEASE), int(Kind.RECLAIM)
-_ACCEPTED, _MALFORMED = int(Verdict.ACCEPTED), int(Verdict.MALFORMED)
-_WRONG_NETWORK, _NOT_YET_VALID = int(Verdict.WRONG_NETWORK), int(Verdict.NOT_YET_VALID)
+TRANSFER = int(Kind.TRANSFER)
+DATA = int(Kind.DATA)
+HOLD = int(Kind.HOLD)
+_SETTLE = int(Kind.SETTLE)
+RELEASE = int(Kind.RELEASE)
+RECLAIM = int(Kind.RECLAIM)
+_ACCEPTED = int(Verdict.ACCEPTED)
+_MALFORMED = int(Verdict.MALFORMED)
+_WRONG_NETWORK = int(Verdict.WRONG_NETWORK)
+_NOT_YET_VALID = int(Verdict.NOT_YET_VALID)
 _EXPIRED = int(Verdict.EXPIRED)
 
 
@@ -94,11 +105,13 @@ def check_records(records: Words, codes: npt.NDArray[np.uint8], terms: CheckTerm
 
 @part
 def _is_malformed(records: Words, index: int, terms: CheckTerms) -> bool:
-    first, kind = records[index, 0], kind_of(records, index)
+    first = records[index, 0]
+    kind = kind_of(records, index)
     amount = records[index, AMOUNT]
     if first & _BYTE != _VERSION or kind < TRANSFER or kind > RECLAIM or amount > _SUPPLY_MAX:
         return True
-    is_spending, is_settling = kind in (TRANSFER, HOLD), kind == _SETTLE
+    is_spending = kind in (TRANSFER, HOLD)
+    is_settling = kind == _SETTLE
     if not is_settling and is_spending == (amount == _NOTHING):
         return True
     is_unnumbered = kind in (RELEASE, RECLAIM)

@@ -25,9 +25,12 @@ from ledger_core.engines.kernels.tables import Key, find, find_or_add, read_key
 from ledger_core.engines.tables import OPEN
 from ledger_core.verdicts import Verdict
 
-_ACCEPTED, _UNKNOWN_HOLD = int(Verdict.ACCEPTED), int(Verdict.UNKNOWN_HOLD)
-_WRONG_PARTY, _HOLD_CLOSED = int(Verdict.WRONG_PARTY), int(Verdict.HOLD_CLOSED)
-_HOLD_EXPIRED, _HOLD_NOT_EXPIRED = int(Verdict.HOLD_EXPIRED), int(Verdict.HOLD_NOT_EXPIRED)
+_ACCEPTED = int(Verdict.ACCEPTED)
+_UNKNOWN_HOLD = int(Verdict.UNKNOWN_HOLD)
+_WRONG_PARTY = int(Verdict.WRONG_PARTY)
+_HOLD_CLOSED = int(Verdict.HOLD_CLOSED)
+_HOLD_EXPIRED = int(Verdict.HOLD_EXPIRED)
+_HOLD_NOT_EXPIRED = int(Verdict.HOLD_NOT_EXPIRED)
 _EXCEEDS_HOLD = int(Verdict.EXCEEDS_HOLD)
 
 _NONE, _IS_OPEN, _IS_CLOSED = range(3)
@@ -52,13 +55,16 @@ class _FoundHold(NamedTuple):
 def close(index: int, sheet: Sheet) -> int:
     """Check a record that closes a hold; if it is accepted, apply it to the batch's balances."""
     key = read_key(sheet.records, index, TARGET)
-    hold, amount = _find_hold(key, sheet), np.int64(sheet.records[index, AMOUNT])
+    hold = _find_hold(key, sheet)
+    amount = np.int64(sheet.records[index, AMOUNT])
     code = _verdict(hold, index, sheet)
     if code != _ACCEPTED:
         return code
-    closings, rank = sheet.closings, sheet.counts[CLOSED_COUNT]
+    closings = sheet.closings
+    rank = sheet.counts[CLOSED_COUNT]
     find_or_add(key, rank, closings.table)
-    closings.payers[rank], closings.payees[rank] = hold.payer, hold.payee
+    closings.payers[rank] = hold.payer
+    closings.payees[rank] = hold.payee
     sheet.counts[CLOSED_COUNT] += 1
     sheet.accounts.balances[hold.payee] += amount
     sheet.accounts.balances[hold.payer] += hold.amount - amount
@@ -87,7 +93,8 @@ def _verdict(hold: _FoundHold, index: int, sheet: Sheet) -> int:
 @part
 def _find_hold(key: Key, sheet: Sheet) -> _FoundHold:
     """Return the hold that a record wants to close, in its state at this point of the batch."""
-    closings, nothing = sheet.closings, np.int64(0)
+    closings = sheet.closings
+    nothing = np.int64(0)
     closed_so_far = closings.before + sheet.counts[CLOSED_COUNT]
 
     # Closed earlier in this batch.
@@ -95,7 +102,8 @@ def _find_hold(key: Key, sheet: Sheet) -> _FoundHold:
     if rank >= 0:
         if closed_so_far - (closings.before + rank) > closings.remembered:
             return _FoundHold(_NONE, nothing, nothing, nothing, nothing)
-        payer, payee = closings.payers[rank], closings.payees[rank]
+        payer = closings.payers[rank]
+        payee = closings.payees[rank]
         return _FoundHold(_IS_CLOSED, payer, payee, nothing, nothing)
 
     # Opened earlier in this batch.
@@ -112,14 +120,16 @@ def _find_hold(key: Key, sheet: Sheet) -> _FoundHold:
         return _FoundHold(_NONE, nothing, nothing, nothing, nothing)
     payer = number_of(read_key(sheet.book_keys, closings.book.payers[row], 0), sheet)
     payee = number_of(read_key(sheet.book_keys, closings.book.payees[row], 0), sheet)
-    amount, ends_at = closings.book.amounts[row], closings.book.ends_at[row]
+    amount = closings.book.amounts[row]
+    ends_at = closings.book.ends_at[row]
     return _FoundHold(_IS_OPEN if number == OPEN else _IS_CLOSED, payer, payee, amount, ends_at)
 
 
 @part
 def _hold_opened_by(index: int, sheet: Sheet) -> _FoundHold:
     """Return the hold that a record has opened; if it opened none, return an unknown hold."""
-    issuer, target = sheet.accounts.issuers[index], sheet.accounts.targets[index]
+    issuer = sheet.accounts.issuers[index]
+    target = sheet.accounts.targets[index]
     amount = np.int64(sheet.records[index, AMOUNT])
     state = _IS_OPEN if kind_of(sheet.records, index) == HOLD else _NONE
     return _FoundHold(state, issuer, target, amount, expires_at(sheet.records, index))

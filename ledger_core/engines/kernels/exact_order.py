@@ -35,9 +35,12 @@ from ledger_core.verdicts import Verdict
 WAITING = 255
 """Returned instead of a verdict if the caller must first ask the archive or libsodium."""
 
-_ACCEPTED, _UNKNOWN_PARENT = int(Verdict.ACCEPTED), int(Verdict.UNKNOWN_PARENT)
-_UNKNOWN_ISSUER, _INVALID_TARGET = int(Verdict.UNKNOWN_ISSUER), int(Verdict.INVALID_TARGET)
-_SEQUENCE_USED, _SEQUENCE_GAP = int(Verdict.SEQUENCE_USED), int(Verdict.SEQUENCE_GAP)
+_ACCEPTED = int(Verdict.ACCEPTED)
+_UNKNOWN_PARENT = int(Verdict.UNKNOWN_PARENT)
+_UNKNOWN_ISSUER = int(Verdict.UNKNOWN_ISSUER)
+_INVALID_TARGET = int(Verdict.INVALID_TARGET)
+_SEQUENCE_USED = int(Verdict.SEQUENCE_USED)
+_SEQUENCE_GAP = int(Verdict.SEQUENCE_GAP)
 _INSUFFICIENT_FUNDS = int(Verdict.INSUFFICIENT_FUNDS)
 
 _NO, _ASK, _YES = range(3)
@@ -92,7 +95,8 @@ def _judge_record(index: int, sheet: Sheet) -> int:
 @part
 def _parent_state(index: int, which: int, sheet: Sheet) -> int:
     """Return whether a parent of a record has been accepted by now: `_YES`, `_NO` or `_ASK`."""
-    ancestry, accepted = sheet.ancestry, sheet.counts[ACCEPTED_COUNT]
+    ancestry = sheet.ancestry
+    accepted = sheet.counts[ACCEPTED_COUNT]
 
     # Accepted before the batch; each record accepted since has moved the window by one.
     position = ancestry.positions[index, which]
@@ -116,7 +120,8 @@ def _parent_state(index: int, which: int, sheet: Sheet) -> int:
 @part
 def _apply_sequenced(index: int, kind: int, sheet: Sheet) -> int:
     """Check a record that uses up a sequence number, and apply it if it breaks no rule."""
-    accounts, issuer = sheet.accounts, sheet.accounts.issuers[index]
+    accounts = sheet.accounts
+    issuer = sheet.accounts.issuers[index]
     sequence = np.int64(min(sheet.records[index, SEQUENCE], _SEQUENCE_CUT))
     expected = accounts.sequences[issuer]
     if sequence != expected:
@@ -130,8 +135,10 @@ def _apply_sequenced(index: int, kind: int, sheet: Sheet) -> int:
 @part
 def _apply_payment(index: int, kind: int, sheet: Sheet) -> int:
     """Check a TRANSFER or HOLD whose sequence number is correct."""
-    accounts, amount = sheet.accounts, np.int64(sheet.records[index, AMOUNT])
-    issuer, target = accounts.issuers[index], accounts.targets[index]
+    accounts = sheet.accounts
+    amount = np.int64(sheet.records[index, AMOUNT])
+    issuer = accounts.issuers[index]
+    target = accounts.targets[index]
     if amount > accounts.balances[issuer]:
         return _INSUFFICIENT_FUNDS
     standing = accounts.standing[target]

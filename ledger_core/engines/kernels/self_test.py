@@ -47,7 +47,8 @@ def check_kernels(kernels: Judging) -> None:
     """
     author = _Author()
     ledgers = [author.ledger(judging) for judging in (NumpyJudging(), kernels)]
-    tree, verdicts = Frontier(), set()
+    tree = Frontier()
+    verdicts = set()
     tree.append(np.frombuffer(ledgers[0].genesis_id, np.uint8).reshape(1, -1))
 
     for number in range(_BATCHES):
@@ -113,11 +114,14 @@ class _Author:
 
     def _record(self, earlier: list[Records], sequences: dict[bytes, int], at: int) -> Records:
         """Return the next record of a batch. Each `one_in` below is a rare, deliberate mistake."""
-        random_below, one_in, keys = self._random_below, self._one_in, self._keys
+        random_below = self._random_below
+        one_in = self._one_in
+        keys = self._keys
         record = np.zeros((), RECORD)
         issuer = keys[min(random_below(len(keys)), random_below(len(keys)))]
         kind = _KINDS[random_below(len(_KINDS))]
-        record["version"], record["network"] = VERSION, _NETWORK + one_in(60)
+        record["version"] = VERSION
+        record["network"] = _NETWORK + one_in(60)
         record["kind"] = random_below(9) if one_in(60) else kind
         record["valid_for"] = 3 + random_below(9)
         record["issued_at"] = at - random_below(4) * US_PER_S + 70 * one_in(60) * US_PER_S

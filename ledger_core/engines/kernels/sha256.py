@@ -33,7 +33,9 @@ _MESSAGE_BITS = 8 * (RECORD_SIZE + 1)
 _END_MARK = 0x80 << 16
 """The padding's first bit. It follows the record's last byte, in the last block's first word."""
 
-_BYTE, _HALF, _WORD = ir.IntType(8), ir.IntType(32), ir.IntType(64)
+_BYTE = ir.IntType(8)
+_HALF = ir.IntType(32)
+_WORD = ir.IntType(64)
 _VECTOR = ir.VectorType(_HALF, LANES)
 _BYTES = ir.VectorType(_BYTE, _BLOCK_BYTES)
 
@@ -168,7 +170,8 @@ def _load_block(vectors: _Vectors, address: Value, block: int) -> Value:
 
 def _last_block(vectors: _Vectors, addresses: list[Value]) -> list[Value]:
     """Return the last block of each record: the record's last byte, the padding and the length."""
-    builder, ends = vectors.builder, ir.Constant(_VECTOR, None)
+    builder = vectors.builder
+    ends = ir.Constant(_VECTOR, None)
     for lane, address in enumerate(addresses):
         byte = builder.load(builder.gep(address, [ir.Constant(_WORD, RECORD_SIZE - 1)]))
         ends = builder.insert_element(ends, builder.zext(byte, _HALF), ir.Constant(_HALF, lane))
@@ -214,7 +217,8 @@ def _compressed(code: _Vectors, state: list[Value], block: list[Value]) -> list[
         choice = code.xor(g, code.builder.and_(e, code.xor(f, g)))
         early = code.sum(h, code.sum(schedule[number], _splat(constant)))
         t1 = code.sum(early, code.xor_of_rotations(e, 6, 11, 25), choice)
-        both, either = code.builder.and_(a, b), code.builder.or_(a, b)
+        both = code.builder.and_(a, b)
+        either = code.builder.or_(a, b)
         majority = code.builder.or_(both, code.builder.and_(c, either))
         t2 = code.sum(code.xor_of_rotations(a, 2, 13, 22), majority)
         a, b, c, d, e, f, g, h = code.sum(t1, t2), a, b, c, code.sum(d, t1), e, f, g
@@ -224,7 +228,8 @@ def _compressed(code: _Vectors, state: list[Value], block: list[Value]) -> list[
 
 def _next_schedule_word(code: _Vectors, schedule: list[Value]) -> Value:
     """Return the next word of the message schedule."""
-    old, new = schedule[-15], schedule[-2]
+    old = schedule[-15]
+    new = schedule[-2]
     sigma_0 = code.xor(code.xor_of_rotations(old, 7, 18), code.shifted(old, 3))
     sigma_1 = code.xor(code.xor_of_rotations(new, 17, 19), code.shifted(new, 10))
     return code.sum(schedule[-16], sigma_0, schedule[-7], sigma_1)

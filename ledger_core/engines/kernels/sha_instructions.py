@@ -21,8 +21,11 @@ cgutils: Value = numba_cgutils
 HAS_INSTRUCTIONS = has_features("sha", "sse4.1") and not has_features("avx512f")
 """Whether the processor has SHA instructions that are faster than vector code."""
 
-_BYTE, _HALF, _WORD = ir.IntType(8), ir.IntType(32), ir.IntType(64)
-_VECTOR, _BYTES = ir.VectorType(_HALF, 4), ir.VectorType(_BYTE, 16)
+_BYTE = ir.IntType(8)
+_HALF = ir.IntType(32)
+_WORD = ir.IntType(64)
+_VECTOR = ir.VectorType(_HALF, 4)
+_BYTES = ir.VectorType(_BYTE, 16)
 
 _GROUPS = 16
 """Number of groups of four rounds."""
@@ -63,7 +66,8 @@ class _Hash:
 
     def add_block(self, block: list[Value]) -> None:
         """Update the hash state with a block, which is given as four vectors of four words."""
-        builder, words = self._builder, list(block)
+        builder = self._builder
+        words = list(block)
         before = [builder.load(place) for place in self._state]
         first, second = before
         for group, constants in enumerate(_CONSTANTS):
@@ -126,7 +130,8 @@ def _hash_row(builder: Value, digests: Array, rows: Array, *operands: Value) -> 
         return builder.load(builder.bitcast(address, _BYTES.as_pointer()), align=1)
 
     # The first block: the prefix, and bytes 0 to 62 of the row.
-    lowest, byte = ir.Constant(_HALF, 0), builder.trunc(prefix, _BYTE)
+    lowest = ir.Constant(_HALF, 0)
+    byte = builder.trunc(prefix, _BYTE)
     head = builder.insert_element(none, byte, lowest)
     head = code.chosen(head, load(start, 0), [0, *range(16, 31)])
     further = [load(start, offset) for offset in (15, 31, 47)]

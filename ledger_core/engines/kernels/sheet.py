@@ -123,7 +123,8 @@ def new_sheet(tables: LedgerTables, records: Words, ids: Words, *, at: int) -> S
     """
     count = len(records)
     counts = np.zeros(WAITS_FOR_PARENT + 1, np.int64)
-    counts[WAITS_FOR_KEY] = counts[WAITS_FOR_PARENT] = -1
+    counts[WAITS_FOR_KEY] = -1
+    counts[WAITS_FOR_PARENT] = -1
     return Sheet(
         records=records,
         own_ids=ids,

@@ -97,7 +97,9 @@ def _has_key(row: np.int64, key: Key, table: SlotTable) -> bool:
 @part
 def find(key: Key, table: SlotTable) -> np.int64:
     """Return the row of a key, or -1 if the key is missing."""
-    mask, slot, step = np.uint64(len(table.slots) - 1), _first_slot(key, table), np.uint64(0)
+    mask = np.uint64(len(table.slots) - 1)
+    slot = _first_slot(key, table)
+    step = np.uint64(0)
     while True:
         row = np.int64(table.slots[slot]) - 1
         if row < 0 or _has_key(row, key, table):
@@ -113,7 +115,9 @@ def find_or_add(key: Key, row: np.int64, table: SlotTable) -> np.int64:
     Args:
         row: The row that the key gets if it is missing.
     """
-    mask, slot, step = np.uint64(len(table.slots) - 1), _first_slot(key, table), np.uint64(0)
+    mask = np.uint64(len(table.slots) - 1)
+    slot = _first_slot(key, table)
+    step = np.uint64(0)
     while True:
         found = np.int64(table.slots[slot]) - 1
         if found < 0:
@@ -160,7 +164,8 @@ def add_rows(keys: Words, rows: Int64s, table: SlotTable) -> None:
     """
     mask = np.uint64(len(table.slots) - 1)
     for place in range(len(rows)):
-        slot, step = _first_slot(read_key(keys, place, 0), table), np.uint64(0)
+        slot = _first_slot(read_key(keys, place, 0), table)
+        step = np.uint64(0)
         while table.slots[slot] != 0:
             step += np.uint64(1)
             slot = (slot + step) & mask

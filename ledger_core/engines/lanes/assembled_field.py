@@ -94,7 +94,8 @@ class AssembledField(FusedField):
         returned: list[FieldElement | Factor] = []
 
         def record(recorder: InstructionList, vectors: Sequence[Value]) -> Sequence[Value]:
-            field, taken = _RecordedField(recorder), []
+            field = _RecordedField(recorder)
+            taken = []
             for number, operand in enumerate(operands):
                 limbs = list(vectors[LIMBS * number : LIMBS * (number + 1)])
                 is_factor = isinstance(operand, Factor)

@@ -99,7 +99,8 @@ def _fill_base(starts: Words, table: Words, scratch: Scratch) -> None:
         table: The table that receives the entries.
         scratch: Working memory.
     """
-    registers, last = scratch.registers, len(starts) - 1
+    registers = scratch.registers
+    last = len(starts) - 1
     for window in range(len(starts)):
         _write_identity(table, window * BASE_MULTIPLES)
 
@@ -124,7 +125,8 @@ def _fill_base(starts: Words, table: Words, scratch: Scratch) -> None:
                 for lane in range(LANES):
                     row = min(first + lane, last) * BASE_MULTIPLES + begin + place
                     scratch.steps[0, 0, lane] = row
-                point, inverse = POINTS + _POINT * place, INVERSES + place
+                point = POINTS + _POINT * place
+                inverse = INVERSES + place
                 write_entries(registers, point, inverse, table, scratch.steps, 0)
 
 
@@ -148,7 +150,8 @@ def build_combs(new: NewKeys, tables: Tables, scratch: Scratch) -> None:
         tables: The tables that receive the combs.
         scratch: Working memory.
     """
-    keys, slots = new.keys, new.slots
+    keys = new.keys
+    slots = new.slots
     points = tables.combs * (tables.entries - 1)  # the identity is written separately
     at_once = max((POINTS_MAX - 1) // points, 1)
     for start in range(0, len(keys), at_once * LANES):
@@ -217,7 +220,8 @@ def _write_group(keys: tuple[int, Int64s], tables: Tables, scratch: Scratch) -> 
             if number:
                 # The registers have the same order, but leave out the multiple 0.
                 place = (group * tables.combs + comb) * (tables.entries - 1) + number - 1
-                point, inverse = POINTS + _POINT * place, INVERSES + place
+                point = POINTS + _POINT * place
+                inverse = INVERSES + place
                 if tables.combs > 1:
                     write_entries(scratch.registers, point, inverse, tables.keys, scratch.steps, 0)
                 else:

@@ -41,7 +41,10 @@ def add(first: ExtendedPoint, second: ExtendedPoint) -> ExtendedPoint:
     b = (first.y + first.x) * (second.y + second.x)
     c = 2 * CURVE_D * first.t * second.t
     d = 2 * first.z * second.z
-    e, f, g, h = b - a, d - c, d + c, b + a
+    e = b - a
+    f = d - c
+    g = d + c
+    h = b + a
     return ExtendedPoint(e * f % PRIME, g * h % PRIME, f * g % PRIME, e * h % PRIME)
 
 
@@ -70,7 +73,8 @@ def encode(point: ExtendedPoint) -> bytes:
 
 def recover_x(y: int, parity: int) -> int | None:
     """Return the x with a given parity that belongs to a y coordinate; None if there is none."""
-    numerator, denominator = y * y - 1, CURVE_D * y * y + 1
+    numerator = y * y - 1
+    denominator = CURVE_D * y * y + 1
     square = numerator * pow(denominator, -1, PRIME) % PRIME
     x = pow(square, (PRIME + 3) // 8, PRIME)
     if (x * x - square) % PRIME:

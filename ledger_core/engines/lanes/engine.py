@@ -86,7 +86,8 @@ class LanesEngine:
         differing = rows[check_keys_by_sodium(public_keys[rows]) != good[rows]]
         if not len(differing):
             return good
-        key, verdicts = public_keys[differing[0]].tobytes().hex(), ("invalid", "valid")
+        key = public_keys[differing[0]].tobytes().hex()
+        verdicts = ("invalid", "valid")
         self._on_disagreement(
             f"The engine 'lanes' found the key {key} {verdicts[int(good[differing[0]])]} for an"
             f" account, and libsodium found it {verdicts[int(not good[differing[0]])]}: libsodium"
@@ -100,7 +101,8 @@ class LanesEngine:
 
         These are all rejections, and some randomly chosen acceptances.
         """
-        rejected, accepted = np.flatnonzero(~good), np.flatnonzero(good)
+        rejected = np.flatnonzero(~good)
+        accepted = np.flatnonzero(good)
         with self._lock:
             chosen = []
             self._wait -= len(accepted)

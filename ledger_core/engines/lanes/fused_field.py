@@ -364,7 +364,8 @@ class _Columns:
         The second product is added to the first product's upper half, as the module explains. Each
         lower half is at most 2⁵⁰, so the sum of two is at most 2⁵¹.
         """
-        field, size = self._field, sum(map(_largest_magnitude, products))
+        field = self._field
+        size = sum(map(_largest_magnitude, products))
         # `_HALF_SHARE` goes once into each of the columns 5 to 9, with its first upper half.
         is_first = not self._offsets[column + 1]
         share = _HALF_SHARE if self._has_halves and is_first and column >= LIMBS - 1 else 0
@@ -372,7 +373,9 @@ class _Columns:
         splitter = _SPLITTER + share
         # `before` is the C in the formula for l. At first it includes `_LIFTED`, so that the sum of
         # the lower halves gets this constant exactly once.
-        upper, before, lower = splat_real(splitter), splat_real(splitter + _LIFTED), None
+        upper = splat_real(splitter)
+        before = splat_real(splitter + _LIFTED)
+        lower = None
         for (a, i), (b, j) in products:
             # `upper` is t in the module's formula, and `rest` is l.
             upper = field.fused(a.limbs[i], b.limbs[j], upper)
@@ -391,7 +394,9 @@ class _Columns:
 
     def folded(self) -> FieldElement:
         """Reduce ten columns to five limbs: add 19 times column 5 + i to column i."""
-        limbs, bounds, offsets = [], [], []
+        limbs = []
+        bounds = []
+        offsets = []
         for low in range(LIMBS):
             high = self._sums[low + LIMBS]
             # 19 = 9 + 9 + 1, because AVX2 cannot multiply words of 64 bits.

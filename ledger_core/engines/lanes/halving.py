@@ -158,7 +158,9 @@ class _Halving:
             first: The larger number, as a double.
             second: The smaller number, as a double.
         """
-        one, zero, all_bits = splat_real(1), splat_real(0), splat(-1)
+        one = splat_real(1)
+        zero = splat_real(0)
+        all_bits = splat(-1)
         state = LoopVariables(self._field, [first, second, one, zero, zero, one, all_bits])
         with cgutils.for_range(self._builder, ir.Constant(INDEX, _STEPS)):
             a, b, *rows, active_lanes = state.get()
@@ -179,7 +181,9 @@ class _Halving:
         lane, the rows stop changing when r has half the length, or when a row would become too
         large.
         """
-        field, builder, rounder = self._field, self._builder, splat_real(_ROUNDER)
+        field = self._field
+        builder = self._builder
+        rounder = splat_real(_ROUNDER)
         quotient = builder.fdiv(*numbers)
         # The quotient, rounded to an integer and negated (see `_ROUNDER`).
         negated = builder.fsub(builder.fsub(rounder, quotient), rounder)
@@ -208,7 +212,9 @@ class _Halving:
         self, left: Sequence[Value], right: Sequence[Value], factors: Sequence[Value]
     ) -> list[Value]:
         """Multiply two long numbers by a factor each, add the products, and carry between limbs."""
-        builder, carry, limbs = self._builder, None, []
+        builder = self._builder
+        carry = None
+        limbs = []
         for place, (a, b) in enumerate(zip(left, right, strict=True)):
             limb = self._field.fused(factors[0], a, builder.fmul(factors[1], b))
             up = None
@@ -227,7 +233,8 @@ class _Halving:
         this pair is subtracted from the other pair, whose t is odd. The multiple is chosen so that
         r and t have about the same length.
         """
-        builder, rounder = self._builder, splat_real(_ROUNDER)
+        builder = self._builder
+        rounder = splat_real(_ROUNDER)
         r0, r1, t0, t1 = map(self._approximate, _split_variables(numbers))
         is_second = builder.fcmp_ordered("<", self._magnitude(r1), self._magnitude(r0))
         # `near` belongs to the pair with the smaller r, `far` to the other pair.
@@ -270,7 +277,8 @@ class _Halving:
 
     def _words_of_limbs(self, limbs: Sequence[Value]) -> list[Value]:
         """Return a long number as four words, in two's complement."""
-        field, builder = self._field, self._builder
+        field = self._field
+        builder = self._builder
 
         # Limbs as integers, then pairs of limbs, then words.
         integers = []
@@ -281,7 +289,8 @@ class _Halving:
 
         if len(integers) % 2:
             integers.append(splat(0))
-        carry, pieces = splat(0), []
+        carry = splat(0)
+        pieces = []
         for low, high in zip(integers[::2], integers[1::2], strict=True):
             total = field.sum(low, field.shift_left(high, _BITS), carry)
             pieces.append(field.masked(total, 2 ** (2 * _BITS) - 1))

@@ -204,7 +204,8 @@ def aligned_words(*shape: int) -> Words:
     """
     size = int(np.prod(shape))
     if size < _LARGE_PAGE_WORDS or not hasattr(mmap, "MADV_HUGEPAGE"):
-        words, unit = np.zeros(size + ENTRY_WORDS, dtype=np.uint64), ENTRY_WORDS
+        words = np.zeros(size + ENTRY_WORDS, dtype=np.uint64)
+        unit = ENTRY_WORDS
     else:
         unit = _LARGE_PAGE_WORDS
         memory = mmap.mmap(-1, 8 * (size + unit), flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)

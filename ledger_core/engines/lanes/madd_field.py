@@ -115,7 +115,8 @@ class MaddField(Field):
         Therefore upper parts are added one column higher. Their sum is doubled before the low parts
         are added.
         """
-        left, right = self._as_factor(left), self._as_factor(right)
+        left = self._as_factor(left)
+        right = self._as_factor(right)
         columns = _Columns(self)
         pairs = [(i, j) for i in range(LIMBS) for j in range(LIMBS)]
         for i, j in pairs:
@@ -154,7 +155,8 @@ class MaddField(Field):
 
     def _folded(self, columns: "_Columns") -> FieldElement:
         """Reduce ten columns to five limbs: add 19 times column 5 + i to column i."""
-        limbs, bounds = [], []
+        limbs = []
+        bounds = []
         for low, high in zip(range(LIMBS), range(LIMBS, 2 * LIMBS), strict=True):
             bounds.append(columns.bounds[low] + WRAP * columns.bounds[high])
             assert bounds[-1] < WORD_END, bounds
@@ -177,13 +179,15 @@ class _Columns:
 
     def add_high(self, column: int, left: tuple[Factor, int], right: tuple[Factor, int]) -> None:
         """Add the upper 52 bits of the product of two limbs to a column."""
-        (a, i), (b, j) = left, right
+        a, i = left
+        b, j = right
         self.sums[column] = self._field.add_high(self.sums[column], a.limbs[i], b.limbs[j])
         self._raise_bound(column, a.bounds[i] * b.bounds[j] >> 52)
 
     def add_low(self, column: int, left: tuple[Factor, int], right: tuple[Factor, int]) -> None:
         """Add the low 52 bits of the product of two limbs to a column."""
-        (a, i), (b, j) = left, right
+        a, i = left
+        b, j = right
         self.sums[column] = self._field.add_low(self.sums[column], a.limbs[i], b.limbs[j])
         self._raise_bound(column, min(a.bounds[i] * b.bounds[j], OPERAND_END - 1))
 

@@ -18,8 +18,9 @@ _LIMBS = 24
 _KEPT = 12
 """Number of limbs that remain after the reduction. Their weights are below 2²⁵²."""
 
-_SHORT, _LONG = 9, 13
-"""Number of limbs of the shorter factor of a product, and of the longer one."""
+# Number of limbs of the shorter factor of a product, and of the longer one.
+_SHORT = 9
+_LONG = 13
 
 _FOLD = (666643, 470296, 654183, -997805, 136657, -683901)
 """The limbs of 2²⁵² modulo L."""
@@ -45,7 +46,8 @@ def multiplied(code: Vectors, left: Sequence[Value], right: Sequence[Value]) -> 
         left: Three little-endian words in each lane, below 2¹⁸⁹.
         right: Four little-endian words in each lane.
     """
-    short, long = _split_into_limbs(code, left, _SHORT), _split_into_limbs(code, right, _LONG)
+    short = _split_into_limbs(code, left, _SHORT)
+    long = _split_into_limbs(code, right, _LONG)
     columns = [splat(0)] * _LIMBS
     for i, a in enumerate(short):
         for j, b in enumerate(long):

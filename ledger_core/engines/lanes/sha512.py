@@ -62,7 +62,8 @@ def _sixteen_rounds(
         choice = code.differing(g, code.builder.and_(e, code.differing(f, g)))
         first = code.sum(h, big, code.sum(choice, code.sum(word, constant)))
         small = _rotations(code, a, (28, 34, 39))
-        both, either = code.builder.and_(a, b), code.any_bit(a, b)
+        both = code.builder.and_(a, b)
+        either = code.any_bit(a, b)
         majority = code.any_bit(both, code.builder.and_(c, either))
         second = code.sum(small, majority)
         a, b, c, d, e, f, g, h = code.sum(first, second), a, b, c, code.sum(d, first), e, f, g
@@ -73,7 +74,8 @@ def _scheduled(code: Vectors, block: list[Value]) -> list[Value]:
     """Return the next sixteen words of the message schedule."""
     schedule = list(block)
     for _ in range(_BLOCK_WORDS):
-        old, new = schedule[-15], schedule[-2]
+        old = schedule[-15]
+        new = schedule[-2]
         small = code.differing(_rotations(code, old, (1, 8)), code.shift_right(old, 7))
         big = code.differing(_rotations(code, new, (19, 61)), code.shift_right(new, 6))
         schedule.append(code.sum(schedule[-16], small, code.sum(schedule[-7], big)))

@@ -48,7 +48,8 @@ def write_steps(combs: int, scratch: Scratch) -> None:
     for comb in range(combs):
         for turn in range(rounds):
             step = (rounds - 1 - turn) * combs + comb
-            place, offset = comb * rounds + turn, comb * KEY_ENTRIES
+            place = comb * rounds + turn
+            offset = comb * KEY_ENTRIES
             write_key_step(scratch.digest, place, scratch.firsts, offset, scratch.steps, step)
     for window in range(BASE_WINDOWS):
         write_base_step(scratch.digest, window, scratch.steps, KEY_DIGITS + window)
@@ -65,10 +66,13 @@ def write_half_steps(scratch: Scratch) -> int:
     Returns:
         The number of digits of the longest half-length scalar.
     """
-    scalars, firsts, steps = scratch.digest, scratch.firsts, scratch.steps
+    scalars = scratch.digest
+    firsts = scratch.firsts
+    steps = scratch.steps
     halve_scalars(scalars)
     raise_halves(scalars)
-    digits, to_r = _count_digits(scalars), HALF_CHUNK * HALF_ENTRIES
+    digits = _count_digits(scalars)
+    to_r = HALF_CHUNK * HALF_ENTRIES
     for place in range(digits):
         step = 2 * (digits - 1 - place)
         write_half_step(scalars, place, firsts, 0, steps, step)
@@ -84,7 +88,8 @@ def _count_digits(scalars: Words) -> int:
 
     This is usually 33. About one k in a hundred gives longer scalars.
     """
-    third = fourth = np.uint64(0)
+    third = np.uint64(0)
+    fourth = third
     for lane in range(LANES):
         for first in (0, 8):
             third |= scalars[first + 2, lane] ^ _ZERO_DIGITS

@@ -38,8 +38,9 @@ _SUM = POINTS + _POINT * _ODD_MULTIPLES
 _TWICE = _SUM + _POINT
 """First register of the point that is twice the key."""
 
-_X, _HEIGHT = 4, 5
-"""Registers that contain X and Y - Z of the result. For the identity, both are zero."""
+# Registers that contain X and Y - Z of the result. For the identity, both are zero.
+_X = 4
+_HEIGHT = 5
 
 
 def _windows(number: int) -> Iterator[tuple[int, int]]:
@@ -76,7 +77,8 @@ def check_subgroup(keys: Words, good: Bools, scratch: Scratch) -> None:
         good: Receives 1 for each valid key and 0 for all others, shape (n,).
         scratch: Working memory.
     """
-    registers, usable = scratch.registers, scratch.steps[0, 0]
+    registers = scratch.registers
+    usable = scratch.steps[0, 0]
     for first in range(0, len(keys), LANES):
         for lane in range(LANES):  # unused lanes repeat the last key
             row = min(first + lane, len(keys) - 1)

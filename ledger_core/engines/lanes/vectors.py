@@ -159,7 +159,8 @@ class Vectors:
 
     def same(self, word: Value) -> Value:
         """Return a vector with the same word in each lane; the word need not be a constant."""
-        vector, first = ir.Constant(VECTOR, ir.Undefined), ir.Constant(ir.IntType(32), 0)
+        vector = ir.Constant(VECTOR, ir.Undefined)
+        first = ir.Constant(ir.IntType(32), 0)
         vector = self.builder.insert_element(vector, word, first)
         places = ir.Constant(_CHOICE, [first] * LANES)
         return self.builder.shuffle_vector(vector, vector, places)

@@ -45,9 +45,10 @@ from ledger_core.engines.sha2_constants import INITIAL
 BLOCK_WORDS = 16
 """Number of words in a block of SHA-512."""
 
-_ENCODED, _Y_MINUS_Z = 4, 5
-"""Registers that contain the result. For keys with combs (precomputed tables), `_ENCODED` contains
-the encoded point in its first four limbs. For other keys, the two registers contain X and Y - Z."""
+# Registers that contain the result. For keys with combs (precomputed tables), `_ENCODED` contains
+# the encoded point in its first four limbs. For other keys, the two registers contain X and Y - Z.
+_ENCODED = 4
+_Y_MINUS_Z = 5
 
 _POINT = 4
 """The number of registers that a point occupies."""
@@ -126,7 +127,10 @@ def _load_group(chunk: SignatureChunk, places: tuple[int, int], scratch: Scratch
 @part
 def _add_up(tables: Tables, point: int, scratch: Scratch) -> None:
     """Compute [S]B - [k]A; for keys without combs (precomputed tables), [c·S]B - [d]A - [c]R."""
-    registers, keys, base, steps = scratch.registers, tables.keys, tables.base, scratch.steps
+    registers = scratch.registers
+    keys = tables.keys
+    base = tables.base
+    steps = scratch.steps
     if tables.combs > 1:
         write_steps(tables.combs, scratch)
         multiply_and_add(registers, point, keys, base, steps, tables.combs)

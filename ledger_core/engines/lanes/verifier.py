@@ -161,7 +161,8 @@ def _split_into_parts(slots: Int64s) -> deque[_Part]:
     Known keys have combs (precomputed tables). If all keys are known, or all are new, each part is
     a slice, so that its rows are copied together.
     """
-    known, new = np.flatnonzero(slots >= 0), np.flatnonzero(slots < 0)
+    known = np.flatnonzero(slots >= 0)
+    new = np.flatnonzero(slots < 0)
     parts: deque[_Part] = deque()
     for rows, are_known in ((known, True), (new, False)):
         # So that each thread gets a part.
@@ -205,7 +206,8 @@ class _Workspace:
     def verify(self, work: _Work, part: _Part) -> None:
         """Verify some rows of a batch."""
         self._prepare_rows(work.messages.shape[1])
-        signatures, count = work.signatures[part.rows], len(work.good[part.rows])
+        signatures = work.signatures[part.rows]
+        count = len(work.good[part.rows])
         rows = self._hash_inputs[:count].view(np.uint8)
         rows[:, :32] = signatures[:, :32]
         rows[:, 32:64] = work.public_keys[part.rows]

@@ -40,7 +40,8 @@ class _OldModules(Loader):
     """Finds and loads the modules of one old package."""
 
     def __init__(self, old: str, new: str) -> None:
-        self._old, self._new = old, new
+        self._old = old
+        self._new = new
 
     def find_spec(self, name: str, path: object, target: object = None) -> ModuleSpec | None:
         if not name.startswith(f"{self._old}.") or not (spec := find_spec(self._new_name(name))):

@@ -68,7 +68,9 @@ class _OldMethod:
     __class__: Any = FunctionType
 
     def __init__(self, owner: type, old: str, new: str) -> None:
-        self._owner, self._old, self._new = owner, old, new
+        self._owner = owner
+        self._old = old
+        self._new = new
 
     def __getattr__(self, name: str) -> object:
         return getattr(vars(self._owner)[self._new], name)
@@ -166,7 +168,8 @@ class _ReleasedLink:
     """Passes calls on by their old names, even if a link uses the new ones for something else."""
 
     def __init__(self, link: object, old_names: Mapping[str, str]) -> None:
-        self._link, self._old_names = link, old_names
+        self._link = link
+        self._old_names = old_names
 
     def __getattr__(self, name: str) -> object:
         return getattr(self._link, self._old_names.get(name, name))

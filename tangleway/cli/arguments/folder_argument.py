@@ -108,7 +108,8 @@ def _with_folder_option(words: list[str]) -> list[str]:
     verbs = next((each for each in OPTIONS if _begins_with(words, each)), None)
     if verbs is None or not (options := OPTIONS[verbs]):
         return words
-    head, rest = words[: len(verbs)], words[len(verbs) :]
+    head = words[: len(verbs)]
+    rest = words[len(verbs) :]
     if options is SOURCES:
         rest = _with_config_options(rest)
     if rest and _is_site(rest[0]):
@@ -140,7 +141,8 @@ def _with_settings_files(words: list[str]) -> list[str]:
     takes_arguments = "--config" not in words and verbs[:1] != ("ledger",)
     found = list(words)
     for at in range(max(len(verbs), 1), len(words)):
-        before, word = words[at - 1], words[at]
+        before = words[at - 1]
+        word = words[at]
         is_argument = takes_arguments and (before in BEFORE_SETTINGS or not before.startswith("-"))
         if reads_sales and before == "--data" and _is_folder(word):
             found[at] = _sellers_file(Path(word), shrinks=words[1] == "shrink") or word
@@ -209,7 +211,8 @@ def _is_folder(word: str) -> bool:
 
 def _with_config_options(words: list[str]) -> list[str]:
     """Put `--config` before each path at the start or after that option, as in `cars/*.toml`."""
-    found, takes_paths = list[str](), True
+    found = list[str]()
+    takes_paths = True
     for word in words:
         if word.startswith("-") or not takes_paths:
             takes_paths = word == "--config"

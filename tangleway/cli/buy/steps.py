@@ -141,7 +141,8 @@ class Checkout(PurchaseLoop):
         while True:
             # An offer only binds for ten seconds.
             await self._buyer.decline(offer, only_asked("the buyer reads first"))
-            since, place = duration(offer.plugged_in_s or 0), offer.terms.place
+            since = duration(offer.plugged_in_s or 0)
+            place = offer.terms.place
             car = f"A cable has been in outlet {place} for {since}"
             if offer.terms.service is Service.PARK:
                 car = f"A car has been on {place} for {since}"
@@ -180,7 +181,8 @@ class Checkout(PurchaseLoop):
 
 def _has_same_prices(offer: PricedOffer, seen: PricedOffer) -> bool:
     """Return whether an offer has the prices that the buyer has seen for the coming day."""
-    now_us, until_us = offer.asked_at_us, seen.asked_at_us + US_PER_DAY
+    now_us = offer.asked_at_us
+    until_us = seen.asked_at_us + US_PER_DAY
     new, old = (
         (tariff.at(now_us), [price for _, price in tariff.kwh_prices(now_us, until_us)])
         for tariff in (offer.terms.tariff, seen.terms.tariff)
@@ -190,8 +192,10 @@ def _has_same_prices(offer: PricedOffer, seen: PricedOffer) -> bool:
 
 async def show(purchase: RunningPurchase, service: Service) -> None:
     """Print the progress of a purchase until its delivery has ended."""
-    is_terminal, next_s = sys.stderr.isatty(), 0.0
-    width, was_waiting = LINE_WIDTH, False
+    is_terminal = sys.stderr.isatty()
+    next_s = 0.0
+    width = LINE_WIDTH
+    was_waiting = False
     async for progress in purchase.progress():
         now_s = asyncio.get_running_loop().time()
         if not progress.has_begun or not service.on_hold:
@@ -204,7 +208,8 @@ async def show(purchase: RunningPurchase, service: Service) -> None:
             remark(f"{line:{width}}", end="\r")
             width = max(LINE_WIDTH, len(line))
         elif now_s >= next_s or is_waiting != was_waiting:
-            next_s, was_waiting = now_s + LINE_EVERY_S, is_waiting
+            next_s = now_s + LINE_EVERY_S
+            was_waiting = is_waiting
             remark(line)
     if is_terminal:
         remark("")
@@ -227,7 +232,8 @@ async def stopped_by_signals(
     purchase: RunningPurchase, signals: tuple[signal.Signals, ...]
 ) -> AsyncIterator[None]:
     """Let a signal end a purchase during a `with` block; a second one ends the program."""
-    loop, task = asyncio.get_running_loop(), asyncio.current_task()
+    loop = asyncio.get_running_loop()
+    task = asyncio.current_task()
     stopping: list[asyncio.Task[None]] = []
 
     def stop() -> None:

@@ -158,14 +158,13 @@ def check_broker(url: str | None) -> MachineFinding:
     """
     if url is None:
         reason = asyncio.run(_test_built_in_broker())
-        name, advice = (
-            "the built-in broker",
-            "install mosquitto, and set TANGLEWAY_BROKER_URL to its address",
-        )
+        name = "the built-in broker"
+        advice = "install mosquitto, and set TANGLEWAY_BROKER_URL to its address"
     else:
         broker = BrokerSettings(url=url)
         reason = asyncio.run(_test_broker(broker))
-        name, advice = f"the broker at {broker.place}", "start it, or correct its address"
+        name = f"the broker at {broker.place}"
+        advice = "start it, or correct its address"
     if reason:
         text = f"{name} delivers no messages: {reason}"
         return MachineFinding(text, advice, CheckStatus.AWAY)
@@ -183,7 +182,8 @@ async def _test_built_in_broker() -> str:
 
 async def _test_broker(broker: BrokerSettings) -> str:
     """Send a test message through a broker; return what went wrong, or an empty text."""
-    clock, topic = SystemClock(), f"tangleway/doctor/{secrets.token_hex(8)}"
+    clock = SystemClock()
+    topic = f"tangleway/doctor/{secrets.token_hex(8)}"
     answered: asyncio.Future[str] = asyncio.get_running_loop().create_future()
 
     def answer(reason: str) -> None:

@@ -21,8 +21,9 @@ import msgspec
 from ledger_core import EngineChoice
 from tangleway.node.process import EngineStart
 
-COLUMNS_MIN, LINES_MIN = 80, 24
-"""Size of the smallest terminal on which every screen of the dashboard shows everything."""
+# Size of the smallest terminal on which every screen of the dashboard shows everything.
+COLUMNS_MIN = 80
+LINES_MIN = 24
 
 DESCRIPTORS_MIN = 1_024
 """A process should be allowed to open at least this many files and sockets. A node needs three for

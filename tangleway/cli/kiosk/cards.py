@@ -115,7 +115,9 @@ def card(
     answer = ask_kiosk(settings, request)
 
     # The code is stored nowhere, so it is shown before a file can fail.
-    code, number, address = answer.code, answer.number, f"{settings.origin}/card/{answer.code}"
+    code = answer.code
+    number = answer.number
+    address = f"{settings.origin}/card/{answer.code}"
     if json:
         facts = {"code": code, "number": number, "address": address, "amount": balance}
         facts |= {"currency": answer.currency} if answer.currency else {}
@@ -144,7 +146,8 @@ def cards(
 
     Ends with code 6 if the sum does not hold, or if the kiosk's account does not cover it.
     """
-    settings, cover = kiosk_settings(config), None
+    settings = kiosk_settings(config)
+    cover = None
     with suppress(PeerUnreachableError):
         cover = ask_kiosk(settings, CheckBook()).cover
     book = _book(settings)
@@ -186,16 +189,21 @@ def bookings(
     """Export the book of cards: who did what, and what all cards were owed afterwards."""
     if since and until and until < since:
         raise InputError("--until is before --since: correct the dates")
-    first, last = since.date() if since else dt.date.min, until.date() if until else dt.date.max
+    first = since.date() if since else dt.date.min
+    last = until.date() if until else dt.date.max
     settings = kiosk_settings(config)
-    book, zone, number = _book(settings), _zone(settings), name.lower()
+    book = _book(settings)
+    zone = _zone(settings)
+    number = name.lower()
     if name and all(each.number != number for each in book.cards):
         number = ask_kiosk(settings, FindCard(card=name)).number
 
-    owed, rows = 0, list[tuple[Cell, ...]]()
+    owed = 0
+    rows = list[tuple[Cell, ...]]()
     for each in book.bookings:
         owed += each.owed_change
-        moment, numbers = _local(each.at_us, zone), each.numbers
+        moment = _local(each.at_us, zone)
+        numbers = each.numbers
         if first <= moment.date() <= last and (not name or number in numbers):
             sums = (Decimal(each.amount) / TOKEN, Decimal(owed) / TOKEN)
             rest = (currency_in_use().code or "tokens", numbers[1], each.by, each.reason)
@@ -286,7 +294,8 @@ def _local(at_us: int, zone: dt.tzinfo | None) -> dt.datetime:
 
 def _say_new_card(code: str, request: NewCard) -> None:
     currency = currency_in_use()
-    held, them = f"{format_price(request.amount)} {currency.unit}", "it" if currency else "them"
+    held = f"{format_price(request.amount)} {currency.unit}"
+    them = "it" if currency else "them"
     say(f"{code} holds {held}: whoever has this code can spend {them}")
     if request.group:
         say(f"it pays the prices of the group {request.group}")
@@ -318,7 +327,8 @@ def _card_lines(listed: Sequence[ListedCard], zone: dt.tzinfo | None) -> Iterato
 
 
 def _sum_lines(cover: CardCover) -> Iterator[str]:
-    totals, digits = cover.totals, currency_in_use().sum_digits
+    totals = cover.totals
+    digits = currency_in_use().sum_digits
     yield (
         f"owed     {format_money(totals.owed)} = {digits(totals.on_cards)} on cards"
         f" + {digits(totals.held)} held"

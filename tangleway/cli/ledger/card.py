@@ -128,7 +128,8 @@ def card(
         }
         say_json({"schema": "tangleway.ledger.card/1", **facts}, indent=2)
         return
-    spent, holds = "it" if currency_in_use() else "them", "was sent" if no_wait else "holds"
+    spent = "it" if currency_in_use() else "them"
+    holds = "was sent" if no_wait else "holds"
     say(f"{output} {holds} {format_money(tokens)}: anybody who has this file can spend {spent}")
     say(f"top it up: {sale.top_up_command('AMOUNT')}")
     say(*_advice(output, address, listed_as=listed_as, folder=folder))

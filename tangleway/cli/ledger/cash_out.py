@@ -69,7 +69,8 @@ def cash_out(
     The seller may be running. Refunds are paid from the same account, so leave enough for them.
     """
     owner = _owner_at(seller)
-    node, network = owner.network.node, owner.network.name
+    node = owner.network.node
+    network = owner.network.name
     treasury, balances = run_with_node(node, network, partial(_look_up, owner=owner))
 
     made = []

@@ -198,7 +198,9 @@ async def _kiosk_money(client: LedgerClient, treasuries: list[bytes], folder: Pa
     if not card.exists():
         return 0
 
-    kiosk, info, paid = read_card(card).key_pair.public_key, await client.info(), 0
+    kiosk = read_card(card).key_pair.public_key
+    info = await client.info()
+    paid = 0
     for key in treasuries:
         lines = await statement(client, key, after=info.first - 1, latest=info.size)
         paid -= sum(line.change for line in lines if line.partner == kiosk)

@@ -35,7 +35,8 @@ def currency(
     changes. DIR is a network's folder, the node's folder, or the folder of a site that runs its own
     ledger (--with-ledger).
     """
-    chosen, network = named_currency(code), KnownNetwork.read(folder)
+    chosen = named_currency(code)
+    network = KnownNetwork.read(folder)
     candidates = [
         place / name for place in (folder, folder / "node") for name in (AGENTS, NODE_FILE)
     ]

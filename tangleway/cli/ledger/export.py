@@ -66,7 +66,8 @@ def export(
     if form is ExportFormat.TILES and (first or stop is not None):
         raise InputError("tiles contain the whole log: leave out --from and --to")
 
-    data, progress = find_ledger(directory), AuditProgress("written")
+    data = find_ledger(directory)
+    progress = AuditProgress("written")
     positions = exports.Range(first=first, stop=stop)
     match form:
         case ExportFormat.TILES:

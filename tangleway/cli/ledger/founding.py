@@ -113,7 +113,8 @@ def new(
 
     The treasury gets all the money. With --currency EUR, an amount of 1 is one euro.
     """
-    place, machines = folder or Path(name), read_hosts(host or (), port=port, store=store)
+    place = folder or Path(name)
+    machines = read_hosts(host or (), port=port, store=store)
     if source is None:
         if newer:
             raise SettingsError("--newer adds to an existing town: name that with --from")
@@ -182,7 +183,8 @@ def _write_network(
     own_broker: bool,
 ) -> None:
     """Write the files of a network with new keys."""
-    node_key, treasury = KeyPair.generate(), KeyPair.generate()
+    node_key = KeyPair.generate()
+    treasury = KeyPair.generate()
     policy = Policy(
         log=log_key(name, node_key.public_key),
         validators=tuple(each.key for each in joining),

@@ -197,8 +197,10 @@ def _carried_over(
 
 def _write_network(folder: Path, node_folder: Path, *, old: Path, old_node: NodeSettings) -> None:
     """Write the files of a network that is like an old one, but has new keys and a new genesis."""
-    network, old_policy = KnownNetwork.read(old), read_policy(old / POLICY)
-    treasury, node_key = KeyPair.generate(), KeyPair.generate()
+    network = KnownNetwork.read(old)
+    old_policy = read_policy(old / POLICY)
+    treasury = KeyPair.generate()
+    node_key = KeyPair.generate()
     validators = {each.name: KeyPair.generate() for each in old_policy.validators}
     policy = Policy(
         log=log_key(network.name, node_key.public_key),

@@ -38,7 +38,8 @@ def name(
     if forget == (new_name is not None):
         raise InputError("give either a name or --forget")
     network, folder = network_at(folder)
-    key, names = account_of(account, folder, network=network.name), AccountNames(folder)
+    key = account_of(account, folder, network=network.name)
+    names = AccountNames(folder)
     address = encode_address(key, network=network.name)
     if new_name is None:
         names.forget(key)

@@ -109,10 +109,12 @@ async def _run_alone(folder: Path, inner: Path, recipient: Recipient, *, prometh
     faults = RunnerFaults(inner, ledger=data, notify_after_s=recipient.after_s)
     runner = PartRunner(inner, logs=inner / "logs", observe=faults.observe)
     service = AlertService(recipient, NotificationBook(folder, "town"), SystemClock())
-    has_broker, copy_alert = asyncio.Event(), CopyAlert(folder)
+    has_broker = asyncio.Event()
+    copy_alert = CopyAlert(folder)
 
     def problems() -> dict[str, str]:
-        doubts, awaited = noted_doubts(data), awaited_validators(data)
+        doubts = noted_doubts(data)
+        awaited = awaited_validators(data)
         return faults.present() | copy_alert.present(doubts, time.monotonic(), awaited=awaited)
 
     async def serve(running: AsyncExitStack) -> None:

@@ -117,7 +117,8 @@ async def _read_books(
 ) -> MonthBooks:
     """Add up the final records that the node has."""
     await teller.network_number()
-    info, finality = await client.info(), await client.checkpoint()
+    info = await client.info()
+    finality = await client.checkpoint()
     end = finality.final_size if finality.quorum else info.size
     snapshot = None
     if info.first:
@@ -127,7 +128,8 @@ async def _read_books(
         oldest = await client.log(info.first)
         if signed is None or (oldest[0].at_us if oldest else signed[0].at_us) >= month_us.start:
             raise RefusedError(PRUNED)
-        snapshot, end = signed[0], max(end, signed[0].size)
+        snapshot = signed[0]
+        end = max(end, signed[0].size)
 
     treasuries = await treasury_keys(client, folder)
     books = MonthBooks(month_us, treasuries=treasuries, snapshot=snapshot, sellers=sellers)
@@ -135,7 +137,8 @@ async def _read_books(
     for key, successor in (await keys.successors()).items():
         if info.first and key not in treasuries:
             books.add_successor(key, successor)
-    position, unsigned = info.first, 0
+    position = info.first
+    unsigned = 0
     while position < max(end, info.size) and (batches := await client.log(position)):
         for batch in batches:
             records = parse_records(batch.records)

@@ -39,7 +39,8 @@ class Statement:
     def __init__(
         self, books: MonthBooks, names: Mapping[bytes, NamedAccount], *, network: str, days: Days
     ) -> None:
-        self._network, self._days = network, days
+        self._network = network
+        self._days = days
         # A new key has the name of the one that it replaces, until it has its own.
         owners = {books.current_key(key): each for key, each in names.items()} | dict(names)
         holders = books.holders | {each.account for each in books.cash_outs}
@@ -55,10 +56,8 @@ class Statement:
             if key not in kinds and not (sums[BookColumn.OPENING] or sums[BookColumn.CLOSING]):
                 others.sums.update(sums)
             elif key in owners or any(sums.values()):
-                name, address = (
-                    owners[key].name if key in owners else "",
-                    encode_address(key, network=network),
-                )
+                name = owners[key].name if key in owners else ""
+                address = encode_address(key, network=network)
                 rows[key] = _Row(name, kinds.get(key, str(AccountKind.HOLDER)), address, sums)
 
         self._rows = sorted(rows.values(), key=_rank)

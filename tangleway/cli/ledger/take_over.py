@@ -54,12 +54,14 @@ def take_over(
     log_to_stderr()
     if folder.exists():
         raise InputError(f"{folder} exists: name a new folder for the node")
-    own, key = load(config, ValidatorSettings), KeyPair.generate()
+    own = load(config, ValidatorSettings)
+    key = KeyPair.generate()
     old = read_policy(own.policy_file or config.parent / POLICY)
     new = _next_policy(old, leaving or [], quorum)
     new = replace(new, log=log_key(own.network, key.public_key))
 
-    known, invitation = known_operators(config), Invitation.in_folder(config.parent)
+    known = known_operators(config)
+    invitation = Invitation.in_folder(config.parent)
     address = _own_address(own.name, known, host=host, port=port)
     login_of = invitation.operators[0].broker if invitation else new_login(own.network)
     first = with_broker(address, broker, login_of=login_of)

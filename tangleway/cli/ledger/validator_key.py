@@ -50,7 +50,8 @@ def _write_keys(name: str, *, host: str, port: int) -> Path:
     """Create a validator's key if it has none, and return the file with its public half."""
     check_name(name)
     operator_at(name, host, port)
-    secret, public = Path(name, f"{name}.key"), Path(name, f"{name}.pub")
+    secret = Path(name, f"{name}.key")
+    public = Path(name, f"{name}.pub")
     try:
         secret.parent.mkdir(mode=FOLDER_MODE, exist_ok=True)
         if not secret.exists() and not Path(name, "validator.toml").exists():
@@ -69,8 +70,10 @@ def join_as_validator(name: str, file: Path) -> Path:
         RefusedError: The invitation's policy does not have the validator's key.
     """
     check_name(name)
-    invitation, folder = read_invitation(file), Path(name)
-    config, public = folder / "validator.toml", folder / f"{name}.pub"
+    invitation = read_invitation(file)
+    folder = Path(name)
+    config = folder / "validator.toml"
+    public = folder / f"{name}.pub"
     refuse_other_network(folder, invitation)
     if config.exists():
         data = Path(load(config, ValidatorSettings).data)

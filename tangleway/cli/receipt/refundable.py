@@ -21,7 +21,8 @@ def find_receipt(typed: str, *, near: Iterable[Path | None]) -> SaleDocument | N
     Raises:
         InputError: No receipt has this number, or an earlier release has given it twice.
     """
-    books, name = books_near(near), receipt_id(typed)
+    books = books_near(near)
+    name = receipt_id(typed)
     if (numbered := numbered_receipt(typed, books)) is not None or len(name) < ID_DIGITS_MIN:
         return numbered
     found: dict[str, SaleDocument] = {}

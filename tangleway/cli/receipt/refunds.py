@@ -59,7 +59,8 @@ async def refunded_at_node(receipt: Receipt, endpoint: str, *, node_key: bytes) 
         UnavailableError: The node is offline.
     """
     payer = parse_records(receipt.record)[0]["issuer"].tobytes()
-    refunded, after = 0, receipt.position
+    refunded = 0
+    after = receipt.position
     async with LedgerClient(endpoint, node_key=node_key) as client:
         try:
             if await client.transaction(id_of_record(receipt.record)) is None:

@@ -178,7 +178,8 @@ async def _run_fleet(files: Sequence[Path]) -> None:
             try:
                 await _run_car(file, label, on_ready=lambda: failures.pop(number, None))
             except Exception as error:
-                is_new, failures[number] = failures.get(number) != str(error), str(error)
+                is_new = failures.get(number) != str(error)
+                failures[number] = str(error)
                 if len(failures) == len(files):
                     raise
                 if is_new and not isinstance(error, TanglewayError):

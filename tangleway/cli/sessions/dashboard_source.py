@@ -30,7 +30,8 @@ class OwnSales:
 
     def __init__(self, paths: Sequence[Path]) -> None:
         self._paths = [path for path in paths if any(each.pricing for each in own_sellers(path))]
-        self._files, self._found_s = ListedFiles.at(self._paths), time.monotonic()
+        self._files = ListedFiles.at(self._paths)
+        self._found_s = time.monotonic()
         self._list = self._files.sales_list()
         adopt_currency(self._files.currency)
 
@@ -44,9 +45,11 @@ class OwnSales:
 
     def poll(self) -> tuple[object, list[OpenSale]]:
         if time.monotonic() - self._found_s > FILES_VALID_S:
-            files, self._found_s = ListedFiles.at(self._paths), time.monotonic()
+            files = ListedFiles.at(self._paths)
+            self._found_s = time.monotonic()
             if files != self._files:
-                self._files, self._list = files, files.sales_list()
+                self._list = files.sales_list()
+                self._files = files
         return self._list.poll()
 
     def read(self, first: dt.date, last: dt.date) -> ListedDays:
@@ -57,12 +60,14 @@ class OwnSales:
         issued = find_receipt(sale.receipt, near=self._files.books)
         parts = " ".join(sessions_to_refund(issued) if issued else sale.sessions)
         if sale.service == Service.CHARGE:
-            total, by = issued.content.total if issued else None, user_name(os.environ)
+            total = issued.content.total if issued else None
+            by = user_name(os.environ)
             command = SiteCommand(
                 verb="refund", target=parts, amount=amount, total=total, reason=reason, by=by
             )
             reply = ask_site(find_site(path).socket, command)
-            text, exit_code = reply.text, reply.exit_code
+            text = reply.text
+            exit_code = reply.exit_code
         else:
             from tangleway.cli.gate_orders import send_order  # It loads the car park's program.
             from tangleway.operations.sites.gates import gate_selling
@@ -70,7 +75,8 @@ class OwnSales:
             part = currency_in_use().parse(amount) if amount else None
             order = {"verb": "refund", "who": parts, "amount": part, "reason": reason}
             answer = send_order(gate_selling(path, Service(sale.service)), order)
-            text, exit_code = answer.text, answer.exit_code
+            text = answer.text
+            exit_code = answer.exit_code
         if exit_code:
             raise RefusedError(text)
         return text

@@ -48,9 +48,11 @@ def list_sales(
     files = ListedFiles.at(data, time_zone=time_zone)
     check_books(files.sellers)
     sales = files.sales_list()
-    first, last = since and since.date(), until and until.date()
+    first = since and since.date()
+    last = until and until.date()
     if first is None and last is None:
-        first = last = dt.datetime.now(dt.UTC).astimezone(sales.zone).date()
+        first = dt.datetime.now(dt.UTC).astimezone(sales.zone).date()
+        last = first
 
     rows, missing = sales.read(first, last)
     if json:
@@ -69,7 +71,8 @@ def list_sales(
 
 def _document(rows: Sequence[ListedSale], currency: Currency) -> dict[str, object]:
     """Return the rows, and their totals in the present currency."""
-    total, code = SalesSum.of(rows), currency.code or ""
+    total = SalesSum.of(rows)
+    code = currency.code or ""
     return {
         "schema": SCHEMA,
         "currency": code,

@@ -186,7 +186,8 @@ def _read_sessions_and_prices(
         InputError: A file cannot be read or is ambiguous; the message names everything that is
             unclear in both files.
     """
-    text, price_text = table_of(file, "FILE"), table_of(prices, "--prices")
+    text = table_of(file, "FILE")
+    price_text = table_of(prices, "--prices")
     questions = OpenQuestions()
     past = questions.try_to(lambda: read_sessions(text, options), where=file.name)
     is_zoned = bool(zone) or (past is not None and past.is_zoned)

@@ -53,7 +53,8 @@ def shrink(
         say_json({"schema": "tangleway.sessions.shrink/1", "journals": shrunk})
         return
     for each in results:
-        before_mb, after_mb = each.bytes_before / BYTES_PER_MB, each.bytes_after / BYTES_PER_MB
+        before_mb = each.bytes_before / BYTES_PER_MB
+        after_mb = each.bytes_after / BYTES_PER_MB
         say(
             f"{each.journal}: {each.sessions} sessions shrunk; with its receipts, it had"
             f" {before_mb:,.1f} MB and now has {after_mb:,.1f} MB"

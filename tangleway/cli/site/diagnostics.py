@@ -45,7 +45,8 @@ def diagnostics(
     It covers three days unless you name a period, and works for every kind of site, running or not.
     It has no key, password, token, card code, badge, plate or member's name. Nothing is sent.
     """
-    evidence, now_us = find_evidence(site), SystemClock().now_us()
+    evidence = find_evidence(site)
+    now_us = SystemClock().now_us()
     adopt_time_zone(evidence.settings_file)
     period = period_us(since, until, now_us=now_us)
     if since is None:

@@ -46,11 +46,13 @@ PER_EURO = {
 }
 """Roughly how many units of a currency make a euro, only to suggest a price and a limit."""
 
-USUAL_PRICE, USUAL_UP_TO = Decimal("0.49"), 80
-"""The suggested price of a kWh, and the least limit of one purchase. [euros]"""
+# The suggested price of a kWh, and the least limit of one purchase. [euros]
+USUAL_PRICE = Decimal("0.49")
+USUAL_UP_TO = 80
 
-USUAL_HOUR, USUAL_TOLL = Decimal(2), Decimal("2.50")
-"""The suggested prices of an hour's parking, and of a crossing. [euros]"""
+# The suggested prices of an hour's parking, and of a crossing. [euros]
+USUAL_HOUR = Decimal(2)
+USUAL_TOLL = Decimal("2.50")
 
 PURCHASE_HOURS = 24
 """The parking time that the limit of one purchase covers. [h]"""
@@ -61,10 +63,13 @@ PURCHASE_KWH = 160
 NAME_LENGTH_MAX = 56
 """The longest name of a site whose car park can be named after it. [characters]"""
 
-PAGE_PORT, PORTS_TRIED, CONNECTORS_MAX = 8080, 100, 16
+PAGE_PORT = 8080
+PORTS_TRIED = 100
+CONNECTORS_MAX = 16
 
-ONE_PHASE_W_MAX, ALTERNATING_W_MAX = 7_400, 44_000
-"""Outlets up to the first rating usually have one phase; above the second, all give DC. [W]"""
+# Outlets up to the first rating usually have one phase; above the second, all give DC. [W]
+ONE_PHASE_W_MAX = 7_400
+ALTERNATING_W_MAX = 44_000
 
 QUESTIONS = {
     "sells": "What the site sells, one or more of: charging, parking, tolls",
@@ -315,7 +320,8 @@ class SiteDraft(msgspec.Struct):
         return int(text)
 
     def _site_power(self) -> str:
-        supply, limit = self._supply, self.value("grid_limit")
+        supply = self._supply
+        limit = self.value("grid_limit")
         most_w = (
             supply.power_w(is_direct=self._phases == "dc")
             if supply

@@ -41,7 +41,8 @@ def join(
     internet. After a change of the network's addresses or password, repeat this with the new
     invitation.
     """
-    layout, invitation = find_layout(folder), read_invitation(file)
+    layout = find_layout(folder)
+    invitation = read_invitation(file)
     check_currency(layout.currency, invitation)
     if any(is_journal_in_use(each / JOURNAL) for each in (layout.data, *layout.gate_folders)):
         raise UnavailableError(f"{folder} is running: stop it first")

@@ -48,7 +48,8 @@ def messages(
     and error. Ids and passwords are masked. Without a period, the latest 300 entries are shown. It
     also works while the site is stopped.
     """
-    evidence, now_us = find_evidence(site), SystemClock().now_us()
+    evidence = find_evidence(site)
+    now_us = SystemClock().now_us()
     adopt_time_zone(evidence.settings_file)
     period = period_us(since, until, now_us=now_us)
     has_period = since is not None or until is not None

@@ -24,8 +24,9 @@ from tangleway.operations.sites import SITE_FILE
 from tangleway.operations.sites.layout import OCPP_PORTS
 from tangleway.operations.sites.supply import watts
 
-PASSWORD_FILE, PASSWORD_BYTES = "stations.password", 16
-"""The stations' password is hexadecimal, since some firmware takes no other."""
+# The stations' password is hexadecimal, since some firmware takes no other.
+PASSWORD_FILE = "stations.password"  # noqa: S105 (only the name of a file)
+PASSWORD_BYTES = 16
 
 verbs = typer.Typer(rich_markup_mode=None)
 
@@ -117,7 +118,8 @@ def _say_next_steps(
 
 
 def _write_folder(folder: Path, draft: SiteDraft, *, own_file: Path | None) -> None:
-    text, members = draft.checked_text(), folder / "members.csv"
+    text = draft.checked_text()
+    members = folder / "members.csv"
     text = joined_text(text, draft.invitation) if draft.invitation else text
     try:
         folder.mkdir(parents=True, exist_ok=True)

@@ -34,8 +34,9 @@ from tangleway.operations.folders.network_currency import adopt_currency
 from tangleway.operations.sites.finding import find_site, has_outlets
 from tangleway.operations.sites.gates import gates_at
 
-EVENTS_PRINTED, COMMANDS_PRINTED = 30, 5
-"""Number of events below one outlet, and of commands below all outlets; `--json` has more."""
+# Number of events below one outlet, and of commands below all outlets; `--json` has more.
+EVENTS_PRINTED = 30
+COMMANDS_PRINTED = 5
 
 verbs = typer.Typer(rich_markup_mode=None)
 

@@ -84,7 +84,8 @@ class RunObservers:
         targets = targets_of(folder)
         if targets.broker is not None:
             targets = replace(targets, broker=replace(targets.broker, receives_telemetry=False))
-        self._viewer = viewer = LiveViewer(targets, clock=SystemClock(), recorder=recorder)
+        viewer = LiveViewer(targets, clock=SystemClock(), recorder=recorder)
+        self._viewer = viewer
         feeding = asyncio.create_task(viewer.run())
         try:
             while not viewer.model.run.ended_us and not feeding.done():

@@ -38,7 +38,8 @@ def cash_in(config: Config, *, no_wait: NoWait = False, json: Json = False) -> N
 async def _cash_in(settings: VehicleSettings, *, no_wait: bool) -> tuple[int, Currency]:
     async with open_runtime(settings, role="vehicle") as runtime:
         accounts = TripAccounts(runtime, till=settings.till, till_key=settings.till_key)
-        balance, client = await accounts.cash_in(), runtime.wallet.ledger
+        balance = await accounts.cash_in()
+        client = runtime.wallet.ledger
         if not no_wait and isinstance(client, LedgerClient):
             await require_final_account(client, runtime.key_pair.public_key)
         return balance, runtime.currency

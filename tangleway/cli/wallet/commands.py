@@ -298,9 +298,11 @@ def address(
         network = _network_name(network, wallet)
         key = public_key_of(public_key, option="--public-key")
     elif card is not None:
-        network, key = card.network, card.key_pair.public_key
+        network = card.network
+        key = card.key_pair.public_key
     elif key_file is not None:
-        network, key = _network_name(network, wallet, key_file), read_key(key_file).public_key
+        network = _network_name(network, wallet, key_file)
+        key = read_key(key_file).public_key
     else:
         network, opened = _open_network_and_group(
             wallet, password_file, network=network, group=purse
@@ -409,9 +411,11 @@ def history(
     """
     server = _chosen_node(node, node_key, card, key_file=key_file)
     if card is not None:
-        network, key = card.network, card.key_pair.public_key
+        network = card.network
+        key = card.key_pair.public_key
     elif key_file is not None:
-        network, key = _network_name(network, wallet, key_file), read_key(key_file).public_key
+        network = _network_name(network, wallet, key_file)
+        key = read_key(key_file).public_key
     else:
         network, opened = _open_network_and_group(
             wallet, password_file, network=network, group=purse
@@ -467,7 +471,8 @@ def _show_key_file(
 ) -> None:
     """Show the account of a key file that exists."""
     if network is None and (known := network_of_key(file)):
-        network, server = known.name, server or known.node
+        network = known.name
+        server = server or known.node
     if network is None:
         raise SettingsError(
             f"{file}: this key file exists: add --network to see its account, or name another file"

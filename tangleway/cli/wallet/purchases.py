@@ -65,7 +65,8 @@ def purchases(
 
     Reads the cars' journals, also while they are driving. The oldest purchase comes first.
     """
-    cars, is_export = [*(files or ()), *(config or ())], output != PRINTED or form is not None
+    cars = [*(files or ()), *(config or ())]
+    is_export = output != PRINTED or form is not None
     if not cars:
         raise InputError("no car is named: add its file, such as car.toml")
     if month is not None and not re.fullmatch(r"[0-9]{4}-(0[1-9]|1[0-2])", month):
@@ -116,7 +117,8 @@ def _purchases_of(files: list[Path]) -> list[CarPurchase]:
             remark(f"tangleway: {file} has no journal at {path}: run this where its agent runs")
             continue
         with JournalReader(path) as journal:
-            currency, entries = named or journal.currency(), journal.purchases(sys.maxsize)
+            currency = named or journal.currency()
+            entries = journal.purchases(sys.maxsize)
         car = str(file) if has_namesakes else file.stem
         found += with_joined_stays(CarPurchase.of(it, car=car, currency=currency) for it in entries)
     return sorted(found, key=lambda each: (each.time, each.car))
@@ -147,7 +149,8 @@ def _say_document(found: list[dict[str, Any]]) -> None:
 
 def _purchase_facts(purchase: CarPurchase) -> dict[str, Any]:
     """Return one purchase as JSON values; amounts are base units, times microseconds."""
-    entry, memory = purchase.entry, purchase.memory
+    entry = purchase.entry
+    memory = purchase.memory
     return {
         "at_us": entry.changed_at_us,
         "car": purchase.car,

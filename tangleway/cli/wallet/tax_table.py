@@ -33,7 +33,8 @@ class CarPurchase:
     def of(cls, entry: Entry, *, car: str, currency: Currency) -> "CarPurchase":
         """Return the purchase in a journal's entry."""
         memory = DialogueState.decode(entry.snapshot)
-        paid, quantity = entry.paid - memory.credited, entry.quantity
+        paid = entry.paid - memory.credited
+        quantity = entry.quantity
         return cls(
             car=car, currency=currency, entry=entry, memory=memory, paid=paid, quantity=quantity
         )
@@ -41,7 +42,8 @@ class CarPurchase:
     @property
     def time(self) -> datetime:
         """When the purchase ended, or the car crossed, in this machine's time zone."""
-        entry, memory = self.entry, self.memory
+        entry = self.entry
+        memory = self.memory
         if memory.transfer and memory.call and memory.started:
             signed_us = memory.started.at_us
             at_us = min(memory.call.needs.arrival_us or signed_us, signed_us)
@@ -68,7 +70,8 @@ def with_joined_stays(payments: Iterable[CarPurchase]) -> list[CarPurchase]:
     joined: list[CarPurchase] = []
     open_stays: dict[bytes, tuple[bytes, CarPurchase]] = {}  # By car park, each with its id.
     for payment in payments:
-        memory, whole = payment.memory, payment
+        memory = payment.memory
+        whole = payment
         if memory.service is Service.PARK:
             named = memory.call.stay if memory.call else None
             stay, earlier = open_stays.pop(memory.partner, (b"", None))
@@ -102,7 +105,9 @@ def tax_lines(purchases: Sequence[CarPurchase]) -> list[str]:
 
 
 def _row(purchase: CarPurchase) -> tuple[Cell, ...]:
-    memory, currency, vat = purchase.memory, purchase.currency, purchase.vat
+    memory = purchase.memory
+    currency = purchase.currency
+    vat = purchase.vat
     return (
         purchase.time.replace(tzinfo=None),
         purchase.car,

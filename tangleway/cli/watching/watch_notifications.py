@@ -24,9 +24,11 @@ async def listen_and_notify(
 ) -> int:
     """Watch some networks, and return the number of printed observations."""
     set_up_logging()
-    clock, services = SystemClock(), list[AlertService]()
+    clock = SystemClock()
+    services = list[AlertService]()
     for targets in networks:
-        first, *others = names = _names_in(targets)
+        names = _names_in(targets)
+        first, *others = names
         title = f"watch of {first}" + (f" and {len(others)} more" if others else "")
         identity = sha256(repr((notify, sorted(names), targets.places)).encode()).hexdigest()[:16]
         book = NotificationBook(state_folder(os.environ) / "watches", identity)

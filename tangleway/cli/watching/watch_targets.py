@@ -173,7 +173,8 @@ class SourceOptions:
         folder = self.folder
         if folder is not None:
             return targets_of(folder)
-        ledger = broker = None
+        ledger = None
+        broker = None
         if self.ledger is not None:
             ledger = LedgerTarget(
                 endpoint=self.ledger,

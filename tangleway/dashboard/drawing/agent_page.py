@@ -50,8 +50,9 @@ faults."""
 NEWEST = {"sessions": 6, "log": 6, "messages": 20}
 """Number of entries of each kind in the part "newest", which shows all kinds together."""
 
-SESSION_COLUMNS, PARTNER_COLUMNS = 67, 13
-"""The width of a session's line without the partner's name, and the least width of that."""
+# The width of a session's line without the partner's name, and the least width of that.
+SESSION_COLUMNS = 67
+PARTNER_COLUMNS = 13
 
 
 def agent_page(model: Model, name: str, look: Look) -> list[Line]:
@@ -75,8 +76,10 @@ def agent_page(model: Model, name: str, look: Look) -> list[Line]:
 
 def _heading_lines(model: Model, agent: ShownAgent, look: Look) -> Iterator[Line]:
     """Yield the agent's name, whether it is online, and its activity."""
-    state, activity = agent.state(model.now_us), activity_of(agent)
-    source_sign, activity_sign = SOURCES[state], ACTIVITIES[activity.name]
+    state = agent.state(model.now_us)
+    activity = activity_of(agent)
+    source_sign = SOURCES[state]
+    activity_sign = ACTIVITIES[activity.name]
     last_message = (
         "" if state is SourceState.WAIT else f", last message {age(agent.age_s(model.now_us))} ago"
     )
@@ -184,7 +187,9 @@ def _recent_chart_lines(model: Model, agent: ShownAgent, look: Look) -> Iterator
 
 def _fill_gaps(values: list[float | None]) -> list[float | None]:
     """Fill gaps between values with the value before them, unless that is too old."""
-    filled, latest, age_s = [], None, 0
+    filled = []
+    latest = None
+    age_s = 0
     for value in values:
         latest, age_s = (latest, age_s + 1) if value is None else (value, 0)
         filled.append(latest if age_s <= STALE_AFTER_S else None)
@@ -203,7 +208,9 @@ class Parts:
     """
 
     def __init__(self, model: Model, agent: ShownAgent, look: Look) -> None:
-        self._model, self._agent, self._look = model, agent, look
+        self._model = model
+        self._agent = agent
+        self._look = look
 
     def newest(self) -> Iterator[Entry]:
         """Yield the newest entries of all kinds."""

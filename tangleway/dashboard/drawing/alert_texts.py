@@ -27,8 +27,10 @@ def sign_of(alert: Alert | None, *, is_known: bool = True) -> Sign:
 
 def heading(model: Model, alert: Alert) -> str:
     """Return what has a problem, and the cause. A site on its own does not repeat its name."""
-    site, owner = model.site, model.owner
-    is_site, about = alert.subject == site.name, alert.about
+    site = model.site
+    owner = model.owner
+    is_site = alert.subject == site.name
+    about = alert.about
     if parts := site.outlets_in(alert):
         about = f"outlet {about}" if len(parts) == 1 else f"outlets {about}"
         about = count(len(parts), "outlet") if len(parts) > OUTLETS_NAMED_MAX else about
@@ -47,7 +49,8 @@ def heading(model: Model, alert: Alert) -> str:
 
 def alert_lines(model: Model, alert: Alert, signs: Signs, *, columns: int) -> list[Line]:
     """Return a whole alert. Its remedy is below its cause, unless both fit into one line."""
-    sign, room = sign_of(alert), max(10, columns - INDENT)
+    sign = sign_of(alert)
+    room = max(10, columns - INDENT)
     cause = signs.plain(heading(model, alert))
     remedy = alert.remedy and signs.plain(f"{_capitalised(alert.remedy).rstrip('.')}.")
     lines: list[Line] = [(Span(each, sign.tone),) for each in wrapped_text(cause, room)] or [()]
@@ -68,12 +71,15 @@ def fitted_alerts(
 
     Each alert gets one line, and the spare rows show the first ones in full.
     """
-    lines, spare, is_complete = list[Line](), rows - len(alerts), len(alerts) <= rows
+    lines = list[Line]()
+    spare = rows - len(alerts)
+    is_complete = len(alerts) <= rows
     for alert in alerts[:rows]:
         whole = alert_lines(model, alert, signs, columns=columns)
         if len(whole) - 1 > max(0, spare):
             cause = Span(heading(model, alert), sign_of(alert).tone)
-            whole, is_complete = [cut_line((*whole[0][:2], cause), columns)], False
+            whole = [cut_line((*whole[0][:2], cause), columns)]
+            is_complete = False
         spare -= len(whole) - 1
         lines += whole
     return lines, is_complete

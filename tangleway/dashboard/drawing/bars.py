@@ -35,9 +35,11 @@ def draw_bar(
         base: The height of its lower part, which is grey. [rows]
         bottom: The row in which it starts; by default, the canvas's last.
     """
-    signs, bottom = canvas.signs, canvas.rows - 1 if bottom is None else bottom
+    signs = canvas.signs
+    bottom = canvas.rows - 1 if bottom is None else bottom
     steps = 1 if signs.uses_patterns else len(signs.bars) - 1
-    all_steps, base_steps = max(int(height > 0), round(height * steps)), round(base * steps)
+    all_steps = max(int(height > 0), round(height * steps))
+    base_steps = round(base * steps)
     for row in range(min(canvas.rows, ceil_div(all_steps, steps))):
         cell = (column, bottom - row)
         filled, lower = (max(0, min(steps, each - row * steps)) for each in (all_steps, base_steps))

@@ -122,7 +122,8 @@ def latest_lines(sessions: Sequence[BookedSession], *, columns: int) -> list[Lin
     places = max(10, min(columns // 4, max((cell_len(_place(it)) for it in sessions), default=0)))
     for each in sessions:
         got = quantity(each.quantity, each.unit) if each.quantity else _stage(each)
-        time, amount = time_text(each), sums_text({each.sale.currency: each.paid})
+        time = time_text(each)
+        amount = sums_text({each.sale.currency: each.paid})
         rest = f" {fit(_place(each), places)} {fit(got, 10, right=True)} "
         amount = fit(amount, max(10, len(amount)), right=True)
         buyer = fit(f"  {each.buyer}", max(0, columns - cell_len(time + rest + amount)))

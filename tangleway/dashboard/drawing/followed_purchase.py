@@ -23,16 +23,22 @@ NOT_AGREED = WITHOUT_AGREEMENT | {"accepted"}
 RANKS: dict[str, int] = {service: rank for rank, service in enumerate(SERVICES)}
 """If several purchases are in progress, the one with the lowest rank is shown."""
 
-HOLD, DELIVER, SETTLE, OVER = 1, 2, 3, 4
-"""A purchase's present step, which is also the number of steps that are done."""
+# A purchase's present step, which is also the number of steps that are done.
+HOLD = 1
+DELIVER = 2
+SETTLE = 3
+OVER = 4
 
-DONE, PRESENT = Sign("✓", "+", Tone.OK), Sign("▶", ">", Tone.INFO)
-COMING, FAILED = Sign("○", "o", Tone.DIM), Sign("✗", "x", Tone.ERROR)
+DONE = Sign("✓", "+", Tone.OK)
+PRESENT = Sign("▶", ">", Tone.INFO)
+COMING = Sign("○", "o", Tone.DIM)
+FAILED = Sign("✗", "x", Tone.ERROR)
 
 INDENT = len("✓ Settle ")
 
-BAR_MIN, BAR_MAX = 6, 24
-"""Width of the progress bar. [characters]"""
+# Width of the progress bar. [characters]
+BAR_MIN = 6
+BAR_MAX = 24
 
 
 def followable(model: Model) -> list[ShownSession]:
@@ -52,7 +58,8 @@ def purchase_lines(
     model: Model, session: ShownSession, signs: Signs, *, columns: int, rows: int
 ) -> list[Line]:
     """Return who pays whom, and the four steps in as many words as fit."""
-    facts, present = _facts(model, session), _present_step(session)
+    facts = _facts(model, session)
+    present = _present_step(session)
     steps = purchase_steps(facts)
     marks = [DONE] * present + [PRESENT] + [COMING] * len(steps)
     if facts.failure:

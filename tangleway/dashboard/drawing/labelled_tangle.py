@@ -14,9 +14,11 @@ from tangleway.dashboard.model.tangle import CLOSING
 STEP = 11
 """Distance between two entries, which are in different lanes. [columns]"""
 
-LABEL_COLUMNS, LABEL_ROWS = 2 * STEP - 2, 2
+LABEL_COLUMNS = 2 * STEP - 2
+LABEL_ROWS = 2
 
-NEW, FINAL = STANDINGS[TransactionStage.TIP], STANDINGS[TransactionStage.FINAL]
+NEW = STANDINGS[TransactionStage.TIP]
+FINAL = STANDINGS[TransactionStage.FINAL]
 
 
 def tangle_lines(
@@ -59,7 +61,8 @@ def draw_entries(
 
 def tangle_legend(model: Model, signs: Signs) -> Line:
     """Return the meaning of the entries' two signs, and of lines that end in the open."""
-    ledger, meaning = model.ledger, "a later one refers to it"
+    ledger = model.ledger
+    meaning = "a later one refers to it"
     if model.tangle.has_quorum:
         among = f" of {len(ledger.validators)}" if ledger.validators else ""
         meaning = f"final: checked by {ledger.quorum}{among} validators"
@@ -96,7 +99,8 @@ def entry_cells(
 
 
 def _draw_parents(canvas: Canvas, tx: Tx, cells: dict[str, Cell], *, is_followed: bool) -> None:
-    column, row = cell = cells[tx.id]
+    cell = cells[tx.id]
+    column, row = cell
     inwards = (canvas.rows - 1) / 2 - row
     tone = Tone.FOLLOWED_EDGE if is_followed else Tone.BAR
     for number, name in enumerate(tx.parents, 1):

@@ -93,18 +93,22 @@ def _node_lines(model: Model) -> Iterator[Line]:
 
 def _rate_lines(model: Model, signs: Signs, window_s: int) -> Iterator[Line]:
     """Yield the number of records, their rate, their latency, and the node's queue."""
-    ledger, metrics, tangle = model.ledger, model.ledger.metrics, model.tangle
+    ledger = model.ledger
+    metrics = model.ledger.metrics
+    tangle = model.tangle
     final = f"   {tangle.final_size} final" if tangle.has_quorum else ""
     yield (_label("total"), Span(f"{ledger.size} transactions{final}"))
     if metrics is not None:
-        accepted, refused = rate(metrics.accepted_per_s), rate(metrics.refused_per_s)
+        accepted = rate(metrics.accepted_per_s)
+        refused = rate(metrics.refused_per_s)
         yield (_label("rate"), Span(f"{accepted} tx/s accepted   {refused} tx/s refused"))
 
     values = model.charts.accepted.window(model.now_s, window_s)
     [chart] = bars(values, columns=BARS, rows=1, signs=signs)
     yield (_label(f"{window_s // 60} min"), Span(chart, Tone.BAR))
 
-    half, nearly_all = ledger.wait_ms(50), ledger.wait_ms(95)
+    half = ledger.wait_ms(50)
+    nearly_all = ledger.wait_ms(95)
     if half is not None and nearly_all is not None:
         text = f"p50 {half:.0f} ms   p95 {nearly_all:.0f} ms   from accepted to final"
         yield (_label("latency"), Span(text))

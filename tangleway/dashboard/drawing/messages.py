@@ -39,7 +39,8 @@ class SessionMessage(NamedTuple):
     @property
     def sides(self) -> tuple[str, str]:
         """The message's sender and receiver."""
-        buyer, seller = self.session.buyer, self.session.seller
+        buyer = self.session.buyer
+        seller = self.session.seller
         return (buyer, seller) if self.move.by == "buyer" else (seller, buyer)
 
 
@@ -73,7 +74,8 @@ def entry(model: Model, message: SessionMessage, look: Look, *, of: str = "") ->
         look: Display options of the page.
         of: Name of the agent on whose page the message is listed; empty on the page of a session.
     """
-    (sender, receiver), move = message.sides, message.move
+    sender, receiver = message.sides
+    move = message.move
     onward, back = ("->", "<-") if look.signs.is_ascii else ("→", "←")
 
     names: Line = (Span(f"{sender} {onward} {receiver}"),)

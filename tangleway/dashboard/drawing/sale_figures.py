@@ -20,12 +20,14 @@ SIMULTANEOUS_US = US_PER_S
 HOLD_RATIO_MAX = 8
 """A hold that is larger than the signed total by more than this factor would flatten the chart."""
 
-RIVALS_SHOWN, CHART_ROWS_MIN = 4, 4
+RIVALS_SHOWN = 4
+CHART_ROWS_MIN = 4
 
 
 def offer_lines(model: Model, session: ShownSession, signs: Signs, *, columns: int) -> list[Line]:
     """Return the cheapest rivals' first offers and why they lost, the seller's, and the price."""
-    asked, agreed = session.asked, session.price
+    asked = session.asked
+    agreed = session.price
     if asked is None or agreed is None:
         return []
 
@@ -38,7 +40,8 @@ def offer_lines(model: Model, session: ShownSession, signs: Signs, *, columns: i
         offers.append(("agreed", agreed, Tone.OK))
 
     highest = max(price for _, price, _ in offers)
-    name_columns, digits = columns // 3 + 1, max(len(exact(price)) for _, price, _ in offers)
+    name_columns = columns // 3 + 1
+    digits = max(len(exact(price)) for _, price, _ in offers)
     room = columns - name_columns - digits - 2
     has_scores = rivals and any(each.score is not None for each in session.compared)
     score_columns = len(" score 10.00") if has_scores else 0
@@ -84,7 +87,8 @@ def payment_lines(
     """Return a chart of the vouchers below the hold, and where the money has gone."""
     if session.is_quote:
         return [(Span("Nothing was agreed or paid.", Tone.DIM),)]
-    hold, rounded = model.tangle.transactions.get(session.hold), currency_in_use().round
+    hold = model.tangle.transactions.get(session.hold)
+    rounded = currency_in_use().round
     held = hold.amount if hold and hold.kind == "hold" else 0
     if session.ended:
         sums = {f"Paid to {session.seller}": session.paid}
@@ -112,7 +116,8 @@ def payment_lines(
 def _voucher_chart(model: Model, session: ShownSession, canvas: Canvas, *, held: int) -> list[Line]:
     """Return the signed total over time, with a line above it and a time axis below."""
     signed = sorted((each.at_us, whole(each.body.get("amount"))) for each in session.vouchers)
-    times_us, top = [at_us for at_us, _ in signed], max(1, *(amount for _, amount in signed))
+    times_us = [at_us for at_us, _ in signed]
+    top = max(1, *(amount for _, amount in signed))
     if top <= held <= top * HOLD_RATIO_MAX:
         top = held
     scale = f"{tokens(top)} "

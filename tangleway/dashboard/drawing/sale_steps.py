@@ -43,7 +43,8 @@ class Step(NamedTuple):
 
 def sale_phases(model: Model, session: ShownSession) -> list[list[Step]]:
     """Return the steps of the negotiation, the hold, the delivery and the settlement."""
-    moves, known = session.moves, model.tangle.transactions
+    moves = session.moves
+    known = model.tangle.transactions
     names = dict.fromkeys((session.hold, *session.transactions))
     records = [known[name] for name in names if name in known]
 
@@ -75,7 +76,8 @@ def _message(session: ShownSession, move: Move) -> Step:
 
 
 def _content(session: ShownSession, move: Move) -> Line:
-    service, unit = describe(session.service), price_unit(session)
+    service = describe(session.service)
+    unit = price_unit(session)
     if (price := move.price(session.service)) is not None:
         if price == session.asked and (maximum := whole(move.body.get("maximum"))):
             return Span("at most "), Span(money_in_sentence(maximum), Tone.STRONG)
@@ -110,14 +112,16 @@ def _content(session: ShownSession, move: Move) -> Line:
 
 def _vouchers(session: ShownSession) -> Iterator[Step]:
     """Yield the first two vouchers and the latest one."""
-    field, vouchers = DELIVERIES.get(session.unit, ""), session.vouchers
+    field = DELIVERIES.get(session.unit, "")
+    vouchers = session.vouchers
     meters = (each.body for each in session.moves if each.name == "meter")
     readings = {
         whole(each.get("index")): whole(each.get(field)) for each in meters if field in each
     }
 
     def step(move: Move) -> Step:
-        index, amount = whole(move.body.get("index")), whole(move.body.get("amount"))
+        index = whole(move.body.get("index"))
+        amount = whole(move.body.get("amount"))
         goods = ""
         # Readings are the meter's registers, which include earlier sales.
         if {0, index} <= readings.keys() and (delivered := readings[index] - readings[0]):

@@ -24,8 +24,11 @@ NAME = 16
 
 def sales_lines(model: Model, signs: Signs, *, columns: int = 120) -> list[Line]:
     """Return the totals of today and this week, and each seller with its outlets."""
-    sellers, earned = model.own_sellers(), model.earnings()
-    today, week, count = earned.sold_today, earned.sold_week, earned.sales_today
+    sellers = model.own_sellers()
+    earned = model.earnings()
+    today = earned.sold_today
+    week = earned.sold_week
+    count = earned.sales_today
     shown = sellers[:SELLERS_SHOWN]
     names = max(NAME, min(columns // 3, max((cell_len(each.name) for each in shown), default=0)))
     lines = [

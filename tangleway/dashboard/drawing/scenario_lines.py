@@ -36,7 +36,8 @@ REPLAY_POSITION = re.compile(r" [\d:]+/[\d:]+$")
 
 def scenario_bar(model: Model, signs: Signs, *, playback_state: str, columns: int) -> Line:
     """Return the top line: the scenario's title and clock, and as many totals as fit."""
-    run, total = model.run, sales_total(model)
+    run = model.run
+    total = sales_total(model)
     state = REPLAY_POSITION.sub("", playback_state)
     clock = (
         Span(f"  {run.clock:5}  "),
@@ -65,7 +66,8 @@ def scenario_bar(model: Model, signs: Signs, *, playback_state: str, columns: in
 
 def start_lines(model: Model, signs: Signs, *, columns: int) -> list[Line]:
     """Return how many agents have started, and what the scenario is about."""
-    run, agents = model.run, model.agents.values()
+    run = model.run
+    agents = model.agents.values()
     online = sum(agent.state(model.now_us) is not SourceState.WAIT for agent in agents)
     lines: list[Line] = [
         gauge(online, len(agents), columns=columns, signs=signs),
@@ -80,7 +82,8 @@ def start_lines(model: Model, signs: Signs, *, columns: int) -> list[Line]:
 def recovery_line(model: Model) -> Line | None:
     """Return how the town recovers from its latest crash; None if there was none lately."""
     for process in sorted(model.run.processes.values(), key=lambda each: -each.since_us):
-        name, age_s = process.name, (model.now_us - process.since_us) / 1e6
+        name = process.name
+        age_s = (model.now_us - process.since_us) / 1e6
         if process.state in {"died", "struck", "restarts"}:
             text = "Its journal keeps every payment for the restart."
             return (Span(f"{name} is down. ", Tone.ERROR), Span(text))

@@ -10,7 +10,8 @@ from tangleway.dashboard.drawing.signs import STANDINGS, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, cut_line, width
 from tangleway.dashboard.model import Model, ShownSession
 
-TIME_COLUMNS, NAME_COLUMNS = len("07:39:55  "), len("Counter-offer ")
+TIME_COLUMNS = len("07:39:55  ")
+NAME_COLUMNS = len("Counter-offer ")
 
 STAGE_COLUMNS = len("o accepted")
 
@@ -35,7 +36,8 @@ def sequence_lines(
         steps = [step for phase in phases for step in phase]
 
     names_at = TIME_COLUMNS if columns >= TIMES_FROM_COLUMNS else 0
-    first, last = names_at + NAME_COLUMNS, columns - STAGE_COLUMNS
+    first = names_at + NAME_COLUMNS
+    last = columns - STAGE_COLUMNS
     lanes = (first, max(first + 2, last - max(LEDGER_GAP_MIN, (last - first) // 4)), last)
     canvas = Canvas(columns, len(steps) + 1, signs)
     _write_participants(canvas, session, lanes)
@@ -55,7 +57,8 @@ def sequence_lines(
 
 def _write_participants(canvas: Canvas, session: ShownSession, lanes: Sequence[int]) -> None:
     """Centre each name above its lifeline, or further left if the next name is in the way."""
-    names, end = (session.buyer or "buyer", session.seller or "seller", "ledger"), canvas.columns
+    names = (session.buyer or "buyer", session.seller or "seller", "ledger")
+    end = canvas.columns
     for lane in (LEDGER, SELLER, BUYER):
         name = cut(names[lane], lanes[SELLER] - lanes[BUYER])
         start = max(0, min(lanes[lane] - cell_len(name) // 2, end - cell_len(name)))
@@ -64,7 +67,8 @@ def _write_participants(canvas: Canvas, session: ShownSession, lanes: Sequence[i
 
 
 def _draw_step(canvas: Canvas, step: Step, row: int, *, lanes: Sequence[int]) -> None:
-    source, target = lanes[step.source], lanes[step.target]
+    source = lanes[step.source]
+    target = lanes[step.target]
     if step.name:
         left, right = "<>" if canvas.signs.is_ascii else "◀▶"
         shaft = canvas.signs.box[LEFT | RIGHT] * (abs(target - source) - 2)
@@ -74,7 +78,8 @@ def _draw_step(canvas: Canvas, step: Step, row: int, *, lanes: Sequence[int]) ->
 
     if width(step.label):
         lane = min(step.source, step.target)
-        start, end = lanes[lane], lanes[lane + 1]
+        start = lanes[lane]
+        end = lanes[lane + 1]
         margins = 4 if step.target == LEDGER or not step.name else 5
         label = (Span(" "), *cut_line(step.label, end - start - margins), Span(" "))
         canvas.put(((start + end + 1 - width(label)) // 2, row), label)

@@ -147,5 +147,6 @@ def _unit_text(session: ShownSession) -> str:
 
 def _saving(session: ShownSession) -> float:
     """Return the share by which bargaining has lowered the price."""
-    asked, agreed = session.asked, session.price
+    asked = session.asked
+    agreed = session.price
     return 1 - agreed / asked if asked and agreed is not None and not session.is_quote else 0.0

@@ -26,7 +26,8 @@ from tangleway.dashboard.model.choices import why_not
 from tangleway.dashboard.model.purchase_steps import price_words, selling_words
 from tangleway.negotiation import describe
 
-DIAGRAM, MESSAGES = "diagram", "messages"
+DIAGRAM = "diagram"
+MESSAGES = "messages"
 
 SESSION_PARTS = (DIAGRAM, MESSAGES)
 """Names of the page's parts."""

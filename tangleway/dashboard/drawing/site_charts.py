@@ -21,9 +21,13 @@ from tangleway.dashboard.model import tokens
 AXIS = 5
 """Width of the scale to the left of a chart. [columns]"""
 
-CARS, BUILDING, PLANNED, LIMIT = Tone.OK, Tone.EDGE, Tone.INFO, Tone.WARN
+CARS = Tone.OK
+BUILDING = Tone.EDGE
+PLANNED = Tone.INFO
+LIMIT = Tone.WARN
 
-EXPORT, OVERLOAD = Tone.MARK, Tone.ERROR
+EXPORT = Tone.MARK
+OVERLOAD = Tone.ERROR
 
 LIMIT_NAMES = {
     "connection": "grid connection",
@@ -42,7 +46,8 @@ TICK_COLUMNS = 8
 
 TICKS_MINUTES = (1, 2, 5, 10, 15, 30, 60, 120, 180, 240, 360, 720, 1_440)
 
-STARTS_LABELLED_MAX, NAME_COLUMNS = 4, 10
+STARTS_LABELLED_MAX = 4
+NAME_COLUMNS = 10
 
 
 class PowerScale(NamedTuple):
@@ -155,7 +160,8 @@ def _write_on_scale(canvas: Canvas, row: int, text: str) -> None:
 
 def _draw_scale(canvas: Canvas, scale: PowerScale) -> None:
     """Write round numbers of kW at least two rows apart, and the highest and lowest values."""
-    row_kw, top = scale.row_w / W_PER_KW, scale.row_above(scale.top_w)
+    row_kw = scale.row_w / W_PER_KW
+    top = scale.row_above(scale.top_w)
     decade = 10 ** max(0, math.floor(math.log10(2 * row_kw)))
     steps = (int(factor * decade) for factor in (1, 2, 2.5, 5, 10))
     step_kw = next(each for each in steps if each >= 2 * row_kw)
@@ -177,7 +183,8 @@ def _draw_power(
 
     halves = math.ceil(round(2 * power.export_w / scale.row_w, 1))
     for half in range(0, halves, 2):
-        cell, is_full = (column, scale.zero + 1 + half // 2), half + 1 < halves
+        cell = (column, scale.zero + 1 + half // 2)
+        is_full = half + 1 < halves
         if canvas.signs.uses_patterns:
             canvas.write(cell, PATTERNS[EXPORT], EXPORT)
         else:
@@ -210,7 +217,8 @@ def _draw_limit(canvas: Canvas, day: SiteDay, scale: PowerScale) -> None:
 def _name_lower_limits(canvas: Canvas, day: SiteDay) -> None:
     start = AXIS
     for source, group in groupby(each.limit_source for each in day.columns):
-        end, name = start + len(list(group)), LIMIT_NAMES.get(source, "")
+        end = start + len(list(group))
+        name = LIMIT_NAMES.get(source, "")
         places = ((start - len(name) - 1, 1), (start + 1, 0), (end + 1, 1))
         free = [each for each in places if each[0] >= AXIS and canvas.is_blank(each, len(name) + 1)]
         if free and source != "connection":
@@ -247,9 +255,11 @@ def _time_axis(day: SiteDay, signs: Signs) -> Line:
     ):
         least = TICK_COLUMNS * step_us / MINUTE_US
         every = next((each for each in TICKS_MINUTES if each >= least), TICKS_MINUTES[-1])
-        first_us, grid_us = day.start_us(first), math.gcd(every, 15) * MINUTE_US
+        first_us = day.start_us(first)
+        grid_us = math.gcd(every, 15) * MINUTE_US
         for at_us in range(first_us + -first_us % grid_us, day.start_us(end), grid_us):
-            local, left = time.localtime(at_us // US_PER_S), AXIS + day.column_at(at_us)
+            local = time.localtime(at_us // US_PER_S)
+            left = AXIS + day.column_at(at_us)
             left -= MINUTES // 2
             is_tick = not (local.tm_hour * 60 + local.tm_min) % every
             if is_tick and canvas.is_blank((left - 1, 0), MINUTES + 2):

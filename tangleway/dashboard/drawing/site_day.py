@@ -57,7 +57,8 @@ class SiteDay:
     """
 
     def __init__(self, view: SiteView, history: SiteHistory, *, columns: int) -> None:
-        now_us, now = view.as_of_us, present_column(view)
+        now_us = view.as_of_us
+        now = present_column(view)
         minutes = history.minutes or [
             it for each in history.quarters for it in each.minutes(now_us)
         ]
@@ -130,10 +131,8 @@ class SiteDay:
     def _future_column(self, index: int, planned_w: Mapping[int, int], now: DayColumn) -> DayColumn:
         if (price := self._price(index)) is None:
             return DayColumn()
-        limit_w, cars_w = (
-            now.limit_w or 0,
-            (planned_w.get(it, 0) for it in self._quarters_of(index)),
-        )
+        limit_w = now.limit_w or 0
+        cars_w = (planned_w.get(it, 0) for it in self._quarters_of(index))
         return DayColumn(min(limit_w, max(cars_w)), limit_w=limit_w, price=price)
 
 

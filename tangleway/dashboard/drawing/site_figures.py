@@ -31,7 +31,8 @@ def power_title(view: SiteView) -> Line:
     reserved = f"{_kw(reserved_w)} reserved, " if reserved_w else ""
     free = Span(f"{_kw(free_w)} kW free", Tone.STRONG)
     if now.is_overloaded:
-        reserved, free = "", Span(f"{_kw(now.total_w - now.limit_w)} kW too much", Tone.ERROR)
+        reserved = ""
+        free = Span(f"{_kw(now.total_w - now.limit_w)} kW too much", Tone.ERROR)
     return total, Span(f" of {kw_text(now.limit_w)} kW, {reserved}"), free
 
 
@@ -101,7 +102,8 @@ def today_lines(
 ) -> list[Line]:
     """Return today's energy, revenue and success rate, as far as they are known."""
     sales = "" if view.sales_today is None else count(view.sales_today, "sale")
-    pending, unit = sum(each.cost for each in running), money_unit()
+    pending = sum(each.cost for each in running)
+    unit = money_unit()
     rows = [
         ("Revenue", tokens(view.sold_today), unit, sales),
         ("Pending", tokens(pending), unit, count(len(running), "open sale")),
@@ -142,9 +144,11 @@ def today_line(
 
 def revenue_lines(revenue: Mapping[dt.date, int], signs: Signs, *, columns: int) -> list[Line]:
     """Return the revenue of six days with a bar each, in two columns, the latest first."""
-    days, half = sorted(revenue, reverse=True), (columns - 2) // 2
+    days = sorted(revenue, reverse=True)
+    half = (columns - 2) // 2
     sums = {day: tokens(revenue[day], group="") for day in days}
-    digits, top = max(map(len, sums.values())), max(1, *revenue.values())
+    digits = max(map(len, sums.values()))
+    top = max(1, *revenue.values())
 
     def cell(day: dt.date) -> Line:
         figure = (Span(f"{day:%a} ", Tone.DIM), Span(f"{sums[day]:>{digits}} "))
@@ -167,7 +171,8 @@ def state_counts(view: SiteView, *, columns: int) -> Line:
 
 
 def _success(history: SiteHistory) -> tuple[str, str]:
-    started, attempts = history.started_at_first_try, history.first_tries
+    started = history.started_at_first_try
+    attempts = history.first_tries
     if not attempts:
         return "-", "no attempts yet"
     return str(100 * started // attempts), f"{started} of {attempts} started"

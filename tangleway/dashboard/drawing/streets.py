@@ -147,7 +147,8 @@ class Streets:
     def _distance_and_part(self, road: int, position: Position) -> tuple[float, float]:
         """Return the distance to a road [m], and the nearest position on it."""
         (begin_x_m, begin_y_m), (end_x_m, end_y_m) = self._lines[road]
-        across_m, up_m = end_x_m - begin_x_m, end_y_m - begin_y_m
+        across_m = end_x_m - begin_x_m
+        up_m = end_y_m - begin_y_m
         along = (position[0] - begin_x_m) * across_m + (position[1] - begin_y_m) * up_m
         part = min(1.0, max(0.0, along / self._lengths[road] ** 2))
         nearest = (begin_x_m + part * across_m, begin_y_m + part * up_m)
@@ -161,9 +162,10 @@ class Streets:
 Location = RoadSpot | Position
 """A point on a road, or a position away from all roads."""
 
-MOVEMENT_MIN_US, MOVEMENT_MAX_US = 250_000, 1_500_000
-"""Shortest and longest duration of an animated movement. Within this range, it takes as long as the
-time between the car's two messages. [µs]"""
+# Shortest and longest duration of an animated movement. Within this range, it takes as long as the
+# time between the car's two messages. [µs]
+MOVEMENT_MIN_US = 250_000
+MOVEMENT_MAX_US = 1_500_000
 
 
 @dataclass(slots=True)
@@ -192,7 +194,8 @@ class _Track:
             return _point_along(self.legs, max(0.0, progress))
         if isinstance(self.begin, RoadSpot) or isinstance(self.target, RoadSpot):
             return self.target  # no road leads there, so the car jumps
-        (x_m, y_m), (target_x_m, target_y_m) = self.begin, self.target
+        x_m, y_m = self.begin
+        target_x_m, target_y_m = self.target
         return x_m + progress * (target_x_m - x_m), y_m + progress * (target_y_m - y_m)
 
 
@@ -213,9 +216,11 @@ class Motion:
         """
         track = self._tracks.get(name)
         if track is None or now_us < track.at_us:
-            track = self._tracks[name] = self._stationary_track(position, now_us)
+            track = self._stationary_track(position, now_us)
+            self._tracks[name] = track
         elif track.reported != position:
-            track = self._tracks[name] = self._next_track(track, position, now_us)
+            track = self._next_track(track, position, now_us)
+            self._tracks[name] = track
         return track.where(now_us)
 
     def _stationary_track(self, position: Position, now_us: int) -> _Track:

@@ -46,7 +46,8 @@ def meaning(model: Model) -> list[Line]:
 
 def _finality_rule(model: Model) -> str:
     """Return a sentence that explains when a transaction is final."""
-    ledger, half_ms = model.ledger, model.ledger.wait_ms(50)
+    ledger = model.ledger
+    half_ms = model.ledger.wait_ms(50)
     if not ledger.network:
         return " No data from the node yet."
     if not ledger.quorum:

@@ -109,7 +109,8 @@ def _confirmation_lines(model: Model, tx: Tx) -> Iterator[Line]:
     if not later:
         yield row("referenced", Span("by no later transaction"))
         return
-    transactions, accounts = count(len(later), "later transaction"), count(len(issuers), "account")
+    transactions = count(len(later), "later transaction")
+    accounts = count(len(issuers), "account")
     yield row("referenced", Span(f"by {transactions} of {accounts}"))
     names = (account(model, issuer) for issuer in issuers[:NAMES_SHOWN])
     yield row("", *chain.from_iterable((name, Span("  ")) for name in names))
@@ -125,7 +126,8 @@ def _neighbourhood_lines(model: Model, tx: Tx, look: Look) -> Iterator[Line]:
     side_columns = max(ID_COLUMNS, (look.columns - JOINT_COLUMNS) // 2 - 1)
     side_look = Look(signs, side_columns)
 
-    canvas, middle = Canvas(JOINT_COLUMNS, height, signs), (JOINT_COLUMNS // 2 - 1, height // 2)
+    canvas = Canvas(JOINT_COLUMNS, height, signs)
+    middle = (JOINT_COLUMNS // 2 - 1, height // 2)
     left = dict(zip(_centred_rows(len(parents), height), parents, strict=True))
     right = dict(zip(_centred_rows(len(shown), height), shown, strict=True))
     for line in left:

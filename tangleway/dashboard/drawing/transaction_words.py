@@ -23,7 +23,8 @@ def account(model: Model, key: str) -> Span:
 
 def deed(model: Model, tx: Tx) -> Line:
     """Return a sentence on what a transaction does."""
-    issuer, amount = account(model, tx.issuer), tokens(tx.amount)
+    issuer = account(model, tx.issuer)
+    amount = tokens(tx.amount)
     match tx.kind:
         case "transfer":
             return (issuer, Span(f" pays {amount} to "), account(model, tx.target))

@@ -74,7 +74,8 @@ class AgentFeed:
         owner: Owner | None = None,
     ) -> None:
         self._place = BrokerSettings(url=target.url).place
-        self._follower, self._owner = follower, owner
+        self._follower = follower
+        self._owner = owner
         self._target = target
         self._report = report
         self._clock = clock
@@ -131,7 +132,8 @@ class AgentFeed:
             return True
 
         key = (type(observation), observation.role, observation.agent)
-        before, now = self._retained.get(key), replace(observation, at_us=0)
+        before = self._retained.get(key)
+        now = replace(observation, at_us=0)
         if len(self._retained) < RETAINED_MAX or before is not None:
             self._retained[key] = now
         return before != now

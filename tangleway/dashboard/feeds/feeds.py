@@ -70,7 +70,9 @@ class Feeds:
     """Observes all sources during an `async with` block."""
 
     def __init__(self, targets: Targets, *, report: Reporter, clock: Clock) -> None:
-        self._targets, self._report, self._clock = targets, report, clock
+        self._targets = targets
+        self._report = report
+        self._clock = clock
         self._ledger: LedgerFeed | None = None
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -80,7 +82,10 @@ class Feeds:
         Raises:
             InputError: The policy is invalid.
         """
-        targets, report, clock, runs = self._targets, self._report, self._clock, []
+        targets = self._targets
+        report = self._report
+        clock = self._clock
+        runs = []
         policy_file = targets.ledger.policy_file if targets.ledger else None
         follower = NetworkFollower(policy_file) if policy_file else None
         if targets.ledger is not None:

@@ -215,7 +215,9 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         return self.sold is not None and now_us - self.sales_us <= STALE_AFTER_S * 1e6
 
     def record_balance(self, balance: int, at_us: int) -> None:
-        self.balance, self.balance_us, self.is_balance_current = balance, at_us, True
+        self.balance = balance
+        self.balance_us = at_us
+        self.is_balance_current = True
 
     def is_present(self, now_us: int) -> bool:
         """Return whether the agent runs. Without regular telemetry, its online state counts."""
@@ -277,7 +279,8 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             )
             self.powers.add(at_us // 1_000_000, self.power_w)
         elif "limit_w" in fields:
-            limit_w, self.power_w = number(fields["limit_w"]), number(fields.get("load_w"))
+            limit_w = number(fields["limit_w"])
+            self.power_w = number(fields.get("load_w"))
             self.limits.add(at_us // 1_000_000, limit_w)
             self.powers.add(at_us // 1_000_000, self.power_w)
             self.doing = f"carries {self.power_w / 1000:.0f} of {limit_w / 1000:.0f} kW"
@@ -318,7 +321,9 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             out: Number of those out of service.
             nouns: What they are called, such as `bays`.
         """
-        self.places, self.places_taken, self.places_out = total, taken, out
+        self.places = total
+        self.places_taken = taken
+        self.places_out = out
         in_use = f", {taken} taken" if taken else ""
         self.doing = (
             f"{total - taken - out} free{in_use}, {out} out of service"

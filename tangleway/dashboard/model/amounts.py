@@ -37,7 +37,8 @@ def tokens(amount: int, *, digits: int = DIGITS, group: str = " ") -> str:
         digits: Number of decimals, 0 to 6.
         group: Separator between groups of three digits.
     """
-    sign, size = ("-" if amount < 0 else ""), abs(amount)
+    sign = "-" if amount < 0 else ""
+    size = abs(amount)
     unit = TOKEN // 10**digits
     rounded, fraction = divmod((size + unit // 2) // unit * unit, TOKEN)
     text = f"{rounded:,}".replace(",", group)

@@ -11,8 +11,9 @@ from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
 OFFERS_KEPT = 16
 """Maximum number of offers in one comparison; a car asks no more sellers at once."""
 
-DETOUR_MIN_M, DELAY_MIN_S = 50, 30
-"""Smaller differences between two offers are not named."""
+# Smaller differences between two offers are not named.
+DETOUR_MIN_M = 50
+DELAY_MIN_S = 30
 
 
 class ComparedOffer(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

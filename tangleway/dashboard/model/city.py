@@ -47,7 +47,8 @@ class City(msgspec.Struct, kw_only=True):
         """
         points = [(place.x_m, place.y_m) for place in (*self.places, *self.gates)]
         points.extend(positions)
-        xs, ys = [x for x, _ in points] or [0.0], [y for _, y in points] or [0.0]
+        xs = [x for x, _ in points] or [0.0]
+        ys = [y for _, y in points] or [0.0]
         width_m = max(max(xs) - min(xs), EXTENT_MIN_M)
         height_m = max(max(ys) - min(ys), EXTENT_MIN_M)
         return Bounds(

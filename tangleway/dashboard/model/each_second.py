@@ -72,7 +72,8 @@ def update_alerts(model: Model, *, is_last_look: bool = False) -> None:
 def _check_supply(model: Model) -> None:
     ledger = model.ledger
     if ledger.is_conserved is False:
-        found, minted = money(ledger.balances + ledger.holds), tokens(ledger.supply)
+        found = money(ledger.balances + ledger.holds)
+        minted = tokens(ledger.supply)
         problem = f"balances and holds are {found}, but {minted} were minted: run ledger verify"
         if model.alerts.add_evidence(LEDGER, problem, model.now_us):
             model.add_log_line(LEDGER, problem, Level.ERROR)
@@ -94,7 +95,8 @@ def _warning_about(session: ShownSession, now_us: int) -> str:
     waits_s = (now_us - max(session.since_us, session.heard_us)) / US_PER_S
     if session.state in QUICK and waits_s > STAGE_MAX_S:
         return f"and {seller} have reported no progress for {waits_s:.0f} s"
-    unpaid, ahead = session.open_amount, session.vouched - session.billed
+    unpaid = session.open_amount
+    ahead = session.vouched - session.billed
     if 0 < 2 * session.slice_amount < max(unpaid, ahead):
         state = "unpaid" if unpaid else "paid in advance"
         return f"{money(max(unpaid, ahead))} are {state} with {seller}, more than two slices"

@@ -107,8 +107,12 @@ class ShownLedger(msgspec.Struct, kw_only=True):
 
     def update_state(self, state: LedgerState) -> None:
         """Update the ledger's state with the node's answer."""
-        self.network, self.size, self.supply = state.network, state.size, state.supply
-        self.balances, self.holds, self.quorum = state.balances, state.holds, state.quorum
+        self.network = state.network
+        self.size = state.size
+        self.supply = state.supply
+        self.balances = state.balances
+        self.holds = state.holds
+        self.quorum = state.quorum
         self.ordered_by = plain(state.ordered_by, NAME_LENGTH_MAX)
         for name in self.validators.keys() - (state.validators or self.validators):
             del self.validators[name]  # It has left the policy.
@@ -121,8 +125,12 @@ class ShownLedger(msgspec.Struct, kw_only=True):
         """Update the metrics; return whether the node has restarted."""
         is_new_start = bool(self.boot) and metrics.boot != self.boot
         self.restarts += is_new_start
-        self.boot, self.metrics, self.size = metrics.boot, metrics, metrics.size
-        self.supply, self.balances, self.holds = metrics.supply, metrics.balances, metrics.holds
+        self.boot = metrics.boot
+        self.metrics = metrics
+        self.size = metrics.size
+        self.supply = metrics.supply
+        self.balances = metrics.balances
+        self.holds = metrics.holds
         self.skews_us = [*self.skews_us, metrics.ledger_at_us - metrics.at_us][-SKEW_LOOKS:]
         return is_new_start
 
@@ -167,7 +175,8 @@ class ShownLedger(msgspec.Struct, kw_only=True):
         validator = self.validators.setdefault(name, Validator(name=name))
         if size > validator.size:
             validator.unsigned_us = 0
-        validator.size, validator.behind = max(validator.size, size), 0
+        validator.size = max(validator.size, size)
+        validator.behind = 0
         validator.seen_us = at_us
 
 

@@ -48,7 +48,8 @@ def apply_state(model: Model, state: LedgerState) -> None:
             "ledger", f"{missed - received} transactions were missed, but they are on the ledger"
         )
     if state.final_size > model.tangle.final_size:
-        model.tangle.final_size, model.ledger.unsigned_us = state.final_size, 0
+        model.tangle.final_size = state.final_size
+        model.ledger.unsigned_us = 0
 
 
 def apply_records(model: Model, accepted: RecordsAccepted) -> None:
@@ -66,7 +67,8 @@ def apply_refusals(model: Model, refused: RecordsRefused) -> None:
     model.ledger.count_refusals((record.verdict for record in refused.records), refused.count)
     counts = Counter((record.issuer, record.verdict) for record in refused.records)
     for (issuer, verdict), count in counts.items():
-        name, reason = model.name_of(issuer), plain(verdict, NAME_LENGTH_MAX)
+        name = model.name_of(issuer)
+        reason = plain(verdict, NAME_LENGTH_MAX)
         times = "" if count == 1 else f", {count} times"
         model.add_log_line(name, f"sends a refused transaction: {reason}{times}", Level.WARN)
 
@@ -122,7 +124,8 @@ def _accepted_us(model: Model, position: int) -> int:
 
 def apply_alarm(model: Model, alarm: AlarmRaised) -> None:
     """Record an alarm: a validator has signed a different ledger, or the node reports a fault."""
-    about, text = plain(alarm.about, NAME_LENGTH_MAX), plain(alarm.reason)
+    about = plain(alarm.about, NAME_LENGTH_MAX)
+    text = plain(alarm.reason)
     liars = [name for name in about.replace(",", " ").split() if name in model.ledger.validators]
     for name in liars:
         model.ledger.validators[name].alarms += 1

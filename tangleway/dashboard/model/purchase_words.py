@@ -104,7 +104,8 @@ def _settle(facts: PurchaseFacts, buyer: str) -> PurchaseStep:
         text = f"One transaction pays all parts. The rest goes back to the {buyer}."
         return PurchaseStep("Settle", text, "one payment for all; the rest goes back")
 
-    paid, rounded = money_in_sentence(facts.paid), currency_in_use().round
+    paid = money_in_sentence(facts.paid)
+    rounded = currency_in_use().round
     rest = rounded(facts.held) - rounded(facts.paid)
     if rest <= 0:
         return PurchaseStep("Settle", f"One transaction pays {paid}.", f"{paid} paid", paid)

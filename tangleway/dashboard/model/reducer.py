@@ -92,7 +92,8 @@ def _skip_stall(model: Model, stall: ViewerStalled) -> None:
             agent.heard_us += stall.at_us - model.now_us
 
     stalled_s = (stall.at_us - model.now_us) / US_PER_S
-    model.now_us = model.gap_us = max(model.now_us, stall.at_us)
+    model.now_us = max(model.now_us, stall.at_us)
+    model.gap_us = model.now_us
     model.add_log_line(
         "dashboard", f"has not run for {stalled_s:.0f} s, and may have missed events"
     )
@@ -122,7 +123,8 @@ def advance(model: Model, now_us: int) -> None:
         use_currency(Currency.announced(model.ledger.currency))  # also for a model from a recording
     if now_us <= model.now_us:
         return
-    last, second = model.now_s, now_us // US_PER_S
+    last = model.now_s
+    second = now_us // US_PER_S
     for passed in range(max(last, second - SECONDS_MAX), second):
         model.now_us = (passed + 1) * US_PER_S
         end_second(model)

@@ -11,9 +11,11 @@ from tangleway.dashboard.model.model import BROKER, LEDGER, Model
 from tangleway.dashboard.model.sources import ANSWERING
 from tangleway.negotiation import SELLERS
 
-WELL, UNKNOWN = "ok", "unknown"
+WELL = "ok"
+UNKNOWN = "unknown"
 
-OWN_CAR, VALIDATOR = "own car", "validator"
+OWN_CAR = "own car"
+VALIDATOR = "validator"
 
 FAULT_STATES = {"address": "unreachable", "card": "low card", "disk": "low disk", "debts": "debts"}
 
@@ -101,7 +103,8 @@ def _seller_rows(model: Model) -> Iterator[RosterRow]:
     for own in model.owner.sellers if model.owner else ():
         if not any(map(own.is_shown_as, agents)):
             agents.append(ShownAgent(name=own.name, role=own.role or "seller"))
-    has_broker, is_settled = model.state(BROKER) in ANSWERING, model.is_settled(BROKER)
+    has_broker = model.state(BROKER) in ANSWERING
+    is_settled = model.is_settled(BROKER)
     for agent in agents:
         is_present = has_broker and agent.is_present(model.now_us)
         is_seller = agent.role in SELLERS or bool(agent.services)

@@ -52,7 +52,8 @@ def apply_run_started(model: Model, began: RunBegan) -> None:
     )
 
     for source in model.sources.values():
-        source.ended = source.dismissed = False
+        source.ended = False
+        source.dismissed = False
 
     model.city = City(places=began.places, roads=began.roads, gates=began.gates, river=began.river)
     for key, name in began.keys.items():
@@ -65,7 +66,8 @@ def apply_run_started(model: Model, began: RunBegan) -> None:
                 plain(role, NAME_LENGTH_MAX), plain(name, NAME_LENGTH_MAX)
             )
             if agent is not None:
-                agent.key, agent.dismissed = agent.key or keys.get(agent.name, ""), False
+                agent.key = agent.key or keys.get(agent.name, "")
+                agent.dismissed = False
 
     for name in began.validators:
         known = plain(name, NAME_LENGTH_MAX)
@@ -90,13 +92,16 @@ def apply_step(model: Model, step: StepBegan) -> None:
 
 def apply_process(model: Model, changed: ProcessChanged) -> None:
     """Update the state of a process."""
-    name, state = plain(changed.name, NAME_LENGTH_MAX), plain(changed.state, NAME_LENGTH_MAX)
+    name = plain(changed.name, NAME_LENGTH_MAX)
+    state = plain(changed.state, NAME_LENGTH_MAX)
     processes = model.run.processes
     if name not in processes and len(processes) >= PROCESSES_KEPT:
         model.evict("processes")
         return
     process = processes.setdefault(name, ShownProcess(name=name))
-    process.state, process.text, process.since_us = state, plain(changed.text), changed.at_us
+    process.state = state
+    process.text = plain(changed.text)
+    process.since_us = changed.at_us
     process.process_id = changed.process_id or process.process_id
     process.starts += state in {"ready", "standby"}
 
@@ -110,7 +115,8 @@ def apply_totals(model: Model, totals: RunTotals) -> None:
     model.run.totals = totals.purchases, totals.amount
     for name, (paid, earned) in totals.agents.items():
         if agent := model.agents.get(name):
-            agent.paid, agent.earned = paid, earned
+            agent.paid = paid
+            agent.earned = earned
     for name, balance in totals.balances.items():
         if agent := model.agents.get(name):
             agent.record_balance(balance, totals.at_us)
@@ -139,7 +145,8 @@ def apply_warning(model: Model, warning: RunWarning) -> None:
 
 def apply_run_ended(model: Model, ended: RunEnded) -> None:
     """Record the end of the run."""
-    model.run.ended_us, model.run.ok = ended.at_us, ended.ok
+    model.run.ended_us = ended.at_us
+    model.run.ok = ended.ok
     model.run.end = plain(ended.text)
     model.run.step = "over"
     for session in model.under_way() if ended.ok else ():

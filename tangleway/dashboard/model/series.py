@@ -24,7 +24,8 @@ class Series(msgspec.Struct):
             value: The value.
         """
         if not self.values or second - self.end_s >= self.kept_s:
-            self.values, self.end_s = [], second
+            self.values = []
+            self.end_s = second
         if second < self.end_s:
             back = self.end_s - second
             if back <= len(self.values):

@@ -311,10 +311,14 @@ class ShownSession(msgspec.Struct, kw_only=True):
 
         state = plain(fields.get("state"), NAME_LENGTH_MAX)
         if state and self.state == UNKNOWN:
-            self.state, self.ended, self.reason = "new", False, ""
+            self.state = "new"
+            self.ended = False
+            self.reason = ""
         if not state or state == self.state or self.ended or self._is_earlier(state):
             return False
-        self.state, self.since_us, self.ended = state, at_us, fields.get("ended") is True
+        self.state = state
+        self.since_us = at_us
+        self.ended = fields.get("ended") is True
         self.reason = plain(fields.get("reason"), LINE_LENGTH_MAX) or self.reason
         return True
 
@@ -327,7 +331,8 @@ class ShownSession(msgspec.Struct, kw_only=True):
         for name in set(TOTALS) - ADDED_TO_JOURNAL:
             setattr(self, name, whole(fields[name]))
         self.reason = plain(fields["reason"], LINE_LENGTH_MAX)
-        self.ended = self.is_booked = True
+        self.ended = True
+        self.is_booked = True
 
     def give_up(self) -> None:
         """Stop waiting for the session's end, whose message was lost."""
@@ -342,18 +347,22 @@ class ShownSession(msgspec.Struct, kw_only=True):
             at_us: When that was received. [µs]
         """
         self.heard_us = at_us
-        is_sent, role = fields.get("way") == "sent", fields.get("role")
+        is_sent = fields.get("way") == "sent"
+        role = fields.get("role")
         # The reporting side has sent the message, or has heard it from its partner.
         by = "buyer" if (role == "buyer") is is_sent else "seller"
-        number, name = whole(fields.get("number")), plain(fields.get("performative"), 32)
+        number = whole(fields.get("number"))
+        name = plain(fields.get("performative"), 32)
 
         # Both sides report the message.
         for move in reversed(self.moves):
             if (move.by, move.number) == (by, number):
-                move.is_sent, move.is_heard = move.is_sent or is_sent, move.is_heard or not is_sent
+                move.is_sent = move.is_sent or is_sent
+                move.is_heard = move.is_heard or not is_sent
                 return None
 
-        body, sent_us = fields.get("body"), whole(fields.get("at_us"))
+        body = fields.get("body")
+        sent_us = whole(fields.get("at_us"))
         move = Move(
             by=by,
             number=number,

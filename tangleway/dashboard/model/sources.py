@@ -106,7 +106,9 @@ class ShownSource(msgspec.Struct, kw_only=True):
             self.expect_reconnections(at_us)
         self.settled_us = self.settled_us or at_us + FIRST_NEWS_US
         self.heard_us = at_us
-        self.lost_us, self.attempts, self.reason = 0, 0, ""
+        self.lost_us = 0
+        self.attempts = 0
+        self.reason = ""
         if is_news:
             self.news_us = at_us
 

@@ -52,7 +52,8 @@ def sales_total(model: Model) -> SalesTotal:
 
 def unreported_sellers(model: Model) -> tuple[str, ...]:
     """Return the names of the owner's sellers that do not report their sales now."""
-    agents, owner = model.agents.values(), model.owner
+    agents = model.agents.values()
+    owner = model.owner
     if owner is None:
         sellers = [each for each in agents if each.role in SELLERS or each.sold is not None]
         unseen = []

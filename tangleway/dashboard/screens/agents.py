@@ -67,7 +67,8 @@ class AgentsPane(Pane):
 
     def update_content(self) -> None:
         """Update the table, and the line that explains its sums."""
-        legend, text = self.query_one(Painted), sums_legend(self.model)
+        legend = self.query_one(Painted)
+        text = sums_legend(self.model)
         legend.display = bool(text) and self.dashboard.size.width >= SUMS_FROM_COLUMNS
         legend.show([(Span(text, Tone.DIM),)])
         super().update_content()

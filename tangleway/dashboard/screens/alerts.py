@@ -24,8 +24,9 @@ from tangleway.dashboard.widgets.alert_list import AlertList
 from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.titled_frame import TitledFrame
 
-FRAME_WIDTH, FRAME_HEIGHT = 4, 2
-"""The cells that a frame takes, with its padding."""
+# The cells that a frame takes, with its padding.
+FRAME_WIDTH = 4
+FRAME_HEIGHT = 2
 
 NAME_WIDTH_MIN = 8
 
@@ -95,11 +96,13 @@ class AlertsPane(Pane):
 
     def _show_roster(self) -> None:
         model = self.model
-        self._rows = rows = roster_of(model)
+        rows = roster_of(model)
+        self._rows = rows
         longest = max([NAME_WIDTH_MIN, *(cell_len(each.name) for each in rows)])
         name_width = min(longest, self.dashboard.size.width // 6)
         if (shape := (name_width, model.is_fleet, bool(model.cars()))) != self._shape:
-            self._shape, self._table.table.columns = shape, self._columns(name_width)
+            self._table.table.columns = self._columns(name_width)
+            self._shape = shape
             self._table.table.sort_index = 0
             self._table.refresh()
         if not self._table.has_focus:
@@ -120,8 +123,10 @@ class AlertsPane(Pane):
         return (Span(f"{row.name}, {outcome}", Tone.PLAIN),)
 
     def _show_alerts(self, rows: int) -> None:
-        model, columns = self.model, self.dashboard.size.width - FRAME_WIDTH
-        alerts, query = model.shown_alerts(), parse(self.wanted or "")
+        model = self.model
+        columns = self.dashboard.size.width - FRAME_WIDTH
+        alerts = model.shown_alerts()
+        query = parse(self.wanted or "")
         wanted = [each for each in alerts if query.matches(f"{each.subject} {each.text}")]
 
         draw = partial(alert_lines, model, signs=self.signs, columns=columns)
@@ -131,7 +136,8 @@ class AlertsPane(Pane):
             calm = "Nothing is wrong." if is_known else "Waiting for everybody's report."
             self._list.show([(Span("No alert matches." if alerts else calm, Tone.DIM),)])
 
-        frame, town = self._top_frame, model.town if model.shows_town else None
+        frame = self._top_frame
+        town = model.town if model.shows_town else None
         frame.styles.height = max(1, used) + FRAME_HEIGHT
         frame.colour(sign_of(alerts[0]).tone if alerts else Tone.PLAIN)
         place = f"{self._list.place + 1} of {len(wanted)}; the arrow keys show the others"
@@ -150,7 +156,8 @@ class AlertsPane(Pane):
         def received(row: RosterRow) -> str:
             return age_in_words((self.model.now_us - row.heard_us) / 1e6) if row.heard_us else "-"
 
-        column, is_fleet = Column[RosterRow], self.model.is_fleet
+        column = Column[RosterRow]
+        is_fleet = self.model.is_fleet
         sums = [] if is_fleet else [_sums("today", lambda row: row.sold_today, rank=3)]
         if self.model.cars():
             sums.append(_sums("balance", lambda row: row.balance, rank=1))

@@ -83,8 +83,10 @@ class BookedSessionsPane(SessionsPane):
         ask_for_refund(self, self._past, self.sessions.chosen)
 
     def _show_period(self, day: dt.date, unit: str) -> None:
-        self._day, self._unit = day if day < self._today else None, unit
-        self.has_selected, self.sessions.cursor = False, None
+        self._day = day if day < self._today else None
+        self._unit = unit
+        self.has_selected = False
+        self.sessions.cursor = None
         self.dashboard.update_view()
         if (table := self.main_table) is not None:
             table.scroll_home(animate=False)
@@ -111,7 +113,8 @@ class BookedSessionsPane(SessionsPane):
 
     def detailed(self) -> ShownSession | None:
         """Return the selected session, unless the journals have more about it than telemetry."""
-        seen, is_booked = self._seen(), isinstance(self.sessions.chosen, BookedSession)
+        seen = self._seen()
+        is_booked = isinstance(self.sessions.chosen, BookedSession)
         return None if is_booked and not (seen and seen.moves) else seen
 
     def all_sessions(self) -> list[ShownSession]:
@@ -127,7 +130,8 @@ class BookedSessionsPane(SessionsPane):
             return [*super().head_lines(), (Span(f" {self._past.trouble}", Tone.WARN),)]
         if not self.model.now_us:
             return []
-        period, columns = self._period, self.dashboard.size.width
+        period = self._period
+        columns = self.dashboard.size.width
         lines = [
             drawing.period_bar(period.name(self._unit), self._unit, self.signs, columns=columns)
         ]

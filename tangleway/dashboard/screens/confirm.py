@@ -51,8 +51,10 @@ class ConfirmScreen(ModalScreen[bool]):
         send: Callable[[dict[str, str]], Awaitable[str]] | None = None,
     ) -> None:
         super().__init__()
-        self._question, self._details = visible(question), visible(details)
-        self._send, self._is_sending = send, False
+        self._question = visible(question)
+        self._details = visible(details)
+        self._send = send
+        self._is_sending = False
         self._fields = {"amount": "Amount; leave it empty for all"} if asks_amount else {}
         if send is not None:
             self._fields["reason"] = "Reason, for the record"
@@ -101,10 +103,13 @@ class ConfirmScreen(ModalScreen[bool]):
         """Close after a success, and stay after an error. The user may have closed it meanwhile."""
         assert self._send is not None, "it asks for a reason"
         try:
-            text, has_failed = await self._send(values), False
+            text = await self._send(values)
+            has_failed = False
         except TanglewayError as error:
-            text, has_failed = str(error), True
-        text, self._is_sending = _signs_of(app).plain(visible(text)), False
+            text = str(error)
+            has_failed = True
+        text = _signs_of(app).plain(visible(text))
+        self._is_sending = False
 
         if has_failed and self in app.screen_stack:
             self.query_one("#error", Static).update(text)

@@ -34,7 +34,8 @@ class Frame(Vertical):
     def __init__(self, dashboard: Dashboard, names: Sequence[str], *, missing: set[str]) -> None:
         super().__init__(id="frame")
         self._dashboard = dashboard
-        self._names, self._missing = names, missing
+        self._names = names
+        self._missing = missing
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""
@@ -44,9 +45,11 @@ class Frame(Vertical):
 
     def update_content(self) -> None:
         """Update the lines."""
-        viewer, signs = self._dashboard.viewer, self._dashboard.signs
+        viewer = self._dashboard.viewer
+        signs = self._dashboard.signs
         columns = self._dashboard.size.width
-        pane, site = self._dashboard.pane, self._dashboard.site_bar()
+        pane = self._dashboard.pane
+        site = self._dashboard.site_bar()
         draw_bar = scenario_bar if pane.shows_scenario else partial(status_bar, site=site)
         own = pane.own_bar(playback_state=viewer.playback_state, columns=columns)
         bar = own or draw_bar(

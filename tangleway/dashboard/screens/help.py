@@ -83,10 +83,8 @@ class HelpScreen(ModalScreen[None]):
     def on_mount(self) -> None:
         """Write the page."""
         page = self.query_one(Painted)
-        page.border_title, page.border_subtitle = (
-            "Keys of this screen, then all others",
-            "Esc closes",
-        )
+        page.border_title = "Keys of this screen, then all others"
+        page.border_subtitle = "Esc closes"
         page.styles.height = len(self._lines) + 2
         page.show(self._lines)
 

@@ -113,7 +113,8 @@ class OutletsPane(OutletTablePane):
     def update_content(self) -> None:
         """Update everything."""
         super().update_content()
-        view, columns = self.site_view, self.dashboard.size.width
+        view = self.site_view
+        columns = self.dashboard.size.width
 
         notes = self._alert_lines(columns)
         self._show("#site-headline", [headline(view, columns=columns)])
@@ -140,7 +141,8 @@ class OutletsPane(OutletTablePane):
         part.show(self.signs.show(lines))
 
     def _alert_lines(self, columns: int) -> list[Line]:
-        model, size = self.model, {"columns": columns - 1, "rows": NOTE_ROWS_MAX}
+        model = self.model
+        size = {"columns": columns - 1, "rows": NOTE_ROWS_MAX}
         lines, _ = fitted_alerts(model, model.shown_alerts(), self.signs, **size)
         return [(Span(" "), *line) for line in lines]
 

@@ -87,7 +87,8 @@ class OverviewPane(Pane, can_focus=True):
 
     def update_content(self) -> None:
         """Update everything."""
-        model, purchase = self.model, self.purchase
+        model = self.model
+        purchase = self.purchase
         positions = {agent.position_m for agent in model.agents.values()} - {None}
         self.set_class(not model.now_us, "opening")
         self.set_class(self.shows_scenario, "story")
@@ -129,7 +130,9 @@ class OverviewPane(Pane, can_focus=True):
         await self.run_action("app.hurry(1)")
 
     def _show_owners_lines(self) -> None:
-        model, signs, columns = self.model, self.signs, self.size.width
+        model = self.model
+        signs = self.signs
+        columns = self.size.width
         earnings = self.query_one("#earnings", Painted)
         has_earnings = not self.shows_scenario and model.own_sellers()
         lines = sales_lines(model, signs, columns=columns) if has_earnings else []
@@ -147,7 +150,9 @@ class OverviewPane(Pane, can_focus=True):
         self._map.draw()
 
     def _show_purchase(self, purchase: ShownSession | None) -> None:
-        model, signs, frame = self.model, self.signs, self._purchase_frame
+        model = self.model
+        signs = self.signs
+        frame = self._purchase_frame
         columns, rows = frame.size
         if purchase is not None:
             frame.label("One purchase", "step by step", foot=_key_hint("n", "next"))
@@ -163,14 +168,17 @@ class OverviewPane(Pane, can_focus=True):
         frame.inside.show(lines)
 
     def _show_tangle(self, purchase: ShownSession | None) -> None:
-        model, signs, frame = self.model, self.signs, self._tangle
+        model = self.model
+        signs = self.signs
+        frame = self._tangle
         columns, rows = frame.size
         ours = (purchase.hold, *purchase.transactions) if purchase else ()
         frame.label("The Tangle", *TANGLE_NOTES, foot=tangle_legend(model, signs))
         frame.inside.show(tangle_lines(model, signs, columns=columns, rows=rows, followed=ours))
 
     def _show_news(self) -> None:
-        model, frame = self.model, self._news
+        model = self.model
+        frame = self._news
         columns, rows = frame.size
         recovery = None if model.run.ended_us else recovery_line(model)
         lines = self.signs.show([recovery] if recovery else [])

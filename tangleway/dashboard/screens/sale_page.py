@@ -92,7 +92,8 @@ class SalePagePane(Pane):
         self.query_one(LinkedText).show(self.signs.show(lines))
 
     def _negotiation_lines(self) -> list[Line]:
-        key, columns = self._session.dialogue, self.dashboard.size.width - 2
+        key = self._session.dialogue
+        columns = self.dashboard.size.width - 2
         seen = next((it for it in self.model.sessions.values() if it.number == key), None)
         if seen is None or not seen.moves:
             return []
@@ -106,7 +107,8 @@ def ask_for_refund(pane: Pane, past: JournalSales, session: ShownSession | None)
     if not isinstance(session, BookedSession) or session.sale.kind != SALE:
         pane.notify(past.trouble or "select a finished sale first", markup=False)
         return
-    sale, name = session.sale, sale_name(session)
+    sale = session.sale
+    name = sale_name(session)
     if sale.refunded:
         refuse_second_refund(pane.app, name, sums_text({sale.currency: sale.refunded}))
         return

@@ -26,8 +26,9 @@ from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.painted import Painted
 from tangleway.dashboard.widgets.titled_frame import BORDERS, TitledFrame
 
-DIAGRAM_ROWS, TABLE_ROWS_MIN = 17, 6
-"""The diagram's usual height. After long bargaining it grows, until the table has these rows."""
+# The diagram's usual height. After long bargaining it grows, until the table has these rows.
+DIAGRAM_ROWS = 17
+TABLE_ROWS_MIN = 6
 
 SUMS_ROWS = 3
 """The height for a sale without a diagram."""
@@ -48,7 +49,8 @@ class SessionsPane(Pane):
 
     def __init__(self, dashboard: Dashboard) -> None:
         super().__init__(dashboard)
-        self._shows_quotes = self.has_selected = False
+        self._shows_quotes = False
+        self.has_selected = False
         self.sessions = self.new_table()
         self._head = Painted(id="sale-head")
         self._list = LiveTable(self.sessions, self._listed, id="session-table", source=self.SOURCE)
@@ -87,7 +89,8 @@ class SessionsPane(Pane):
 
     def update_content(self) -> None:
         """Update everything. Until the user selects a sale, each is followed to its end."""
-        shown, over_us = self.sessions.chosen, self.model.now_us - STAYS_S * US_PER_S
+        shown = self.sessions.chosen
+        over_us = self.model.now_us - STAYS_S * US_PER_S
         if not self.has_selected and shown and shown.ended and shown.since_us < over_us:
             self.sessions.cursor = None
         super().update_content()
@@ -152,7 +155,8 @@ class SessionsPane(Pane):
         return [each for each in self.all_sessions() if self._shows_quotes or not each.is_quote]
 
     def _show_diagram(self, session: ShownSession) -> None:
-        frame, rows = self._diagram, max(DIAGRAM_ROWS, self.size.height // 2)
+        frame = self._diagram
+        rows = max(DIAGRAM_ROWS, self.size.height // 2)
         rows = rows if session.moves else SUMS_ROWS
         lines = sequence_lines(self.model, session, self.signs, columns=frame.size.width, rows=rows)
         rows = max(rows, min(len(lines), self.size.height - TABLE_ROWS_MIN - BORDERS))
@@ -170,9 +174,12 @@ class SessionsPane(Pane):
         frame.show(lines)
 
     def _show_figures(self, session: ShownSession) -> None:
-        (columns, rows), model, signs = self._payment.size, self.model, self.signs
+        columns, rows = self._payment.size
+        model = self.model
+        signs = self.signs
         offers = offer_lines(model, session, signs, columns=columns)
-        self._offers.display, self._offers.styles.height = bool(offers), len(offers) + BORDERS
+        self._offers.display = bool(offers)
+        self._offers.styles.height = len(offers) + BORDERS
         self._offers.label("Offers compared", price_unit(session))
         self._offers.show(offers)
 

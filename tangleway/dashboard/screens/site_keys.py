@@ -59,7 +59,8 @@ class SitePane(Pane):
     @property
     def site_view(self) -> SiteView:
         """The site's state. In its own dashboard, today's sales include those of its car park."""
-        view, total = self.site.view(self.model), sales_total(self.model)
+        view = self.site.view(self.model)
+        total = sales_total(self.model)
         if not self.dashboard.is_about_one_site or total.is_seen_only:
             return view
         return replace(view, sales_today=total.sales, sold_today=total.amount)
@@ -95,7 +96,8 @@ class SitePane(Pane):
 
         is_due = at_once or abs(self.model.now_us - self._asked_us) >= REFRESH_US
         if (is_due or not self._asked_us) and not self._is_asking:
-            self._is_asking, self._asked_us = True, self.model.now_us or 1
+            self._is_asking = True
+            self._asked_us = self.model.now_us or 1
             self.run_worker(fetch_and_show())
 
     @property
@@ -147,10 +149,8 @@ class SitePane(Pane):
             refuse_second_refund(self.app, f"receipt {parts[-1]}", format_sum(refunded))
             return
         several = f", with all its {len(parts)} parts" if len(parts) > 1 else ""
-        question, details = (
-            f"Refund receipt {parts[-1]}{several}?",
-            ". ".join(it for it, _ in sales),
-        )
+        question = f"Refund receipt {parts[-1]}{several}?"
+        details = ". ".join(it for it, _ in sales)
         send = partial(self._send, "refund", " ".join(parts))
         self.app.push_screen(ConfirmScreen(question, details, asks_amount=True, send=send))
 

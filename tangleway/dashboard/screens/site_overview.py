@@ -36,8 +36,9 @@ from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.painted import Painted
 from tangleway.dashboard.widgets.titled_frame import BORDERS, TitledFrame
 
-WIDE_COLUMNS, TALL_ROWS = 110, 30
-"""A terminal of at least this size has room for the frames beside the chart."""
+# A terminal of at least this size has room for the frames beside the chart.
+WIDE_COLUMNS = 110
+TALL_ROWS = 30
 
 FIGURE_ROWS = 12
 """The rows that the figures keep, however long the lists are."""
@@ -54,8 +55,9 @@ ROOMY_TOP_ROWS = 20
 SMALL_SITE_OUTLETS = 8
 """A site with at most this many outlets shows its latest sales below its charts."""
 
-CHART_ROWS, SMALL_CHART_ROWS = 11, 8
-"""The rows that the power's frame then keeps."""
+# The rows that the power's frame then keeps.
+CHART_ROWS = 11
+SMALL_CHART_ROWS = 8
 
 PRICE_ROW_FROM = 7
 """The height of the power's frame from which it has room for a row of prices."""
@@ -113,7 +115,8 @@ class SiteOverviewPane(OutletTablePane):
     def action_next_purchase(self) -> None:
         """Select the next outlet that has a sale."""
         shown = self.query_one(LiveTable)
-        place, outlets = shown.table.place, shown.table.rows.values()
+        place = shown.table.place
+        outlets = shown.table.rows.values()
         if steps := [index - place for index, each in enumerate(outlets) if each.receipt]:
             shown.action_move(next((each for each in steps if each > 0), steps[0]))
 
@@ -124,7 +127,9 @@ class SiteOverviewPane(OutletTablePane):
     def update_content(self) -> None:
         """Update everything."""
         super().update_content()
-        view, history, (columns, rows) = self.site_view, self.site.history, self.dashboard.size
+        view = self.site_view
+        history = self.site.history
+        columns, rows = self.dashboard.size
         is_small = columns < WIDE_COLUMNS or rows < TALL_ROWS
         self.set_class(is_small, "small")
         self.set_class(history is None, "live-only")
@@ -179,9 +184,13 @@ class SiteOverviewPane(OutletTablePane):
             frame.show(latest_lines(sales, columns=frame.size.width))
 
     def _show_charts(self, view: SiteView, history: SiteHistory, *, is_roomy: bool) -> None:
-        (columns, rows), signs, unit = self._power.size, self.signs, money_unit()
-        day, has_prices = SiteDay(view, history, columns=columns - AXIS), has_varying_price(history)
-        price, lowest = figures.price_title(view), figures.lowest_price(history)
+        columns, rows = self._power.size
+        signs = self.signs
+        unit = money_unit()
+        day = SiteDay(view, history, columns=columns - AXIS)
+        has_prices = has_varying_price(history)
+        price = figures.price_title(view)
+        lowest = figures.lowest_price(history)
 
         self._price.display = has_prices and is_roomy
         has_row = has_prices and not is_roomy and rows >= PRICE_ROW_FROM
@@ -197,7 +206,8 @@ class SiteOverviewPane(OutletTablePane):
             for each in (title, foot)
         )
         if width(beside) > width(above):
-            above, foot = (), (*beside, Span("   " if foot else ""), *foot)
+            above = ()
+            foot = (*beside, Span("   " if foot else ""), *foot)
         self._power.show_edges(title, right=above, foot=foot)
         chart = power_chart(day, view.outlets, signs, rows=rows - len(below))
         self._power.show([*chart, *below] if rows >= CHART_ROWS_MIN else [])
@@ -206,7 +216,8 @@ class SiteOverviewPane(OutletTablePane):
         now = figures.now_lines(view, self.signs, columns=self._now.size.width)
         no_data: list[Line] = [(Span("No data from the site", Tone.DIM),)]
         now = now if view.outlets else no_data
-        running, columns = open_sales(self.model, self._past), self._today.size.width
+        running = open_sales(self.model, self._past)
+        columns = self._today.size.width
         today = figures.today_lines(view, history, running, columns=columns)
         today = today if view.outlets or self.model.booked_earnings else no_data
         foot = self._partial_note()
@@ -251,9 +262,11 @@ class SiteOverviewPane(OutletTablePane):
 
     def _show_outlets(self, view: SiteView, *, kept: int) -> int:
         """Give the outlets the rows that they need, but leave `kept`; return how many are left."""
-        frame, table = self.query_one("#site-outlets", TitledFrame), self.query_one(LiveTable)
+        frame = self.query_one("#site-outlets", TitledFrame)
+        table = self.query_one(LiveTable)
         table.head_rows = int(self.dashboard.size.width >= WIDE_COLUMNS)
-        rows, needed = self.size.height, len(view.outlets) + table.head_rows + BORDERS
+        rows = self.size.height
+        needed = len(view.outlets) + table.head_rows + BORDERS
         height = max(BORDERS + 1, min(needed, rows - kept))
         has_chart = self.site.history is not None and not self.screen.has_class("-tiny")
         frame.styles.height = height if has_chart else "1fr"

@@ -32,7 +32,8 @@ class AlertList(Painted, can_focus=True):
         super().__init__(id="alert-list")
         self._after_move = on_move
         self.alerts: Sequence[Alert] = ()
-        self.place = self._top = 0
+        self.place = 0
+        self._top = 0
         self.is_complete = True
         """Whether all alerts are visible."""
         self._places: list[int] = []  # The index of the alert in each line.
@@ -48,7 +49,8 @@ class AlertList(Painted, can_focus=True):
         """Replace the alerts, and return the number of lines that they take."""
         name = self.chosen.id if self.chosen and self.place else None  # At the top, it stays there.
         same = (place for place, each in enumerate(alerts) if name and each.id == name)
-        self.alerts, self.place = alerts, next(same, max(0, min(self.place, len(alerts) - 1)))
+        self.alerts = alerts
+        self.place = next(same, max(0, min(self.place, len(alerts) - 1)))
 
         # Begin as late as the cursor needs, but not so late that rows stay empty.
         blocks = [draw(each) for each in alerts]

@@ -61,7 +61,8 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         """0 to hide the heading."""
         self._rows = rows
         self._lines: dict[int, Line] = {}
-        self._room = self._height = 0
+        self._room = 0
+        self._height = 0
         self._measured: object = None
         self._columns = 0
         """Width including the scroll bar. Textual would copy each shorter line to pad it."""
@@ -89,13 +90,15 @@ class LiveTable(Lined, ScrollView, can_focus=True):
     @property
     def visible_range(self) -> str:
         """The visible rows, such as `1-10 of 16`; empty if all are visible."""
-        top, total = self.scroll_offset.y, len(self.table.order)
+        top = self.scroll_offset.y
+        total = len(self.table.order)
         rows = self.size.height - self.head_rows
         return f"{top + 1}-{min(total, top + rows)} of {total}" if 0 < rows < total else ""
 
     def render_line(self, y: int) -> Strip:
         """Return one visible line: the heading, then rows."""
-        brush, columns = self.brush, self._columns
+        brush = self.brush
+        columns = self._columns
         if y < self.head_rows:
             head = (*MARGIN, *self.table.head(self._room))
             return brush.on(brush.palette.head).paint(head, columns)
@@ -197,16 +200,20 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         """Return a row as of the last update."""
         line = self._lines.get(place)
         if line is None:
-            self._lines[place] = line = self.table.line(place, self._room)
+            line = self.table.line(place, self._room)
+            self._lines[place] = line
         return line
 
     def _discard_lines(self) -> None:
         """Discard all cached rows, for example after a change of the width."""
-        self._lines, self._room, self._columns = {}, self.room, self.size.width
+        self._lines = {}
+        self._room = self.room
+        self._columns = self.size.width
 
     def _measure(self) -> None:
         """Fit the columns to the texts of the visible rows."""
-        top, before = self.scroll_offset.y, self.table.layout(self._room)
+        top = self.scroll_offset.y
+        before = self.table.layout(self._room)
         self._measured = top, self.size
         self.table.measure(range(top, top + self.size.height), self._room)
         if self.table.layout(self._room) != before:
@@ -229,7 +236,9 @@ class LiveTable(Lined, ScrollView, can_focus=True):
 
     def _scroll_to_cursor(self) -> None:
         """Scroll as little as possible to show the cursor."""
-        place, rows, top = self.table.place, self.size.height - self.head_rows, self.scroll_offset.y
+        place = self.table.place
+        rows = self.size.height - self.head_rows
+        top = self.scroll_offset.y
         if rows > 0 and not top <= place < top + rows:
             above = place if place < top else place - rows + 1
             self.scroll_to(y=above, animate=False)

@@ -72,7 +72,8 @@ class Brush:
                 style += self.palette.water
             if back is not None:
                 style += Style(bgcolor=self.palette.style(back).color)
-            self._styles[look] = style = style + LINK if is_link else style
+            style = style + LINK if is_link else style
+            self._styles[look] = style
         return style
 
 

@@ -71,11 +71,13 @@ class TitledFrame(Vertical):
         gap = self.outer_size.width - width(head) - width(right) - len("+-    -+")
         if (shown := (head, right, foot, gap, self.app.theme)) == self._shown:
             return
-        self._shown, title = shown, self._text(head)
+        self._shown = shown
+        title = self._text(head)
         if width(right) and gap >= 0:
             title.append(f" {self._dashboard.signs.box[LEFT | RIGHT] * gap} ")
             title.append(self._text(right))
-        self.border_title, self.border_subtitle = title, self._text(foot)
+        self.border_title = title
+        self.border_subtitle = self._text(foot)
 
     def on_resize(self) -> None:
         """Ask the screen for content of the new size."""
@@ -87,7 +89,8 @@ class TitledFrame(Vertical):
             self._dashboard.action_go(self._leads_to)
 
     def _text(self, line: Line) -> Text:
-        signs, palette = self._dashboard.signs, palette_of(self)
+        signs = self._dashboard.signs
+        palette = palette_of(self)
         return Text.assemble(
             *((signs.plain(plain(it.text)), palette.style(it.tone)) for it in line)
         )

@@ -12,8 +12,10 @@ from collections import deque
 HEADER = struct.Struct(">HHH")
 """The start of a frame: transaction id, protocol id, and the number of bytes that follow."""
 
-FIRST_ID, ID_STEP, ID_COUNT = 0x1200, 7, 0x10000
-"""Our ids start high and skip numbers, so that an adapter's own counter does not look like them."""
+# Our ids start high and skip numbers, so that an adapter's own counter does not look like them.
+FIRST_ID = 0x1200
+ID_STEP = 7
+ID_COUNT = 0x10000
 
 PROOF_ANSWERS = 2
 """After so many repeated ids in a row, a device counts as one that repeats them."""
@@ -43,7 +45,8 @@ class TransactionIds:
             self._sent.append((self._sent[-1] + ID_STEP) % ID_COUNT or ID_STEP)
             return self._sent[-1].to_bytes(2) + data[2:]
 
-        frames, at = bytearray(data), 0
+        frames = bytearray(data)
+        at = 0
         while at + HEADER.size <= len(frames):
             answer_id, _, length = HEADER.unpack_from(frames, at)
             if at + HEADER.size + length > len(frames):
@@ -67,5 +70,6 @@ class TransactionIds:
         if is_late or self._repeated_count >= PROOF_ANSWERS:
             return answer_id == 0  # Some devices leave out the id of a refusal.
         # The device uses ids of its own: accept its answers by their order.
-        self._repeated_count, self.are_ignored = 0, True
+        self._repeated_count = 0
+        self.are_ignored = True
         return True

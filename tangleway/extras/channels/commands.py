@@ -183,10 +183,12 @@ def publish(
     """
     node = _named_node(ledger, node_key, ("--ledger", "--node-key"))
     check_broker_address(mqtt, given="--mqtt")
-    key_pair, folder = read_key(key_file), state_folder or key_file.parent
+    key_pair = read_key(key_file)
+    folder = state_folder or key_file.parent
     Channel(network, name, key_pair.public_key).encode()  # Refuse an invalid name at once.
 
-    allowed, clock = None if readers is None else ReaderFile(readers), SystemClock()
+    allowed = None if readers is None else ReaderFile(readers)
+    clock = SystemClock()
     publisher = partial(
         Publisher,
         name,
@@ -284,7 +286,8 @@ def subscribe(
     publisher = None if zmq is None else NodeAddress(zmq, wanted.publisher)
 
     async def listen() -> int:
-        is_complete, received = asyncio.Event(), 0
+        is_complete = asyncio.Event()
+        received = 0
 
         def handle_message(message: ChannelMessage) -> None:
             nonlocal received
@@ -301,7 +304,8 @@ def subscribe(
             wanted, heard=handle_message, told=_print_notice, reader=reader, keep=evidence
         )
         async with AsyncExitStack() as stack:
-            target = link = await stack.enter_async_context(_connect(mqtt, publisher))
+            target = await stack.enter_async_context(_connect(mqtt, publisher))
+            link = target
             if to_topic is not None and (to_mqtt or zmq is not None):
                 target = await stack.enter_async_context(_connect_to_broker(to_mqtt or mqtt))
             subscriber.listen(link)
@@ -501,7 +505,8 @@ def _connect(
 @asynccontextmanager
 async def _connect_to_broker(url: str) -> AsyncIterator[BrokerLink]:
     """Connect to a broker; report if that takes long."""
-    settings, jitter = BrokerSettings(url=url), random.Random()  # noqa: S311 (no secret)
+    settings = BrokerSettings(url=url)
+    jitter = random.Random()  # noqa: S311 (no secret)
     link = BrokerLink(settings, clock=SystemClock(), chance=jitter, log=None)
     async with link, _notice_if_slow(link, f"the broker at {settings.place}"):
         yield link

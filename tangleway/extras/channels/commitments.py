@@ -57,8 +57,11 @@ class Commitments:
         link: PublishLink,
         clock: Clock,
     ) -> None:
-        self._channels, self._key_pair = channels, key_pair
-        self._ledger, self._link, self._clock = ledger, with_new_names(link), clock
+        self._channels = channels
+        self._key_pair = key_pair
+        self._ledger = ledger
+        self._link = with_new_names(link)
+        self._clock = clock
         self._waiting: deque[bytes] = deque(maxlen=WAITING_MAX)
         self.complaint = ""
         """The reason why the last attempt failed; empty if it succeeded."""

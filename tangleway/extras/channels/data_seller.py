@@ -232,7 +232,8 @@ class DataSeller(BaseSeller):
         if memory.terms is not None:
             self.reserve_or_refuse(memory.terms)
             subscription = self._subscriptions[memory.dialogue]
-            subscription.memory, subscription.is_opened = memory, memory.first is not None
+            subscription.memory = memory
+            subscription.is_opened = memory.first is not None
             if memory.latest is not None:
                 subscription.messages = memory.latest.messages or 0
 

@@ -198,7 +198,8 @@ def _add_slice_findings(
 ) -> None:
     """Compare a group of messages (segment) with the note that the publisher signed for it."""
     found.slices += 1
-    found.first_us, found.last_us = found.first_us or signed.at_us, signed.at_us
+    found.first_us = found.first_us or signed.at_us
+    found.last_us = signed.at_us
     key = SliceKey(signed.number, evidence.key[:KEY_SIZE], evidence.key[KEY_SIZE:])
     has_key = key.digest == signed.key_digest
     if not has_key:

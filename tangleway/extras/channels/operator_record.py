@@ -139,7 +139,8 @@ class OperatorRecord:
                 channel=publisher.channel.encode(),
             )
 
-            tasks, commitments = [self._publish_regularly(publisher)], None
+            tasks = [self._publish_regularly(publisher)]
+            commitments = None
             if isinstance(runtime.ledger, LedgerClient):
                 commitments = Commitments(
                     (publisher.channel,),

@@ -15,7 +15,8 @@ def append_line(path: Path, line: bytes) -> None:
     try:
         make_private(path)
         with path.open("ab", buffering=0) as file:
-            size, rest = file.tell(), memoryview(line)
+            size = file.tell()
+            rest = memoryview(line)
             try:
                 while rest:
                     rest = rest[file.write(rest) :]

@@ -79,7 +79,8 @@ async def witnessed(
     commitments = Commitments(
         (publisher.channel,), key_pair=key_pair, ledger=ledger, link=link, clock=clock
     )
-    publisher.signed, commitments.told = commitments.add, told
+    publisher.signed = commitments.add
+    commitments.told = told
     committing = asyncio.create_task(commitments.run())
     try:
         yield commitments

@@ -54,7 +54,9 @@ class KeyReader:
         """Return the decrypted secret, or None if there is no copy for this subscriber."""
         if self._secret is None:
             return None
-        ephemeral_key, nonce, shared = b"", b"", b""
+        ephemeral_key = b""
+        nonce = b""
+        shared = b""
         places = range(len(copies) // _BOX_SIZE)
         for place in (*places[self._place :], *places[: self._place]):
             box = copies[place * _BOX_SIZE : (place + 1) * _BOX_SIZE]

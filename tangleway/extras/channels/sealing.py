@@ -31,7 +31,8 @@ class _Room(threading.local):
 
 
 if lib is not None:
-    _ROOM, _NOTHING = _Room(), ffi.NULL
+    _ROOM = _Room()
+    _NOTHING = ffi.NULL
 
 
 def seal(content: bytes, nonce: bytes, key: bytes, *, beside: bytes) -> bytes:

@@ -80,7 +80,8 @@ async def _input_blocks() -> AsyncIterator[bytes]:
 
     A read waits for data, so it runs in a thread, which does not keep the process running.
     """
-    loop, blocks = asyncio.get_running_loop(), asyncio.Queue[bytes](maxsize=1)
+    loop = asyncio.get_running_loop()
+    blocks = asyncio.Queue[bytes](maxsize=1)
     source = sys.stdin.fileno()
 
     def read() -> None:

@@ -211,9 +211,12 @@ class _Billing:
         *,
         reprice: bool,
     ) -> None:
-        self._settings, self._earlier = settings, earlier
-        self._month = month = readings.month
-        self._notes, self._sources = list(readings.notes), readings.sources
+        self._settings = settings
+        self._earlier = earlier
+        month = readings.month
+        self._month = month
+        self._notes = list(readings.notes)
+        self._sources = readings.sources
         self._members = {
             name: member
             for name, member in settings.members.items()
@@ -366,10 +369,13 @@ class _Billing:
         return f"{quarters_text(len(times))} ({listed(times)})"
 
     def _bill(self, row: int, name: str, sums: PublicSums) -> MemberBill:
-        member, draws, feeds = self._members[name], self._draws[row], self._feeds[row]
+        member = self._members[name]
+        draws = self._draws[row]
+        feeds = self._feeds[row]
         energies = (self._drawn[row], self._bought[row], self._fed[row], self._sold[row])
         by_day = (*self._month.day_totals(np.array(energies)), self._day_shares[row])
-        bought_milli_wh, sold_milli_wh = int(self._bought[row].sum()), int(self._sold[row].sum())
+        bought_milli_wh = int(self._bought[row].sum())
+        sold_milli_wh = int(self._sold[row].sum())
         cost, credit = self._terms.amounts(
             bought_milli_wh=bought_milli_wh, sold_milli_wh=sold_milli_wh
         )

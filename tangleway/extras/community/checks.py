@@ -54,7 +54,8 @@ class _BillCheck:
     """Compares one bill with its member's readings: energies, then sums, shares and money."""
 
     def __init__(self, bill: MemberBill, readings: MonthReadings) -> None:
-        self._bill, self._month = bill, readings.month
+        self._bill = bill
+        self._month = readings.month
         self._draws = readings.of_member(bill.draws, Direction.DRAWS)
         self._feeds = readings.of_member(bill.feeds, Direction.FEEDS)
         *energies, by_operator = (np.array(each) for each in msgspec.structs.astuple(bill.sums))
@@ -63,7 +64,9 @@ class _BillCheck:
 
     def faults(self) -> Iterator[str]:
         """Yield the differences; each kind is only meaningful if there is none before it."""
-        bill, draws, feeds = self._bill, self._draws, self._feeds
+        bill = self._bill
+        draws = self._draws
+        feeds = self._feeds
         yield from self._reading_faults("drawn", draws, [d.drawn_milli_wh for d in bill.days])
         yield from self._reading_faults("fed in", feeds, [d.fed_milli_wh for d in bill.days])
 
@@ -72,13 +75,15 @@ class _BillCheck:
         yield from self._faults_in_sums(own_bought=own)
         billed = [day.bought_milli_wh for day in bill.days]
         yield from self._share_faults("from neighbours", draws, computed=own, billed=billed)
-        own, billed = sold(feeds.energy, self._sums), [day.sold_milli_wh for day in bill.days]
+        own = sold(feeds.energy, self._sums)
+        billed = [day.sold_milli_wh for day in bill.days]
         yield from self._share_faults("to neighbours", feeds, computed=own, billed=billed)
 
         yield from self._amount_faults()
 
     def _reading_faults(self, what: str, own: DirectedReadings, billed: list[int]) -> Iterator[str]:
-        totals, missing = self._month.day_totals(own.energy), self._month.day_totals(own.is_missing)
+        totals = self._month.day_totals(own.energy)
+        missing = self._month.day_totals(own.is_missing)
         for at in np.flatnonzero(totals != billed):
             cause = ""
             if missing[at]:
@@ -120,7 +125,8 @@ class _BillCheck:
             yield text + (cause if unknown[at] else "")
 
     def _amount_faults(self) -> Iterator[str]:
-        bill, money = self._bill, Currency(self._bill.terms.currency).format_sum
+        bill = self._bill
+        money = Currency(self._bill.terms.currency).format_sum
         bought_milli_wh = sum(day.bought_milli_wh for day in bill.days)
         sold_milli_wh = sum(day.sold_milli_wh for day in bill.days)
         if (bought_milli_wh, sold_milli_wh) != (bill.bought_milli_wh, bill.sold_milli_wh):

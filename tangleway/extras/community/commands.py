@@ -152,7 +152,8 @@ def check(
         for note in file.notes:
             remark(f"{file.name}: {note}")
 
-    reason, sums = fault or _valid_text(bill), fingerprint(bill)
+    reason = fault or _valid_text(bill)
+    sums = fingerprint(bill)
     if json:
         facts = {"reason": reason, "conditions": conditions_text(bill), "sums": sums}
         say_json(

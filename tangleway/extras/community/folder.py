@@ -231,10 +231,8 @@ def _issued_files(result: MonthBills) -> Iterator[tuple[str, bytes]]:
     for bill in bills:
         yield f"{bill_name(bill)}.json", msgspec.json.encode(bill) + b"\n"
         yield f"{bill_name(bill)}.txt", bill_text(bill).encode()
-    tables, workbook = (
-        [accounts_table(bills), sums_table(result.month, bills[0].sums)],
-        io.BytesIO(),
-    )
+    tables = [accounts_table(bills), sums_table(result.month, bills[0].sums)]
+    workbook = io.BytesIO()
     for table in tables:
         yield f"{table.name}.csv", csv_text(table).encode()
     write_workbook(workbook, tables)

@@ -11,8 +11,9 @@ from tangleway.table_readers import is_number, words_of
 MILLI_WH = {"Wh": 1e3, "kWh": 1e6, "MWh": 1e9, "W": 1e3 / 4, "kW": 1e6 / 4, "MW": 1e9 / 4}
 """The energy of a quarter hour for a value of 1, by its unit; powers are averages. [mWh]"""
 
-ESTIMATED, PROVISIONAL = 2, 3
-"""The qualities `L2` and `L3` of Austria's grid operators; `L1` is measured."""
+# The qualities `L2` and `L3` of Austria's grid operators; `L1` is measured.
+ESTIMATED = 2
+PROVISIONAL = 3
 
 
 def _any_of(*patterns: str) -> re.Pattern[str]:

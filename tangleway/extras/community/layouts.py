@@ -30,7 +30,9 @@ class TableLayout:
     """What the columns of a wide or long table are. Throughout, `at` is a column's index."""
 
     def __init__(self, table: QuarterTable, meters: KnownMeters, options: MeterFileOptions) -> None:
-        self._table, self._meters, self._options = table, meters, options
+        self._table = table
+        self._meters = meters
+        self._options = options
         height, width = table.body.codes.shape
         self._all_rows = np.arange(height)
         self._others = [at for at in range(width) if at not in table.time_columns]
@@ -75,7 +77,8 @@ class TableLayout:
         table = self._table
         for count in range(1, min(len(table.head), 3) + 1):  # Units may stand below the ids.
             top, *below = table.head[-count:]
-            found, name = {}, ""
+            found = {}
+            name = ""
             for at in self._others:
                 lower = " ".join(row[at] for row in below)
                 # One id may stand above several columns, such as those of both directions.
@@ -183,7 +186,8 @@ class TableLayout:
 
     def unit(self, column: ValueColumn) -> str:
         """Return the unit that is stated for a column; empty if kWh has to be assumed."""
-        options, table = self._options, self._table
+        options = self._options
+        table = self._table
         above = (row[column.position] for row in table.title[::-1])
         stated = (
             column.unit,

@@ -174,8 +174,11 @@ class _TableReader:
         meters: KnownMeters,
         options: MeterFileOptions,
     ) -> None:
-        self._table, self._file, self._month = table, file, month
-        self._meters, self._options = meters, options
+        self._table = table
+        self._file = file
+        self._month = month
+        self._meters = meters
+        self._options = options
         height, self._width = table.body.codes.shape
         self._all_rows = np.arange(height)
         self._layout = TableLayout(table, meters, options)
@@ -240,7 +243,8 @@ class _TableReader:
         # For a point that feeds in, the report has only what is left; neighbours got the rest. The
         # values of the own part count wherever the report has them.
         nothing = self._nothing
-        measured, own_part = values.get("measured", nothing), values.get("own part", nothing)
+        measured = values.get("measured", nothing)
+        own_part = values.get("own part", nothing)
         if direction is Direction.DRAWS:
             share = values.get("bought", nothing)
         else:
@@ -345,7 +349,8 @@ class _TableReader:
 
     def _sum_of(self, columns: Columns, *, are_counts: bool) -> tuple[Source, Values, Values]:
         """Return how some tariffs are read, the sum of their energies, and its quality."""
-        energies, grades = [], []
+        energies = []
+        grades = []
         for column in columns:
             unit = self._layout.unit(column)
             quarters = self._table.quarters(column.rows, is_register=are_counts)
@@ -435,7 +440,8 @@ class _TableReader:
         # A register needs one more count, at the month's end.
         length = self._month.quarters + is_register
         counts = (quarters >= 0) & (quarters < length) & ~np.isnan(values)
-        values, quarters = np.rint(values[counts]), quarters[counts]
+        values = np.rint(values[counts])
+        quarters = quarters[counts]
         placed = np.full(length, np.nan)
         placed[quarters] = values
 
@@ -463,7 +469,9 @@ class _TableReader:
     ) -> None:
         if not (known := int((~np.isnan(energy)).sum())):
             return
-        meter, direction, total = source.meter, source.direction, int(np.nansum(energy))
+        meter = source.meter
+        direction = source.direction
+        total = int(np.nansum(energy))
         if (impossible := (energy < 0) | (energy > QUARTER_ENERGY_MAX)).any():
             quarter = int(impossible.argmax())
             raise CommunityError(

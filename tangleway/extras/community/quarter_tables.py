@@ -246,7 +246,8 @@ class QuarterTable:
         is_short = lengths_s <= QUARTER_S + JITTER_S
         is_short |= np.abs(lengths_s - QUARTER_S - S_PER_HOUR) <= JITTER_S  # The clock changes.
         if is_short.mean() > 0.5 and not is_short.all():
-            self.body, self.shown_s = self.body.only(is_short), self.shown_s[is_short]
+            self.body = self.body.only(is_short)
+            self.shown_s = self.shown_s[is_short]
         self._has_only_long_rows = is_end_named and not is_short.any()
 
     @cached_property

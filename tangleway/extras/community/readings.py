@@ -95,7 +95,8 @@ class MonthReadings:
         energy, share, quality = (np.full(shape, np.nan) for _ in range(3))
         counts = np.zeros(shape, bool)
         for row, dated in enumerate(meters):
-            during = counts[row] = self.month.during(dated.first_day, dated.last_day)
+            during = self.month.during(dated.first_day, dated.last_day)
+            counts[row] = during
             if series := self._series.get((meter_key(dated.meter), direction)):
                 energy[row, during] = series.energy[during]
                 share[row, during] = series.operator_share[during]
@@ -154,5 +155,6 @@ def _replaced(is_read: Flags) -> Flags:
     for old, (old_first, old_last) in spans.items():
         for new, (new_first, _) in spans.items():
             if old_first < new_first and old_last - new_first < OVERLAP_MAX:
-                replaced[old, new_first:] = replaced[new, : old_last + 1] = True
+                replaced[old, new_first:] = True
+                replaced[new, : old_last + 1] = True
     return replaced

@@ -78,10 +78,13 @@ class CodedSheet:
         """
         code_of: defaultdict[Cell, int] = defaultdict(count(1).__next__, {"": 0})
         parts: list[NDArray[np.int32]] = []
-        filled, height, width = filter(None, rows), 0, 1
+        filled = filter(None, rows)
+        height = 0
+        width = 1
         while some := list(islice(filled, _ROWS_AT_ONCE)):
             lengths = np.fromiter(map(len, some), np.int64)
-            height, width = height + len(some), max(width, int(lengths.max()))
+            height += len(some)
+            width = max(width, int(lengths.max()))
             if height * width > CELLS_MAX:
                 raise CommunityError(f"it has more than {CELLS_MAX:,} cells: split it")
             part = np.zeros((len(some), width), np.int32)
@@ -91,7 +94,8 @@ class CodedSheet:
 
         cells = list(code_of)
         code_of.clear()
-        whole, at = np.zeros((sum(map(len, parts)), width), np.int32), 0
+        whole = np.zeros((sum(map(len, parts)), width), np.int32)
+        at = 0
         for part in parts:
             whole[at : at + len(part), : part.shape[1]] = part
             at += len(part)

@@ -25,7 +25,8 @@ TIMES = {"start": "times are starts", "end": "times are ends", "register": "coun
 
 def month_lines(result: MonthBills) -> Iterator[str]:
     """Yield the summary of a month for its manager."""
-    bills, currency = result.bills, Currency(result.terms.currency)
+    bills = result.bills
+    currency = Currency(result.terms.currency)
     drawn, fed = (f"{each.sum() / MILLI_WH_PER_KWH:,.0f} kWh" for each in result.sums[:2])
     shared = sum(bill.bought_milli_wh for bill in bills) / MILLI_WH_PER_KWH
     members = "1 member" if len(bills) == 1 else f"{len(bills):,} members"
@@ -76,7 +77,8 @@ def _columns_text(source: Source) -> str:
 
 def bill_text(bill: MemberBill) -> str:
     """Return a bill for its member, with the meaning of each line."""
-    month, currency = BillingMonth(bill.month, bill.time_zone), Currency(bill.terms.currency)
+    month = BillingMonth(bill.month, bill.time_zone)
+    currency = Currency(bill.terms.currency)
     price, earns = (
         f"at {currency.format_price(each, per='/kWh')}"
         for each in (bill.terms.price, bill.terms.earns)
@@ -151,7 +153,8 @@ def fingerprint(bill: MemberBill) -> str:
 
 def conditions_text(bill: MemberBill) -> str:
     """Return the facts of a bill that no readings can confirm: meters, days, prices and share."""
-    month, currency = BillingMonth(bill.month, bill.time_zone), Currency(bill.terms.currency)
+    month = BillingMonth(bill.month, bill.time_zone)
+    currency = Currency(bill.terms.currency)
     parts = [bill.month, f"meter {_meters_text(bill, month)}"]
     if bill.draws:
         parts.append(f"you pay {currency.format_price(bill.terms.price, per='/kWh')}")

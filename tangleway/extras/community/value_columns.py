@@ -189,7 +189,8 @@ def ends_at_a_count(column: ValueColumn, others: Columns) -> bool:
 def is_register(column: ValueColumn, table: QuarterTable) -> bool:
     """Return whether a column by itself shows that it has the counts of a register."""
     steps = column.steps(table)
-    rises, falls = int((steps > 0).sum()), int((steps < 0).sum())
+    rises = int((steps > 0).sum())
+    falls = int((steps < 0).sum())
     if headings.REGISTER.search(column.label):
         return falls * 4 <= rises
     return rises >= RISES_OF_A_REGISTER and falls * 100 <= rises
@@ -202,11 +203,13 @@ def _is_idle_register(value: float) -> bool:
 
 def are_registers(columns: Columns, table: QuarterTable) -> bool | None:
     """Return whether all columns have counts of registers; None if they only may have."""
-    rises = falls = 0
+    rises = 0
+    falls = 0
     is_clear = False
     for column in columns:
         if len(steps := column.steps(table)):
-            rises, falls = rises + int((steps > 0).sum()), falls + int((steps < 0).sum())
+            rises += int((steps > 0).sum())
+            falls += int((steps < 0).sum())
             # A few values may rise by chance, like those of a roof in the morning. So they must
             # cover a whole day, or be far larger than their steps.
             lowest = np.nanmin(column.values)

@@ -42,7 +42,8 @@ class FeederAgent:
 
     async def run(self) -> None:
         """Sell until cancelled."""
-        settings, runtime = self._settings, self._runtime
+        settings = self._settings
+        runtime = self._runtime
         await runtime.clock_offset.look(runtime.ledger, runtime.clock)
         if (saved := await self._credits.get()) is not None:
             self.trade.credits = saved
@@ -120,7 +121,8 @@ class FeederAgent:
 
     async def _watch_meter_and_save_credits(self) -> None:
         """Use the expected load while the meter is silent, and save the credits of sites."""
-        settings, clock = self._settings, self._runtime.clock
+        settings = self._settings
+        clock = self._runtime.clock
         saved = dict(self.trade.credits)
         saved_at_s = clock.story_s()
         while True:

@@ -17,7 +17,8 @@ def join_site(
 ) -> Coroutine[None, None, None]:
     """Become the supply of a site's planner, and return the task that books capacity."""
     assert settings.booking is not None
-    seller.planner.supply = booked = BookedSupply(settings.booking, seller, runtime)
+    booked = BookedSupply(settings.booking, seller, runtime)
+    seller.planner.supply = booked
     return booked.buyer.run()
 
 
@@ -25,7 +26,8 @@ class BookedSupply:
     """The planner's `SiteSupply` at a site that books its capacity."""
 
     def __init__(self, booking: BookingSettings, seller: ChargingSeller, runtime: Runtime) -> None:
-        self._minimum_w, self._planner = booking.minimum_w, seller.planner
+        self._minimum_w = booking.minimum_w
+        self._planner = seller.planner
         file = booking.prices_file
         self._prices = PriceFile(Path(file), seller.quarters, runtime.log) if file else None
         self.buyer = CapacityBuyer(

@@ -46,9 +46,10 @@ SHORTAGE_VALID_FOR_S = 1_800.0
 """If a feeder has too little capacity for a quarter hour, this quarter hour counts as sold out for
 this long. [simulated s]"""
 
-ANSWER_GRACE_S, ANSWER_GRACE_MIN_S = 30.0, 2.0
-"""How long after the end of a lease a feeder may take to renew it, or to end its booking, before it
-counts as silent. [simulated s, real s]"""
+# How long after the end of a lease a feeder may take to renew it, or to end its booking, before it
+# counts as silent. [simulated s, real s]
+ANSWER_GRACE_S = 30.0
+ANSWER_GRACE_MIN_S = 2.0
 
 STEP_W = 1_000
 """Least power that is worth a booking. [W]"""
@@ -76,7 +77,8 @@ def granted(memory: DialogueState) -> tuple[int, float]:
     chunks = memory.bill.chunks
     if memory.started is None or memory.final or not chunks:
         return 0, 0.0
-    first, latest = chunks[0].start, chunks[-1].end
+    first = chunks[0].start
+    latest = chunks[-1].end
     if not latest.grant:
         return 0, 0.0
     age_s = max(0, latest.time_s - first.time_s - 1)  # Readings have whole seconds.
@@ -224,7 +226,8 @@ class CapacityBuyer:
         self, sessions: BuyerSessions, wanted: Booking, group: asyncio.TaskGroup
     ) -> None:
         """Book the missing capacity, or the part of it that is available."""
-        settings, runtime = self._settings, self._runtime
+        settings = self._settings
+        runtime = self._runtime
         found = await runtime.discovery.find(
             FEEDER_ROLE, SEARCH_TIMEOUT_S, service=Service.CAPACITY
         )

@@ -87,12 +87,15 @@ class BalanceMark:
         Raises:
             UnavailableError: The node is offline.
         """
-        mark, questions = await self._notes.get(), self._runtime.questions
+        mark = await self._notes.get()
+        questions = self._runtime.questions
         balance = (await questions.account(self._account)).balance
         if mark is None or balance == mark.balance:
             return 0
 
-        unexplained, after, is_pruned = balance - mark.balance - pending, mark.position, False
+        unexplained = balance - mark.balance - pending
+        after = mark.position
+        is_pruned = False
         while True:
             match await questions.history(self._account, after=after):
                 case Found(page) if page:
@@ -100,7 +103,8 @@ class BalanceMark:
                         unexplained -= await self._save_if_unknown(transaction.record)
                     after = page[-1].position
                 case Forgotten(first) if first > after + 1:  # Skip the part that is pruned.
-                    after, is_pruned = first - 1, True
+                    after = first - 1
+                    is_pruned = True
                 case answer:  # The end of the history.
                     is_pruned |= isinstance(answer, Forgotten)
                     return unexplained if is_pruned and unexplained >= self._price_min else 0
@@ -110,7 +114,8 @@ class BalanceMark:
 
         If it looks like a purchase (it has a digest, and a possible price), save it as a sale.
         """
-        journal, amount = self._runtime.journal, int(record["amount"])
+        journal = self._runtime.journal
+        amount = int(record["amount"])
         is_income = record["kind"] == Kind.TRANSFER and record["target"].tobytes() == self._account
         if not is_income or await sale_of(record, journal) is not None:
             return 0

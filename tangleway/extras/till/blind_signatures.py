@@ -30,8 +30,10 @@ EXPONENT = 65_537
 PREFIX_SIZE = 32
 """Number of random bytes before each message, which make it unique. [bytes]"""
 
-HASH_SIZE = SALT_SIZE = 48
-"""Length of a SHA-384 hash and of the salt. [bytes]"""
+HASH_SIZE = 48
+"""Length of a SHA-384 hash. [bytes]"""
+
+SALT_SIZE = HASH_SIZE
 
 PRIME_TESTS = 29
 """Rounds for each prime: GMP's Baillie-PSW test, which counts as 24, and five of Miller-Rabin; FIPS
@@ -191,8 +193,10 @@ class Draft:
         stream = shake_256(b"tangleway token 1\n" + key.encode() + secret).digest(
             PREFIX_SIZE + SALT_SIZE + key.size + 16
         )
-        prefix, rest = stream[:PREFIX_SIZE], stream[PREFIX_SIZE:]
-        salt, factor = rest[:SALT_SIZE], int.from_bytes(rest[SALT_SIZE:], "big")
+        prefix = stream[:PREFIX_SIZE]
+        rest = stream[PREFIX_SIZE:]
+        salt = rest[:SALT_SIZE]
+        factor = int.from_bytes(rest[SALT_SIZE:], "big")
         return cls(key, prefix + text, salt, factor % key.modulus)
 
     def blind(self) -> bytes:
@@ -283,6 +287,7 @@ def _is_encoding(message: bytes, encoded: int, *, bits: int) -> bool:
     if encoded >> bits:
         return False
     block = encoded.to_bytes(size, "big")
-    masked, digest = block[: size - HASH_SIZE - 1], block[size - HASH_SIZE - 1 : -1]
+    masked = block[: size - HASH_SIZE - 1]
+    digest = block[size - HASH_SIZE - 1 : -1]
     salt = _xor(masked, _derive_mask(digest, len(masked)))[-SALT_SIZE:]
     return encoded == _encode(message, salt, bits=bits)

@@ -63,7 +63,9 @@ async def till_reserves(ledger: PublicLedger, till: bytes) -> TillReserves:
         PrunedError: The node has pruned some of the till's records.
         UnavailableError: The node is offline.
     """
-    sold = handed_in = spent = 0
+    sold = 0
+    handed_in = 0
+    spent = 0
     after = -1
     while page := await ledger.history(till, after=after, limit=PAGE):
         after = page[-1].position

@@ -34,7 +34,8 @@ class TokenNotes:
             notes: Values by key, None to delete one.
         """
         # After an interruption, the entries are read again.
-        known, self._known = await self._all_entries(), None
+        known = await self._all_entries()
+        self._known = None
         await self._journal.note_all(notes)
         known.update({name: value for name, value in notes.items() if value is not None})
         for name, value in notes.items():

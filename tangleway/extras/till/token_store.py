@@ -434,7 +434,8 @@ class TokenStore:
     ) -> dict[str, bytes | None]:
         """Return the journal entries of bought tokens."""
         till = await self._trusted_till()
-        numbers, count = request.numbers, len(purchase.blinded)
+        numbers = request.numbers
+        count = len(purchase.blinded)
         # Earlier versions derived tokens from their numbers.
         places = range(len(numbers)) if request.origin else numbers
         notes: dict[str, bytes | None] = {}
@@ -455,7 +456,8 @@ class TokenStore:
 
     async def _fetch_answer(self, frame: bytes) -> Answer:
         """Return the till's answer to a request, over a connection of its own."""
-        request_id, waited_s = request_id_of(frame), 0.0
+        request_id = request_id_of(frame)
+        waited_s = 0.0
         while waited_s < ANSWER_S:
             till = await self._latest_advert()  # It may have restarted on another port.
             connection = self._runtime.transport.connect(till.endpoint, till.public_key)

@@ -42,9 +42,10 @@ AUTHORISATION_US = 4 * US_PER_DAY
 """How long an authorisation is taken to last if its provider does not say it: less than Visa's
 shortest online, four days and 18 hours. [µs]"""
 
-RETRY_SHARE, RETRY_PAUSE_MAX_US = 4, S_PER_HOUR * US_PER_S
-"""After an error, a payment pauses for a quarter of the time since its first one, but at most this
-long. Each attempt reads the payment, and a provider limits reads. [µs]"""
+# After an error, a payment pauses for a quarter of the time since its first one, but at most this
+# long. Each attempt reads the payment, and a provider limits reads. [µs]
+RETRY_SHARE = 4
+RETRY_PAUSE_MAX_US = S_PER_HOUR * US_PER_S
 
 NOT_PAID = (
     "a visitor's bank has not paid the cost of a sale, so you have lost this sum: see in the"
@@ -142,7 +143,8 @@ class BankPayments:
     async def move(self, earlier: str, sale: str, *, keep: int, amount: int) -> int:
         """See `MovingPayments`. An authorisation moves as a whole, and only if nothing is kept."""
         async with self._lock(earlier), self._lock(sale):
-            old, new = await self.records.get(earlier), await self.records.get(sale)
+            old = await self.records.get(earlier)
+            new = await self.records.get(sale)
             if old is None or new is None:
                 return await self._cards.move(earlier, sale, keep=keep, amount=amount)
 
@@ -227,7 +229,8 @@ class BankPayments:
                     replace(part, taken=await self._refund_excess(part, share))
                     for part, share in _shares(payment, due)
                 ]
-            taken, now_us = sum(each.taken for each in parts), self._clock.now_us()
+            taken = sum(each.taken for each in parts)
+            now_us = self._clock.now_us()
 
             closed = replace(payment, earlier=tuple(parts[1:]), closed_us=now_us, refusal=refusal)
             if (sold := await load_sale(self._journal, sale)) is not None:
@@ -267,7 +270,8 @@ class BankPayments:
 
     async def _capture_or_cancel(self, payment: BankPayment, amount: int) -> None:
         """Capture at least an amount; cancel the payment if nothing is due or can be captured."""
-        least, authorised = self.provider.minimum(payment.order.currency), payment.order.amount
+        least = self.provider.minimum(payment.order.currency)
+        authorised = payment.order.amount
         if not amount:
             await self.provider.cancel(payment.payment_id)
             return

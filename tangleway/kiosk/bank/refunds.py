@@ -24,9 +24,11 @@ FOLLOWED_US = 30 * US_PER_DAY
 ALERT_US = 7 * US_PER_DAY
 """How long a refund that is left to staff is an alert: the kiosk sees no payment in cash. [µs]"""
 
-CHECK_SHARE, CHECK_MIN_US, CHECK_MAX_US = 4, 10 * US_PER_S, S_PER_HOUR * US_PER_S
-"""A refund is checked again after a quarter of its age, because a provider limits reads. The
-maximum applies only to one that is not paid. [µs]"""
+# A refund is checked again after a quarter of its age, because a provider limits reads. The maximum
+# applies only to one that is not paid. [µs]
+CHECK_SHARE = 4
+CHECK_MIN_US = 10 * US_PER_S
+CHECK_MAX_US = S_PER_HOUR * US_PER_S
 
 PROBLEMS = {
     RefundStatus.UNKNOWN: "is not confirmed by Stripe: if its dashboard still lacks it a day after"
@@ -114,10 +116,12 @@ class BankRefunds:
         """Ask the provider about one refund whose check is due."""
         if (refund := next(filter(self._is_due, self._followed.values()), None)) is None:
             return
-        before, now_us = self.alerts, self._clock.now_us()
+        before = self.alerts
+        now_us = self._clock.now_us()
         with suppress(UnavailableError):
             if (status := await self._current_status(refund)) != refund.status:
-                refund.status, refund.since_us = status, now_us
+                refund.status = status
+                refund.since_us = now_us
         refund.checked_us = now_us
 
         kept_us = FOLLOWED_US if refund.status == RefundStatus.PAID else ALERT_US

@@ -352,8 +352,10 @@ class PrepaidCards:
         return change
 
     async def _join(self, change: _Change, card: str, into: str, **texts: str) -> int:
-        moved, balance = await self._balances.get(card) or 0, await self._balances.get(into) or 0
-        source, target = await self._card(card), await self._card(into)
+        moved = await self._balances.get(card) or 0
+        balance = await self._balances.get(into) or 0
+        source = await self._card(card)
+        target = await self._card(into)
         if moved or source.joined_to != into:
             change.set(BALANCE_NOTE + card, 0)
             change.set(BALANCE_NOTE + into, balance + moved)

@@ -18,7 +18,8 @@ def other_notations(text: str) -> list[str]:
 
     Each of them could also be another card, so they are only hints.
     """
-    letters, found = _letters(text), list[str]()
+    letters = _letters(text)
+    found = list[str]()
     if not re.fullmatch("[0-9A-F]{1,36}", letters):
         return []
     for digits in [letters, *([f"{int(letters):X}"] if letters.isdecimal() else [])]:

@@ -32,7 +32,9 @@ def read_charge_request(ready_by: str, kwh: str, minimum_kwh: str = "") -> Charg
 
 def _time(cell: str) -> dt.time:
     if found := TIME.fullmatch(cell.lower()):
-        hour, minute, half = int(found[1]), int(found[2] or 0), found[3]
+        hour = int(found[1])
+        minute = int(found[2] or 0)
+        half = found[3]
         if half and hour <= HALF_DAY_H:
             hour = hour % HALF_DAY_H + (HALF_DAY_H if half == "p" else 0)
         with suppress(ValueError):

@@ -119,14 +119,17 @@ class MemberFile:
                 if status.st_size > FILE_SIZE_MAX:
                     raise InputError(f"it has more than {FILE_SIZE_MAX:,} bytes")  # noqa: TRY301
                 text = table_text(self.path.read_bytes(), name=self.path.name)
-                self._content, self._version = read_members(text, self._currency), version
+                self._content = read_members(text, self._currency)
+                self._version = version
         except FileNotFoundError:
-            self._content, self._version = MemberList({}, {}), None
+            self._content = MemberList({}, {})
+            self._version = None
         except (OSError, InputError, csv.Error) as error:
             why = error.strerror if isinstance(error, OSError) else error
             problems = (f"the file cannot be read, so the earlier members stay: {why}",)
             if before.problems != problems:
-                self._content, self._version = before._replace(problems=problems), None
+                self._content = before._replace(problems=problems)
+                self._version = None
 
         if self._content is not before:
             for problem in self._content.problems:
@@ -144,12 +147,14 @@ def read_members(text: str, currency: Currency) -> MemberList:
     places = column_places(heading, list(table.values()))
     problems = list(_unread_columns(heading, list(table.values()), currency))
 
-    by_badge, rows = dict[str, ListedMember](), dict[ListedMember, int]()
+    by_badge = dict[str, ListedMember]()
+    rows = dict[ListedMember, int]()
     by_name: dict[str, ListedMember] = {}
     usable: dict[str, dict[str, str]] = {}
     for number, cells in _entries(table, places):
         try:
-            member, badge = _member(cells, currency), _badge(cells["badge"])
+            member = _member(cells, currency)
+            badge = _badge(cells["badge"])
             if (first := by_name.get(member.name)) is not None:
                 member = _same_member(first, member, row=rows[first])
             if (other := by_badge.get(badge, member)) != member:
@@ -162,10 +167,8 @@ def read_members(text: str, currency: Currency) -> MemberList:
         rows.setdefault(member, number)
         by_badge[badge] = member
         usable[f"row {number} ({member.name})"] = cells
-    charge_requests, own_outlets = (
-        _charge_requests(usable, problems),
-        _own_outlets(usable, problems),
-    )
+    charge_requests = _charge_requests(usable, problems)
+    own_outlets = _own_outlets(usable, problems)
     return MemberList(by_badge, rows, tuple(problems), charge_requests, own_outlets)
 
 
@@ -207,7 +210,8 @@ def _charge_requests(
 
 def _own_outlets(rows: Mapping[str, Mapping[str, str]], problems: list[str]) -> dict[str, str]:
     """Return the outlets that have one owner, and add the others to `problems`."""
-    owners, shared = dict[str, str](), set[str]()
+    owners = dict[str, str]()
+    shared = set[str]()
     for row, cells in rows.items():
         outlet = cells["own outlet"][: 2 * NAME_LENGTH_MAX].casefold()
         if outlet and (owner := owners.setdefault(outlet, cells["name"])) != cells["name"]:
@@ -293,7 +297,8 @@ def _limit(cell: str, currency: Currency) -> int | None:
 
 
 def _member(cells: dict[str, str], currency: Currency) -> ListedMember:
-    name, limit = cells["name"], cells["limit"]
+    name = cells["name"]
+    limit = cells["limit"]
     if not 0 < len(name) <= NAME_LENGTH_MAX:
         raise InputError(f"write a name of at most {NAME_LENGTH_MAX} characters")
     try:

@@ -56,7 +56,8 @@ class OnAccountPayments:
         self.site_groups: dict[str, tuple[str, ...]] = {}
         """The price groups that each charging site has reported."""
         self._others = others
-        self._journal, self._clock = runtime.journal, runtime.clock
+        self._journal = runtime.journal
+        self._clock = runtime.clock
         self._charges = MemberCharges(runtime.journal)
         self._reserving = asyncio.Lock()
 
@@ -84,7 +85,8 @@ class OnAccountPayments:
         if member is None or member.monthly_limit is None:
             return False
         async with self._reserving:  # A charge that ends meanwhile must not count twice.
-            most, left = await self._charges.running(member.name), await self._left(member)
+            most = await self._charges.running(member.name)
+            left = await self._left(member)
         running = [each for each in charges if each.sale.number in most]
         costs = {each.sale.number: each.progress.cost for each in running if each.progress}
         if len(running) == 1:  # It ends by itself, unless another one has used some of its money.
@@ -140,7 +142,8 @@ class OnAccountPayments:
                 return before.reserved
             if not (reserved := min(amount, await self.balance(payer) or 0)):
                 raise NoBalanceError(Reason.EMPTY_CARD)
-            name, month = payer.removeprefix(MEMBER_PAYER), self._month()
+            name = payer.removeprefix(MEMBER_PAYER)
+            month = self._month()
             await self._charges.add(
                 MemberCharge(sale=sale, member=name, month=month, reserved=reserved)
             )
@@ -203,7 +206,8 @@ class OnAccountPayments:
             return False
         async with self._reserving:
             if (charge := await self._charge(sale)) is not None and charge.cost is None:
-                charge.cost, charge.dialogues = min(cost, charge.reserved), " ".join(sold.dialogues)
+                charge.cost = min(cost, charge.reserved)
+                charge.dialogues = " ".join(sold.dialogues)
                 charge.month = self._month(await self._receipts_time_us(sold))
                 member = self._member(sold.payer)
                 left = await self._left(member) if member else SUPPLY_MAX

@@ -26,7 +26,8 @@ class OwnOutlets:
     """The outlets that belong to members."""
 
     def __init__(self, kiosk: Kiosk, members: MemberFile) -> None:
-        self._kiosk, self._members = kiosk, members
+        self._kiosk = kiosk
+        self._members = members
         self._outlets_by_site: dict[str, tuple[str, ...]] = {}
         self._buying = asyncio.Lock()
 
@@ -48,7 +49,8 @@ class OwnOutlets:
                         await self._buy(member, cables.seller, outlet, since_us=since_us)
 
     async def _buy(self, member: str, seller: str, outlet: str, *, since_us: int) -> None:
-        kiosk, payer = self._kiosk, MEMBER_PAYER + member
+        kiosk = self._kiosk
+        payer = MEMBER_PAYER + member
         earlier = kiosk.sales.for_cable(seller, outlet, since_us=since_us)
         if any(each.dialogue or each.payer == payer for each in earlier):
             return

@@ -59,9 +59,10 @@ NO_DETAILS = CarDetails()
 QUESTIONS_MAX = 4
 """Maximum number of prices for which a seller is asked at the same time."""
 
-CHARGE_WH_MIN, CHARGE_WH_MAX = 200_000, 1_000_000
-"""The range of the energy that a visitor's charge orders: more than a car holds, and as much as a
-large truck. Within it, the money decides, since a larger order makes a hold last longer. [Wh]"""
+# The range of the energy that a visitor's charge orders: more than a car holds, and as much as a
+# large truck. Within it, the money decides, since a larger order makes a hold last longer. [Wh]
+CHARGE_WH_MIN = 200_000
+CHARGE_WH_MAX = 1_000_000
 
 OFFERS_MAX = 5
 """How often a seller may name another debt of the kiosk before the visitor must look again."""

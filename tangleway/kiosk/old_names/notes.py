@@ -116,7 +116,8 @@ class _Conversion:
                 self._change(sale, cable_by_us=times_us[-1])
 
     async def _convert_debts(self) -> None:
-        notes, book = JournalNotes(self._journal, DEBTS_NOTE, dict[str, int]), self._runtime.debts
+        notes = JournalNotes(self._journal, DEBTS_NOTE, dict[str, int])
+        book = self._runtime.debts
         for seller, changes in (await notes.all()).items():
             debt = debt_to(seller, sum(changes.values()))
             change = book.save if debt.amount > 0 else book.close

@@ -38,7 +38,8 @@ class OldLinks:
         self._provider = provider
         self._mark = mark
         self._read_note = JournalNotes(runtime.journal, READ_NOTE, int)
-        self._read_us = self._asked_us = 0
+        self._read_us = 0
+        self._asked_us = 0
         self.sales: dict[str, str] = {}
         """The numbers of the sales that were paid before this start, by the id of their page."""
 
@@ -62,7 +63,8 @@ class OldLinks:
         if not self._read_us or abs(now_us - self._asked_us) < READING_INTERVAL_US:
             return
 
-        self._asked_us, since_us = now_us, self._read_us - OVERLAP_US
+        self._asked_us = now_us
+        since_us = self._read_us - OVERLAP_US
         pages = await self._provider.link_payments(mark=self._mark, since_us=since_us)
         read_us = self._provider.now_us()
         refusal: ProviderError | None = None

@@ -77,8 +77,10 @@ class LinkRequests:
         """Offer an id to the visitors of open requests; it ends those that have another id."""
         for each in requests:
             if not each.id_hash:
-                each.id_hash, each.is_car = id_hash, is_car
-                each.read_us, each.until_us = self._clock.now_us(), self._expiry_us()
+                each.id_hash = id_hash
+                each.is_car = is_car
+                each.read_us = self._clock.now_us()
+                each.until_us = self._expiry_us()
             elif each.id_hash != id_hash:
                 self.remove(each.payer)
 

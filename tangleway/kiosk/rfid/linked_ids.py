@@ -134,9 +134,11 @@ class LinkedIds:
 
         Earlier releases have hashed ids as they were written.
         """
-        id_hash, as_written = self.hash_of(token), self._hash(token.strip().upper())
+        id_hash = self.hash_of(token)
+        as_written = self._hash(token.strip().upper())
         if id_hash != as_written and (old := await self._notes.get(as_written)) is not None:
-            now_us, new = self._clock.now_us(), await self._notes.get(id_hash) or old
+            now_us = self._clock.now_us()
+            new = await self._notes.get(id_hash) or old
             joined = msgspec.structs.replace(
                 new,
                 payers=tuple(dict.fromkeys((*old.payers, *new.payers))),
@@ -260,12 +262,14 @@ class LinkedIds:
 
     async def spent_today(self, token: str) -> dict[str, int]:
         """Return how much of the limit of `payer_of` each sale uses, by the sale's number."""
-        id_hash, (payer, _) = self.hash_of(token), await self.payer_of(token)
+        id_hash = self.hash_of(token)
+        payer, _ = await self.payer_of(token)
         linked = await self._notes.get(id_hash)
         return {} if linked is None else self._spent(id_hash, linked, payer)
 
     def _spent(self, id_hash: str, linked: LinkedId, payer: str) -> dict[str, int]:
-        sales, today = self._spending_of(id_hash, payer), self._today()
+        sales = self._spending_of(id_hash, payer)
+        today = self._today()
         counted = linked.spent if linked.day == today else linked.earlier.get(today, {})
         return counted | {each.number: each.amount for each in sales if each.day == today}
 
@@ -321,7 +325,8 @@ class LinkedIds:
         if (linked := await self._notes.get(id_hash)) is None:
             return
 
-        today, days = self._today(), linked.earlier | {linked.day: linked.spent}
+        today = self._today()
+        days = linked.earlier | {linked.day: linked.spent}
         day = next((day for day, amounts in days.items() if sale in amounts), today)
         amounts = days.get(day, {}) | {sale: amount}
         days[day] = {number: each for number, each in amounts.items() if each}

@@ -113,7 +113,8 @@ class VisitorPurchases:
 
         If the cause is that the payer had too little, this saves that amount in the sale.
         """
-        quote, reserved = live.sale.quote, live.sale.reserved or 0
+        quote = live.sale.quote
+        reserved = live.sale.reserved or 0
         if live.purchases.energy_wh:
             return NotAsAgreedError(Reason.AMOUNT_REACHED)
         if reserved >= quote.at_most:
@@ -208,7 +209,8 @@ class VisitorPurchases:
 
     def _reason_to_refuse(self, live: LiveSale, offer: PricedOffer) -> str:
         """Return how an offer differs from what the payer has agreed to, or an empty text."""
-        quote, plugged_us = live.sale.quote, offer.plugged_us
+        quote = live.sale.quote
+        plugged_us = offer.plugged_us
         if live.is_stopped.is_set():
             return live.stop_reason
 
@@ -249,7 +251,8 @@ class VisitorPurchases:
     async def follow(self, live: LiveSale, purchase: RunningPurchase) -> None:
         """Show the progress of a sale until its latest agreement has ended."""
         received = (-1, 0)  # Rises with each message of the seller.
-        heard_us, live.answered_us = self._clock.now_us(), 0
+        heard_us = self._clock.now_us()
+        live.answered_us = 0
         async for progress in purchase.progress():
             *earlier, latest = live.purchases.agreements
             if any(each.ended for each in earlier):  # Other visitors' offers have their debts.
@@ -282,9 +285,11 @@ class VisitorPurchases:
 
         The same write changes the kiosk's debt to the site by what they have left unpaid, or paid.
         """
-        runtime, seller = self._buyer.runtime, live.sale.quote.seller
+        runtime = self._buyer.runtime
+        seller = live.sale.quote.seller
         for memory in live.purchases.agreements:
-            dialogue, paid = memory.dialogue.hex(), memory.paid - memory.credited
+            dialogue = memory.dialogue.hex()
+            paid = memory.paid - memory.credited
             if not memory.ended or live.sale.part(dialogue).paid is not None:
                 continue
             async with self._changing_debts:

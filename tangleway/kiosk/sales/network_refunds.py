@@ -67,7 +67,8 @@ class NetworkRefunds(SellerRefunds):
             raise UnavailableError("the network's node has lost the seller's refund")
 
         payer = await self._accounts.buyer_of(parse_records(debt.record)[0]["target"].tobytes())
-        stay, kiosk = runtime.wallet.of(payer.runtime.wallet.key_pair), runtime.wallet.public_key
+        stay = runtime.wallet.of(payer.runtime.wallet.key_pair)
+        kiosk = runtime.wallet.public_key
         if stay.public_key != kiosk and (balance := await stay.balance()):
             deadline_us = runtime.clock.now_us() + COLLECT_US
             await stay.pay(kiosk, balance, digest=ZERO, deadline_us=deadline_us)

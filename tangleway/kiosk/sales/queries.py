@@ -193,7 +193,8 @@ class SaleQueries:
 
         Otherwise, visitors who are not there could keep it from others at no cost.
         """
-        last, speed = self._last_charge(quote), self._clock.speed
+        last = self._last_charge(quote)
+        speed = self._clock.speed
         since_us = self._clock.now_us() - PLUG_IN_FIRST_US / speed
         since_us = max(since_us, last.charged_until_us if last else 0)
         unused_us = sum(

@@ -26,7 +26,8 @@ RAMP_US = 60 * US_PER_S
 
 def unbilled_max(agreement: DialogueState, *, stopped_us: int, speed: float) -> int:
     """Return the most that a car can have got between its latest bill and a Stop. [base units]"""
-    terms, chunks = agreement.terms, agreement.bill.chunks
+    terms = agreement.terms
+    chunks = agreement.bill.chunks
     is_open = agreement.service is Service.CHARGE and not (agreement.ended or agreement.final)
     if terms is None or not (is_open and chunks):
         return 0
@@ -37,7 +38,8 @@ def unbilled_max(agreement: DialogueState, *, stopped_us: int, speed: float) -> 
     unseen_s = max(0, until_us - _last_flow(known).at_us) / US_PER_S
     if agreement.runs_alone_s is not None:
         unseen_s = min(unseen_s, agreement.runs_alone_s)
-    time_s, used = ceil(unseen_s * speed), agreement.bill.usage
+    time_s = ceil(unseen_s * speed)
+    used = agreement.bill.usage
     most = msgspec.structs.replace(
         used,
         energy_wh=used.energy_wh + terms.limits.power_w_max * time_s // S_PER_HOUR,
@@ -55,7 +57,8 @@ def cost_after_stop(agreement: DialogueState, *, stopped_us: int, speed: float) 
     Until the Stop, the car counts as charging with its latest power, or with the outage's mean
     power if that is higher. So a driver who unplugs at the Stop pays the whole bill.
     """
-    terms, chunks = agreement.terms, agreement.bill.chunks
+    terms = agreement.terms
+    chunks = agreement.bill.chunks
     if terms is None or not chunks:
         return 0
     until_us = _deadline_us(agreement, stopped_us)
@@ -79,7 +82,8 @@ def cost_after_stop(agreement: DialogueState, *, stopped_us: int, speed: float) 
 
 def _deadline_us(agreement: DialogueState, stopped_us: int) -> int:
     """Return when a Stop should have ended the charge, by the site's clock. [µs since 1970]"""
-    started, first = agreement.started, agreement.bill.chunks[0].start
+    started = agreement.started
+    first = agreement.bill.chunks[0].start
     site_ahead_us = 0 if started is None else first.at_us - started.at_us
     return stopped_us + site_ahead_us + STOP_TAKES_US
 

@@ -104,7 +104,8 @@ def payment_faults(visit: VisitResult, sales: list[Side]) -> Iterator[str]:
 
     # Who orders on the phone gets the address of each sale, and so every receipt. A charge that was
     # ordered with a card or by a car is only found if the phone looks while it lasts.
-    paid, receipts = sum(side.paid for side in sales), sum(visit.receipts)
+    paid = sum(side.paid for side in sales)
+    receipts = sum(visit.receipts)
     may_miss_receipts = visit.pays_with is not PaysWith.PHONE
     are_receipts_right = receipts == paid or (may_miss_receipts and receipts < paid)
     rounded = sum(currency_in_use().round(side.paid) for side in sales)  # as the kiosk does

@@ -66,8 +66,10 @@ PAID = re.compile("Receipt|Nothing was paid")
 PROOF = re.compile("Signed proof")
 """Text that the page of a receipt shows once its proof has arrived."""
 
-SALE, RECEIPT, LINKS = "/sale/", "/receipt", "/links"
-"""Parts of the addresses of a sale, of a receipt, and of the form of a linked card or car."""
+# Parts of the addresses of a sale, of a receipt, and of the form of a linked card or car.
+SALE = "/sale/"
+RECEIPT = "/receipt"
+LINKS = "/links"
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,11 +96,14 @@ class Visitor:
     """
 
     def __init__(self, visit: PlannedVisit, forecourt: Forecourt) -> None:
-        settings, runtime = forecourt.settings, forecourt.runtime
+        settings = forecourt.settings
+        runtime = forecourt.runtime
         self._visit = visit
         self._settings = settings
-        self._clock, self._policy = runtime.clock, runtime.proofs.policy
-        self._station, self._link = forecourt.station, forecourt.link
+        self._clock = runtime.clock
+        self._policy = runtime.proofs.policy
+        self._station = forecourt.station
+        self._link = forecourt.link
         self._arriving = forecourt.arriving
         self._phone = Phone(settings.page)
         self._outlet_page = f"/at/{settings.site}/{visit.outlet}"
@@ -109,12 +114,16 @@ class Visitor:
         self._last_sale = ""
         self._taps = 0
         """Number of attempts to start a sale, with the id or by phone."""
-        self._meter_start_wh = self._meter_wh = 0
-        self._waiting_since_us = self._longest_wait_us = self._id_presented_us = 0
+        self._meter_start_wh = 0
+        self._meter_wh = 0
+        self._waiting_since_us = 0
+        self._longest_wait_us = 0
+        self._id_presented_us = 0
 
     async def come(self) -> VisitResult:
         """Charge, pay and leave."""
-        visit, began_us = self._visit, self._clock.now_us()
+        visit = self._visit
+        began_us = self._clock.now_us()
         if visit.pays_with is not PaysWith.CHARGE_REQUEST:
             self._card_page = await self._buy_card()
         self._meter_start_wh, _ = await self._station.meter(visit.outlet)
@@ -206,7 +215,8 @@ class Visitor:
         """Buy a prepaid card, and return the address of its page."""
         # A scenario may have more visitors than its kiosk has money for; they spend little of it.
         question = msgspec.json.encode(NewCard(amount=CARD_MONEY, may_be_uncovered=True))
-        desk, code = Path(self._settings.desk), ""
+        desk = Path(self._settings.desk)
+        code = ""
         while not code:
             try:
                 answer = await asyncio.to_thread(ask_agent, desk, question, within_s=DESK_S)

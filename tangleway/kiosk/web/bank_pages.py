@@ -149,7 +149,8 @@ class BankPages:
         Raises:
             ReservationDeclinedError: No card with these last digits pays at this outlet.
         """
-        digits, wrong = "".join(digits.split()), self._wrong_digits
+        digits = "".join(digits.split())
+        wrong = self._wrong_digits
         if len(digits) != DIGITS or not digits.isdecimal():
             return None
         for number in [each for each in wrong if self._kiosk.live(each) is None]:
@@ -170,7 +171,8 @@ class BankPages:
         self, request: web.Request, quote: ShownPrice, *, number: str, payer: str
     ) -> PageOrder:
         """Return the content of a payment page, without its key and its end."""
-        words, amount = self._layout.wording(request), self._sales.amount_for(quote)
+        words = self._layout.wording(request)
+        amount = self._sales.amount_for(quote)
         title: str = quote.seller
         note = words.gettext(
             "Your bank reserves %(amount)s. You pay only what you get.", amount=words.money(amount)
@@ -202,7 +204,8 @@ class BankPages:
 
     async def _show_payment(self, request: web.Request) -> web.Response:
         """Lead to the payment page, or from there to the sale."""
-        number, is_leaving = request.match_info["number"], "go" in request.query
+        number = request.match_info["number"]
+        is_leaving = "go" in request.query
         payment = await self._sales.payment(number, is_awaited=not is_leaving)
         if payment is None:
             text = self._layout.wording(request).sentence(Reason.PAYMENT_PAGE_EXPIRED)

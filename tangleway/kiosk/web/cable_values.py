@@ -28,9 +28,13 @@ def cable_values(sale: VisitorSale, live: LiveSale | None, *, now_us: int) -> di
 
 
 def _billed_since_gap(sale: VisitorSale, live: LiveSale | None) -> CableGap | None:
-    gap, energy_wh, cost = sale.gap, sale.energy_wh, sale.cost
+    gap = sale.gap
+    energy_wh = sale.energy_wh
+    cost = sale.cost
     if gap is None and live is not None and live.progress is not None:
-        gap, energy_wh, cost = live.gap, live.progress.energy_wh, live.progress.cost
+        gap = live.gap
+        energy_wh = live.progress.energy_wh
+        cost = live.progress.cost
     if gap is None:
         return None
     since = sale.rounded(max(0, cost - gap.cost))

@@ -3,10 +3,12 @@
 Colours are written as `#rrggbb`. *Contrast* is the ratio of WCAG 2.2, from 1 to 21.
 """
 
-BLACK, WHITE = "#000000", "#ffffff"
+BLACK = "#000000"
+WHITE = "#ffffff"
 
-LIGHT_PAGE, DARK_PANEL = "#f1f3f5", "#1e2329"
-"""The backgrounds in `style.css` on which links have the least contrast, in light and dark mode."""
+# The backgrounds in `style.css` on which links have the least contrast, in light and dark mode.
+LIGHT_PAGE = "#f1f3f5"
+DARK_PANEL = "#1e2329"
 
 LINK_CONTRAST = 7.0
 """WCAG AA demands 4.5. Phones at a charger are read in the sun, so this is the ratio of AAA."""

@@ -13,8 +13,9 @@ from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.price_texts import rate_text
 from tangleway.negotiation import ElementKind
 
-WIDTH, HEIGHT = 288, 48
-"""The size of the chart without its axis; `coming_day.html` has the same. [units of the SVG]"""
+# The size of the chart without its axis; `coming_day.html` has the same. [units of the SVG]
+WIDTH = 288
+HEIGHT = 48
 
 TICK_HOURS = 6
 """The chart's axis names the hours that are multiples of this."""
@@ -54,7 +55,8 @@ class ReadyChoices(NamedTuple):
 
 def coming_day(quote: ShownPrice, words: Wording, *, now_us: int) -> ComingDay | None:
     """Return the prices of the next 24 hours; None if they do not change."""
-    prices, zone = quote.tariff.kwh_prices(now_us, now_us + US_PER_DAY), quote.zone
+    prices = quote.tariff.kwh_prices(now_us, now_us + US_PER_DAY)
+    zone = quote.zone
     amounts = [price for _, price in prices]
     if min(amounts) == (highest := max(amounts)):
         return None

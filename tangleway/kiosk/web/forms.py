@@ -53,7 +53,8 @@ class Seal:
             sealed = urlsafe_b64decode(text.encode())
         except (Base64Error, ValueError):
             sealed = b""
-        mac, content = sealed[:MAC_SIZE], sealed[MAC_SIZE:]
+        mac = sealed[:MAC_SIZE]
+        content = sealed[MAC_SIZE:]
         if not mac or not hmac.compare_digest(mac, self._mac(kind, phone, content)):
             raise OldFormError(Reason.OLD_PAGE)
         try:

@@ -74,7 +74,9 @@ def _accepted_languages(header: str) -> Iterator[tuple[float, str, str]]:
     """Yield weight, language and region of each language that browser and kiosk both have."""
     for entry in header.lower().split(",")[:ACCEPTED_MAX]:
         if found := _ACCEPTED.fullmatch("".join(entry.split())):
-            language, region, weight = found[1], found[2] or "", float(found[3] or 1)
+            language = found[1]
+            region = found[2] or ""
+            weight = float(found[3] or 1)
             if language in LANGUAGES and weight:
                 yield weight, language, region
 
@@ -92,7 +94,8 @@ def translations_of(language: str) -> gettext.NullTranslations:
     catalogue = read_po(BytesIO(files_in(CATALOGUES, "*.po")[f"{language}.po"].encode()))
 
     for message in catalogue:
-        english, translated = str(message.id), str(message.string)
+        english = str(message.id)
+        translated = str(message.string)
         if english and translated and placeholders(translated) != placeholders(english):
             structlog.get_logger().warning(
                 "a translation has wrong placeholders, so the page shows English: correct it",
@@ -136,7 +139,8 @@ class Wording:
             stopped: The site's code for the end of the delivery, if any.
             seller: The site's name, for reasons that contain it.
         """
-        code, sentence = reason_of(cause, stopped=stopped), str(cause).removesuffix(".")
+        code = reason_of(cause, stopped=stopped)
+        sentence = str(cause).removesuffix(".")
         if code is None and self.language == ENGLISH and not re.search("token|base unit", sentence):
             return escape(sentence)
         general = Reason.ENDED if isinstance(cause, str) else Reason.REFUSED

@@ -107,7 +107,8 @@ class LinkPages:
             reason = Reason.MONEY_RESERVED if is_reserved else Reason.LINK_NEEDS_MONEY
             raise ReservationDeclinedError(reason)
 
-        limit, typed = 0, str((await request.post()).get("limit", ""))
+        limit = 0
+        typed = str((await request.post()).get("limit", ""))
         with suppress(InputError):  # Phones offer a comma in many languages.
             limit = self._kiosk.currency.parse(typed.replace(",", "."))
         if not limit:
@@ -116,7 +117,8 @@ class LinkPages:
 
     async def _show_request(self, request: web.Request) -> web.Response:
         """Ask for the id, or ask whether it is the visitor's."""
-        outlet, now_us = _outlet_of(request), self._kiosk.now_us()
+        outlet = _outlet_of(request)
+        now_us = self._kiosk.now_us()
         link = self._ids.request_of(self._card_on(request), **outlet)
         if link is None:
             return self._layout.render(request, "link", link=None, address=page_address(request))
@@ -135,13 +137,16 @@ class LinkPages:
 
     async def _confirm(self, request: web.Request) -> web.Response:
         """Link the id that was read, unless the visitor says that it is somebody else's."""
-        fields, outlet, card = await request.post(), _outlet_of(request), self._card_on(request)
+        fields = await request.post()
+        outlet = _outlet_of(request)
+        card = self._card_on(request)
         form = self._seal.open(str(fields.get("seal", "")), phone_of(request), LinkForm)
         link = self._ids.request_of(card, **outlet)
         if fields.get("do") != "mine":
             self._ids.cancel(card, **outlet)
         elif link is not None and await self._ids.link(card, **outlet, read_us=form.read_us):
-            text, back = self._linked_text(request, is_car=link.is_car), page_address(request)
+            text = self._linked_text(request, is_car=link.is_car)
+            back = page_address(request)
             return self._layout.render(request, "message", text=text, back=back, is_retry=False)
         raise web.HTTPSeeOther(request.rel_url.raw_path.removesuffix("confirm") + "link")
 
@@ -163,8 +168,10 @@ class LinkPages:
         ]
 
     def _shown(self, form: ChangeLinkForm, link: LinkedId, request: web.Request) -> ShownLink:
-        now_us, sales = self._kiosk.now_us(), self._kiosk.sales.spending_of(form.id_hash, form.card)
-        today, days = now_us // US_PER_DAY, SALES_KEPT_US // US_PER_DAY
+        now_us = self._kiosk.now_us()
+        sales = self._kiosk.sales.spending_of(form.id_hash, form.card)
+        today = now_us // US_PER_DAY
+        days = SALES_KEPT_US // US_PER_DAY
         spent = dict.fromkeys((each.day for each in sales), 0)
         for each in sales:
             live = self._kiosk.live(each.number)

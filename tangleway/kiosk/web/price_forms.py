@@ -89,7 +89,8 @@ class PriceForms:
             at_most = at_most // CENT * CENT or at_most  # Less than a hundredth stays as it is.
 
         quote = replace(quote, at_most=at_most, by_cable=is_charge)
-        now_us, minimum = self._kiosk.now_us(), ceil_div(quote.tariff.minimum, CENT) * CENT
+        now_us = self._kiosk.now_us()
+        minimum = ceil_div(quote.tariff.minimum, CENT) * CENT
         tariff = replace(quote.tariff, minimum=minimum)
         day = coming_day(quote, words, now_us=now_us) if tariff.schedule else None
         may_wait = quote.accepts_ready_by and (day or quote.waits_for_sun)

@@ -26,7 +26,8 @@ LETTER_WIDTH = 0.62
 def card_svg(settings: KioskSettings, *, code: str, number: str, amount: int) -> str:
     """Return a prepaid card: its QR code on the left, and its value and code beside it."""
     words = Wording(Locale(settings.language), currency_in_use())
-    whole, beside = (MARGIN, CARD_SIZE[0] - MARGIN), (40.0, CARD_SIZE[0] - MARGIN)
+    whole = (MARGIN, CARD_SIZE[0] - MARGIN)
+    beside = (40.0, CARD_SIZE[0] - MARGIN)
     warning = words.gettext("Anybody who has this code can spend the money.")
     return _svg(
         CARD_SIZE,

@@ -40,7 +40,8 @@ class ReceiptPage:
 
     async def _show_documents(self, request: web.Request) -> web.Response:
         """Show the receipt or the credit notes, or a page that reloads itself until they exist."""
-        sale, is_credit = await self._sale(request), request.match_info["kind"] != "receipt"
+        sale = await self._sale(request)
+        is_credit = request.match_info["kind"] != "receipt"
         if not (sale.refunded if is_credit else sale.paid):
             raise web.HTTPNotFound
 

@@ -148,7 +148,8 @@ def private_log() -> logging.Logger:
     """Return a log for aiohttp that contains no phone's address, and no malformed requests."""
 
     def clean(record: logging.LogRecord) -> bool:
-        record.msg, record.args = "a request to the kiosk's pages has failed", ()
+        record.msg = "a request to the kiosk's pages has failed"
+        record.args = ()
         error = record.exc_info[1] if record.exc_info else None
         return not isinstance(error, HttpProcessingError)
 
@@ -267,7 +268,8 @@ class PageConnections:
         if (connection := self._open.get(request.transport)) is None:
             return incomplete_form_response()
         connection.stop_header_timeout()
-        client, payer = client_of(request), self._payer_of(request)
+        client = client_of(request)
+        payer = self._payer_of(request)
         connection.note_waiting(client, payer=payer)
         try:
             if request.can_read_body:
@@ -304,7 +306,8 @@ def client_of(request: web.Request) -> str:
 
     It is neither stored nor logged. A proxy on the same machine names it in the header.
     """
-    remote, forwarded = request.remote or "", request.headers.getall("X-Forwarded-For", [])
+    remote = request.remote or ""
+    forwarded = request.headers.getall("X-Forwarded-For", [])
     if forwarded and remote and ip_address(remote).is_loopback:
         remote = forwarded[-1].rpartition(",")[2].strip()
     return network_of(remote) or "unknown"

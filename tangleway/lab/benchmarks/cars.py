@@ -17,10 +17,12 @@ from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 from tangleway.lab.street import EmulatedStreet, location_at
 
-CARS, CARS_QUICK = 100, 5
+CARS = 100
+CARS_QUICK = 5
 
-WATCHED_S, WATCHED_QUICK_S = 30.0, 3.0
-"""How long the fleet's processor time is measured in each run: two reports of each car. [s]"""
+# How long the fleet's processor time is measured in each run: two reports of each car. [s]
+WATCHED_S = 30.0
+WATCHED_QUICK_S = 3.0
 
 POLL_S = 0.005
 
@@ -97,7 +99,8 @@ async def _watch_fleet(folder: Path, runs: int, *, is_quick: bool) -> list[Resul
             assert fleet.stdout is not None, "it is a pipe"
             if not await asyncio.wait_for(fleet.stdout.readline(), TIMEOUT_S):
                 raise CheckFailedError("The fleet did not park.")
-            percents, sizes_mb = [], []
+            percents = []
+            sizes_mb = []
             for _ in range(runs):
                 before_s = processor_s(fleet.pid)
                 await asyncio.sleep(watched_s)

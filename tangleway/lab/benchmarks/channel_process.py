@@ -28,8 +28,9 @@ from tangleway.runtime import (
     end_tasks,
 )
 
-NETWORK, NAME = "bench", "air"
-"""Network and channel name of the messages."""
+# Network and channel name of the messages.
+NETWORK = "bench"
+NAME = "air"
 
 TICK_S = 0.002
 """Minimum pause between two messages. A message may be published late by up to this time. [s]"""
@@ -40,11 +41,14 @@ PADDING = b"x" * 80
 RATE_BEFORE = 10
 """Number of messages a second while readers connect; a low rate lets them join one by one."""
 
-COME_S, CHECK_INTERVAL_S, CALM_S = 60.0, 0.1, 1.0
-"""How long readers may take to connect, the interval between checks, and the pause after the last
-one has connected. [s]"""
+# How long readers may take to connect, the interval between checks, and the pause after the last
+# one has connected. [s]
+COME_S = 60.0
+CHECK_INTERVAL_S = 0.1
+CALM_S = 1.0
 
-NS_PER_S, NS_PER_MS = 1_000_000_000, 1_000_000
+NS_PER_S = 1_000_000_000
+NS_PER_MS = 1_000_000
 
 
 def key_of(number: int) -> KeyPair:
@@ -92,7 +96,8 @@ async def _publish_messages(traffic: ChannelTraffic) -> bytes:
 
 async def _publish_on_time(publish: Callable[[bytes], object], rate: int) -> None:
     """Publish messages, each when it is due."""
-    began_ns, number = time.monotonic_ns(), 0
+    began_ns = time.monotonic_ns()
+    number = 0
     while True:
         while (due_ns := began_ns + number * NS_PER_S // rate) <= time.monotonic_ns():
             publish(b"%d %d %s" % (number, due_ns, PADDING))
@@ -147,7 +152,8 @@ class _Ear:
 
 async def _measure_readers(traffic: ChannelTraffic) -> None:
     """Connect all readers, then report which messages they receive."""
-    clock, readers = SystemClock(), []
+    clock = SystemClock()
+    readers = []
     async with AsyncExitStack() as stack:
         for number in range(traffic.readers):
             link: SubscribeLink = await stack.enter_async_context(

@@ -33,7 +33,9 @@ class Tape:
 
     def listen(self, topics: str, receive: Receiver) -> None:
         """Start to record the messages of some topics."""
-        number, record, now_ns = len(self._receivers), self._recorded.append, time.monotonic_ns
+        number = len(self._receivers)
+        record = self._recorded.append
+        now_ns = time.monotonic_ns
         self._receivers.append(receive)
         self._link.listen(topics, lambda topic, payload: record((now_ns(), number, topic, payload)))
 

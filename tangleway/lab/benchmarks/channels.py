@@ -17,8 +17,9 @@ from tangleway.lab.benchmarks.channel_traffic import ChannelTraffic, TrafficResu
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 
-SECONDS, SECONDS_QUICK = 10.0, 2.0
-"""Length of each measurement. [s]"""
+# Length of each measurement. [s]
+SECONDS = 10.0
+SECONDS_QUICK = 2.0
 
 RUN_TIMEOUT_S = 120.0
 """Time limit for one run. [s]"""

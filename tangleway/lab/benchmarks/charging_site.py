@@ -54,10 +54,12 @@ USUAL = SiteLoad(cars=(25, 100, 250), sample_s=10, arrivals_s=70, run_s=70)
 
 QUICK = SiteLoad(cars=(1, 3, 6), sample_s=2, arrivals_s=1, run_s=4)
 
-OUTLET_W, CAR_W = 22_000, 11_000
+OUTLET_W = 22_000
+CAR_W = 11_000
 
-CARD_TOKENS, TOKEN = 20, 1_000_000
-"""The money on each visitor's card, and the base units in a token."""
+# The money on each visitor's card, and the base units in a token.
+CARD_TOKENS = 20
+TOKEN = 1_000_000
 
 ENTRANCES = 12
 """How many visitors of a site start at the same time, so that a slow machine only takes longer."""
@@ -196,7 +198,8 @@ async def _fill(systems: list[_LoadedSystem], load: SiteLoad) -> None:
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(ENTRANCES * len(systems)))
 
     async def let_in(system: _LoadedSystem, entrance: int) -> None:
-        began_s, cars = time.monotonic(), len(system.stations)
+        began_s = time.monotonic()
+        cars = len(system.stations)
         for index in range(entrance, cars, ENTRANCES):
             await asyncio.sleep(began_s + index * load.arrivals_s / cars - time.monotonic())
             await asyncio.wait_for(_visit(system, index), READY_S)
@@ -208,7 +211,8 @@ async def _fill(systems: list[_LoadedSystem], load: SiteLoad) -> None:
 
 
 async def _visit(system: _LoadedSystem, index: int) -> None:
-    station, phone = system.stations[index], Phone(system.phone_address)
+    station = system.stations[index]
+    phone = Phone(system.phone_address)
     while system.codes:
         page = await phone.open(f"/at/mill/{index + 1}")
         if form := page.form(name="seal"):

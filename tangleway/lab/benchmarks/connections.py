@@ -90,7 +90,8 @@ class ManyConnections:
             if not has_message(socket):
                 return answered
             _check_accepted(socket)
-            answered, is_free = answered + 1, True
+            answered += 1
+            is_free = True
 
     def wait_lost(self) -> None:
         """Wait until every client has noticed that the node is no longer running."""
@@ -107,7 +108,8 @@ class ManyConnections:
         Raises:
             UnexpectedVerdictError: No answer came for a long time.
         """
-        asked, answered_s = set[zmq.Socket[bytes]](), list[float]()
+        asked = set[zmq.Socket[bytes]]()
+        answered_s = list[float]()
         ready = self._sockets
         while ready:
             for socket in ready:

@@ -32,17 +32,22 @@ from tangleway.lab.benchmarks.report import Result, summarize
 from tangleway.lab.benchmarks.sites import LedgerSite
 from tangleway.lab.benchmarks.traffic import Traffic
 
-COLUMNS, LINES = 120, 40
-"""The size of a normal terminal. [characters]"""
+# The size of a normal terminal. [characters]
+COLUMNS = 120
+LINES = 40
 
-AGENTS, PAYMENTS_PER_S = 200, 50
-"""The normal load: as many agents and payments as in a busy city."""
+# The normal load: as many agents and payments as in a busy city.
+AGENTS = 200
+PAYMENTS_PER_S = 50
 
-FLOOD_AGENTS, FLOOD_PAYMENTS_PER_S = 1_000, 5_000
-"""The overload, with more events than anybody can read."""
+# The overload, with more events than anybody can read.
+FLOOD_AGENTS = 1_000
+FLOOD_PAYMENTS_PER_S = 5_000
 
-WARM_UP_S, MEASURED_S, FLOOD_S = 5.0, 20.0, 8.0
-"""Duration of the start, of the measurement, and of the overload. [s]"""
+# Duration of the start, of the measurement, and of the overload. [s]
+WARM_UP_S = 5.0
+MEASURED_S = 20.0
+FLOOD_S = 8.0
 
 QUICK = 0.25
 """Share of the usual durations in a quick run."""
@@ -64,8 +69,10 @@ ANSWER_S = 30.0
 PICTURE = b"overview"
 """Text that is on every screen."""
 
-AGENTS_KEY, REVERSE_KEY, HEADS = b"2", b"r", ("agent▲".encode(), "agent▼".encode())
-"""Keys that open the table of agents and reverse it, and its heading in either order."""
+# Keys that open the table of agents and reverse it, and its heading in either order.
+AGENTS_KEY = b"2"
+REVERSE_KEY = b"r"
+HEADS = ("agent▲".encode(), "agent▼".encode())
 
 PEER = "importing Textual, same runs"
 """Name of the reference: the time to import Textual, which every program with Textual needs."""
@@ -212,7 +219,8 @@ def _measure(options: Options, part: float) -> _Figures:
         paint_ms = screen.core_s * 1_000
         screen.watch(WARM_UP_S * part)
 
-        began_s, core_s = time.monotonic(), screen.core_s
+        began_s = time.monotonic()
+        core_s = screen.core_s
         screen.watch(MEASURED_S * part)
         share = (screen.core_s - core_s) / (time.monotonic() - began_s)
         keys_ms = _time_keys_ms(screen, KEYS)

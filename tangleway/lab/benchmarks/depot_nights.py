@@ -8,8 +8,9 @@ Table = dict[str, Any]
 SETTINGS = ("turns", "sun", "operator")
 """The settings whose cost is compared with that of the plain depot."""
 
-W_PER_CAR, SUNNY_W_PER_CAR = 2_500, 4_000
-"""The site's connection at night and by day, for each car. [W]"""
+# The site's connection at night and by day, for each car. [W]
+W_PER_CAR = 2_500
+SUNNY_W_PER_CAR = 4_000
 
 
 def depot(cars: int, setting: str = "") -> Table:

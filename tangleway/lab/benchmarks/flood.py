@@ -138,7 +138,9 @@ def _send_flood(
 ) -> int:
     """Send messages at the given rate; return how many records or requests they had."""
     encoder = msgspec.msgpack.Encoder()
-    begin, sent, number = time.perf_counter(), 0, 0
+    begin = time.perf_counter()
+    sent = 0
+    number = 0
     reads_nothing = order.kind is FloodKind.DEAF_READERS
     while not stopped():
         if not reads_nothing:
@@ -155,7 +157,8 @@ def _send_flood(
                 )
             except zmq.Again:
                 break  # the node accepts no more on this connection
-            sent, has_sent = sent + message.records, True
+            sent += message.records
+            has_sent = True
 
         if not has_sent:
             time.sleep(_PAUSE_S)

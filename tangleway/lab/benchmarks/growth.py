@@ -114,7 +114,8 @@ class _Growing:
 
     def measure_rates(self) -> tuple[list[float], list[float]]:
         """Measure the node's rate [1/s] and its resident memory [MB] several times."""
-        rates, resident = [], []
+        rates = []
+        resident = []
         for _ in range(self._options.runs):
             submissions = self._traffic.combined_payments(MEASURED)
             rates.append(MEASURED / self._load.send_all(submissions))

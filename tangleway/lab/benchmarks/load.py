@@ -246,7 +246,8 @@ class LoadGenerator:
         if header["type"] != "verdicts":
             raise UnexpectedVerdictError(f"The node refused a request: {header.get('text')}")
         count = len(further[0]) // _ANSWER_SIZE
-        codes, positions = further[0][:count], further[0][count:]
+        codes = further[0][:count]
+        positions = further[0][count:]
         if codes.count(Verdict.ACCEPTED) != len(codes):
             refused = Verdict(next(code for code in codes if code != Verdict.ACCEPTED))
             raise UnexpectedVerdictError(f"The node refused a transaction ({refused.name}).")

@@ -45,7 +45,8 @@ def engine_choice(name: EngineName) -> Iterator[EngineChoice]:
     Raises:
         EngineError: The engine cannot run on this machine.
     """
-    before, judging_before = engine_in_use().name, judging_in_use()
+    before = engine_in_use().name
+    judging_before = judging_in_use()
     choices: list[EngineChoice] = []
     try:
         with EngineStart(name, on_choice=choices.append) as start:

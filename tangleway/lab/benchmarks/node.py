@@ -100,7 +100,11 @@ def run(options: Options) -> list[Result]:
     transfers = TRANSFERS_QUICK if options.is_quick else TRANSFERS
     options.progress(0, options.runs, "starting a node")
     traffic = Traffic()
-    rates, one_core_rates, times, single_rates, database_rates = [], [], [], [], []
+    rates = []
+    one_core_rates = []
+    times = []
+    single_rates = []
+    database_rates = []
 
     with (
         tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name,

@@ -100,7 +100,8 @@ class _Parts:
 
     async def process(self, content: bytes) -> None:
         """Process one batch."""
-        first, at_us = self._log.size, _now_us()
+        first = self._log.size
+        at_us = _now_us()
         records = self._time_step("decode", lambda: parse_records(content))
         good = self._time_step("signatures", lambda: _verify_signatures(records))
         codes = self._time_step(

@@ -8,13 +8,19 @@ import math
 from collections.abc import Mapping
 from html import escape
 
-WIDTH, ROW, LEFT, RIGHT, TOP = 860, 24, 280, 110, 34
-"""Dimensions of the chart. [px]"""
+# Dimensions of the chart. [px]
+WIDTH = 860
+ROW = 24
+LEFT = 280
+RIGHT = 110
+TOP = 34
 
 DECADES = 1.0
 """Length of the chart's scale on either side of the target, in powers of ten."""
 
-GOOD, BAD, QUIET = "#0b7285", "#c92a2a", "#868e96"
+GOOD = "#0b7285"
+BAD = "#c92a2a"
+QUIET = "#868e96"
 
 STYLE = (
     "text{font:12px system-ui,sans-serif;fill:#343a40}"
@@ -49,7 +55,8 @@ def _position_px(share: float) -> float:
 
 
 def _draw_mark(share: float, height: int) -> str:
-    x, dash = _position_px(share), "" if share == 1 else ' stroke-dasharray="2 4"'
+    x = _position_px(share)
+    dash = "" if share == 1 else ' stroke-dasharray="2 4"'
     label = "target" if share == 1 else f"{share:g}x"
     return (
         f'<line x1="{x}" y1="{TOP - 12}" x2="{x}" y2="{height - 8}" stroke="{QUIET}"{dash}/>'
@@ -58,7 +65,8 @@ def _draw_mark(share: float, height: int) -> str:
 
 
 def _draw_row(name: str, share: float, top: int) -> str:
-    y, colour = top + ROW // 2, GOOD if share >= 1 else BAD
+    y = top + ROW // 2
+    colour = GOOD if share >= 1 else BAD
     word = "met" if share >= 1 else "missed"
     return (
         f'<text x="{LEFT - 12}" y="{y + 4}" text-anchor="end">{escape(name)}</text>'

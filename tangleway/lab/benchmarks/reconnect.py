@@ -39,7 +39,10 @@ def run(options: Options) -> list[Result]:
         UnexpectedVerdictError: Clients were lost.
     """
     count = CLIENTS_QUICK if options.is_quick else CLIENTS
-    last_s, first_s, node_s, clients_s = [], [], [], []
+    last_s = []
+    first_s = []
+    node_s = []
+    clients_s = []
     allow_many_files()
     options.progress(0, options.runs, "starting a node")
 
@@ -54,7 +57,8 @@ def run(options: Options) -> list[Result]:
             options.progress(done, options.runs, f"restarting a node with {count:,} clients")
             site.node.kill()
             clients.wait_lost()
-            begin_s, worked_s = time.perf_counter(), time.process_time()
+            begin_s = time.perf_counter()
+            worked_s = time.process_time()
             site.node.start()
 
             times = [at_s - begin_s for at_s in clients.first_answers()]

@@ -15,7 +15,9 @@ from datetime import UTC, datetime
 from importlib import import_module
 from typing import Any, NamedTuple
 
-STEP_S, HOUR_S, DAY_S = 900, 3_600, 86_400
+STEP_S = 900
+HOUR_S = 3_600
+DAY_S = 86_400
 OUTLET_W = 11_000
 LIMIT_PER_CAR_W = 1_000
 VOLTS = 690
@@ -36,7 +38,8 @@ def random_sessions(cars: int, days: int, *, grid_s: int) -> list[WorkplaceSessi
         number // cars * DAY_S + chance.randrange(6 * HOUR_S, 18 * HOUR_S, grid_s)
         for number in range(cars * days)
     ]
-    sessions, free_from = [], list[tuple[int, str]]()
+    sessions = []
+    free_from = list[tuple[int, str]]()
     for arrival_s in sorted(arrivals_s):
         departure_s = arrival_s + chance.randrange(10 * STEP_S, 20 * STEP_S, grid_s)
         is_free = free_from and free_from[0][0] <= round(arrival_s / STEP_S)
@@ -87,15 +90,18 @@ def with_acn(sessions: list[WorkplaceSession], limit_w: int) -> float:
 
     acn = import_module("acnportal.acnsim")
     rule = import_module("acnportal.algorithms").BaseAlgorithm()
-    rule.schedule, rule.max_recompute = schedule, 1
-    network, names = acn.ChargingNetwork(), sorted({each.outlet for each in sessions})
+    rule.schedule = schedule
+    rule.max_recompute = 1
+    network = acn.ChargingNetwork()
+    names = sorted({each.outlet for each in sessions})
     for name in names:
         network.register_evse(acn.EVSE(name, max_rate=OUTLET_W / VOLTS), VOLTS, 0)
     network.add_constraint(acn.Current(names), limit_w / VOLTS)
 
     cars = []
     for number, (start, end, wh, outlet) in enumerate(sessions):
-        steps, battery = (round(start / STEP_S), round(end / STEP_S)), acn.Battery(100, 10, 50)
+        steps = (round(start / STEP_S), round(end / STEP_S))
+        battery = acn.Battery(100, 10, 50)
         cars.append(acn.EV(*steps, wh / 1_000, outlet, str(number), battery))
     events = acn.EventQueue([acn.PluginEvent(car.arrival, car) for car in cars])
     midnight = datetime(2027, 1, 4, tzinfo=UTC)
@@ -117,6 +123,7 @@ def rate_of(
 
 if __name__ == "__main__":
     simulator = {"tangleway": with_tangleway, "acn": with_acn}[sys.argv[1]]
-    daily, grid = int(sys.argv[2]), {"rounded": STEP_S, "unrounded": 1}[sys.argv[4]]
+    daily = int(sys.argv[2])
+    grid = {"rounded": STEP_S, "unrounded": 1}[sys.argv[4]]
     table = random_sessions(daily, int(sys.argv[3]), grid_s=grid)
     json.dump(rate_of(simulator, table, daily * LIMIT_PER_CAR_W), sys.stdout)

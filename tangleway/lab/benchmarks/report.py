@@ -17,7 +17,9 @@ SCHEMA = "tangleway.bench/1"
 _CPU_FACTS = Path("/proc/cpuinfo")
 """Linux's file with the processor's name and features."""
 
-IFMA, AVX512, AVX2 = "AVX-512 IFMA", "AVX-512F", "AVX2"
+IFMA = "AVX-512 IFMA"
+AVX512 = "AVX-512F"
+AVX2 = "AVX2"
 
 _VECTOR_FLAGS = {"avx512ifma": IFMA, "avx512f": AVX512, "avx2": AVX2}
 """Vector instructions by Linux's flag, the fastest first."""
@@ -153,7 +155,8 @@ def summarize(
     >>> summarize("hash", [4.0, 8.0], unit="1/s", peer_name="copy", peer_figures=[2.0, 2.0]).ratio
     3.0
     """
-    peer, ratio = None, None
+    peer = None
+    ratio = None
     if peer_name is not None:
         pairs = tuple(zip(figures, peer_figures, strict=True))
         peer = Peer(name=peer_name, median=median(peer_figures), pairs=pairs)

@@ -40,15 +40,19 @@ def run(options: Options) -> list[Result]:
         ``signatures.sodium``; and, if the vector engine can run, ``signatures.cached`` and
         ``signatures.new``.
     """
-    report, runs = options.progress, options.runs
+    report = options.progress
+    runs = options.runs
     report(0, runs, "signing")
-    known, new = Town().independent(BATCH_MAX), _signed_by_new_keys(NEW_KEYS)
+    known = Town().independent(BATCH_MAX)
+    new = _signed_by_new_keys(NEW_KEYS)
     few = known[:_PEER_RECORDS]
     figures: dict[str, list[tuple[float, float]]] = {}
 
     def measure_beside_pynacl(name: str, measure: Callable[[], float]) -> None:
         """Measure between two measurements of PyNaCl, so that noise affects both results alike."""
-        before, rate, after = _pynacl_rate(few), measure(), _pynacl_rate(few)
+        before = _pynacl_rate(few)
+        rate = measure()
+        after = _pynacl_rate(few)
         figures.setdefault(name, []).append((rate, (before + after) / 2))
 
     with one_core():
@@ -107,7 +111,8 @@ def _verify_rate(records: Records, together: int) -> float:
         together: Number of records in a batch.
     """
     parts = [records[start : start + together] for start in range(0, len(records), together)]
-    done, begin_s = 0, time.process_time()
+    done = 0
+    begin_s = time.process_time()
     while (spent_s := time.process_time() - begin_s) < SECONDS or not done:
         for part in parts:
             _verify_all(part)

@@ -49,9 +49,11 @@ def run_verify(options: Options) -> list[Result]:
         DamagedError: The audit found a fault.
     """
     records = AUDITED_QUICK if options.is_quick else AUDITED
-    runs, report = options.runs, options.progress
+    runs = options.runs
+    report = options.progress
     traffic = Traffic()
-    rates, beside = [], []
+    rates = []
+    beside = []
     with tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name:
         with _filled_node(Path(name), traffic, records=records, options=options) as site:
             site.stop()
@@ -77,9 +79,11 @@ def run_restart(options: Options) -> list[Result]:
         ``restart.seconds``: from the start of the process to the first answer.
     """
     records = KILLED_WITH_QUICK if options.is_quick else KILLED_WITH
-    runs, report = options.runs, options.progress
+    runs = options.runs
+    report = options.progress
     traffic = Traffic()
-    found, beside = [], []
+    found = []
+    beside = []
     with tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name:
         for which in ("full", "empty"):
             (Path(name) / which).mkdir()

@@ -18,9 +18,12 @@ from tangleway.lab.benchmarks import depot_nights, replay_days, workplace_day
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 
-CARS, CARS_QUICK = 100, 3
-STAYS, STAYS_QUICK = 10, 1
-DEPOT_CARS, DEPOT_CARS_QUICK = 30, 2
+CARS = 100
+CARS_QUICK = 3
+STAYS = 10
+STAYS_QUICK = 1
+DEPOT_CARS = 30
+DEPOT_CARS_QUICK = 2
 REPLAY_DAYS = 30
 LARGER = 10
 """The large town has so many times the cars."""
@@ -39,7 +42,9 @@ def run(options: Options) -> list[Result]:
     """
     cars = CARS_QUICK if options.is_quick else CARS
     acn_python = os.environ.get("ACN_PYTHON") or (sys.executable if find_spec("acnportal") else "")
-    day_s, acn_s, large = [], [], []
+    day_s = []
+    acn_s = []
+    large = []
     for done in range(options.runs):
         options.progress(done, options.runs, f"simulating {cars:,} and {LARGER * cars:,} cars")
         day_s.append(_cost(sys.executable, "tangleway", cars)["processor_s"])
@@ -48,7 +53,8 @@ def run(options: Options) -> list[Result]:
         large.append(_cost(sys.executable, "tangleway", LARGER * cars))
 
     options.progress(options.runs, options.runs, "done")
-    acn, small = "ACN-Sim, steps of a minute" if acn_s else None, f"{cars} cars, same runs"
+    acn = "ACN-Sim, steps of a minute" if acn_s else None
+    small = f"{cars} cars, same runs"
     large_s = [each["processor_s"] for each in large]
     return [
         summarize("study.day_s", day_s, unit="s", peer_name=acn, peer_figures=acn_s),
@@ -67,7 +73,8 @@ def _replays(options: Options, cars: int, acn_python: str) -> Iterator[Result]:
         "study.replay_large": (LARGER * cars, REPLAY_DAYS // LARGER, "unrounded"),
     }
     for name, work in cases.items():
-        rates, acn_rates = [], []
+        rates = []
+        acn_rates = []
         for _ in range(options.runs):
             ours = _output(sys.executable, replay_days.__file__, "tangleway", *work)
             rates.append(ours["rate"])
@@ -89,7 +96,8 @@ def _stays(options: Options) -> Result:
     park = {"step": "park", "duration_s": "8 h"}
     charge = {"step": "charge", "energy_wh": "20 kWh", "stays_s": "8 h"}
     _office_day_s(1, charge)  # Loads the modules.
-    stays_s, charges_s = [], []
+    stays_s = []
+    charges_s = []
     for _ in range(options.runs):
         stays_s.append(_office_day_s(cars, park))
         charges_s.append(_office_day_s(cars, charge))

@@ -37,7 +37,8 @@ itinerary = [{drives}]
 
 THERE_AND_BACK = '{ step = "drive", to = "b" }, { step = "drive", to = "a" }, '
 
-ROUND_TRIPS, ROUND_TRIPS_QUICK = 12, 1
+ROUND_TRIPS = 12
+ROUND_TRIPS_QUICK = 1
 
 SCENARIO_S = 600.0
 """Time limit for a scenario. [s]"""

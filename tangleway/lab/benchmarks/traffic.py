@@ -155,7 +155,8 @@ class Traffic:
         """Yield a chunk of payments as submissions, then choose the parents for the next chunk."""
         yield from _split(chunk, TOGETHER * RECORD_SIZE)
         first, second, *_ = _split(record_ids(parse_records(self._before)).tobytes(), ID_SIZE)
-        self.parents, self._before = (first, second), chunk[-2 * RECORD_SIZE :]
+        self.parents = (first, second)
+        self._before = chunk[-2 * RECORD_SIZE :]
 
     def _sign_next(self, count: int) -> bytes:
         first, self._next = self._next, self._next + count
@@ -179,8 +180,10 @@ def sign_payments(parents: bytes, first: int, count: int) -> bytes:
     keys = np.array([np.frombuffer(pair.public_key, np.uint8) for pair in pairs])
 
     records = np.zeros(count, RECORD)
-    records["version"], records["kind"] = VERSION, Kind.TRANSFER
-    records["network"], records["valid_for"] = NETWORK, VALID_FOR_S
+    records["version"] = VERSION
+    records["kind"] = Kind.TRANSFER
+    records["network"] = NETWORK
+    records["valid_for"] = VALID_FOR_S
     records["parent_a"] = np.frombuffer(parents[:32], np.uint8)
     records["parent_b"] = np.frombuffer(parents[32:], np.uint8)
     records["issuer"] = keys[payers]

@@ -99,11 +99,14 @@ def _measure_tasks(tasks: list[_Task], options: Options) -> list[Result]:
 
 
 def _summarize_task(task: _Task, figures: dict[str, list[float]]) -> Result:
-    name, beside = PEER, figures[PEER]
+    name = PEER
+    beside = figures[PEER]
     if task.name == "validator.rules":
-        name, beside = UNSIGNED, figures[UNSIGNED]
+        name = UNSIGNED
+        beside = figures[UNSIGNED]
     elif task.name == "validator.contended":
-        name, beside = INDEPENDENT, figures["validator.rules"]
+        name = INDEPENDENT
+        beside = figures["validator.rules"]
     return summarize(
         task.name, figures[task.name], unit="records/s", peer_name=name, peer_figures=beside
     )
@@ -111,7 +114,8 @@ def _summarize_task(task: _Task, figures: dict[str, list[float]]) -> Result:
 
 def _measure_rate(task: _Task, seconds: float) -> float:
     """Repeat a task for long enough, and return the amount of work done in a second."""
-    done, spent = 0, 0.0
+    done = 0
+    spent = 0.0
     while not done or spent < seconds:
         work = task.attempt()
         begin = time.perf_counter()
@@ -123,8 +127,10 @@ def _measure_rate(task: _Task, seconds: float) -> float:
 
 def _prepare_tasks(size: int) -> list[_Task]:
     """Return the reference task and all measured ones."""
-    town, hub_town = Town(), Town()
-    plain, contended = town.independent(size), hub_town.contended(size)
+    town = Town()
+    hub_town = Town()
+    plain = town.independent(size)
+    contended = hub_town.contended(size)
     few = plain[:_REFERENCE]
     return [
         _Task(PEER, len(few), lambda: _prepare_verifying(few)),

@@ -31,10 +31,12 @@ from tangleway.lab.benchmarks.report import Result, summarize
 from tangleway.lab.benchmarks.site_process import READY_S
 from tangleway.supervision.ports import choose_ports
 
-CARS, CARS_QUICK = 100, 3
+CARS = 100
+CARS_QUICK = 3
 
-WATCHED_S, WATCHED_QUICK_S = 126.0, 3.0
-"""The length of a run: the interval at which each parked car is billed. [s]"""
+# The length of a run: the interval at which each parked car is billed. [s]
+WATCHED_S = 126.0
+WATCHED_QUICK_S = 3.0
 
 SETTLE_S = 20.0
 """The time after the last arrival in which cars still get their first bills. [s]"""

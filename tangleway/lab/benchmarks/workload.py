@@ -118,7 +118,8 @@ class Town:
     def _sign_next(self, payment: PlannedPayment) -> Records:
         sequence = self._sequences[payment.payer]
         self._sequences[payment.payer] += 1
-        payer, payee = self._pairs[payment.payer], self._pairs[payment.payee]
+        payer = self._pairs[payment.payer]
+        payee = self._pairs[payment.payee]
         return self._sign_transfer(payer, payee, sequence=sequence, amount=payment.amount)
 
     def _sign_transfer(

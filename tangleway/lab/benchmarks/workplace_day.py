@@ -30,9 +30,11 @@ class WorkplaceStay(NamedTuple):
 
 def random_sites(cars: int) -> list[list[WorkplaceStay]]:
     """Return the stays at each site: from morning to evening, with 11.5 kWh on average."""
-    chance, stays = random.Random(1), []  # noqa: S311 (no secret is drawn from it)
+    chance = random.Random(1)  # noqa: S311 (no secret is drawn from it)
+    stays = []
     for _ in range(cars):
-        arrives_min, energy_wh = chance.randint(360, 1_080), chance.randint(2_000, 21_000)
+        arrives_min = chance.randint(360, 1_080)
+        energy_wh = chance.randint(2_000, 21_000)
         stays.append(WorkplaceStay(arrives_min, arrives_min + chance.randint(150, 300), energy_wh))
     return [stays[first : first + CARS_PER_SITE] for first in range(0, cars, CARS_PER_SITE)]
 
@@ -63,10 +65,12 @@ def with_tangleway(sites: list[list[WorkplaceStay]]) -> float:
 
 def with_acn(sites: list[list[WorkplaceStay]]) -> float:
     """Return the delivered energy, by steps of a minute and in the order of arrival. [kWh]"""
-    acn, rules = import_module("acnportal.acnsim"), import_module("acnportal.algorithms")
+    acn = import_module("acnportal.acnsim")
+    rules = import_module("acnportal.algorithms")
     energy_kwh = 0.0
     for stays in sites:
-        network, names = acn.ChargingNetwork(), [str(each) for each in range(len(stays))]
+        network = acn.ChargingNetwork()
+        names = [str(each) for each in range(len(stays))]
         for name in names:
             network.register_evse(acn.EVSE(name, max_rate=OUTLET_W / VOLTS), VOLTS, 0)
         network.add_constraint(acn.Current(names), SITE_W / VOLTS)

@@ -75,7 +75,8 @@ class FakeRig(ChargerRig):
     ) -> None:
         self.clock = clock
         self.fake = fake
-        self.power_w_max, self.fallback_w = power_w_max, fallback_w
+        self.power_w_max = power_w_max
+        self.fallback_w = fallback_w
         self.driver = driver(
             DriverSetup(
                 outlet="bench",

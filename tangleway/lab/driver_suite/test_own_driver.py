@@ -18,7 +18,8 @@ class TestOwnCharger(ChargerDriverSuite):
     @pytest.fixture
     async def rig(self, request: pytest.FixtureRequest) -> AsyncIterator[ChargerRig]:
         """Return the test bench from `--driver-rig`, or one that a person operates."""
-        name, options = request.config.getoption("--driver"), read_options(request.config)
+        name = request.config.getoption("--driver")
+        options = read_options(request.config)
         driver = load_driver(name)
         rig_name = request.config.getoption("--driver-rig")
         if rig_name is None:

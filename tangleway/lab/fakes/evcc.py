@@ -106,7 +106,8 @@ class FakeEvcc(MqttFakeCharger):
         self._turns_with_car: int | None = None  # None while evcc has not seen a car
         self._session_start_wh = self.outlet.energy_wh
         self._offered_a = 0.0
-        self._was_unplugged = self._is_turn_requested = False
+        self._was_unplugged = False
+        self._is_turn_requested = False
 
     def _update_simulation(self) -> None:
         """Remember an unplugging: evcc sees it in the next turn, by the wallbox's timer."""
@@ -200,12 +201,15 @@ class FakeEvcc(MqttFakeCharger):
         await self._publish(**self._meter_values(session_wh))
         await self._publish_effective_currents()
 
-        is_plugged, is_charging = self.outlet.is_plugged, self.outlet.power_w > 0
+        is_plugged = self.outlet.is_plugged
+        is_charging = self.outlet.power_w > 0
         has_left, self._was_unplugged = self._was_unplugged or not is_plugged, False
         if has_left and self._turns_with_car is not None:
             await self._end_session()
         if is_plugged and self._turns_with_car is None:
-            self._turns_with_car, self._session_start_wh, session_wh = 0, self.outlet.energy_wh, 0
+            self._turns_with_car = 0
+            self._session_start_wh = self.outlet.energy_wh
+            session_wh = 0
             await self._publish(sessionEnergy="0", chargedEnergy="0")
         await self._publish(connected=str(is_plugged).lower(), charging=str(is_charging).lower())
 
@@ -255,7 +259,8 @@ class FakeEvcc(MqttFakeCharger):
 
     def _target_a(self, session_wh: float) -> float:
         """Return the current that the mode and the limit of energy ask for. [A]"""
-        mode, max_a = self.settings["mode"], float(self.settings["maxCurrent"])
+        mode = self.settings["mode"]
+        max_a = float(self.settings["maxCurrent"])
         limit_wh = float(self.settings["limitEnergy"]) * WH_PER_KWH
         plans_by_percent = self._is_car_known and self._option("car_percent") > 0
         is_limit_reached = 0 < limit_wh <= session_wh and not plans_by_percent
@@ -283,7 +288,8 @@ class FakeEvcc(MqttFakeCharger):
     # Messages
 
     async def _handle_message(self, topic: str, payload: bytes) -> None:
-        key, value = topic.split("/")[-2], payload.decode(errors="replace")
+        key = topic.split("/")[-2]
+        value = payload.decode(errors="replace")
         if not value or key not in self.settings or self._is_starting:
             return
 

@@ -155,7 +155,8 @@ class FakeEverest(MqttFakeCharger):
 
     async def _beat(self) -> None:
         if self._finds_cable:
-            self._finds_cable = self._is_booting = False
+            self._finds_cable = False
+            self._is_booting = False
         await self.publish_now()
 
     async def _publish_heartbeats(self) -> None:
@@ -238,7 +239,8 @@ class FakeEverest(MqttFakeCharger):
             self._begin_session()
         if self._was_plugged and not has_cable:
             self._end_transaction("EVDisconnected")
-            self._is_start_used = self._is_finished = False
+            self._is_start_used = False
+            self._is_finished = False
             self._add_event("SessionFinished")
         self._was_plugged = has_cable
 
@@ -267,7 +269,8 @@ class FakeEverest(MqttFakeCharger):
 
     def _update_faults(self) -> None:
         """Raise and clear errors; one before the transaction uses up the cable's start."""
-        fault, before = self.outlet.fault, self._fault
+        fault = self.outlet.fault
+        before = self._fault
         self._fault = fault
         if before and before != fault:
             self._error_events.append(("error_cleared", self._error_document(before)))
@@ -295,12 +298,14 @@ class FakeEverest(MqttFakeCharger):
     def _end_transaction(self, reason: str) -> None:
         """End the transaction; the same car cannot start another one."""
         if self._has_transaction:
-            self._is_finished = self._is_start_used = True
+            self._is_finished = True
+            self._is_start_used = True
             finished = {"meter_value": self._dataset(), "reason": reason}
             self._add_event("ChargingFinished")
             self._add_event("TransactionFinished", transaction_finished=finished)
         self._token = ""
-        self._has_transaction = self._is_paused = False
+        self._has_transaction = False
+        self._is_paused = False
 
     async def _handle_message(self, topic: str, payload: bytes) -> None:
         """Handle a message, and answer it if requested."""
@@ -407,9 +412,13 @@ class FakeEverest(MqttFakeCharger):
         """Lose token, limits and session, as in a power cut."""
         self.outlet.pass_time()
         self._has_stored_transaction = self._has_transaction
-        self._token = self._published_state = ""
-        self._has_transaction = self._is_paused = self._is_finished = False
-        self._is_start_used = self._was_plugged = False
+        self._token = ""
+        self._published_state = ""
+        self._has_transaction = False
+        self._is_paused = False
+        self._is_finished = False
+        self._is_start_used = False
+        self._was_plugged = False
         self._is_booting = True
         self._finds_cable = False
         self._booted_us = self.now_us()

@@ -35,7 +35,8 @@ from tangleway.lab.fakes.outlet_physics import Timer
 from tangleway.runtime import run_until_first_done
 
 VOLTAGE_V = 230
-LEAST_A, MOST_A = 6, 32
+LEAST_A = 6
+MOST_A = 32
 
 WRITABLE = {"frc": (0, 2), "amp": (LEAST_A, MOST_A), "acs": (0, 1), "psm": (0, 2), "lmo": (3, 5)}
 """Keys with whole numbers, and their ranges."""
@@ -43,8 +44,12 @@ WRITABLE = {"frc": (0, 2), "amp": (LEAST_A, MOST_A), "acs": (0, 1), "psm": (0, 2
 NULLABLE = {"dwo": 10_000_000, "trx": 10}
 """Keys that may also be null, and their maximum."""
 
-NO_ACCESS, FORCED_ON, FORCED_OFF, ENERGY_LIMIT, DEFAULT = 2, 3, 4, 6, 15
-"""Values of `modelStatus`."""
+# Values of `modelStatus`.
+NO_ACCESS = 2
+FORCED_ON = 3
+FORCED_OFF = 4
+ENERGY_LIMIT = 6
+DEFAULT = 15
 
 TRANSACTION_S = 60.0
 """Time after which a transaction ends if no car comes. [simulated s]"""
@@ -103,7 +108,8 @@ class FakeGoe(MqttFakeCharger):
 
     async def run(self) -> None:
         """Run until cancelled."""
-        topics, will = [f"{self.topic}/+/set"], (f"{self.topic}/mcc", b"false")
+        topics = [f"{self.topic}/+/set"]
+        will = (f"{self.topic}/mcc", b"false")
         await run_until_first_done(
             self.link.stay_connected(
                 topics, will=will, announce=self._announce, handle=self._handle_message
@@ -142,7 +148,9 @@ class FakeGoe(MqttFakeCharger):
         """Return all keys but `rbt`."""
         power_w = self.outlet.power_w
         amps = round(power_w / VOLTAGE_V / self._active_phases(), 2)
-        volts, currents, powers = [VOLTAGE_V] * 3, [amps] * 3, [power_w // 3] * 3
+        volts = [VOLTAGE_V] * 3
+        currents = [amps] * 3
+        powers = [power_w // 3] * 3
         return self._keys | {
             "mcc": True,
             "car": None if self.outlet.fault == INTERNAL else self._car_state(),
@@ -198,7 +206,8 @@ class FakeGoe(MqttFakeCharger):
         """Stop charging once this car has received the energy in `dwo`."""
         if self._energy_timer is not None:
             self._energy_timer.cancel()
-        self._energy_timer, self._is_energy_limit_reached = None, False
+        self._energy_timer = None
+        self._is_energy_limit_reached = False
         if self._keys["dwo"] is not None:
             left_wh = max(0.0, self._keys["dwo"] - self.outlet.session_wh)
             self._energy_timer = self.outlet.when_counted(left_wh, self._reach_energy_limit)

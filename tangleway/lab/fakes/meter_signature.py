@@ -76,7 +76,8 @@ def _multiply_point(times: int, point: Point) -> Point:
 def _add_points(left: Point, right: Point) -> Point:
     if left is None or right is None:
         return right if left is None else left
-    (x1, y1), (x2, y2) = left, right
+    x1, y1 = left
+    x2, y2 = right
     if x1 == x2 and (y1 + y2) % P == 0:
         return None
     if left == right:

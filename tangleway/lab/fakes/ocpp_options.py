@@ -8,8 +8,10 @@ import msgspec
 from tangleway.lab.fakes.errors import FakeOptionError
 from tangleway.lab.fakes.ocpp_habits import read_habits, stacks_in
 
-CONNECTED, AUTHORISED, CLOSED = "EVConnected", "Authorized", "PowerPathClosed"
-"""Conditions that start or end a transaction: a plugged-in car, an authorised customer, or both."""
+# Conditions that start or end a transaction: a plugged-in car, an authorised customer, or both.
+CONNECTED = "EVConnected"
+AUTHORISED = "Authorized"
+CLOSED = "PowerPathClosed"
 
 Duration = Annotated[float, msgspec.Meta(ge=0)]
 

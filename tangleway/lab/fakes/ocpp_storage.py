@@ -37,7 +37,9 @@ class StationStorage:
 
     def __init__(self, station: FakeDevice, file: Path) -> None:
         assert isinstance(station, FakeStation), "only OCPP stations have this state"
-        self._station, self._file, self._saved = station, file, b""
+        self._station = station
+        self._file = file
+        self._saved = b""
         with suppress(OSError, msgspec.DecodeError):
             self._restore(msgspec.msgpack.decode(file.read_bytes(), type=_Station))
 
@@ -65,13 +67,16 @@ class StationStorage:
         station = self._station
         if saved.protocol != station.protocol:
             return
-        station.profiles, now_s = saved.profiles, station.clock.story_s()
+        station.profiles = saved.profiles
+        now_s = station.clock.story_s()
         for number in saved.connectors.keys() & station.connectors.keys():
-            connector, state = station.connectors[number], saved.connectors[number]
+            connector = station.connectors[number]
+            state = saved.connectors[number]
             connector.outlet.reset_register(state.energy_wh)
             if state.is_plugged:
                 connector.outlet.plug_in(DEMAND_W)
-            connector.authorisation, connector.transaction = state.authorisation, state.transaction
+            connector.authorisation = state.authorisation
+            connector.transaction = state.transaction
             if state.transaction is not None:  # The station's clock is not set yet.
                 state.transaction.next_sample_s = now_s + FIRST_SAMPLE_S
             connector.last_points = connector.points()

@@ -21,7 +21,8 @@ from tangleway.lab.fakes.controls import whole_number
 from tangleway.lab.fakes.device import Control, FakeSetup
 from tangleway.lab.fakes.errors import FakeOptionError
 
-LIMIT, SUBSCRIPTION = "IMPORT_CAPACITY_LIMIT", "IMPORT_CAPACITY_SUBSCRIPTION"
+LIMIT = "IMPORT_CAPACITY_LIMIT"
+SUBSCRIPTION = "IMPORT_CAPACITY_SUBSCRIPTION"
 
 TOKEN = "a-token-for-tests"  # noqa: S105  (it opens a fake)
 """Token for every client that knows the secret."""
@@ -194,7 +195,8 @@ class FakeOpenAdr:
         if authorization != f"Bearer {TOKEN}":
             return _problem_answer(HTTPStatus.FORBIDDEN)
 
-        url, query = urlsplit(path), parse_qs(urlsplit(path).query)
+        url = urlsplit(path)
+        query = parse_qs(urlsplit(path).query)
         if url.path.endswith(f"/programs/{self._setup.name}"):
             return HTTPStatus.OK, self._program
         kinds = {"events": self._visible_events(query), "programs": [self._program]}
@@ -216,7 +218,8 @@ class FakeOpenAdr:
         client names at least one target, and the event has all targets that the client names. Its
         other targets are hidden from the client.
         """
-        named, wants_only_active = set(query.get("targets", [])), query.get("active") == ["true"]
+        named = set(query.get("targets", []))
+        wants_only_active = query.get("active") == ["true"]
         now_s = self._setup.clock.now_us() / US_PER_S
         shown = []
         for event in self._events:

@@ -16,8 +16,9 @@ from ledger_core.units import US_PER_S, ceil_div
 W_US_PER_WH = 3600 * US_PER_S
 """Watt-microseconds in a watt-hour."""
 
-VOLTAGE_V, LEAST_A = 230, 6
-"""The voltage of a phase, and the lowest offer with which a car charges (IEC 61851). [V, A]"""
+# The voltage of a phase, and the lowest offer with which a car charges (IEC 61851). [V, A]
+VOLTAGE_V = 230
+LEAST_A = 6
 
 TAPER_STEPS = 8
 """A car that is almost full lowers its power in steps of one part in this number."""
@@ -91,7 +92,8 @@ class OutletPhysics:
         self._timers: list[Timer] = []
         self._car_timers: list[Timer] = []
         self._voltage_v = voltage_v
-        self._phases = self._car_phases = phases
+        self._phases = phases
+        self._car_phases = phases
         self.car_starts_s = math.inf
         """When the car's timer lets it start; infinite if it waits for none. [simulated s]"""
         self._is_passing = False
@@ -140,7 +142,8 @@ class OutletPhysics:
     def break_down(self, reason: str = "ground failure") -> None:
         """Cause a fault, which opens the contactor."""
         self.pass_time()
-        self._fault, self._is_closed = reason, False
+        self._fault = reason
+        self._is_closed = False
 
     def repair(self) -> None:
         """Clear the fault; the contactor stays open."""
@@ -216,7 +219,8 @@ class OutletPhysics:
     @property
     def currents_a(self) -> tuple[float, ...]:
         """The current on each of the outlet's phases. [A]"""
-        used, power_w = self._car_phases, self.power_w
+        used = self._car_phases
+        power_w = self.power_w
         return tuple(
             power_w / self._voltage_v / used * (each < used) for each in range(self._phases)
         )

@@ -34,8 +34,9 @@ TICK_S = 0.05
 """How often the firmware checks its timers. [real s]"""
 
 
-NO_HANDLER, BAD_ARGUMENT = 404, -103
-"""Error codes of Shelly's RPC."""
+# Error codes of Shelly's RPC.
+NO_HANDLER = 404
+BAD_ARGUMENT = -103
 
 INITIAL_STATES = ("off", "on", "match_input")
 """The values of `initial_state` that the fake knows."""
@@ -166,7 +167,8 @@ class FakeShelly:
 
     async def _answer(self, call: Params) -> None:
         """Answer a call on the topic that its `src` names; without `src` there is no answer."""
-        source, call_id = call.get("src"), call.get("id")
+        source = call.get("src")
+        call_id = call.get("id")
         frame: Params = {"id": call_id, "src": self._setup.name, "dst": source}
         was_on = self.gate.is_on
         try:
@@ -180,7 +182,8 @@ class FakeShelly:
             await self._publish_status()
 
     def _run_call(self, call: Params) -> Params:
-        method, params = call.get("method"), call.get("params")
+        method = call.get("method")
+        params = call.get("params")
         work = self._methods.get(str(method))
         if work is None:
             raise RpcError(NO_HANDLER, f"No handler for {method}")
@@ -190,12 +193,15 @@ class FakeShelly:
         return work(params)
 
     def _set_switch(self, params: Params, *, source: str = "rpc") -> Params:
-        on, timer_s = params.get("on"), params.get("toggle_after", 0)
+        on = params.get("on")
+        timer_s = params.get("toggle_after", 0)
         if not isinstance(on, bool):
             raise RpcError(BAD_ARGUMENT, "Missing or bad argument 'on'!")
         if not isinstance(timer_s, int | float) or timer_s < 0:
             raise RpcError(BAD_ARGUMENT, "Invalid argument 'toggle_after'!")
-        was_on, self._source, self._timer_s = self.gate.is_on, source, float(timer_s)
+        was_on = self.gate.is_on
+        self._source = source
+        self._timer_s = float(timer_s)
         self.gate.switch(on=on, flips_in_s=timer_s or NEVER_S)
         if not timer_s:
             self._begin_auto_timer()

@@ -18,7 +18,10 @@ from tangleway.negotiation.states import (
     sends,
 )
 
-S, P, E = State, Performative, ExternalEvent  # Abbreviations for the tables below.
+# Abbreviations for the tables below.
+S = State
+P = Performative
+E = ExternalEvent
 
 _Successors = dict[State, dict[State, tuple[Happening, ...]]]
 """For each name, the names that can follow it, with the events that lead there."""

@@ -266,7 +266,8 @@ class _Auditor:
             if size < self.first:
                 yield AuditFinding(False, f"snapshot {size}: its transactions were pruned")
                 continue
-            state, tiles = inspector.state_at(size), inspector.tiles_at(size)
+            state = inspector.state_at(size)
+            tiles = inspector.tiles_at(size)
             snapshots.check(size, state=state, tiles=tiles)
             if size > self.first:
                 yield AuditFinding(True, f"snapshot {size} agrees with the transactions")

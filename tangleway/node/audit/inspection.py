@@ -259,7 +259,8 @@ class Inspector:
         codes = ledger.apply(records, at=batch.at_us, verified=is_valid)
         refused = np.flatnonzero(codes != Verdict.ACCEPTED)
         if len(refused):
-            position, verdict = batch.first + int(refused[0]), Verdict(codes[refused[0]])
+            position = batch.first + int(refused[0])
+            verdict = Verdict(codes[refused[0]])
             raise DivergedError(
                 f"The transaction at position {position} breaks the rules ({verdict.name}).",
                 position=position,

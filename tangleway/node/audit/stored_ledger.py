@@ -129,11 +129,14 @@ def _ledger_identity(log: LogReading, snapshots: SnapshotFolder) -> dict[str, st
     first = log.stored(0)
     if first is not None:
         genesis = parse_records(first.record).reshape(())
-        genesis_id, network = record_ids(genesis).tobytes(), int(genesis["network"])
+        genesis_id = record_ids(genesis).tobytes()
+        network = int(genesis["network"])
         supply = int(genesis["amount"])
     elif snapshots.sizes:
         snapshot = snapshots.snapshot(snapshots.sizes[0])
-        genesis_id, network, supply = snapshot.genesis_id, snapshot.network, snapshot.supply
+        genesis_id = snapshot.genesis_id
+        network = snapshot.network
+        supply = snapshot.supply
     else:
         return {}
     return {"genesis": genesis_id.hex(), "network": network, "supply": format_sum(supply)}

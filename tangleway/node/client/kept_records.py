@@ -55,7 +55,8 @@ class KeptRecords:
             payloads: Payloads of DATA records, by index.
         """
         for index in range(max(0, len(records) - KEPT_MAX), len(records)):
-            record, payload = records[index].tobytes(), payloads.get(index)
+            record = records[index].tobytes()
+            payload = payloads.get(index)
             if record not in self._records:
                 self._records[record] = payload
                 self._payloads_size += len(payload or b"")

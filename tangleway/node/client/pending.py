@@ -93,13 +93,15 @@ class PendingRequests:
             PrunedError: The node has pruned the requested data.
         """
         self._last_number += 1
-        number, loop = self._last_number, asyncio.get_running_loop()
-        pending = self._pending[number] = _Pending(
+        number = self._last_number
+        loop = asyncio.get_running_loop()
+        pending = _Pending(
             [encode(make(number)), *frames],
             loop.create_future(),
             loop.time() + timeout_s,
             self._resend_first_s,
         )
+        self._pending[number] = pending
 
         try:
             self._send_and_wait(pending)

@@ -86,7 +86,8 @@ class Watcher:
         context: "zmq.Context[Socket] | None" = None,
         key_pair: KeyPair | None = None,
     ) -> None:
-        self._endpoint = self._given_endpoint = endpoint
+        self._endpoint = endpoint
+        self._given_endpoint = endpoint
         self._publish = publish
         self._node_key = node_key
         self._timeout_s = timeout_s
@@ -163,7 +164,8 @@ class Watcher:
             self._connection.close()
         if self._context is not None and self._shared_context is None:
             end_context(self._context, self._endpoint)
-        self._connection = self._context = None
+        self._connection = None
+        self._context = None
 
     def follow(self, policy: Policy, endpoint: str | None) -> None:
         """Adopt a later policy. Open requests and subscriptions move to the node that it names.
@@ -183,7 +185,8 @@ class Watcher:
             self._move(endpoints)
 
     def _move(self, endpoint: str) -> None:
-        self._endpoint, self._publish = endpoint, None
+        self._endpoint = endpoint
+        self._publish = None
         for subscription in self._subscriptions:
             subscription.close()
         if self._connection is not None:

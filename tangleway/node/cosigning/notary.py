@@ -131,7 +131,8 @@ class Notary:
                 " for a new ledger, put this node's key into the policy."
             )
 
-        self._former, self._clock = former, clock
+        self._former = former
+        self._clock = clock
         self._pending: dict[int, Pending] = {}
         self._stored_final: Note | None = None
         self._final: Pending | None = self._check_stored_and_find_final()

@@ -76,7 +76,8 @@ class OldCopyGuard:
         self._proved = sizes if proved is None else proved
         self._clock = clock
         self._on_confirmed = on_confirmed
-        self._is_copy, self._is_new = is_copy, is_new
+        self._is_copy = is_copy
+        self._is_new = is_new
         expects_all = is_copy and not is_successor and not is_promoted
         self._until_us = clock() + (ALL_WITHIN_US if expects_all else ASKED_FOR_US)
         self._may_continue = not is_copy and not self._number

@@ -35,7 +35,8 @@ def with_assumed_times(buffers: Iterable[bytes]) -> Iterator[LogEntry]:
     Yields:
         Batches in order; the first one contains only the genesis.
     """
-    first, at_us = 0, 0
+    first = 0
+    at_us = 0
     hold_ends: dict[bytes, int] = {}
     for buffer in buffers:
         records = parse_records(buffer)

@@ -167,8 +167,10 @@ def _copy_snapshots(
     beginning = source.beginning() if is_new else None
     wanted = [covered for covered in source.sizes if covered <= size][:SNAPSHOTS_KEPT]
     for covered in set(wanted) - set(target.sizes):
-        content, tiles = source.content(covered), source.tiles(covered)
-        note, chain = source.note(covered), source.chain(covered)
+        content = source.content(covered)
+        tiles = source.tiles(covered)
+        note = source.note(covered)
+        chain = source.chain(covered)
         target.save(covered, [content], tiles=tiles, note=note, chain=chain)
     target.retain(set(wanted))
     if beginning is None:

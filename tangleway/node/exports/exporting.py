@@ -153,7 +153,8 @@ def entries_with_payloads(log: LogReading, first: int, stop: int) -> Iterator[Lo
     payloads = log.payloads(first)
     position, body = next(payloads, (stop, b""))
     for entry in log.entries(first, stop=stop):
-        start, end = max(first, entry.first), min(stop, entry.first + entry.count)
+        start = max(first, entry.first)
+        end = min(stop, entry.first + entry.count)
         entry_payloads = []
         while position < end:
             entry_payloads.append((position, body))

@@ -223,7 +223,8 @@ class TilePublisher:
         edges: list[bytearray] = []
         size = self._old_size
         while size:
-            level, width = len(edges), size % TILE_WIDTH
+            level = len(edges)
+            width = size % TILE_WIDTH
             tile = Tile(level, size // TILE_WIDTH, width)
             edges.append(bytearray(self._published.read_tile(tile) if width else b""))
             size //= TILE_WIDTH
@@ -278,20 +279,25 @@ class TilePublisher:
 
     def _delete_partial_tiles(self) -> None:
         """Delete partial tiles that are full now."""
-        level, old, new = 0, self._old_size, self.size
+        level = 0
+        old = self._old_size
+        new = self.size
         while old:
             tile = Tile(level, old // TILE_WIDTH)
             if old % TILE_WIDTH and new // TILE_WIDTH > tile.index:
                 for path in (tile.path, *([] if level else [tile.entries_path])):
                     shutil.rmtree(self._folder / f"{path}.p", ignore_errors=True)
-            level, old, new = level + 1, old // TILE_WIDTH, new // TILE_WIDTH
+            level += 1
+            old = old // TILE_WIDTH
+            new = new // TILE_WIDTH
 
 
 def _read_bundles(log: LogView, start: int, stop: int) -> Iterator[tuple[int, Records]]:
     """Read the records from a position on, one tile at a time."""
     waiting = bytearray()
     for entry in log.entries(start, stop=stop):
-        first, last = max(start, entry.first) - entry.first, stop - entry.first
+        first = max(start, entry.first) - entry.first
+        last = stop - entry.first
         waiting += entry.records[first * RECORD_SIZE : last * RECORD_SIZE]
         while len(waiting) >= TILE_WIDTH * RECORD_SIZE:
             yield start, parse_records(bytes(waiting[: TILE_WIDTH * RECORD_SIZE]))

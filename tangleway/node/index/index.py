@@ -107,7 +107,8 @@ class EntrySource:
             assert record["kind"] in _CLOSING, "all other kinds of records close a hold"
             target = record["target"].tobytes()
             parties = self._parties.pop(target, b"") or self.look_up(target)
-            payer, payee = parties[:ID_SIZE], parties[ID_SIZE:]
+            payer = parties[:ID_SIZE]
+            payee = parties[ID_SIZE:]
             issuer = record["issuer"].tobytes()
             if parties and payer != payee:
                 yield index, payee if issuer == payer else payer
@@ -144,7 +145,8 @@ class _Column:
 
     def drop(self, stop: int) -> None:
         late = self._positions[: self._count] >= stop
-        keys, positions = self._keys[: self._count][late], self._positions[: self._count][late]
+        keys = self._keys[: self._count][late]
+        positions = self._positions[: self._count][late]
         self._count = 0
         self._resize(max(len(keys), _START_CAPACITY))
         self.add(keys, positions)
@@ -262,7 +264,9 @@ class Index:
             first: Position of the first record that will be added, or an earlier one.
         """
         assert not self._size, "only an empty index can begin at another position"
-        self._first = self._covered = self._size = first - first % RUN_RECORDS
+        self._first = first - first % RUN_RECORDS
+        self._covered = self._first
+        self._size = self._first
 
     def add_holds(self, holds: Iterable[Hold]) -> None:
         """Add the payers and payees of holds that were opened before the first indexed record."""

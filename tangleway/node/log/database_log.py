@@ -64,7 +64,8 @@ class LogReading(ABC):
     def __init__(self, database: Database) -> None:
         self._database = database
         self._place = database.place
-        self._first, self._size = 0, 0
+        self._first = 0
+        self._size = 0
         self._iterator_connections: set[Connection] = set()
         self._reader = database.reader()
         try:
@@ -381,7 +382,8 @@ class DatabaseLog(LogReading):
         """
         assert self._size == 0, "only an empty log can begin at another position"
         self._save_beginning(first, digest)
-        self._size, self._digest = first, digest
+        self._size = first
+        self._digest = digest
 
     async def append(self, entry: LogEntry) -> None:
         """Add an entry; it is saved when this returns.
@@ -405,7 +407,8 @@ class DatabaseLog(LogReading):
             LogWriteError: As for `append`.
         """
         self._check_writable()
-        size, digest = self._size, self._digest
+        size = self._size
+        digest = self._digest
         chained = []
         for entry in entries:
             assert entry.first == size, "entries follow each other without a gap"
@@ -415,7 +418,8 @@ class DatabaseLog(LogReading):
             size += entry.count
             chained.append((entry, digest))
         self._write(chained)
-        self._size, self._digest = size, digest
+        self._size = size
+        self._digest = digest
 
     async def prune(self, first: int) -> int:
         """Delete the entries that end at or before a given position, with their payloads.
@@ -493,7 +497,8 @@ class DatabaseLog(LogReading):
     def _save_beginning(self, first: int, digest: bytes) -> None:
         row = {"first": first, "digest": digest}
         self._commit(delete(BEGINNING), insert(BEGINNING).values(row))
-        self._first, self._first_digest = first, digest
+        self._first = first
+        self._first_digest = digest
 
     async def _delete_pruned(self) -> None:
         """Delete the entries before the log's beginning, also those left by a crash."""

@@ -99,7 +99,8 @@ class WrittenAhead:
             connection.execute(_COPY).fetchall()
 
     def _copy_rest(self) -> None:
-        self._ahead_bytes, self._copying = 0, None
+        self._ahead_bytes = 0
+        self._copying = None
         with suppress(sqlite3.Error):
             self._writer.execute(_COPY).fetchall()
 

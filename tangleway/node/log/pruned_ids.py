@@ -32,7 +32,8 @@ ID_BYTES = 44
 """The size of each id's data in a file: the id's 32 bytes, and 12 bytes of a sorted table that
 finds it. [bytes]"""
 
-_KEY_BYTES, _ROW_BYTES = 8, 4
+_KEY_BYTES = 8
+_ROW_BYTES = 4
 
 
 class PrunedPart(msgspec.Struct, frozen=True, kw_only=True):
@@ -71,7 +72,8 @@ class _IdFile:
         rows_at = _KEY_BYTES * part.count
         ids_at = (_KEY_BYTES + _ROW_BYTES) * part.count
         self.part = part
-        self.first, self.stop = part.first, part.first + part.count
+        self.first = part.first
+        self.stop = part.first + part.count
         self._keys = content[:rows_at].view("<u8")
         self._rows = content[rows_at:ids_at].view("<u4")
         self.ids: Bytes = content[ids_at:].reshape(-1, ID_SIZE)
@@ -167,15 +169,19 @@ class PrunedIds:
         files = list(self._files)
         tree = self.tree.copy()
         for start in range(0, len(ids), PART_MAX):
-            chunk, before, since_us = ids[start : start + PART_MAX], tree.encode(), from_us
+            chunk = ids[start : start + PART_MAX]
+            before = tree.encode()
+            since_us = from_us
             tree.append(chunk)
             # Files of similar size are joined, so there are few, and an id is rarely written again.
             while files and files[-1].part.count <= min(len(chunk), PART_MAX - len(chunk)):
                 last = files.pop()
-                chunk, before = np.concatenate([last.ids, chunk]), last.part.tree
+                chunk = np.concatenate([last.ids, chunk])
+                before = last.part.tree
                 since_us = last.part.from_us
             files.append(self._write_part(chunk, before, (since_us, pruned_us)))
-        self._files, self.tree = tuple(files), tree
+        self._files = tuple(files)
+        self.tree = tree
 
     def forget(self, *, before_us: int, count_max: int, before_position: float = math.inf) -> None:
         """Forget the oldest ids, in whole files; `sweep` then deletes these files.
@@ -191,7 +197,8 @@ class PrunedIds:
             is_old = part.pruned_us < before_us and part.first + part.count <= before_position
             if not is_old and self.count <= count_max:
                 return
-            files = self._files = files[1:]
+            files = files[1:]
+            self._files = files
 
     def sweep(self) -> None:
         """Delete files that are no longer used."""

@@ -30,7 +30,9 @@ class ChangeService:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._packed, self._read_at_s, self._problem = pack_changes(()), -math.inf, ""
+        self._packed = pack_changes(())
+        self._read_at_s = -math.inf
+        self._problem = ""
 
     def packed(self) -> bytes:
         """Return the changes as one message; the previous one while a file is invalid."""
@@ -51,9 +53,11 @@ class ChangeService:
             EndpointError: The address is invalid.
             PortInUseError: The node cannot listen there.
         """
-        host = port = None
+        host = None
+        port = None
         with suppress(ValueError):
-            host, port = urlsplit(address).hostname, urlsplit(address).port
+            host = urlsplit(address).hostname
+            port = urlsplit(address).port
         if not host or not port:
             raise EndpointError(f"changes: write {address} with its port, like tcp://*:5603.")
         try:

@@ -101,7 +101,8 @@ class NetworkFollower:
     def __init__(self, policy_file: Path, *, spare_folder: Path | None = None) -> None:
         folder = policy_file.parent
         self._folder = folder if os.access(folder, os.W_OK) else spare_folder or folder
-        self._trusted = self.policy = read_policy(policy_file)
+        self._trusted = read_policy(policy_file)
+        self.policy = self._trusted
         self._followed: list[Note] = []
         self._operators: tuple[OperatorAddress, ...] = ()
         self._clients: list[Watcher] = []
@@ -121,7 +122,9 @@ class NetworkFollower:
         self._operators = joined_operators(self._operators, saved.operators)
         policy, followed = follow_changes(self.policy, unpack_changes(saved.changes))
         if policy.log.public_key.hex() == saved.node_key:  # Otherwise the owner's policy is newer.
-            self.policy, self._followed, self.ordering = policy, followed, saved.ordering
+            self.policy = policy
+            self._followed = followed
+            self.ordering = saved.ordering
 
     @property
     def successor(self) -> OperatorAddress | None:
@@ -224,7 +227,8 @@ class NetworkFollower:
             return
 
         added = followed[len(self._followed) :]
-        self.policy, self._followed = policy, followed
+        self.policy = policy
+        self._followed = followed
         self.ordering = operators[0] if operators else found_at or self.ordering
         chosen_by_quorum = operators if found_at else ()  # They find room even in a full list.
         self._operators = joined_operators(chosen_by_quorum, self._operators, operators)
@@ -262,15 +266,14 @@ async def remember_network(client: Watcher, folder: Path) -> None:
     async def learn(node: Watcher) -> None:
         saved = SavedNetwork.read(folder)
         currency = saved.currency or (await node.info()).currency
-        operators, changes = saved.operators, saved.changes
+        operators = saved.operators
+        changes = saved.changes
         with suppress(RequestRefusedError):
             reported, packed = await node.operators()
             if reported:
                 client.use_machines(reported[0].node)
-            operators, changes = (
-                joined_operators(operators, reported),
-                max(changes, packed, key=len),
-            )
+            operators = joined_operators(operators, reported)
+            changes = max(changes, packed, key=len)
         with suppress(OSError):  # The validator's ledger reports a full disk.
             SavedNetwork(operators=operators, changes=changes, currency=currency).save(folder)
 

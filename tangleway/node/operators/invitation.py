@@ -73,5 +73,6 @@ def with_login(operator: OperatorAddress, *, of: str) -> OperatorAddress:
     """Return an operator whose broker has the user and password of another broker's address."""
     address, mark, query = of.partition("://")[2].partition("?")
     login, at, _ = address.rpartition("@")
-    scheme, place = operator.broker.partition("://")[0], broker_place(operator.broker)
+    scheme = operator.broker.partition("://")[0]
+    place = broker_place(operator.broker)
     return msgspec.structs.replace(operator, broker=f"{scheme}://{login}{at}{place}{mark}{query}")

@@ -43,8 +43,9 @@ PATIENCE_US = 60 * US_PER_S
 LOOK_EVERY_S = 1.0
 """Interval for checking whether a wrong clock was corrected. [s]"""
 
-NOTE_FILE, CLOCK_WARNING_FILE = "clock", "clock.unsure"
-"""Files in a data directory: that of the `ClockNote`, and one that exists while `LongGap` waits."""
+# Files in a data directory: that of the `ClockNote`, and one that exists while `LongGap` waits.
+NOTE_FILE = "clock"
+CLOCK_WARNING_FILE = "clock.unsure"
 
 _Result = TypeVar("_Result")
 
@@ -128,7 +129,8 @@ class LedgerClock:
 
     def now_us(self) -> int:
         """Return the ledger's time. [µs since 1970]"""
-        wall_us, steady_us = self._wall(), self._steady()
+        wall_us = self._wall()
+        steady_us = self._steady()
         anchor_wall_us, anchor_steady_us = self._anchor
         expected_us = anchor_wall_us + steady_us - anchor_steady_us
         if abs(wall_us - expected_us) > STEP_MAX_US:
@@ -346,7 +348,8 @@ def clock_warning(directory: Path) -> str:
 
 def confirm_clock(directory: Path) -> None:
     """Tell a data directory's node that the time is right. This holds until the next reboot."""
-    note, owner = directory / NOTE_FILE, directory.stat()
+    note = directory / NOTE_FILE
+    owner = directory.stat()
     ClockNote(note).save(LedgerClock())
     with suppress(OSError):  # After sudo, the node must still be able to use its note.
         os.chown(note, owner.st_uid, owner.st_gid)

@@ -130,7 +130,8 @@ class NodeExposition:
     def _checkpoint_metrics(self) -> Iterable[Metric]:
         now_us = self.clock()
         size = self.state.log.size
-        latest, final = self.notary.latest, self.notary.final
+        latest = self.notary.latest
+        final = self.notary.final
         final_size = 0 if final is None else final.size
         for name, text, value in (
             (

@@ -170,7 +170,8 @@ class ValidatorCounts:
 
     def reopened(self, *, size: int, cosigned_size: int) -> None:
         """Set the sizes after the validator has read its own log."""
-        self.size, self.cosigned_size = size, cosigned_size
+        self.size = size
+        self.cosigned_size = cosigned_size
 
     def took(self, records: int, *, took_us: int) -> None:
         """Count records that were checked and found correct."""
@@ -229,7 +230,8 @@ class RateMeter:
         )
 
         seconds = max(at_us - self._at_us, 1) / 1e6
-        self._seen, self._at_us = now, at_us
+        self._seen = now
+        self._at_us = at_us
 
         return Rates(
             accepted_per_s=accepted / seconds,

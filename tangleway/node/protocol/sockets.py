@@ -98,9 +98,10 @@ A slower subscriber loses events, and detects this by the gaps in their numbers.
 PORT_MAX = 65_535
 """The highest TCP port."""
 
-_EVENTS, _IN = int(zmq.EVENTS), int(zmq.POLLIN)
-"""ZeroMQ's constants as plain numbers: with PyZMQ's names, each check of a socket takes twice as
-long."""
+# ZeroMQ's constants as plain numbers: with PyZMQ's names, each check of a socket takes twice as
+# long.
+_EVENTS = int(zmq.EVENTS)
+_IN = int(zmq.POLLIN)
 
 _NOW = int(zmq.NOBLOCK)
 _MORE = int(zmq.NOBLOCK) | int(zmq.SNDMORE)

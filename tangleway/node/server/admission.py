@@ -324,7 +324,8 @@ class AdmissionQueue:
             return False
 
         if lane is None:
-            lane = self._lanes[key] = Lane(key)
+            lane = Lane(key)
+            self._lanes[key] = lane
             self._shares[issuer] = self._shares.get(issuer, 0) + 1
             self._turns.append(lane)
         lane.queue.append(submission)
@@ -391,7 +392,8 @@ class AdmissionQueue:
         """Return whether one round would empty all lanes, as it does unless the node is behind."""
         if self.cost > self._batch_size() or len(self._turns) > BATCH_LANES_MAX:
             return False
-        turn, shares = self._turn_size(), self._shares
+        turn = self._turn_size()
+        shares = self._shares
         return not any(
             lane.in_round or lane.cost * shares[lane.key[1]] > turn for lane in self._turns
         )
@@ -411,7 +413,8 @@ class AdmissionQueue:
         self._shares.clear()
         self._turns.clear()
         self._size_by_peer.clear()
-        self.cost = self._ballast = 0
+        self.cost = 0
+        self._ballast = 0
 
     def _take_quick_batch(self) -> list[SubmissionPiece]:
         """Empty the short lanes, if their records fit into a quick batch and the others don't."""
@@ -478,7 +481,8 @@ class AdmissionQueue:
         Returns:
             The cost of these records. [records]
         """
-        taken = ballast = 0
+        taken = 0
+        ballast = 0
         while lane.queue:
             submission = lane.queue[0]
             piece = submission.take(max(min(int(lane.deficit), room - taken), 0))

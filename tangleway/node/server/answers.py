@@ -125,7 +125,8 @@ class Answers:
         """
         state = self._ledger.size, self._ledger.holds_total
         if state != self._summed_state:
-            self._summed_state, self._balances = state, self._ledger.balances_total
+            self._balances = self._ledger.balances_total
+            self._summed_state = state
         return self._balances
 
     def _tips_reply(self, request: int) -> list[bytes]:
@@ -197,7 +198,9 @@ class Answers:
         return [encode(header), stored.record]
 
     def _history_reply(self, question: AskHistory) -> list[bytes]:
-        key, after, limit = question.public_key, question.after, question.limit
+        key = question.public_key
+        after = question.after
+        limit = question.limit
         is_from_end = question.before is not None
         if question.before is None:
             found = self._lookups.history(key, after=after, limit=limit)

@@ -17,7 +17,8 @@ class FinalTips:
     """The tips among the final records. They are only read when a client asks for parents."""
 
     def __init__(self, state: OpenedLedger, notary: Notary) -> None:
-        self._lookups, self._notary = state.lookups, notary
+        self._lookups = state.lookups
+        self._notary = notary
         self._pool = TipPool(state.ledger.genesis_id)
         self._size = 1  # A new pool has the genesis record.
 

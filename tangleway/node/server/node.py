@@ -240,7 +240,8 @@ class Node:
             DamagedError: The index or the log cannot be read.
         """
         assert self._judged is None, "call `finish_batch` after each batch"
-        peer, frames = message[0], message[1:]
+        peer = message[0]
+        frames = message[1:]
         try:
             return self._handle(peer, frames, sender, address=address)
         except RequestRefusedError as refusal:

@@ -69,7 +69,8 @@ class PeriodStakes:
         Only the issuer itself can use up its stakes: forged and repeated records use none.
         """
         record = parse_records(encoded)[0]
-        issuer, sequence = record["issuer"].tobytes(), int(record["sequence"])
+        issuer = record["issuer"].tobytes()
+        sequence = int(record["sequence"])
         balance = self._balance_at_start(issuer)
         staked = self._staked.get(issuer, set())
         is_funded = balance >= STAKE.most

@@ -97,7 +97,8 @@ class PendingSubmission(msgspec.Struct, eq=False, gc=False):
         self.count = len(self.records) // RECORD_SIZE
         self.codes = bytearray(self.count)
         self.positions = bytearray(NO_POSITION * self.count)
-        self.cost = self.unanswered = self.count
+        self.cost = self.count
+        self.unanswered = self.cost
         if self.payloads:
             self._set_costs_and_refuse_oversized()
 
@@ -124,7 +125,8 @@ class PendingSubmission(msgspec.Struct, eq=False, gc=False):
             As many records as fit; None if no record fits or none is left.
         """
         if self._costs is None:
-            start, stop = self._next, min(self.count, self._next + allowance)
+            start = self._next
+            stop = min(self.count, self._next + allowance)
             cost = stop - start
         else:
             start, stop, cost = self._next_waiting(self._costs, allowance)
@@ -147,7 +149,8 @@ class PendingSubmission(msgspec.Struct, eq=False, gc=False):
         assert self.can_go_ahead(index), (
             "a record is taken only once, and after its payload was checked"
         )
-        costs = self._costs = self._costs or [1] * self.count
+        costs = self._costs or [1] * self.count
+        self._costs = costs
         self.cost -= costs[index]
         costs[index] = 0
         return SubmissionPiece(self, index, index + 1, cost=1)
@@ -183,7 +186,8 @@ class PendingSubmission(msgspec.Struct, eq=False, gc=False):
         Args:
             index: The record's index.
         """
-        costs = self._costs = self._costs or [1] * self.count
+        costs = self._costs or [1] * self.count
+        self._costs = costs
         if costs[index]:
             self.cost -= costs[index]
             self._refuse(index, verdict, costs)
@@ -239,7 +243,8 @@ class PendingSubmission(msgspec.Struct, eq=False, gc=False):
         start = self._next
         while start < self.count and not costs[start]:
             start += 1
-        stop, cost = start, 0
+        stop = start
+        cost = 0
         while stop < self.count and costs[stop] and cost + costs[stop] <= allowance:
             cost += costs[stop]
             stop += 1

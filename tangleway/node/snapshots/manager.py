@@ -163,7 +163,8 @@ class SnapshotManager:
             LogWriteError: The snapshot cannot be written.
             SnapshotDamagedError: A different state was signed for this size before.
         """
-        taken, signer = self._unsaved, self._signer
+        taken = self._unsaved
+        signer = self._signer
         assert taken is not None, "something was taken"
         assert signer is not None, "only a manager with a signing key creates snapshots"
         snapshot = taken.snapshot()

@@ -243,7 +243,8 @@ class Pruner:
             await self._drop_payloads_before(snapshot_size if oldest < snapshot_size else half)
 
     async def _drop_payloads_before(self, position: int) -> None:
-        lookups, oldest = self._state.lookups, self._state.log.oldest_payload()
+        lookups = self._state.lookups
+        oldest = self._state.log.oldest_payload()
         if oldest is None or oldest >= position:
             return
         lookups.payloads_from = max(position, lookups.payloads_from)
@@ -270,7 +271,8 @@ class Pruner:
     def _first_recent_position(self, wanted: PruneSettings | None, *, before: int) -> int:
         """Return the position of the first record that is too recent to prune, at most `before`."""
         log = self._state.log
-        low, high = log.first, min(before, log.size)
+        low = log.first
+        high = min(before, log.size)
         if wanted is None:
             return high
         if wanted.age_s is None or not self._is_old(low, wanted.age_s):
@@ -304,7 +306,8 @@ class Pruner:
         Each step also saves the data that must be kept, such as open holds. The more of it there
         is, the more records a step deletes, so that the cost for each record stays the same.
         """
-        log, lookups = self._state.log, self._state.lookups
+        log = self._state.log
+        lookups = self._state.lookups
         new: dict[bytes, Stored] = {}
         gone: set[bytes] = set()
         ids: list[Bytes] = []

@@ -22,8 +22,9 @@ ignored."""
 
 HOME_IS = "home.is"
 
-COPIED, PROMOTED = b"elsewhere", b"promoted"
-"""The contents of `home.is` after a restore, and after a replica's promotion."""
+# The contents of `home.is` after a restore, and after a replica's promotion.
+COPIED = b"elsewhere"
+PROMOTED = b"promoted"
 
 RESERVE = "reserve"
 """Name of the file that keeps disk space for pruning: deleting data needs some, too."""

@@ -17,8 +17,9 @@ from tangleway.node.errors import StoreError, StoreUnavailableError
 from tangleway.node.settings import EtcdSettings
 from tangleway.node.store.grpc_link import GrpcLink, decode_fields, encode_fields
 
-CALL_S, PATIENCE_S = 2.0, 8.0
-"""One call may take the first; all attempts together outlast an election in etcd. [s]"""
+# One call may take the first; all attempts together outlast an election in etcd. [s]
+CALL_S = 2.0
+PATIENCE_S = 8.0
 
 RETRY_S = 0.1
 
@@ -100,7 +101,8 @@ class Etcd:
 
     def _call(self, method: str, *fields: tuple[int, int | bytes]) -> defaultdict[int, list[Any]]:
         """Return the fields of the reply to a call, which is repeated until it gets one."""
-        end_s, request = time.monotonic() + PATIENCE_S, encode_fields(*fields)
+        end_s = time.monotonic() + PATIENCE_S
+        request = encode_fields(*fields)
         while True:
             try:
                 if self._link is None:

@@ -14,11 +14,19 @@ from ledger_core import DamagedError
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
-DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
-"""Types of frames, see RFC 9113."""
+# Types of frames, see RFC 9113.
+DATA = 0
+HEADERS = 1
+RST_STREAM = 3
+SETTINGS = 4
+PING = 6
+GOAWAY = 7
+WINDOW_UPDATE = 8
 
-END_STREAM, ACK, END_HEADERS = 1, 1, 4
-"""Flags of frames."""
+# Flags of frames.
+END_STREAM = 1
+ACK = 1
+END_HEADERS = 4
 
 STREAM_MAX = 2**31 - 1
 
@@ -28,8 +36,9 @@ _FRAME = struct.Struct(">BHBBI")
 _MESSAGE = struct.Struct(">BI")
 """A message's head: whether it is compressed, and its length."""
 
-VARINT, BYTES = 0, 2
-"""The only wire types of Protocol Buffers in etcd's messages."""
+# The only wire types of Protocol Buffers in etcd's messages.
+VARINT = 0
+BYTES = 2
 
 
 def encode_fields(*fields: tuple[int, int | bytes]) -> bytes:
@@ -49,7 +58,8 @@ def decode_fields(message: bytes) -> defaultdict[int, list[Any]]:
     Raises:
         DamagedError: The message is cut off, or has another wire type.
     """
-    fields, place = defaultdict[int, list[Any]](list), 0
+    fields = defaultdict[int, list[Any]](list)
+    place = 0
     while place < len(message):
         tag, place = _read_varint(message, place)
         number, place = _read_varint(message, place)

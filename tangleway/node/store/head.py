@@ -56,7 +56,9 @@ class HeadWriter:
     """
 
     def __init__(self, etcd: Etcd, head: LedgerHead) -> None:
-        self._etcd, self._revision, self._writer = etcd, head.revision, secrets.token_hex(8)
+        self._etcd = etcd
+        self._revision = head.revision
+        self._writer = secrets.token_hex(8)
 
     def write(self, size: int, digest: bytes) -> None:
         """Write the head; from then on, no earlier writer can.

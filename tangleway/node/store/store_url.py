@@ -207,7 +207,8 @@ def _host_and_port(text: str) -> tuple[str, str]:
     """
     host, colon, port = text.rpartition(":")
     if not colon or text.endswith("]"):
-        host, port = text, PORT
+        host = text
+        port = PORT
     host = host.removeprefix("[").removesuffix("]")
     if not host or not port.isdecimal():
         raise ValueError("a server is written as host:port")
@@ -218,7 +219,8 @@ def _servers_of(url: URL) -> tuple[tuple[str, str], ...]:
     """Return host and port of each server in a URL."""
     if url.host:
         return ((url.host, str(url.port or "")),)
-    named, ports = url.query.get("host", ""), url.query.get("port", "")
+    named = url.query.get("host", "")
+    ports = url.query.get("port", "")
     if isinstance(named, tuple):
         return tuple((host, port) for host, _, port in (server.partition(":") for server in named))
     hosts = named.split(",") if named else []

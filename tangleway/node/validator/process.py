@@ -76,7 +76,8 @@ async def catch_up(settings: ValidatorSettings, directory: DataDirectory, *, siz
         NodeSilentError: The node is offline.
         DivergedError: The records do not continue the validator's ledger, or break a rule.
     """
-    key_pair, genesis = read_key(settings.key_file), read_genesis(settings.genesis_file)
+    key_pair = read_key(settings.key_file)
+    genesis = read_genesis(settings.genesis_file)
     await _Validator(settings, key_pair, genesis, LedgerJudge).catch_up(directory, size)
 
 

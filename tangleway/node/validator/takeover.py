@@ -48,7 +48,8 @@ FIND_TIMEOUT_S = 3.0
 
 def known_operators(config: Path) -> tuple[OperatorAddress, ...]:
     """Return the operators that a validator knows from its invitation and node, oldest first."""
-    invitation, settings = Invitation.in_folder(config.parent), load(config, ValidatorSettings)
+    invitation = Invitation.in_folder(config.parent)
+    settings = load(config, ValidatorSettings)
     saved = SavedNetwork.read(Path(settings.data))
     return joined_operators(invitation.public_operators if invitation else (), saved.operators)
 
@@ -90,8 +91,10 @@ async def sign_change(config: Path, note: Note, *, endpoint: str | None = None) 
         UnavailableError: It still runs, or lacks records and cannot fetch them.
         CheckpointMismatchError: It has other records.
     """
-    settings, change = load(config, ValidatorSettings), PolicyChange.parse(note.text)
-    policy_file, data = _policy_file(config, settings), Path(settings.data)
+    settings = load(config, ValidatorSettings)
+    change = PolicyChange.parse(note.text)
+    policy_file = _policy_file(config, settings)
+    data = Path(settings.data)
     own = _check_own_policy(policy_file, settings, change)
     node = msgspec.structs.replace(settings.node, node_key=change.new.log.public_key.hex())
     is_adopted = any(each.text == note.text for each in _signed_changes(policy_file, settings))
@@ -197,7 +200,8 @@ def _moved(node: FollowedNode, endpoint: str) -> FollowedNode:
 
 
 def _check_records(settings: ValidatorSettings, change: PolicyChange, *, is_takeover: bool) -> None:
-    name, data = settings.name, Path(settings.data)
+    name = settings.name
+    data = Path(settings.data)
     if is_takeover and (size := _size_of(data)) > change.size:
         raise RefusedError(
             f"nothing was signed, because {name} has {size} transactions, and the new node's copy"

@@ -74,7 +74,8 @@ class BackupManifest(msgspec.Struct, frozen=True, kw_only=True):
 
     def moved(self, path: str | Path, *, root: Path, state: Path) -> Path:
         """Return where programs need an item if the root or the state folder is another one."""
-        path, has_same_root = Path(path), root == Path(self.root)
+        path = Path(path)
+        has_same_root = root == Path(self.root)
         if is_card_data(path, self.state) and not (has_same_root and path.is_relative_to(root)):
             return state / path.relative_to(self.state)
         return path if has_same_root else self.place(path, root)

@@ -59,7 +59,8 @@ from tangleway.runtime.accounts import (
 )
 from tangleway.settings import read_table
 
-NEW_FILES, LOCK = "unfinished", "backup.lock"
+NEW_FILES = "unfinished"
+LOCK = "backup.lock"
 
 ADVICE = "restore it, or name a new folder for the backup"
 
@@ -130,7 +131,8 @@ def write_backup(
     programs: list[OwnedProgram], items: tuple[Item, ...], output: Path, *, root: str
 ) -> BackupManifest:
     """Copy the items that exist; of missing ones, the copy of an earlier backup is kept."""
-    files, new_files = output / FILES, output / NEW_FILES
+    files = output / FILES
+    new_files = output / NEW_FILES
     manifest = BackupManifest(
         made_at_us=SystemClock().now_us(),
         root=root,
@@ -166,7 +168,8 @@ def _lost_data(manifest: BackupManifest, earlier: BackupManifest) -> tuple[Item,
 
     This covers only items whose loss cannot be seen from any program's settings.
     """
-    root, state = Path(manifest.root), Path(manifest.state)
+    root = Path(manifest.root)
+    state = Path(manifest.state)
     lost = []
     for item in earlier.items:
         path = earlier.moved(item.path, root=root, state=state)
@@ -287,7 +290,8 @@ def _copy_receipts(source: Path, new: Path, earlier: Path) -> None:
 
 def left_out(manifest: BackupManifest) -> Iterator[str]:
     """Yield what the programs of a backup rely on, but the backup does not contain."""
-    programs, paths = manifest.programs, {item.path for item in manifest.items}
+    programs = manifest.programs
+    paths = {item.path for item in manifest.items}
     own_nodes = {each.node_key for each in programs if each.paths(ItemKind.LEDGER)}
     for node in sorted({each.node for each in programs if each.node_key not in {"", *own_nodes}}):
         yield f"the ledger at {node}: back it up on its machine"
@@ -325,7 +329,8 @@ def _uncopied_journal(file: Path) -> Iterator[str]:
 
 def neighbours(manifest: BackupManifest, named: Sequence[Path], output: Path) -> Iterator[str]:
     """Yield the other programs beside the named settings, with a command that copies them all."""
-    paths, others = {item.path for item in manifest.items}, dict[str, OwnedProgram]()
+    paths = {item.path for item in manifest.items}
+    others = dict[str, OwnedProgram]()
     folders = {Path(each.settings_file).parent for each in manifest.programs if each.settings_file}
     for folder in sorted(folders):
         with suppress(InputError):  # The settings of another program may be invalid.

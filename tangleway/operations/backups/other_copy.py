@@ -63,7 +63,8 @@ def later_records(program: OwnedProgram, copy: Path, *, receipts: Iterable[Path]
     """
     (original,) = program.paths(ItemKind.LEDGER)
     with closing(open_log(copy)) as log:
-        copied, digest = log.size, log.digest_before(log.size)
+        copied = log.size
+        digest = log.digest_before(log.size)
 
     sizes = [copied]
     if has_ledger(original):
@@ -85,7 +86,8 @@ async def later_payments(program: OwnedProgram, *, since_us: int) -> int:
     Raises:
         UnavailableError: The node is offline.
     """
-    account, count = bytes.fromhex(program.account), 0
+    account = bytes.fromhex(program.account)
+    count = 0
     async with _client(program) as client:
         await client.info()
         async for transaction in latest_first(client, account):
@@ -123,7 +125,8 @@ async def _is_advertised(program: OwnedProgram) -> bool:
 
     The advert of a crashed agent stays, but its last will says that it is offline.
     """
-    advertised, online = set[tuple[str, str]](), set[tuple[str, str]]()
+    advertised = set[tuple[str, str]]()
+    online = set[tuple[str, str]]()
     watch = watch_network(program.broker, network=program.network, hears_telemetry=False)
     with suppress(TimeoutError, TanglewayError):
         async with asyncio.timeout(ANSWER_S), aclosing(watch):

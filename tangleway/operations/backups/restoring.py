@@ -86,7 +86,8 @@ class BackupRestore:
                 " damaged ones away, or name another folder with --to"
             )
         for item in self._manifest.items:
-            copy, target = self._copy_of(item.path), self._target_of(item.path)
+            copy = self._copy_of(item.path)
+            target = self._target_of(item.path)
             if not Item(str(copy), item.kind).exists():
                 raise DamagedError(f"the backup has lost {copy}: use another backup")
             if item.kind is ItemKind.JOURNAL and item in self._missing:
@@ -147,7 +148,8 @@ class BackupRestore:
     def copy(self) -> None:
         """Copy the missing items."""
         for item in sorted(self._missing, key=lambda item: _ORDER.index(item.kind)):
-            copy, target = self._copy_of(item.path), self._target_of(item.path)
+            copy = self._copy_of(item.path)
+            target = self._target_of(item.path)
             match item.kind:
                 case ItemKind.RECEIPTS:
                     target.mkdir(parents=True, exist_ok=True)
@@ -266,7 +268,8 @@ class BackupRestore:
         if verb in {"", "agent"} or is_script:
             return f"start the agent of {settings} as before"
 
-        command, state = command_line(verb, settings), Path(self._manifest.state)
+        command = command_line(verb, settings)
+        state = Path(self._manifest.state)
         journal = self._target_of(program.data_paths()[0])
         if program.verb == "vehicle" and not is_card_data(journal, self._state):
             command = f"XDG_STATE_HOME={shlex.quote(str(state.parent))} {command}"

@@ -21,7 +21,8 @@ from tangleway.operations.networks.addresses import NodeAddress
 from tangleway.runtime import BrokerSettings, LedgerSettings
 from tangleway.settings import SettingsError, dump, load
 
-POLICY, TREASURY = "policy.toml", "treasury.key"
+POLICY = "policy.toml"
+TREASURY = "treasury.key"
 CUSTOMERS = "customers.txt"
 """Name of the file with the accounts of kiosks and groups, see `pricing.customers_file`."""
 
@@ -64,7 +65,8 @@ class KnownNetwork:
         """
         policy_file = folder / POLICY if (folder / POLICY).exists() else None
         if not (folder / AGENTS).exists() and (invitation := Invitation.in_folder(folder)):
-            endpoint, key = invitation.operators[0].node, invitation.trusted.log.public_key
+            endpoint = invitation.operators[0].node
+            key = invitation.trusted.log.public_key
             with suppress(OSError):  # Without a policy file, commands stay with this node.
                 policy_file = policy_file or saved_policy(invitation)
             node = NodeAddress(endpoint, key, policy_file)
@@ -134,7 +136,8 @@ def has_invited_broker(folder: Path) -> bool:
 
     An operator who has never used `ledger run` has not started that broker.
     """
-    invitation, node = Invitation.in_folder(folder), folder / "node"
+    invitation = Invitation.in_folder(folder)
+    node = folder / "node"
     is_unused = node.is_dir() and not (node / BROKER).exists()
     return invitation is not None and (invitation.own_broker or not is_unused)
 
@@ -149,7 +152,8 @@ def usual_broker(folder: Path, endpoint: str) -> str:
 
 def current_broker(folder: Path, network: KnownNetwork) -> str:
     """Return the `usual_broker`, or that of the operator who is known to have taken over."""
-    usual, policy = usual_broker(folder, network.node.endpoint), network.node.policy_file
+    usual = usual_broker(folder, network.node.endpoint)
+    policy = network.node.policy_file
     return NetworkFollower(policy).broker(usual) if policy else usual
 
 

@@ -163,7 +163,8 @@ def program_of(path: Path) -> OwnedProgram | None:
     if path.is_dir():
         return _site_with_ledger(path, _settings_of(path)) if site.is_site_folder(path) else None
 
-    keys, kind = read_table(path).keys(), kind_of(path)
+    keys = read_table(path).keys()
+    kind = kind_of(path)
     if path.name == INVITATION:
         return _treasury(path.parent)
     if kind == "kiosk":
@@ -232,7 +233,8 @@ def is_replaced_key(key_file: Path, key: bytes) -> bool:
 
 def _whole_site(layout: SiteLayout) -> OwnedProgram:
     """Return a site of `site run` as one program, with the data of parts that it once had."""
-    file, data = _normal(layout.file), layout.data
+    file = _normal(layout.file)
+    data = layout.data
     first, *further = (
         _agent(file, layout.load(part, _AgentFiles, is_part=True)) for part in layout.sellers
     )
@@ -307,7 +309,8 @@ def _site_with_ledger(folder: Path, settings_file: Path | None) -> OwnedProgram:
     )
     with suppress(TanglewayError):  # The next start writes these files again.
         network = KnownNetwork.read(folder)
-        node, node_key = network.node.endpoint, network.node.key.hex()
+        node = network.node.endpoint
+        node_key = network.node.key.hex()
         return msgspec.structs.replace(program, network=network.name, node=node, node_key=node_key)
     return program
 
@@ -325,7 +328,8 @@ def _settings_of(folder: Path) -> Path | None:
 
 
 def _agent(file: Path, agent: _AgentFiles) -> OwnedProgram:
-    journal, node = _normal(agent.journal), node_in(agent.ledger)
+    journal = _normal(agent.journal)
+    node = node_in(agent.ledger)
     items = [
         *_key_items(_normal(agent.key_file)),
         Item(str(journal), ItemKind.JOURNAL),

@@ -18,8 +18,12 @@ from tangleway.dashboard import state_folder
 from tangleway.operations.folders.network_currency import AGENTS
 from tangleway.settings import FilePath, SettingsError, dump, load, read_key
 
-NODE_KEY, NODE_SETTINGS, GENESIS = "node.key", "node.toml", "genesis.bin"
-LEDGER, JOURNAL, RECEIPTS = "ledger", "journal.db", "receipts"
+NODE_KEY = "node.key"
+NODE_SETTINGS = "node.toml"
+GENESIS = "genesis.bin"
+LEDGER = "ledger"
+JOURNAL = "journal.db"
+RECEIPTS = "receipts"
 START_NOTE = "started.toml"
 
 SELLER_KEYS = {"charger": "charger.key", "parking": "car_park.key", "toll": "toll.key"}
@@ -107,7 +111,8 @@ def _has_started(seller: _SellerFiles, folder: Path) -> bool:
     """
     if (folder / START_NOTE).exists() or not (folder / AGENTS).exists():
         return False
-    own, node = seller.ledger, load(folder / AGENTS, _SellerFiles, environment={}).ledger
+    own = seller.ledger
+    node = load(folder / AGENTS, _SellerFiles, environment={}).ledger
     if not own or own.get("endpoint") != node.get("endpoint"):
         return False
     return own.get("node_key") != node.get("node_key") or not Path(seller.journal).exists()
@@ -170,7 +175,8 @@ def last_start(folder: Path) -> SiteStart | None:
 
 def save_start(folder: Path, start: SiteStart) -> None:
     """Save both notes, as far as their folders can be written."""
-    folder, given = folder.resolve(), Path(start.settings_file)
+    folder = folder.resolve()
+    given = Path(start.settings_file)
     settings_file = given.parent.resolve() / given.name
     relative = msgspec.structs.replace(start, settings_file=os.path.relpath(settings_file, folder))
     with suppress(OSError):

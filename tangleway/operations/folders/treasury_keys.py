@@ -42,7 +42,8 @@ async def treasury_keys(client: LedgerClient, folder: Path) -> list[bytes]:
     Raises:
         InputError: Neither the node nor the folder knows the first key.
     """
-    first, saved = await _first_key(client, folder), saved_treasury_keys(folder)
+    first = await _first_key(client, folder)
+    saved = saved_treasury_keys(folder)
     keys = saved if first in saved else [first]  # The saved ones may be of another ledger.
     return keys + [each.key for each in await successions(client, keys[-1])]
 

@@ -69,7 +69,8 @@ def watched_site(path: Path, *, in_town: bool = False) -> WatchedSite:
     if "card" in read_table(path):
         return _read_card_holder(path)
 
-    site, folder = load(path, WatchedSite, is_part=True), site_folder(path)
+    site = load(path, WatchedSite, is_part=True)
+    folder = site_folder(path)
     if folder is not None and (folder / AGENTS).exists():
         own = _read_site_with_own_ledger(folder)
         if own.ledger.endpoint == site.ledger.endpoint:
@@ -88,8 +89,10 @@ def is_town(path: Path) -> bool:
 def _read_town(path: Path) -> WatchedSite:
     """Return the node and broker of an invitation. Its policy is saved, to follow takeovers."""
     file = path / INVITATION if path.is_dir() else path
-    invitation, folder = Invitation.read(file), file.parent
-    first, policy = invitation.operators[0], invitation.trusted
+    invitation = Invitation.read(file)
+    folder = file.parent
+    first = invitation.operators[0]
+    policy = invitation.trusted
     key = policy.log.public_key.hex()
     if not (folder / POLICY).exists() or read_policy(folder / POLICY) != policy:
         folder = saved_policy(invitation).parent
@@ -154,7 +157,8 @@ def _read_site_with_own_ledger(folder: Path) -> WatchedSite:
         raise InputError(
             f"{folder} has no {AGENTS}: name the site's --data folder or its settings file"
         )
-    network, broker = KnownNetwork.read(folder), read_broker_url(folder)
+    network = KnownNetwork.read(folder)
+    broker = read_broker_url(folder)
     if broker is None:
         raise InputError(f"{folder} names no broker: name the site's settings file")
     ledger = LedgerSettings(endpoint=network.node.endpoint, node_key=network.node.key.hex())

@@ -63,7 +63,9 @@ def copy_town(old: Path, settings: NodeSettings, node: Path, *, newer: Sequence[
     Args:
         newer: Data directories with other copies of the ledger, which may be longer.
     """
-    inner, data, ledger = node_folder(old), Path(settings.data), node / "data"
+    inner = node_folder(old)
+    data = Path(settings.data)
+    ledger = node / "data"
     if newer or is_restored(data):
         _copy_longest([data, *newer], ledger, trusted=inner)
     else:
@@ -114,7 +116,9 @@ def _copy_longest(copies: Sequence[Path], ledger: Path, *, trusted: Path) -> Non
         DamagedError: No copy is valid.
         RefusedError: Two valid copies contain different transactions.
     """
-    policy, changes, sizes = read_policy(trusted / POLICY), read_changes(trusted), dict[Path, int]()
+    policy = read_policy(trusted / POLICY)
+    changes = read_changes(trusted)
+    sizes = dict[Path, int]()
     for copy in copies:
         result = audit(copy, policy=policy, changes=changes, progress=AuditProgress("judged"))
         if result.ok:

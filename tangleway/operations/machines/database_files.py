@@ -17,17 +17,23 @@ from tangleway.basics.private_files import FOLDER_MODE, write_new_private
 from tangleway.operations.machines.machine import DATABASE, Host, member_name
 from tangleway.runtime import is_loopback
 
-ETCD_SETTINGS, PATRONI_SETTINGS = "etcd.yml", "patroni.yml"
+ETCD_SETTINGS = "etcd.yml"
+PATRONI_SETTINGS = "patroni.yml"
 
-ETCD_CLIENTS, ETCD_PEERS, PATRONI_API, POSTGRESQL = 5, 6, 7, 8
-"""The ports, counted from the node's. A distribution's own servers keep their usual ones."""
+# The ports, counted from the node's. A distribution's own servers keep their usual ones.
+ETCD_CLIENTS = 5
+ETCD_PEERS = 6
+PATRONI_API = 7
+POSTGRESQL = 8
 
-CERTIFICATE, CERTIFICATE_KEY = "town.crt", "town.key"
+CERTIFICATE = "town.crt"
+CERTIFICATE_KEY = "town.key"
 
 DATA = "postgresql"
 """The folder of PostgreSQL's data."""
 
-SUPERUSER, NODE_USER = "postgres", "tangleway"
+SUPERUSER = "postgres"
+NODE_USER = "tangleway"
 
 PROMOTION = "promotion"
 """The named pipe through which `promotion_gate` answers Patroni."""
@@ -49,8 +55,9 @@ SAFEGUARDS = f"""\
 """
 """Patroni's local settings, which override those that it has stored."""
 
-VALID_FROM, VALID_UNTIL = datetime(2020, 1, 1, tzinfo=UTC), datetime(2120, 1, 1, tzinfo=UTC)
-"""The certificate is a shared secret like the passwords. Its expiry would only stop the town."""
+# The certificate is a shared secret like the passwords. Its expiry would only stop the town.
+VALID_FROM = datetime(2020, 1, 1, tzinfo=UTC)
+VALID_UNTIL = datetime(2120, 1, 1, tzinfo=UTC)
 
 
 class Login(NamedTuple):

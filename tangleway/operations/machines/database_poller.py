@@ -21,7 +21,8 @@ class DatabasePoller:
     """Calls a function with the present primary during a `with` block."""
 
     def __init__(self, address: StoreAddress, poll: Callable[[PostgresDatabase], None]) -> None:
-        self._address, self._poll = address, poll
+        self._address = address
+        self._poll = poll
         self._is_stopped = threading.Event()
         self.trouble = ""
         """Why the latest call has failed; empty if it has not."""

@@ -29,8 +29,9 @@ from tangleway.supervision.keeper import LOG_LOOK_S
 POSTGRESQL_VERSIONS = Path("/usr/lib/postgresql")
 """Where Debian installs PostgreSQL's programs, outside the PATH."""
 
-RESTART_S, RESTART_MAX_S = 1.0, 30.0
-"""The pause before a restart doubles between these while a program ends soon after its start."""
+# The pause before a restart doubles between these while a program ends soon after its start.
+RESTART_S = 1.0
+RESTART_MAX_S = 30.0
 
 STOP_S = 15.0
 """How long a program may take to stop. With the node's time, both fit into systemd's minute."""
@@ -119,12 +120,15 @@ class RunningProgram:
         *,
         may_start: Callable[[], bool] = lambda: True,
     ) -> None:
-        self._program, self._folder, self._may_start = program, folder, may_start
+        self._program = program
+        self._folder = folder
+        self._may_start = may_start
         self._task: asyncio.Task[None] | None = None
         self._is_wanted = False
 
     async def __aenter__(self) -> Self:
-        self._loop, self._is_wanted = asyncio.get_running_loop(), True
+        self._loop = asyncio.get_running_loop()
+        self._is_wanted = True
         threading.Thread(target=_check_version, args=[self._program], daemon=True).start()
         self._start()
         return self
@@ -175,7 +179,8 @@ def _check_version(program: DatabaseProgram) -> None:
 async def _keep_running(
     program: DatabaseProgram, folder: Path, may_start: Callable[[], bool]
 ) -> None:
-    log, pause_s = folder / "logs" / f"{program.name}.log", RESTART_S
+    log = folder / "logs" / f"{program.name}.log"
+    pause_s = RESTART_S
     loop = asyncio.get_running_loop()
     while True:
         while not may_start():  # noqa: ASYNC110 (it depends on another thread)

@@ -19,7 +19,8 @@ def create_roles(servers: DatabaseServers) -> None:
     Raises:
         psycopg.Error: The server cannot be queried.
     """
-    session, schema = servers.session(servers.own), servers.store.schema
+    session = servers.session(servers.own)
+    schema = servers.store.schema
     node = Login(str(servers.store.url.username), str(servers.store.url.password))
     with session.transaction():
         # No replica may exist yet. If this commit is lost, the next primary repeats it.

@@ -84,7 +84,8 @@ def write_machines(node: Path, hosts: Sequence[Host], *, store: str | None) -> N
     database = DatabaseFiles(hosts) if store is None else None
     ledger = node / "data"
     for number, host in enumerate(hosts, 1):
-        folder, own = node.with_name(member_name(number)), operator_at("any", *host)
+        folder = node.with_name(member_name(number))
+        own = operator_at("any", *host)
         shutil.copytree(node, folder, ignore=shutil.ignore_patterns(ledger.name))
         changes: dict[str, object] = {
             "store": store,

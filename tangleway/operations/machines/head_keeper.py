@@ -47,9 +47,10 @@ FAILED_LEADER_S = 45.0
 """How long after its first attempt a leader without a primary is replaced; it has restarted its
 Patroni by then. [s]"""
 
-UNPROMOTED_S, NO_PRIMARY_S = 30.0, 100.0
-"""People hear of a leader that is not promoted after the first, and of a town that finds no such
-leader after the second. [s]"""
+# People hear of a leader that is not promoted after the first, and of a town that finds no such
+# leader after the second. [s]
+UNPROMOTED_S = 30.0
+NO_PRIMARY_S = 100.0
 
 NOT_PROMOTED = (
     "its database has all payments, but does not become the primary, so the town has stopped: read"
@@ -99,12 +100,18 @@ class HeadKeeper:
         data: Path,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._etcd, self._servers, self._copy, self._own = etcd, servers, copy, servers.own
-        self._while_stopped, self._data, self._clock = while_stopped, data, clock
+        self._etcd = etcd
+        self._servers = servers
+        self._copy = copy
+        self._own = servers.own
+        self._while_stopped = while_stopped
+        self._data = data
+        self._clock = clock
         self._seen: dict[object, float] = {}
         self._seen_before: dict[object, float] = {}
         self._replayed: int | None = None
-        self._next_copy_s = self._next_restart_s = 0.0
+        self._next_copy_s = 0.0
+        self._next_restart_s = 0.0
         self._candidates: dict[str, float] = {}  # Since when each has led without being promoted.
         self._restarted_for = ""  # The leader for whose sake the replica's Patroni was restarted.
         self._is_stopped = threading.Event()
@@ -139,10 +146,12 @@ class HeadKeeper:
             UnavailableError: etcd does not answer.
         """
         self._seen_before, self._seen = self._seen, {}
-        head, leader = LedgerHead.read(self._etcd), self._etcd.get(LEADER)
+        head = LedgerHead.read(self._etcd)
+        leader = self._etcd.get(LEADER)
         self.is_etcd_ready = self.is_etcd_ready or self._etcd.has_met_all()
         if not self.is_etcd_ready:
-            members, started = self._servers.members, self._etcd.started_members()
+            members = self._servers.members
+            started = self._etcd.started_members()
             self._report(tuple(sorted(set(members) - started)) or members, UNCOMPARED)
             return
         self.knows_database = bool(head.revision or self._etcd.get(INITIALIZE).value)
@@ -155,7 +164,9 @@ class HeadKeeper:
         if not (primary and primary.is_primary and has_head):
             self._find_primary(head, leader, has_head=has_head)
             return
-        self.problems, self._candidates, self._next_restart_s = {}, {}, 0.0
+        self.problems = {}
+        self._candidates = {}
+        self._next_restart_s = 0.0
         if leader.value == self._own:
             create_roles(self._servers)
         else:
@@ -210,7 +221,8 @@ class HeadKeeper:
         `head` and `leader` may be seconds old, and a leader that fails keeps rewriting both. So
         their values are compared, not their revisions.
         """
-        latest, key = LedgerHead.read(self._etcd), self._etcd.get(LEADER)
+        latest = LedgerHead.read(self._etcd)
+        key = self._etcd.get(LEADER)
         if (latest.size, latest.digest, key.value) != (head.size, head.digest, leader.value):
             return
         member = self._etcd.get(f"{MEMBERS}/{self._own}")
@@ -221,7 +233,8 @@ class HeadKeeper:
 
     def _name_cause(self, head: LedgerHead) -> None:
         """Report the machines because of which the town has no primary."""
-        servers, is_long = self._servers, self._has_lasted("no primary", NO_PRIMARY_S)
+        servers = self._servers
+        is_long = self._has_lasted("no primary", NO_PRIMARY_S)
         failed = [e for e, at_s in self._candidates.items() if self._clock() - at_s >= UNPROMOTED_S]
         if not (failed or is_long) and servers.has(self._own, head):  # Lost machines answer slowly.
             self.problems = {}
@@ -239,7 +252,8 @@ class HeadKeeper:
 
     def _keep_following(self, leader: str, primary: ServerState, head: LedgerHead) -> None:
         if self._is_following(primary):
-            self._next_copy_s, self._restarted_for = 0.0, ""
+            self._next_copy_s = 0.0
+            self._restarted_for = ""
             return
         own = self._servers.state(self._own)
         if own and own.upstream not in {leader, None} and self._restarted_for != leader:
@@ -262,12 +276,14 @@ class HeadKeeper:
         except (UnavailableError, OSError) as error:
             warn(f"the replica was not replaced: {first_line(error)}")
         finally:
-            self._next_copy_s, self._seen = self._clock() + RESTART_S, {}
+            self._next_copy_s = self._clock() + RESTART_S
+            self._seen = {}
             self._copy.tidy()
 
     def _is_following(self, primary: ServerState) -> bool:
         """Return whether the replica is current or advances; a broken one may also connect."""
-        replayed, before = primary.replicas.get(self._own), self._replayed
+        replayed = primary.replicas.get(self._own)
+        before = self._replayed
         if replayed is None:
             return False
         self._replayed = replayed
@@ -282,7 +298,8 @@ class HeadKeeper:
 
         def check_primary() -> ServerState:
             self._etcd.catch_up()
-            head, state = LedgerHead.read(self._etcd), self._servers.state(leader)
+            head = LedgerHead.read(self._etcd)
+            state = self._servers.state(leader)
             is_leader = self._etcd.get(LEADER).value == leader
             if not (is_leader and state and state.is_primary and self._servers.has(leader, head)):
                 raise UnavailableError("the primary has changed")
@@ -298,7 +315,8 @@ class HeadKeeper:
         self._while_stopped(adopt)
 
     def _write_first_head(self, absent: LedgerHead, leader: EtcdKey) -> None:
-        servers, empty = self._servers, Boundary(0, FIRST_DIGEST)
+        servers = self._servers
+        empty = Boundary(0, FIRST_DIGEST)
         ends = {
             member: servers.end(member) or (empty if self._is_empty(member) else None)
             for member in servers.members

@@ -17,8 +17,9 @@ DATABASE = "database"
 IMPORT = "import"
 """The first machine's folder with the ledger of a converted town, until the database has it."""
 
-IMPORTED, RETIRED = "imported", "retired"
-"""Files that show that the database has that ledger, and that the town has moved elsewhere."""
+# Files that show that the database has that ledger, and that the town has moved elsewhere.
+IMPORTED = "imported"
+RETIRED = "retired"
 
 
 class Host(NamedTuple):

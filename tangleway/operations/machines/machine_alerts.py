@@ -43,7 +43,8 @@ class MachineAlerts:
 
     def __init__(self, machine: TownMachine, *, now_s: float) -> None:
         self._machine = machine
-        self._viewed_s = self._served_s = now_s
+        self._viewed_s = now_s
+        self._served_s = now_s
         self._views = Counter[int]()
         self._is_first_witness = False
         self._cut_off: set[str] = set()

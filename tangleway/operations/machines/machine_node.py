@@ -42,7 +42,8 @@ class MachineNode:
     """The node of a machine's folder."""
 
     def __init__(self, folder: Path, machine: TownMachine) -> None:
-        self._folder, self._machine = folder, machine
+        self._folder = folder
+        self._machine = machine
         self.runner = PartRunner(folder, logs=folder / "logs", observe=self._observe)
         self._process_id: int | None = None
         self._serves_since_s: float | None = None
@@ -64,7 +65,8 @@ class MachineNode:
         is_frozen = self._process_id is not None and self.runner.frozen_s(NODE) >= FROZEN_MAX_S
         if is_replaced or is_frozen:
             warn(f"the node {'has lost the ledger' if is_replaced else 'is frozen'}")
-            self._process_id = self._serves_since_s = None
+            self._process_id = None
+            self._serves_since_s = None
             self.runner.restart(NODE)
 
     async def keep_running(self, running: AsyncExitStack, revision: Callable[[], str]) -> None:
@@ -81,7 +83,9 @@ class MachineNode:
             self.revision = revision()
             await run_until_first_done(self._run(node), self._until_changed(revision))
             await node.aclose()
-            self.revision, self._process_id, self._serves_since_s = "", None, None
+            self.revision = ""
+            self._process_id = None
+            self._serves_since_s = None
 
     def has_ledger(self) -> bool:
         """Return whether the node may start: a converted town's ledger comes from machine 1."""
@@ -153,7 +157,8 @@ class MachineNode:
             case NodeTookOver():
                 self._serves_since_s = time.monotonic()
             case ProcessDied():
-                self._process_id = self._serves_since_s = None
+                self._process_id = None
+                self._serves_since_s = None
 
 
 def _make_head(ledger: Path, settings: NodeSettings) -> None:

@@ -92,7 +92,9 @@ class MachineRunner:
         accepts_copy: bool = False,
     ) -> None:
         self._accepts_copy = accepts_copy
-        self._folder, self._machine, self._recipient = folder, machine, recipient
+        self._folder = folder
+        self._machine = machine
+        self._recipient = recipient
         self._database = _own_database(folder, machine)  # First, since it may change the settings.
         self._settings = load(folder / NODE_SETTINGS, NodeSettings, environment={})
         self._store = store_of(folder)
@@ -192,7 +194,8 @@ class MachineRunner:
             emit("this machine no longer serves")
 
     async def _serve_town(self) -> None:
-        has_broker, service = asyncio.Event(), self._alert_service("town")
+        has_broker = asyncio.Event()
+        service = self._alert_service("town")
         data = Path(self._settings.data)
 
         async def keep_broker() -> None:
@@ -250,7 +253,8 @@ class MachineRunner:
                         warn(files.trouble)
                 for about in before.keys() - now.keys():
                     emit(f"alert is over: {about}: {before[about]}")
-                before, model.own_findings = now, tuple(fault_alerts(now, RUNNER))
+                before = now
+                model.own_findings = tuple(fault_alerts(now, RUNNER))
 
         await run_until_first_done(update(), self._services[0].run(model))
 

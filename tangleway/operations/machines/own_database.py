@@ -30,7 +30,8 @@ class OwnDatabase:
         settings = load(folder / NODE_SETTINGS, NodeSettings, environment={})
         assert settings.etcd is not None, "the upgrade adds it"
         self._machine = machine
-        self._folder, self._data = folder, Path(settings.data)
+        self._folder = folder
+        self._data = Path(settings.data)
         self._etcd = RunningProgram(etcd, folder)
         self._patroni = RunningProgram(patroni, folder, may_start=self._may_start_patroni)
 

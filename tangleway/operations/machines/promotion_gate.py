@@ -27,7 +27,9 @@ class PromotionGate:
     """Answers for one machine during a `with` block, and then closes its two connections."""
 
     def __init__(self, database: Path, etcd: Etcd, servers: DatabaseServers) -> None:
-        self._pipe, self._etcd, self._servers = database / PROMOTION, etcd, servers
+        self._pipe = database / PROMOTION
+        self._etcd = etcd
+        self._servers = servers
         self._is_stopped = threading.Event()
 
     def __enter__(self) -> Self:

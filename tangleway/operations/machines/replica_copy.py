@@ -46,7 +46,8 @@ class ReplicaCopy:
     """
 
     def __init__(self, database: Path, servers: DatabaseServers, *, programs: Path) -> None:
-        self._servers, self._programs = servers, programs
+        self._servers = servers
+        self._programs = programs
         self._data = database / DATA
         self._draft, self._next, self._old = (
             database / f"{DATA}.{each}" for each in ("draft", "next", "old")
@@ -184,14 +185,17 @@ class ReplicaCopy:
 
     def _connect(self, server: subprocess.Popen[bytes], folder: str) -> psycopg.Connection[Any]:
         """Wait until a started copy answers. That is the case once it is consistent."""
-        user, worked, end_s = self._servers.superuser.user, "", time.monotonic() + STOP_S
+        user = self._servers.superuser.user
+        worked = ""
+        end_s = time.monotonic() + STOP_S
         while server.poll() is None and time.monotonic() < end_s:
             with suppress(psycopg.OperationalError):
                 return psycopg.connect(
                     host=folder, port=5432, user=user, dbname="postgres", autocommit=True
                 )
             if (now := _titles(server.pid)) != worked:  # They name the file that is replayed.
-                worked, end_s = now, time.monotonic() + STOP_S
+                worked = now
+                end_s = time.monotonic() + STOP_S
             time.sleep(POLL_INTERVAL_S)
         raise UnavailableError("the copy does not start")
 

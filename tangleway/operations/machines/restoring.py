@@ -27,7 +27,8 @@ def is_restored(data: Path) -> bool:
 
 def validators_beside(folder: Path) -> dict[str, Path]:
     """Return the folders of a town's validators in and beside its own, by the validators' names."""
-    network, found = read_table(node_folder(folder) / NODE_SETTINGS)["network"], dict[str, Path]()
+    network = read_table(node_folder(folder) / NODE_SETTINGS)["network"]
+    found = dict[str, Path]()
     for place in (folder.resolve().parent, folder.resolve()):
         for file in sorted(place.glob("*/validator.toml")):
             with suppress(SettingsError, OSError):  # It may be another user's.
@@ -44,7 +45,8 @@ def rebuilding_command(folder: Path, *, newer: Iterable[Path] = ()) -> str:
         newer: The folders of further validators.
     """
     inner = node_folder(folder)
-    invitation, place = Invitation.read(inner / INVITATION), folder.resolve().parent
+    invitation = Invitation.read(inner / INVITATION)
+    place = folder.resolve().parent
     names = (f"{invitation.network}-restored{f'-{n}' if n > 1 else ''}" for n in count(1))
     words: list[object] = ["ledger", "new", invitation.network, "--from", folder]
     words += ["--folder", next(place / name for name in names if not (place / name).exists())]

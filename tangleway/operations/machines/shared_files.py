@@ -86,12 +86,14 @@ def exchange_files(folder: Path, database: PostgresDatabase, *, schema: str) -> 
         OSError: A file cannot be used.
         sqlalchemy.exc.DBAPIError: The server cannot be queried.
     """
-    contents, before = _read_files(folder), _read_exchanged(folder)
+    contents = _read_files(folder)
+    before = _read_exchanged(folder)
     own = {name: sha256(content).hexdigest() for name, content in contents.items()}
     stored = _stored_editions(database.session)
 
     def is_newer_here(name: str) -> bool:
-        there, seen = stored.get(name), before.get(name, _Edition())
+        there = stored.get(name)
+        seen = before.get(name, _Edition())
         if there is None or there.version < seen.version:
             return True
         return there.digest == seen.digest != own[name]

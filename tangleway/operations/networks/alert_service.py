@@ -24,7 +24,9 @@ class AlertService:
     """Keeps the time of a model going, and posts its alerts."""
 
     def __init__(self, recipient: Recipient, book: NotificationBook, clock: Clock) -> None:
-        self._is_posting, self._book, self._clock = bool(recipient.url), book, clock
+        self._is_posting = bool(recipient.url)
+        self._book = book
+        self._clock = clock
         self.notifier = Notifier(recipient, clock=clock, log=structlog.get_logger(), save=book.save)
         self._model = Model()
 
@@ -55,7 +57,8 @@ class AlertService:
             advance(self._model, self._clock.now_us())
 
     async def _post(self) -> None:
-        notifier, is_hidden = self.notifier, partial(may_last, self._model)
+        notifier = self.notifier
+        is_hidden = partial(may_last, self._model)
         notifier.restore(self._book.load())
         while True:
             await self._clock.sleep(notifier.interval_s)

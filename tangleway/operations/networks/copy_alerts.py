@@ -30,9 +30,11 @@ class CopyAlert:
     """
 
     def __init__(self, folder: Path, *, place: str = "this machine") -> None:
-        self._folder, self._place = folder.resolve(), place
+        self._folder = folder.resolve()
+        self._place = place
         self._longest_size: int | None = None  # 0 while no validator has reported one
-        self._since_s, self._is_reported = 0.0, False
+        self._since_s = 0.0
+        self._is_reported = False
         self._problems: dict[str, str] = {}
 
     def present(
@@ -44,12 +46,15 @@ class CopyAlert:
             awaited: The validators that have not answered the node.
         """
         if not awaited and all(each.reason is DoubtReason.STARTING for each in doubts):
-            self._longest_size, self._problems = None, {}
+            self._longest_size = None
+            self._problems = {}
             return {}
 
         longest = longest_ledgers(doubts)
         if (size := longest[0].size if longest else 0) != self._longest_size:
-            self._longest_size, self._since_s, self._is_reported = size, now_s, False
+            self._longest_size = size
+            self._since_s = now_s
+            self._is_reported = False
         if not self._is_reported and now_s - self._since_s >= (REPORTS_S if size else WAITING_S):
             self._problems = self._old_copy_problem(longest) if size else {}
             self._is_reported = True

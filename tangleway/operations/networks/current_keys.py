@@ -27,8 +27,10 @@ class CurrentKeys:
     """Follows the keys of the accounts in a treasurer's folder."""
 
     def __init__(self, client: LedgerClient, names: AccountNames) -> None:
-        self._client, self._names = client, names
-        self._accounts, self._checks = names.all(), names.key_checks()
+        self._client = client
+        self._names = names
+        self._accounts = names.all()
+        self._checks = names.key_checks()
 
     async def of(self, key: bytes) -> CurrentKey:
         """Return a key's latest known successor, or the key itself."""
@@ -70,7 +72,8 @@ class CurrentKeys:
                 return False
 
         check.successor = later[0].key if later else None
-        check.genesis_id, check.checked_sequence = info.genesis_id, account.next_sequence
+        check.genesis_id = info.genesis_id
+        check.checked_sequence = account.next_sequence
         with suppress(InputError):  # In a read-only folder, the next command checks again.
             self._names.save_check(check)
         return True
@@ -102,7 +105,8 @@ class CurrentKeys:
         """Return whether all pruned transactions are older than a time. [µs since 1970]"""
         if not at_us:
             return False
-        client, info = self._client, await self._client.info()
+        client = self._client
+        info = await self._client.info()
         if (oldest := await client.log(info.first)) and oldest[0].at_us < at_us:
             return True
         policy = client.policy or Policy(log_key(info.network, client.node_key))

@@ -9,8 +9,9 @@ from tangleway.dashboard.model import ShownAgent
 from tangleway.runtime import Clock
 from tangleway.runtime.links import shakes_hands
 
-INTERVAL_US, RETRY_US = 20 * US_PER_S, 5 * US_PER_S
-"""Interval between two handshakes with one seller; and that after a first or second failure."""
+# Interval between two handshakes with one seller; and that after a first or second failure.
+INTERVAL_US = 20 * US_PER_S
+RETRY_US = 5 * US_PER_S
 
 TIMEOUT_S = 4.0
 
@@ -34,7 +35,8 @@ class SellerDialer:
     """Dials the sellers that `running` returns. Those with one address and key share a result."""
 
     def __init__(self, running: Callable[[], Iterable[ShownAgent]], clock: Clock) -> None:
-        self._running, self._clock = running, clock
+        self._running = running
+        self._clock = clock
         self._attempts: dict[tuple[str, str], _Attempts] = {}
         self._turns = asyncio.Semaphore(AT_ONCE_MAX)
 

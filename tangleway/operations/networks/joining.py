@@ -90,7 +90,8 @@ def join_again(config: Path, invitation: Invitation) -> None:
     changes = {"broker.url": invitation.operators[0].broker} | moved_node(
         config, invitation, table="ledger", data=config.parent
     )
-    before = text = read_text(config)
+    before = read_text(config)
+    text = before
     if earlier := Invitation.in_folder(config.parent):  # Unless the owner has changed that line.
         text = text.replace(listen_line(earlier), listen_line(invitation))
     if (text := changed_text(text, changes, name=config)) != before:
@@ -110,7 +111,8 @@ def moved_node(
         table: The table of the settings that names the node.
         data: The folder in which the member saves what it learns about its network.
     """
-    own, endpoint = read_table(config).get(table), invitation.operators[0].node
+    own = read_table(config).get(table)
+    endpoint = invitation.operators[0].node
     if not isinstance(own, dict) or own.get("endpoint") == endpoint:
         return {}
     if str(own.get("node_key")).lower() != invitation.trusted.log.public_key.hex():

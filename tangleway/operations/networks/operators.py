@@ -135,7 +135,8 @@ def write_invitation(
     is_inside = inner.resolve().name == NODE and (inner / ".." / POLICY).exists()
     outer = inner / ".." if is_inside else inner
     settings = load(inner / NODE_SETTINGS, NodeSettings, environment={})
-    network, policy = KnownNetwork.read(inner), read_policy(inner / POLICY)
+    network = KnownNetwork.read(inner)
+    policy = read_policy(inner / POLICY)
 
     earlier = Invitation.in_folder(outer) or Invitation.in_folder(inner)
     if earlier is None:  # The operator of an earlier release's network runs its broker.

@@ -37,7 +37,8 @@ def join_as_car_park(
 ) -> Path:
     """Return a car park's settings in the folder of its name, changed by the options."""
     check_name(name)
-    invitation, config = read_invitation(file), Path(name, "parking.toml")
+    invitation = read_invitation(file)
+    config = Path(name, "parking.toml")
     refuse_other_network(config.parent, invitation)
     if price is not None and not Currency(invitation.currency).parse(price):
         raise InputError("an hour must cost more than 0: give a --price like 2")

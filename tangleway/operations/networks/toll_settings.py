@@ -41,7 +41,8 @@ class TollOptions:
 def join_as_toll_gate(name: str, file: Path, options: TollOptions) -> Path:
     """Return a toll gate's settings in the folder of its name, changed by the options."""
     check_name(name)
-    invitation, config = read_invitation(file), Path(name, "toll.toml")
+    invitation = read_invitation(file)
+    config = Path(name, "toll.toml")
     refuse_other_network(config.parent, invitation)
     currency = Currency(invitation.currency)
     if options.price is not None and not currency.parse(options.price):

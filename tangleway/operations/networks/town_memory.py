@@ -23,7 +23,8 @@ class TownMemory:
     """
 
     def __init__(self, folder: Path, model: Model) -> None:
-        self._known, self._model = KnownSellers(folder), model
+        self._known = KnownSellers(folder)
+        self._model = model
         self._stored: dict[str, KnownSeller] = {}  # By the agent's name in the model.
         self._stored_evidence: set[str] = set()
         self._read_ns = 0
@@ -36,7 +37,8 @@ class TownMemory:
 
     def update(self) -> list[ShownAgent]:
         """Exchange changes with the file; return the absent sellers that are now forgotten."""
-        forgotten, self.faults = [], {}
+        forgotten = []
+        self.faults = {}
         self._follow_model()
         try:
             if not self._known.file.exists():
@@ -51,7 +53,8 @@ class TownMemory:
         return forgotten
 
     def _follow_model(self) -> None:
-        model, room = self._model, SELLERS_MAX - len(self.sellers)
+        model = self._model
+        room = SELLERS_MAX - len(self.sellers)
         for agent in model.agents.values():
             if not agent.is_present(model.now_us):
                 if silence := model.alerts.present.get(f"{AlertCode.SILENT} {agent.name}"):
@@ -64,19 +67,23 @@ class TownMemory:
             self.faults["sellers"] = IS_FULL
 
     def _read_sellers(self) -> list[ShownAgent]:
-        model, stored = self._model, dict[str, KnownSeller]()
+        model = self._model
+        stored = dict[str, KnownSeller]()
         for row in self._known.all():
             if agent := model.find_or_add_agent(row.role, row.name):
                 stored[agent.name] = row
                 if not agent.is_remembered:
-                    agent.is_remembered, agent.missed_us = True, row.silent_since_us
-                    agent.key, agent.endpoint = agent.key or row.key, agent.endpoint or row.endpoint
+                    agent.is_remembered = True
+                    agent.missed_us = row.silent_since_us
+                    agent.key = agent.key or row.key
+                    agent.endpoint = agent.endpoint or row.endpoint
         removed, self._stored = self._stored.keys() - stored.keys(), stored
         absent = [name for name in removed if not model.agents[name].is_present(model.now_us)]
         return [model.agents.pop(name) for name in absent]
 
     def _read_evidence(self) -> None:
-        alerts, stored = self._model.alerts, self._known.evidence()
+        alerts = self._model.alerts
+        stored = self._known.evidence()
         subjects = {each.subject for each in stored}
         for key, each in list(alerts.evidence.items()):
             if each.subject in self._stored_evidence - subjects:
@@ -99,7 +106,8 @@ class TownMemory:
             self._read_ns = 0
 
     def _is_stored(self, agent: ShownAgent) -> bool:
-        row, facts = self._stored.get(agent.name), (agent.key, agent.endpoint, agent.missed_us)
+        row = self._stored.get(agent.name)
+        facts = (agent.key, agent.endpoint, agent.missed_us)
         return row is not None and (row.key, row.endpoint, row.silent_since_us) == facts
 
 

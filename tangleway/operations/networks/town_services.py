@@ -37,9 +37,10 @@ OPEN_INTERVAL_S = 0.2
 NODE_START_S = 60.0
 """How long the node may take to start before the watch begins, and misses it. [s]"""
 
-HANDOVER_S, HANDOVER_INTERVAL_S = 5.0, 0.2
-"""How long to wait for the broker of the machine that has served before to stop; and how often to
-check that. [s]"""
+# How long to wait for the broker of the machine that has served before to stop; and how often to
+# check that. [s]
+HANDOVER_S = 5.0
+HANDOVER_INTERVAL_S = 0.2
 
 
 async def run_broker(folder: Path, is_running: asyncio.Event, *, machine: int = 1) -> None:
@@ -64,7 +65,8 @@ async def run_broker(folder: Path, is_running: asyncio.Event, *, machine: int = 
             if has_run:
                 emit("the broker has its new password")
             is_running.set()
-            broker, has_run = await _next_login(inner, broker), True
+            broker = await _next_login(inner, broker)
+            has_run = True
 
 
 async def announce_opening(
@@ -80,7 +82,8 @@ async def announce_opening(
         is_single: Whether the town has one machine.
     """
     await has_broker.wait()
-    invitation, printed = Invitation.read(node_folder(folder) / INVITATION), list[str]()
+    invitation = Invitation.read(node_folder(folder) / INVITATION)
+    printed = list[str]()
     while (awaited := awaited_validators(data)) is not None:
         awaits_date = not (awaited or printed) and bool(clock_warning(data))
         if awaits_date:
@@ -130,7 +133,8 @@ async def watch_town(
     while True:
         try:
             own = Invitation.read(inner / INVITATION)
-            first, key = own.operators[0], own.trusted.log.public_key
+            first = own.operators[0]
+            key = own.trusted.log.public_key
             targets = Targets(
                 ledger=LedgerTarget(endpoint=first.node, node_key=key, policy_file=inner / POLICY),
                 broker=BrokerTarget(url=first.broker, network=own.network, receives_findings=False),

@@ -49,9 +49,13 @@ class TownWatch:
         clock: Clock,
     ) -> None:
         assert targets.broker is not None, "a town has a broker"
-        broker, self._viewer = targets.broker, LiveViewer(targets, clock=clock)
-        self._model, self._network = self._viewer.model, broker.network
-        self._service, self._faults, self._clock = service, faults, clock
+        broker = targets.broker
+        self._viewer = LiveViewer(targets, clock=clock)
+        self._model = self._viewer.model
+        self._network = broker.network
+        self._service = service
+        self._faults = faults
+        self._clock = clock
         self._memory = TownMemory(folder, self._model)
         self._dialer = SellerDialer(self._running_sellers, clock)
         chance = random.Random(broker.url)  # noqa: S311 (it spreads waits)
@@ -92,7 +96,8 @@ class TownWatch:
             await self._clock.sleep(UPDATE_INTERVAL_S)
 
     def _add_own_findings(self) -> None:
-        model, faults = self._model, self._faults()
+        model = self._model
+        faults = self._faults()
         if "disk space" not in faults:
             faults |= self._memory.faults
         unreachable = [
@@ -108,7 +113,8 @@ class TownWatch:
     def _publish_findings(self) -> None:
         model = self._model
         own = {each.key for each in model.own_findings}
-        about_sellers, about_town = dict[str, tuple[Alert, ...]](), list[Alert]()
+        about_sellers = dict[str, tuple[Alert, ...]]()
+        about_town = list[Alert]()
         for each in model.alerts.present.values():
             if each.code in {AlertCode.EVIDENCE, AlertCode.UNSIGNED} or each.subject == RUNNER:
                 about_town.append(each)
@@ -126,7 +132,8 @@ class TownWatch:
 
     def _publish(self, address: Address, findings: TownFindings) -> None:
         """Publish findings if they are new or due; withdraw empty ones."""
-        now_us, before = self._clock.now_us(), self._published.get(address)
+        now_us = self._clock.now_us()
+        before = self._published.get(address)
         repeat_us = HEARTBEAT_US if address == self._own_address else REPEAT_US
         is_empty = findings == TownFindings()
         if (
@@ -135,7 +142,8 @@ class TownWatch:
             and (is_empty or abs(now_us - before.at_us) < repeat_us)
         ):
             return
-        self._published[address] = dated = msgspec.structs.replace(findings, at_us=now_us)
+        dated = msgspec.structs.replace(findings, at_us=now_us)
+        self._published[address] = dated
         payload = b"" if is_empty else msgspec.json.encode(dated)
         self._link.retain(address.topic(TopicKind.FINDINGS), payload)
 

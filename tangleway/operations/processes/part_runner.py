@@ -41,7 +41,8 @@ class PartRunner:
         self, folder: Path, *, logs: Path, observe: Callable[[ProcessEvent], None] = lambda _: None
     ) -> None:
         self._observe = observe
-        self._folder, self._log_folder = folder, logs
+        self._folder = folder
+        self._log_folder = logs
         self._logs: dict[str, PartLog] = {}
         self._started: set[str] = set()
         self._keepers: dict[str, Keeper] = {}

@@ -77,7 +77,8 @@ class SiteRunner:
         self, site: PartSettings, *, on_open: Callable[[PartSettings], Awaitable[None]]
     ) -> None:
         self._on_open = on_open
-        self._site, self._watch = site, RunnerWatch(site)
+        self._site = site
+        self._watch = RunnerWatch(site)
         self._runner = PartRunner(
             site.layout.folder, logs=site.layout.data / "logs", observe=self._watch.observe
         )
@@ -102,7 +103,8 @@ class SiteRunner:
         await running.enter_async_context(self._watch.open())
         await self._watch.wait_for_space()
         founder = founding_seller(self._site)  # Afterwards, a new seller has a key, too.
-        self._site = site = prepare(on_own_ledger(self._site) or self._site)
+        site = prepare(on_own_ledger(self._site) or self._site)
+        self._site = site
         data = site.layout.data
 
         for warning in site.settings_warnings():
@@ -130,12 +132,14 @@ class SiteRunner:
             running.push_async_callback(end_tasks, asyncio.create_task(uptime))
 
         await self._on_open(site)
-        self._watch.money, self._watch.is_starting = money, False
+        self._watch.money = money
+        self._watch.is_starting = False
         await (money.keep() if money else asyncio.Event().wait())
 
     async def _start_broker(self, running: AsyncExitStack) -> None:
         """Start a broker, unless the site's file names one that somebody else runs."""
-        layout, broker = self._site.layout, self._site.common.broker
+        layout = self._site.layout
+        broker = self._site.common.broker
         if "broker" not in layout.table:
             await running.enter_async_context(local_broker(broker.port))
         elif layout.has_own_ledger and is_loopback(broker.host) and not broker.user:

@@ -33,7 +33,9 @@ def require_earlier_data(site: PartSettings) -> None:
 
 def continue_book(site: PartSettings) -> None:
     """Join the books of a site's parts before any of them issues; after a loss, begin a series."""
-    book, lost, now_us = _book_of(site), _lost_folders(site), SystemClock().now_us()
+    book = _book_of(site)
+    lost = _lost_folders(site)
+    now_us = SystemClock().now_us()
     folders = [Path(each.receipts) for each in site.sellers.values()]
     folders += [each / RECEIPTS for each in site.layout.gate_folders]
     join_books(book, noted=noted_books(_journals(site)), folders=folders, now_us=now_us)

@@ -42,7 +42,8 @@ def earlier_folder(files: Sequence[Path]) -> Path | None:
         SettingsError: The settings only work with a ledger of their own.
     """
     for file in files:
-        seller, noted = load(file, _KeyAndJournal, is_part=True), site_folder(file)
+        seller = load(file, _KeyAndJournal, is_part=True)
+        noted = site_folder(file)
         key = Path(seller.key_file)
         folder = noted or key.parent
         has_sales = is_site_folder(folder) and not is_journal_missing(folder / JOURNAL)

@@ -63,7 +63,8 @@ async def emulated_stations(site: "PartSettings") -> AsyncIterator[None]:
     """Run a station for each one that a site's OCPP outlets name, during a block."""
     from tangleway.lab.fakes.ocpp_storage import StationStorage
 
-    clock, places = SystemClock(epoch_us=EPOCH_US), _places(site)
+    clock = SystemClock(epoch_us=EPOCH_US)
+    places = _places(site)
     stations = {name: _new_station(site, name, clock) for name in site.stations}
     folder = site.layout.data / "emulated"
     for each in (folder, site.layout.run_folder):

@@ -53,7 +53,8 @@ def find_site(path: Path | None) -> FoundSite:
         settings = layout.load("charger", _SiteFiles, is_part=True)
         return FoundSite(name=settings.name, settings_file=file, journal=Path(settings.journal))
 
-    settings, data = load(file, _SiteFiles, is_part=True), site_folder(file)
+    settings = load(file, _SiteFiles, is_part=True)
+    data = site_folder(file)
     journal = Path(settings.journal) if data is None else data / JOURNAL
     return FoundSite(name=settings.name, settings_file=file, journal=journal)
 

@@ -43,9 +43,11 @@ class KioskMoney:
     def __init__(
         self, kiosk: KioskSettings, *, treasury: Path | None, warn: Callable[[str], None]
     ) -> None:
-        self._card, self._up_to = read_card(kiosk.card), kiosk.up_to
+        self._card = read_card(kiosk.card)
+        self._up_to = kiosk.up_to
         self._policy = None if treasury else Path(kiosk.data, POLICY)
-        self._treasury, self._warn = treasury, warn
+        self._treasury = treasury
+        self._warn = warn
         self._next_warning_s = 0.0
         self.problem = ""
         """The latest warning, as long as the account is low."""
@@ -71,7 +73,8 @@ class KioskMoney:
 
         now_s = asyncio.get_running_loop().time()
         if balance >= PURCHASES_WARNED * self._up_to:
-            self._next_warning_s, self.problem = 0.0, ""
+            self._next_warning_s = 0.0
+            self.problem = ""
         elif now_s >= self._next_warning_s:
             self._next_warning_s = now_s + WARNING_INTERVAL_S
             address = encode_address(card.key_pair.public_key, network=card.network)

@@ -56,7 +56,9 @@ from tangleway.records import RecordSettings
 from tangleway.runtime import is_loopback
 from tangleway.settings import SettingsError, from_table, load, read_key, read_table, text_of
 
-DATA, RUN, RECORDS = "data", ".run", "records.toml"
+DATA = "data"
+RUN = ".run"
+RECORDS = "records.toml"
 
 SITE_KEYS = ("currency", "time_zone", "emulated", "records", "kiosk", *GATE_PARTS)
 """The keys that a whole site has in addition to those of a charger."""
@@ -222,7 +224,8 @@ class SiteLayout:
     @cached_property
     def kiosk_data(self) -> Path:
         """The kiosk's folder. A kiosk that has moved in keeps the one that it had."""
-        usual, released = self.data / "kiosk", self.folder / "kiosk-data"
+        usual = self.data / "kiosk"
+        released = self.folder / "kiosk-data"
         if named := self._inner("kiosk").get("data"):
             return self.folder / str(named)
         return released if released.is_dir() and not usual.is_dir() else usual
@@ -288,7 +291,8 @@ class SiteLayout:
         except SettingsError as error:
             if error.file != str(self.file):
                 raise
-            key, message = error.key, error.detail
+            key = error.key
+            message = error.detail
             if table:
                 message = f"{table}.{message}" if key else f"{table}: {message}"
             key = ".".join(filter(None, [table, key]))
@@ -365,7 +369,8 @@ class SiteLayout:
             usual["name"] = str(operator)[:80]
 
         sellers = [self._seller_name(each) for each in self.sellers]
-        names, others = [each.partition("@")[0] for each in sellers], own.get("sellers", [])
+        names = [each.partition("@")[0] for each in sellers]
+        others = own.get("sellers", [])
         if isinstance(others, list):
             others = sellers + [each for each in others if str(each).partition("@")[0] not in names]
         provided = {"sellers": others, "data": str(self.kiosk_data), "records": self._records_path}
@@ -389,7 +394,8 @@ class SiteLayout:
 
     def _network(self) -> Table:
         """Return the network, ledger and broker, which all sellers share."""
-        ledger, policy = self.table.get("ledger", {}), self.data / POLICY
+        ledger = self.table.get("ledger", {})
+        policy = self.data / POLICY
         if not isinstance(ledger, dict):
             return {}
         if self.has_own_ledger:
@@ -400,7 +406,8 @@ class SiteLayout:
             ledger = usual | ledger | {"node_key": own.get("node_key", "0" * 64)}
             shared: Table = {"network": USUAL_NETWORK}
         else:
-            policy, shared = self.folder / str(ledger.get("policy_file", POLICY)), {}
+            policy = self.folder / str(ledger.get("policy_file", POLICY))
+            shared = {}
 
         with suppress(TanglewayError):
             shared["network"] = network_name(read_policy(policy))
@@ -418,7 +425,8 @@ class SiteLayout:
 
     def _with_kiosk(self, socket: str) -> Table:
         """Return the charger's settings that lead staff and card readers to the kiosk."""
-        outlets, drivers = self.table.get("outlets"), dict(self._inner("drivers"))
+        outlets = self.table.get("outlets")
+        drivers = dict(self._inner("drivers"))
         for outlet in outlets if isinstance(outlets, list) else ():
             driver = outlet.get("driver") if isinstance(outlet, dict) else None
             if str(driver) in OCPP_PORTS and isinstance(drivers.get(str(driver), {}), dict):

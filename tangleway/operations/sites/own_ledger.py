@@ -28,7 +28,8 @@ def on_own_ledger(site: PartSettings) -> PartSettings | None:
     Returns:
         None if the site has not joined a network, has no kiosk, or its kiosk must pay there.
     """
-    layout, kiosk = site.layout.unjoined, site.kiosk
+    layout = site.layout.unjoined
+    kiosk = site.kiosk
     if layout is None or kiosk is None or len(kiosk.sellers) > len(site.sellers):
         return None
     if _has_networks_number(site):

@@ -72,7 +72,8 @@ def outlet_power(rating: str, *, phases: str, voltage_v: int) -> str:
     Raises:
         InputError: Amperes are given for direct current.
     """
-    in_amperes, power_w = re.fullmatch(r"(\d{1,3}) ?a", rating.lower()), watts(rating)
+    in_amperes = re.fullmatch(r"(\d{1,3}) ?a", rating.lower())
+    power_w = watts(rating)
     if phases == "dc":
         if in_amperes:
             raise InputError("the rating of a DC outlet is its power: write it like 50 kW")

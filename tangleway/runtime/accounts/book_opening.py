@@ -94,7 +94,8 @@ async def open_book(
         return os.path.relpath(book.file.parent, file.parent)
 
     periods = JournalNotes(journal, TAXES_NOTE, list[tuple[int, tuple[TaxSettings, ...]]])
-    now_us, earlier = clock.now_us(), await periods.get("") or []
+    now_us = clock.now_us()
+    earlier = await periods.get("") or []
     folder = await asyncio.to_thread(prepare)
     await periods.set("", list(await asyncio.to_thread(book.tax_periods)))
     await journal.note(BOOK_NOTE, os.fsencode(folder))

@@ -90,7 +90,8 @@ def joined_receipt(
     Args:
         total: What the customer has paid for all of them. [base units]
     """
-    first, last = parts[0], parts[-1]
+    first = parts[0]
+    last = parts[-1]
     lines = [line for part in parts for line in part.lines]
     # The lines must add up to the total: less becomes a line of its own, and more, which only
     # rounding causes, is added to the last line.
@@ -124,8 +125,10 @@ def credit_note(earlier: list[SaleDocument], refunded: int, at: dt.datetime) -> 
         refunded: The sum of all refunds, including this one. [base units]
         at: The time of the refund.
     """
-    receipt, before = earlier[0], earlier[-1].refunded
-    content, rates = receipt.content, receipt.tax_rates
+    receipt = earlier[0]
+    before = earlier[-1].refunded
+    content = receipt.content
+    rates = receipt.tax_rates
     old, new = (
         included_taxes(content.total - each, rates, content.currency) for each in (before, refunded)
     )

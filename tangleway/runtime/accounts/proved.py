@@ -86,7 +86,8 @@ def _sale_of_receipt(file: Path, sellers: Collection[bytes]) -> BookedSale | Non
     except (OSError, TanglewayError):
         return None
 
-    terms, chunks = paid.terms, paid.bill.chunks
+    terms = paid.terms
+    chunks = paid.bill.chunks
     ended_us = chunks[-1].end.at_us if chunks else int(paid.record["issued_at"])
     return _proved_sale(terms, ended_us=ended_us, paid=int(paid.record["amount"]))._replace(
         began_us=chunks[0].start.at_us if chunks else ended_us,

@@ -265,7 +265,8 @@ def _insert(file: Connection, document: SaleDocument) -> None:
 
 
 def _document_of(row: SimpleNamespace) -> SaleDocument:
-    decode, kinds = msgspec.json.decode, _KINDS
+    decode = msgspec.json.decode
+    kinds = _KINDS
     content = SalesReceipt(
         number=row.receipt_id,
         seller=row.seller,

@@ -109,8 +109,10 @@ class SalesBook:
 
     def add(self, sale: DialogueState) -> None:
         """Add a sale that has just ended, if something was paid, or was delivered for free."""
-        now_us, advance = self._clock.now_us(), unearned(sale)
-        name, paid = sale.dialogue.hex(), sale.paid - advance
+        now_us = self._clock.now_us()
+        advance = unearned(sale)
+        name = sale.dialogue.hex()
+        paid = sale.paid - advance
         has_delivered = sale.service.on_hold and sale.bill.usage.quantity(sale.service) > 0
         if paid or (has_delivered and not sale.bill.total and sale.state is not State.UNPAID):
             self._sales[name] = _Sum(_rounded(paid), now_us, sale.terms.bay if sale.terms else "")
@@ -131,7 +133,8 @@ class SalesBook:
 
     def refund_notes(self, sale: DialogueState) -> dict[str, bytes]:
         """Add the refund of an ended sale; return the journal entries that give it today's date."""
-        name, advance = sale.dialogue.hex(), unearned(sale)
+        name = sale.dialogue.hex()
+        advance = unearned(sale)
         if sale.credited <= advance:
             return {}
         refund = PaidRefund(at_us=self._clock.now_us(), amount=sale.credited - advance)
@@ -183,7 +186,8 @@ class SalesBook:
         """Add the sales that only receipts prove."""
         if (folder := self._receipts) is None or not isinstance(self._journal, ArchivingJournal):
             return
-        known, keys = await self._journal.dialogues(), {each.key for each in accounts.periods}
+        known = await self._journal.dialogues()
+        keys = {each.key for each in accounts.periods}
 
         def read_new_receipts() -> list[BookedSale]:
             with suppress(OSError):

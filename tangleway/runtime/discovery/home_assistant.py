@@ -145,7 +145,8 @@ def announce(link: Link, address: Address) -> None:
         link: The agent's connection to the broker.
         address: The agent's address in topics.
     """
-    topic, payload = discovery_topic(address), msgspec.json.encode(discovery(address))
+    topic = discovery_topic(address)
+    payload = msgspec.json.encode(discovery(address))
 
     def repeat(_topic: str, message: bytes) -> None:
         if message == BIRTH:
@@ -163,7 +164,8 @@ def discovery_topic(address: Address) -> str:
 def discovery(address: Address) -> dict[str, Any]:
     """Return the description of an agent, with Home Assistant's abbreviated keys."""
     identity = _device_id(address)
-    state, telemetry = address.topic(TopicKind.STATE), address.topic(TopicKind.TELEMETRY)
+    state = address.topic(TopicKind.STATE)
+    telemetry = address.topic(TopicKind.TELEMETRY)
     sensors = {"status": _status_sensor(address), **SENSORS.get(address.role, {})}
 
     return {

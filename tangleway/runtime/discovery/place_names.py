@@ -31,7 +31,8 @@ def is_in_ranges(name: str, ranges: Iterable[PlaceRange]) -> bool:
     match = _NUMBERED.fullmatch(name)
     if match is None:
         return name in ranges
-    start, number = match[1], int(match[2])
+    start = match[1]
+    number = int(match[2])
     numbered = (each for each in ranges if not isinstance(each, str))
     return any(each == start and first <= number <= last for each, first, last in numbered)
 
@@ -43,7 +44,8 @@ def names_around(name: str, ranges: Iterable[PlaceRange], *, reach: int) -> list
     ['bay-2', 'bay-3', 'bay-7', 'yard']
     """
     names: list[str] = []
-    match, is_found = _NUMBERED.fullmatch(name), False
+    match = _NUMBERED.fullmatch(name)
+    is_found = False
     for each in ranges:
         if isinstance(each, str):
             names.append(each)
@@ -54,7 +56,8 @@ def names_around(name: str, ranges: Iterable[PlaceRange], *, reach: int) -> list
         start, first, last = each
         number = first if is_found else last
         if match is not None and is_in_ranges(name, [each]):
-            number, is_found = int(match[2]), True
+            number = int(match[2])
+            is_found = True
         numbers = range(max(first, number - reach), min(last, number + reach) + 1)
         names += (f"{start}{number}" for number in numbers)
 

@@ -137,7 +137,8 @@ class Presence:
 
     def come(self) -> None:
         """Publish that the agent is online."""
-        self._is_online, self.is_overwritten = True, False
+        self._is_online = True
+        self.is_overwritten = False
         self._publish_retained(TopicKind.STATE, self._state_payload(online=True))
 
     def state(self, status: str) -> None:

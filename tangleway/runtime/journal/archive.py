@@ -114,7 +114,8 @@ class DialogueArchive(msgspec.Struct, frozen=True, array_like=True):
             msgspec.MsgspecError: The state is damaged.
         """
         bill = msgspec.msgpack.decode(snapshot, type=_Billed).bill
-        packed_bill, state = pack_bill(bill), snapshot
+        packed_bill = pack_bill(bill)
+        state = snapshot
         if packed_bill is not None:
             fields = msgspec.msgpack.decode(snapshot, type=dict[str, msgspec.Raw])
             state = msgspec.msgpack.encode(fields | {"bill": len(bill.chunks)})

@@ -44,7 +44,8 @@ def quantity(memory: DialogueState) -> int:
 
 def _metered(memory: DialogueState) -> int:
     """Return the quantity up to the latest meter reading, which may not be billed yet."""
-    first, latest = memory.first, memory.latest
+    first = memory.first
+    latest = memory.latest
     if memory.service is not Service.CHARGE or first is None or latest is None or memory.final:
         return quantity(memory)
     return latest.energy_wh - first.energy_wh

@@ -99,9 +99,10 @@ SIZE_CHECKED_AT_START_MAX = 64 * 1024 * 1024
 """Maximum size of a journal that is checked for damage before the agent starts to sell; this takes
 a few tenths of a second. Larger journals are checked in the background. [bytes]"""
 
-CHECK_DELAY_BYTES_PER_S, CHECK_DELAY_MAX_S = 4_000_000, 60.0
-"""The check of a large journal waits longer the larger the file is, so that it leaves processor and
-disk to the sessions that a start must continue."""
+# The check of a large journal waits longer the larger the file is, so that it leaves processor and
+# disk to the sessions that a start must continue.
+CHECK_DELAY_BYTES_PER_S = 4_000_000
+CHECK_DELAY_MAX_S = 60.0
 
 FORGOTTEN_AT_ONCE = 20
 """Maximum number of dialogues that are deleted in one transaction. So a sale never has to wait

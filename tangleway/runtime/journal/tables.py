@@ -352,7 +352,8 @@ def archive_dialogue(connection: Connection, dialogue: str) -> None:
     table = table_of(DialogueRow)
     try:
         (entry,) = entries(connection, table.c.dialogue == dialogue, table.c.ended.is_(True))
-        messages, vouchers = messages_of(connection, dialogue), vouchers_of(connection, dialogue)
+        messages = messages_of(connection, dialogue)
+        vouchers = vouchers_of(connection, dialogue)
         archive = DialogueArchive.of(entry.snapshot, messages, vouchers)
     except (ValueError, msgspec.MsgspecError):
         return

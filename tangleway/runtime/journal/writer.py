@@ -139,7 +139,9 @@ class JournalWriter:
 
     def _defer(self, messages: Sequence[JournalMessage]) -> bool:
         """Try to put off a write, unless it is the dialogue's first or last one."""
-        journal, saved, memory = self._journal, self._summary.saved, self._memory
+        journal = self._journal
+        saved = self._summary.saved
+        memory = self._memory
         if saved.entry is None or memory.ended or not isinstance(journal, DeferringJournal):
             return False
         vouchers = self._summary.new_vouchers(memory)
@@ -152,7 +154,8 @@ class JournalWriter:
         return True
 
     async def _write(self, messages: Sequence[JournalMessage] = ()) -> None:
-        summary, memory = self._summary, self._memory
+        summary = self._summary
+        memory = self._memory
         entry = summary.entry(memory, self._saved_us)
         progress = summary.progress(memory, entry)
         if progress == summary.saved and not messages:

@@ -184,7 +184,8 @@ class LedgerChecks:
     async def collect(self, signed: bytes) -> SubmissionOutcome:
         """Submit a signed record until the ledger has answered, and return the result."""
         (record,) = parse_records(signed)
-        answer, timer = await self.wallet.submit(record), _RetryTimer(self.clock)
+        answer = await self.wallet.submit(record)
+        timer = _RetryTimer(self.clock)
         while (
             record["kind"] == Kind.SETTLE
             and answer.verdict is Verdict.NOT_YET_VALID

@@ -96,7 +96,8 @@ async def find_payment(
     Raises:
         UnavailableError: The node has not answered: ask again.
     """
-    ledger, issuer = runtime.ledger, payment["issuer"].tobytes()
+    ledger = runtime.ledger
+    issuer = payment["issuer"].tobytes()
     transaction = record_ids(payment)[0].tobytes()
     issued_at_us = max(int(payment["issued_at"]), since_us)
 
@@ -175,7 +176,8 @@ async def _id_with_same_number(
     was accepted. If nothing is found, it starts again at the beginning, because the parent may be
     lost, or may come from a node with an old copy of the ledger.
     """
-    issuer, number = record["issuer"].tobytes(), int(record["sequence"])
+    issuer = record["issuer"].tobytes()
+    number = int(record["sequence"])
     parent = await questions.transaction(record["parent_a"].tobytes())
     if isinstance(parent, Forgotten):
         return parent

@@ -97,7 +97,8 @@ class _BrokerThread(threading.Thread):
     def __init__(self, wanted_port: int, password: str | None = None) -> None:
         super().__init__(name="broker", daemon=True)
         self.port: Future[int] = Future()
-        self._wanted_port, self._password = wanted_port, password
+        self._wanted_port = wanted_port
+        self._password = password
         self._loop: asyncio.AbstractEventLoop | None = None
         self._stopping = asyncio.Event()
         self._is_stopped = False

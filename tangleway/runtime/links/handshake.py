@@ -26,7 +26,8 @@ async def shakes_hands(endpoint: str, key: bytes, *, within_s: float) -> bool:
         ):
             try:
                 prepare_to_connect(socket, endpoint, key)
-                socket.maxmsgsize, socket.reconnect_ivl = COMMAND_SIZE_MAX, RETRY_MS
+                socket.maxmsgsize = COMMAND_SIZE_MAX
+                socket.reconnect_ivl = RETRY_MS
                 socket.reconnect_ivl_max = 0
                 socket.connect(endpoint)
                 return bool(await monitor.poll(round(within_s * 1_000)))

@@ -75,9 +75,11 @@ class _SocketReader:
     """
 
     def __init__(self, socket: "zmq.Socket[bytes]", receive: Callable[[], None]) -> None:
-        self._socket, self._receive = socket, receive
+        self._socket = socket
+        self._receive = receive
         self._loop = asyncio.get_running_loop()
-        self._is_scheduled = self._is_over = False
+        self._is_scheduled = False
+        self._is_over = False
         self._loop.add_reader(socket.fileno(), self.read_waiting)
         self.read_waiting()
 
@@ -183,7 +185,8 @@ class ZmqPublisher:
         """Read a subscription; if it asks for the kept messages, send them to its subscriber."""
         subscription, *_ = self._socket.recv_multipart(_NOW)
         # ZeroMQ's first byte is 1 for a new subscription, and 0 for one that has ended.
-        is_new, name = subscription[:1] == b"\1", subscription[1:]
+        is_new = subscription[:1] == b"\1"
+        name = subscription[1:]
         if is_new and len(name) == _WELCOME_SIZE and name.startswith(_WELCOME):
             for topic, payload in self._retained.items():
                 self._send([name, topic.encode(), payload])
@@ -224,7 +227,8 @@ class ZmqSubscriber:
         context = self._own_context or zmq.Context.instance()
         if self._own_context is None:
             allow_sockets(context, allowed_files())
-        self._socket = socket = _new_socket(context, zmq.SUB)
+        socket = _new_socket(context, zmq.SUB)
+        self._socket = socket
         socket.maxmsgsize = PAYLOAD_SIZE_MAX
         secret_key = prepare_to_connect(socket, endpoint, server_key)
         self._name = _WELCOME + hashlib.sha256(secret_key).hexdigest()[:32].encode()

@@ -170,7 +170,8 @@ class PlaceAccess:
         self, buyer: bytes, places: Sequence[PlaceT]
     ) -> tuple[Sequence[PlaceT], ...] | Refusal:
         """Return the choices for a buyer that names no place."""
-        is_absent, is_only_place = self._is_absent(buyer), len(places) == 1
+        is_absent = self._is_absent(buyer)
+        is_only_place = len(places) == 1
         allowed = [place for place in places if self.is_open_to(place, buyer)]
         if is_absent:  # See `LEFT_S`.
             allowed = [place for place in allowed if self.has_car(place.name)]

@@ -60,12 +60,14 @@ class AccountReceipts:
         """The dialogues that may lack a document, oldest first."""
         self._unissued: dict[tuple[bytes, bytes], dict[bytes, FinishedSession]] = {}
         """The payments without a receipt, by their buyer and stay, and by their dialogue."""
-        self._is_due, self._knows_stays = asyncio.Event(), asyncio.Event()
+        self._is_due = asyncio.Event()
+        self._knows_stays = asyncio.Event()
         self._one_at_a_time = asyncio.Lock()
 
     async def open(self) -> None:
         """Open the book; see `open_book`."""
-        runtime, settings = self._runtime, self._runtime.settings
+        runtime = self._runtime
+        settings = self._runtime.settings
         await open_book(
             self._book,
             self._seller,
@@ -190,8 +192,10 @@ class AccountReceipts:
     async def _issue(self, key: tuple[bytes, bytes], *, left_us: int = 0) -> SaleDocument:
         """Issue a receipt; `left_us` is the exit of a car whose last time has cost nothing."""
         sessions = list(self._unissued[key].values())
-        last, accounts = sessions[-1], await self._accounts()
-        currency, name = self._runtime.currency, self._runtime.settings.name
+        last = sessions[-1]
+        accounts = await self._accounts()
+        currency = self._runtime.currency
+        name = self._runtime.settings.name
         if accounts.periods:  # The seller may have moved to another network since.
             currency = accounts.origin(last.closed_at_us, last.terms).currency
         seller = await asyncio.to_thread(self._book.seller_at, self._seller, last.ended_at_us)
@@ -214,11 +218,13 @@ class AccountReceipts:
 
     async def _store(self, receipt: SaleDocument) -> SaleDocument:
         """Store a receipt if it is new, and a credit note for its refunds; return the receipt."""
-        accounts, journal = await self._accounts(), self._runtime.journal
+        accounts = await self._accounts()
+        journal = self._runtime.journal
         entries = filter(None, [await journal.session(each) for each in receipt.sessions])
         sales = [accounts.booked(each, DialogueState.decode(each.snapshot)) for each in entries]
         refunds = [each.refund for each in sales if each.refund]
-        paid, rounded = sum(each.paid for each in sales), receipt.content.currency.round
+        paid = sum(each.paid for each in sales)
+        rounded = receipt.content.currency.round
         refunded = rounded(paid) - rounded(paid - sum(each.amount for each in refunds))
 
         at_us = max([receipt.dated_us, *(each.at_us for each in refunds)])
@@ -258,7 +264,8 @@ class AccountReceipts:
         )
 
     def _report(self, problem: str) -> None:
-        sales, fault = self._runtime.sales, problem and f"a receipt cannot be issued: {problem}"
+        sales = self._runtime.sales
+        fault = problem and f"a receipt cannot be issued: {problem}"
         if problem and fault != sales.receipt_fault:
             self._runtime.log.warning("cannot issue a receipt now", reason=problem)
         sales.receipt_fault = fault

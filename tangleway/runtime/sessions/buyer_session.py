@@ -408,7 +408,8 @@ class BuyerSession(Session):
             deposit: The amount of a hold over the deposit alone; 0 for the agreed amount. [base
                 units]
         """
-        wallet, terms = self._runtime.wallet, self.terms
+        wallet = self._runtime.wallet
+        terms = self.terms
         until_us = deposit_until_us(terms) if deposit else terms.hold_until_us
         async with wallet.turn():
             left_us = until_us - self._runtime.clock.now_us()
@@ -435,7 +436,8 @@ class BuyerSession(Session):
         self._dialogue.prepared(hold, ends_us(record))
         self.memory.hold_record = record.tobytes()
         if is_deposit:
-            self.memory.deposit_hold, self.memory.deposit_hold_record = hold, record.tobytes()
+            self.memory.deposit_hold = hold
+            self.memory.deposit_hold_record = record.tobytes()
         return []
 
     async def _submit_hold(self, record: Records) -> bool:
@@ -526,7 +528,8 @@ class BuyerSession(Session):
 
         Then the dialogue has ended, or only the ledger's answer is missing: see `result`.
         """
-        wallet, terms = self._runtime.wallet, self.terms
+        wallet = self._runtime.wallet
+        terms = self.terms
         self.summary.begin("toll", self._runtime.clock.now_us())
         sign = wallet.sign_offline_transfer if self.pays_offline else wallet.sign_transfer
         async with contextlib.nullcontext() if self.pays_offline else wallet.turn():
@@ -568,7 +571,8 @@ class BuyerSession(Session):
         If the gate opened before the ledger had accepted the payment, the gate may have no
         connection, or lose the record. So the buyer also submits it, before it signs anything else.
         """
-        memory, terms = self.memory, self._dialogue.terms
+        memory = self.memory
+        terms = self._dialogue.terms
         if memory.on_trust:
             self.awaits_node = True
             async with self._runtime.wallet.turn():
@@ -609,7 +613,8 @@ class BuyerSession(Session):
 
         At the place, both holds are open for a moment, so the account must cover both.
         """
-        memory, terms = self.memory, self.terms
+        memory = self.memory
+        terms = self.terms
         if memory.deposit is None or not memory.deposit_alone or self._dialogue.is_at_place:
             return 0
         with contextlib.suppress(UnavailableError):
@@ -636,7 +641,8 @@ class BuyerSession(Session):
 
     async def _with_refund(self, fate: PaymentOutcome, *, within_s: float) -> PaymentOutcome:
         """Wait for a refund that the seller has announced, and add it to a payment's result."""
-        clock, paid_by = self._runtime.clock, fate.transaction
+        clock = self._runtime.clock
+        paid_by = fate.transaction
         with contextlib.suppress(TimeoutError):
             async with clock.timeout(within_s):
                 while (position := fate.position or await self._find_position(paid_by)) is None:
@@ -681,7 +687,8 @@ class BuyerSession(Session):
 
     async def _follow_seller(self) -> None:
         """Connect again to a seller whose advert has a new address, for example after a restart."""
-        memory, discovery = self.memory, self._runtime.discovery
+        memory = self.memory
+        discovery = self._runtime.discovery
         role = SERVICES[memory.service].seller
         while True:
             await self._runtime.clock.sleep(FOLLOW_S)

@@ -75,7 +75,8 @@ async def _find_credit_note(
     paid_by: bytes, target: bytes, runtime: Runtime, *, advance: int
 ) -> Found[Records] | Absent | Forgotten:
     """Search the payer's history for this agent's transfer that has a payment's id as digest."""
-    questions, own = runtime.questions, runtime.wallet.public_key
+    questions = runtime.questions
+    own = runtime.wallet.public_key
     payment = await questions.transaction(paid_by)
     if isinstance(payment, Forgotten):
         return payment
@@ -132,7 +133,8 @@ async def knows_all_credit_notes(runtime: Runtime) -> bool:
     Raises:
         UnavailableError: The node is offline.
     """
-    payments, journal = runtime.wallet.payments, runtime.journal
+    payments = runtime.wallet.payments
+    journal = runtime.journal
     if payments is None or await journal.notes(LACKING_NOTE):
         return False
     if await payments.is_up_to_date():

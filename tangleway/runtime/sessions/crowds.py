@@ -55,7 +55,8 @@ class WaitingFrames:
             waiting.content = content
             return
 
-        frame = self._latest_of[peer] = _Frame(peer, content)
+        frame = _Frame(peer, content)
+        self._latest_of[peer] = frame
         if (dropped := self._lanes.put(address, frame)) is not None:
             self._forget(dropped)
         self._count()
@@ -70,7 +71,8 @@ class WaitingFrames:
             await pass_turns(1)  # Running sales go on between any two frames.
 
     def _count(self) -> None:
-        self.is_empty, self.is_crowded = not self._lanes, len(self._lanes) > CROWD
+        self.is_empty = not self._lanes
+        self.is_crowded = len(self._lanes) > CROWD
 
     def _forget(self, frame: _Frame) -> None:
         if self._latest_of.get(frame.peer) is frame:

@@ -35,7 +35,8 @@ async def continue_after_error(
     """
     dialogue = sale.memory.dialogue.hex()
     log = runtime.log.bind(dialogue=dialogue[:8])
-    interruptions, vouched = 0, sale.memory.vouched
+    interruptions = 0
+    vouched = sale.memory.vouched
     while error is not None:
         interruptions = 1 if sale.memory.vouched > vouched else interruptions + 1
         vouched = sale.memory.vouched

@@ -156,7 +156,8 @@ class PaymentCollector:
 
         Until then, the payment is listed among the seller's open debts.
         """
-        debts, outcome = self._runtime.debts, None
+        debts = self._runtime.debts
+        outcome = None
         debt = DebtEntry(
             kind=DebtKind.VOUCHER,
             subject=self._memory.dialogue.hex(),
@@ -189,7 +190,8 @@ class PaymentCollector:
         A restore or a takeover can lose a hold that was not final. It returns if somebody submits
         it again.
         """
-        runtime, memory = self._runtime, self._memory
+        runtime = self._runtime
+        memory = self._memory
         if not runtime.proofs.policy.quorum or runtime.clock.now_us() >= memory.hold_until_us:
             return False
         now_s = physics_s(runtime.clock)
@@ -274,7 +276,8 @@ class PaymentCollector:
         The ledger accepts a SETTLE from anybody. Unless `_collect_earlier` has submitted it, the
         buyer has. If it pays less than the vouchers, the proof is saved and the buyer is blocked.
         """
-        memory, record = self._memory, settle.record.tobytes()
+        memory = self._memory
+        record = settle.record.tobytes()
         is_own = bool(await self._earlier_vouchers.get(id_of_record(record).hex()))
         if memory.vouched_amount > int(settle.record["amount"]) and not is_own:
             shortfall = Shortfall(voucher=memory.voucher, settle=record)

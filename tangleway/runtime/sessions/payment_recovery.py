@@ -111,7 +111,8 @@ class LostPayments:
 
     async def _release_or_reclaim_hold(self, memory: DialogueState, *, is_open: bool) -> bytes:
         """Return a hold's money to the payer again, because the record that did this was lost."""
-        wallet, has_ended = self._runtime.wallet, self._has_hold_ended(memory)
+        wallet = self._runtime.wallet
+        has_ended = self._has_hold_ended(memory)
         if is_open and memory.role is Role.SELLER:
             answer, release = await wallet.release(memory.hold)
             if answer.verdict in ACCEPTED:
@@ -139,7 +140,8 @@ class LostPayments:
 
     async def _pay_again(self, memory: DialogueState, old: Records) -> bytes:
         """Sign, save and submit a payment that replaces one that can no longer be accepted."""
-        runtime, terms = self._runtime, memory.terms
+        runtime = self._runtime
+        terms = memory.terms
         assert terms is not None, "a paid dialogue has terms"
         if terms.buyer != runtime.wallet.public_key:
             raise _lost_payment_error(memory)
@@ -175,7 +177,8 @@ class LostPayments:
 
     async def _rules_out_double_payment(self, new: Records, old: Records) -> bool:
         """Return whether the old payment can never be accepted once the new one is accepted."""
-        new_number, old_number = int(new["sequence"]), int(old["sequence"])
+        new_number = int(new["sequence"])
+        old_number = int(old["sequence"])
         # With the same number, the ledger accepts only one of them. With a lower one, the old
         # number is still unused, so the old payment could follow later unless it has expired.
         if new_number <= old_number:

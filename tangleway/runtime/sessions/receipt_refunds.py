@@ -37,10 +37,12 @@ async def refund_receipt(
         total: The receipt's sum, if known. Its sessions may also have paid an old debt, which is
             not the customer's. [base units]
     """
-    runtime, money = refunds.runtime, refunds.runtime.currency
+    runtime = refunds.runtime
+    money = refunds.runtime.currency
     entries = {(entry := await refunds.find(each)).dialogue: entry for each in ids}
     parts = [await _part_of(runtime, each) for each in entries.values()]
-    name, cost = parts[-1].entry.dialogue[:RECEIPT_NUMBER_DIGITS], sum(each.cost for each in parts)
+    name = parts[-1].entry.dialogue[:RECEIPT_NUMBER_DIGITS]
+    cost = sum(each.cost for each in parts)
     if total is not None and total < money.round(cost):
         cost = total
     amount = _amount_to_refund(typed, cost, money)
@@ -80,7 +82,8 @@ async def _pay(refunds: Refunds, shares: list[tuple[_Part, int]]) -> list[str]:
     Raises:
         LedgerUnavailableError: All refunds are saved, and the site pays them when its node answers.
     """
-    transactions, delay = list[str](), None
+    transactions = list[str]()
+    delay = None
     for part, share in shares:
         try:
             within_s = 0 if delay else LEDGER_TIMEOUT_S

@@ -87,11 +87,14 @@ class Peers:
             number: The message's number.
             peer: The connection.
         """
-        memory, connections = self._memory, tuple(self)
+        memory = self._memory
+        connections = tuple(self)
         if number > memory.heard:
-            memory.peer, self._doubtful_connections = peer, ()
+            memory.peer = peer
+            self._doubtful_connections = ()
         elif number == memory.heard and peer not in connections:
-            memory.peer, self._doubtful_connections = peer, connections[: PEERS_MAX - 1]
+            memory.peer = peer
+            self._doubtful_connections = connections[: PEERS_MAX - 1]
 
     def __iter__(self) -> Iterator[bytes]:
         """Yield the connections, the latest first."""

@@ -22,8 +22,9 @@ from tangleway.runtime.links import (
 from tangleway.runtime.runtime import Runtime
 from tangleway.runtime.tasks import end_tasks
 
-OWN, NETWORK = b"o", b"n"
-"""The first byte of a peer's name, which tells its socket."""
+# The first byte of a peer's name, which tells its socket.
+OWN = b"o"
+NETWORK = b"n"
 
 ALL_ADDRESSES = frozenset({"0.0.0.0", "::"})  # noqa: S104 (only compared)
 
@@ -46,7 +47,8 @@ class SellerSockets:
     """One `Listener` for all sockets of a seller. It keeps their adverts up to date."""
 
     def __init__(self, runtime: Runtime, advertise: Advertise) -> None:
-        self._runtime, self._advertise = runtime, advertise
+        self._runtime = runtime
+        self._advertise = advertise
         self._sockets: dict[bytes, Listener] = {}
         self._readers: dict[bytes, asyncio.Task[None]] = {}
         self._frames: asyncio.Queue[tuple[bytes, bytes, str]] = asyncio.Queue(1)
@@ -64,7 +66,8 @@ class SellerSockets:
             EndpointInUseError: Another program uses the address.
             EndpointError: The address is invalid, or this machine does not have it.
         """
-        runtime, settings = self._runtime, self._runtime.settings
+        runtime = self._runtime
+        settings = self._runtime.settings
         advertised_endpoint(settings, settings.listen)  # A mistake in the settings stops the start.
         if runtime.own is not None:
             self._listen(OWN, "tcp://127.0.0.1:*")

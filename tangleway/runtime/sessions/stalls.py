@@ -26,7 +26,8 @@ async def watch_stall(
     While the seller cannot reach its node, the silence may be its own, and costs nothing. Nor
     does the silence of its own kiosk, which no visitor can cause.
     """
-    memory, terms = dialogue.memory, dialogue.terms
+    memory = dialogue.memory
+    terms = dialogue.terms
     if seller.is_own_kiosk(memory.partner):
         return
     excused_s = 0  # The time that the buyer still has to come back after such an outage.

@@ -120,7 +120,8 @@ class WaitingList:
             self._waiters = {key: car for key, car in self._waiters.items() if now_s < car.until_s}
             for waiter in list(self._next_cars(self._waiters.values(), self._count_free())):
                 if not waiter.has_turn:
-                    waiter.has_turn, waiter.until_s = True, now_s + CALL_S
+                    waiter.has_turn = True
+                    waiter.until_s = now_s + CALL_S
                     await self._listener.send(waiter.peer, waiter.memory.last_frame)
 
     async def _wait_for_change(self) -> None:
@@ -128,7 +129,8 @@ class WaitingList:
         if not self._waiters:
             await self._changed.wait()
             return
-        clock, now_s = self._clock, self._clock.story_s()
+        clock = self._clock
+        now_s = self._clock.story_s()
         kept_s = [place.until_s - now_s for place in self._places if place.until_s > now_s]
         turn_s = min(waiter.until_s for waiter in self._waiters.values()) - physics_s(clock)
         with contextlib.suppress(TimeoutError):
@@ -188,7 +190,8 @@ class QueuePlaces:
         if not self._has_left:
             if earlier := self._released.get(seller):
                 earlier.set()
-            self._released[seller] = released = asyncio.Event()
+            released = asyncio.Event()
+            self._released[seller] = released
             await released.wait()
         return self._has_left
 

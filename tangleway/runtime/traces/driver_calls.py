@@ -108,7 +108,8 @@ class CallTracer:
             if outer is not None and outer.is_running and outer.device is self._device:
                 return await method(*arguments, **options)  # The driver calls itself.
 
-            call, began_us = DriverCall(self._device), self._now_us()
+            call = DriverCall(self._device)
+            began_us = self._now_us()
             text = f"{name}({', '.join(map(_argument_text, arguments))})"
             CURRENT_CALL.set(call)
             try:

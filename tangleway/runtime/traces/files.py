@@ -19,7 +19,8 @@ import msgspec
 
 from ledger_core.units import US_PER_S
 
-CURRENT, COMPRESSED = "current.jsonl", ".jsonl.gz"
+CURRENT = "current.jsonl"
+COMPRESSED = ".jsonl.gz"
 
 FILE_SIZE_MAX = 1_000_000
 """The size from which the current file is compressed. [bytes]"""
@@ -172,7 +173,8 @@ def _compressed_files(folder: Path) -> list[Path]:
 def _compress_current(folder: Path) -> None:
     earlier = _compressed_files(folder)
     number = int(earlier[-1].name.removesuffix(COMPRESSED)) + 1 if earlier else 1
-    current, draft = folder / CURRENT, folder / "compressed.part"
+    current = folder / CURRENT
+    draft = folder / "compressed.part"
     draft.write_bytes(gzip.compress(current.read_bytes(), compresslevel=6))
     draft.replace(folder / f"{number:08}{COMPRESSED}")
     current.unlink()

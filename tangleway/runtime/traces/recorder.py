@@ -42,7 +42,8 @@ TEXT_LENGTH_MAX = 1_000
 LATEST_SHOWN = 300
 """Number of entries that staff see if they name no period."""
 
-STARTED, STOPPED = "the site has started", "the site has stopped"
+STARTED = "the site has started"
+STOPPED = "the site has stopped"
 
 FrameMask = Callable[[Sequence[str], SecretMask], list[str]]
 """Returns frames without their secret fields, and lets the mask learn those."""

@@ -150,7 +150,8 @@ def run_case(case: PackedCase) -> bytes:
     with own_turn():
         is_worker = case.caller != process_name()
         if is_worker and _PROCESS.sweep_id != case.sweep_id:
-            _PROCESS.sweep_id, _PROCESS.modules = case.sweep_id, ModuleSnapshot()
+            _PROCESS.modules = ModuleSnapshot()
+            _PROCESS.sweep_id = case.sweep_id
             _PROCESS.parts = {}
         pickles = [_pickle_of(part) if is_worker else part.data for part in case.parts]
         if not all(pickles):
@@ -175,7 +176,8 @@ def _collect_garbage() -> None:
     """Free the copies of earlier cases. After short cases, they are still young, which is fast."""
     has_aged = gc.get_stats()[1]["collections"] != _PROCESS.collections
     gc.collect(2 if has_aged else 1)
-    _PROCESS.garbage_bytes, _PROCESS.collections = 0, gc.get_stats()[1]["collections"]
+    _PROCESS.garbage_bytes = 0
+    _PROCESS.collections = gc.get_stats()[1]["collections"]
 
 
 def reset_modules() -> bool:
@@ -185,7 +187,8 @@ def reset_modules() -> bool:
 
 
 def _packed_result(case: PackedCase, pickles: list[bytes], *, is_worker: bool) -> bytes:
-    modules, names = _PROCESS.modules, set(case.names)
+    modules = _PROCESS.modules
+    names = set(case.names)
 
     with kept_generators(), hidden_progress(), warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")  # The caller's filters decide later.

@@ -19,13 +19,15 @@ def collect_rows(
     if callable(wanted):
         found = wanted(run)
     else:
-        found, layout = _table(run, wanted), getattr(run, "_layouts", {}).get(wanted)
+        found = _table(run, wanted)
+        layout = getattr(run, "_layouts", {}).get(wanted)
 
     if hasattr(found, "to_dicts"):  # a DataFrame of Polars
         found, layout = found.to_dicts(), FrameLayout(dict.fromkeys(found.columns, object))
     elif hasattr(found, "to_dict") and hasattr(found, "columns"):  # a DataFrame of pandas
         frame = _with_index(found)
-        found, layout = frame.to_dict("records"), FrameLayout(dict.fromkeys(frame.columns, object))
+        found = frame.to_dict("records")
+        layout = FrameLayout(dict.fromkeys(frame.columns, object))
     elif hasattr(found, "to_dict"):  # a Series
         found = found.to_dict()
 

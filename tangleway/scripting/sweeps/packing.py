@@ -34,7 +34,8 @@ class CasePacker:
     """
 
     def __init__(self, study: Study, grid: Grid) -> None:
-        self._grid, self._sweep_id = grid, uuid.uuid4().hex
+        self._grid = grid
+        self._sweep_id = uuid.uuid4().hex
         with copying_errors():
             self._study = CommonCopy(study)
         self._kept: dict[Hashable, tuple[int, Copy]] = {}
@@ -47,7 +48,8 @@ class CasePacker:
         """Return a case without the parts that its receiver has; all parts for None."""
         arguments = self._grid[number].arguments
         objects = {name: each for name, each in arguments.items() if type(each) not in _PLAIN}
-        study, (part, copy) = self._study.copy, self._copy_of(objects)
+        study = self._study.copy
+        part, copy = self._copy_of(objects)
         self.has_generator |= copy.has_generator
 
         received = self._received.get(receiver, ())

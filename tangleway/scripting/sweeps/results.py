@@ -43,9 +43,11 @@ class SweepRows(list[Row]):
     def joined(cls, grid: Grid, outcomes: Mapping[int, CaseResult]) -> "SweepRows":
         """Return the table for the outcomes of a grid's cases, by their numbers."""
         table = cls()
-        table._case_count, table._case_columns = len(grid), grid.column_types
+        table._case_count = len(grid)
+        table._case_columns = grid.column_types
         for number in sorted(outcomes):
-            columns, outcome = grid[number].columns, outcomes[number]
+            columns = grid[number].columns
+            outcome = outcomes[number]
             table.extend(_named(columns, row) for row in outcome.rows)
             if outcome.error:
                 failure = {"error": outcome.error, "traceback": outcome.traceback}
@@ -99,7 +101,8 @@ class SweepRows(list[Row]):
 
     @property
     def _summary(self) -> str:
-        rows, cases = len(self), self._case_count
+        rows = len(self)
+        cases = self._case_count
         return (
             f"{rows:,} row{'s' * (rows != 1)} from {cases:,} case{'s' * (cases != 1)},"
             f" {len(self.failures):,} failed"

@@ -45,7 +45,8 @@ class CaseRunner:
     """
 
     def __init__(self, study: Study, grid: Grid, on_progress: Callable[[int], object]) -> None:
-        self._grid, self._on_progress = grid, on_progress
+        self._grid = grid
+        self._on_progress = on_progress
         self._packer = CasePacker(study, grid)
         self._incomplete: set[int] = set()  # Their processes have lacked a part.
         self._unstarted = range(len(grid))
@@ -84,7 +85,8 @@ class CaseRunner:
         """
         running: dict[Future[bytes], tuple[int, PackedCase]] = {}
         lost: list[int] = []
-        reason, is_open = "", True
+        reason = ""
+        is_open = True
         try:
             while (running or (is_open and self.waiting)) and not self.is_given_up:
                 while is_open and self.waiting and self._has_room(running.values(), workers):
@@ -93,7 +95,8 @@ class CaseRunner:
                         running[executor.submit(run_case, case)] = number, case
                     except Exception as error:  # noqa: BLE001 (each executor has its own)
                         lost.append(number)
-                        reason, is_open = reason or type(error).__name__, False
+                        reason = reason or type(error).__name__
+                        is_open = False
                 for future in self._wait(running):
                     number, case = running.pop(future)
                     try:
@@ -112,7 +115,8 @@ class CaseRunner:
     def run_in_processes(self, count: int | None) -> None:
         """Run the waiting cases in other processes, by default one for each usable core."""
         idle = [SweepWorker.take() for _ in range(min(count or loky.cpu_count(), self.waiting))]
-        workers, deaths = list(idle), Counter[int]()
+        workers = list(idle)
+        deaths = Counter[int]()
         running: dict[Future[bytes], tuple[int, PackedCase, SweepWorker]] = {}
         try:
             while (self.waiting or running) and not self.is_given_up:

@@ -78,7 +78,8 @@ def costs_more_than_offered(
         charge_s: How long the car's own battery needs to charge. [simulated s]
         start_percent: The share of the price that the car has accepted to pay in advance. [%]
     """
-    terms, call = memory.terms, memory.call
+    terms = memory.terms
+    call = memory.call
     if terms is None or call is None or not call.needs.energy_wh:
         return False
     needed = needed_usage(terms, call.needs)
@@ -100,7 +101,9 @@ def stay_cost_max(stay: DialogueState, now: Instant, *, left_s: float, speed: fl
         left_s: How much longer the car wants to stay, if it has not asked to leave. [simulated s]
         speed: Simulated seconds in a real second.
     """
-    terms, began, until = stay.terms, stay.started, stay.leaves_since or now
+    terms = stay.terms
+    began = stay.started
+    until = stay.leaves_since or now
     if terms is None or began is None:
         return None
     real_s = (until.at_us - began.at_us) / US_PER_S * speed

@@ -198,7 +198,9 @@ class ChargeAttempts:
         self, new_request: Callable[[], Awaitable[PurchaseRequest]]
     ) -> BuyerSession | None:
         """Agree on the missing energy, and add that to the visit; None if no attempt is left."""
-        search, tried, bargain = self._search, sellers_of(self._visit), None
+        search = self._search
+        tried = sellers_of(self._visit)
+        bargain = None
         if self._used < SELLERS_MAX and len(tried) < SELLERS_MAX + FREE_ATTEMPTS_MAX:
             latest = self._visit.latest
             kept = {latest.partner} if latest is not None and was_only_slow(latest) else set()
@@ -222,7 +224,8 @@ class ChargeAttempts:
 
 def was_only_slow(charge: DialogueState) -> bool:
     """Return whether a charge has worked, but outlasted its agreed time, as at a busy site."""
-    used, terms = charge.bill.usage, charge.terms
+    used = charge.bill.usage
+    terms = charge.terms
     if terms is None or charge.stopped is not StopReason.TIME:
         return False
     # The whole time must be on the bill: a seller could end each charge early for its start fee.

@@ -97,7 +97,8 @@ class Bargaining:
         Returns:
             The agreement; None if all rounds have failed. `no_agreement_error` then says why.
         """
-        self._broken_off, self.has_queued = {}, False
+        self._broken_off = {}
+        self.has_queued = False
         self._seeks_cable = not avoid and request.rest_of is None
         retries = RoundRetries(self._runtime, self._car, tried=avoid, poor=self.poor_sellers)
         async with QueuePlaces(self._clock) as queues:
@@ -166,7 +167,8 @@ class Bargaining:
         needs = msgspec.structs.replace(request.needs, arrival_us=arrival_us)
         car = request.car
         if request.service is Service.ITEM and any(each.details.get("queues") for each in adverts):
-            car, self.has_queued = CarDetails(queues=True), True
+            car = CarDetails(queues=True)
+            self.has_queued = True
         return await self._sessions.call(
             request.service,
             needs,

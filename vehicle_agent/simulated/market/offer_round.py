@@ -109,7 +109,9 @@ class OfferRound:
 
     async def compare(self) -> None:
         """Fill `offers` with the estimates by which the policy ranks the sellers."""
-        offered, visit, now_us = self.answers.offered, self.request.rest_of, self._clock.now_us()
+        offered = self.answers.offered
+        visit = self.request.rest_of
+        now_us = self._clock.now_us()
         for_strangers = [
             each for each in offered if may_be_for_stranger(each.memory, visit, now_us)
         ]
@@ -131,7 +133,8 @@ class OfferRound:
         if all are: the counter-offer may bring it within.
         """
         await self._fit_holds_to_budget()
-        offers, conditions = self.offers, self.request.conditions
+        offers = self.offers
+        conditions = self.request.conditions
         if not offers:
             return
         favourite = min(
@@ -169,7 +172,8 @@ class OfferRound:
 
     async def accept(self) -> BuyerSession | None:
         """Accept offers from the best to the worst; return the first that its seller confirms."""
-        offers, expired_price = self.offers, math.inf
+        offers = self.offers
+        expired_price = math.inf
         while best := choose(offers.values(), self._policy, self.request.conditions):
             if best.price > PRICE_RISE_MAX * expired_price:
                 break
@@ -240,7 +244,8 @@ class OfferRound:
 
     def estimate(self, session: BuyerSession) -> Offer | None:
         """Return the estimate for a seller's latest offer; None if the car ignores the offer."""
-        advert, request = self.answers.offered[session], self.request
+        advert = self.answers.offered[session]
+        request = self.request
         self._objections.pop(session, None)
         try:
             offer, stake = self._estimator.estimate(advert, session.terms, request)
@@ -273,7 +278,8 @@ class OfferRound:
 
     async def _fit_holds_to_budget(self) -> None:
         """Ask for a smaller hold where only the highest price of a schedule exceeds the budget."""
-        offers, budget = self.offers, self.request.conditions.budget
+        offers = self.offers
+        budget = self.request.conditions.budget
         for session, offer in list(offers.items()):
             if (
                 session.terms.tariff.schedule
@@ -305,7 +311,8 @@ class OfferRound:
 
     def _publish_choice(self, accepted: BuyerSession) -> None:
         """Publish the offers of a round, the accepted one first."""
-        offered, conditions = self.answers.offered, self.request.conditions
+        offered = self.answers.offered
+        conditions = self.request.conditions
         compared: list[dict[str, object]] = []
         for session in sorted(offered, key=lambda each: each is not accepted):
             if offer := self.offers.get(session):

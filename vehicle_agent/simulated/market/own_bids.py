@@ -41,7 +41,8 @@ class OwnBids:
         rivals: Mapping[str, int],
     ) -> None:
         self._strategy = strategy
-        self._caller, self._timeout = caller, timeout
+        self._caller = caller
+        self._timeout = timeout
         self._budget = budget
         self._rivals = rivals
         self._asks: list[int] = []
@@ -60,8 +61,10 @@ class OwnBids:
         """
         assert memory.terms is not None, "there is an offer"
         assert memory.call is not None, "an offer follows a call"
-        tariff, service = memory.terms.tariff, memory.service
-        ask, quantity = unit_price(tariff, service), quantity_of(service, memory.call.needs)
+        tariff = memory.terms.tariff
+        service = memory.service
+        ask = unit_price(tariff, service)
+        quantity = quantity_of(service, memory.call.needs)
         self._asks.append(ask)
         is_bid_accepted = ask <= (self._bids[-1] if self._bids else 0)
         if is_bid_accepted and not objection:

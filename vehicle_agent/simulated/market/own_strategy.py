@@ -37,7 +37,8 @@ class OwnStrategy:
 
     async def counter_and_accept(self, current: OfferRound) -> BuyerSession | None:
         """Negotiate with one seller after the other, the best first, until one has confirmed."""
-        offers, conditions = current.offers, current.request.conditions
+        offers = current.offers
+        conditions = current.request.conditions
         while offers:
             session = min(
                 offers,
@@ -66,7 +67,8 @@ class OwnStrategy:
         self, current: OfferRound, session: BuyerSession, offer: Offer
     ) -> Offer | Refusal | None:
         """Return the offer to accept, or why there is none; None if the car may ask again."""
-        request, rivals = current.request, current.offers
+        request = current.request
+        rivals = current.offers
         prices = {
             each.seller: unit_price(key.terms.tariff, request.service)
             for key, each in rivals.items()

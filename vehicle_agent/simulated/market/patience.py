@@ -75,7 +75,8 @@ class Patience:
                 self.retried_at_s = self._clock.story_s()
                 return retry_s
 
-        now_s, speed = self._clock.story_s(), self._clock.speed
+        now_s = self._clock.story_s()
+        speed = self._clock.speed
         if until_s - now_s < 1:
             return None
         waiting_s = max(SEEK_AGAIN_S * speed, WAITING_SHARE * (now_s - self.began_s))

@@ -34,7 +34,8 @@ class RoundRetries:
         self._car = car
         self._patience = Patience(runtime.clock, runtime.random)
         self._tried = tried
-        self._failed, self._poor = tried, poor
+        self._failed = tried
+        self._poor = poor
         self._asked: set[bytes] = set()
 
     @property
@@ -48,7 +49,8 @@ class RoundRetries:
         Args:
             suitable: All sellers that the ended round could have asked.
         """
-        request, answers = ended.request, ended.answers
+        request = ended.request
+        answers = ended.answers
         online = {advert.public_key for advert in suitable}
         # One round is not enough for that: other adverts may still be on their way.
         has_asked_all = self._tried <= online <= self._asked and not any(self.avoid)
@@ -58,7 +60,8 @@ class RoundRetries:
         if has_offer_failed:
             self._failed |= ended.unresponsive
         else:  # Nothing was acceptable, so the next round includes the avoided sellers.
-            self._failed = self._poor = frozenset()
+            self._failed = frozenset()
+            self._poor = self._failed
 
         has_failed = (
             not online or answers.unanswered or has_offer_failed or _has_lost_too_much(ended)
@@ -80,7 +83,9 @@ class RoundRetries:
 
     def _waits_until_s(self, ended: OfferRound) -> float:
         """Return until when the driver waits after a round. [simulated s]"""
-        request, answers, patience = ended.request, ended.answers, self._patience
+        request = ended.request
+        answers = ended.answers
+        patience = self._patience
         if _has_lost_too_much(ended) or (ended.loss_limit_error and not answers.is_a_seller_full):
             return -math.inf
         if not answers.asked:

@@ -60,7 +60,8 @@ class NearbySellers:
                 next set is used instead.
             excluded: The names of sellers that are always left out.
         """
-        role, discovery = SERVICES[request.service].seller, self._runtime.discovery
+        role = SERVICES[request.service].seller
+        discovery = self._runtime.discovery
         self._obstacle = ""
         suitable = await discovery.find_near(
             role,
@@ -113,7 +114,8 @@ class NearbySellers:
 
     async def choose_ways(self, request: PurchaseRequest, adverts: list[Advert]) -> list[Advert]:
         """Choose the way to each seller and onwards; leave out those behind a closed gate."""
-        here, chosen = self._car.place, self._chosen_ways
+        here = self._car.place
+        chosen = self._chosen_ways
         if self._ways is None or not self._car.roads.gates:
             return adverts
         chosen.clear()
@@ -122,7 +124,8 @@ class NearbySellers:
         choose_way = partial(self._ways.choose, needs_toll=len(places) > 1 or has_queues)
         for place in places:
             at_s = self._clock.story_s()
-            way = chosen[here, place] = await choose_way(here, place, at_s=at_s)
+            way = await choose_way(here, place, at_s=at_s)
+            chosen[here, place] = way
             at_s += way.duration_s + request.needs.time_s
             if request.onward is not None and len(places) > 1:
                 with contextlib.suppress(InputError):

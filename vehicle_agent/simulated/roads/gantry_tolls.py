@@ -32,7 +32,8 @@ class GantryTolls:
     """The tolls that one car owes. They are paid while `run` runs."""
 
     def __init__(self, runtime: Runtime, tolls: Tolls) -> None:
-        self._runtime, self._tolls = runtime, tolls
+        self._runtime = runtime
+        self._tolls = tolls
         self._notes = JournalNotes(runtime.journal, OWED_NOTE, _OwedToll)
         self._owed: asyncio.Queue[_OwedToll] = asyncio.Queue()
         self._buyer_sessions: dict[str, BuyerSession] = {}

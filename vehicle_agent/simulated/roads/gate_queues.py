@@ -54,13 +54,15 @@ class GateQueues:
 
     async def pass_queue(self, need: Pass, crossing: RouteCrossing, *, reaches_s: float) -> None:
         """Stand at a gate until the car's turn is over; its toll is dealt with already."""
-        clock, car = self._clock, self._car
+        clock = self._clock
+        car = self._car
         if (service_s := car.roads.service_s.get(need.gate)) is None:
             return
         await clock.sleep_story(reaches_s - clock.story_s())
         assert car.journey is not None, "the car is on its way"
         car.stand(at_m=crossing.at_m, since_s=car.journey.leaves_s(crossing))
-        doing, activity = car.doing, car.activity
+        doing = car.doing
+        activity = car.activity
         car.report(f"queueing at {need.gate}", VehicleActivity.QUEUEING)
 
         wait_s = await self._final_wait_s(need, reaches_s)

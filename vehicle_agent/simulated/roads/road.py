@@ -120,7 +120,8 @@ class Route(msgspec.Struct, frozen=True):
         )
 
     def _crossings(self) -> Iterator[RouteCrossing]:
-        driven_m = driven_s = 0.0
+        driven_m = 0.0
+        driven_s = 0.0
         for stretch in self.stretches:
             for gate, along_m in stretch.gates:
                 after_s = along_m / stretch.length_m * stretch.duration_s
@@ -150,7 +151,9 @@ class _RouteSearch:
 
     def last_road_to(self, goal: int) -> Stretch | None:
         """Return the end of the fastest route; None for the origin and for unreachable places."""
-        frontier, times_s, avoid = self._frontier, self._times_s, self._avoid
+        frontier = self._frontier
+        times_s = self._times_s
+        avoid = self._avoid
         while frontier and frontier[0][0] <= times_s[goal]:
             after_s, place = heappop(frontier)
             if after_s > times_s[place]:
@@ -158,7 +161,8 @@ class _RouteSearch:
             for duration_s, target, stretch in self._onward[place]:
                 at_s = after_s + duration_s
                 if at_s < times_s[target] and not (avoid and _is_blocked(stretch, avoid)):
-                    times_s[target], self._arrived_by[target] = at_s, stretch
+                    times_s[target] = at_s
+                    self._arrived_by[target] = stretch
                     heappush(frontier, (at_s, target))
         return self._arrived_by[goal]
 
@@ -266,7 +270,8 @@ class RoadNetwork:
 
     def detour(self, origin: str, via: str, destination: str) -> tuple[float, float]:
         """Return the added length [m] and time [simulated s] of driving via a third place."""
-        there, onward = self.route(origin, via), self.route(via, destination)
+        there = self.route(origin, via)
+        onward = self.route(via, destination)
         direct = self.route(origin, destination)
         return (
             max(0.0, there.length_m + onward.length_m - direct.length_m),

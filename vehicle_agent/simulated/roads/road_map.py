@@ -20,7 +20,9 @@ Metres = Annotated[float, msgspec.Meta(ge=0, le=1_000_000)]
 ServiceSeconds = Annotated[float, msgspec.Meta(ge=0, le=86_400)]
 """The time in which one car passes a gate, at most a day. [simulated s]"""
 
-SPEED_KMH_MIN, USUAL_SPEED_KMH, SPEED_KMH_MAX = 5, 50, 200
+SPEED_KMH_MIN = 5
+USUAL_SPEED_KMH = 50
+SPEED_KMH_MAX = 200
 
 SpeedLimit = Annotated[int, msgspec.Meta(ge=SPEED_KMH_MIN, le=SPEED_KMH_MAX)]
 """A speed limit. [km/h]"""

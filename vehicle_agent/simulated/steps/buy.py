@@ -17,7 +17,9 @@ class BuyStep:
 
     def __init__(self, context: StepContext, drive: DriveStep, search: SellerSearch) -> None:
         self._context = context
-        self._clock, self._car, self._progress = context.clock, context.car, context.progress
+        self._clock = context.clock
+        self._car = context.car
+        self._progress = context.progress
         self._drive = drive
         self._search = search
         self.placed_s = 0.0

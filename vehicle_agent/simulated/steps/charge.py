@@ -36,7 +36,9 @@ class ChargeStep:
 
     def __init__(self, context: StepContext, drive: DriveStep, search: SellerSearch) -> None:
         self._context = context
-        self._clock, self._car, self._progress = context.clock, context.car, context.progress
+        self._clock = context.clock
+        self._car = context.car
+        self._progress = context.progress
         self._drive = drive
         self._search = search
         self._sales = EnergySales(context.runtime, context.car)
@@ -93,7 +95,8 @@ class ChargeStep:
 
     async def _order_for_arrival(self, visit: Visit, step: Charge) -> None:
         """Raise a charge's order by what the drive to its seller has used, if it fills up."""
-        order, wanted_wh = visit.record.order, step.wanted_wh(self._car.battery)
+        order = visit.record.order
+        wanted_wh = step.wanted_wh(self._car.battery)
         if not visit.energy_wh and wanted_wh > (order.energy_wh or 0):
             await visit.want(structs.replace(order, energy_wh=wanted_wh))
 
@@ -113,7 +116,8 @@ class ChargeStep:
 
     async def _fund_request(self, visit: Visit, step: Charge) -> PurchaseRequest:
         """Make the budget available, and return the request for the missing energy."""
-        battery, budget = self._car.battery, step.budget - visit.cost
+        battery = self._car.battery
+        budget = step.budget - visit.cost
         missing_wh = (visit.record.order.energy_wh or 0) - self.surplus_wh(step) - visit.energy_wh
         left_wh = max(0, missing_wh)
         time_s = battery.time_to_charge_s(left_wh, power_w_limit=CHARGER_POWER_W)

@@ -21,7 +21,8 @@ class ChargeTimes:
 
     def __init__(self, context: StepContext) -> None:
         self._context = context
-        self._clock, self._progress = context.clock, context.progress
+        self._clock = context.clock
+        self._progress = context.progress
 
     def has_time(self, step: Charge) -> bool:
         """Return whether the car's departure is still ahead."""
@@ -31,7 +32,8 @@ class ChargeTimes:
         """Return how much longer a car stays; `stays_s` counts from plugging in. [simulated s]"""
         if step.leaves_when_full:
             return 0.0
-        now_s, visit = self._clock.story_s(), self._progress.visit
+        now_s = self._clock.story_s()
+        visit = self._progress.visit
         if step.leaves_s is not None:
             return max(0.0, step.leaves_s - now_s)
         for memory in visit.agreements if visit else ():
@@ -76,7 +78,8 @@ def _may_be_outage(memory: DialogueState) -> bool:
     """Return whether a charge may have ended because its site goes offline, and will return."""
     if not memory.final:
         return True
-    ending, energy_wh = ending_of(memory), memory.bill.usage.energy_wh
+    ending = ending_of(memory)
+    energy_wh = memory.bill.usage.energy_wh
     if ending is Ending.FAULT:  # An outlet that has worked for a while is worth waiting for.
         return energy_wh >= WORTH_ANOTHER_TRY_WH
     has_never_begun = ending is Ending.CAR_GONE and not energy_wh

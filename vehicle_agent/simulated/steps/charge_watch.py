@@ -53,7 +53,9 @@ class ChargeWatch:
 
     def __init__(self, context: StepContext, times: ChargeTimes, search: SellerSearch) -> None:
         self._context = context
-        self._clock, self._car, self._progress = context.clock, context.car, context.progress
+        self._clock = context.clock
+        self._car = context.car
+        self._progress = context.progress
         self._times = times
         self._search = search
 
@@ -78,7 +80,8 @@ class ChargeWatch:
         The trip continues as soon as the delivery has ended, without waiting until the ledger has
         accepted the payment.
         """
-        battery, clock = self._car.battery, self._clock
+        battery = self._car.battery
+        clock = self._clock
         self._car.report(f"charging at {session.memory.partner_name}", VehicleActivity.CHARGING)
         wanted_wh = visit.record.order.energy_wh or 0
         # What was missing before this agreement; after a restart, it has delivered a part.
@@ -90,14 +93,16 @@ class ChargeWatch:
         taper = Taper(battery, session.memory, speed=clock.speed)
 
         # The car gives up at `give_up_at_s`. Each further STANDSTILL_WH postpones this.
-        last_checked_wh, last_energy_s = visit.energy_wh, clock.story_s()
+        last_checked_wh = visit.energy_wh
+        last_energy_s = clock.story_s()
         has_stopped = False
         stay_s = max(step.stays_s, self._times.stay_left_s(step))
         give_up_at_s = physics_s(clock) + max(STANDSTILL_S, stay_s / clock.speed)
         async for memory in session.progress():
             is_planned = memory.waits_until_us > 0 and clock.story_s() < (step.ready_s or 0)
             if is_planned or visit.energy_wh >= last_checked_wh + STANDSTILL_WH:
-                last_checked_wh, last_energy_s = visit.energy_wh, clock.story_s()
+                last_checked_wh = visit.energy_wh
+                last_energy_s = clock.story_s()
                 give_up_at_s = max(give_up_at_s, physics_s(clock) + STANDSTILL_S)
             elif _is_queued(memory, clock) and clock.story_s() < last_energy_s + TURN_S:
                 give_up_at_s = max(give_up_at_s, physics_s(clock) + COMEBACK_S)
@@ -213,7 +218,8 @@ class ChargeWatch:
 
     async def _follow_idle_time(self, session: BuyerSession) -> None:
         """Wait while a site bills idle time; stop the agreement if its bill stands still."""
-        billed_s, give_up_at_s = -1, math.inf
+        billed_s = -1
+        give_up_at_s = math.inf
         async for memory in session.progress():
             if not _bills_idle_fee(memory):
                 return
@@ -230,7 +236,8 @@ class ChargeWatch:
 
 def _bills_idle_fee(charge: DialogueState) -> bool:
     """Return whether a car has its energy, and the agreement goes on for an idle fee."""
-    terms, used = charge.terms, charge.bill.usage
+    terms = charge.terms
+    used = charge.bill.usage
     if terms is None or charge.phase is not Phase.OPEN or not terms.tariff.has_blocking_fee:
         return False
     # Some devices end a little before the agreed energy; then only the idle time shows the end.

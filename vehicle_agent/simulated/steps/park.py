@@ -47,7 +47,9 @@ class ParkStep:
         self, context: StepContext, drive: DriveStep, search: SellerSearch, *, stays: ParkingStays
     ) -> None:
         self._context = context
-        self._clock, self._car, self._progress = context.clock, context.car, context.progress
+        self._clock = context.clock
+        self._car = context.car
+        self._progress = context.progress
         self._drive = drive
         self._search = search
         self._stays = stays

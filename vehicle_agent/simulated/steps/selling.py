@@ -20,12 +20,14 @@ class EnergySales:
     """Finds a buyer for a charge with `sells`, and warns if the car was worse off."""
 
     def __init__(self, runtime: Runtime, car: Car) -> None:
-        self._discovery, self._car = runtime.discovery, car
+        self._discovery = runtime.discovery
+        self._car = car
         self._step_without_buyer: Charge | None = None
 
     async def buyers(self, step: Charge, visit: Visit) -> frozenset[bytes]:
         """Return the keys of the sites to sell to. A drive would change what the car can spare."""
-        car, sells = self._car, step.sells
+        car = self._car
+        sells = step.sells
         if not sells or _sold_wh(visit) >= sells.energy_wh:
             return frozenset()
         if earlier := frozenset(each.partner for each in visit.agreements if each.sells):
@@ -36,7 +38,8 @@ class EnergySales:
             is_allowed = step.seller in {None, advert.agent}
             return is_here and is_allowed and advert.details.get("buys_energy") is True
 
-        role, here_m = SERVICES[Service.CHARGE].seller, car.roads.position_m(car.place)
+        role = SERVICES[Service.CHARGE].seller
+        here_m = car.roads.position_m(car.place)
         adverts = await self._discovery.find_near(
             role, SEEK_S, centre_m=here_m, radius_m=step.within_m, count=1, suits=suits
         )
@@ -46,7 +49,8 @@ class EnergySales:
     def offer(self, step: Charge, visit: Visit, *, wanted_wh: int) -> SpareEnergy:
         """Return what is left of a step's offer; `wanted_wh` is negative above its target."""
         assert step.sells, "it has a buyer"
-        battery, sells = self._car.battery, step.sells
+        battery = self._car.battery
+        sells = step.sells
         above_wh = battery.energy_wh - round(battery.model.capacity_wh * sells.keeps_percent / 100)
         if above_wh + max(0, wanted_wh) <= 0:
             self._car.alerts["sells"] = KEEPS_ALL

@@ -168,7 +168,9 @@ class ParkingStays:
             LockedInError: The car park does not let it out.
             UnavailableError: The node was offline for too long.
         """
-        was_inside, failed_exits, pause_s = False, 0, 0.0
+        was_inside = False
+        failed_exits = 0
+        pause_s = 0.0
         overdue_at_s = max(until_s, self._clock.story_s()) + OVERDUE_S * self._clock.speed
         while (stay := visit.stay) is not None:
             self._car.report("getting out of the car park")
@@ -184,7 +186,8 @@ class ParkingStays:
                 await visit.record_exit()
                 return was_inside or ending is Ending.PAYS_LATER
 
-            was_inside, began_s = True, physics_s(self._clock)
+            was_inside = True
+            began_s = physics_s(self._clock)
             await self._use_agreement(visit, session, left_s=left_s)
             # An agreement that has ended is renewed for a while; an open one means being stuck.
             memory = session.memory
@@ -239,7 +242,8 @@ class ParkingStays:
 
     async def _try_to_pay(self, promise: Visit) -> bool:
         """Try once to pay for a stay that is over; return whether nothing more is due."""
-        stay, promised = promise.record.stay, promise.record.order.at_most
+        stay = promise.record.stay
+        promised = promise.record.order.at_most
         assert stay is not None, "a promise names its parking session"
         assert promised is not None, "a promise names its amount"
         if not promise.is_settled:
@@ -311,7 +315,8 @@ class ParkingStays:
             LockedInError: The car park neither sells more time nor lets the car out.
             UnavailableError: The node was offline for too long.
         """
-        refusals, silences = 0, 0
+        refusals = 0
+        silences = 0
         reason = "it does not answer"
         answers_without_offer = EXIT_OPENS if place else {Ending.EXIT_IS_FREE}
         while refusals < REFUSALS_MAX and silences < SILENCES_MAX:
@@ -371,7 +376,8 @@ class ParkingStays:
 
     async def _find_car_park(self, car_park: bytes) -> Advert | None:
         """Return the advert with this key; if it is empty, that of a car park at this place."""
-        roads, place = self._car.roads, self._car.place
+        roads = self._car.roads
+        place = self._car.place
 
         def is_car_park(advert: Advert) -> bool:
             if car_park:

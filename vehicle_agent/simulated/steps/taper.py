@@ -29,13 +29,16 @@ class Taper:
     """
 
     def __init__(self, battery: Battery, charge: DialogueState, *, speed: float) -> None:
-        self._battery, self._speed = battery, speed
-        self._level_wh, self._time_s = battery.energy_wh, charge.bill.usage.time_s
+        self._battery = battery
+        self._speed = speed
+        self._level_wh = battery.energy_wh
+        self._time_s = charge.bill.usage.time_s
         self._late_s = 0.0  # Behind the curve; negative if ahead of it.
 
     def next_demand_w(self, charge: DialogueState) -> int:
         """Return the power to ask for, once the battery has the billed energy. [W]"""
-        battery, terms = self._battery, charge.terms
+        battery = self._battery
+        terms = charge.terms
         if terms is None or not battery.demand_w or not terms.limits.power_w_max:
             return battery.demand_w
 
@@ -61,11 +64,13 @@ class Taper:
 
     def _count_delay(self, charge: DialogueState, limit_w: int) -> None:
         """Compare the time of the newly billed energy with the time that the curve needs for it."""
-        from_wh, to_wh = self._level_wh, self._battery.energy_wh
+        from_wh = self._level_wh
+        to_wh = self._battery.energy_wh
         if to_wh == from_wh:
             return
         took_s = charge.bill.usage.time_s - self._time_s
-        self._level_wh, self._time_s = to_wh, charge.bill.usage.time_s
+        self._level_wh = to_wh
+        self._time_s = charge.bill.usage.time_s
 
         asked_wh = min(charge.demand_w, limit_w) * took_s / S_PER_HOUR
         if to_wh - from_wh < SERVED_SHARE * asked_wh - 1:

@@ -23,11 +23,13 @@ from tangleway.extras.channels import (
 from tangleway.extras.channels.frames import SliceKey, signed_key_bytes
 from tangleway.runtime import Address, AgentKind, Runtime, SubscribeLink, TopicKind
 
-RUSH_S, RUSH_LASTS_S = 8.5 * 3600, 3600.0
-"""The middle of the rush hour, and its duration. [simulated s]"""
+# The middle of the rush hour, and its duration. [simulated s]
+RUSH_S = 8.5 * 3600
+RUSH_LASTS_S = 3600.0
 
-CLEAN, DIRTY = 6.0, 20.0
-"""Particulate matter in clean air, and how much the rush hour adds. [µg/m³]"""
+# Particulate matter in clean air, and how much the rush hour adds. [µg/m³]
+CLEAN = 6.0
+DIRTY = 20.0
 
 
 class ScenarioPublisher(Publisher):
@@ -76,14 +78,16 @@ class Sensor:
 
     async def _count_free_bays(self, link: SubscribeLink) -> AsyncIterator[bytes]:
         """Yield the number of free bays, from the car park's telemetry."""
-        settings, latest = self._settings, b""
+        settings = self._settings
+        latest = b""
         assert settings.counts is not None, "it counts somebody's bays"
 
         def handle(_topic: str, payload: bytes) -> None:
             nonlocal latest
             fields = json.loads(payload)
             if fields.get("kind") == "seller":
-                bays, taken = int(fields["bays_total"]), len(fields["bays"])
+                bays = int(fields["bays_total"])
+                taken = len(fields["bays"])
                 latest = msgspec.json.encode(BayCount(free=bays - taken, bays=bays))
 
         car_park = Address(settings.network, "car_park", settings.counts)
@@ -95,7 +99,8 @@ class Sensor:
 
     async def _measure_air_quality(self, _link: SubscribeLink) -> AsyncIterator[bytes]:
         """Yield the concentration of particulate matter."""
-        clock, chance = self._runtime.clock, self._runtime.random
+        clock = self._runtime.clock
+        chance = self._runtime.random
         while True:
             await clock.sleep_story(self._settings.every_s)
             rush = math.exp(-(((clock.story_s() - RUSH_S) / RUSH_LASTS_S) ** 2))

@@ -84,7 +84,8 @@ class _Billing:
     """A street's first bills, their correction, and the right bills: as if nothing were late."""
 
     def __init__(self, street: StreetTable, use_wh: Mapping[str, Quarters]) -> None:
-        self._use_wh, self._late = use_wh, f"home-{street.late_home}"
+        self._use_wh = use_wh
+        self._late = f"home-{street.late_home}"
         members = {
             name: CommunityMember(draws=(name,), feeds=(name,), first_day=DAY, last_day=DAY)
             for name in use_wh
@@ -102,7 +103,8 @@ class _Billing:
         self._right = month_bills(settings, _readings(meters, _csv(use_wh)), {})
 
     def findings(self) -> Iterator[Finding]:
-        both, money = (self._first, self._second), Currency(self._first.terms.currency).format_sum
+        both = (self._first, self._second)
+        money = Currency(self._first.terms.currency).format_sum
         shared = kwh_text(self._second.sums.shared.sum())
         to_cars = kwh_text(self._second.bought["garage"].sum())
         yield finding_of(
@@ -143,7 +145,8 @@ class _Billing:
         return bill_fault(received, _readings(meters_of(received), own_file))
 
     def _correction_faults(self) -> Iterator[str]:
-        first, second = self._first, self._second
+        first = self._first
+        second = self._second
         is_late = MONTH.during(DAY, DAY) & (np.arange(MONTH.quarters) % QUARTERS_A_DAY >= NOON)
         if not first.gaps or second.gaps:
             yield "the first bills are not marked as provisional, or the corrections are"

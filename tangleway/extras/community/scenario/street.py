@@ -17,8 +17,9 @@ from tangleway.extras.community.shares import Quarters
 DAY = dt.date(2026, 6, 15)
 """The date of a scenario's first day on its bills."""
 
-SUNRISE_H, SUNSET_H = 6.5, 19.5
-"""When a roof begins and ends to deliver. [h]"""
+# When a roof begins and ends to deliver. [h]
+SUNRISE_H = 6.5
+SUNSET_H = 19.5
 
 BASE_W = 200
 """What a home uses at all times. [W]"""

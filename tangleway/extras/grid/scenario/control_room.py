@@ -21,7 +21,8 @@ class ControlRoom:
 
     async def run(self) -> None:
         """Publish the current limit repeatedly, until cancelled."""
-        settings, clock = self._settings, self._runtime.clock
+        settings = self._settings
+        clock = self._runtime.clock
         topic = grid_topic(settings.network, "limit")
         async with self._runtime.further_link() as link:
             while True:

@@ -34,7 +34,8 @@ class Substation:
 
     async def run(self) -> None:
         """Measure until cancelled."""
-        settings, clock = self._settings, self._runtime.clock
+        settings = self._settings
+        clock = self._runtime.clock
         async with self._runtime.further_link() as link:
             for site in settings.sites:
                 self._subscribe_to(link, site)

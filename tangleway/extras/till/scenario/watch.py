@@ -24,7 +24,8 @@ def tokens_covered(evidence: RunEvidence, log: Iterable[LogEntry]) -> Finding:
         log: The whole ledger.
     """
     owners = {bytes.fromhex(account.key): account.agent for account in evidence.accounts}
-    paid, got = Counter[str](), Counter[str]()
+    paid = Counter[str]()
+    got = Counter[str]()
 
     for _, record in timed_records(log):
         if record["kind"] == Kind.TRANSFER:

@@ -390,7 +390,8 @@ class _Trial:
         return audited
 
     def _audit_store(self, store: SiteProcess, *, is_cut_off: bool) -> bool:
-        found, source = self._witness.found, f"the store of {store.name}"
+        found = self._witness.found
+        source = f"the store of {store.name}"
         result = audit(store.data, policy=self._site.policy, engine=self._site.engine)
         if not result.ok:
             self._witness.record_finding(f"{source}: {result.reason}")

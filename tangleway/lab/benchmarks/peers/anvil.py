@@ -59,7 +59,8 @@ class _Paying:
         self._next = 0
 
     def pay(self, seconds: float, /) -> float:
-        done, begin_s = 0, time.perf_counter()
+        done = 0
+        begin_s = time.perf_counter()
         while (spent_s := time.perf_counter() - begin_s) < seconds:
             transfers = [self._next_transfer() for _ in range(TOGETHER)]
             self._call_methods([("eth_sendTransaction", [transfer]) for transfer in transfers])

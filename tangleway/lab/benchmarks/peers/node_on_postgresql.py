@@ -30,7 +30,8 @@ class NodeOnPostgresql:
             import psycopg  # noqa: F401 (whether it is there)
         except ImportError as error:
             raise AbsentError("psycopg is not installed (extra `postgres`)") from error
-        traffic, folder = Traffic(), place / "node"
+        traffic = Traffic()
+        folder = place / "node"
         folder.mkdir()
         with (
             serving(place) as server,
@@ -39,7 +40,8 @@ class NodeOnPostgresql:
             load.send_all(traffic.funding())
 
             def pay(seconds: float) -> float:
-                done, spent_s = 0, 0.0
+                done = 0
+                spent_s = 0.0
                 while spent_s < seconds:
                     spent_s += load.send_all(traffic.combined_payments(TRANSFERS))
                     done += TRANSFERS

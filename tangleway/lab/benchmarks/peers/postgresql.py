@@ -128,7 +128,8 @@ class SignedPostgresql:
             traffic = Traffic()
 
             def pay(seconds: float) -> float:
-                done, spent_s = 0, 0.0
+                done = 0
+                spent_s = 0.0
                 while spent_s < seconds:
                     signed = list(payments(traffic, PAYMENTS_EACH * CLIENTS))
                     begin_s = time.perf_counter()
@@ -167,7 +168,8 @@ class _Server:
 @contextmanager
 def serving(place: Path) -> Iterator[_Server]:
     """Run a private server with the schema during a `with` block."""
-    server, make = program("postgres", folders=FOLDERS), program("initdb", folders=FOLDERS)
+    server = program("postgres", folders=FOLDERS)
+    make = program("initdb", folders=FOLDERS)
     shell = program("psql", folders=FOLDERS)
     owner = _server_user()
     data = place / "postgresql"

@@ -78,7 +78,8 @@ class _Paying:
         self._traffic = Traffic()
 
     def pay(self, seconds: float, /) -> float:
-        done, spent_s = 0, 0.0
+        done = 0
+        spent_s = 0.0
         while spent_s < seconds:
             signed = list(payments(self._traffic, CHUNK))
             begin_s = time.perf_counter()

@@ -46,7 +46,8 @@ class Sqlite:
             traffic = Traffic()
 
             def pay(seconds: float) -> float:
-                done, spent_s = 0, 0.0
+                done = 0
+                spent_s = 0.0
                 while spent_s < seconds:
                     signed = list(payments(traffic, CHUNK))
                     begin_s = time.perf_counter()
