@@ -19,6 +19,7 @@ from ledger_core import TOKEN
 from tangleway.runtime import SystemClock
 from tangleway.runtime.accounts import ReceiptBook
 from tests.integration.whole_site import owner_in, wait_for
+from tests.released.releases import record_file
 from tests.released.sites import put_folders_back
 from tests.support.kiosk.localstripe_process import localstripe_running
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, checkout_in_thread
@@ -51,7 +52,9 @@ def owner(tmp_path, monkeypatch):
 @pytest.fixture
 def released(owner):
     """Give the owner the site that efeec6e3 has left, at free ports; return what that showed."""
-    facts = put_folders_back("site_efeec6e3.jsonl", owner.folder, home=owner.folder.parent)
+    facts = put_folders_back(
+        record_file("site", "efeec6e3"), owner.folder, home=owner.folder.parent
+    )
     owner.card = facts["card"]
     return facts
 

@@ -102,7 +102,7 @@ def put_machines_back(record, machines, *, postgres):
     Args:
         postgres: The path of that program.
     """
-    first_line = Path(__file__).with_name(record).read_bytes().partition(b"\n")[0]
+    first_line = record.read_bytes().partition(b"\n")[0]
     _, facts = json.loads(first_line)
     ports = {
         str(old + offset): new + offset

@@ -1,7 +1,7 @@
 """Records which public classes each released module mentions in its public signatures.
 
-`python -m tests.released.mentioned` reads all releases with a file `offered_*.jsonl` from git. A
-class is public if a package offers it, or if an offered name or a module `agent` mentions it.
+`python -m tests.released.mentioned` reads all releases from git. A class is public if a package
+offers it, or if an offered name or a module `agent` mentions it.
 """
 
 import ast
@@ -11,9 +11,9 @@ import json
 import subprocess
 import tarfile
 from collections import defaultdict
-from pathlib import Path
 
-FOLDER = Path(__file__).parent
+from tests.released.offered_list import read_list
+from tests.released.releases import DATA
 
 FUNCTIONS = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -57,11 +57,11 @@ def bound_in(tree):
     return names | {each.name for each in tree.body if isinstance(each, ast.ClassDef)}
 
 
-def mentions_of(record):
+def mentions_of(commit, rows):
     """Yield each module of a release with each public class that it mentions."""
-    offered = {row[1] for row in map(json.loads, record.read_bytes().splitlines()) if len(row) == 3}
+    offered = {row[1] for row in rows if len(row) == 3}
     classes, public, mentions = set(), set(offered), {}
-    for module, tree in modules_of(record.stem.removeprefix("offered_")):
+    for module, tree in modules_of(commit):
         classes |= {each.name for each in tree.body if isinstance(each, ast.ClassDef)}
         found = {node: mentioned_by(node) for node in definitions(tree.body)}
         is_agent = module.endswith(".agent")
@@ -76,8 +76,8 @@ def mentions_of(record):
 if __name__ == "__main__":
     gc.disable()  # Syntax trees have no cycles, and collections would take most of the time.
     modules = defaultdict(set)
-    for record in FOLDER.glob("offered_*.jsonl"):
-        for module, name in mentions_of(record):
+    for commit, rows in read_list().items():
+        for module, name in mentions_of(commit, rows):
             modules[module].add(name)
     lines = [json.dumps([module, sorted(names)]) for module, names in sorted(modules.items())]
-    (FOLDER / "mentioned.jsonl").write_text("\n".join(lines) + "\n", "utf-8")
+    (DATA / "mentioned.jsonl").write_text("\n".join(lines) + "\n", "utf-8")

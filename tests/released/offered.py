@@ -1,6 +1,7 @@
 """Records a release's public names and commands, as JSON lines.
 
 Run `PYTHONPATH=. python tests/released/offered.py FILE` in a release's source.
+`offered_list.py` adds that file to the list of all releases.
 """
 
 import ast

@@ -73,7 +73,7 @@ def recorded_site(folder):
 
 def put_folders_back(record, folder, *, home, known_ports=()):
     """Restore a recording's files with free ports, and return its facts."""
-    files = dict(map(json.loads, Path(__file__).with_name(record).read_bytes().splitlines()))
+    files = dict(map(json.loads, record.read_bytes().splitlines()))
     facts, ports = files.pop("facts"), defaultdict(free_port, known_ports)
     for name, content in files.items():
         file = folder / name

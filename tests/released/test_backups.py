@@ -9,12 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.released.releases import record_file
 from tests.released.stored import put_back
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop, new_shop
 
-FILES = dict(
-    map(json.loads, Path(__file__).with_name("backup_a1c7b6cc.jsonl").read_bytes().splitlines())
-)
+FILES = dict(map(json.loads, record_file("backup", "a1c7b6cc").read_bytes().splitlines()))
 """Recorded by `backups.py` with that release. The site's bill is in the packed format."""
 
 FACTS = FILES.pop("facts")

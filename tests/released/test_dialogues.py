@@ -2,19 +2,19 @@
 
 import base64
 import json
-from pathlib import Path
 
 import msgspec
 import pytest
 
 from tangleway.negotiation import BuyerDialogue, Memory, Role, SellerDialogue
 from tests.released.dialogues import resumed
+from tests.released.releases import record_files
 from tests.support.dialogues.cast import BUYER, SELLER, toll_transfer
 from tests.support.dialogues.transcript import Play
 
 LEFT = {
-    f"{file.stem.removeprefix('dialogues_')} {row[0]}": row
-    for file in sorted(Path(__file__).parent.glob("dialogues_*.jsonl"))
+    f"{commit} {row[0]}": row
+    for commit, file in record_files("dialogues").items()
     for row in map(json.loads, file.read_text("utf-8").splitlines())
 }
 """The output of `dialogues.py` for each release, by commit and case."""

@@ -11,6 +11,7 @@ from tests.integration.town_machines import Machines
 from tests.integration.town_owners import owners_in
 from tests.integration.whole_site import wait_for
 from tests.released.machines import put_machines_back, start_town
+from tests.released.releases import record_file
 from tests.support.processes.running_command import run_here
 from tests.support.shares import slow_after
 
@@ -35,7 +36,7 @@ def test_all_keep_their_money_and_trade_again(release, server_program, monkeypat
     ):
         Path(name).chmod(0o755)
         stack.callback(show_logs, Path(name))
-        put_machines_back(f"machines_{release}.jsonl", machines, postgres=postgres)
+        put_machines_back(record_file("machines", release), machines, postgres=postgres)
         assert [each.name for each in KnownSellers(machines.folder(3)).all()] == ["bridge"]
         start_town(owners, machines)
         wait_for(lambda: not run_here("wallet", "show", "--card", "anna.toml").returncode, "a node")

@@ -2,7 +2,6 @@
 
 import base64
 import json
-from pathlib import Path
 
 import msgspec
 import pytest
@@ -17,11 +16,11 @@ from tangleway.extras.till.messages import Token
 from tangleway.negotiation import Memory, SignedValue
 from tangleway.runtime.journal import journal, receipt_notes
 from tangleway.runtime.sessions import customers, refunds
+from tests.released.releases import record_file
 from vehicle_agent.simulated import progress, released_notes
 
 KEPT = [
-    json.loads(line)
-    for line in Path(__file__).with_name("notes_86395d08.jsonl").read_text("utf-8").splitlines()
+    json.loads(line) for line in record_file("notes", "86395d08").read_text("utf-8").splitlines()
 ]
 """One value of each kind, recorded with 86395d08."""
 

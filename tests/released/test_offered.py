@@ -1,21 +1,15 @@
 """Every public name and command of a release still exists, and accepts the same arguments."""
 
-import json
 from itertools import groupby
-from pathlib import Path
 
 import pytest
 from typer.main import get_command
 
 from tangleway.cli.command import app
 from tests.released.offered import described, find, verbs
+from tests.released.offered_list import read_list
 
-RELEASED = {
-    file.stem.removeprefix("offered_"): [
-        json.loads(line) for line in file.read_text("utf-8").splitlines()
-    ]
-    for file in sorted(Path(__file__).parent.glob("offered_*.jsonl"))
-}
+RELEASED = read_list()
 """The output of `offered.py` for each release, by commit."""
 
 NAMES = {

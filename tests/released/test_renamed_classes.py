@@ -3,13 +3,11 @@
 import json
 import re
 from importlib import import_module
-from pathlib import Path
 
 from tests.released.offered import PACKAGES, ROOT
+from tests.released.releases import DATA
 
-MENTIONED = dict(
-    map(json.loads, Path(__file__).with_name("mentioned.jsonl").read_bytes().splitlines())
-)
+MENTIONED = dict(map(json.loads, (DATA / "mentioned.jsonl").read_bytes().splitlines()))
 """Recorded by `mentioned.py`."""
 
 REMOVED = {"CarNotes"}

@@ -5,6 +5,7 @@ import pytest
 from tangleway.node.process import confirm_clock
 from tests.integration.town_owners import owners_in
 from tests.integration.whole_site import wait_for
+from tests.released.releases import record_file
 from tests.released.separate_sellers import TOLL, shown
 from tests.released.sites import put_folders_back
 from tests.released.towns import JOIN
@@ -12,7 +13,7 @@ from tests.released.towns import JOIN
 
 @pytest.mark.parametrize("release", ["24a4a97c"])
 def test_the_parked_car_and_the_uncollected_toll_survive(release, tmp_path, monkeypatch):
-    before = put_folders_back(f"separate_sellers_{release}.jsonl", tmp_path, home=tmp_path)
+    before = put_folders_back(record_file("separate_sellers", release), tmp_path, home=tmp_path)
     confirm_clock(tmp_path / "street/node/data")  # No validator can confirm the time.
     with owners_in(tmp_path, monkeypatch) as town:
         town.type("ledger run street &")

@@ -2,7 +2,6 @@
 
 import base64
 import json
-from pathlib import Path
 
 import msgspec
 import pytest
@@ -11,10 +10,10 @@ from parking_agent.car_parks.stays import PARKED_NOTE, ParkedCar, StayBook
 from parking_agent.plates import Plate
 from tangleway.negotiation import Element, ElementKind, Tariff
 from tangleway.runtime import MemoryJournal
+from tests.released.releases import record_file
 
 WITH_WARNINGS = [
-    json.loads(line)
-    for line in Path(__file__).with_name("stays_816b0e4a.jsonl").read_text("utf-8").splitlines()
+    json.loads(line) for line in record_file("stays", "816b0e4a").read_text("utf-8").splitlines()
 ]
 """A parking session in each state, from random days with 816b0e4a, and its billed time."""
 

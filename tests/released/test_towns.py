@@ -16,6 +16,7 @@ from tangleway.node.process import confirm_clock
 from tangleway.operations.sites.finding import find_site
 from tests.integration.town_owners import TownOwners
 from tests.integration.whole_site import Owner, wait_for
+from tests.released.releases import record_file
 from tests.released.sites import put_folders_back
 from tests.released.towns import (
     JOIN,
@@ -37,7 +38,7 @@ def town(tmp_path, monkeypatch):
 
 
 def put_town_back(release, folder):
-    facts = put_folders_back(f"town_{release}.jsonl", folder, home=folder)
+    facts = put_folders_back(record_file("town", release), folder, home=folder)
     # A site's own ledger has no validator to confirm the time once the recording is a day old.
     for ledger in folder.glob("**/data/ledger"):
         confirm_clock(ledger)

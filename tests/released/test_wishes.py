@@ -1,12 +1,11 @@
 """A released `[wish]` and its journal charge at home as before."""
 
-from pathlib import Path
-
 import msgspec
 import pytest
 
 from ledger_core import parse_records
 from tangleway.runtime import MemoryJournal
+from tests.released.releases import record_file
 from tests.released.wishes import Night, charge_request
 from tests.support.town.home_car import HomeCar
 from tests.support.town.shops import charger, open_shop
@@ -27,9 +26,7 @@ from tests.support.town.town import GRANT, Town
     ],
 )
 async def test_a_charge_continues_after_the_upgrade_with_its_proof_and_limit(release, monkeypatch):
-    night = msgspec.json.decode(
-        Path(__file__).with_name(f"wishes_{release}.jsonl").read_bytes(), type=Night
-    )
+    night = msgspec.json.decode(record_file("wishes", release).read_bytes(), type=Night)
     town = await Town.of("anna", speed=1)
     car = HomeCar(town, monkeypatch, is_there=False)  # It sleeps, so it could give no new proof.
     for record in map(parse_records, night.records):

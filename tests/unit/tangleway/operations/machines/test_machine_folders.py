@@ -11,6 +11,7 @@ from tangleway.operations.machines.machine import TownMachine, store_of
 from tangleway.operations.machines.upgrading import upgrade_folder
 from tangleway.runtime import BrokerSettings
 from tangleway.settings import read_table
+from tests.released.releases import record_file
 from tests.released.sites import put_folders_back
 from tests.support.processes.running_command import run_here
 from tests.support.processes.servers import free_port
@@ -75,7 +76,7 @@ def test_each_machine_gets_a_strict_database_and_the_invitation_names_all():
 
 
 def test_the_folders_of_0_6_0_are_upgraded_alike_even_after_an_interruption(tmp_path):
-    put_folders_back("machines_db993cd4.jsonl", tmp_path, home=tmp_path)
+    put_folders_back(record_file("machines", "db993cd4"), tmp_path, home=tmp_path)
     for folder in Path("street").glob("machine-*"):
         released = (folder / "node.toml").read_bytes()
         for _ in range(2):

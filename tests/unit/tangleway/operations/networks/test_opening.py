@@ -7,6 +7,7 @@ import pytest
 from tangleway.node.process.clock import CLOCK_WARNING_FILE
 from tangleway.node.store.copy_mark import note_waiting
 from tangleway.operations.networks import town_services
+from tests.released.releases import record_file
 from tests.released.sites import put_folders_back
 from tests.support.patience import beside, until
 
@@ -22,7 +23,7 @@ from tests.support.patience import beside, until
 async def test_only_a_restored_town_of_several_machines_waits_without_is_open(
     is_single, is_restored, line, *, tmp_path, monkeypatch
 ):
-    put_folders_back("town_53238072.jsonl", tmp_path, home=tmp_path)
+    put_folders_back(record_file("town", "53238072"), tmp_path, home=tmp_path)
     data, printed, has_broker = tmp_path / "street/node/data", [], asyncio.Event()
     monkeypatch.setattr(town_services, "emit", printed.append)
     note_waiting(data, ["city"] if is_restored else [])
