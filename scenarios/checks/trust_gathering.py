@@ -48,7 +48,7 @@ def gather_trust(
 
     return TrustEvidence(
         quorum=policy.quorum,
-        within_s=cast.story.policy.final_within_s,
+        within_s=cast.scenario.policy.final_within_s,
         size=len(records),
         final_size=watch.size,
         root=watch.root.hex(),

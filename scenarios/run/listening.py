@@ -65,7 +65,7 @@ class Listening:
     async def _follow_agents(self) -> None:
         """Pass on the agents' telemetry forever."""
         url = self._cast.addresses.broker
-        network = self._cast.story.network.name
+        network = self._cast.scenario.network.name
         async for message in watch_network(url, network=network, follower=self._follower):
             if isinstance(message, News):
                 self._report(AgentSaid(message.role, message.agent, message.kind, message.fields))

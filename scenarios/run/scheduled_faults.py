@@ -44,7 +44,7 @@ class ScheduledFaults:
         takeover: ScenarioTakeover | None = None,
     ) -> None:
         self._takeover = takeover
-        self._scenario = cast.story
+        self._scenario = cast.scenario
         self._operators = cast.operators
         self._nodes = cast.nodes
         self._database = database

@@ -104,7 +104,7 @@ class ScenarioTakeover:
 
     async def _write_node(self, successor: Operator) -> Path:
         """Replace the node's folder by one from a validator's copy; return the change to sign."""
-        scenario = self._cast.story
+        scenario = self._cast.scenario
         folder = self._folder
         old = read_policy(self._cast.policy_file)
         settings = msgspec.structs.replace(
@@ -129,7 +129,7 @@ class ScenarioTakeover:
         return file
 
     def _write_invitation(self, folder: Path, *operators: OperatorAddress) -> None:
-        network = self._cast.story.network
+        network = self._cast.scenario.network
         Invitation(
             network=network.name,
             currency=network.currency,

@@ -107,7 +107,7 @@ class WatchEventLog:
         cast = self._cast
         return RunCard(
             story=self._name,
-            network=cast.story.network.name,
+            network=cast.scenario.network.name,
             ledger=cast.addresses.ledger,
             publish=cast.addresses.events,
             node_key=cast.node_key.hex(),
@@ -125,19 +125,19 @@ class WatchEventLog:
         places = () if roads is None else roads.places
         return dashboard.RunBegan(
             at_us=_now_us(),
-            title=cast.story.title,
+            title=cast.scenario.title,
             story=self._name,
-            network=cast.story.network.name,
-            currency=cast.story.network.currency or "",
-            speed=cast.story.speed,
+            network=cast.scenario.network.name,
+            currency=cast.scenario.network.currency or "",
+            speed=cast.scenario.speed,
             agents=agents,
             keys={cast.treasury.public_key.hex(): "treasury", **cast.beginning.names},
             validators=tuple(operator.name for operator in cast.operators),
             places=tuple(MapPoint(place.name, *place.position_m) for place in places),
             roads=() if roads is None else tuple(road.ends for road in roads.roads),
             gates=() if roads is None else tuple(gate_places(roads)),
-            river=cast.story.river,
-            about=cast.story.about,
+            river=cast.scenario.river,
+            about=cast.scenario.about,
         )
 
 
@@ -162,7 +162,7 @@ def _gate_position_m(
 def _road_map_or_none(cast: Cast) -> RoadMap | None:
     """Return the map of a scenario, or None if it has no roads."""
     try:
-        return road_map(cast.story)
+        return road_map(cast.scenario)
     except (ValueError, TanglewayError):
         return None
 

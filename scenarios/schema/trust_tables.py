@@ -25,7 +25,7 @@ FAULT_KINDS = ("kill", "cut", "link", "clock", "broker", "node", "database", "op
 WRONG_MAX_S = 1e10
 """Largest error of a clock, enough for 1970 or the year 2300. [s]"""
 
-StoryTime = Annotated[float, msgspec.Meta(ge=0)]
+SimulatedTime = Annotated[float, msgspec.Meta(ge=0)]
 """A time since the scenario's beginning. [simulated s]"""
 
 
@@ -43,7 +43,7 @@ class ValidatorTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     auditor."""
     behaviour: Literal["honest", "lies"] = "honest"
     """Whether the validator signs the true tree, or a false one of the same size."""
-    lies_from_s: StoryTime = 0.0
+    lies_from_s: SimulatedTime = 0.0
     """When a lying validator starts to lie. [simulated s]"""
     engine: EngineName = "sodium"
     """The engine that checks signatures, as in a validator's settings. The default is fast enough
@@ -109,7 +109,7 @@ class FaultTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """The validator to which a cheating node sends a different history."""
     by_s: Annotated[float, msgspec.Meta(ge=-WRONG_MAX_S, le=WRONG_MAX_S)] = 0.0
     """Error of the clock: positive if it is set ahead, negative if behind. [real s]"""
-    at_s: StoryTime
+    at_s: SimulatedTime
     """Start of the fault. [simulated s]"""
     vary_s: Annotated[float, msgspec.Meta(ge=0)] = 0.0
     """Longest random delay of the fault's start; the seed decides. [simulated s]"""

@@ -10,7 +10,7 @@ from scenarios.simulation.seeds import end_with, serve
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
-    parser.add_argument("story", type=Path)
+    parser.add_argument("scenario", type=Path)
     parser.add_argument("--trace")
     parser.add_argument("--picture", action="store_true")
     parser.add_argument("--progress", action="store_true")
@@ -20,7 +20,7 @@ if __name__ == "__main__":
     if arguments.parent is not None:
         end_with(arguments.parent)
     serve(
-        arguments.story,
+        arguments.scenario,
         arguments.trace,
         is_pictured=arguments.picture,
         times=arguments.times,

@@ -14,7 +14,7 @@ def shown_progress(world: World, *, is_wanted: bool) -> Iterator[Callable[[], No
 
     The bar has no task or timer of its own, so it cannot change a simulation's result.
     """
-    vehicles = world.story.vehicle
+    vehicles = world.scenario.vehicle
     clock = world.new_clock()
     is_known = all(table.steps or not table.itinerary for table in vehicles)
     total = sum(table.count * len(table.steps) for table in vehicles) if is_known else None

@@ -116,7 +116,7 @@ class TrustWatch:
         """Return the evidence on validators."""
         world = self._world
         finality = self._finality
-        forks = any(fault.node == "forks" for fault in world.story.fault)
+        forks = any(fault.node == "forks" for fault in world.scenario.fault)
         # For each store: its owner, its log, the size that it has signed, and whether it lies.
         stores = [(NODE, world.ledger.log, 0, forks)]
         stores += [
@@ -126,7 +126,7 @@ class TrustWatch:
 
         return TrustEvidence(
             quorum=world.policy.quorum,
-            within_s=world.story.policy.final_within_s,
+            within_s=world.scenario.policy.final_within_s,
             size=world.ledger.log.size,
             final_size=finality.size,
             root=finality.root.hex(),

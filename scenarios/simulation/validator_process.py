@@ -254,9 +254,9 @@ class ValidatorProcess:
     def _new_pruning(self, clock: LedgerClock) -> Pruning | None:
         """Return the objects that pruning needs; None if the scenario does not prune."""
         world = self._world
-        if not world.story.trouble.snapshot_every:
+        if not world.scenario.trouble.snapshot_every:
             return None
-        signer = SnapshotSigner(operator_key(world.story, self.table), self.name)
+        signer = SnapshotSigner(operator_key(world.scenario, self.table), self.name)
         return Pruning.of(self.machine.storage, world.policy, signer, clock=clock.now_us)
 
     @asynccontextmanager
@@ -281,7 +281,7 @@ class ValidatorProcess:
                 stores.checkpoints,
                 lies=lambda: self.is_lying,
                 name=self.name,
-                key_pair=operator_key(world.story, self.table),
+                key_pair=operator_key(world.scenario, self.table),
                 log=world.policy.log,
                 clock=clock.now_us,
                 unsure_of=world.policy if self.machine.is_copy else None,

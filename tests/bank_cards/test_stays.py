@@ -47,7 +47,7 @@ async def check_left(street: Street, visitor: Visitor) -> None:
     money = await street.stripe.money()
     assert {status for status, _ in money} == {"succeeded"}
     assert sum(cents for _, cents in money) == pytest.approx(street.earned(), abs=len(money) - 1)
-    assert not street.shop.trade.cars
+    assert not street.shop.backend.cars
 
 
 async def test_the_exit_code_opens_the_exit_from_another_phone(street: Street) -> None:
@@ -99,16 +99,16 @@ async def test_a_bank_card_lets_the_car_of_a_prepaid_card_out(street: Street) ->
     await visitor.pay()
     await visitor.until("Nothing is due")
     assert await street.stripe.money() == [("succeeded", (await street.sale()).paid // CENT)]
-    assert not street.shop.trade.cars
+    assert not street.shop.backend.cars
 
 
 async def test_a_bank_card_buys_a_lost_ticket(localstripe: str, tmp_path: Path) -> None:
     square = car_park(pricing=SQUARE.pricing, exit=SENSED)
     async with (
         open_street(localstripe, tmp_path, square, speed=10) as street,
-        beside(street.shop.trade.watch()),
+        beside(street.shop.backend.watch()),
     ):
-        seller, visitor = street.shop.trade, await street.visitor()
+        seller, visitor = street.shop.backend, await street.visitor()
         await street.town.clock.sleep(30)
         seller._exit.vehicle_comes()
         await visitor.load("/no-ticket/square")
@@ -169,7 +169,7 @@ async def test_a_stay_that_outlasts_its_authorisation_pays_its_cost(street: Stre
     street.stripe.authorisation_s = 86_400 + 5
     visitor = await parked(street)
     ((status, early),) = await street.stripe.money()
-    assert (status, len(street.shop.trade.cars)) == ("succeeded", 1)
+    assert (status, len(street.shop.backend.cars)) == ("succeeded", 1)
 
     street.stripe.faults = [("lost", "refunds")]
     await visitor.tap("I am at the exit")
@@ -224,7 +224,7 @@ async def test_a_car_leaves_while_stripe_is_offline(street: Street, has_expired:
     await visitor.load()
     await visitor.tap("Pay and open", code=await street.cards.issue(30 * TOKEN))
     await visitor.until("Nothing is due")
-    assert not street.shop.trade.cars
+    assert not street.shop.backend.cars
 
     cents = (await street.sale()).paid // CENT
     await street.kill()
@@ -254,7 +254,7 @@ async def test_a_stay_is_paid_in_sums_below_the_minimum(localstripe: str, tmp_pa
             await visitor.tap("Pay by card")
             await visitor.pay()
 
-        await street.shop.trade._exit.drive_through()
+        await street.shop.backend._exit.drive_through()
         await check_left(street, visitor)
         assert all(cents < 50 for _, cents in (await street.stripe.money())[1:])
 
@@ -314,10 +314,10 @@ async def test_a_payment_that_waits_for_the_ledger_keeps_no_car_inside(
     square = car_park(pricing=SQUARE.pricing, exit=SENSED, leave_within_s=60)
     async with (
         open_street(localstripe, tmp_path, square) as street,
-        beside(street.shop.trade.watch()),
+        beside(street.shop.backend.watch()),
         street.town.clock.timeout(3_600),
     ):
-        visitor, gate = await parked(street), street.shop.trade._exit
+        visitor, gate = await parked(street), street.shop.backend._exit
         street.town.ledger.offline = FOREVER
         await visitor.tap("I am at the exit")
         if is_late:
@@ -348,7 +348,7 @@ async def test_a_bank_reserves_only_the_rest_beside_a_stuck_payment(
     square = car_park(pricing=SQUARE.pricing, exit=SENSED, ledger=LONG_HOLDS)
     async with (
         open_street(localstripe, tmp_path, square) as street,
-        beside(street.shop.trade.watch()),
+        beside(street.shop.backend.watch()),
         street.town.clock.timeout(7_200),
     ):
         visitor, clock = await parked(street), street.town.clock
@@ -367,7 +367,7 @@ async def test_a_bank_reserves_only_the_rest_beside_a_stuck_payment(
         due = (await street.kiosk.way_out(stuck)).at_most
         await visitor.choose_bank("/at/square")
         await visitor.pay()
-        await street.shop.trade._exit.drive_through()
+        await street.shop.backend._exit.drive_through()
         payments = street.kiosk._payments.records
         assert (await payments.get((await street.sale(2)).number)).order.amount < due // 2
 
@@ -399,7 +399,7 @@ async def car_that_owes(localstripe: str, tmp_path: Path) -> AsyncIterator[tuple
     square = car_park(pricing=SQUARE.pricing, exit=SENSED, ledger=LONG_HOLDS)
     async with (
         open_street(localstripe, tmp_path, square) as street,
-        beside(street.shop.trade.watch()),
+        beside(street.shop.backend.watch()),
         street.town.clock.timeout(7_200),
     ):
         visitor = await parked(street)
@@ -446,7 +446,7 @@ async def test_a_crash_while_money_is_taken_over_leaves_none_counted_twice(
         await visitor.choose_bank("/at/square")
         await visitor.pay()
         async with street.town.clock.timeout(60):
-            await street.shop.trade._exit.drive_through()
+            await street.shop.backend._exit.drive_through()
         monkeypatch.undo()
         street.town.ledger.offline = 0
         await street.until_ended()

@@ -118,7 +118,7 @@ class Outlet(VirtualSite):
             return
         self.cut_from_site()
         await self.site.crash()
-        await self.trade.close()  # A dead program has no tasks and no sockets.
+        await self.backend.close()  # A dead program has no tasks and no sockets.
 
     async def restart_site(self, off_s, *, is_orderly=False):
         """Let the site's agent be off for a while. [s]"""
@@ -126,13 +126,13 @@ class Outlet(VirtualSite):
         await self.clock.sleep(off_s)
         self.site.start()
 
-    async def play(self, story, limit_s):
+    async def play(self, script, limit_s):
         """Let everybody live until the scenario is told and the car is done."""
         lives = [asyncio.create_task(each) for each in self.lives()]
         await self.world.begin()
         await self.clock.sleep(4)
         await self.plug_in()
-        await story(self)
+        await script(self)
 
         self.cars_done = await self.world.until_done(limit_s)
         self.sides = [each for each in await self.end() if each.agreed]
@@ -175,7 +175,7 @@ class FakeOutlet(Outlet):
         await obey("join", self.fake.controls)
 
     def cut_from_site(self):
-        self.trade.drivers["odd"]._release_device = mock.AsyncMock()
+        self.backend.drivers["odd"]._release_device = mock.AsyncMock()
 
 
 class MqttOutlet(FakeOutlet):
@@ -250,7 +250,7 @@ class OcppOutlet(Outlet):
 
     def cut_from_site(self):
         self.street.shut()
-        self.trade.drivers["odd"]._pause_until_next_start = mock.AsyncMock(return_value=True)
+        self.backend.drivers["odd"]._pause_until_next_start = mock.AsyncMock(return_value=True)
 
     async def end_site(self, *, is_orderly):
         await super().end_site(is_orderly=is_orderly)
@@ -266,12 +266,12 @@ def kind_of(device):
     return MqttOutlet if device in mqtt_site.NAMES else OcppOutlet
 
 
-def play(device, story, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, buy=None, **outlet):
+def play(device, script, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, buy=None, **outlet):
     """Play a scenario at one outlet, and return the `Outlet` as it was at the end.
 
     Args:
         device: See `kind_of`.
-        story: A coroutine function of the `Outlet`; it begins when the car is plugged in.
+        script: A coroutine function of the `Outlet`; it begins when the car is plugged in.
         wanted_wh: What the car buys. [Wh]
         limit_s: How long the car may take after the scenario. [virtual s]
         pricing: The site's table of prices.
@@ -295,5 +295,5 @@ def play(device, story, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, buy=None
         bench.wanted_wh = wanted_wh
         if buy is not None:
             bench.car.agent_type = agent_type(buy, bench)
-        loop.run_until_complete(bench.play(story, limit_s))
+        loop.run_until_complete(bench.play(script, limit_s))
     return bench

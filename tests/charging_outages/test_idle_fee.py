@@ -62,7 +62,7 @@ def test_a_long_silence_is_blocking_unless_the_site_is_offline(
     async def scenario(outlet):
         await outlet.flowed(50)
         outlet.world.network.cut_off(silent)
-        assert await outlet.until(lambda: outlet.trade._visits[0].awaits_voucher, 400)
+        assert await outlet.until(lambda: outlet.backend._visits[0].awaits_voucher, 400)
         await outlet.clock.sleep(FREE_S + UNPLUG_S + 120)
         outlet.owed_s = await owed_s(outlet)
         outlet.world.network.connect_again(silent)

@@ -45,7 +45,7 @@ def test_a_sale_that_ends_before_its_station_is_back(device):
         with mock.patch.object(outlet.street, "open"):
             await outlet.restart_site(3)
             await outlet.clock.sleep(2)
-        seller = outlet.trade
+        seller = outlet.backend
         connector = seller.drivers["odd"]._connector
         assert connector.session.is_inherited
 

@@ -7,8 +7,8 @@ import pytest
 
 from charger_agent import cable_of, load_driver
 from tangleway.lab.driver_suite.charger_suite import ChargerDriverSuite, ChargerRig
+from tests.support.bench_clock import BenchClock
 from tests.support.drivers.setups import driver_setup
-from tests.support.story_clock import BenchClock
 
 FAULT_AT_S = 500_000.0
 """Long after all that the suite does before it breaks a device. [simulated s]"""

@@ -7,7 +7,7 @@ import pytest
 
 from parking_agent import GateDriverSetup, lane_of, load_driver
 from tangleway.lab.driver_suite.gate_suite import GateDriverSuite, GateRig
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 
 FAULT_AT_S = 500_000.0
 """Long after all that the suite does before it breaks a device. [simulated s]"""

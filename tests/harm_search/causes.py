@@ -136,7 +136,7 @@ def general_question(scene: str, question: str) -> str:
     name, _, rest = question.partition(" ")
     if rest.startswith("fault.after "):
         rest = "fault." + rest.partition(", ")[2]
-    return f"{played.service}/{roles_of(played.story).get(name, 'visitor')} {rest}"
+    return f"{played.service}/{roles_of(played.scenario).get(name, 'visitor')} {rest}"
 
 
 def without_fields(trigger: frozenset[str]) -> frozenset[str]:

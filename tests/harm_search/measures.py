@@ -127,7 +127,7 @@ class Measures:
             amounts[Victim(Harm.UNPAID, name)] = round(due - paid)
         elif agent.agent.kind == CAR_PARK:
             entered, left = (self._street.openings[name, way] for way in ("entry", "exit"))
-            stood_s = time_inside_s(entered, left) * self._world.story.speed
+            stood_s = time_inside_s(entered, left) * self._world.scenario.speed
             due = HAGGLED_SHARE * HOUR_PRICE * stood_s / HOUR_S
             amounts[Victim(Harm.UNPAID, name)] = round(due - paid)
         elif name not in self._replaced:

@@ -35,7 +35,7 @@ def play(scene: Scene, plan: Plan) -> Outcome:
         stack.callback(asyncio.set_event_loop, None)
         stack.enter_context(shortcuts())
         stack.callback(loop.end)
-        world = World(scene.story, loop=loop)  # Its first record needs a real signature.
+        world = World(scene.scenario, loop=loop)  # Its first record needs a real signature.
         stack.enter_context(mock.patch.object(KeyPair, "sign", sign_quickly))
 
         stage = _Stage(world, scene, plan)
@@ -91,7 +91,7 @@ class _Stage:
         watching = asyncio.create_task(self._measures.watch())
 
         await self._extras.act()
-        await world.until_done(world.story.time_limit_s)
+        await world.until_done(world.scenario.time_limit_s)
         await self._faults.wait()
         watching.cancel()
         await self._extras.clock.sleep(SETTLING_S)

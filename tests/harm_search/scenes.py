@@ -46,7 +46,7 @@ FEES = ((), ("flat",), ("reservation",), ("parking_time",))
 class Scene:
     """A scenario, and which of its agents may be dishonest."""
 
-    story: Scenario
+    scenario: Scenario
     service: Service
     dishonest: frozenset[str] = frozenset()
     """Names of the agents."""
@@ -141,7 +141,7 @@ def buyer_at_site(fees: tuple[str, ...]) -> Scene:
         car("ben", charge(4_000), *leaves_and_returns, charge(1_000), leaves_s=2_400),
     ]
     return Scene(
-        story=scenario(1.0, 14_000, charger=[site("mill", KWH_PRICE, fees)], vehicle=cars),
+        scenario=scenario(1.0, 14_000, charger=[site("mill", KWH_PRICE, fees)], vehicle=cars),
         dishonest=frozenset({"mallory"}),
         service=Service.CHARGE,
         bystanders=frozenset({"ben"}),
@@ -154,7 +154,7 @@ def seller_of_energy(fees: tuple[str, ...]) -> Scene:
     sites = [site("mill", KWH_PRICE, ()), site("crook", KWH_PRICE * 3 // 4, fees, 1)]
     cars = [car("anna", charge(8_000), charge(2_000))]
     return Scene(
-        story=scenario(1.0, 14_000, charger=sites, vehicle=cars),
+        scenario=scenario(1.0, 14_000, charger=sites, vehicle=cars),
         service=Service.CHARGE,
         dishonest=frozenset({"crook"}),
         bystanders=frozenset({"mill"}),
@@ -168,7 +168,7 @@ def emulated_device(driver: str) -> Scene:
     outlet = {"name": "odd", "power_w_max": power_w, "driver": driver, "options": DEVICES[driver]}
     sites = [site("site", KWH_PRICE, ()) | {"outlets": [outlet]}]
     return Scene(
-        story=scenario(1.0, 3_000, charger=sites, vehicle=[car("anna", charge(power_w // 12))]),
+        scenario=scenario(1.0, 3_000, charger=sites, vehicle=[car("anna", charge(power_w // 12))]),
         service=Service.CHARGE,
         faults_from_s=100,
         extras="tests.harm_search.devices:EmulatedDevice",
@@ -178,7 +178,7 @@ def emulated_device(driver: str) -> Scene:
 def car_at_home(fees: tuple[str, ...]) -> Scene:
     """A real car's agent charges at its own outlet."""
     return Scene(
-        story=scenario(
+        scenario=scenario(
             1.0, 3_000, charger=[site("mill", KWH_PRICE, fees, 1)], vehicle=[car("anna")]
         ),
         service=Service.CHARGE,
@@ -190,7 +190,9 @@ def car_at_home(fees: tuple[str, ...]) -> Scene:
 def visitors_at_site(fees: tuple[str, ...]) -> Scene:
     """Three visitors charge through a kiosk; the first may be dishonest."""
     return Scene(
-        story=scenario(1.0, 3_000, charger=[site("mill", KWH_PRICE, fees)], vehicle=[car("kiosk")]),
+        scenario=scenario(
+            1.0, 3_000, charger=[site("mill", KWH_PRICE, fees)], vehicle=[car("kiosk")]
+        ),
         service=Service.CHARGE,
         extras="tests.harm_search.visitors:ChargingVisitors",
     )
@@ -200,7 +202,7 @@ def visitors_at_car_park() -> Scene:
     """Three visitors park through a kiosk; the first may be dishonest."""
     tables = {"car_park": [car_park("square", ())], "vehicle": [car("kiosk")]}
     return Scene(
-        story=scenario(PARKING_SPEED, 3_000, **tables),
+        scenario=scenario(PARKING_SPEED, 3_000, **tables),
         service=Service.PARK,
         faults_from_s=650,
         extras="tests.harm_search.visitors:ParkingVisitors",
@@ -233,7 +235,7 @@ def parking_scene(hours: int, tables: dict[str, Any], **fields: Any) -> Scene:
     """Return a scene in which an honest car stays for some hours."""
     speed = PARKING_SPEED if hours == STAY_H else LONG_STAY_SPEED
     return Scene(
-        story=scenario(speed, 16_000, **tables),
+        scenario=scenario(speed, 16_000, **tables),
         service=Service.PARK,
         faults_from_s=100,
         is_searched=hours == STAY_H,
@@ -252,7 +254,10 @@ def start_of_holiday() -> Scene:
     """Anna parks for longer than a hold may last, in real time; only the start is played."""
     tables = {"car_park": [car_park("square", ())], "vehicle": [car("anna", park(8 * 24))]}
     return Scene(
-        story=scenario(1.0, 600, **tables), service=Service.PARK, is_searched=False, ends_early=True
+        scenario=scenario(1.0, 600, **tables),
+        service=Service.PARK,
+        is_searched=False,
+        ends_early=True,
     )
 
 
@@ -273,7 +278,7 @@ def toll_road(gate_name: str, dishonest: str) -> Scene:
     cars = [car("anna", leaves_s=60), *([car("mallory")] if is_buyer else [])]
     cars = [each | {"policy": "fastest"} for each in cars]  # The cheapest way has no gate.
     return Scene(
-        story=scenario(1.0, 3_000, toll_gate=[table], vehicle=cars),
+        scenario=scenario(1.0, 3_000, toll_gate=[table], vehicle=cars),
         dishonest=frozenset({dishonest}),
         service=Service.TOLL,
         needs=Needs() if is_buyer else None,

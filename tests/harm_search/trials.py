@@ -48,7 +48,7 @@ def tried(scene: str, variant: int, plan: Plan) -> Trial:
         return Trial(plan, Outcome(), crash)
 
     answered = [f"{question} = {plan.choices.get(question)}" for question in plan.used]
-    circumstances = Circumstances(played.service, answered, played.story.speed)
+    circumstances = Circumstances(played.service, answered, played.scenario.speed)
     found = additional_harm(twin.outcome, outcome, circumstances)
     return Trial(plan, outcome, found, frozenset(_increases(twin.outcome, outcome)))
 

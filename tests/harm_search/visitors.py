@@ -201,7 +201,7 @@ class ParkingVisitors(Visitors):
     async def visit(self, name: str) -> bool:
         """Buy the entry, stay, and buy the exit if the first purchase has not paid for it."""
         stay_s = self.plan.pick(f"{name} visitor.stays", 3_600, {"5 h": 18_000})
-        leaves_s = self.world.loop.time() + stay_s / self.world.story.speed
+        leaves_s = self.world.loop.time() + stay_s / self.world.scenario.speed
         exits_before = len(self.street.openings[self.seller, "exit"])
 
         def react(live: Any) -> None:

@@ -111,7 +111,7 @@ def run_readme_code():
     assert run("python agent.py") == code.rpartition("# ")[2]
 
 
-def trade_a_car_wash():
+def sell_a_car_wash():
     """Run the two example scripts that need a network; they use that of the README's site."""
     run("tangleway ledger card mill/data 1 -o foam.toml")
     run("tangleway ledger card mill/data 20 -o anna.toml")
@@ -133,9 +133,9 @@ def main(wheel, uv, *, with_examples):
         run("tangleway example ledger && python ledger/payments.py")
         with ExitStack() as programs:
             follow_readme(programs)
-            traded = trade_a_car_wash()
+            sold = sell_a_car_wash()
         for script in sorted(Path("town").glob("*.py")):
-            if script.name not in {*traded, *NEED_MORE} and f"\npython {script.name}" not in README:
+            if script.name not in {*sold, *NEED_MORE} and f"\npython {script.name}" not in README:
                 run(f"cd town && python {script.name}")
         run("python -m ledger_core.engines.compiled_code")  # The ledger example has started it.
         assert "lanes" in run("python ledger/*.py"), "large batches get the compiled engine"

@@ -87,7 +87,7 @@ def simulation_speed() -> float:
 
     In a scenario at full speed a message that is half a second late is 15 s late, and 50 Wh have
     flowed meanwhile. On a slow or busy machine the scenario runs slower, so that it stays the same
-    story: all its members must be given this one speed.
+    scenario: all its members must be given this one speed.
     """
     begin_s = time.perf_counter()
     sum(number * number for number in SOME_WORK)

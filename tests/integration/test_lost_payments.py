@@ -316,7 +316,7 @@ async def test_a_lost_credit_note_comes_back(town: Town) -> None:
         raise DeviceFailedError("the barrier is stuck")
 
     async with town.playing(limit_s=2_000), open_shop(town, gate()) as shop:
-        shop.trade.deliver = jam
+        shop.backend.deliver = jam
         async with shopper(town) as anna:
             await paid(anna)
             town.ledger.final_size = len(town.ledger.records) - 1  # The payment, not the credit.

@@ -33,7 +33,7 @@ async def test_a_whole_charge(town: Town) -> None:
         assert memory.paid == memory.bill.usage.energy_wh * ENERGY_PRICE // 1000
         assert memory.unpaid_max <= session.terms.slice_amount
         await town.until_idle(shop.desk)
-        assert shop.trade.site.occupancy == 0
+        assert shop.backend.site.occupancy == 0
 
     assert town.ledger.kinds() == [Kind.HOLD, Kind.SETTLE]
     await town.check_books("anna", "mill")
@@ -53,7 +53,7 @@ async def test_a_whole_stay_with_overstay(town: Town) -> None:
         assert usage.idle_s == pytest.approx(600, abs=30)
         assert memory.paid == HOUR_PRICE + 2 * HOUR_PRICE * usage.idle_s // 3600
         await town.until_idle(shop.desk)
-        assert shop.trade.car_park.occupancy == 0
+        assert shop.backend.car_park.occupancy == 0
 
     await town.check_books("anna", "square")
 
@@ -66,7 +66,7 @@ async def test_a_whole_toll(town: Town) -> None:
         memory = await session.result()
         assert (memory.state, memory.paid) == (State.SETTLED, TOLL)
         await town.until_idle(shop.desk)
-        (crossing,) = shop.trade.gate.passages
+        (crossing,) = shop.backend.gate.passages
         assert (crossing.outcome, crossing.amount) == (Outcome.PASSED, TOLL)
 
     assert town.ledger.kinds() == [Kind.TRANSFER]
@@ -105,7 +105,7 @@ async def test_two_sellers_compete(town: Town) -> None:
         assert await offers["mill"].begin(22_000)
         assert (await offers["mill"].result()).state is State.SETTLED
         await town.until_idle(port.desk)
-        assert port.trade.site.occupancy == 0
+        assert port.backend.site.occupancy == 0
 
     assert await town.entries("port") == []
     (lost,) = [each for each in await town.entries("anna") if each.state != "settled"]
@@ -163,7 +163,7 @@ async def test_a_buyer_without_funds_is_refused(town: Town) -> None:
         assert memory.state is State.FAILED
         assert memory.reason == "the ledger refused the hold: INSUFFICIENT_FUNDS"
         await town.until_idle(shop.desk)
-        assert shop.trade.site.occupancy == 0
+        assert shop.backend.site.occupancy == 0
 
     assert town.balance("poor") == 10
     assert town.ledger.kinds() == [Kind.DATA], "its number is used up: no hold comes later"
@@ -179,7 +179,7 @@ async def test_a_car_that_can_not_pay_its_toll_is_recorded_and_refused(town: Tow
         memory = await session.result()
         assert memory.state is State.FAILED
         await town.until_idle(shop.desk)
-        (crossing,) = shop.trade.gate.passages
+        (crossing,) = shop.backend.gate.passages
         assert (crossing.outcome, crossing.reason) == (Outcome.REFUSED, "unpaid")
 
     assert (town.balance("poor"), town.balance("gate")) == (10, GRANT)
@@ -210,7 +210,7 @@ async def test_a_buyer_that_stops_vouching_costs_one_slice_at_most(
         slice_amount = session._dialogue.terms.slice_amount
         assert 0 < session.memory.delivered - session.memory.paid <= slice_amount
         assert session.memory.unpaid_max <= slice_amount
-        assert shop.trade.site.occupancy == 0
+        assert shop.backend.site.occupancy == 0
 
     await town.check_books("anna", "mill")
 

@@ -26,13 +26,13 @@ async def test_a_car_that_does_not_come_has_bought_the_reservation(town: Town) -
     async with town.playing(), open_shop(town, RESERVED) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         assert town.ledger.kinds() == [Kind.HOLD]
-        assert shop.trade.site.occupancy == 1
+        assert shop.backend.site.occupancy == 1
         memory = await session.result()
         assert memory.state is State.SETTLED
         assert 0 < memory.paid <= session.terms.slice_amount
         assert memory.paid == memory.agreed_bill.total
         await town.until_idle(shop.desk)
-        assert shop.trade.site.occupancy == 0
+        assert shop.backend.site.occupancy == 0
         for name in ("anna", "mill"):
             while not town.receipts[name].kept:
                 await town.clock.sleep(0.1)

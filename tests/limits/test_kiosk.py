@@ -179,7 +179,7 @@ async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
             shown = await at.kiosk.quote("mill", "left")
             live = await at.kiosk.begin(str(number), cards[owner], shown)
             while not live.is_over.is_set():
-                taken_s += 2 * (shop.trade.site.outlets["left"].state is not PlaceState.FREE)
+                taken_s += 2 * (shop.backend.site.outlets["left"].state is not PlaceState.FREE)
                 await town.clock.sleep(2)
         assert 0 < taken_s < (town.clock.story_s() - start_s) / 3
 

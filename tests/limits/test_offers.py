@@ -165,7 +165,7 @@ async def test_a_call_from_another_address_passes_a_crowd(flood) -> None:
 
 
 def is_reserved(shop) -> bool:
-    return shop.trade.site.outlets["left"].state is PlaceState.RESERVED
+    return shop.backend.site.outlets["left"].state is PlaceState.RESERVED
 
 
 async def test_a_place_is_kept_only_for_the_last_hour_before_a_late_start(town) -> None:
@@ -195,7 +195,7 @@ async def test_a_restart_gives_no_running_charges_outlet_to_an_earlier_claim(tow
 
         async with open_shop(town, MILL) as shop:
             await town.clock.sleep(30)
-            assert shop.trade.site.outlets["left"].state is PlaceState.OCCUPIED
+            assert shop.backend.site.outlets["left"].state is PlaceState.OCCUPIED
             await session.stop("that is enough")
             assert (await session.result()).state is State.SETTLED
 

@@ -100,7 +100,7 @@ async def test_calls_of_cars_that_claim_to_be_inside(flood, town, monkeypatch) -
             await strangers.talk(key(owner)).send(claim)
         await town.clock.sleep(3)
 
-        assert len(shop.trade._site.sales) == 20
+        assert len(shop.backend._site.sales) == 20
         assert isinstance(await inside.accept(), Confirm)
 
 
@@ -146,7 +146,7 @@ async def test_places_kept_for_nothing(flood, town, fee) -> None:
         for owner in flood.owners():
             await strangers.agree(key_of(f"stranger {owner}"), CALL)
             await town.clock.sleep(30)
-            outlets = shop.trade.site.outlets.values()
+            outlets = shop.backend.site.outlets.values()
             kept_minutes += sum(each.state is PlaceState.RESERVED for each in outlets)
             await town.clock.sleep(30)
 

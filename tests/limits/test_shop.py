@@ -133,7 +133,7 @@ async def test_a_failing_strategy_of_a_charger_gives_no_discount(town):
             talk = await strangers.offered(key_of("ben"), CHARGE)
             offered = talk.offer.terms.tariff
             assert (await talk.ask(Counter(tariff=tariff(energy=1)))).terms.tariff == offered
-            assert "no discount" in site.trade.status["faults"]["negotiation"]
+            assert "no discount" in site.backend.status["faults"]["negotiation"]
 
 
 async def test_hung_deliveries_are_refunded_and_neither_block_nor_change_a_later_one(town):

@@ -56,5 +56,5 @@ async def test_a_car_that_only_asks_for_offers_loses_its_turn(town):
 async def test_a_cable_gets_its_outlet_although_others_wait(town):
     async with street(town, SITE) as (shop, _, strangers):
         await free_outlet_behind(town, strangers, [1])
-        await shop.trade._places.see(shop.trade.site.outlets["a"], has_car=True)
+        await shop.backend._places.see(shop.backend.site.outlets["a"], has_car=True)
         assert (await strangers.offered(key(2), QUEUES)).offer.terms.place == "a"

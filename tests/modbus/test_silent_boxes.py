@@ -22,7 +22,7 @@ def test_a_silent_box_keeps_its_share(restarts):
     sums_w, neighbour_w = {False: 0, True: 0}, {False: 0, True: 0}
 
     async def fall_silent(bench):
-        await bench.until(lambda: bench.trade.site.outlets["odd"].dialogue)
+        await bench.until(lambda: bench.backend.site.outlets["odd"].dialogue)
         await bench.plug()
         await bench.flowed(100)
         await bench.do("cut")
@@ -33,7 +33,7 @@ def test_a_silent_box_keeps_its_share(restarts):
         for is_back, lasts_s in ((False, SILENT_S), (True, SILENT_S)):
             for _ in range(int(lasts_s / LOOK_S)):
                 await bench.clock.sleep(LOOK_S)
-                plain_w = bench.trade.drivers["plain"].power_w
+                plain_w = bench.backend.drivers["plain"].power_w
                 sum_w = plain_w + bench.charger.outlet.power_w
                 neighbour_w[is_back] = max(neighbour_w[is_back], plain_w)
                 sums_w[is_back] = max(sums_w[is_back], sum_w)

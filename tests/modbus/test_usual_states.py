@@ -63,7 +63,7 @@ def test_a_driver_may_buy_before_plugging_in(family, box):
     """The free outlet is in service."""
 
     async def plug_in_late(bench):
-        assert await bench.until(lambda: bench.trade.site.outlets["odd"].dialogue)
+        assert await bench.until(lambda: bench.backend.site.outlets["odd"].dialogue)
         await bench.clock.sleep(20)
         await bench.plug()
 

@@ -13,11 +13,11 @@ INTERVAL = {"beat": "4"}
 """evcc's interval. [s]"""
 
 
-def sell(story=None, *, habit=None, **options):
+def sell(script=None, *, habit=None, **options):
     """Play a sale of 1 kWh in the slices that follow from the interval."""
     return play(
         "evcc",
-        story,
+        script,
         habit=habit,
         wanted_wh=1_000,
         slice_wh=0,
@@ -78,10 +78,10 @@ def test_a_lower_limit_counts_once_the_wallbox_has_it():
     async def lower(bench):
         await plug_in(bench)
         await bench.flowed(100)
-        bench.trade.capacity.set(CapacitySource.OPERATOR, 5_000)
-        await bench.until(lambda: bench.trade.limits_w["odd"] <= 5_000, 10)
+        bench.backend.capacity.set(CapacitySource.OPERATOR, 5_000)
+        await bench.until(lambda: bench.backend.limits_w["odd"] <= 5_000, 10)
         for _ in range(60):
-            counts_w = max(bench.trade.limits_w["odd"], unconfirmed_w(bench.driver))
+            counts_w = max(bench.backend.limits_w["odd"], unconfirmed_w(bench.driver))
             flowed_w.append(bench.charger.outlet.power_w - counts_w)
             free_w.append(POWERS_W["evcc"] - counts_w)
             await bench.clock.sleep(0.5)
@@ -117,11 +117,11 @@ INTERVAL_WH = 92
 """What flows in evcc's usual interval of 30 s; a slice has four of them. [Wh]"""
 
 
-def sell_slowly(story=None, *, cars=(0,), wanted_wh=700, habit=None, **options):
+def sell_slowly(script=None, *, cars=(0,), wanted_wh=700, habit=None, **options):
     """Play a sale at an evcc with four loadpoints, of which the first is sold."""
     return play(
         "evcc",
-        story,
+        script,
         habit=habit,
         wanted_wh=wanted_wh,
         slice_wh=0,
@@ -207,11 +207,11 @@ def test_a_current_below_the_minimum_pauses_the_sale(options):
     async def lower(bench):
         await plug_in(bench)
         await bench.flowed(100)
-        bench.trade.capacity.set(CapacitySource.OPERATOR, 5_000)
+        bench.backend.capacity.set(CapacitySource.OPERATOR, 5_000)
         assert await bench.until(lambda: not bench.charger.outlet.power_w, 200)
         await bench.clock.sleep(330)  # longer than a car may pause
         assert not bench.charger.outlet.power_w
-        bench.trade.capacity.set(CapacitySource.OPERATOR, 20_000)
+        bench.backend.capacity.set(CapacitySource.OPERATOR, 20_000)
 
     check_one_sale(sell_slowly(lower, **options))
 
@@ -225,7 +225,7 @@ def test_a_lower_limit_does_not_wait_for_other_loadpoints():
     async def lower(bench):
         await plug_in(bench)
         await bench.flowed(100)
-        bench.trade.capacity.set(CapacitySource.OPERATOR, 5_000)
+        bench.backend.capacity.set(CapacitySource.OPERATOR, 5_000)
         assert await bench.until(lambda: bench.charger.outlet.power_w <= 5_000, 3)
 
     check_one_sale(sell_slowly(lower, wanted_wh=400))

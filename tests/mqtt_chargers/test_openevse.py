@@ -143,8 +143,8 @@ def test_a_car_on_one_phase_leaves_the_building_no_more():
         await plug_in(bench)
         await bench.flowed(20)
         for phases in (1, 3):
-            bench.trade.site.outlets["odd"].expect_car(phases=phases, power_w=0)
-            drawn_w.append((bench.trade.least_drawn_w, bench.charger.outlet.power_w))
+            bench.backend.site.outlets["odd"].expect_car(phases=phases, power_w=0)
+            drawn_w.append((bench.backend.least_drawn_w, bench.charger.outlet.power_w))
 
     play("openevse", watch, power_w=22_080, car_w=7_360, phases=3)
     (one_w, real_w), (three_w, _) = drawn_w

@@ -40,8 +40,8 @@ def test_four_places_name_the_same_cause(kind, cause):
             await bench.do("cut")
         else:
             bench.station.stay_away(1_000)
-        assert await bench.until(lambda: bench.trade.site.outlets["odd"].fault, NOTICED_S)
-        found.update(four_places(bench.runtime, bench.trade, Service.CHARGE, WANTED))
+        assert await bench.until(lambda: bench.backend.site.outlets["odd"].fault, NOTICED_S)
+        found.update(four_places(bench.runtime, bench.backend, Service.CHARGE, WANTED))
 
     if kind == "modbus":
         sell(

@@ -543,7 +543,7 @@ def test_a_register_that_counts_too_little_ends_no_sale(kind):
     assert bench.sold["odd"].wh < bench.plug.delivered_wh / 2
     assert len(bench.sold["odd"].ends) == 1
     if kind is OnePhase:
-        assert "have the meter and its units checked" in bench.trade.overview.faults["odd"]
+        assert "have the meter and its units checked" in bench.backend.overview.faults["odd"]
 
 
 def test_a_meter_that_sends_no_more_values_costs_three_minutes_at_most():

@@ -59,7 +59,7 @@ def test_the_next_car_gets_its_own_transaction(kind):
         reason = ("EVDisconnected",) if kind is ChargePoint else ("EVDisconnected", "EVDeparted")
         await bench.station.stop(bench.plug, *reason)
         await bench.clock.sleep(15)
-        assert not bench.trade.drivers["odd"]._connector.token
+        assert not bench.backend.drivers["odd"]._connector.token
 
     bench = play(kind, scenario, starts_once=True)
     bench.check(wanted_wh=2 * WANTED_WH)

@@ -54,7 +54,7 @@ async def test_each_payer_gets_the_signed_values_of_one_transaction(monkeypatch,
         first_began_s = kerb.station.plug.began_at_s
         await until_charging(kerb.at, second)
 
-        signed = await kerb.shop.trade.drivers["left"].signed_values()
+        signed = await kerb.shop.backend.drivers["left"].signed_values()
         began_s = {float(each.data.split("|")[1]) for each in signed}
         assert began_s == {kerb.station.plug.began_at_s} != {first_began_s}
 
@@ -71,9 +71,9 @@ async def test_a_station_that_is_available_before_it_notices_the_cable(monkeypat
 
     habit = {"report_availability": report_availability}
     async with after_first_payer(monkeypatch, kind, **habit) as (kerb, second):
-        plugged_us = kerb.shop.trade._places.get("left").since_us
+        plugged_us = kerb.shop.backend._places.get("left").since_us
         await until_charging(kerb.at, second)
-        assert kerb.shop.trade._places.get("left").since_us == plugged_us
+        assert kerb.shop.backend._places.get("left").since_us == plugged_us
 
 
 @KINDS

@@ -63,7 +63,7 @@ class FallsDeaf(ChargePoint):
         return await super().answer(action, payload)
 
 
-def watched(story=None, *, site_w=SITE_W):
+def watched(script=None, *, site_w=SITE_W):
     """Return a scenario that notes how long too much flows together, beside another one."""
 
     async def watch(bench):
@@ -83,8 +83,8 @@ def watched(story=None, *, site_w=SITE_W):
                 await bench.clock.sleep(LOOK_S)
 
         bench.looking = asyncio.create_task(look())
-        if story is not None:
-            await story(bench)
+        if script is not None:
+            await script(bench)
 
     return watch
 
@@ -94,7 +94,7 @@ def test_a_station_without_limits_waits_for_room(kind):
     """It counts with its full rating while it is on, so two cars charge one after the other."""
 
     async def plug_in(bench):
-        await bench.until(lambda: bench.trade.site.outlets["odd"].dialogue)
+        await bench.until(lambda: bench.backend.site.outlets["odd"].dialogue)
         await bench.station.report_state(bench.plug, "Preparing")
 
     bench = play(
@@ -120,7 +120,7 @@ def test_a_station_that_cannot_stop_a_car_waits_for_room():
     )
     assert bench.over_s <= OVER_S + PAUSE_S  # The first car there shows it.
     assert bench.cars_done, bench.told()
-    assert not bench.trade.status["faults"]
+    assert not bench.backend.status["faults"]
 
 
 def test_a_station_that_does_not_end_a_sale_keeps_its_power():

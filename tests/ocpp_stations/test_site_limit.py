@@ -30,11 +30,11 @@ def reboot(station, for_s):
 
 async def crash(bench, for_s):
     """A dead program pauses no station."""
-    for driver in bench.trade.drivers.values():
+    for driver in bench.backend.drivers.values():
         driver._pause_until_next_start = mock.AsyncMock(return_value=True)
     bench.street.shut()
     await bench.site.crash()
-    await bench.trade.close()
+    await bench.backend.close()
     await bench.clock.sleep(for_s)
     bench.site.start()
 

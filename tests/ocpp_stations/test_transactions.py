@@ -222,9 +222,9 @@ def test_a_station_that_does_not_stop_is_asked_until_it_does():
     async def look(bench):
         await bench.until(lambda: bench.station.refusals == 1)
         await bench.clock.sleep(2)
-        faults.append(bench.trade.status["faults"].get("odd", ""))
+        faults.append(bench.backend.status["faults"].get("odd", ""))
         await bench.until(lambda: not bench.station.refusals and bench.plug.transaction is None)
-        assert await bench.until(lambda: "odd" not in bench.trade.status["faults"])
+        assert await bench.until(lambda: "odd" not in bench.backend.status["faults"])
 
     bench = play(RefusesToStop, look, wanted_wh=200, slice_wh=100, limit_s=60)
     assert not bench.station.refusals

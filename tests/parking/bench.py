@@ -62,7 +62,7 @@ class Bench:
         self.clock = world.new_clock()
         self.site = world.process("square")
         self.site.agent_type = self._agent
-        self.trade = None
+        self.backend = None
         self.findings = ()
         self.cars_done = False
 
@@ -70,7 +70,7 @@ class Bench:
         from parking_agent.agent import ParkingAgent
 
         agent = ParkingAgent(settings, runtime)
-        self.runtime, self.trade = runtime, agent._backend
+        self.runtime, self.backend = runtime, agent._backend
         return agent
 
     @property
@@ -90,7 +90,7 @@ class Bench:
     @property
     def taken(self):
         """Names of the bays that are not free."""
-        return [name for name, bay in self.trade.car_park.bays.items() if bay.dialogue]
+        return [name for name, bay in self.backend.car_park.bays.items() if bay.dialogue]
 
     async def sleep(self, seconds):
         await self.clock.sleep(seconds)
@@ -114,12 +114,12 @@ class Bench:
         entries = await self.world.process(name).journal.sessions()
         return [each.paid for each in entries if each.role == role and each.paid]
 
-    async def play(self, story):
+    async def play(self, script):
         """Let everybody live until the cars are done."""
         await self.world.begin()
         watching = asyncio.create_task(self.world.watch_stays())
-        if story is not None:
-            await story(self)
+        if script is not None:
+            await script(self)
         self.cars_done = await self.world.until_done(LIMIT_S)
         watching.cancel()
         reported = self.world.ledger.totals
@@ -156,7 +156,7 @@ def car(name, duration_s, *, after_s=0, overstay_s=0, budget=50_000_000, **chang
     } | changes
 
 
-def play(*cars, story=None, tariff=None, bays=3, **site):
+def play(*cars, script=None, tariff=None, bays=3, **site):
     """Play a car park, and return the bench as it was at the end."""
     Relay.pulses, Relay.offline = {}, set()
     elements = [{"kind": "time", "price": HOUR}, {"kind": "parking_time", "price": 2 * HOUR}]
@@ -195,7 +195,7 @@ def play(*cars, story=None, tariff=None, bays=3, **site):
     try:
         with rare_collections(), unlogged(), remembered_signatures():
             bench = Bench(World(scenario_of, loop=loop))
-            loop.run_until_complete(bench.play(story))
+            loop.run_until_complete(bench.play(script))
             return bench
     except RuntimeError:
         raise loop.failure or AssertionError("the loop was stopped") from None

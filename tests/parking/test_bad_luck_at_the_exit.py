@@ -37,9 +37,9 @@ async def test_a_car_that_the_sensor_has_missed_can_say_that_it_has_left(start: 
     await tap_twice(park, car)
     await park.skip(S_PER_DAY)
     assert await park.ask(car, LEFT) == WAY_IS_FREE
-    assert park.trade.cars == ()
+    assert park.backend.cars == ()
 
-    assert "says its driver" in park.trade.to_check[0].text
+    assert "says its driver" in park.backend.to_check[0].text
     assert fee(await park.ask(car, INSIDE)) > S_PER_DAY
 
 
@@ -84,7 +84,7 @@ async def test_a_recognised_car_that_has_tapped_too_early_puts_none_in_doubt(sta
     park.exit.is_sensor_silent = False
     await park.ask(car, Needs(), stay=UNKNOWN_STAY)
     await park.drive_to_exit(car)
-    assert (car.is_inside, len(park.trade.cars), park.trade.faults) == (False, 1, {})
+    assert (car.is_inside, len(park.backend.cars), park.backend.faults) == (False, 1, {})
 
 
 async def test_a_car_that_books_more_time_waits_for_no_exit(start: Start) -> None:
@@ -119,7 +119,7 @@ async def test_a_car_that_staff_let_out_explains_no_earlier_exit(start: Start) -
     await unknown_exit(park)
     assert await park.ask(gone, LEFT) == WAY_IS_FREE
     await park.skip(S_PER_HOUR)
-    await ParkingByHand(park.trade).pass_by_hand("exit", helped.stay.hex()[:8])
+    await ParkingByHand(park.backend).pass_by_hand("exit", helped.stay.hex()[:8])
     await park.skip(S_PER_DAY)
     await unknown_exit(park)
     assert await park.ask(gone, LEFT) == WAY_IS_FREE
@@ -144,7 +144,7 @@ async def test_a_second_entry_ends_a_doubt(start: Start, *, is_alone: bool) -> N
     if other is not None:
         await park.pay_to_leave(other)
         await park.drive_to_exit(other, waits_s=2 * DRIVE_OFF_S)
-    assert (second.is_inside, [car.stay for car in park.trade.cars]) == (True, [second.stay])
+    assert (second.is_inside, [car.stay for car in park.backend.cars]) == (True, [second.stay])
 
 
 # --- several unknown exits
@@ -194,9 +194,9 @@ def test_a_crash_at_the_end_of_a_dialogue_loses_no_payment(monkeypatch) -> None:
             await park.site.crash()
         park.site.start()
         await park.sleep(5)
-        owed.append(park.trade.status["owed"])
+        owed.append(park.backend.status["owed"])
 
-    park = bench.play(bench.car("anna", 60), story=scenario)
+    park = bench.play(bench.car("anna", 60), script=scenario)
     assert owed == [0]
     park.check()
     assert (len(park.exits), len(park.bills)) == (1, 1)
@@ -211,7 +211,7 @@ async def test_a_car_that_left_on_a_parked_cars_pass_pays_only_until_the_last_op
     await park.drive_to_exit(gone)
     await park.pay_to_leave(payer)
     await park.wait(PASS_S)
-    assert (payer.is_inside, gone.is_inside, park.trade.to_check) == (True, False, [])
+    assert (payer.is_inside, gone.is_inside, park.backend.to_check) == (True, False, [])
 
     await park.skip(100 * S_PER_HOUR)
     assert fee(await park.ask(gone, LEFT)) == pytest.approx(S_PER_HOUR, abs=60)

@@ -32,7 +32,7 @@ def _known_runtime(monkeypatch):
 
 def hand_of(bench):
     """Return the operator's hand at the car park as it lives now."""
-    seller, runtime = bench.trade, bench.runtime
+    seller, runtime = bench.backend, bench.runtime
     hand = OperatorConsole(
         ParkingByHand(seller),
         clock=seller._site.clock,
@@ -51,7 +51,7 @@ async def order(bench, verb, barrier="", **fields):
 
 def inside(bench):
     """Return how many cars a watcher is told of, and the bays that are taken."""
-    return bench.trade.status["inside"], bench.taken
+    return bench.backend.status["inside"], bench.taken
 
 
 async def dead(bench, name, after_s=15):
@@ -67,16 +67,16 @@ def test_one_whose_agent_is_dead_is_let_out():
     async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
         await dead(bench, "anna")
-        (bay,) = (each.bay for each in bench.trade.without_agreement)
+        (bay,) = (each.bay for each in bench.backend.without_agreement)
         assert inside(bench) == (2, ["bay-1", "bay-2"])
         text = await order(bench, Verb.OPEN, "exit", who=bay)
         assert text.startswith(f"exit opens for one car: {bay} is free, ")
         assert text.endswith(" tokens were not paid")
         assert len(bench.exits) == 1
         assert inside(bench) == (1, [each for each in ("bay-1", "bay-2") if each != bay])
-        assert bench.trade.status["owed"] == 0
+        assert bench.backend.status["owed"] == 0
 
-    bench = play(car("anna", 300), car("ben", 120), story=scenario)
+    bench = play(car("anna", 300), car("ben", 120), script=scenario)
     assert len(bench.exits) == 2
     assert len(bench.bills) == 2
     assert min(bench.bills) < HOUR * 30 // 3_600
@@ -90,13 +90,13 @@ def test_who_has_left_is_asked_where_it_can_not_be_known():
         text = await order(bench, Verb.OPEN, "exit")
         assert "its bay is still taken: name the car that has left with tangleway gate left" in text
         assert (len(bench.exits), inside(bench)) == (1, (2, ["bay-1", "bay-2"]))
-        assert "1 car needs a check" in bench.trade.status["faults"]["books"]
+        assert "1 car needs a check" in bench.backend.status["faults"]["books"]
         said = await order(bench, Verb.LEFT, who="bay-7")
         assert said.startswith("0 cars inside match 'bay-7': choose one of bay-")
         assert "bay-1 is free" in await order(bench, Verb.LEFT, who="bay-1")
-        assert (inside(bench), bench.trade.status["faults"]) == ((1, ["bay-2"]), {})
+        assert (inside(bench), bench.backend.status["faults"]) == ((1, ["bay-2"]), {})
 
-    bench = play(car("anna", 60), car("ben", 60), story=scenario)
+    bench = play(car("anna", 60), car("ben", 60), script=scenario)
     bench.check()
     assert len(bench.bills) == 2
 
@@ -109,15 +109,15 @@ def test_one_without_an_agent_comes_in_and_goes_out():
         assert (len(bench.entries), inside(bench)) == (1, (1, ["bay-1"]))
         await bench.until(lambda: len(bench.entries) == 2)
         assert inside(bench) == (2, ["bay-1", "bay-2"])
-        before = bench.trade
+        before = bench.backend
         await bench.site.crash()
         bench.site.start()
-        await bench.until(lambda: bench.trade is not before and len(bench.taken) == 2)
-        assert bench.trade.status["owed"] > 0
+        await bench.until(lambda: bench.backend is not before and len(bench.taken) == 2)
+        assert bench.backend.status["owed"] > 0
         assert "bay-1 is free" in await order(bench, Verb.OPEN, "exit", who="bay-1")
         assert inside(bench) == (1, ["bay-2"])
 
-    bench = play(car("anna", 60, after_s=20), story=scenario)
+    bench = play(car("anna", 60, after_s=20), script=scenario)
     bench.check()
     assert (len(bench.exits), len(bench.bills)) == (2, 1)
 
@@ -130,16 +130,16 @@ def test_a_closed_site_lets_nobody_in_and_everybody_out():
         await order(bench, Verb.CLOSE)
         await hand_of(bench).resume()  # as after a restart
         alert = "this site is closed by staff (test): to sell again, run tangleway gate resume"
-        assert bench.trade.faults["site"] == alert
+        assert bench.backend.faults["site"] == alert
         await bench.until(lambda: bench.exits)
         await bench.until(lambda: inside(bench) == (0, []), within_s=1)
         await bench.sleep(60)
         assert len(bench.entries) == 1
         await order(bench, Verb.RESUME)
 
-    bench = play(car("anna", 40), car("ben", 20, after_s=60), story=scenario)
+    bench = play(car("anna", 40), car("ben", 20, after_s=60), script=scenario)
     assert len(bench.bills) >= 1
-    assert bench.trade.turned_away == ""
+    assert bench.backend.turned_away == ""
 
 
 def test_a_fire_opens_everything_while_a_dialogue_hangs():
@@ -158,14 +158,14 @@ def test_a_fire_opens_everything_while_a_dialogue_hangs():
             held = [each for each in pulses if each >= began_s - 1]
             assert max(b - a for a, b in pairwise(held)) < 60
             assert bench.now_s - held[-1] < 60
-        assert "in an emergency" in bench.trade.status["faults"]["site"]
+        assert "in an emergency" in bench.backend.status["faults"]["site"]
         await bench.world.ledger.start()
         text = await hand.carry_out(OperatorCommand(verb=Verb.RESUME, reason="out"), user=0)
         assert text.exit_code == 0
         await hand.carry_out(OperatorCommand(verb=Verb.LEFT, who="all", reason="fire"), user=0)
         assert inside(bench) == (0, [])
 
-    bench = play(car("anna", 30), car("ben", 300), story=scenario)
+    bench = play(car("anna", 30), car("ben", 300), script=scenario)
     assert len(bench.bills) == 2
 
 
@@ -175,15 +175,15 @@ def test_an_exit_without_power_is_the_alert():
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
         Relay.offline.add("exit")
-        await bench.until(lambda: bench.trade.status["faults"])
-        assert bench.trade.status["faults"] == {
+        await bench.until(lambda: bench.backend.status["faults"])
+        assert bench.backend.status["faults"] == {
             "exit": "does not open for cars that may leave (bay-1): go there"
         }
         Relay.offline.clear()
         await bench.until(lambda: bench.exits)
-        assert bench.trade.status["faults"] == {}
+        assert bench.backend.status["faults"] == {}
 
-    bench = play(car("anna", 30), story=scenario)
+    bench = play(car("anna", 30), script=scenario)
     bench.check()
 
 
@@ -206,7 +206,7 @@ def test_a_stay_is_paid_back_once():
         entry = await runtime.journal.session(sold["session"])
         assert DialogueState.decode(entry.snapshot).credited == entry.paid
 
-    play(car("anna", 30), story=scenario)
+    play(car("anna", 30), script=scenario)
 
 
 def test_a_receipt_with_two_sessions_is_paid_back_once():
@@ -226,7 +226,7 @@ def test_a_receipt_with_two_sessions_is_paid_back_once():
         assert codes == [0, RefusedError.exit_code]
         assert sum(DialogueState.decode(each.snapshot).credited for each in entries) == amount
 
-    play(car("anna", 30), car("ben", 40), story=scenario)
+    play(car("anna", 30), car("ben", 40), script=scenario)
 
 
 @pytest.mark.parametrize("who", ["bay-9", "zz"])
@@ -238,4 +238,4 @@ def test_nothing_moves_for_a_car_that_is_not_there(who):
         assert "0 cars inside match" in await order(bench, Verb.OPEN, "exit", who=who)
         assert (bench.exits, inside(bench)) == ([], (1, ["bay-1"]))
 
-    play(car("anna", 30), story=scenario).check()
+    play(car("anna", 30), script=scenario).check()

@@ -24,10 +24,10 @@ def test_whoever_is_inside_does_not_come_in_once_more(monkeypatch):
         await bench.sleep(15)
         await bench.world.process("eve").crash()
         await bench.until(
-            lambda: bench.trade._barriers.way_in._undetected_cars or len(bench.entries) > 1
+            lambda: bench.backend._barriers.way_in._undetected_cars or len(bench.entries) > 1
         )
         assert (len(bench.entries), len(bench.exits)) == (1, 0)
-        assert [each.bay for each in bench.trade.cars] == bench.taken == ["bay-1"]
+        assert [each.bay for each in bench.backend.cars] == bench.taken == ["bay-1"]
 
     cars = (car("eve", 30), car("eve-again", 10, after_s=100))
-    play(*cars, story=scenario, entry={"driver": "tests.parking.bench:Loop"})
+    play(*cars, script=scenario, entry={"driver": "tests.parking.bench:Loop"})

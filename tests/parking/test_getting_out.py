@@ -43,7 +43,7 @@ def test_the_node_is_away_when_a_car_wants_out(offline_s):
         assert bench.taken == []
         await bench.world.ledger.start()
 
-    bench = play(car("anna", 30), story=scenario)
+    bench = play(car("anna", 30), script=scenario)
     bench.check()
     assert bench.exits[0] - bench.entries[0] == pytest.approx(30, abs=SOON_S)
     assert len(bench.exits) == 1
@@ -67,7 +67,7 @@ def test_a_car_that_restarts_while_the_node_is_offline_gets_out(parked_s, off_s,
         await bench.until(lambda: bench.exits, within_s=90)
         await bench.world.ledger.start()
 
-    bench = play(car("anna", 60), story=scenario)
+    bench = play(car("anna", 60), script=scenario)
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])
     assert bench.exits[0] - bench.entries[0] < out_by_s
@@ -99,7 +99,7 @@ def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_o
     monkeypatch.setattr(
         "vehicle_agent.simulated.steps.stays.CLOSE_S", 90
     )  # It waits at the closed exit.
-    bench = play(car("anna", 35), story=scenario)
+    bench = play(car("anna", 35), script=scenario)
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])
     assert sum(bench.bills) >= HOUR * (34 if is_node_online else 15) / 3_600
@@ -118,7 +118,7 @@ def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch, parked_s):
         assert len(bench.exits) == 1
         bench.world.network.join("square", "node")
 
-    bench = play(car("anna", parked_s), car("ben", 30, after_s=24), story=scenario)
+    bench = play(car("anna", parked_s), car("ben", 30, after_s=24), script=scenario)
     bench.check()
     assert bench.exits[0] - bench.entries[0] == pytest.approx(parked_s, abs=15)
     assert bench.bills[0] == about(parked_s)
@@ -144,7 +144,7 @@ def test_a_last_voucher_that_is_worth_nothing_costs_a_slice(monkeypatch):
         await bench.sleep(60)
         bench.world.network.join("square", "node")
 
-    bench = play(car("anna", 30), story=scenario)
+    bench = play(car("anna", 30), script=scenario)
     assert len(bench.exits) == 1
     (paid,) = bench.bills
     assert 0 < about(30).expected - paid <= about(20).expected
@@ -157,10 +157,10 @@ def test_a_car_whose_agent_is_dead_keeps_its_bay(tariff):
     async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=90)
         assert (bench.exits, bench.taken) == ([], ["bay-1"])
-        assert bench.trade.status["without_agreement"] == 1
+        assert bench.backend.status["without_agreement"] == 1
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 200, budget=20_000_000), story=scenario, tariff=tariff)
+    bench = play(car("anna", 200, budget=20_000_000), script=scenario, tariff=tariff)
     bench.check()
     assert (len(bench.entries), len(bench.exits), bench.taken) == (1, 1, [])
     assert bench.exits[0] - bench.entries[0] == pytest.approx(200, abs=SOON_S)
@@ -174,7 +174,7 @@ def test_a_restart_of_the_cars_agent_costs_no_second_entry_fee():
 
     by_the_second = {"kind": "time", "price": HOUR, "whole_stay": True}
     tariff = [by_the_second, {"kind": "flat", "price": HOUR // 10}]
-    bench = play(car("anna", 100), story=scenario, tariff=tariff)
+    bench = play(car("anna", 100), script=scenario, tariff=tariff)
     bench.check()
     assert sum(bench.bills) - HOUR // 10 == about(100)
 
@@ -187,7 +187,7 @@ def test_an_agent_that_comes_back_late_pays_its_debt():
         assert bench.exits == []
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 100), story=scenario)
+    bench = play(car("anna", 100), script=scenario)
     bench.check()
     stood_s = bench.exits[0] - bench.entries[0]
     assert stood_s < 15 + 180 + 30
@@ -219,7 +219,7 @@ def test_the_car_park_restarts_with_cars_inside(tariff, offline_s):
         assert (len(bench.entries), len(bench.exits)) == (2, 0)
         assert bench.taken == ["bay-1", "bay-2"]
 
-    bench = play(car("anna", 120), car("ben", 125), story=scenario, tariff=tariff)
+    bench = play(car("anna", 120), car("ben", 125), script=scenario, tariff=tariff)
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (2, 2)
     whole = [HOUR, HOUR] if tariff else [about(120), about(125)]
@@ -240,7 +240,7 @@ def test_the_car_park_restarts_while_the_node_is_away():
         await bench.sleep(30)
         await bench.world.ledger.start()
 
-    bench = play(car("anna", 30), story=scenario)
+    bench = play(car("anna", 30), script=scenario)
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])
     assert sum(bench.bills) == about(bench.exits[0] - bench.entries[0])
@@ -254,7 +254,7 @@ def test_the_car_park_is_away_when_a_car_wants_out():
         bench.site.start()
         await bench.until(lambda: bench.exits, within_s=10)
 
-    bench = play(car("anna", 20), story=scenario)
+    bench = play(car("anna", 20), script=scenario)
     bench.check()
     assert bench.bills == [about(20)]
 
@@ -276,7 +276,7 @@ def test_a_relay_that_comes_back_owes_a_pulse(restarts):
         Relay.offline = set()
         await bench.until(lambda: bench.exits, within_s=SOON_S)
 
-    bench = play(car("anna", 20), story=scenario)
+    bench = play(car("anna", 20), script=scenario)
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])
 
@@ -292,7 +292,7 @@ def test_a_way_in_without_power_locks_nobody_in():
         bench.site.start()
         await bench.until(lambda: bench.exits, within_s=30)
 
-    bench = play(car("anna", 30), story=scenario)
+    bench = play(car("anna", 30), script=scenario)
     bench.check()
     assert bench.bills == [about(30)]
 
@@ -309,7 +309,7 @@ def test_the_broker_is_away_when_a_car_wants_out():
         for process in bench.world.processes:
             process.find_broker()
 
-    play(car("anna", 30), story=scenario).check()
+    play(car("anna", 30), script=scenario).check()
 
 
 def test_whoever_came_in_without_a_stay_pays_for_its_time():
@@ -344,7 +344,7 @@ def test_two_cars_never_have_one_bay():
         assert len(bench.entries) == 1
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 20), car("ben", 20, after_s=30), story=scenario, bays=1)
+    bench = play(car("anna", 20), car("ben", 20, after_s=30), script=scenario, bays=1)
     bench.check()
     assert bench.entries[1] > bench.exits[0]
 
@@ -357,10 +357,10 @@ def test_a_trip_account_of_its_own_does_not_lock_in(passback):
         await bench.lose_agent("anna", after_s=10, for_s=50)
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 40, fresh_account=True), story=scenario, passback=passback)
+    bench = play(car("anna", 40, fresh_account=True), script=scenario, passback=passback)
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (1, 1)
-    assert set(bench.trade.inside.report.values()) == {0}
+    assert set(bench.backend.inside.report.values()) == {0}
 
 
 def test_a_free_stay_ends_without_a_node():
@@ -374,7 +374,7 @@ def test_a_free_stay_ends_without_a_node():
         await bench.world.ledger.start()
 
     free = [{"kind": "time", "price": 0}]
-    bench = play(car("anna", 20), story=scenario, tariff=free)
+    bench = play(car("anna", 20), script=scenario, tariff=free)
     bench.check()
     assert (len(bench.exits), bench.bills) == (1, [])
 
@@ -393,8 +393,8 @@ def test_who_signs_for_a_debt_leaves_without_a_node(restarts):
         await bench.world.ledger.crash()
         bench.world.process("anna").start()
         await bench.until(lambda: bench.exits, within_s=60)
-        assert (bench.taken, bench.trade.status["inside"]) == ([], 0)
-        owed = bench.trade.status["promised"]
+        assert (bench.taken, bench.backend.status["inside"]) == ([], 0)
+        owed = bench.backend.status["promised"]
         assert owed == debt(bench)
         for name in restarts:
             await bench.world.process(name).crash()
@@ -402,13 +402,13 @@ def test_who_signs_for_a_debt_leaves_without_a_node(restarts):
         for name in restarts:
             bench.world.process(name).start()
         await bench.sleep(10)
-        assert bench.trade.status["promised"] == owed
+        assert bench.backend.status["promised"] == owed
         await bench.world.ledger.start()
 
-    bench = play(car("anna", 20), story=scenario)
+    bench = play(car("anna", 20), script=scenario)
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (1, 1)
-    assert bench.trade.status["promised"] == 0
+    assert bench.backend.status["promised"] == 0
     assert bench.bills == [about(14), debt(bench)]
 
 
@@ -424,10 +424,10 @@ def test_the_bay_of_a_car_that_pays_later_is_free():
         await bench.world.ledger.start()
         await bench.until(lambda: len(bench.entries) == 2)
         await bench.sleep(10)
-        assert bench.trade.status["promised"] > 0
+        assert bench.backend.status["promised"] > 0
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 20), car("ben", 30, after_s=140), story=scenario, bays=1)
+    bench = play(car("anna", 20), car("ben", 30, after_s=140), script=scenario, bays=1)
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (2, 2)
 
@@ -438,9 +438,9 @@ def test_the_operator_lets_a_car_out():
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(30)
-        await ParkingByHand(bench.trade).pass_by_hand("exit", "bay-1")
+        await ParkingByHand(bench.backend).pass_by_hand("exit", "bay-1")
         assert (len(bench.exits), bench.taken) == (1, [])
 
-    bench = play(car("anna", 90), story=scenario)
+    bench = play(car("anna", 90), script=scenario)
     assert bench.cars_done
     assert (len(bench.exits), sum(bench.bills)) == (1, about(30))

@@ -24,4 +24,4 @@ def test_a_barrier_whose_answer_is_lost_opens_once(way, monkeypatch):
     bench = play(car("anna", 30), **{way: gate})
     bench.check()
     assert (len(bench.entries), len(bench.exits), len(bench.bills)) == (1, 1, 1)
-    assert (bench.taken, bench.trade.cars) == ([], ())
+    assert (bench.taken, bench.backend.cars) == ([], ())

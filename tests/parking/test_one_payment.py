@@ -56,7 +56,7 @@ async def test_a_car_that_comes_in_the_last_second_leaves_as_usual(start: Start)
     await park.drive_to_exit(car, waits_s=NEXT_DRIVER_S + 4)
     car.is_holding_back = False
     await park.wait(3)
-    assert (car.is_inside, len(park.trade.cars), park.trade.faults) == (False, 1, {})
+    assert (car.is_inside, len(park.backend.cars), park.backend.faults) == (False, 1, {})
 
 
 async def test_a_voucher_gives_no_second_pass_when_the_ledger_returns(start: Start) -> None:
@@ -92,7 +92,7 @@ async def test_two_offers_pay_one_debt_once(start: Start, *, is_node_online: boo
     await park.pay(car, first)
     park.is_node_online = is_node_online
     await park.pay(car, second)
-    assert car.paid + park.trade.status["promised"] < S_PER_DAY + PASS_S
+    assert car.paid + park.backend.status["promised"] < S_PER_DAY + PASS_S
 
 
 @pytest.mark.parametrize("restarts", [True, False])
@@ -124,11 +124,11 @@ async def test_pauses_do_not_add_up_over_short_agreements(start: Start) -> None:
     for _ in range(10):
         sale = await park.ask(car, Needs(time_s=60))
         await park.accept(car, sale)
-        await park.trade.pause(sale.terms)
+        await park.backend.pause(sale.terms)
         await park.wait(9)
-        await park.trade.deliver(sale.terms, 0)
+        await park.backend.deliver(sale.terms, 0)
         await park.pay(car, sale, leaves=False)
-    assert car.paid + park.trade.status["owed"] >= park.now_s - car.entered_s - 10
+    assert car.paid + park.backend.status["owed"] >= park.now_s - car.entered_s - 10
 
 
 async def test_the_wait_at_a_broken_exit_stays_free_if_the_car_backs_off(start: Start) -> None:
@@ -139,7 +139,7 @@ async def test_the_wait_at_a_broken_exit_stays_free_if_the_car_backs_off(start: 
     await park.wait(600)
     park.exit.back_off(car)
     await park.wait(1)
-    assert park.trade.status["owed"] < 90
+    assert park.backend.status["owed"] < 90
 
 
 # --- nobody is locked in, and no bay is blocked
@@ -194,13 +194,13 @@ async def test_an_entry_that_hangs_blocks_no_bay(
     park = await start("relay")
     car = await car_at_entry(park)
     sale = await park.ask(car, Needs(time_s=60), stay=None)
-    await park.trade.arrived(sale)
-    monkeypatch.setattr(park.trade._entry, "pulse_open", lambda _: asyncio.Event().wait())
-    opening = asyncio.create_task(park.trade.deliver(sale.terms, 0))
+    await park.backend.arrived(sale)
+    monkeypatch.setattr(park.backend._entry, "pulse_open", lambda _: asyncio.Event().wait())
+    opening = asyncio.create_task(park.backend.deliver(sale.terms, 0))
     await settle()
     await end_tasks(opening)
-    await park.trade.free(sale.terms, State.RELEASED)
-    assert (park.trade.car_park.occupancy, list(park.trade._stays)) == (0, [])
+    await park.backend.free(sale.terms, State.RELEASED)
+    assert (park.backend.car_park.occupancy, list(park.backend._stays)) == (0, [])
 
 
 # --- restarts
@@ -214,7 +214,7 @@ async def test_a_restart_opens_no_exit_for_a_car_that_stays(start: Start) -> Non
     await park.accept(car, await park.ask(car, Needs(time_s=S_PER_HOUR)))
     park.exit.is_broken = False
     await park.restart()
-    assert (park.exit.is_open, len(park.trade.cars)) == (False, 1)
+    assert (park.exit.is_open, len(park.backend.cars)) == (False, 1)
 
 
 async def test_a_restart_keeps_a_voucher_that_has_closed_its_agreement(start: Start) -> None:
@@ -225,7 +225,7 @@ async def test_a_restart_keeps_a_voucher_that_has_closed_its_agreement(start: St
     await park.ask(car, Needs(time_s=60))
     await park.settle(car, sale)
     await park.restart()
-    assert park.trade.status["owed"] < 10
+    assert park.backend.status["owed"] < 10
 
 
 async def test_a_restart_under_the_barrier_counts_the_car(start: Start) -> None:
@@ -235,4 +235,4 @@ async def test_a_restart_under_the_barrier_counts_the_car(start: Start) -> None:
     await park.pay_to_leave(car)
     await park.restart()
     await park.wait(3)
-    assert (car.is_inside, park.trade.cars) == (False, ())
+    assert (car.is_inside, park.backend.cars) == (False, ())

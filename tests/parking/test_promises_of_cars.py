@@ -27,7 +27,7 @@ async def test_a_promise_is_due_while_its_car_is_under_the_barrier(start: Start)
     car, park.is_node_online = await debtor(park, owes_s=600), False
     await park.drive_to_exit(car)
     await park.pay_to_leave(car)
-    assert fee(await park.ask(car, Needs())) == park.trade.status["promised"] > 600
+    assert fee(await park.ask(car, Needs())) == park.backend.status["promised"] > 600
 
 
 @pytest.mark.parametrize("is_node_back", [True, False])
@@ -39,13 +39,13 @@ async def test_a_promise_does_not_grow_at_a_broken_exit(
     park.exit.is_broken = True
     await park.drive_to_exit(car)
     await park.pay_to_leave(car)
-    due = car.paid + park.trade.status["promised"]
+    due = car.paid + park.backend.status["promised"]
     await park.wait(2 * PASS_S)
 
     park.exit.is_broken, park.is_node_online = False, is_node_back
     await park.pay_to_leave(car)
     await park.wait(DRIVE_OFF_S)
-    assert (car.is_inside, car.paid + park.trade.status["promised"]) == (False, due)
+    assert (car.is_inside, car.paid + park.backend.status["promised"]) == (False, due)
 
 
 async def test_a_leave_step_opens_the_exit_for_a_promise_that_the_sensor_misses(
@@ -68,7 +68,7 @@ async def test_a_car_that_knows_no_stay_can_keep_its_promise(start: Start) -> No
     await park.wait(2 * DRIVE_OFF_S)
     park.is_node_online = True
     await park.pay(car, await park.ask(car, Needs(), stay=b""))
-    assert (car.paid > 600, park.trade.status["promised"]) == (True, 0)
+    assert (car.paid > 600, park.backend.status["promised"]) == (True, 0)
 
 
 async def test_an_open_promise_takes_no_second_opening_from_a_leave_step(start: Start) -> None:
@@ -96,7 +96,7 @@ async def promise_unseen(park: RealPark) -> tuple[Car, int]:
     """Let a car's pass expire after an opening that no sensor saw it use; return its promise."""
     car, park.is_node_online = await debtor(park, owes_s=600), False
     await park.pay_to_leave(car)
-    promised = park.trade.status["promised"]
+    promised = park.backend.status["promised"]
     await park.ask(car, Needs(), stay=UNKNOWN_STAY)
     await park.skip(3_600)
     park.is_node_online = True
@@ -110,9 +110,9 @@ async def test_a_promise_outlasts_its_pass_if_the_car_may_have_left(start: Start
     offer = await park.ask(car, PROMISE)
     assert fee(offer) == promised > 600
     await park.pay(car, offer)
-    assert (park.last_pass_ends_us, park.trade.status["promised"]) == (0, 0)
+    assert (park.last_pass_ends_us, park.backend.status["promised"]) == (0, 0)
     assert await park.ask(car, PROMISE) == await park.ask(car, LEFT) == WAY_IS_FREE
-    assert park.trade.cars == ()
+    assert park.backend.cars == ()
 
 
 @pytest.mark.parametrize("pays_promise", [True, False])
@@ -152,7 +152,7 @@ async def test_a_car_gets_out_while_its_promise_waits_for_the_node(
     park.is_node_online = True
     await park.settle(car, late_payment)
     await park.pay(car, await park.ask(car, PROMISE))
-    assert (car.paid, park.trade.status["promised"]) == (pytest.approx(stayed_s, abs=5), 0)
+    assert (car.paid, park.backend.status["promised"]) == (pytest.approx(stayed_s, abs=5), 0)
 
 
 async def test_a_restart_loses_no_payment_of_a_promise_that_names_no_stay(start: Start) -> None:
@@ -163,7 +163,7 @@ async def test_a_restart_loses_no_payment_of_a_promise_that_names_no_stay(start:
     await park.sign(sale, leaves=True)
     await park.restart()
     await park.settle(car, sale)
-    assert (car.paid - paid_before, park.trade.status["promised"]) == (promised, 0)
+    assert (car.paid - paid_before, park.backend.status["promised"]) == (promised, 0)
 
 
 @pytest.mark.parametrize("is_node_online", [True, False])
@@ -181,7 +181,7 @@ async def test_paying_a_promise_never_opens_the_exit(start: Start, *, is_node_on
     await park.pay(car, await park.ask(car, keeps_promise, stay=b""))
     await park.wait(2 * DRIVE_OFF_S)
     assert (car.is_inside, follower.is_inside) == (False, True)
-    assert (park.trade.status["promised"] == 0) == is_node_online
+    assert (park.backend.status["promised"] == 0) == is_node_online
 
 
 @pytest.mark.parametrize("node_is_first", [True, False])
@@ -191,7 +191,7 @@ def test_a_car_pays_its_promise_although_the_exit_was_slow(*, node_is_first: boo
         await park.world.ledger.crash()
         bench.Relay.offline.add("exit")
         park.world.process("anna").start()
-        await park.until(lambda: park.trade.status["promised"])
+        await park.until(lambda: park.backend.status["promised"])
         if node_is_first:
             await park.world.ledger.start()
         await park.sleep(20)
@@ -200,8 +200,8 @@ def test_a_car_pays_its_promise_although_the_exit_was_slow(*, node_is_first: boo
         if not node_is_first:
             await park.world.ledger.start()
 
-    park = bench.play(bench.car("anna", 60), story=scenario)
-    assert park.trade.status["promised"] == 0
+    park = bench.play(bench.car("anna", 60), script=scenario)
+    assert park.backend.status["promised"] == 0
     park.check()
 
 
@@ -209,7 +209,7 @@ async def promise_of_anna(park: bench.Bench) -> None:
     await park.lose_agent("anna", after_s=10, for_s=150)
     await park.world.ledger.crash()
     park.world.process("anna").start()
-    await park.until(lambda: park.trade.status["promised"])
+    await park.until(lambda: park.backend.status["promised"])
 
 
 def test_a_car_in_doubt_pays_only_its_promise_and_gets_no_pass() -> None:
@@ -218,18 +218,18 @@ def test_a_car_in_doubt_pays_only_its_promise_and_gets_no_pass() -> None:
 
     async def scenario(park: bench.Bench) -> None:
         await promise_of_anna(park)
-        promised, gate = park.trade.status["promised"], park.trade._exit
+        promised, gate = park.backend.status["promised"], park.backend._exit
         gate.vehicle_comes()
         await park.sleep(3 * DRIVE_OFF_S)
         gate.vehicle_leaves()
         await park.sleep(2 * PASS_S)
         await park.world.ledger.start()
         await park.sleep(60)
-        (parked,) = park.trade.cars
+        (parked,) = park.backend.cars
         seen.append((promised in await park.paid(), parked.promised, parked.exit_by_us))
 
     site = {"exit": {"driver": RELAY_GATE, "opens_on_fault": False}, "leave_within_s": PASS_S}
-    assert bench.play(bench.car("anna", 60), story=scenario, **site).cars_done
+    assert bench.play(bench.car("anna", 60), script=scenario, **site).cars_done
     assert seen == [(True, 0, 0)]
 
 
@@ -240,7 +240,7 @@ def test_a_car_that_was_too_slow_for_its_promise_gets_another_pass() -> None:
         await promise_of_anna(park)
         await park.sleep(PASS_S + 20)
         async with park.clock.timeout(60):
-            await park.trade._exit.drive_through()
+            await park.backend._exit.drive_through()
         await park.world.ledger.start()
 
     site = {"exit": {"driver": LOOP_GATE, "opens_on_fault": False}, "leave_within_s": PASS_S}
@@ -248,8 +248,8 @@ def test_a_car_that_was_too_slow_for_its_promise_gets_another_pass() -> None:
         {"kind": "time", "price": bench.HOUR},
         {"kind": "parking_time", "price": bench.HOUR, "step": 3_600},
     ]
-    park = bench.play(bench.car("anna", 60), story=scenario, tariff=tariff, **site)
-    assert (park.cars_done, park.trade.cars, park.trade.status["promised"]) == (True, (), 0)
+    park = bench.play(bench.car("anna", 60), script=scenario, tariff=tariff, **site)
+    assert (park.cars_done, park.backend.cars, park.backend.status["promised"]) == (True, (), 0)
 
 
 def test_a_car_pays_its_promise_at_a_car_park_that_ignores_the_place(
@@ -267,6 +267,6 @@ def test_a_car_pays_its_promise_at_a_car_park_that_ignores_the_place(
         await park.world.ledger.start()
 
     monkeypatch.setattr(ParkingSeller, "quote", quote_without_place)
-    park = bench.play(bench.car("anna", 60), story=scenario)
-    assert (park.trade.status["promised"], len(park.exits)) == (0, 1)
+    park = bench.play(bench.car("anna", 60), script=scenario)
+    assert (park.backend.status["promised"], len(park.exits)) == (0, 1)
     park.check()

@@ -26,11 +26,13 @@ def test_four_places_name_the_same_cause(kind, option):
     async def switch_off(bench):
         relay = find_fake(kind).load()(fake_setup(URL, name="way-in", clock=bench.clock))
         living = asyncio.create_task(relay.run())
-        await bench.until(lambda: bench.trade and bench.trade._entry._is_prepared)
+        await bench.until(lambda: bench.backend and bench.backend._entry._is_prepared)
         await obey("cut", relay.controls)
-        await bench.until(lambda: bench.trade._entry.outage, NOTICED_S)
+        await bench.until(lambda: bench.backend._entry.outage, NOTICED_S)
         needs = Needs(time_s=3_600)
-        found.update(four_places(bench.runtime, bench.trade, Service.PARK, needs, role="car_park"))
+        found.update(
+            four_places(bench.runtime, bench.backend, Service.PARK, needs, role="car_park")
+        )
         living.cancel()
 
     broker = MemoryBroker()
@@ -39,7 +41,9 @@ def test_four_places_name_the_same_cause(kind, option):
             stack.enter_context(mock.patch(f"{module}.client_of", broker.client_of))
             stack.enter_context(mock.patch(f"{module}.cut_client", cut_client))
         entry = {"driver": kind, "options": {"broker": URL, option: "way-in"}}
-        play(car("anna", 1, steps=[{"step": "drive", "to": "here"}]), story=switch_off, entry=entry)
+        play(
+            car("anna", 1, steps=[{"step": "drive", "to": "here"}]), script=switch_off, entry=entry
+        )
     [alert] = found["alerts"]
     assert "'way-in' is offline, says the broker: check its power" in alert
     assert "3 bays out of service" in found["screen"]

@@ -21,7 +21,7 @@ def test_a_clock_that_is_set_wrong_keeps_nobody_inside(name, ahead_s, wrong_from
         await bench.sleep(120)
         bench.world.process(name).clock.offset_us = 0
 
-    bench = play(car("anna", 30), story=scenario)
+    bench = play(car("anna", 30), script=scenario)
     bench.check()
     assert bench.exits[0] - bench.entries[0] == pytest.approx(30, abs=SOON_S)
     assert sum(bench.bills) == pytest.approx(HOUR * 30 / 3_600, abs=HOUR * SOON_S / 3_600)
@@ -41,7 +41,7 @@ def test_a_car_park_that_starts_with_a_wrong_clock_keeps_nobody_inside(ahead_s):
         await bench.sleep(120)
         bench.site.clock.offset_us = 0
 
-    bench = play(car("anna", 30), story=scenario)
+    bench = play(car("anna", 30), script=scenario)
     bench.check()
     assert bench.exits[0] - bench.entries[0] == pytest.approx(30, abs=SOON_S)
     assert sum(bench.bills) == pytest.approx(HOUR * 30 / 3_600, abs=HOUR * SOON_S / 3_600)

@@ -19,8 +19,8 @@ from charger_agent import OutletStay as ChargingStay, Pricing, present_tariff, s
 from charger_agent.drivers.simulated import SimulatedCharger
 from parking_agent import Barrier, ParkingPricing, Stay as ParkingStay, parking_tariff
 from tangleway.negotiation import Element, ElementKind, Tariff, check_step, conceded_tariff
+from tests.support.bench_clock import BenchClock
 from tests.support.drivers.setups import driver_setup
-from tests.support.story_clock import BenchClock
 from vehicle_agent import (
     POLICIES,
     Battery,

@@ -115,7 +115,7 @@ async def jammed_gate(town, *, is_accepted):
 
     fail_at_transfer(town, "gate", is_accepted=is_accepted)
     async with open_shop(town, gate()) as shop, shopper(town) as anna:
-        shop.trade.deliver = jam
+        shop.backend.deliver = jam
         await kill_when_offline(town, pay_toll(anna))
 
 

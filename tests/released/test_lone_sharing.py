@@ -4,7 +4,7 @@ import pytest
 from charger_agent.power_sharing import FOLLOW_TIMEOUT_S, LimitWatch, PowerSharing
 
 from tangleway.runtime import ManualClock, pass_turns
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 from tests.unit.charger_agent.power.bench import A, Wallbox
 
 

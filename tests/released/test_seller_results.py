@@ -105,7 +105,7 @@ async def test_a_replaced_method_is_called(monkeypatch):
         shopper(town) as anna,
     ):
         assert await refusal_of_request(anna) == ("from the class", None)
-        shop.trade.reserve = lambda _: "from the instance"
+        shop.backend.reserve = lambda _: "from the instance"
         monkeypatch.undo()
         (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
         assert not await session.accept()

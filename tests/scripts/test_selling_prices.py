@@ -17,7 +17,7 @@ HOURS = [dt.datetime(2026, 6, 1) + dt.timedelta(hours=hour) for hour in range(72
 BUYING = [0.10] * 6 + [0.30] * 18
 
 
-def trade(site):
+def buy_and_sell(site):
     if 18 <= site.hour < 21:
         return {car.outlet: -car.power_w_max for car in site.cars}
     return {car.outlet: car.power_w_max if site.hour < 6 else 0 for car in site.cars}
@@ -26,7 +26,7 @@ def trade(site):
 def replayed(**arguments):
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
-        run = tw.replay([CAR], control=trade, **{"prices": BUYING} | arguments)
+        run = tw.replay([CAR], control=buy_and_sell, **{"prices": BUYING} | arguments)
     return round(run.sessions[0]["cost"], 2), run.warnings
 
 

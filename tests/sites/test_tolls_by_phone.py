@@ -64,7 +64,7 @@ async def test_a_visitor_chooses_the_class_and_pays_once(bridge, tmp_path):
 
 async def test_visitors_never_see_the_reason_that_staff_have_given(bridge, tmp_path):
     town, shop = bridge
-    shop.trade.turned_away = closure_of(SiteStanding.CLOSED, "flood")
+    shop.backend.turned_away = closure_of(SiteStanding.CLOSED, "flood")
     async with (
         town_kiosk(town, "gate") as at,
         at.phones(tmp_path) as settings,
@@ -72,7 +72,7 @@ async def test_visitors_never_see_the_reason_that_staff_have_given(bridge, tmp_p
     ):
         page = await phone.load("/at/gate")
     assert ("This site is closed" in page, "flood" in page) == (True, False)
-    assert "(flood)" in shop.trade.faults["site"]
+    assert "(flood)" in shop.backend.faults["site"]
 
 
 @pytest.mark.parametrize("turns", range(0, 32, 2))
@@ -115,7 +115,7 @@ async def test_a_free_class_opens_the_barrier_only_for_a_visitor_who_chooses_it(
         async def pulse_open(seconds):
             openings.append(seconds)
 
-        monkeypatch.setattr(shop.trade.gates["gate"], "pulse_open", pulse_open)
+        monkeypatch.setattr(shop.backend.gates["gate"], "pulse_open", pulse_open)
         assert "at the barrier" in await phone.load("/")
         page = await phone.load("/at/gate")
         assert "Pay the toll of 3" in page
@@ -138,7 +138,7 @@ async def test_a_barrier_that_does_not_open_costs_the_visitor_nothing(
     async def jam(*_, **__):
         raise OSError("the relay does not answer")
 
-    monkeypatch.setattr(shop.trade.gates["gate"], "pulse_open", jam)
+    monkeypatch.setattr(shop.backend.gates["gate"], "pulse_open", jam)
     async with town_kiosk(town, "gate") as at, at.phones(tmp_path) as settings:
         code = await at.cards.issue(5 * TOKEN)
         async with phone_of(settings) as phone:

@@ -49,21 +49,21 @@ class Stay:
 
     async def pay(self, needs, *, for_s=0, stays=False):
         (advert,) = await self._ben.runtime.discovery.find("car_park", within_s=10)
-        deal = self._ben.desk.ask(Service.PARK, needs, advert, stay=self.entry.memory.dialogue)
-        await deal.offer()
-        await deal.accept()
-        assert await deal.begin(0)
+        session = self._ben.desk.ask(Service.PARK, needs, advert, stay=self.entry.memory.dialogue)
+        await session.offer()
+        await session.accept()
+        assert await session.begin(0)
         await self.town.clock.sleep_story(for_s)
         self.left_us = self.town.clock.now_us()
-        await deal.do(partial(deal._dialogue.stop, "the car has paid", stays=stays))
-        await deal.result()
-        return deal.memory
+        await session.do(partial(session._dialogue.stop, "the car has paid", stays=stays))
+        await session.result()
+        return session.memory
 
     async def leave_for_free(self):
         (advert,) = await self._ben.runtime.discovery.find("car_park", within_s=10)
         self.left_us = self.town.clock.now_us()
-        deal = self._ben.desk.ask(Service.PARK, Needs(), advert, stay=self.entry.memory.dialogue)
-        await deal.result()
+        session = self._ben.desk.ask(Service.PARK, Needs(), advert, stay=self.entry.memory.dialogue)
+        await session.result()
         await until(lambda: bool(self.book.sales_by_session()), "the receipt")
 
     def read(self, *words):

@@ -50,9 +50,9 @@ async def site_with_car(
     async with (
         town.playing(limit_s=3_600, step_s=0.25),
         open_shop(town, mill) as shop,
-        beside(shop.trade.watch()),
+        beside(shop.backend.watch()),
     ):
-        outlet = shop.trade.drivers["left"]
+        outlet = shop.backend.drivers["left"]
         outlet.plug_in(POWER_W)
         await town.clock.sleep(2)
         yield shop, outlet
@@ -86,7 +86,7 @@ async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
     ):
         anna.desk.goes_on = True
         session = await begin(anna, 1_000)
-        while not shop.trade.delivery_state(session.terms).bills_idle:
+        while not shop.backend.delivery_state(session.terms).bills_idle:
             await town.clock.sleep(0.25)
         await town.clock.sleep(400)
         assert (session.memory.state, (await outlet.meter()).power_w) == (State.DELIVERING, 0)
@@ -131,7 +131,7 @@ async def test_a_full_car_cannot_avoid_the_fee_by_asking_for_power(town: Town) -
         assert (await session.result()).stopped is StopReason.CABLE
         await town.until_idle(shop.desk)
         assert await debt_of(anna) == pytest.approx(120, abs=5)  # It is counted in steps of 30 s.
-        assert not shop.trade.site.outlets["left"].fault
+        assert not shop.backend.site.outlets["left"].fault
 
 
 async def test_an_empty_order_does_not_end_the_blocking_fee(town: Town) -> None:

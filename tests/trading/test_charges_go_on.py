@@ -100,7 +100,7 @@ async def test_a_paused_charge_is_read_as_rarely_after_a_restart(town: Town) -> 
             await town.clock.sleep(100)
             async with unconnected(session, shop):
                 await town.clock.sleep(100)
-                with mock.patch.object(shop.trade, "read", wraps=shop.trade.read) as read:
+                with mock.patch.object(shop.backend, "read", wraps=shop.backend.read) as read:
                     await town.clock.sleep(20 * PAUSED_LOOK_S)
             assert 18 <= read.call_count <= 21
             assert (await session.result()).state is State.SETTLED
@@ -190,11 +190,11 @@ async def test_a_car_that_leaves_unheard(town: Town) -> None:
         async with unconnected(session, shop):
             while town.clock.story_s() < 270:
                 await town.clock.sleep(1)
-            assert shop.trade.site.outlets["left"].state is PlaceState.FREE
+            assert shop.backend.site.outlets["left"].state is PlaceState.FREE
             await town.clock.sleep(200)
         memory = await session.result()
         assert memory.paid == memory.bill.total > START
-        assert shop.trade.delivered_wh == memory.bill.usage.energy_wh
+        assert shop.backend.delivered_wh == memory.bill.usage.energy_wh
 
 
 async def test_a_buyer_that_never_pays_keeps_no_outlet(town: Town) -> None:
@@ -209,7 +209,7 @@ async def test_a_buyer_that_never_pays_keeps_no_outlet(town: Town) -> None:
         with mock.patch.object(session, "_sign_voucher", mock.AsyncMock()):
             assert await session.begin(22_000)
             await town.clock.sleep(20)
-            assert shop.trade.site.outlets["left"].state is PlaceState.FREE
+            assert shop.backend.site.outlets["left"].state is PlaceState.FREE
             await session.result()
     assert town.balance("anna") == GRANT
 
@@ -277,7 +277,7 @@ async def test_a_site_that_missed_the_end_is_paid_for_its_slice(town: Town) -> N
             await town.clock.sleep(300)
         memory = await session.result()
         assert memory.paid == memory.bill.total > START
-        assert shop.trade.delivered_wh == memory.bill.usage.energy_wh
+        assert shop.backend.delivered_wh == memory.bill.usage.energy_wh
 
 
 async def test_a_charge_that_ends_before_its_device_is_back_stays_ended(town: Town) -> None:
@@ -286,7 +286,7 @@ async def test_a_charge_that_ends_before_its_device_is_back_stays_ended(town: To
         async with open_shop(town, MILL):
             session = await begin(anna)
         async with open_shop(town, MILL) as shop:
-            driver, outlet = shop.trade.drivers["left"], shop.trade.site.outlets["left"]
+            driver, outlet = shop.backend.drivers["left"], shop.backend.site.outlets["left"]
             silent = mock.AsyncMock(side_effect=DriverSilentError("it is off"))
             with mock.patch.multiple(driver, status=silent, meter=silent, enable=silent):
                 await town.clock.sleep(20)
@@ -312,7 +312,7 @@ async def test_an_ended_charge_takes_no_outlet_from_the_next_car(town: Town) -> 
             silent = mock.patch.object(left, "send", mock.AsyncMock())
             silent.start()
             await town.clock.sleep(60)
-            assert shop.trade.site.outlets["left"].state is PlaceState.FREE
+            assert shop.backend.site.outlets["left"].state is PlaceState.FREE
             session = await begin(ben)
         town.ledger.offline = 1_000_000
         async with open_shop(town, MILL) as shop:

@@ -96,7 +96,7 @@ async def test_a_toll_is_refunded_after_a_refusal_and_shown_until_then(town: Tow
 
     town.ledger.submit = admit_others
     async with town.playing(limit_s=2_000), open_shop(town, gate()) as shop, shopper(town) as anna:
-        shop.trade.deliver = jam
+        shop.backend.deliver = jam
         passing = asyncio.create_task(paid(anna))
         await town.clock.sleep(OVERDUE_S + 5)
 

@@ -231,7 +231,7 @@ async def test_a_car_that_comes_after_its_drive_owes_no_deposit(town: Town, fail
         session = await reserve(anna)
         await town.clock.sleep(DRIVE_S)
         if fails:
-            shop.trade.drivers["left"].enable = mock.AsyncMock(side_effect=OSError("it is off"))
+            shop.backend.drivers["left"].enable = mock.AsyncMock(side_effect=OSError("it is off"))
         assert await session.begin(22_000)
         memory = await session.result()
         await town.until_idle(shop.desk)

@@ -62,7 +62,7 @@ async def test_a_buyer_that_signs_nothing_gets_nothing(
         async def begin(on: bool) -> None:
             began.append(on)
 
-        monkeypatch.setattr(shop.trade.drivers["left"], "enable", begin)
+        monkeypatch.setattr(shop.backend.drivers["left"], "enable", begin)
         with signing(0, monkeypatch):
             for _ in range(3):
                 memory = await buy(anna)
@@ -70,7 +70,7 @@ async def test_a_buyer_that_signs_nothing_gets_nothing(
                 await town.until_idle(shop.desk)
         assert True not in began
         session = await anna.agree(Service.CHARGE, CHARGE)
-        assert session.terms.tariff.elements == shop.trade._settings.pricing.tariff.elements
+        assert session.terms.tariff.elements == shop.backend._settings.pricing.tariff.elements
         await session.withdraw("it was only a question")
 
     await town.check_books("anna", "mill")
@@ -122,7 +122,7 @@ async def test_a_bill_left_unpaid_outlives_a_crash_at_the_end(
             async def free(*_: object) -> None:
                 left.append(deepcopy(journal))
 
-            monkeypatch.setattr(shop.trade, "free", free)
+            monkeypatch.setattr(shop.backend, "free", free)
             with signing(3, monkeypatch):
                 await buy(anna)
             await town.until_idle(shop.desk)
@@ -218,7 +218,7 @@ async def test_a_car_that_is_not_plugged_in_pays_no_fee(
         shop.desk._customers._known[key_of("anna").public_key.hex()] = CustomerNote(
             paid=paid_before
         )
-        monkeypatch.setattr(cable_of(shop.trade.drivers["left"]), "plug_in", lambda _: None)
+        monkeypatch.setattr(cable_of(shop.backend.drivers["left"]), "plug_in", lambda _: None)
         memory = await buy(anna)
         await town.until_idle(shop.desk)
 
@@ -248,7 +248,7 @@ async def test_a_device_that_never_starts_takes_no_fee(
         shop.desk._customers._known[key_of("anna").public_key.hex()] = CustomerNote(paid=10**6)
         session = await anna.agree(Service.CHARGE, CHARGE)
         assert 0 < session.terms.tariff.cost(Usage()) <= session.terms.slice_amount
-        monkeypatch.setattr(shop.trade.drivers["left"], "enable", fail)
+        monkeypatch.setattr(shop.backend.drivers["left"], "enable", fail)
         assert await session.begin(22_000)
         memory = await session.result()
         assert (memory.state, memory.paid) == (State.RELEASED, 0)
@@ -313,7 +313,7 @@ async def test_a_payment_that_is_refunded_pays_no_debt(
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         known, key = shop.desk._customers._known, key_of("anna").public_key.hex()
         known[key] = CustomerNote(paid=10**6, owed=100)
-        monkeypatch.setattr(cable_of(shop.trade.drivers["left"]), "plug_in", lambda _: None)
+        monkeypatch.setattr(cable_of(shop.backend.drivers["left"]), "plug_in", lambda _: None)
         session = await anna.agree(Service.CHARGE, CHARGE)
         assert await session.begin(22_000)
         while not session.memory.voucher:

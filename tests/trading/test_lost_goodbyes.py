@@ -115,7 +115,7 @@ async def test_a_car_with_its_own_agent_leaves_within_a_minute(town: Town) -> No
         shop = await square.enter_async_context(open_shop(town, CAR_PARK))
         async with town.runtime(mine, "vehicle") as runtime:
             life = asyncio.create_task(VehicleAgent(mine, runtime).run())
-            while not shop.trade.cars:
+            while not shop.backend.cars:
                 await town.clock.sleep(1)
             began_s = town.clock.story_s()
             await town.clock.sleep(590)
@@ -153,4 +153,4 @@ async def test_a_charge_that_was_stopped_unheard_ends_when_the_connection_is_bac
             async with town.clock.timeout(WITHIN_S):
                 memory = await session.result()
             assert memory.paid == memory.bill.total > 0
-            assert shop.trade.delivered_wh == memory.bill.usage.energy_wh
+            assert shop.backend.delivered_wh == memory.bill.usage.energy_wh

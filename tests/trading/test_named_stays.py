@@ -46,7 +46,7 @@ async def test_nobody_keeps_outlets_without_money() -> None:
             mallory = await stack.enter_async_context(shopper(town, f"mallory {number}"))
             session = await ask(mallory, Service.CHARGE, CHARGE, INVENTED)
             await session.accept()
-        assert {str(each.state) for each in shop.trade.site.outlets.values()} == {"free"}
+        assert {str(each.state) for each in shop.backend.site.outlets.values()} == {"free"}
         anna = await stack.enter_async_context(shopper(town))
         session = await anna.agree(Service.CHARGE, CHARGE)
         await session.withdraw("it was only a question")

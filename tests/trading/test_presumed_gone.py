@@ -22,10 +22,10 @@ async def presume_gone(shop: Shop, *, ending: Visit | None = None) -> None:
     Args:
         ending: The car's visit, if its agreement ends then.
     """
-    while not shop.trade.cars:
+    while not shop.backend.cars:
         await shop.runtime.clock.sleep(0.1)
     await shop.runtime.clock.sleep_story(600)
-    await shop.trade.note_unknown_exit(shop.trade.cars[0])
+    await shop.backend.note_unknown_exit(shop.backend.cars[0])
     if ending is not None:
         await ending.end_booking()
 
@@ -37,7 +37,7 @@ async def test_a_car_continues_its_stay() -> None:
         life = asyncio.create_task(lived(town, day, place="square"))
         await presume_gone(shop)
         assert await life is None
-        (parked,) = shop.trade._stays._cars.values()
+        (parked,) = shop.backend._stays._cars.values()
         assert parked.left_us
         assert parked.has_left
     assert GRANT - town.balance("anna") == pytest.approx(HOUR_PRICE, rel=0.1)
@@ -58,7 +58,7 @@ async def test_the_same_order_lets_a_car_out() -> None:
         await purchase.stop("the car leaves")
         assert not (await purchase.result()).is_inside
         await town.clock.sleep(5)
-        (parked,) = shop.trade._stays._cars.values()
+        (parked,) = shop.backend._stays._cars.values()
         assert parked.left_us
         assert parked.has_left
     assert GRANT - town.balance("anna") == pytest.approx(HOUR_PRICE, rel=0.1)
@@ -81,7 +81,7 @@ async def test_a_driver_at_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) 
 
         with pytest.raises(OfferRefusedError, match="run the command again to park"):
             await buy_steps.Checkout(buyer, order, is_sure=False).buy()
-        assert (shop.trade.cars, shop.trade.presumed_gone) == ((), ())
+        assert (shop.backend.cars, shop.backend.presumed_gone) == ((), ())
     assert HOUR_PRICE / 6 <= GRANT - town.balance("anna") < HOUR_PRICE / 3
 
 
@@ -98,7 +98,7 @@ async def test_a_driver_without_a_terminal_says_that_the_car_has_left() -> None:
         with pytest.raises(InputError, match="Add --left if so"):
             await buy_steps.Checkout(buyer, order, is_sure=False).buy()
         assert "nothing more is due" in await report_left(buyer, "square", visit)
-        assert (shop.trade.presumed_gone, await buyer.interrupted_visit()) == ((), None)
+        assert (shop.backend.presumed_gone, await buyer.interrupted_visit()) == ((), None)
 
 
 async def test_a_driver_takes_back_that_the_car_has_left() -> None:
@@ -115,7 +115,7 @@ async def test_a_driver_takes_back_that_the_car_has_left() -> None:
 
         assert "drive to the exit" in await take_back_left(buyer, "square", at_most=None)
         await town.clock.sleep(5)
-        (parked,) = shop.trade._stays._cars.values()
+        (parked,) = shop.backend._stays._cars.values()
         assert (parked.left_us > 0, await buyer.interrupted_visit()) == (True, None)
     hours = (parked.left_us - parked.since_us) * town.clock.speed / 3_600e6
     assert GRANT - town.balance("anna") == pytest.approx(hours * HOUR_PRICE, rel=0.1)

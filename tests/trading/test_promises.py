@@ -30,7 +30,7 @@ async def accepted(stack, town, name):
     return await session.accept(), session
 
 
-def play(story):
+def play(script):
     """Return a test that plays a scenario at a site of four outlets."""
 
     async def test():
@@ -39,7 +39,7 @@ def play(story):
         async def with_shop():
             async with AsyncExitStack() as stack:
                 shop = await stack.enter_async_context(open_shop(town, charger(outlets=OUTLETS)))
-                await story(stack, town, shop)
+                await script(stack, town, shop)
 
         await town.play(with_shop())
 
@@ -48,7 +48,7 @@ def play(story):
 
 def reserved(shop):
     """Return how many places of a site are kept."""
-    states = [each.state for each in shop.trade.site.outlets.values()]
+    states = [each.state for each in shop.backend.site.outlets.values()]
     return states.count("reserved")
 
 
@@ -101,7 +101,7 @@ async def _false_start(stack, town, shop):
     assert await session.do(partial(session._dialogue.start, 11_000))
     shown = set()
     while not session.memory.ended:
-        shown |= {each.state for each in shop.trade.site.outlets.values()}
+        shown |= {each.state for each in shop.backend.site.outlets.values()}
         await town.clock.sleep(0.5)
     assert shown == {"free"}
     assert "does not have this hold" in session.memory.reason

@@ -34,8 +34,10 @@ async def test_an_outage_opens_the_exit_only_for_a_signature(
         await session.do(
             partial(session._dialogue.stop, "the driver has ended it", stays=not leaves)
         )
-        while shop.trade._site.sales.get(session.memory.dialogue).memory.state is not State.CLOSING:
+        while (
+            shop.backend._site.sales.get(session.memory.dialogue).memory.state is not State.CLOSING
+        ):
             await town.clock.sleep(0.1)
         await town.clock.sleep(10)
-        assert len(shop.trade.cars) == (0 if signs and leaves else 1)
+        assert len(shop.backend.cars) == (0 if signs and leaves else 1)
         town.ledger.offline = 0

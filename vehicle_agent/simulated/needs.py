@@ -15,7 +15,7 @@ from vehicle_agent.battery import Battery, BatteryModel, Percent
 from vehicle_agent.budget import SPEND_MAX, Amount
 from vehicle_agent.simulated.roads.road import RouteCrossing
 
-StorySeconds = Annotated[float, msgspec.Meta(ge=0, le=31_536_000)]
+SimulatedSeconds = Annotated[float, msgspec.Meta(ge=0, le=31_536_000)]
 """A simulated time or duration; a scenario lasts at most a year. [simulated s]"""
 
 ENERGY_WH_MEANT = 10
@@ -38,7 +38,7 @@ class Drive(
 
     to: str
     """The destination."""
-    depart_s: StorySeconds = 0
+    depart_s: SimulatedSeconds = 0
     """The earliest departure. [simulated s]"""
 
 
@@ -77,15 +77,15 @@ class Charge(
         Annotated[int, msgspec.Meta(gt=0, extra={"doubted_below": ENERGY_WH_MEANT})] | None
     ) = None
     """The requested energy, if no state of charge is given. [Wh]"""
-    by_s: StorySeconds | None = None
+    by_s: SimulatedSeconds | None = None
     """When charging should be finished. A car that misses it charges on, and is reported as late.
     A car that stays waits for the sun or for cheap hours, if it is ready by then. [simulated s]"""
-    leaves_s: StorySeconds | None = None
+    leaves_s: SimulatedSeconds | None = None
     """The departure. Until then the car waits for an outlet and keeps it, full or not; then it goes
     with what it has. [simulated s]"""
     leaves_when_full: bool | msgspec.UnsetType = msgspec.UNSET
     """Whether the car leaves before `leaves_s` if it has its energy. It then charges at once."""
-    stays_s: StorySeconds = 0
+    stays_s: SimulatedSeconds = 0
     """How long the car keeps its outlet at least, if it has no `leaves_s`. With a long stay,
     charging can wait for the sun or for cheap hours. [simulated s]"""
     within_m: Annotated[float, msgspec.Meta(gt=0)] = 50_000
@@ -141,7 +141,7 @@ class Park(
     """The driver's destination; empty for the vehicle's current place."""
     within_m: Annotated[float, msgspec.Meta(gt=0)] = 2_000
     """The largest distance to a car park, in a straight line. [m]"""
-    overstay_s: StorySeconds = 0
+    overstay_s: SimulatedSeconds = 0
     """How much longer than booked the vehicle stays. [simulated s]"""
 
 

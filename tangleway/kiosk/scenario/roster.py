@@ -49,8 +49,8 @@ class CastKiosk:
         """Write the access to the kiosk's account, in the format of a prepaid card."""
         cast = self._cast
         card = PrepaidCard(
-            network=cast.story.network.name,
-            currency=cast.story.network.currency,
+            network=cast.scenario.network.name,
+            currency=cast.scenario.network.currency,
             node=cast.addresses.ledger,
             node_key=cast.node_key.hex(),
             broker=cast.addresses.broker,

@@ -9,7 +9,7 @@ from tests.ordinary.sites.record import Trace
 from tests.visits.virtual_time import now
 
 OPENS_S = 30
-"""The time between the start of the site and that of the story."""
+"""The time between the start of the site and that of the scenario."""
 
 
 def story_s():

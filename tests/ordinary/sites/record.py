@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 
 class Trace:
-    """The true power in a cable, as steps. Times are seconds of the story."""
+    """The true power in a cable, as steps. Times are seconds of the scenario."""
 
     def __init__(self, *steps):
         self._times_s, self._steps = [-1e9], [(0, 0.0)]

@@ -16,8 +16,8 @@ from tests.ordinary.studies.verdicts import GOOD, VERDICTS, play, verdict
 
 
 def show(study):
-    pprint(study.story, width=150, compact=True, sort_dicts=False)
-    run, said = play(study.story)
+    pprint(study.scenario, width=150, compact=True, sort_dicts=False)
+    run, said = play(study.scenario)
     for row in (*run.steps, *run.sales) if run else ():
         print(*row.values())
     print(study.theme, sorted(study.habits), study.slip, said)

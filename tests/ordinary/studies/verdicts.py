@@ -12,12 +12,12 @@ VERDICTS = (*GOOD, "silently wrong", "refused, or failed a check", "needlessly w
 MONEY = {"daily_spend_max", "price", "maximum", "prices_plus", "budget", "funds"}
 
 
-def play(story):
+def play(scenario):
     """Return the run, or None, and all that its user was told."""
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", UserWarning)
         try:
-            return tw.simulate(story), [str(each.message) for each in caught]
+            return tw.simulate(scenario), [str(each.message) for each in caught]
         except tw.TanglewayError as error:
             return None, [str(error)]
         except Exception as error:  # noqa: BLE001 (a crash is a verdict, too)
@@ -68,11 +68,11 @@ def relation(scenario, run, number):
 
 def verdict(study, seed):
     """Return the verdict and the faults. Every third study that seems true gets a twin."""
-    run, said = play(study.story)
+    run, said = play(study.scenario)
     words = SLIPS.get(study.slip, ())
     for warning in said if run else ():
         is_about_slip = any(word in warning for word in words)
-        if not is_about_slip and not Judge(study.story, run).confirms(warning):
+        if not is_about_slip and not Judge(study.scenario, run).confirms(warning):
             return "needlessly warned", {"warning": warning}
     if study.slip:
         said += [row["reason"] for row in run.skipped] if run else []
@@ -80,9 +80,9 @@ def verdict(study, seed):
             return GOOD[1], {}
     if run is None:
         return "refused, or failed a check", {f"refused: {said[0].split(':')[0]}": said[0]}
-    faults = Judge(study.story, run).faults
+    faults = Judge(study.scenario, run).faults
     if study.slip and faults:
         faults = {f"slip: {study.slip}": f"{said[:1]} {faults}"}
     if not faults and not study.slip and seed % 3 == 0:
-        faults = relation(study.story, run, seed // 3)
+        faults = relation(study.scenario, run, seed // 3)
     return "silently wrong" if faults else GOOD[0], faults

@@ -264,7 +264,7 @@ async def _watch(view, world, run_events, played, chance, *, journals):
     )
     viewer, link = Viewer(view, world, chance, journals), SimulatedLink.connected(world.broker)
     for kind in (TopicKind.STATE, TopicKind.TELEMETRY, TopicKind.ADVERT):
-        link.listen(subscription(world.story.network.name, kind), viewer.receive)
+        link.listen(subscription(world.scenario.network.name, kind), viewer.receive)
 
     async def wait(seconds):
         for _ in range(round(seconds / STEP_S)):

@@ -55,7 +55,7 @@ class Bench(VirtualSite):
     @property
     def driver(self):
         """The driver of the site's outlet."""
-        return self.trade.drivers["odd"]
+        return self.backend.drivers["odd"]
 
     @property
     def delivered_wh(self):
@@ -86,13 +86,13 @@ class Bench(VirtualSite):
         await self.clock.sleep(after_s)
         self.site.start()
 
-    async def play(self, story, limit_s):
+    async def play(self, script, limit_s):
         """Let everybody live until the cars are done, then see what is left behind."""
         world = self.world
         self.first_wh = self.charger.outlet.energy_wh
         living = asyncio.create_task(self.charger.run())
         await world.begin()
-        reporting = asyncio.create_task((story or plug_in)(self))
+        reporting = asyncio.create_task((script or plug_in)(self))
         self.cars_done = await world.until_done(limit_s)
         self.done_s = world.loop.time()
         self.alive = self.site.is_running
@@ -135,7 +135,7 @@ async def plug_in(bench):
 
 def play(
     kind,
-    story=None,
+    script=None,
     *,
     habit=None,
     wanted_wh=WANTED_WH,
@@ -152,7 +152,7 @@ def play(
 
     Args:
         kind: The driver's name.
-        story: What happens at the charger: a coroutine function of the `Bench`; None for `plug_in`.
+        script: What happens at the charger: a coroutine function of the `Bench`; None for `plug_in`.
         habit: Class of the fake; None for the plain one.
         wanted_wh: What each car buys. [Wh]
         slice_wh: What the site risks. [Wh]
@@ -184,5 +184,5 @@ def play(
         setup = fake_setup(URL, name=NAMES[kind], clock=clock, power_w=power_w, options=fake or {})
         bench = Bench(world, (habit or find_fake(kind).load())(setup), broker)
         bench.car_w, bench.wanted_wh, bench.slice_wh = car_w or power_w, wanted_wh, slice_wh
-        loop.run_until_complete(bench.play(story, limit_s))
+        loop.run_until_complete(bench.play(script, limit_s))
         return bench

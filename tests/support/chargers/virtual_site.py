@@ -92,10 +92,10 @@ class VirtualSite:
             clock=runtime.clock, random=runtime.random, log=log, journal=runtime.journal
         )
         shared = self.shared_parts(runtime.clock, log)
-        self.trade = ChargingSeller(
+        self.backend = ChargingSeller(
             settings, ports, account=runtime.key_pair.public_key, shared=shared
         )
-        return ChargerAgent(settings, runtime, self.trade)
+        return ChargerAgent(settings, runtime, self.backend)
 
     def _note(self, _logger, level, event):
         if level not in {"debug", "info"}:

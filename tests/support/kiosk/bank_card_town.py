@@ -154,9 +154,9 @@ class Street:
         return await self.kiosk.sale(numbers[0]) if numbers else None
 
     async def plug(self, *, is_in: bool = True) -> None:
-        driver = self.shop.trade.drivers["left"]
+        driver = self.shop.backend.drivers["left"]
         driver.plug_in(11_000) if is_in else driver.unplug()
-        await self.shop.trade._handle_status("left", await driver.status())
+        await self.shop.backend._handle_status("left", await driver.status())
 
     async def until_cost(self, cents: int) -> None:
         await self.until(

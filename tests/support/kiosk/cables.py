@@ -52,14 +52,14 @@ async def shop(town: Town, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Sho
 async def plug(shop: Shop, outlet: str = "left", *, is_in: bool = True) -> None:
     """Plug in a cable, or pull it out, after some seconds."""
     await shop.runtime.clock.sleep(3)
-    driver = shop.trade.drivers[outlet]
+    driver = shop.backend.drivers[outlet]
     driver.plug_in(11_000) if is_in else driver.unplug()
-    await shop.trade._handle_status(outlet, await driver.status())
+    await shop.backend._handle_status(outlet, await driver.status())
 
 
 def with_cables(shop: Shop, presented: PresentedId, **changes: object) -> PresentedId:
     """Return an id with the age of each cable, as a site sends it."""
-    ages_s = {each: shop.trade._places.present_s(each) for each in OUTLETS}
+    ages_s = {each: shop.backend._places.present_s(each) for each in OUTLETS}
     cables = {each: age_s for each, age_s in ages_s.items() if age_s is not None}
     return msgspec.structs.replace(presented, plugged_before_s=cables, **changes)
 

@@ -53,7 +53,7 @@ async def promised(
         card, number = await parked(town, "square")
         async with town_kiosk(town, "square") as at:
             if breaks_exit is not None:
-                breaks_exit.setattr(shop.trade._barriers, "_open_barrier", fail)
+                breaks_exit.setattr(shop.backend._barriers, "_open_barrier", fail)
             await promise(at, card, number)
             yield shop, at
 
@@ -111,7 +111,7 @@ class Stay:
         """Begin the sale "late", with a card that covers the stay once, and no more."""
         stuck = await self.at.kiosk.sale("leaving")
         shown = await self.at.kiosk.way_out(stuck)
-        signed = self.shop.trade.cars[0].paid - (await self.at.kiosk.sale(self.number)).paid
+        signed = self.shop.backend.cars[0].paid - (await self.at.kiosk.sale(self.number)).paid
         needed = max(0, signed + shown.at_most - stuck.reserved)
         assert needed < shown.at_most
         spare = await self.at.cards.balance(self.card) - needed
@@ -123,7 +123,7 @@ class Stay:
         totals = (await self.at.cards.book()).totals
         earned = self.town.balance("square") - earned_before
         assert (totals.spent, totals.held, totals.difference) == (earned, 0, 0)
-        assert self.shop.trade.status["promised"] == 0
+        assert self.shop.backend.status["promised"] == 0
         return earned
 
 
@@ -142,10 +142,10 @@ async def long_stay(town: Town, *other_sellers: str) -> AsyncIterator[tuple[Stay
 
 async def pass_exit(shop: Shop, pulses: int) -> None:
     """Drive through the exit when it has opened so many times."""
-    while shop.trade._exit.pulses < pulses:
+    while shop.backend._exit.pulses < pulses:
         await shop.runtime.clock.sleep(0.25)
     await shop.runtime.clock.sleep(2)
-    shop.trade._exit.vehicle_leaves()
+    shop.backend._exit.vehicle_leaves()
     await shop.runtime.clock.sleep(2)
 
 
@@ -179,7 +179,7 @@ def lose_answers_after_promise(town: Town, shop: Shop, monkeypatch: pytest.Monke
     """Deliver no message while the car park has a promise."""
 
     def carry(deliver: Callable[[], None], **_: str) -> None:
-        if not shop.trade.status["promised"]:
+        if not shop.backend.status["promised"]:
             deliver()
 
     monkeypatch.setattr(town.network, "carry", carry)

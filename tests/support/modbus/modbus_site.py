@@ -77,7 +77,7 @@ class LivingBox:
 def sell(
     map_name,
     box,
-    story=None,
+    script=None,
     *,
     wanted_wh=300,
     slice_wh=100,
@@ -95,7 +95,7 @@ def sell(
     Args:
         map_name: The register map.
         box: The box's class.
-        story: What happens at the box; None: a car is plugged in.
+        script: What happens at the box; None: a car is plugged in.
         wanted_wh: What each car buys. [Wh]
         slice_wh: What the site risks; 0: what follows from the device. [Wh]
         fallback_w: What is left when a limit has died. [W]
@@ -126,5 +126,5 @@ def sell(
         with mock.patch.object(VirtualLoop, "create_connection", staticmethod(wires.connect)):
             bench = Bench(world, LivingBox(device), None)
             bench.car_w, bench.wanted_wh, bench.slice_wh = 11_040, wanted_wh, slice_wh
-            loop.run_until_complete(bench.play(story, limit_s))
+            loop.run_until_complete(bench.play(script, limit_s))
     return bench

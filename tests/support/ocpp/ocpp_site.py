@@ -112,14 +112,14 @@ class Bench(VirtualSite):
         await self.clock.sleep(after_s)
         self.site.start()
 
-    async def play(self, story):
+    async def play(self, script):
         """Let everybody live until the cars are done, then see what is left behind."""
         world = self.world
         stations = {id(each): each for each in self.stations.values()}.values()
         living = [asyncio.create_task(each.run_forever()) for each in stations]
         await world.begin()
-        if story is not None:
-            await story(self)
+        if script is not None:
+            await script(self)
         self.cars_done = await world.until_done(self.limit_s)
         self.waited_s = world.loop.time() - self.plug.ended_at_s
         self.alive = self.site.is_running
@@ -205,7 +205,7 @@ def scenario_of(
 
 def play(
     kind,
-    story=None,
+    script=None,
     *,
     wanted_wh=WANTED_WH,
     slice_wh=SLICE_WH,
@@ -222,7 +222,7 @@ def play(
 
     Args:
         kind: The station's class.
-        story: Beside the usual things this happens: a coroutine function of the `Bench`.
+        script: Beside the usual things this happens: a coroutine function of the `Bench`.
         wanted_wh: What its car buys. [Wh]
         slice_wh: What the site risks. [Wh]
         power_w: What its outlet is rated for. [W]
@@ -256,5 +256,5 @@ def play(
         bench = Bench(world, stations, street)
         bench.wanted_wh, bench.slice_wh = wanted_wh, slice_wh
         bench.neighbour_wh, bench.limit_s = neighbour_wh, limit_s
-        loop.run_until_complete(bench.play(story))
+        loop.run_until_complete(bench.play(script))
         return bench

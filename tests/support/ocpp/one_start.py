@@ -131,7 +131,7 @@ class Kerb:
 
     async def start_site(self):
         self.shop = await self.site.enter_async_context(open_shop(self._town, self._settings))
-        await self.site.enter_async_context(beside(self.shop.trade.watch()))
+        await self.site.enter_async_context(beside(self.shop.backend.watch()))
 
     async def crash_site(self):
         self.street.shut()

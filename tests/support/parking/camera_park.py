@@ -50,11 +50,11 @@ class CameraPark(SensedPark):
 
     def camera(self, lane: str) -> Camera:
         return (
-            self.trade._barriers.entry_cameras._lanes | self.trade._barriers.exit_cameras._lanes
+            self.backend._barriers.entry_cameras._lanes | self.backend._barriers.exit_cameras._lanes
         )[lane].camera
 
     def openings(self, lane: str = "exit") -> int:
-        return self.trade.gates[lane].pulses
+        return self.backend.gates[lane].pulses
 
     async def waits(self, seconds: float) -> None:
         for _ in range(round(seconds)):
@@ -69,7 +69,7 @@ class CameraPark(SensedPark):
 
     async def skips(self, seconds: float) -> None:
         """Let a long time pass, in which no car comes and the cameras need not be asked."""
-        cameras = (self.trade._barriers.entry_cameras, self.trade._barriers.exit_cameras)
+        cameras = (self.backend._barriers.entry_cameras, self.backend._barriers.exit_cameras)
         for each in cameras:
             await each.close()
         await self.clock.advance(seconds)
@@ -80,13 +80,13 @@ class CameraPark(SensedPark):
     async def arrives(self, plate: str, lane: str = "exit", *, waits_s: float = 1) -> int:
         """Let a car come to a barrier and wait; return how often that has opened by then."""
         self.camera(lane).plate = plate
-        self.trade.gates[lane].vehicle_comes()
+        self.backend.gates[lane].vehicle_comes()
         await self.waits(waits_s)
         return self.openings(lane)
 
     async def goes(self, lane: str = "exit") -> None:
         """Let the car at a barrier leave its sensor, some time before the next one comes."""
-        self.trade.gates[lane].vehicle_leaves()
+        self.backend.gates[lane].vehicle_leaves()
         await self.waits(max(APPROACH_S, DRIVE_OFF_S, PASS_S) + 1)
 
     async def buys(self) -> Terms:
@@ -101,7 +101,7 @@ class CameraPark(SensedPark):
     async def parks_for_days(self, plate: str) -> Terms:
         """Return the terms of a debtor."""
         terms = await self.parks(plate)
-        await self.trade.free(terms, State.FAILED)
+        await self.backend.free(terms, State.FAILED)
         await self.skips(5 * DAY_S)
         return terms
 
@@ -116,10 +116,10 @@ class CameraPark(SensedPark):
         await self.waits(1)
 
     async def tidies(self) -> None:
-        watching = asyncio.create_task(self.trade.watch())
+        watching = asyncio.create_task(self.backend.watch())
         await self.waits(1)
         await end_tasks(watching)
 
     @property
     def stays(self) -> list[bytes]:
-        return [parked.stay for parked in self.trade.cars]
+        return [parked.stay for parked in self.backend.cars]

@@ -29,7 +29,7 @@ class Park:
 
     def __init__(self, *, journal: MemoryJournal | None = None, **changes: object) -> None:
         self.clock = ManualClock(speed=SPEED)
-        self.trade = ParkingSeller(
+        self.backend = ParkingSeller(
             car_park("square", **changes),
             DevicePorts(clock=self.clock, random=random.Random(1), journal=journal, secret=b"k"),
             account=bytes(32),
@@ -38,33 +38,33 @@ class Park:
     def agree(self, dialogue: int = 1) -> tuple[DialogueState, Terms]:
         """Return a dialogue whose bay is kept."""
         memory = memory_of(Service.PARK, NEEDS, dialogue)
-        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
-        assert self.trade.reserve_or_refuse(terms) is None
+        terms = agreed(memory, self.backend.offer_or_refuse(memory, call_of(memory), None))
+        assert self.backend.reserve_or_refuse(terms) is None
         return memory, terms
 
     async def enter(self, dialogue: int = 1) -> Terms:
         """Return the terms of a car that has come in, its opening reading taken."""
         memory, terms = self.agree(dialogue)
-        await self.trade.arrived(memory)
-        await self.trade.deliver(terms, 0)
-        await self.trade.read(terms)
+        await self.backend.arrived(memory)
+        await self.backend.deliver(terms, 0)
+        await self.backend.read(terms)
         return terms
 
-    async def story(self, story_s: float) -> None:
+    async def pass_time(self, story_s: float) -> None:
         """Let simulated time pass, without anybody looking. [s]"""
         await self.clock.advance(story_s / SPEED)
 
     async def run(self, story_s: float, terms: Terms) -> Reading:
         """Let simulated time pass while a stay is looked at; return its registers. [s]"""
         for _ in range(round(story_s / 20)):
-            await self.story(20)
-            reading = await self.trade.read(terms)
+            await self.pass_time(20)
+            reading = await self.backend.read(terms)
         return reading
 
     async def exit_position(self) -> Position:
         """Return where the barrier on the way out is, a little later."""
-        await self.story(2)
-        return await self.trade._exit.position()
+        await self.pass_time(2)
+        return await self.backend._exit.position()
 
 
 class SensedPark(Park):
@@ -84,17 +84,17 @@ class SensedPark(Park):
     @property
     def exit(self) -> LoopGate:
         """The exit's barrier."""
-        gate = self.trade._exit
+        gate = self.backend._exit
         assert isinstance(gate, LoopGate)
         return gate
 
     async def pays(self, terms: Terms) -> None:
         """Let a driver pay, who wants to leave."""
-        memory = self.trade._site.sales.get(terms.dialogue).memory
+        memory = self.backend._site.sales.get(terms.dialogue).memory
         memory.leaves = True
-        last = await self.trade.end(terms)
+        last = await self.backend.end(terms)
         memory.paid = terms.tariff.cost(Usage(time_s=last.time_s, idle_s=last.idle_s))
-        await self.trade.free(terms, State.SETTLED)
+        await self.backend.free(terms, State.SETTLED)
 
     async def comes(self, *, waits_s: float = 1) -> int:
         """Let a car come to the exit and wait; return how often the exit has opened by then."""
@@ -122,13 +122,13 @@ class SensedPark(Park):
         """Return the answer to a request from the account of earlier terms."""
         memory = memory_of(Service.PARK, needs, number)
         memory.partner, memory.call = terms.buyer, Cfp(service=Service.PARK, needs=needs, stay=stay)
-        answer = answer_of(self.trade, memory)
+        answer = answer_of(self.backend, memory)
         await settle()
         if isinstance(answer, str):
             return answer
         offer = agreed(memory, answer)
         if needs.time_s and stay:
-            await self.trade.arrived(memory)
+            await self.backend.arrived(memory)
         return offer
 
 
@@ -147,6 +147,6 @@ async def leaves_twice(park: SensedPark, terms: Terms, number: int) -> Terms | s
 async def books_a_minute(park: SensedPark, terms: Terms, number: int) -> Terms:
     """Continue a stay with the shortest agreement."""
     longer = await park.asks(terms, number, Needs(time_s=60), stay=terms.dialogue)
-    await park.trade.deliver(longer, 0)
-    await park.trade.read(longer)
+    await park.backend.deliver(longer, 0)
+    await park.backend.read(longer)
     return longer

@@ -44,9 +44,9 @@ MILL = shops.charger(
 
 
 def _delivered_wh(shop: shops.Shop) -> dict[str, int]:
-    for charger in shop.trade.drivers.values():
+    for charger in shop.backend.drivers.values():
         charger.count_until_now()
-    return {name: each.delivered.energy_wh for name, each in shop.trade.drivers.items()}
+    return {name: each.delivered.energy_wh for name, each in shop.backend.drivers.items()}
 
 
 class Program:
@@ -139,10 +139,10 @@ class Scenario:
     async def _open_square(self) -> AsyncIterator[shops.Shop]:
         async with shops.open_shop(self.town, self._square, port=50) as shop:
             try:
-                async with beside(shop.trade.watch()):
+                async with beside(shop.backend.watch()):
                     yield shop
             finally:
-                await shop.trade.close()  # A killed program opens no barrier.
+                await shop.backend.close()  # A killed program opens no barrier.
 
     def note(self, event: str) -> None:
         """Add a line to what pytest shows of a scenario that has failed."""

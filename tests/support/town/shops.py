@@ -86,7 +86,7 @@ class Shop:
 
     runtime: Runtime
     """The agent's connections, journal and clock."""
-    trade: Any
+    backend: Any
     """What it sells."""
     desk: SellerSessions
     """Where its dialogues live."""
@@ -98,7 +98,7 @@ Settings = ChargerSettings | ParkingSettings | TollSettings
 
 
 def seller_of(settings: Settings, runtime: Runtime) -> tuple[str, Service, BaseSeller]:
-    """Return the role, the service and a new trade of a seller."""
+    """Return the role, the service and a new backend of a seller."""
     account = runtime.key_pair.public_key
     clock, chance = runtime.clock, runtime.random
     match settings:

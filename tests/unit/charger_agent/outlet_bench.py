@@ -126,15 +126,15 @@ class Bench:
 
     async def __aenter__(self) -> Self:
         ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=self._journal)
-        self.trade = ChargingSeller(self._settings, ports, account=bytes(32))
-        self.trade.report_debts_to(self._add_debt)
-        await self.trade.open()
-        self._watching = asyncio.create_task(self.trade.watch())
+        self.backend = ChargingSeller(self._settings, ports, account=bytes(32))
+        self.backend.report_debts_to(self._add_debt)
+        await self.backend.open()
+        self._watching = asyncio.create_task(self.backend.watch())
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await end_tasks(self._watching)
-        await self.trade.close()
+        await self.backend.close()
 
     async def _add_debt(self, buyer: bytes, amount: int) -> None:
         self.debt += amount
@@ -153,7 +153,7 @@ class Bench:
             await self.clock.advance(0.5)
             self.device.count()
             if reading is not None:
-                reading.latest = await self.trade.read(reading.terms)
+                reading.latest = await self.backend.read(reading.terms)
 
     def ask(
         self, who: str, *, energy_wh: int = 10_000, goes_on: bool = True, **call: object
@@ -163,26 +163,26 @@ class Bench:
         memory = memory_of(Service.CHARGE, Needs(energy_wh=energy_wh, place="1"), self._dialogues)
         memory.partner = key_of(who).public_key
         memory.call = msgspec.structs.replace(call_of(memory), goes_on=goes_on, **call)
-        terms = self.trade.quote(memory, memory.call, None)
+        terms = self.backend.quote(memory, memory.call, None)
         if not isinstance(terms, Terms):
             return terms
         memory.terms = terms
-        return self.trade.reserve(terms) or memory
+        return self.backend.reserve(terms) or memory
 
     async def start(self, who: str = "anna", **order: object) -> DialogueState:
         sale = self.ask(who, **order)
         assert isinstance(sale, DialogueState), sale
-        await self.trade.arrived(sale)
-        await self.trade.deliver(sale.terms, POWER_W)
-        sale.first = sale.latest = await self.trade.read(sale.terms)
+        await self.backend.arrived(sale)
+        await self.backend.deliver(sale.terms, POWER_W)
+        sale.first = sale.latest = await self.backend.read(sale.terms)
         sale.state, sale.demand_w = State.DELIVERING, POWER_W
         return sale
 
     async def stop(self, sale: DialogueState) -> Reading:
         try:
-            sale.latest = await self.trade.end(sale.terms)
+            sale.latest = await self.backend.end(sale.terms)
         finally:
-            await self.trade.free(sale.terms, State.SETTLED)
+            await self.backend.free(sale.terms, State.SETTLED)
         return sale.latest
 
 

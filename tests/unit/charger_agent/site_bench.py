@@ -21,7 +21,7 @@ class Site:
     def __init__(self, *, journal: MemoryJournal | None = None, **changes: object) -> None:
         self.clock = ManualClock(speed=SPEED)
         settings = charger("mill", **({"outlets": TWO, "site_power_w": 22_000} | changes))
-        self.trade = ChargingSeller(
+        self.backend = ChargingSeller(
             settings,
             DevicePorts(clock=self.clock, random=random.Random(1), journal=journal),
             account=bytes(32),
@@ -30,30 +30,30 @@ class Site:
     def agree(self, dialogue: int = 1, needs: Needs = NEEDS) -> tuple[DialogueState, Terms]:
         """Return a dialogue whose outlet is kept."""
         memory = memory_of(Service.CHARGE, needs, dialogue)
-        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
-        assert self.trade.reserve_or_refuse(terms) is None
+        terms = agreed(memory, self.backend.offer_or_refuse(memory, call_of(memory), None))
+        assert self.backend.reserve_or_refuse(terms) is None
         return memory, terms
 
     async def charge(self, dialogue: int = 1, demand_w: int = 22_000) -> Terms:
         """Return the terms of a car that charges, its opening reading taken."""
         memory, terms = self.agree(dialogue)
-        await self.trade.arrived(memory)
-        await self.trade.deliver(terms, demand_w)
-        await self.trade.read(terms)
+        await self.backend.arrived(memory)
+        await self.backend.deliver(terms, demand_w)
+        await self.backend.read(terms)
         return terms
 
     def limits_w(self) -> dict[str, int]:
         """Return the limits that the outlets have been told. [W]"""
-        return {name: self.trade.power.limit_w(name) for name in self.trade.site.outlets}
+        return {name: self.backend.power.limit_w(name) for name in self.backend.site.outlets}
 
-    async def story(self, story_s: float) -> None:
+    async def pass_time(self, story_s: float) -> None:
         """Let simulated time pass, without anybody looking. [s]"""
         await self.clock.advance(story_s / SPEED)
 
     async def run(self, story_s: float, *charging: Terms) -> list[Usage]:
         """Let simulated time pass while meters are read; return what was used by each. [s]"""
-        before = [await self.trade.read(terms) for terms in charging]
+        before = [await self.backend.read(terms) for terms in charging]
         for _ in range(round(story_s / 5)):
-            await self.story(5)
-            after = [await self.trade.read(terms) for terms in charging]
+            await self.pass_time(5)
+            after = [await self.backend.read(terms) for terms in charging]
         return [late.since(early) for early, late in zip(before, after, strict=True)]

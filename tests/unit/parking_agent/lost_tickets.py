@@ -22,11 +22,11 @@ def call(number: int) -> DialogueState:
 
 async def accept(park: SensedPark, number: int = 240) -> Terms:
     memory = call(number)
-    terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
-    assert (terms.place, park.trade.reserve(terms)) == (NO_BAY, "")
-    await park.trade.arrived(memory)
-    await park.trade.deliver(terms, 0)
-    await park.trade.read(terms)
+    terms = agreed(memory, park.backend.offer_or_refuse(memory, memory.call, None))
+    assert (terms.place, park.backend.reserve(terms)) == (NO_BAY, "")
+    await park.backend.arrived(memory)
+    await park.backend.deliver(terms, 0)
+    await park.backend.read(terms)
     return terms
 
 
@@ -38,6 +38,6 @@ async def buy(park: SensedPark) -> Terms:
 
 async def look(park: SensedPark) -> None:
     """Let the car park do its routine work once."""
-    watching = asyncio.create_task(park.trade.watch())
+    watching = asyncio.create_task(park.backend.watch())
     await park.clock.advance(1)
     await end_tasks(watching)

@@ -10,7 +10,7 @@ from tests.support.parking.camera_park import ANNA, CameraPark
 @pytest.mark.parametrize("where", ["at the entry", "unseen at the exit", "at the exit again"])
 async def test_asking_for_a_price_moves_no_barrier(where):
     park = CameraPark()
-    await park.trade.open()
+    await park.backend.open()
     terms = await park.parks(ANNA)
     needs, stay, opening = Needs(), UNKNOWN_STAY, Opening.EXIT
     if where == "at the entry":
@@ -31,12 +31,12 @@ async def test_asking_for_a_price_moves_no_barrier(where):
     memory.partner, before = terms.buyer, await openings()
     for_barrier = Cfp(service=Service.PARK, needs=needs, stay=stay)
     for_price = Cfp(service=Service.PARK, needs=Needs(time_s=3_600), stay=stay)
-    assert park.trade.serve_at_barrier(memory, for_price) is None
+    assert park.backend.serve_at_barrier(memory, for_price) is None
     for call in (for_barrier, for_price):
-        park.trade.offer_or_refuse(memory, call, None)
-        park.trade.forget_offer(memory.dialogue)
+        park.backend.offer_or_refuse(memory, call, None)
+        park.backend.forget_offer(memory.dialogue)
     assert await openings() == before
 
-    assert park.trade.serve_at_barrier(memory, for_barrier) is opening
+    assert park.backend.serve_at_barrier(memory, for_barrier) is opening
     assert await openings() == before + 1
-    await park.trade.close()
+    await park.backend.close()

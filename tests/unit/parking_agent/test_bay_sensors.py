@@ -45,7 +45,7 @@ class BaySensor:
 
 
 class Street:
-    """Two bays at a kerb, as their trade sees them."""
+    """Two bays at a kerb, as their seller sees them."""
 
     def __init__(self) -> None:
         BaySensor.sees = {}
@@ -55,7 +55,7 @@ class Street:
             "kerb", bays=2, bay_sensors={"bay-1": sensor, "bay-2": sensor}
         )
         ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=MemoryJournal())
-        self.trade = ParkingSeller(settings, ports, account=bytes(32))
+        self.backend = ParkingSeller(settings, ports, account=bytes(32))
         self._dialogues = 0
 
     async def stand(self, bay: str, has_car: bool | None = True) -> None:
@@ -69,7 +69,7 @@ class Street:
         needs = Needs(time_s=3_600, **({"place": place} if place else {}))
         memory = memory_of(Service.PARK, needs, self._dialogues)
         memory.partner = key_of(who).public_key
-        terms = self.trade.quote(memory, call_of(memory), None)
+        terms = self.backend.quote(memory, call_of(memory), None)
         memory.terms = terms if isinstance(terms, Terms) else None
         return memory, terms
 
@@ -83,8 +83,8 @@ class Street:
 async def street() -> AsyncIterator[Street]:
     """Return two bays that are watched."""
     street = Street()
-    await street.trade.open()
-    watching = asyncio.create_task(street.trade.watch())
+    await street.backend.open()
+    watching = asyncio.create_task(street.backend.watch())
     await street.clock.advance(POLL_INTERVAL_S)
     yield street
     watching.cancel()
@@ -98,7 +98,7 @@ async def test_a_bay_with_a_car_is_sold_to_who_names_it(street: Street) -> None:
     _, terms = street.ask(ANNA, "bay-1")
     assert isinstance(terms, Terms)
     assert terms.place == "bay-1"
-    assert street.trade.seen_car(terms).plugged_in_s is not None
+    assert street.backend.seen_car(terms).plugged_in_s is not None
     assert (terms.start_by_us - street.clock.now_us()) / 1e6 == pytest.approx(PRESENT_KEPT_S)
     assert street.place(ANNA, "bay-9") == "there is no bay 'bay-9' here"
     await street.stand("bay-2")
@@ -110,14 +110,14 @@ async def test_after_a_stay_the_bay_is_its_buyers_until_the_car_has_left(street:
     await street.stand("bay-1")
     memory, terms = street.ask(ANNA, "bay-1")
     assert isinstance(terms, Terms)
-    assert street.trade.reserve_or_refuse(terms) is None
-    await street.trade.arrived(memory)
-    await street.trade.deliver(terms, 0)
+    assert street.backend.reserve_or_refuse(terms) is None
+    await street.backend.arrived(memory)
+    await street.backend.deliver(terms, 0)
     for _ in range(3):
-        await street.trade.read(terms)
+        await street.backend.read(terms)
         await street.clock.advance(10)
     memory.leaves = True
-    await street.trade.free(terms, State.SETTLED)
+    await street.backend.free(terms, State.SETTLED)
     await street.clock.advance(10)
     assert "was served for another account" in street.place(BEN, "bay-1")
     assert street.place(ANNA, "bay-1") == "bay-1"
@@ -134,17 +134,17 @@ async def test_a_stranger_s_short_stay_keeps_no_driver_from_buying(
     for who in (BEN, ANNA):
         memory, terms = street.ask(who, "bay-1")
         assert isinstance(terms, Terms), terms
-        assert street.trade.reserve_or_refuse(terms) is None
-        await street.trade.arrived(memory)
-        await street.trade.deliver(terms, 0)
+        assert street.backend.reserve_or_refuse(terms) is None
+        await street.backend.arrived(memory)
+        await street.backend.deliver(terms, 0)
         for _ in range(2):
-            await street.trade.read(terms)
+            await street.backend.read(terms)
             await street.clock.advance(5)
         assert street.place("carl", "bay-1") != "bay-1"
 
-        await street.trade.end(terms)
+        await street.backend.end(terms)
         memory.leaves = says_it_leaves
-        await street.trade.free(terms, State.SETTLED)
+        await street.backend.free(terms, State.SETTLED)
         assert "another account" in street.place("carl", "bay-1")
         await street.clock.advance(11)
 
@@ -173,10 +173,10 @@ async def test_a_bay_is_offered_as_usual_once_its_sensor_works(street: Street) -
 async def parked_for(street: Street, time_s: int) -> tuple[DialogueState, Terms]:
     await street.stand("bay-1")
     memory, terms = street.ask(ANNA, "bay-1")
-    assert street.trade.reserve_or_refuse(terms) is None
-    await street.trade.arrived(memory)
-    await street.trade.deliver(terms, 0)
-    await street.trade.read(terms)
+    assert street.backend.reserve_or_refuse(terms) is None
+    await street.backend.arrived(memory)
+    await street.backend.deliver(terms, 0)
+    await street.backend.read(terms)
     await street.clock.advance(time_s)
     return memory, terms
 
@@ -188,20 +188,20 @@ async def test_the_bill_ends_when_the_sensor_sees_the_car_leave(street: Street) 
     await street.clock.advance(BAY_LEFT_S)
     await street.stand("bay-1")
     await street.clock.advance(60)
-    assert (await street.trade.read(terms)).time_s == pytest.approx(60, abs=1)
+    assert (await street.backend.read(terms)).time_s == pytest.approx(60, abs=1)
     assert street.place(BEN, "bay-1") == "bay-1"
 
     await street.clock.advance(DRIVE_OUT_S)
     with pytest.raises(DeliveryOverError, match="seen leaving"):
-        await street.trade.read(terms)
-    assert (await street.trade.end(terms)).time_s == pytest.approx(60, abs=1)
+        await street.backend.read(terms)
+    assert (await street.backend.end(terms)).time_s == pytest.approx(60, abs=1)
     memory.final, memory.paid = True, terms.tariff.cost(Usage(time_s=60))
-    await street.trade.free(terms, State.SETTLED)
-    assert [each.text for each in street.trade.to_check] == ["this car has probably left"]
+    await street.backend.free(terms, State.SETTLED)
+    assert [each.text for each in street.backend.to_check] == ["this car has probably left"]
 
     way_out = memory_of(Service.PARK, Needs(), 9)
     call = replace(call_of(way_out), stay=terms.dialogue)
-    rest = street.trade.quote(way_out, call, None).tariff.cost(Usage())
+    rest = street.backend.quote(way_out, call, None).tariff.cost(Usage())
     assert memory.paid + rest == pytest.approx(terms.tariff.cost(Usage(time_s=314)), abs=2)
 
 
@@ -211,16 +211,16 @@ async def test_the_bill_ends_although_the_sensor_fails_until_the_next_car(street
     await street.stand("bay-1", has_car=None)
     await street.clock.advance(60)
     await street.stand("bay-1")
-    assert (await street.trade.read(terms)).time_s == pytest.approx(60, abs=1)
+    assert (await street.backend.read(terms)).time_s == pytest.approx(60, abs=1)
 
 
 async def test_a_car_that_drives_from_its_bay_to_the_exit_pays_once(street: Street) -> None:
     memory, terms = await parked_for(street, 60)
     await street.stand("bay-1", has_car=False)
     await street.clock.advance(88)
-    await street.trade.read(terms)
+    await street.backend.read(terms)
     memory.leaves = True
-    assert (await street.trade.end(terms)).time_s == 150
+    assert (await street.backend.end(terms)).time_s == 150
 
 
 @pytest.mark.parametrize(("sees", "time_s"), [(False, BAY_LEFT_S / 2), (None, 60)])
@@ -230,4 +230,4 @@ async def test_a_short_move_or_a_silent_sensor_ends_no_bill(street: Street, sees
     await street.clock.advance(time_s)
     await street.stand("bay-1")
     await street.clock.advance(30)
-    assert (await street.trade.read(terms)).time_s == 54 + time_s
+    assert (await street.backend.read(terms)).time_s == 54 + time_s

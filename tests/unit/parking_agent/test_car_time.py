@@ -18,10 +18,10 @@ from tests.unit.parking_agent.lost_tickets import DAY_PRICE, buy, look
 @pytest.fixture
 async def park() -> AsyncIterator[SensedPark]:
     park = SensedPark(MemoryJournal())
-    await park.trade.open()
+    await park.backend.open()
     await park.clock.advance(2 * DAY_S)
     yield park
-    await park.trade.close()
+    await park.backend.close()
 
 
 async def miscounted(park: SensedPark, *numbers: int) -> list[Terms]:
@@ -32,19 +32,19 @@ async def miscounted(park: SensedPark, *numbers: int) -> list[Terms]:
 
 
 def listed(park: SensedPark) -> list[tuple[str, str]]:
-    return [(line.bay, line.text) for line in park.trade.to_check]
+    return [(line.bay, line.text) for line in park.backend.to_check]
 
 
 async def test_a_miscount_is_listed_and_stops_no_bill(park: SensedPark) -> None:
     running, ended = await miscounted(park, 1, 2)
-    await park.trade.free(ended, State.FAILED)
-    owed, billed_s = park.trade.status["owed"], (await park.trade.read(running)).time_s
+    await park.backend.free(ended, State.FAILED)
+    owed, billed_s = park.backend.status["owed"], (await park.backend.read(running)).time_s
 
-    await park.story(600)
-    assert (await park.trade.read(running)).time_s >= billed_s + 600
-    assert park.trade.status["owed"] > owed
+    await park.pass_time(600)
+    assert (await park.backend.read(running)).time_s >= billed_s + 600
+    assert park.backend.status["owed"] > owed
     assert listed(park) == [("", "a car has left without ending a parking session")]
-    assert park.trade.faults == {
+    assert park.backend.faults == {
         "books": "1 car needs a check: see the dashboard (key 0) or tangleway gate show"
     }
 
@@ -52,26 +52,26 @@ async def test_a_miscount_is_listed_and_stops_no_bill(park: SensedPark) -> None:
 async def test_the_list_survives_a_restart_until_staff_name_the_car() -> None:
     journal = MemoryJournal()
     before, park = SensedPark(journal), SensedPark(journal)
-    await before.trade.open()
+    await before.backend.open()
     gone, inside = await miscounted(before, 1, 2)
-    await before.trade.close()
+    await before.backend.close()
 
-    await park.trade.open()
+    await park.backend.open()
     assert len(listed(park)) == 1
-    await ParkingByHand(park.trade).note_left(gone.bay)
-    assert ([car.bay for car in park.trade.cars], park.trade.faults) == ([inside.bay], {})
-    await park.trade.close()
+    await ParkingByHand(park.backend).note_left(gone.bay)
+    assert ([car.bay for car in park.backend.cars], park.backend.faults) == ([inside.bay], {})
+    await park.backend.close()
 
 
 async def test_gate_show_prints_the_list(park: SensedPark) -> None:
     (terms,) = await miscounted(park, 1)
-    await park.trade.free(terms, State.FAILED)
+    await park.backend.free(terms, State.FAILED)
     await park.clock.advance(DAY_S)
     console = OperatorConsole(
-        ParkingByHand(park.trade),
+        ParkingByHand(park.backend),
         clock=park.clock,
         journal=MemoryJournal(),
-        log=park.trade._site.log,
+        log=park.backend._site.log,
     )
     answer = msgspec.json.decode(await console.answer(b'{"verb": "show"}', 0))
 
@@ -92,10 +92,10 @@ async def test_a_miscount_that_no_car_can_explain_is_listed_for_a_day(park: Sens
 async def test_each_miscount_frees_the_bay_of_one_overdue_car(park: SensedPark) -> None:
     first, second = await miscounted(park, 1, 2)
     for terms in (first, second):
-        await park.trade.free(terms, State.FAILED)
+        await park.backend.free(terms, State.FAILED)
     await park.clock.advance(DAY_S)
     await look(park)
-    assert [car.bay for car in park.trade.cars] == [second.bay]
+    assert [car.bay for car in park.backend.cars] == [second.bay]
     assert sorted(listed(park)) == [
         (first.bay, "this car has probably left"),
         (second.bay, "this car has not paid since"),
@@ -104,14 +104,14 @@ async def test_each_miscount_frees_the_bay_of_one_overdue_car(park: SensedPark) 
     # The guess was wrong: the car pays for all of its time, and the other one must be gone.
     way_out = await park.asks(first, 3, Needs(time_s=60), stay=first.dialogue)
     assert way_out.tariff.cost(Usage()) > DAY_PRICE
-    await park.trade.deliver(way_out, 0)
+    await park.backend.deliver(way_out, 0)
     await look(park)
-    assert [car.stay for car in park.trade.presumed_gone] == [second.dialogue]
+    assert [car.stay for car in park.backend.presumed_gone] == [second.dialogue]
 
 
 async def test_a_driver_who_has_left_on_a_lost_ticket_does_not_pay_again(park: SensedPark) -> None:
     terms = await park.enter()
-    await park.trade.free(terms, State.FAILED)
+    await park.backend.free(terms, State.FAILED)
     await park.clock.advance(DAY_S / 2)
     await park.comes()
     await buy(park)
@@ -125,9 +125,9 @@ async def test_a_driver_who_has_left_on_a_lost_ticket_does_not_pay_again(park: S
 async def unknown_car_asks(park: SensedPark, time_s: int) -> tuple[DialogueState, Terms]:
     """Return the dialogue of a new account that names a stay of which there is no record."""
     _, template = park.agree(200)
-    await park.trade.free(template, State.CANCELLED)
+    await park.backend.free(template, State.CANCELLED)
     terms = await park.asks(template, 201, Needs(time_s=time_s), stay=b"?" * 16)
-    return park.trade._site.sales.open(terms.dialogue).memory, terms
+    return park.backend._site.sales.open(terms.dialogue).memory, terms
 
 
 @pytest.mark.parametrize("signs", [True, False])
@@ -138,21 +138,21 @@ async def test_an_unknown_car_counts_only_once_it_has_signed(
     memory, terms = await unknown_car_asks(park, 3_600)
     memory.paid = terms.tariff.cost(Usage()) * signs
     monkeypatch.setattr(DialogueState, "vouched_amount", property(lambda memory: memory.paid))
-    await park.trade.deliver(terms, 0)
-    await park.trade.read(terms)
+    await park.backend.deliver(terms, 0)
+    await park.backend.read(terms)
     memory.leaves = False
-    await park.trade.free(terms, State.SETTLED if signs else State.RELEASED)
-    assert (len(park.trade.cars), park.trade.car_park.occupancy > 0) == (signs, signs)
+    await park.backend.free(terms, State.SETTLED if signs else State.RELEASED)
+    assert (len(park.backend.cars), park.backend.car_park.occupancy > 0) == (signs, signs)
 
 
 async def debtor_pays(park: SensedPark) -> tuple[DialogueState, Terms]:
     """Return the dialogue in which a debtor of five days has begun to pay."""
     stay = await park.enter()
-    await park.trade.free(stay, State.FAILED)
+    await park.backend.free(stay, State.FAILED)
     await park.clock.advance(5 * DAY_S)
     terms = await park.asks(stay, 2, Needs(time_s=60), stay=stay.dialogue)
-    await park.trade.deliver(terms, 0)
-    return park.trade._site.sales.open(terms.dialogue).memory, terms
+    await park.backend.deliver(terms, 0)
+    return park.backend._site.sales.open(terms.dialogue).memory, terms
 
 
 @pytest.mark.parametrize(("state", "paid"), [(State.UNPAID, 1), (State.RELEASED, 0)])
@@ -160,8 +160,8 @@ async def test_a_debt_stays_until_it_is_paid(park: SensedPark, state: State, pai
     """The buyer closes its hold itself with one base unit, or breaks off before the first bill."""
     memory, terms = await debtor_pays(park)
     memory.paid = paid
-    await park.trade.free(terms, state)
-    assert park.trade.status["owed"] > 5 * DAY_PRICE
+    await park.backend.free(terms, state)
+    assert park.backend.status["owed"] > 5 * DAY_PRICE
 
 
 async def test_a_voucher_pays_no_debt_while_the_ledger_may_refuse_it(
@@ -172,22 +172,22 @@ async def test_a_voucher_pays_no_debt_while_the_ledger_may_refuse_it(
     monkeypatch.setattr(DialogueState, "vouched_amount", terms.tariff.cost(Usage(time_s=60)))
     assert "ask again" in await park.asks_to_leave(terms, 3, stay=terms.dialogue)
 
-    await park.trade.let_go(memory)  # The node is slow.
+    await park.backend.let_go(memory)  # The node is slow.
     assert await park.asks_to_leave(terms, 4, stay=terms.dialogue) == WAY_IS_FREE
 
 
 async def test_taking_back_a_tap_gives_no_free_exit() -> None:
     """The exit has no sensor. Days later the driver begins to pay, breaks off, and asks again."""
     park = Park()
-    await park.trade.open()
+    await park.backend.open()
     stay = await park.enter()
-    await park.trade.free(stay, State.SETTLED)
+    await park.backend.free(stay, State.SETTLED)
     await park.clock.advance(5 * DAY_S)
 
     inside = Needs(time_s=60, is_inside=True)
     offer = await SensedPark.asks(park, stay, 2, inside, stay=stay.dialogue)
-    await park.trade.deliver(offer, 0)
-    await park.trade.free(offer, State.FAILED)
+    await park.backend.deliver(offer, 0)
+    await park.backend.free(offer, State.FAILED)
     again = await SensedPark.asks(park, stay, 3, Needs(), stay=stay.dialogue)
     assert again != WAY_IS_FREE
     assert again.tariff.cost(Usage()) > 5 * DAY_PRICE
@@ -207,11 +207,11 @@ async def test_a_car_that_has_left_a_stuck_exit_parks_no_longer_for_free(
         await park.clock.advance(1)
     assert isinstance(paying.exception(), DriverSilentError)
     await park.clock.advance(LEAVE_WITHIN_S + 60)
-    assert park.trade.status["owed"] == 0
+    assert park.backend.status["owed"] == 0
 
     await park.drives_off()
     await park.clock.advance(5 * DAY_S)
-    assert park.trade.status["owed"] > 5 * DAY_PRICE
+    assert park.backend.status["owed"] > 5 * DAY_PRICE
 
 
 @pytest.mark.heavy
@@ -229,7 +229,7 @@ async def test_a_stuck_exit_without_a_working_sensor_gives_only_hours_away(
         await park.clock.advance(1)
     assert isinstance(paying.exception(), DriverSilentError)
     await park.clock.advance(LEAVE_WITHIN_S + 60)
-    assert park.trade.status["owed"] == 0
+    assert park.backend.status["owed"] == 0
 
     await park.clock.advance(QUEUE_FREE_S)
-    assert park.trade.status["owed"] > 5 * DAY_PRICE
+    assert park.backend.status["owed"] > 5 * DAY_PRICE

@@ -4,7 +4,7 @@ import random
 
 from parking_agent import Capability, GateDriverSetup, lane_of
 from parking_agent.drivers.simulated import SimulatedGate
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 
 
 class Undeclared(SimulatedGate):

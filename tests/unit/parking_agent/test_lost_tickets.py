@@ -29,8 +29,8 @@ from tests.unit.parking_agent.lost_tickets import DAY_PRICE, accept, buy, call
 def price(park: SensedPark) -> int | str:
     """Return the price of a lost ticket, or the refusal."""
     memory = call(250)
-    answer = park.trade.quote(memory, memory.call, None)
-    park.trade.forget_offer(memory.dialogue)
+    answer = park.backend.quote(memory, memory.call, None)
+    park.backend.forget_offer(memory.dialogue)
     return answer if isinstance(answer, str) else answer.tariff.cost(Usage())
 
 
@@ -38,37 +38,37 @@ def price(park: SensedPark) -> int | str:
 async def park() -> AsyncIterator[SensedPark]:
     """Return a car park without cameras that has been open for days."""
     park = SensedPark(MemoryJournal())
-    await park.trade.open()
+    await park.backend.open()
     await park.clock.advance(2 * DAY_S)
     yield park
-    await park.trade.close()
+    await park.backend.close()
 
 
 @pytest.fixture
 async def seeing() -> AsyncIterator[CameraPark]:
     """Return such a car park with cameras."""
     park = CameraPark(MemoryJournal())
-    await park.trade.open()
+    await park.backend.open()
     await park.skips(2 * DAY_S)
     yield park
-    await park.trade.close()
+    await park.backend.close()
 
 
 async def test_a_lost_ticket_has_a_posted_price_whatever_others_owe(park: SensedPark) -> None:
     assert price(park) == DAY_PRICE
-    await park.trade.free(await park.enter(), State.FAILED)
+    await park.backend.free(await park.enter(), State.FAILED)
     await park.clock.advance(7 * DAY_S)
     assert price(park) == DAY_PRICE
 
     await park.comes()
     await buy(park)
     await park.drives_off()
-    assert (park.exit.pulses, len(park.trade.cars)) == (1, 1)
+    assert (park.exit.pulses, len(park.backend.cars)) == (1, 1)
 
 
 async def test_a_lost_ticket_needs_no_sensor() -> None:
     park = SensedPark(exit=BarrierSettings())
-    await park.trade.open()
+    await park.backend.open()
     await park.clock.advance(DAY_S)
     await buy(park)
     assert await park.exit_position() is Position.OPEN
@@ -77,12 +77,12 @@ async def test_a_lost_ticket_needs_no_sensor() -> None:
 async def test_the_camera_knows_the_price_and_the_stay(seeing: CameraPark) -> None:
     debtor = await seeing.parks_for_days(BEN)
     await seeing.arrives(ANNA, "entry")
-    anna = await seeing.trade.note_entered()
+    anna = await seeing.backend.note_entered()
     await seeing.goes("entry")
     await seeing.skips(DAY_S / 24)
 
     await seeing.arrives(ANNA)
-    assert price(seeing) == seeing.trade.owed(anna) < DAY_PRICE / 4
+    assert price(seeing) == seeing.backend.owed(anna) < DAY_PRICE / 4
     ticket = await buy(seeing)
     await seeing.goes()
     assert (seeing.openings(), seeing.stays) == (1, [debtor.dialogue])
@@ -97,7 +97,7 @@ async def test_the_camera_knows_the_price_and_the_stay(seeing: CameraPark) -> No
 async def test_a_stranger_who_does_not_pay_changes_nothing(seeing: CameraPark) -> None:
     anna = await seeing.parks(ANNA)
     await seeing.arrives(ANNA)
-    (parked,) = seeing.trade.cars
+    (parked,) = seeing.backend.cars
     before = repr(parked)
     ticket = await accept(seeing)
     assert isinstance(price(seeing), int)
@@ -105,60 +105,60 @@ async def test_a_stranger_who_does_not_pay_changes_nothing(seeing: CameraPark) -
 
     await seeing.pays(anna)
     assert seeing.openings() == 1
-    await seeing.trade.free(ticket, State.RELEASED)
+    await seeing.backend.free(ticket, State.RELEASED)
     await seeing.goes()
-    assert (list(seeing.trade._stays), seeing.trade.faults) == ([], {})
+    assert (list(seeing.backend._stays), seeing.backend.faults) == ([], {})
 
 
 async def offer_with_id(park: SensedPark, ticket: bytes) -> tuple[DialogueState, Terms]:
     memory = call(240)
     memory.call = Cfp(service=Service.PARK, needs=Needs(), stay=ticket, has_no_ticket=True)
-    terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
-    await park.trade.arrived(memory)
+    terms = agreed(memory, park.backend.offer_or_refuse(memory, memory.call, None))
+    await park.backend.arrived(memory)
     return memory, terms
 
 
 async def test_a_new_stay_cannot_adopt_an_unpaid_ticket(park: SensedPark) -> None:
     memory, entry = park.agree(7)
     _, ticket = await offer_with_id(park, entry.dialogue)
-    await park.trade.deliver(ticket, 0)
+    await park.backend.deliver(ticket, 0)
 
-    await park.trade.arrived(memory)
+    await park.backend.arrived(memory)
     with pytest.raises(DeliveryOverError, match="id is in use"):
-        await park.trade.deliver(entry, 0)
+        await park.backend.deliver(entry, 0)
 
 
 async def test_a_ticket_cannot_replace_a_stay(park: SensedPark) -> None:
     memory, entry = park.agree(7)
     _, ticket = await offer_with_id(park, entry.dialogue)
-    await park.trade.arrived(memory)
-    await park.trade.deliver(entry, 0)
+    await park.backend.arrived(memory)
+    await park.backend.deliver(entry, 0)
 
     with pytest.raises(DeliveryOverError, match="id is in use"):
-        await park.trade.deliver(ticket, 0)
-    assert [car.stay for car in park.trade.cars] == [entry.dialogue]
+        await park.backend.deliver(ticket, 0)
+    assert [car.stay for car in park.backend.cars] == [entry.dialogue]
 
 
 async def test_a_ticket_with_the_id_of_a_new_stay_blocks_no_bay(park: SensedPark) -> None:
     memory, entry = park.agree(7)
     _, ticket = await offer_with_id(park, entry.dialogue)
-    await park.trade.deliver(ticket, 0)
-    await park.trade.arrived(memory)
+    await park.backend.deliver(ticket, 0)
+    await park.backend.arrived(memory)
 
-    await park.trade.free(entry, State.RELEASED)
-    assert park.trade.car_park.occupancy == 0
+    await park.backend.free(entry, State.RELEASED)
+    assert park.backend.car_park.occupancy == 0
 
 
 async def test_a_ticket_cannot_take_the_id_of_a_stay_s_next_dialogue(park: SensedPark) -> None:
     """After a restart, that dialogue's cheap time would count for the ticket."""
     stay = await park.enter()
-    await park.trade.free(stay, State.FAILED)
+    await park.backend.free(stay, State.FAILED)
     longer = await park.asks(stay, 2, Needs(time_s=3_600), stay=stay.dialogue)
     _, ticket = await offer_with_id(park, longer.dialogue)
-    await park.trade.deliver(ticket, 0)
+    await park.backend.deliver(ticket, 0)
 
     with pytest.raises(DeliveryOverError, match="id is in use"):
-        await park.trade.deliver(longer, 0)
+        await park.backend.deliver(longer, 0)
 
 
 async def test_an_unpaid_ticket_opens_no_entry(seeing: CameraPark) -> None:
@@ -189,12 +189,12 @@ async def test_an_unused_ticket_ends_no_stay(seeing: CameraPark) -> None:
     await seeing.goes()
     await seeing.pays(ticket)
     await seeing.skips(LEAVE_WITHIN_S + 1)
-    assert (seeing.stays, seeing.openings(), seeing.trade.faults) == ([anna.dialogue], 0, {})
+    assert (seeing.stays, seeing.openings(), seeing.backend.faults) == ([anna.dialogue], 0, {})
 
 
 async def test_hard_passback_sells_only_to_known_cars() -> None:
     park = CameraPark(passback=Passback.HARD)
-    await park.trade.open()
+    await park.backend.open()
     await park.parks(ANNA)
     await park.arrives(UNREAD)
     assert price(park) == NO_CAR_AT_EXIT.reason  # The camera may still read it.
@@ -205,31 +205,31 @@ async def test_hard_passback_sells_only_to_known_cars() -> None:
     await buy(park)
     await park.goes()
     assert (park.openings(), park.stays) == (1, [])
-    await park.trade.close()
+    await park.backend.close()
 
 
 async def test_a_restart_keeps_a_paid_ticket_and_voids_an_offer() -> None:
     journal = MemoryJournal()
     before = CameraPark(journal)
-    await before.trade.open()
+    await before.backend.open()
     await before.parks(ANNA)
     await before.arrives(ANNA)
     offered = call(230)
-    agreed(offered, before.trade.offer_or_refuse(offered, offered.call, None))
+    agreed(offered, before.backend.offer_or_refuse(offered, offered.call, None))
     offered.state = State.CONFIRMED
     ticket = await accept(before)
     await before.goes()
     await before.pays(ticket)
-    await before.trade.close()
+    await before.backend.close()
 
     park = CameraPark(journal)
-    await park.trade.open()
+    await park.backend.open()
     assert offered.keeps_place
-    park.trade.restore(offered)
+    park.backend.restore(offered)
     with pytest.raises(PassbackError, match="restarted"):
-        await park.trade.arrived(offered)
+        await park.backend.arrived(offered)
 
     assert await park.arrives(ANNA, waits_s=2) == 1
     await park.goes()
     assert park.stays == []
-    await park.trade.close()
+    await park.backend.close()

@@ -27,9 +27,9 @@ from tests.support.town.shops import HOUR_PRICE, car_park
 @pytest.fixture
 async def park() -> AsyncIterator[CameraPark]:
     park = CameraPark(MemoryJournal())
-    await park.trade.open()
+    await park.backend.open()
     yield park
-    await park.trade.close()
+    await park.backend.close()
 
 
 # --- at the exit
@@ -38,9 +38,9 @@ async def park() -> AsyncIterator[CameraPark]:
 async def test_a_driver_who_has_promised_gets_out_after_a_mix_up(park: CameraPark) -> None:
     """At the entry, each driver has paid for the other's car. The ledger is offline now."""
     anna, _ = await park.parks(BEN), await park.parks(ANNA)
-    await park.trade.free(anna, State.FAILED)
+    await park.backend.free(anna, State.FAILED)
     await park.arrives(ANNA)
-    park.trade.grant_deferral(await park.taps(anna))
+    park.backend.grant_deferral(await park.taps(anna))
     await park.waits(NEXT_DRIVER_S + 1)
     assert park.openings() == 0
 
@@ -56,7 +56,7 @@ async def test_a_car_that_has_paid_leaves_at_once(park: CameraPark, read: str) -
     await park.waits(2 * NEXT_DRIVER_S)
     assert await park.arrives(read) == 1
     await park.goes()
-    assert (park.stays, park.trade.faults) == ([], {})
+    assert (park.stays, park.backend.faults) == ([], {})
 
 
 @pytest.mark.parametrize("second", [BEN, "KA-NN 101"])
@@ -74,7 +74,9 @@ async def test_in_a_queue_each_car_leaves_on_its_own_payment(park: CameraPark, s
     assert park.stays == [ben.dialogue, carl.dialogue]
     assert await park.arrives(second) == 2
     await park.goes()
-    assert [(car.stay, car.may_have_left_us) for car in park.trade.cars] == [(carl.dialogue, None)]
+    assert [(car.stay, car.may_have_left_us) for car in park.backend.cars] == [
+        (carl.dialogue, None)
+    ]
 
 
 @pytest.mark.parametrize(
@@ -94,7 +96,7 @@ async def test_a_car_whose_plate_is_not_recognised_leaves_a_little_later(
     assert await park.arrives(at_exit, waits_s=waits_s - 1) == 0
     await park.waits(2)
     await park.goes()
-    assert (park.openings(), park.stays, park.trade.faults) == (1, [], {})
+    assert (park.openings(), park.stays, park.backend.faults) == (1, [], {})
 
 
 async def test_a_car_that_has_backed_off_leaves_its_plate_to_no_other(park: CameraPark) -> None:
@@ -115,15 +117,15 @@ async def test_without_its_cameras_a_car_park_counts_cars(park: CameraPark) -> N
         await park.pays(terms)
         await park.goes()
     assert (park.openings(), park.stays) == (2, [])
-    assert ["camera is offline" in fault for fault in park.trade.faults.values()] == [True, True]
+    assert ["camera is offline" in fault for fault in park.backend.faults.values()] == [True, True]
 
 
 async def test_a_camera_that_reads_nothing_is_reported(park: CameraPark) -> None:
     for _ in range(UNREAD_MAX):
         await park.parks(UNREAD)
-    assert "has not read the plates of the last 3 cars" in park.trade.faults["entry"]
+    assert "has not read the plates of the last 3 cars" in park.backend.faults["entry"]
     await park.parks(ANNA)
-    assert park.trade.faults == {}
+    assert park.backend.faults == {}
 
 
 async def test_a_second_opening_is_for_the_car_that_has_paid(park: CameraPark) -> None:
@@ -138,7 +140,7 @@ async def test_a_second_opening_is_for_the_car_that_has_paid(park: CameraPark) -
     assert await park.taps(anna, has_left=True) == WAY_IS_FREE
     await park.waits(1)
     await park.goes()
-    assert (park.openings(), sorted(park.trade.faults)) == (2, ["books"])
+    assert (park.openings(), sorted(park.backend.faults)) == (2, ["books"])
 
 
 async def test_a_car_that_backs_off_from_the_open_exit_puts_no_car_in_doubt(
@@ -154,7 +156,7 @@ async def test_a_car_that_backs_off_from_the_open_exit_puts_no_car_in_doubt(
     assert await park.taps(anna, has_left=True) == WAY_IS_FREE
     await park.waits(1)
     await park.goes()
-    assert (park.openings(), park.trade.faults) == (2, {})
+    assert (park.openings(), park.backend.faults) == (2, {})
 
 
 async def test_a_car_that_backs_off_from_a_relay_needs_no_staff(park: CameraPark) -> None:
@@ -184,7 +186,7 @@ async def test_drivers_who_have_paid_for_each_other_at_the_entry_get_out(park: C
     await park.pays(ben)
     await park.waits(NEXT_DRIVER_S)
     await park.goes()
-    assert (park.openings(), park.stays, park.trade.faults) == (2, [], {})
+    assert (park.openings(), park.stays, park.backend.faults) == (2, [], {})
 
 
 async def test_a_second_opening_shows_whose_car_has_taken_the_first(park: CameraPark) -> None:
@@ -198,46 +200,46 @@ async def test_a_second_opening_shows_whose_car_has_taken_the_first(park: Camera
     await park.taps(anna, has_left=True)
     await park.waits(2)
     await park.goes()
-    assert [each.stay for each in park.trade.presumed_gone] == [ben.dialogue]
+    assert [each.stay for each in park.backend.presumed_gone] == [ben.dialogue]
     with pytest.raises(DeliveryOverError, match="seen leaving"):
-        await park.trade.read(ben)
+        await park.backend.read(ben)
 
 
 async def test_a_restart_forgets_no_plate() -> None:
     journal = MemoryJournal()
     before, after = CameraPark(journal), CameraPark(journal)
-    await before.trade.open()
+    await before.backend.open()
     await before.parks(BEN)
     await before.pays(await before.parks(ANNA))
-    await before.trade.close()
+    await before.backend.close()
 
-    await after.trade.open()
+    await after.backend.open()
     assert await after.arrives(BEN, waits_s=2 * NEXT_DRIVER_S) == 0
     await after.goes()
     assert await after.arrives(ANNA) == 1
-    await after.trade.close()
+    await after.backend.close()
 
 
 async def test_only_the_lane_of_the_car_that_has_paid_opens() -> None:
     lanes = {"exit": BarrierSettings(opens_on_fault=True), "exits": {"a": BARRIER, "b": BARRIER}}
     park = CameraPark(**lanes)
-    await park.trade.open()
+    await park.backend.open()
     ben, anna = await park.parks_for_days(BEN), await park.parks(ANNA)
     await park.arrives(BEN, "a")
     await park.arrives(ANNA, "b")
     await park.meanwhile(park.pays(anna))
-    park.trade.gates["b"].vehicle_leaves()
+    park.backend.gates["b"].vehicle_leaves()
     await park.waits(2)
     await park.goes("a")
     assert (park.openings("a"), park.openings("b")) == (0, 1)
     assert park.stays == [ben.dialogue]
-    await park.trade.close()
+    await park.backend.close()
 
 
 async def test_staff_need_not_name_the_car_that_the_camera_sees(park: CameraPark) -> None:
     anna, _ = await park.parks(ANNA), await park.parks(BEN)
     await park.arrives(BEN)
-    await ParkingByHand(park.trade).pass_by_hand("exit", "")
+    await ParkingByHand(park.backend).pass_by_hand("exit", "")
     assert park.stays == [anna.dialogue]
 
 
@@ -246,7 +248,7 @@ async def test_staff_need_not_name_the_car_that_the_camera_sees(park: CameraPark
 async def test_all_get_out_whoever_has_paid_for_whom(seed: int) -> None:
     """Stays are mixed up, and plates misread. In the end, staff know of each stay that goes on."""
     park = CameraPark()
-    await park.trade.open()
+    await park.backend.open()
     chance, cars = random.Random(seed), [ANNA, BEN, CARL, "B-QW 555"]
 
     def read(plate: str) -> str:
@@ -269,7 +271,7 @@ async def test_all_get_out_whoever_has_paid_for_whom(seed: int) -> None:
             await opens(count)
 
         for _ in range(3):
-            parked = park.trade._stays.find(terms[car].dialogue)
+            parked = park.backend._stays.find(terms[car].dialogue)
             if park.openings() == count:
                 break
             if car in unpaid:
@@ -283,8 +285,8 @@ async def test_all_get_out_whoever_has_paid_for_whom(seed: int) -> None:
         unpaid = [each for each in unpaid if each != car]  # Its driver forgets the phone.
 
     await park.skips(TOO_SLOW_S)
-    await park.trade.close()
-    assert len(park.stays) <= len(park.trade.to_check)
+    await park.backend.close()
+    assert len(park.stays) <= len(park.backend.to_check)
 
 
 # --- several readings; Frigate stops reading a car that stands, and reads the next as it rolls up
@@ -311,7 +313,7 @@ async def test_one_plate_that_has_paid_is_enough(
     await park.pays(anna)
     assert park.openings() == 1
     await park.goes()
-    assert (park.stays, park.trade.faults) == ([ben.dialogue], {})
+    assert (park.stays, park.backend.faults) == ([ben.dialogue], {})
 
 
 async def test_two_cars_that_have_paid_leave_on_their_own_passes(park: CameraPark) -> None:
@@ -343,7 +345,7 @@ async def test_the_car_behind_is_read_at_the_entry(park: CameraPark) -> None:
     anna = await park.buys()
     await park.goes("entry")
     await park.parks(BEN)
-    assert (park.openings("entry"), len(park.stays), park.trade.faults) == (2, 2, {})
+    assert (park.openings("entry"), len(park.stays), park.backend.faults) == (2, 2, {})
 
     await park.pays(anna)
     assert await park.arrives(ANNA) == 1
@@ -364,7 +366,7 @@ async def test_the_car_in_front_pays_for_its_own_stay(park: CameraPark, *, buys:
     await park.skips(STRANGER_S)
     await park.tidies()
     assert park.openings("entry") == 2
-    assert (len(park.stays), len(park.trade.to_check)) == (1 + buys, 1 - buys)
+    assert (len(park.stays), len(park.backend.to_check)) == (1 + buys, 1 - buys)
 
     await park.pays(ben)
     assert await park.arrives(BEN) == 1
@@ -384,7 +386,7 @@ async def test_in_a_tight_queue_no_car_inherits_a_plate(park: CameraPark) -> Non
     await park.buys()
     await park.waits(PASS_S)
     await park.buys()
-    assert [car.plate is None for car in park.trade.cars] == [False, True]
+    assert [car.plate is None for car in park.backend.cars] == [False, True]
 
 
 # --- counts that do not add up
@@ -402,18 +404,18 @@ async def test_a_car_that_is_recorded_as_inside_enters_and_is_listed(park: Camer
     earlier = await park.parks_for_days(BEN)
     again = await park.parks(BEN)
     assert park.stays == [again.dialogue]
-    assert [line.session for line in park.trade.to_check] == [earlier.dialogue.hex()]
+    assert [line.session for line in park.backend.to_check] == [earlier.dialogue.hex()]
 
 
 async def test_hard_passback_sells_a_plate_no_second_stay() -> None:
     park = CameraPark(passback=Passback.HARD)
-    await park.trade.open()
+    await park.backend.open()
     ben = await park.parks(BEN)
     await park.arrives(BEN, "entry")
     with pytest.raises(PassbackError, match="already has a stay here"):
         await park.buys()
     assert (park.openings("entry"), park.stays) == (1, [ben.dialogue])
-    await park.trade.close()
+    await park.backend.close()
 
 
 async def test_a_car_that_follows_another_is_the_only_one_in_doubt(park: CameraPark) -> None:
@@ -421,8 +423,10 @@ async def test_a_car_that_follows_another_is_the_only_one_in_doubt(park: CameraP
     await park.arrives(ANNA)
     await park.pays(anna)
     await follows(park, BEN)
-    assert [car.stay for car in park.trade.presumed_gone] == [ben.dialogue]
-    assert [(car.stay, car.may_have_left_us) for car in park.trade.cars] == [(carl.dialogue, None)]
+    assert [car.stay for car in park.backend.presumed_gone] == [ben.dialogue]
+    assert [(car.stay, car.may_have_left_us) for car in park.backend.cars] == [
+        (carl.dialogue, None)
+    ]
 
 
 # --- without a working sensor
@@ -456,7 +460,7 @@ async def test_a_tight_queue_does_not_switch_the_camera_off(park: CameraPark) ->
         await park.arrives(plate, waits_s=PASS_S)
         await park.pays(terms)
     assert await park.arrives(BEN, waits_s=NEXT_DRIVER_S) == MISSED_MAX
-    assert "always detects a car" in park.trade.faults["exit"]
+    assert "always detects a car" in park.backend.faults["exit"]
 
     await park.pays(friend)
     await park.waits(NEXT_DRIVER_S)
@@ -485,15 +489,15 @@ async def test_an_unread_car_needs_no_sensor_either(park: CameraPark) -> None:
 
 async def test_a_plate_is_never_written_and_soon_forgotten(park: CameraPark) -> None:
     async def written() -> bytes:
-        return b"".join((await park.trade._site.ports.journal.notes("")).values())
+        return b"".join((await park.backend._site.ports.journal.notes("")).values())
 
     with capture_logs() as lines:
         anna = await park.parks(ANNA)
-        (parked,) = park.trade.cars
+        (parked,) = park.backend.cars
         hashes = [parked.plate.whole, *parked.plate.shortened]
         during = await written()
         assert all(each in during for each in hashes)
-        assert "KANN" not in f"{during} {park.trade.status}".replace("-", "")
+        assert "KANN" not in f"{during} {park.backend.status}".replace("-", "")
 
         await park.arrives(ANNA)
         await park.pays(anna)

@@ -34,9 +34,9 @@ class Site:
         self.clock = ManualClock()
         self.journal = journal or MemoryJournal()
         ports = DevicePorts(clock=self.clock, random=random.Random(1))
-        self.trade = TollGateSeller(gate(), ports, account=bytes(32))
+        self.backend = TollGateSeller(gate(), ports, account=bytes(32))
         self.hand = OperatorConsole(
-            self.trade, clock=self.clock, journal=self.journal, log=structlog.get_logger()
+            self.backend, clock=self.clock, journal=self.journal, log=structlog.get_logger()
         )
 
     async def order(self, verb: Verb, barrier: str = "", **fields: str) -> str:
@@ -50,19 +50,19 @@ class Site:
 
     async def position(self) -> Position:
         """Return where the barrier is."""
-        return await self.trade._driver.position()
+        return await self.backend._driver.position()
 
     def offers(self) -> bool:
         """Say whether a car is offered a crossing."""
         memory = memory_of(Service.TOLL, Needs())
-        return not isinstance(self.trade.quote(memory, call_of(memory), None), str)
+        return not isinstance(self.backend.quote(memory, call_of(memory), None), str)
 
 
 @pytest.fixture
 async def site() -> Site:
     """Return an open toll gate."""
     site = Site()
-    await site.trade.open()
+    await site.backend.open()
     return site
 
 
@@ -73,7 +73,7 @@ async def test_lets_one_car_through(site: Site) -> None:
         Verb.OPEN, "gate", reason="no battery"
     )
     assert await site.position() is Position.OPEN
-    assert site.trade.status == {"by_hand": 1}
+    assert site.backend.status == {"by_hand": 1}
     await site.clock.advance(10)
     assert await site.position() is Position.CLOSED
     ((name, value),) = (await site.journal.notes("order/")).items()
@@ -99,7 +99,7 @@ async def test_a_fire_opens_all_until_it_is_over(site: Site) -> None:
         assert await site.position() is Position.OPEN
     assert not site.offers()
     with pytest.raises(SiteClosedError, match="in an emergency"):
-        await site.trade.arrived(memory_of(Service.TOLL, Needs()))
+        await site.backend.arrived(memory_of(Service.TOLL, Needs()))
     await site.order(Verb.RESUME, reason="all clear")
     assert site.offers()
     await site.clock.advance(70)
@@ -122,7 +122,7 @@ async def test_a_restart_changes_nothing(site: Site, verb: Verb, barrier: str) -
     await site.order(verb, barrier, reason="flood")
     await site.hand.close()
     again = Site(site.journal)
-    await again.trade.open()
+    await again.backend.open()
     await again.hand.resume()
     await settle()
     assert again.hand.standing is site.hand.standing is not SiteStanding.OPEN
@@ -141,7 +141,7 @@ async def test_a_barrier_that_does_not_open_in_a_fire_is_told_and_tried(
         raise DriverSilentError("the relay has no power")
 
     with monkeypatch.context() as broken:
-        broken.setattr(site.trade._driver, "pulse_open", silent)
+        broken.setattr(site.backend._driver, "pulse_open", silent)
         text = await site.order(Verb.OPEN, ALL_BARRIERS)
         assert text.startswith(
             "NOT ALL BARRIERS ARE OPEN, go there now (gate: the relay has no power): the site"
@@ -160,7 +160,7 @@ async def test_a_driver_that_hangs_stops_no_order(
     async def hangs(seconds: float) -> None:
         await asyncio.get_running_loop().create_future()
 
-    monkeypatch.setattr(site.trade._driver, "pulse_open", hangs)
+    monkeypatch.setattr(site.backend._driver, "pulse_open", hangs)
     assert "gate: its driver does not answer" in await site.order(Verb.OPEN, ALL_BARRIERS)
 
 

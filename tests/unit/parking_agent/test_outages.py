@@ -17,13 +17,13 @@ HOUR_S = 3_600
 
 async def restarted(before: Park, after: Park, *, online_s: float, offline_s: float) -> None:
     """Run one agent for some time, and start the other one after an outage. [simulated s]"""
-    watching = asyncio.create_task(before.trade.watch())
-    await before.story(0)
-    await before.story(online_s)
+    watching = asyncio.create_task(before.backend.watch())
+    await before.pass_time(0)
+    await before.pass_time(online_s)
     await end_tasks(watching)
-    await before.trade.close()
-    await after.story(before.clock.story_s() + offline_s)
-    await after.trade.open()
+    await before.backend.close()
+    await after.pass_time(before.clock.story_s() + offline_s)
+    await after.backend.open()
 
 
 @pytest.mark.parametrize(("online_h", "billed_s"), [(0, OUTAGE_BILLED_S), (3, 0)])
@@ -32,24 +32,24 @@ async def test_an_outage_adds_no_overstay_and_little_booked_time(
 ) -> None:
     journal = MemoryJournal()
     before, after = Park(journal=journal), Park(journal=journal)
-    await before.trade.open()
+    await before.backend.open()
     terms = await before.enter()
-    await before.trade.free(terms, State.FAILED)
+    await before.backend.free(terms, State.FAILED)
     await restarted(before, after, online_s=online_h * HOUR_S, offline_s=48 * HOUR_S)
 
     stayed_s = round(online_h * HOUR_S + ONLINE_EVERY_S * SPEED + billed_s)
     usage = Usage(time_s=min(stayed_s, HOUR_S), idle_s=max(0, stayed_s - HOUR_S))
-    assert after.trade.status["owed"] == pytest.approx(terms.tariff.cost(usage), abs=2)
+    assert after.backend.status["owed"] == pytest.approx(terms.tariff.cost(usage), abs=2)
 
     again = Park(journal=journal)
     await restarted(after, again, online_s=0, offline_s=0)
-    assert again.trade.status["owed"] == after.trade.status["owed"]
+    assert again.backend.status["owed"] == after.backend.status["owed"]
 
 
 async def test_a_pass_outlasts_an_outage() -> None:
     journal = MemoryJournal()
     before, after = SensedPark(journal), SensedPark(journal)
-    await before.trade.open()
+    await before.backend.open()
     await before.pays(await before.enter())
     await restarted(before, after, online_s=60, offline_s=48 * HOUR_S)
     assert await after.comes(waits_s=30) == 1
@@ -58,15 +58,15 @@ async def test_a_pass_outlasts_an_outage() -> None:
 async def test_a_start_that_waits_for_the_node_is_an_outage_too() -> None:
     journal = MemoryJournal()
     before, after = Park(journal=journal), Park(journal=journal)
-    await before.trade.open()
-    await before.trade.free(await before.enter(), State.FAILED)
+    await before.backend.open()
+    await before.backend.free(await before.enter(), State.FAILED)
     await restarted(before, after, online_s=3 * HOUR_S, offline_s=HOUR_S)
     await after.clock.advance(ONLINE_EVERY_S)
-    owed = after.trade.status["owed"]
+    owed = after.backend.status["owed"]
 
-    await after.story(48 * HOUR_S)
-    await after.trade.excuse_late_start()
-    assert after.trade.status["owed"] == pytest.approx(owed, abs=2)
+    await after.pass_time(48 * HOUR_S)
+    await after.backend.excuse_late_start()
+    assert after.backend.status["owed"] == pytest.approx(owed, abs=2)
 
 
 @pytest.mark.parametrize("lacks_network", [True, False])
@@ -77,19 +77,19 @@ async def test_the_time_without_a_network_is_free(*, lacks_network: bool) -> Non
         return lacks_network
 
     park = Park()
-    await park.trade.open()
+    await park.backend.open()
     terms = await park.enter()
-    await park.trade.free(terms, State.FAILED)
-    park.trade.lacks_network = answer
-    watching = asyncio.create_task(park.trade.watch())
-    await park.story(0)
+    await park.backend.free(terms, State.FAILED)
+    park.backend.lacks_network = answer
+    watching = asyncio.create_task(park.backend.watch())
+    await park.pass_time(0)
     for _ in range(10):
         await park.clock.advance(ONLINE_EVERY_S)
     await end_tasks(watching)
 
     billed_s = round((1 if lacks_network else 10) * ONLINE_EVERY_S * SPEED)
     usage = Usage(time_s=min(billed_s, HOUR_S), idle_s=max(0, billed_s - HOUR_S))
-    assert park.trade.status["owed"] == pytest.approx(terms.tariff.cost(usage), abs=2)
+    assert park.backend.status["owed"] == pytest.approx(terms.tariff.cost(usage), abs=2)
 
 
 @pytest.mark.parametrize("step_s", [1, 900, HOUR_S])
@@ -101,24 +101,24 @@ async def test_many_bills_cost_as_much_as_one(step_s: int) -> None:
         Element(kind=ElementKind.PARKING_TIME, price=HOUR_PRICE, step=step_s),
     )
     park = Park(pricing=ParkingPricing(tariff=Tariff(elements=elements)))
-    await park.trade.open()
+    await park.backend.open()
     terms = first = await park.enter()
 
     for number, (billed_s, between_s) in enumerate(((700, 130), (45, 1_000), (2_900, 0)), 2):
-        await park.story(billed_s)
-        memory = park.trade._site.sales.open(terms.dialogue).memory
-        memory.leaves, reading = False, await park.trade.end(terms)
+        await park.pass_time(billed_s)
+        memory = park.backend._site.sales.open(terms.dialogue).memory
+        memory.leaves, reading = False, await park.backend.end(terms)
         memory.paid = terms.tariff.cost(Usage(time_s=reading.time_s, idle_s=reading.idle_s))
-        await park.trade.free(terms, State.SETTLED)
-        await park.story(between_s)
+        await park.backend.free(terms, State.SETTLED)
+        await park.pass_time(between_s)
 
         memory = memory_of(Service.PARK, needs := Needs(time_s=HOUR_S), number)
         memory.call = Cfp(service=Service.PARK, needs=needs, stay=first.dialogue, goes_on=True)
-        terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
-        await park.trade.arrived(memory)
-        await park.trade.deliver(terms, 0)
-        await park.trade.read(terms)
+        terms = agreed(memory, park.backend.offer_or_refuse(memory, memory.call, None))
+        await park.backend.arrived(memory)
+        await park.backend.deliver(terms, 0)
+        await park.backend.read(terms)
 
-    (parked,) = park.trade.cars
+    (parked,) = park.backend.cars
     whole = first.tariff.cost(Usage(time_s=round(park.clock.story_s())))
     assert parked.paid + terms.tariff.cost(Usage()) == pytest.approx(whole, abs=3)

@@ -27,7 +27,7 @@ from tests.support.town.shops import HOUR_PRICE, tariff
 async def park() -> Park:
     """Return an open car park with two bays."""
     park = Park()
-    await park.trade.open()
+    await park.backend.open()
     return park
 
 
@@ -39,7 +39,9 @@ async def test_offers_free_bays_only(park: Park) -> None:
     assert first.tariff == tariff(time=HOUR_PRICE, parking_time=2 * HOUR_PRICE)
     assert second.tariff == tariff(time=750, parking_time=1_500)
     memory = memory_of(Service.PARK, NEEDS, 3)
-    assert park.trade.offer_or_refuse(memory, call_of(memory), None).reason == "all bays are taken"
+    assert (
+        park.backend.offer_or_refuse(memory, call_of(memory), None).reason == "all bays are taken"
+    )
 
 
 @pytest.mark.parametrize(
@@ -57,26 +59,26 @@ async def test_offers_free_bays_only(park: Park) -> None:
 async def test_declines_with_a_reason(park: Park, service: Service, needs: Needs, why: str) -> None:
     """What is not sold here, for nothing, or in a far future, is not offered."""
     memory = memory_of(service, needs)
-    assert park.trade.offer_or_refuse(memory, call_of(memory), None).reason == why
+    assert park.backend.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
 async def test_callers_at_the_same_time_are_offered_different_places(park: Park) -> None:
     """As long as there are enough; who bargains stays with its own."""
     places, memories = [], [memory_of(Service.PARK, NEEDS, number) for number in (1, 2, 3)]
     for memory in memories:
-        terms = agreed(memory, park.trade.offer_or_refuse(memory, call_of(memory), None))
+        terms = agreed(memory, park.backend.offer_or_refuse(memory, call_of(memory), None))
         places.append(terms.place)
     assert places == ["bay-1", "bay-2", "bay-1"]
-    again = park.trade.quote(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
+    again = park.backend.quote(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
     assert agreed(memories[1], again).place == places[1]
 
 
 async def test_a_counter_offer_moves_the_offered_price(park: Park) -> None:
     """Down to the floor."""
     memory = memory_of(Service.PARK, NEEDS)
-    agreed(memory, park.trade.offer_or_refuse(memory, call_of(memory), None))
+    agreed(memory, park.backend.offer_or_refuse(memory, call_of(memory), None))
     terms = agreed(
-        memory, park.trade.offer_or_refuse(memory, call_of(memory), counter(tariff(time=1)))
+        memory, park.backend.offer_or_refuse(memory, call_of(memory), counter(tariff(time=1)))
     )
     assert terms.tariff == tariff(time=540, parking_time=1_080)
 
@@ -84,14 +86,14 @@ async def test_a_counter_offer_moves_the_offered_price(park: Park) -> None:
 async def test_the_way_in_opens_for_its_car_only(park: Park) -> None:
     """It is shut before the money is on hold, open when it is, and shut again by itself."""
     memory, terms = park.agree()
-    assert await park.trade._entry.position() is Position.CLOSED
-    await park.trade.arrived(memory)
-    assert await park.trade._entry.position() is Position.CLOSED
-    await park.trade.deliver(terms, 0)
-    await park.story(2)
-    assert await park.trade._entry.position() is Position.OPEN
-    await park.story(20)
-    assert await park.trade._entry.position() is Position.CLOSED
+    assert await park.backend._entry.position() is Position.CLOSED
+    await park.backend.arrived(memory)
+    assert await park.backend._entry.position() is Position.CLOSED
+    await park.backend.deliver(terms, 0)
+    await park.pass_time(2)
+    assert await park.backend._entry.position() is Position.OPEN
+    await park.pass_time(20)
+    assert await park.backend._entry.position() is Position.CLOSED
 
 
 async def test_time_is_counted_booked_then_overstayed(park: Park) -> None:
@@ -108,8 +110,8 @@ async def test_time_that_nobody_looked_at_counts_once(park: Park) -> None:
     """The car stood there while the car park was asleep."""
     terms = await park.enter()
     await park.run(100, terms)
-    await park.story(3_000)
-    reading = await park.trade.read(terms)
+    await park.pass_time(3_000)
+    reading = await park.backend.read(terms)
     assert reading.time_s == pytest.approx(3_100, abs=1)
     after = await park.run(100, terms)
     assert after.since(reading).time_s == pytest.approx(100, abs=1)
@@ -120,12 +122,12 @@ async def test_a_reservation_is_billed_and_covered() -> None:
     pricing = ParkingPricing(tariff=tariff(time=600, parking_time=600, reservation=3_600))
     park = Park(pricing=pricing)
     memory, terms = park.agree()
-    await park.story(300)
-    await park.trade.arrived(memory)
-    await park.trade.deliver(terms, 0)
-    opening = await park.trade.read(terms)
-    await park.story(60)
-    reading = await park.trade.read(terms)
+    await park.pass_time(300)
+    await park.backend.arrived(memory)
+    await park.backend.deliver(terms, 0)
+    opening = await park.backend.read(terms)
+    await park.pass_time(60)
+    reading = await park.backend.read(terms)
     assert reading.since(opening).reserved_s == 300
     kept_s = (terms.start_by_us - park.clock.now_us()) / 1e6 * SPEED + 360
     assert terms.limits.amount_max >= (600 + 300 + kept_s) * 1.1 - 1
@@ -134,13 +136,13 @@ async def test_a_reservation_is_billed_and_covered() -> None:
 async def test_a_pause_counts_nothing(park: Park) -> None:
     """While a voucher is missing, the time is the car park's loss."""
     terms = await park.enter()
-    await park.story(60)
-    await park.trade.pause(terms)
+    await park.pass_time(60)
+    await park.backend.pause(terms)
     for _ in range(10):
-        await park.story(60)
-        assert (await park.trade.read(terms)).time_s == 60
-    await park.story(600)
-    await park.trade.deliver(terms, 0)
+        await park.pass_time(60)
+        assert (await park.backend.read(terms)).time_s == 60
+    await park.pass_time(600)
+    await park.backend.deliver(terms, 0)
     assert (await park.run(60, terms)).time_s == pytest.approx(120, abs=1)
 
 
@@ -158,39 +160,39 @@ async def test_the_way_out_opens_when_all_is_paid(
 ) -> None:
     """A car that owes something stays inside, is counted, and keeps its bay."""
     terms = await park.enter()
-    await park.story(600)
-    await park.trade.end(terms)
+    await park.pass_time(600)
+    await park.backend.end(terms)
     assert await park.exit_position() is Position.CLOSED
-    await park.trade.free(terms, state)
+    await park.backend.free(terms, state)
     assert await park.exit_position() is position
-    assert park.trade.status["unpaid"] == unpaid
-    assert park.trade.car_park.occupancy == unpaid / 2
+    assert park.backend.status["unpaid"] == unpaid
+    assert park.backend.car_park.occupancy == unpaid / 2
 
 
 @pytest.mark.parametrize("state", [State.SETTLED, State.RELEASED])
 async def test_who_has_signed_for_a_part_stays_and_owes_the_rest(park: Park, state: State) -> None:
     """One voucher, or none, opens no way out: the rest is a debt, with which it gets out."""
     terms = await park.enter()
-    memory = park.trade._site.sales.open(terms.dialogue).memory
-    opening = await park.trade.read(terms)
+    memory = park.backend._site.sales.open(terms.dialogue).memory
+    opening = await park.backend.read(terms)
     reading = await park.run(1_800, terms)
     chunk = next_chunk(terms, Bill(), start=opening, end=reading)
     memory.bill, memory.final, memory.leaves = Bill(chunks=(chunk,)), True, True
     memory.paid = 100 if state is State.SETTLED else 0
-    await park.trade.free(terms, state)
+    await park.backend.free(terms, state)
     assert await park.exit_position() is Position.CLOSED
-    assert park.trade.status["unpaid"] == 1
-    assert park.trade.status["owed"] == pytest.approx(HOUR_PRICE / 2 - memory.paid, abs=2)
+    assert park.backend.status["unpaid"] == 1
+    assert park.backend.status["owed"] == pytest.approx(HOUR_PRICE / 2 - memory.paid, abs=2)
 
 
 async def test_a_car_that_never_came_in_opens_nothing(park: Park) -> None:
     """It came, was not let in, and its bay is free."""
     memory, terms = park.agree()
-    await park.trade.arrived(memory)
-    await park.trade.free(terms, State.RELEASED)
+    await park.backend.arrived(memory)
+    await park.backend.free(terms, State.RELEASED)
     assert await park.exit_position() is Position.CLOSED
-    assert not await park.trade._entry.vehicle_present()
-    assert park.trade.car_park.occupancy == 0
+    assert not await park.backend._entry.vehicle_present()
+    assert park.backend.car_park.occupancy == 0
 
 
 async def test_a_way_in_that_is_broken_takes_no_car() -> None:
@@ -198,7 +200,7 @@ async def test_a_way_in_that_is_broken_takes_no_car() -> None:
     park = Park(entry=BarrierSettings(options={"fault_at_s": 0.0}))
     memory, _ = park.agree()
     with pytest.raises(DriverFaultedError):
-        await park.trade.arrived(memory)
+        await park.backend.arrived(memory)
 
 
 async def test_a_late_car_finds_its_bay_given_away(park: Park) -> None:
@@ -208,24 +210,24 @@ async def test_a_late_car_finds_its_bay_given_away(park: Park) -> None:
     await park.clock.advance((terms.start_by_us - park.clock.now_us()) / 1e6 + 60)
     park.agree(3)
     with pytest.raises(BayTakenError):
-        await park.trade.arrived(memory)
+        await park.backend.arrived(memory)
 
 
 async def test_a_car_inside_stays_inside_over_a_restart(park: Park) -> None:
     """Its registers go on, its bay is kept, and it is let out when it has paid."""
     memory, terms = park.agree()
-    await park.trade.arrived(memory)
-    await park.trade.deliver(terms, 0)
-    memory.first = await park.trade.read(terms)
+    await park.backend.arrived(memory)
+    await park.backend.deliver(terms, 0)
+    memory.first = await park.backend.read(terms)
     memory.latest = await park.run(600, terms)
     memory.state = State.STOPPING
     new = Park()
-    new.trade.restore(memory)
-    assert new.trade.car_park.occupancy == 0.5
-    assert await new.trade.end(terms) == memory.latest
-    await new.trade.free(terms, State.SETTLED)
+    new.backend.restore(memory)
+    assert new.backend.car_park.occupancy == 0.5
+    assert await new.backend.end(terms) == memory.latest
+    await new.backend.free(terms, State.SETTLED)
     assert await new.exit_position() is Position.OPEN
-    assert new.trade.car_park.occupancy == 0
+    assert new.backend.car_park.occupancy == 0
 
 
 @pytest.mark.parametrize("is_named", [True, False])
@@ -233,24 +235,24 @@ async def test_a_restart_lets_nobody_in_who_is_inside(*, is_named: bool) -> None
     """What was agreed with a car inside goes on with its stay: no barrier, no second bay."""
     journal = MemoryJournal()
     park = Park(journal=journal)
-    await park.trade.open()
+    await park.backend.open()
     first = await park.enter()
-    await park.story(600)
-    await park.trade.free(first, State.FAILED)
+    await park.pass_time(600)
+    await park.backend.free(first, State.FAILED)
     memory = memory_of(Service.PARK, NEEDS, 2)
     memory.partner = first.buyer
     stay = first.dialogue if is_named else None
     memory.call = Cfp(service=Service.PARK, needs=NEEDS, stay=stay)
-    terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
+    terms = agreed(memory, park.backend.offer_or_refuse(memory, memory.call, None))
     memory.state = State.CONFIRMED
     new = Park(journal=journal)
-    await new.trade.open()
-    new.trade.restore(memory)
-    await new.trade.arrived(memory)
-    await new.trade.deliver(terms, 0)
-    assert await new.trade._entry.position() is Position.CLOSED
-    assert [each.stay for each in new.trade.cars] == [first.dialogue]
-    assert new.trade.car_park.occupancy == 0.5
+    await new.backend.open()
+    new.backend.restore(memory)
+    await new.backend.arrived(memory)
+    await new.backend.deliver(terms, 0)
+    assert await new.backend._entry.position() is Position.CLOSED
+    assert [each.stay for each in new.backend.cars] == [first.dialogue]
+    assert new.backend.car_park.occupancy == 0.5
 
 
 async def test_a_place_that_is_no_longer_there(park: Park) -> None:
@@ -258,10 +260,10 @@ async def test_a_place_that_is_no_longer_there(park: Park) -> None:
     park.agree(1)
     memory, terms = park.agree(2)
     new = Park(bays=1)
-    assert new.trade.reserve_or_refuse(terms).reason == "bay 'bay-2' no longer exists"
-    new.trade.restore(memory)
-    await new.trade.free(terms, State.CANCELLED)
-    assert new.trade.car_park.occupancy == 0
+    assert new.backend.reserve_or_refuse(terms).reason == "bay 'bay-2' no longer exists"
+    new.backend.restore(memory)
+    await new.backend.free(terms, State.CANCELLED)
+    assert new.backend.car_park.occupancy == 0
 
 
 async def test_a_car_that_is_inside_does_not_come_in_again() -> None:
@@ -273,59 +275,59 @@ async def test_a_car_that_is_inside_does_not_come_in_again() -> None:
         memory.terms = msgspec.structs.replace(terms, buyer=first.buyer)
         if rule is Passback.HARD:
             with pytest.raises(PassbackError):
-                await park.trade.arrived(memory)
+                await park.backend.arrived(memory)
         else:
-            await park.trade.arrived(memory)
-        assert park.trade.status["double_entries"] == 1
-        assert park.trade.status["inside"] == 1
+            await park.backend.arrived(memory)
+        assert park.backend.status["double_entries"] == 1
+        assert park.backend.status["inside"] == 1
 
 
 async def test_a_deposit_of_a_car_that_never_came_opens_nothing(park: Park) -> None:
     """It has paid for a reservation alone, and its bay is free."""
     _, terms = park.agree()
-    await park.trade.free(terms, State.SETTLED)
+    await park.backend.free(terms, State.SETTLED)
     assert await park.exit_position() is Position.CLOSED
-    assert park.trade.car_park.occupancy == 0
+    assert park.backend.car_park.occupancy == 0
 
 
 async def test_time_between_an_offer_and_its_start_is_owed(park: Park) -> None:
     """A car inside pays what it owed when it got an offer, starts late, and does so again."""
     first = await park.enter()
-    memory = park.trade._site.sales.open(first.dialogue).memory
+    memory = park.backend._site.sales.open(first.dialogue).memory
     memory.leaves, memory.stopped = False, StopReason.BUYER
-    await park.trade.free(first, State.SETTLED)
+    await park.backend.free(first, State.SETTLED)
     for number in range(2, 12):
         memory = memory_of(Service.PARK, NEEDS, number)
         memory.partner = first.buyer
         arrival_us = park.clock.now_us() + 60 * 1_000_000
         needs = msgspec.structs.replace(NEEDS, arrival_us=arrival_us)
         memory.call = Cfp(service=Service.PARK, needs=needs, stay=first.dialogue)
-        terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
+        terms = agreed(memory, park.backend.offer_or_refuse(memory, memory.call, None))
         assert terms.start_by_us <= park.clock.now_us() + PAY_WITHIN_S * 1_000_000
-        await park.story(360)
-        await park.trade.arrived(memory)
-        await park.trade.deliver(terms, 0)
+        await park.pass_time(360)
+        await park.backend.arrived(memory)
+        await park.backend.deliver(terms, 0)
         memory.paid = terms.tariff.cost(Usage())
         memory.leaves, memory.stopped = False, StopReason.BUYER
-        await park.trade.free(terms, State.SETTLED)
-    (parked,) = park.trade.cars
-    assert parked.paid + park.trade.owed(parked) == pytest.approx(HOUR_PRICE, rel=0.05)
+        await park.backend.free(terms, State.SETTLED)
+    (parked,) = park.backend.cars
+    assert parked.paid + park.backend.owed(parked) == pytest.approx(HOUR_PRICE, rel=0.05)
 
 
 async def test_a_driver_who_was_too_slow_gets_out(park: Park) -> None:
     """The exit has closed before the car: it opens once more, and not for whoever asks later."""
     terms = await park.enter()
-    await park.trade.free(terms, State.SETTLED)
-    await park.story(60)
+    await park.backend.free(terms, State.SETTLED)
+    await park.pass_time(60)
     positions = []
     for number in (2, 3):
-        assert await park.trade._exit.position() is Position.CLOSED
+        assert await park.backend._exit.position() is Position.CLOSED
         memory = memory_of(Service.PARK, Needs(), number)
         memory.partner = terms.buyer
-        park.trade.serve_at_barrier(memory, Cfp(service=Service.PARK, needs=Needs(), stay=b""))
+        park.backend.serve_at_barrier(memory, Cfp(service=Service.PARK, needs=Needs(), stay=b""))
         await settle()
         positions.append(await park.exit_position())
-        await park.story(60)
+        await park.pass_time(60)
     assert positions == [Position.OPEN, Position.CLOSED]
 
 
@@ -333,12 +335,12 @@ async def test_a_driver_who_was_too_slow_gets_out(park: Park) -> None:
 async def test_no_stay_that_a_buyer_invents_hides_its_debt(park: Park, stay: bytes | None) -> None:
     """The car park knows the account, so its car is not a stranger's, which owes a day at most."""
     terms = await park.enter()
-    await park.trade.free(terms, State.FAILED)
-    await park.story(5 * 86_400)
+    await park.backend.free(terms, State.FAILED)
+    await park.pass_time(5 * 86_400)
     memory = memory_of(Service.PARK, Needs(), 2)
     memory.partner = terms.buyer
     call = Cfp(service=Service.PARK, needs=Needs(), stay=stay)
-    way_out = agreed(memory, park.trade.offer_or_refuse(memory, call, None))
+    way_out = agreed(memory, park.backend.offer_or_refuse(memory, call, None))
     assert way_out.place == terms.place
     assert way_out.tariff.cost(Usage()) > 4 * 24 * 2 * HOUR_PRICE
 
@@ -347,22 +349,22 @@ async def test_a_car_that_never_came_in_buys_its_way_out() -> None:
     """Soft lets it out for the time since it may have come, and reports it; hard asks a person."""
     for rule in Passback:
         park = Park(passback=rule)
-        await park.trade.open()
-        await park.story(1_800)
+        await park.backend.open()
+        await park.pass_time(1_800)
         memory = memory_of(Service.PARK, Needs())
-        quote = park.trade.quote(memory, Cfp(service=Service.PARK, needs=Needs(), stay=b""), None)
+        quote = park.backend.quote(memory, Cfp(service=Service.PARK, needs=Needs(), stay=b""), None)
         if rule is Passback.HARD:
             assert quote == "this car has not entered: check which car is at the exit"
             continue
         terms = agreed(memory, quote)
         assert terms.tariff.cost(Usage()) == HOUR_PRICE // 2
-        assert park.trade.reserve_or_refuse(terms) is None
-        await park.trade.arrived(memory)
-        await park.trade.deliver(terms, 0)
-        assert await park.trade._entry.position() is Position.CLOSED
-        await park.trade.free(terms, State.SETTLED)
+        assert park.backend.reserve_or_refuse(terms) is None
+        await park.backend.arrived(memory)
+        await park.backend.deliver(terms, 0)
+        assert await park.backend._entry.position() is Position.CLOSED
+        await park.backend.free(terms, State.SETTLED)
         assert await park.exit_position() is Position.OPEN
-        assert park.trade.status["exits_without_entry"] == 1
+        assert park.backend.status["exits_without_entry"] == 1
 
 
 @pytest.mark.parametrize("opens_on_fault", [True, False])
@@ -370,10 +372,10 @@ async def test_nobody_is_locked_in_by_our_own_fault(*, opens_on_fault: bool) -> 
     """Where the car park did not fetch its money, the way out opens if the settings say so."""
     park = Park(exit=BarrierSettings(opens_on_fault=opens_on_fault))
     terms = await park.enter()
-    await park.trade.free(terms, State.RECLAIMED)
+    await park.backend.free(terms, State.RECLAIMED)
     opened = Position.OPEN if opens_on_fault else Position.CLOSED
     assert await park.exit_position() is opened
-    assert park.trade.status["unpaid"] == int(not opens_on_fault)
+    assert park.backend.status["unpaid"] == int(not opens_on_fault)
 
 
 async def test_gates_that_fail_are_counted() -> None:
@@ -381,8 +383,8 @@ async def test_gates_that_fail_are_counted() -> None:
     park = Park(exit=BarrierSettings(options={"fault_at_s": 0.0}))
     terms = await park.enter()
     with pytest.raises(DriverFaultedError):
-        await park.trade.free(terms, State.SETTLED)
-    assert park.trade.status["gate_faults"] == 1
+        await park.backend.free(terms, State.SETTLED)
+    assert park.backend.status["gate_faults"] == 1
 
 
 @pytest.mark.parametrize("opens_on_fault", [True, False])
@@ -390,7 +392,7 @@ async def test_who_has_paid_gets_out_once_the_barrier_obeys(*, opens_on_fault: b
     """A relay that is away for a minute locks nobody in, however the barrier is wired."""
     park = Park(exit=BarrierSettings(opens_on_fault=opens_on_fault))
     terms = await park.enter()
-    gate = park.trade._exit
+    gate = park.backend._exit
 
     async def offline(seconds: float) -> None:
         raise DriverSilentError("the relay is away")
@@ -398,18 +400,18 @@ async def test_who_has_paid_gets_out_once_the_barrier_obeys(*, opens_on_fault: b
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(gate, "pulse_open", offline)
         with pytest.raises(DriverSilentError):
-            await park.trade.free(terms, State.SETTLED)
+            await park.backend.free(terms, State.SETTLED)
         await park.clock.advance(60)
         assert await park.exit_position() is Position.CLOSED
     await park.clock.advance(RETRY_DELAY_S)
     assert await park.exit_position() is Position.OPEN
-    await park.trade.close()
+    await park.backend.close()
 
 
 async def test_a_gate_that_is_away_at_the_start_is_out_of_service() -> None:
     """After a power cut a relay's Wi-Fi may come later than the agent; the site says so."""
     park = Park()
-    gate = park.trade._entry
+    gate = park.backend._entry
     attempts: list[str] = []
 
     async def offline() -> None:
@@ -420,24 +422,24 @@ async def test_a_gate_that_is_away_at_the_start_is_out_of_service() -> None:
     memory = memory_of(Service.PARK, NEEDS, 2)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(gate, "open", offline)
-        await park.trade.open()
+        await park.backend.open()
         await settle()
-        assert park.trade.status["faults"] == {"entry": "the relay is away: see to its power"}
-        refusal = park.trade.quote(memory, call_of(memory), None)
+        assert park.backend.status["faults"] == {"entry": "the relay is away: see to its power"}
+        refusal = park.backend.quote(memory, call_of(memory), None)
         assert refusal == "the entry is out of service: the relay is away"
         await park.clock.advance(RETRY_DELAY_S)
         assert len(attempts) == 2
         await park.clock.advance(RETRY_DELAY_S)
-    assert not park.trade.status["faults"]
-    assert isinstance(park.trade.offer_or_refuse(memory, call_of(memory), None), Terms)
-    await park.trade.close()
+    assert not park.backend.status["faults"]
+    assert isinstance(park.backend.offer_or_refuse(memory, call_of(memory), None), Terms)
+    await park.backend.close()
 
 
 async def test_a_bay_behind_a_dead_barrier_is_sold_to_nobody(park: Park) -> None:
     """The buyer hears why; who is inside may still pay its way out."""
     terms = await park.enter()
-    park.trade._entry.outage = "gate 'entry': nothing answered: see to its power"  # type: ignore[attr-defined]
+    park.backend._entry.outage = "gate 'entry': nothing answered: see to its power"  # type: ignore[attr-defined]
     memory = memory_of(Service.PARK, NEEDS, 2)
-    refusal = park.trade.quote(memory, call_of(memory), None)
+    refusal = park.backend.quote(memory, call_of(memory), None)
     assert refusal == "the entry is out of service: gate 'entry': nothing answered"
-    assert (await park.trade.read(terms)).time_s >= 0
+    assert (await park.backend.read(terms)).time_s >= 0

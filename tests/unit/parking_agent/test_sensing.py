@@ -8,7 +8,7 @@ from structlog.testing import capture_logs
 from parking_agent import DriverFaultedError, GateDriverSetup, Position, load_driver
 from parking_agent.drivers import SensedGate, SensorSetup, trouble_of
 from tangleway.runtime import DriverSilentError
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 
 
 class OwnSensor:

@@ -13,7 +13,7 @@ from structlog.testing import capture_logs
 from parking_agent.drivers import SensorSetup, load_sensor
 from tangleway.devices import DeviceMessage
 from tangleway.runtime import DriverSilentError
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 
 DAY_S = 86_400.0
 START_S = 1_780_000_000.0

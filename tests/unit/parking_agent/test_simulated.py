@@ -6,7 +6,7 @@ import pytest
 
 from parking_agent import Barrier, DriverFaultedError, GateDriverSetup, Position, UnknownDriverError
 from parking_agent.drivers.simulated import SimulatedGate
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 
 
 @pytest.fixture

@@ -246,7 +246,7 @@ class Gate:
 
     def __init__(self, **changes: object) -> None:
         self.clock = ManualClock()
-        self.trade = TollGateSeller(
+        self.backend = TollGateSeller(
             gate_settings("gate", **changes),
             DevicePorts(clock=self.clock, random=random.Random(1)),
             account=bytes(32),
@@ -255,20 +255,20 @@ class Gate:
     def agree(self, dialogue: int = 1) -> tuple[DialogueState, Terms]:
         """Return a dialogue with an agreed price."""
         memory = memory_of(Service.TOLL, Needs(), dialogue)
-        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
-        assert self.trade.reserve_or_refuse(terms) is None
+        terms = agreed(memory, self.backend.offer_or_refuse(memory, call_of(memory), None))
+        assert self.backend.reserve_or_refuse(terms) is None
         return memory, terms
 
     async def position(self) -> Position:
         """Return where the gate is."""
-        return await self.trade._driver.position()
+        return await self.backend._driver.position()
 
 
 @pytest.fixture
 async def lane() -> Gate:
     """Return an open gate."""
     lane = Gate()
-    await lane.trade.open()
+    await lane.backend.open()
     return lane
 
 
@@ -290,73 +290,73 @@ async def test_asks_for_the_price_of_the_class(lane: Gate) -> None:
 async def test_declines_with_a_reason(lane: Gate, service: Service, needs: Needs, why: str) -> None:
     """What is not sold here has no price."""
     memory = memory_of(service, needs)
-    assert lane.trade.offer_or_refuse(memory, call_of(memory), None).reason == why
+    assert lane.backend.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
 async def test_is_not_bargained_with(lane: Gate) -> None:
     """A counter-offer ends the dialogue."""
     memory = memory_of(Service.TOLL, Needs())
-    answer = lane.trade.quote(memory, call_of(memory), counter(tariff(flat=1)))
+    answer = lane.backend.quote(memory, call_of(memory), counter(tariff(flat=1)))
     assert answer == "tolls are not negotiable"
 
 
 async def test_opens_when_it_is_paid(lane: Gate) -> None:
     """The car is seen, waits before a shut gate, and is let through."""
     memory, terms = lane.agree()
-    await lane.trade.arrived(memory)
+    await lane.backend.arrived(memory)
     assert await lane.position() is Position.CLOSED
-    await lane.trade.deliver(terms, 0)
+    await lane.backend.deliver(terms, 0)
     assert await lane.position() is Position.OPEN
-    await lane.trade.free(terms, State.SETTLED)
-    (crossing,) = lane.trade.gate.passages
+    await lane.backend.free(terms, State.SETTLED)
+    (crossing,) = lane.backend.gate.passages
     assert (crossing.outcome, crossing.amount, crossing.vehicle_class) == (
         Outcome.PASSED, TOLL, "car"
     )  # fmt: skip
-    assert lane.trade.status == {"passed": 1}
+    assert lane.backend.status == {"passed": 1}
 
 
 async def test_a_gate_whose_answer_is_lost_has_opened(
     lane: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car has passed, so its toll is not given back."""
-    pulse = lane.trade._driver.pulse_open
+    pulse = lane.backend._driver.pulse_open
 
     async def pulse_unheard(seconds: float) -> None:
         await pulse(seconds)
         raise DriverSilentError("the relay did not answer")
 
-    monkeypatch.setattr(lane.trade._driver, "pulse_open", pulse_unheard)
+    monkeypatch.setattr(lane.backend._driver, "pulse_open", pulse_unheard)
     memory, terms = lane.agree()
-    await lane.trade.arrived(memory)
-    await lane.trade.deliver(terms, 0)
-    assert lane.trade.gate.passages[0].outcome is Outcome.PASSED
+    await lane.backend.arrived(memory)
+    await lane.backend.deliver(terms, 0)
+    assert lane.backend.gate.passages[0].outcome is Outcome.PASSED
 
 
 async def test_a_car_that_does_not_pay_is_recorded_and_refused(lane: Gate) -> None:
     """The gate stays shut, and the lane is free for the next one."""
     memory, terms = lane.agree()
-    await lane.trade.arrived(memory)
-    await lane.trade.free(terms, State.UNPAID)
+    await lane.backend.arrived(memory)
+    await lane.backend.free(terms, State.UNPAID)
     assert await lane.position() is Position.CLOSED
-    assert not await lane.trade._driver.vehicle_present()
-    (crossing,) = lane.trade.gate.passages
+    assert not await lane.backend._driver.vehicle_present()
+    (crossing,) = lane.backend.gate.passages
     assert (crossing.outcome, crossing.reason) == (Outcome.REFUSED, "unpaid")
 
 
 async def test_a_car_that_never_came_is_not_recorded(lane: Gate) -> None:
     """A price that nobody took leaves nothing behind."""
     _, terms = lane.agree()
-    await lane.trade.free(terms, State.NO_SHOW)
-    assert lane.trade.gate.passages == ()
+    await lane.backend.free(terms, State.NO_SHOW)
+    assert lane.backend.gate.passages == ()
 
 
 async def test_opens_for_a_car_that_was_seen_before_a_restart(lane: Gate) -> None:
     """The crossing is entered when the payment turns out to be durable."""
     _, terms = lane.agree()
-    await lane.trade.deliver(terms, 0)
-    assert lane.trade.gate.passages[0].outcome is Outcome.PASSED
-    await lane.trade.deliver(terms, 0)
-    assert len(lane.trade.gate.passages) == 1
+    await lane.backend.deliver(terms, 0)
+    assert lane.backend.gate.passages[0].outcome is Outcome.PASSED
+    await lane.backend.deliver(terms, 0)
+    assert len(lane.backend.gate.passages) == 1
 
 
 @pytest.mark.parametrize(("state", "seen"), [(State.CLOSING, 1), (State.CONFIRMED, 0)])
@@ -367,8 +367,8 @@ async def test_a_restart_sees_the_car_that_stands_there(
     memory, _ = lane.agree()
     memory.state = state
     new = Gate()
-    new.trade.restore(memory)
-    assert len(new.trade.gate.passages) == seen
+    new.backend.restore(memory)
+    assert len(new.backend.gate.passages) == seen
 
 
 async def test_a_broken_gate_takes_no_money() -> None:
@@ -376,16 +376,16 @@ async def test_a_broken_gate_takes_no_money() -> None:
     lane = Gate(gate=BarrierSettings(options={"fault_at_s": 0.0}))
     memory, terms = lane.agree()
     with pytest.raises(DriverFaultedError):
-        await lane.trade.arrived(memory)
-    await lane.trade.free(terms, State.CANCELLED)
-    assert lane.trade.gate.passages[0].outcome is Outcome.REFUSED
+        await lane.backend.arrived(memory)
+    await lane.backend.free(terms, State.CANCELLED)
+    assert lane.backend.gate.passages[0].outcome is Outcome.REFUSED
 
 
 async def test_has_no_meter(lane: Gate) -> None:
     """A crossing has no registers and no pauses."""
     _, terms = lane.agree()
-    await lane.trade.pause(terms)
-    for reading in (await lane.trade.read(terms), await lane.trade.end(terms)):
+    await lane.backend.pause(terms)
+    for reading in (await lane.backend.read(terms), await lane.backend.end(terms)):
         assert reading.since(reading).time_s == 0
 
 
@@ -436,10 +436,10 @@ async def test_a_free_gate_opens_only_while_it_is_free(free_hour, arrives_h, ans
     free = HourPrice(from_hour=free_hour, until_hour=free_hour + 1, percent=0)
     pricing = TollPricing(classes={"car": TOLL}, hours=(free,))
     lane = Gate(pricing=pricing, clock=ClockSettings(epoch_us=1))
-    await lane.trade.open()
+    await lane.backend.open()
     memory = memory_of(Service.TOLL, Needs(arrival_us=lane.clock.now_us() + int(arrives_h * 3.6e9)))
 
-    assert lane.trade.serve_at_barrier(memory, call_of(memory)) is answer
+    assert lane.backend.serve_at_barrier(memory, call_of(memory)) is answer
     await pass_turns()
     await lane.clock.advance(1)
     assert await lane.position() is position

@@ -32,9 +32,9 @@ SECOND_PRICE = HOUR_PRICE * SPEED / 3_600
 async def park() -> AsyncIterator[SensedPark]:
     prices = tariff(time=HOUR_PRICE, parking_time=HOUR_PRICE)
     park = SensedPark(leave_within_s=PASS_S, pricing=ParkingPricing(tariff=prices))
-    await park.trade.open()
+    await park.backend.open()
     yield park
-    await park.trade.close()
+    await park.backend.close()
 
 
 async def agrees(park: SensedPark, stay: Terms, number: int) -> Terms | str:
@@ -43,10 +43,10 @@ async def agrees(park: SensedPark, stay: Terms, number: int) -> Terms | str:
 
 
 async def pays_and_stays(park: SensedPark, terms: Terms) -> None:
-    memory = park.trade._site.sales.open(terms.dialogue).memory
+    memory = park.backend._site.sales.open(terms.dialogue).memory
     memory.leaves = False
-    memory.paid = terms.tariff.cost(Usage(time_s=(await park.trade.end(terms)).time_s))
-    await park.trade.free(terms, State.SETTLED)
+    memory.paid = terms.tariff.cost(Usage(time_s=(await park.backend.end(terms)).time_s))
+    await park.backend.free(terms, State.SETTLED)
 
 
 async def no_power(*_arguments: object) -> None:
@@ -73,8 +73,8 @@ class UnrulyBuyer:
         if self._chance.random() < 1 / 5:
             offer = await self._park.asks_to_leave(self._stay, number, stay=self._stay.dialogue)
             if isinstance(offer, Terms):  # The node is offline, so it promises to pay.
-                self._park.trade.grant_deferral(offer)
-                await self._park.trade.free(offer, State.CANCELLED)
+                self._park.backend.grant_deferral(offer)
+                await self._park.backend.free(offer, State.CANCELLED)
         elif isinstance(terms := await agrees(self._park, self._stay, number), Terms):
             self._agreed.append((self._park.clock.now_us() + PAY_WITHIN_S * US_PER_S, terms))
 
@@ -89,18 +89,18 @@ class UnrulyBuyer:
     async def _begin(self) -> None:
         if (terms := self._take_agreement()) is not None:
             with suppress(DeliveryOverError):
-                await self._park.trade.deliver(terms, 0)
-                await self._park.trade.read(terms)
+                await self._park.backend.deliver(terms, 0)
+                await self._park.backend.read(terms)
                 self._running.append(terms)
 
     async def _end(self) -> None:
         if not self._running:
             return
         terms = self._running.pop(self._chance.randrange(len(self._running)))
-        memory = self._park.trade._site.sales.open(terms.dialogue).memory
+        memory = self._park.backend._site.sales.open(terms.dialogue).memory
         pay = self._chance.choice((SensedPark.pays, pays_and_stays, None))
         with suppress(DriverSilentError):  # The exit may be faulty.
-            await (pay(self._park, terms) if pay else self._park.trade.free(terms, State.FAILED))
+            await (pay(self._park, terms) if pay else self._park.backend.free(terms, State.FAILED))
         self.paid += memory.paid
 
 
@@ -108,7 +108,7 @@ class UnrulyBuyer:
 @pytest.mark.parametrize("seed", slow_after(5, range(20)))
 async def test_no_order_of_requests_makes_time_free(park: SensedPark, seed: int) -> None:
     buyer = UnrulyBuyer(park, await park.enter(), random.Random(seed))
-    (parked,) = park.trade.cars
+    (parked,) = park.backend.cars
     for number in range(2, 250):
         await buyer.act(number)
 
@@ -147,7 +147,7 @@ class UnrulyExit:
 async def test_a_faulty_exit_makes_no_later_time_free(park: SensedPark, seed: int) -> None:
     chance = random.Random(seed)
     buyer, exit_ = UnrulyBuyer(park, await park.enter(), chance), UnrulyExit(park, chance)
-    (parked,) = park.trade.cars
+    (parked,) = park.backend.cars
     for number in range(2, 250):
         await buyer.act(number)
         await exit_.act()
@@ -166,13 +166,13 @@ async def test_an_unpaid_agreement_deletes_no_debt_of_another(park: SensedPark) 
     cheap = await agrees(park, stay, 2)
     await park.clock.advance(PAY_WITHIN_S - 10)
     expensive = await agrees(park, stay, 3)
-    owed = park.trade.status["owed"]
+    owed = park.backend.status["owed"]
 
-    both = (park.trade.deliver(each, 0) for each in (cheap, expensive))
+    both = (park.backend.deliver(each, 0) for each in (cheap, expensive))
     await asyncio.gather(*both, return_exceptions=True)
-    await park.trade.free(expensive, State.FAILED)
+    await park.backend.free(expensive, State.FAILED)
     await pays_and_stays(park, cheap)
-    assert park.trade.status["owed"] >= owed - 5
+    assert park.backend.status["owed"] >= owed - 5
 
 
 async def test_a_request_in_the_last_moment_renews_no_pass(
@@ -192,17 +192,17 @@ async def test_a_request_in_the_last_moment_renews_no_pass(
     assert await park.asks_to_leave(stay, 2, stay=stay.dialogue) == WAY_IS_FREE
     answers.set()
     await park.clock.advance(1)
-    assert not park.trade.cars[0].exit_by_us
+    assert not park.backend.cars[0].exit_by_us
 
 
 async def debtor_promises(park: SensedPark) -> Terms:
     """Return the stay of a car that has promised to pay for a day."""
     stay = await park.enter()
-    await park.trade.free(stay, State.FAILED)
+    await park.backend.free(stay, State.FAILED)
     await park.clock.advance(DAY_S)
     offer = await park.asks_to_leave(stay, 2, stay=stay.dialogue)
-    assert park.trade.grant_deferral(offer).notice == PAY_LATER
-    await park.trade.free(offer, State.CANCELLED)
+    assert park.backend.grant_deferral(offer).notice == PAY_LATER
+    await park.backend.free(offer, State.CANCELLED)
     return stay
 
 
@@ -210,7 +210,7 @@ async def test_a_minute_at_the_open_exit_deletes_no_promise(park: SensedPark) ->
     stay = await debtor_promises(park)
     assert await park.comes(waits_s=NEXT_DRIVER_S) > 0
     await park.pays(await books_a_minute(park, stay, 3))
-    (parked,) = park.trade.cars
+    (parked,) = park.backend.cars
     assert parked.paid + parked.promised >= 24 * HOUR_PRICE
 
 
@@ -218,7 +218,7 @@ async def test_a_car_that_stays_and_pays_owes_its_promise_no_longer(park: Sensed
     stay = await debtor_promises(park)
     await park.clock.advance(1)
     await pays_and_stays(park, await books_a_minute(park, stay, 3))
-    assert park.trade.status["promised"] == 0
+    assert park.backend.status["promised"] == 0
 
 
 async def test_an_exit_that_has_opened_is_no_free_bay(park: SensedPark) -> None:
@@ -242,9 +242,9 @@ async def test_a_promise_that_has_lost_its_pass_can_be_renewed(park: SensedPark)
 
     await park.comes()
     offer = await park.asks_to_leave(stay, 3, stay=stay.dialogue)
-    assert park.trade.grant_deferral(offer).notice == PAY_LATER
+    assert park.backend.grant_deferral(offer).notice == PAY_LATER
     await park.clock.advance(1)
-    assert (park.exit.pulses, park.trade.status["promised"]) == (1, offer.tariff.cost(Usage()))
+    assert (park.exit.pulses, park.backend.status["promised"]) == (1, offer.tariff.cost(Usage()))
 
 
 async def test_a_promise_that_is_paid_under_the_barrier_is_not_owed_again(park: SensedPark) -> None:
@@ -253,14 +253,14 @@ async def test_a_promise_that_is_paid_under_the_barrier_is_not_owed_again(park: 
     await park.clock.advance(1)
     offer = await park.asks_to_leave(stay, 3, stay=stay.dialogue)
     assert await park.comes(waits_s=NEXT_DRIVER_S) > 0
-    memory = park.trade._site.sales.open(offer.dialogue).memory = memory_of(
+    memory = park.backend._site.sales.open(offer.dialogue).memory = memory_of(
         Service.PARK, Needs(), 3
     )
-    await park.trade.deliver(offer, 0)
-    memory.paid = offer.tariff.cost(Usage(time_s=(await park.trade.end(offer)).time_s))
+    await park.backend.deliver(offer, 0)
+    memory.paid = offer.tariff.cost(Usage(time_s=(await park.backend.end(offer)).time_s))
     await park.drives_off()
-    await park.trade.free(offer, State.SETTLED)
-    assert (park.trade.cars, park.trade.status["promised"]) == ((), 0)
+    await park.backend.free(offer, State.SETTLED)
+    assert (park.backend.cars, park.backend.status["promised"]) == ((), 0)
 
 
 async def test_a_car_in_its_bay_does_not_wait_at_the_exit_for_ever(park: SensedPark) -> None:
@@ -274,7 +274,7 @@ async def test_a_car_in_its_bay_does_not_wait_at_the_exit_for_ever(park: SensedP
 
     for number in range(2, 20, 2):
         await park.clock.advance(PASS_S - 10)
-        await park.trade.free(await books_a_minute(park, stay, number), State.FAILED)
+        await park.backend.free(await books_a_minute(park, stay, number), State.FAILED)
         answer = await park.asks_to_leave(stay, number + 1, stay=stay.dialogue)
     assert answer != WAY_IS_FREE
 
@@ -283,20 +283,20 @@ async def test_a_restart_credits_no_payment_twice() -> None:
     """The ledger is slow, so a voucher has closed an agreement that the restart restores."""
     journal = MemoryJournal()
     park, after = SensedPark(journal), SensedPark(journal)
-    await park.trade.open()
+    await park.backend.open()
     stay = await park.enter()
-    await park.story(1_800)
-    memory = park.trade._site.sales.open(stay.dialogue).memory
-    memory.first = await park.trade.end(stay)
+    await park.pass_time(1_800)
+    memory = park.backend._site.sales.open(stay.dialogue).memory
+    memory.first = await park.backend.end(stay)
     memory.state, memory.leaves, memory.paid = State.CLOSING, False, HOUR_PRICE // 2
     with pytest.MonkeyPatch.context() as signed:
         signed.setattr(type(memory), "vouched_amount", memory.paid)
-        await park.trade.let_go(memory)
+        await park.backend.let_go(memory)
         await books_a_minute(park, stay, 2)
-    await park.trade.close()
+    await park.backend.close()
 
-    await after.story(1_800)
-    await after.trade.open()
-    after.trade.restore(memory)
-    await after.trade.free(stay, State.SETTLED)
-    assert after.trade.cars[0].paid == memory.paid
+    await after.pass_time(1_800)
+    await after.backend.open()
+    after.backend.restore(memory)
+    await after.backend.free(stay, State.SETTLED)
+    assert after.backend.cars[0].paid == memory.paid

@@ -41,7 +41,7 @@ from tests.support.town.shops import HOUR_PRICE
 async def park() -> SensedPark:
     """Return an open car park."""
     park = SensedPark()
-    await park.trade.open()
+    await park.backend.open()
     return park
 
 
@@ -55,17 +55,17 @@ async def test_who_waits_at_the_exit_gets_out_at_once(park: SensedPark) -> None:
     terms = await park.enter()
     await park.comes()
     await park.pays(terms)
-    assert (park.exit.pulses, bays(park.trade)) == (1, 1)
+    assert (park.exit.pulses, bays(park.backend)) == (1, 1)
     await park.drives_off()
-    assert (park.exit.pulses, bays(park.trade), park.trade.faults) == (1, 0, {})
+    assert (park.exit.pulses, bays(park.backend), park.backend.faults) == (1, 0, {})
 
 
 async def backed_off() -> tuple[SensedPark, Terms]:
     """Return a car park whose exit has opened for a car, and closed before the car has moved."""
     park = SensedPark(driver=RELAY_GATE)
-    await park.trade.open()
+    await park.backend.open()
     terms = await park.enter()
-    await park.story(1_800)
+    await park.pass_time(1_800)
     await park.comes()
     await park.pays(terms)
     await park.clock.advance(DRIVE_OFF_S + 1)
@@ -76,10 +76,10 @@ async def backed_off() -> tuple[SensedPark, Terms]:
 async def test_a_car_that_backs_off_keeps_its_pass() -> None:
     park, _ = await backed_off()
     await park.clock.advance(600)
-    assert (park.exit.pulses, bays(park.trade), park.trade.status["owed"]) == (1, 1, 0)
+    assert (park.exit.pulses, bays(park.backend), park.backend.status["owed"]) == (1, 1, 0)
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 2
     await park.drives_off()
-    assert (park.trade.cars, park.trade.faults) == ((), {})
+    assert (park.backend.cars, park.backend.faults) == ((), {})
 
 
 async def test_a_car_that_backs_off_for_long_pays_only_the_new_time() -> None:
@@ -88,7 +88,7 @@ async def test_a_car_that_backs_off_for_long_pays_only_the_new_time() -> None:
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 1
 
     way_out = await park.asks_to_leave(terms, 2, stay=terms.dialogue)
-    (parked,) = park.trade.cars
+    (parked,) = park.backend.cars
     stayed_s = round(park.clock.story_s())
     whole = terms.tariff.cost(Usage(time_s=3_600, idle_s=stayed_s - 3_600))
     assert parked.paid + way_out.tariff.cost(Usage()) == pytest.approx(whole, abs=3)
@@ -99,21 +99,21 @@ async def test_a_slow_car_that_seems_to_back_off_owes_nothing_once_its_driver_sa
     park, terms = await backed_off()
     await park.clock.advance(DAY_S)
     offer = await park.asks(terms, 2, Needs(time_s=60), stay=terms.dialogue)
-    assert park.trade.seen_car(offer).may_have_left_s == pytest.approx(DAY_S, abs=20)
+    assert park.backend.seen_car(offer).may_have_left_s == pytest.approx(DAY_S, abs=20)
 
     assert await park.says_left(terms, 3) == WAY_IS_FREE
-    assert (bays(park.trade), park.trade.status["promised"], park.exit.pulses) == (0, 0, 1)
+    assert (bays(park.backend), park.backend.status["promised"], park.exit.pulses) == (0, 0, 1)
 
 
 async def test_a_barrier_that_waits_for_a_slow_car_ends_its_stay() -> None:
     park = SensedPark(pulse_s=60)
-    await park.trade.open()
+    await park.backend.open()
     terms = await park.enter()
     await park.comes()
     await park.pays(terms)
     await park.clock.advance(5 * DRIVE_OFF_S)
     await park.drives_off()
-    assert park.trade.cars == ()
+    assert park.backend.cars == ()
 
 
 async def test_a_car_that_no_sensor_has_seen_leave_owes_until_its_driver_says_so(
@@ -123,7 +123,7 @@ async def test_a_car_that_no_sensor_has_seen_leave_owes_until_its_driver_says_so
     await park.pays(terms)
     await park.clock.advance(DAY_S)
     offer = await park.says_left(terms, 3)
-    assert (offer.place, bays(park.trade), park.exit.pulses) == (PAID_LATER, 0, 0)
+    assert (offer.place, bays(park.backend), park.exit.pulses) == (PAID_LATER, 0, 0)
     assert offer.tariff.cost(Usage()) > 20 * HOUR_PRICE
 
 
@@ -133,21 +133,21 @@ async def test_a_restart_at_the_open_exit_ends_the_stay_when_the_car_is_gone(
 ) -> None:
     journal = MemoryJournal()
     before, after = SensedPark(journal), SensedPark(journal)
-    await before.trade.open()
+    await before.backend.open()
     terms = await before.enter()
     await before.comes()
     await before.pays(terms)
-    await before.trade.close()
+    await before.backend.close()
 
     if is_there:
         after.exit.vehicle_comes()
-    await after.trade.open()
+    await after.backend.open()
     await after.clock.advance(60)
-    assert (after.exit.pulses, len(after.trade.cars)) == (0, is_there)
+    assert (after.exit.pulses, len(after.backend.cars)) == (0, is_there)
     if is_there:
         await after.asks_to_leave(terms, 2, stay=terms.dialogue)
         await after.drives_off()
-        assert (after.exit.pulses, after.trade.cars) == (1, ())
+        assert (after.exit.pulses, after.backend.cars) == (1, ())
 
 
 async def test_a_sensor_that_always_detects_a_car_is_ignored(park: SensedPark) -> None:
@@ -158,10 +158,10 @@ async def test_a_sensor_that_always_detects_a_car_is_ignored(park: SensedPark) -
     for number in range(2, 9):
         await park.clock.advance(30)
         await park.asks_to_leave(terms, number)
-    assert (park.exit.pulses, park.trade.cars) == (MISSED_MAX + 1, ())  # With the second opening.
-    assert park.trade.faults["exit"] == "its sensor always detects a car: check the sensor"
+    assert (park.exit.pulses, park.backend.cars) == (MISSED_MAX + 1, ())  # With the second opening.
+    assert park.backend.faults["exit"] == "its sensor always detects a car: check the sensor"
     await park.drives_off()
-    assert "exit" not in park.trade.faults
+    assert "exit" not in park.backend.faults
 
 
 async def test_a_payment_in_a_bay_ends_no_stay(park: SensedPark) -> None:
@@ -169,18 +169,18 @@ async def test_a_payment_in_a_bay_ends_no_stay(park: SensedPark) -> None:
     terms = await park.enter()
     await park.pays(terms)
     await park.clock.advance(5 * DAY_S)
-    (parked,) = park.trade.cars
-    assert (park.exit.pulses, bays(park.trade)) == (0, 1)
+    (parked,) = park.backend.cars
+    assert (park.exit.pulses, bays(park.backend)) == (0, 1)
     price = parked.tariff.cost(Usage(time_s=3_600, idle_s=5 * 86_400 - 3_600))
-    assert park.trade.owed(parked) == pytest.approx(price, abs=2)
+    assert park.backend.owed(parked) == pytest.approx(price, abs=2)
     await park.comes()
     way_out = await park.asks_to_leave(terms, 2, stay=terms.dialogue)
     assert isinstance(way_out, Terms)
     assert way_out.tariff.cost(Usage()) == pytest.approx(price, rel=0.01)
-    await park.trade.deliver(way_out, 0)
-    await park.trade.free(way_out, State.SETTLED)
+    await park.backend.deliver(way_out, 0)
+    await park.backend.free(way_out, State.SETTLED)
     await park.drives_off()
-    assert (park.exit.pulses, park.trade.cars) == (1, ())
+    assert (park.exit.pulses, park.backend.cars) == (1, ())
 
 
 async def test_who_has_paid_early_needs_no_phone_at_the_exit(park: SensedPark) -> None:
@@ -188,9 +188,9 @@ async def test_who_has_paid_early_needs_no_phone_at_the_exit(park: SensedPark) -
     terms = await park.enter()
     await park.pays(terms)
     await park.clock.advance(10 * 60)
-    assert (park.exit.pulses, park.trade.status["owed"]) == (0, 0)
+    assert (park.exit.pulses, park.backend.status["owed"]) == (0, 0)
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 1
-    assert (await park.drives_off(), bays(park.trade)) == (None, 0)
+    assert (await park.drives_off(), bays(park.backend)) == (None, 0)
     assert await park.comes(waits_s=LEAVE_WITHIN_S) == 1
 
 
@@ -203,41 +203,41 @@ async def test_who_has_paid_and_stays_owes_the_time_between(park: SensedPark) ->
     memory = memory_of(Service.PARK, needs, 2)
     memory.partner = terms.buyer
     call = Cfp(service=Service.PARK, needs=needs, stay=terms.dialogue)
-    longer = agreed(memory, park.trade.offer_or_refuse(memory, call, None))
+    longer = agreed(memory, park.backend.offer_or_refuse(memory, call, None))
     assert (longer.place, longer.tariff.cost(Usage())) == (terms.place, 0)
-    await park.trade.arrived(memory)
-    await park.trade.deliver(longer, 0)
+    await park.backend.arrived(memory)
+    await park.backend.deliver(longer, 0)
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 0
-    await park.trade.free(longer, State.FAILED)
+    await park.backend.free(longer, State.FAILED)
     stayed_s = (30 + NEXT_DRIVER_S + 1) * SPEED
-    assert park.trade.status["owed"] == pytest.approx(HOUR_PRICE * stayed_s / 3_600, abs=2)
+    assert park.backend.status["owed"] == pytest.approx(HOUR_PRICE * stayed_s / 3_600, abs=2)
 
 
 async def test_an_early_payment_that_fails_opens_no_exit(park: SensedPark) -> None:
     """The ledger was offline, and refuses the voucher before the car comes to the exit."""
     terms = await park.enter()
-    memory = park.trade._site.sales.open(terms.dialogue).memory
+    memory = park.backend._site.sales.open(terms.dialogue).memory
     memory.leaves, memory.final = True, True
-    await park.trade.let_go(memory)
-    await park.trade.free(terms, State.UNPAID)
+    await park.backend.let_go(memory)
+    await park.backend.free(terms, State.UNPAID)
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 0
 
 
 async def test_a_promise_in_a_bay_is_still_to_be_paid(park: SensedPark) -> None:
     """The ledger is back before the car is at the exit: the car park names the price again."""
     terms = await park.enter()
-    await park.trade.free(terms, State.FAILED)
+    await park.backend.free(terms, State.FAILED)
     await park.clock.advance(60)
     promised = await park.asks_to_leave(terms, 2, stay=terms.dialogue)
     assert isinstance(promised, Terms)
-    assert park.trade.grant_deferral(promised).notice == PAY_LATER
+    assert park.backend.grant_deferral(promised).notice == PAY_LATER
     await settle()
     due = await park.asks_to_leave(terms, 3, stay=terms.dialogue)
     assert isinstance(due, Terms)
     assert due.tariff.cost(Usage()) == promised.tariff.cost(Usage()) > 0
-    await park.trade.deliver(due, 0)
-    await park.trade.free(due, State.SETTLED)
-    assert park.trade.status["promised"] == 0
+    await park.backend.deliver(due, 0)
+    await park.backend.free(due, State.SETTLED)
+    assert park.backend.status["promised"] == 0
     assert await park.comes() == 1
 
 
@@ -245,14 +245,14 @@ async def test_a_restart_forgets_nobody_who_has_paid() -> None:
     """The car comes to the exit after it."""
     journal = MemoryJournal()
     before = SensedPark(journal)
-    await before.trade.open()
+    await before.backend.open()
     await before.pays(await before.enter())
-    await before.trade.close()
+    await before.backend.close()
     after = SensedPark(journal)
-    await after.trade.open()
+    await after.backend.open()
     assert await after.comes(waits_s=NEXT_DRIVER_S + 1) == 1
     await after.drives_off()
-    assert after.trade.cars == ()
+    assert after.backend.cars == ()
 
 
 async def test_two_drivers_in_a_queue_both_get_out(park: SensedPark) -> None:
@@ -267,7 +267,7 @@ async def test_two_drivers_in_a_queue_both_get_out(park: SensedPark) -> None:
     await park.clock.advance(5)
     assert await park.comes() == 2
     await park.drives_off()
-    assert park.trade.cars == ()
+    assert park.backend.cars == ()
 
 
 async def test_a_late_opening_ends_no_stay_of_another_car(
@@ -291,13 +291,13 @@ async def test_a_late_opening_ends_no_stay_of_another_car(
         await leaving
     await park.drives_off()
     assert park.exit.pulses == 1
-    assert [car.stay for car in park.trade.cars] == [second.dialogue]
+    assert [car.stay for car in park.backend.cars] == [second.dialogue]
 
 
 async def test_two_cars_may_use_one_opening_if_both_have_paid() -> None:
     """They follow each other closely, so the second one never waits at the exit."""
     park = SensedPark(pulse_s=60)
-    await park.trade.open()
+    await park.backend.open()
     for number in (1, 2):
         await park.pays(await park.enter(number))
     await park.clock.advance(60)
@@ -307,7 +307,7 @@ async def test_two_cars_may_use_one_opening_if_both_have_paid() -> None:
     await park.clock.advance(0.5)
     await park.comes(waits_s=0.5)
     await park.drives_off()
-    assert park.trade.cars == ()
+    assert park.backend.cars == ()
 
 
 async def test_a_driver_at_the_exit_has_time_to_pay(park: SensedPark) -> None:
@@ -318,13 +318,13 @@ async def test_a_driver_at_the_exit_has_time_to_pay(park: SensedPark) -> None:
     assert await park.comes(waits_s=NEXT_DRIVER_S - 1) == 0
     await park.pays(here)
     await park.drives_off()
-    assert [each.stay for each in park.trade.cars] == [early.dialogue]
+    assert [each.stay for each in park.backend.cars] == [early.dialogue]
 
 
 async def test_a_car_that_still_stands_there_gets_another_opening(park: SensedPark) -> None:
     """Even if others owe something: its sensor has not lost it since the first opening."""
     debtor, terms = await park.enter(1), await park.enter(2)
-    await park.trade.free(debtor, State.FAILED)
+    await park.backend.free(debtor, State.FAILED)
     await park.clock.advance(DAY_S)
     await park.comes()
     await park.pays(terms)
@@ -335,23 +335,23 @@ async def test_a_car_that_still_stands_there_gets_another_opening(park: SensedPa
 
 async def test_the_exit_opens_once_more_whatever_others_owe(park: SensedPark) -> None:
     """Staff are called for a third opening."""
-    await park.trade.note_entered()
-    await park.trade.free(await park.enter(1), State.FAILED)
+    await park.backend.note_entered()
+    await park.backend.free(await park.enter(1), State.FAILED)
     await park.clock.advance(7 * DAY_S)
     terms = await park.enter(2)
     assert (await leaves_twice(park, terms, 3), park.exit.pulses) == (WAY_IS_FREE, 2)
 
     await park.comes(waits_s=30)
     assert "call the staff" in await park.asks_to_leave(terms, 4)
-    assert (park.exit.pulses, "gets no opening" in park.trade.faults["exit"]) == (2, True)
-    await ParkingByHand(park.trade).pass_by_hand("exit", "")
-    assert "exit" not in park.trade.faults
+    assert (park.exit.pulses, "gets no opening" in park.backend.faults["exit"]) == (2, True)
+    await ParkingByHand(park.backend).pass_by_hand("exit", "")
+    assert "exit" not in park.backend.faults
 
 
 async def test_the_exit_opens_again_right_behind_the_car_that_has_taken_the_opening() -> None:
     """The barrier has closed behind that car, although its opening time is not over."""
     park = SensedPark(pulse_s=60)
-    await park.trade.open()
+    await park.backend.open()
     terms = await park.enter()
     await park.comes()
     await park.pays(terms)
@@ -373,7 +373,7 @@ async def test_who_left_with_the_opening_of_another_owes_no_more(park: SensedPar
     await park.drives_off()
     await park.pays(gone)
     await park.clock.advance(LEAVE_WITHIN_S + 1)
-    assert (park.exit.pulses, park.trade.cars) == (2, ())
+    assert (park.exit.pulses, park.backend.cars) == (2, ())
 
 
 async def miscount(park: SensedPark) -> Terms:
@@ -382,7 +382,7 @@ async def miscount(park: SensedPark) -> Terms:
     assert await leaves_twice(park, slow, 3) == WAY_IS_FREE
     await park.pays(inside)
     await park.clock.advance(LEAVE_WITHIN_S + 1)
-    assert (park.exit.pulses, bays(park.trade)) == (2, 0)
+    assert (park.exit.pulses, bays(park.backend)) == (2, 0)
     return inside
 
 
@@ -391,10 +391,10 @@ async def test_a_car_that_is_presumed_gone_pays_and_leaves(*, names_stay: bool) 
     """It pays what it would have paid without the miscount, even after a restart."""
     journal = MemoryJournal()
     before, park = SensedPark(journal), SensedPark(journal)
-    await before.trade.open()
+    await before.backend.open()
     inside = await miscount(before)
-    await before.trade.close()
-    await park.trade.open()
+    await before.backend.close()
+    await park.backend.open()
     await park.clock.advance(5 * DAY_S)
 
     await park.comes()
@@ -402,11 +402,11 @@ async def test_a_car_that_is_presumed_gone_pays_and_leaves(*, names_stay: bool) 
     assert isinstance(way_out, Terms)
     price = inside.tariff.cost(Usage(time_s=3_600, idle_s=5 * 86_400 - 3_600))
     assert way_out.tariff.cost(Usage()) == pytest.approx(price, rel=0.2)
-    assert (park.exit.pulses, park.trade.cars) == (0, ())
-    await park.trade.deliver(way_out, 0)
-    await park.trade.free(way_out, State.SETTLED)
+    assert (park.exit.pulses, park.backend.cars) == (0, ())
+    await park.backend.deliver(way_out, 0)
+    await park.backend.free(way_out, State.SETTLED)
     await park.drives_off()
-    assert (park.exit.pulses, park.trade.cars, park.trade.presumed_gone) == (1, (), ())
+    assert (park.exit.pulses, park.backend.cars, park.backend.presumed_gone) == (1, (), ())
 
     await park.comes(waits_s=TOO_SLOW_S + 1)
     await park.asks_to_leave(inside, 5, stay=inside.dialogue)
@@ -419,32 +419,32 @@ async def test_a_resumed_car_takes_another_bay_if_its_own_was_sold(park: SensedP
     assert newcomer.bay == inside.bay
 
     longer = await park.asks(inside, 5, Needs(time_s=3_600), stay=inside.dialogue)
-    await park.trade.deliver(longer, 0)
-    assert (longer.bay, bays(park.trade)) == (inside.bay, 2)
+    await park.backend.deliver(longer, 0)
+    assert (longer.bay, bays(park.backend)) == (inside.bay, 2)
 
 
 async def test_a_resumed_car_in_a_full_car_park_takes_the_next_free_bay(park: SensedPark) -> None:
     inside = await miscount(park)
     others = [await park.enter(number) for number in range(4, 9)]
     longer = await park.asks(inside, 9, Needs(time_s=3_600), stay=inside.dialogue)
-    await park.trade.deliver(longer, 0)
+    await park.backend.deliver(longer, 0)
 
     await park.comes()
     await park.pays(others[-1])
     await park.drives_off()
-    assert (len(park.trade.cars), bays(park.trade)) == (5, 5)
+    assert (len(park.backend.cars), bays(park.backend)) == (5, 5)
 
 
 async def test_a_car_that_follows_without_a_payment_is_counted() -> None:
     park = SensedPark(pulse_s=60)
-    await park.trade.open()
+    await park.backend.open()
     terms, _, _ = [await park.enter(number) for number in (1, 2, 3)]
     await park.comes()
     await park.pays(terms)
     await park.drives_off()
     await park.comes()
     await park.drives_off()
-    assert [line.text for line in park.trade.to_check] == [
+    assert [line.text for line in park.backend.to_check] == [
         "a car has left without ending a parking session"
     ]
 
@@ -452,15 +452,15 @@ async def test_a_car_that_follows_without_a_payment_is_counted() -> None:
 async def test_a_car_that_has_left_still_owes_its_time_until_then() -> None:
     """It had no agreement for hours, and followed another car through the exit."""
     park = SensedPark(pulse_s=60)
-    await park.trade.open()
+    await park.backend.open()
     debtor, terms = await park.enter(1), await park.enter(2)
-    await park.trade.free(debtor, State.FAILED)
+    await park.backend.free(debtor, State.FAILED)
     await park.clock.advance(DAY_S)
     await park.comes()
     await park.pays(terms)
     await park.drives_off()
     await park.comes()
-    owed = park.trade.status["owed"]
+    owed = park.backend.status["owed"]
     await park.drives_off()
 
     await park.clock.advance(DAY_S)
@@ -469,9 +469,9 @@ async def test_a_car_that_has_left_still_owes_its_time_until_then() -> None:
     assert due.tariff.cost(Usage()) == pytest.approx(owed, abs=20)
 
     # If it was inside after all, it does not pay for that time again.
-    await park.trade.deliver(due, 0)
-    park.trade._site.sales.open(due.dialogue).memory.paid = due.tariff.cost(Usage())
-    await park.trade.free(due, State.SETTLED)
+    await park.backend.deliver(due, 0)
+    park.backend._site.sales.open(due.dialogue).memory.paid = due.tariff.cost(Usage())
+    await park.backend.free(due, State.SETTLED)
     rest = await park.asks(debtor, 4, Needs(time_s=60, is_inside=True), stay=debtor.dialogue)
     assert rest.tariff.cost(Usage()) == pytest.approx(24 * 2 * HOUR_PRICE, abs=100)
 
@@ -480,17 +480,17 @@ async def test_a_car_that_comes_back_has_left(park: SensedPark) -> None:
     """It asks for a new stay, and is not offered the debt of the one that is in doubt."""
     gone, _, slow = [await park.enter(number) for number in (1, 2, 3)]
     await leaves_twice(park, slow, 4)
-    await park.trade.free(gone, State.FAILED)
+    await park.backend.free(gone, State.FAILED)
     await park.clock.advance(DAY_S)
 
     offer = await park.asks(gone, 5, Needs(time_s=3_600, has_left=True), stay=None)
-    assert (offer.tariff.cost(Usage()), len(park.trade.cars)) == (0, 1)
+    assert (offer.tariff.cost(Usage()), len(park.backend.cars)) == (0, 1)
 
 
 async def test_a_driver_takes_back_that_the_car_has_left(park: SensedPark) -> None:
     """The stay costs as much as without the mistake, and ends at the exit for good."""
     terms = await park.enter(1)
-    await park.trade.free(terms, State.FAILED)
+    await park.backend.free(terms, State.FAILED)
     await leaves_twice(park, await park.enter(2), 3)
     assert await park.says_left(terms, 4) == WAY_IS_FREE
     await park.clock.advance(DAY_S)
@@ -500,21 +500,21 @@ async def test_a_driver_takes_back_that_the_car_has_left(park: SensedPark) -> No
     whole = Usage(time_s=3_600, idle_s=round(park.clock.story_s()) - 3_600)
     assert offer.tariff.cost(Usage()) == pytest.approx(terms.tariff.cost(whole), abs=3)
 
-    await park.trade.deliver(offer, 0)
+    await park.backend.deliver(offer, 0)
     await park.comes()
     await park.pays(offer)
     await park.drives_off()
     assert await park.asks(terms, 6, inside, stay=terms.dialogue) == WAY_IS_FREE
-    assert (park.exit.pulses, park.trade.cars) == (3, ())
+    assert (park.exit.pulses, park.backend.cars) == (3, ())
 
 
 async def test_staff_confirm_that_a_car_is_gone(park: SensedPark) -> None:
     """Its bay has another car by now, whose stay continues."""
     await miscount(park)
     await park.enter(4)
-    (line,) = park.trade.to_check
-    await ParkingByHand(park.trade).note_left(line.session[:8])
-    assert (len(park.trade.cars), park.trade.presumed_gone, park.trade.faults) == (1, (), {})
+    (line,) = park.backend.to_check
+    await ParkingByHand(park.backend).note_left(line.session[:8])
+    assert (len(park.backend.cars), park.backend.presumed_gone, park.backend.faults) == (1, (), {})
 
 
 async def test_a_sensor_that_misses_cars_locks_nobody_in(park: SensedPark) -> None:
@@ -527,11 +527,11 @@ async def test_a_sensor_that_misses_cars_locks_nobody_in(park: SensedPark) -> No
         await park.clock.advance(10)
         assert park.exit.pulses == number
     fault = "its sensor did not detect the last 3 cars: check the sensor"
-    assert park.trade.faults["exit"] == fault
+    assert park.backend.faults["exit"] == fault
     await park.pays(await park.enter(9))
     assert park.exit.pulses == MISSED_MAX + 1
     await park.clock.advance(LEAVE_WITHIN_S)
-    assert park.trade.cars == ()
+    assert park.backend.cars == ()
 
 
 async def test_a_sensor_that_falls_silent_ends_no_stay(park: SensedPark) -> None:
@@ -543,24 +543,24 @@ async def test_a_sensor_that_falls_silent_ends_no_stay(park: SensedPark) -> None
     await park.pays(await park.enter())
     park.exit.vehicle_present = silent
     await park.clock.advance(LEAVE_WITHIN_S + 1)
-    assert (park.exit.pulses, len(park.trade.cars)) == (0, 1)
+    assert (park.exit.pulses, len(park.backend.cars)) == (0, 1)
 
 
 async def test_a_queue_at_the_closed_exit_is_free_for_a_while(park: SensedPark) -> None:
     """The kiosk is down, so no driver can pay. Staff are called."""
     for number in (1, 2):
-        await park.trade.free(await park.enter(number), State.FAILED)
-    watching = asyncio.create_task(park.trade.watch())
+        await park.backend.free(await park.enter(number), State.FAILED)
+    watching = asyncio.create_task(park.backend.watch())
     await park.comes(waits_s=ONLINE_EVERY_S)
-    owed = park.trade.status["owed"]
+    owed = park.backend.status["owed"]
 
     await park.clock.advance(QUEUE_REPORTED_S)
-    assert "check your kiosk" in park.trade.faults["exit"]
+    assert "check your kiosk" in park.backend.faults["exit"]
     await park.clock.advance(QUEUE_FREE_S - QUEUE_REPORTED_S)
-    assert park.trade.status["owed"] == pytest.approx(owed, abs=2)
+    assert park.backend.status["owed"] == pytest.approx(owed, abs=2)
 
     await park.clock.advance(ONLINE_EVERY_S)
-    assert park.trade.status["owed"] > owed + 2
+    assert park.backend.status["owed"] > owed + 2
     await end_tasks(watching)
 
 
@@ -572,28 +572,28 @@ async def test_asking_again_ends_no_stay_either(park: SensedPark) -> None:
         await park.asks_to_leave(terms, number)
         await park.clock.advance(60)
     await park.clock.advance(DAY_S)
-    assert (park.exit.pulses, bays(park.trade)) == (1, 1)
-    assert park.trade.status["owed"] > 20 * HOUR_PRICE
+    assert (park.exit.pulses, bays(park.backend)) == (1, 1)
+    assert park.backend.status["owed"] > 20 * HOUR_PRICE
 
 
 async def test_without_a_sensor_the_exit_opens_once_more_whatever_others_owe() -> None:
     park = SensedPark(exit=BarrierSettings())
-    await park.trade.open()
+    await park.backend.open()
     other, terms = await park.enter(1), await park.enter(2)
-    await park.trade.free(other, State.FAILED)
+    await park.backend.free(other, State.FAILED)
     await park.clock.advance(DAY_S)
-    await park.trade.free(terms, State.SETTLED)
+    await park.backend.free(terms, State.SETTLED)
     await park.clock.advance(60)
     assert await park.asks_to_leave(terms, 3) == WAY_IS_FREE
     assert await park.exit_position() is Position.OPEN
 
 
 async def test_a_slow_payer_at_the_exit_lowers_no_debt(park: SensedPark) -> None:
-    await park.trade.free(await park.enter(), State.FAILED)
-    watching = asyncio.create_task(park.trade.watch())
+    await park.backend.free(await park.enter(), State.FAILED)
+    watching = asyncio.create_task(park.backend.watch())
     await park.comes(waits_s=QUEUE_REPORTED_S - ONLINE_EVERY_S)
     await end_tasks(watching)
-    assert park.trade.cars[0].excused_us == 0
+    assert park.backend.cars[0].excused_us == 0
 
 
 @pytest.mark.heavy
@@ -605,7 +605,7 @@ async def test_short_agreements_do_not_renew_a_pass_for_nothing(park: SensedPark
         await park.clock.advance(LEAVE_WITHIN_S - 10)
         await park.pays(await books_a_minute(park, terms, number))
 
-    (parked,) = park.trade.cars
+    (parked,) = park.backend.cars
     assert park.clock.now_us() - parked.paid_until_us < 2 * LEAVE_WITHIN_S * 1_000_000
 
 
@@ -621,9 +621,9 @@ async def test_a_car_that_leaves_a_broken_exit_and_books_again_owes_its_time(
     await park.pays(terms)
     monkeypatch.setattr(park.exit, "pulse_open", stuck)
     await park.comes(waits_s=NEXT_DRIVER_S + 10)
-    await park.trade.free(await books_a_minute(park, terms, 2), State.FAILED)
+    await park.backend.free(await books_a_minute(park, terms, 2), State.FAILED)
     await park.clock.advance(30)
     await park.drives_off()
 
     await park.clock.advance(DAY_S)
-    assert park.trade.status["owed"] > 20 * HOUR_PRICE
+    assert park.backend.status["owed"] > 20 * HOUR_PRICE

@@ -3,8 +3,8 @@
 from charger_agent import Capability, DeviceBudget, cable_of
 from charger_agent.drivers import shortest_limit_s
 from charger_agent.drivers.simulated import SimulatedCharger
+from tests.support.bench_clock import BenchClock
 from tests.support.drivers.setups import driver_setup
-from tests.support.story_clock import BenchClock
 
 
 class Undeclared(SimulatedCharger):

@@ -6,8 +6,8 @@ import pytest
 
 from charger_agent import ConnectionState, DriverFaultedError, EnergyRegister, UnknownDriverError
 from charger_agent.drivers.simulated import SimulatedCharger
+from tests.support.bench_clock import BenchClock
 from tests.support.drivers.setups import driver_setup
-from tests.support.story_clock import BenchClock
 
 
 def test_power_becomes_energy() -> None:

@@ -51,29 +51,29 @@ def outlet(name: str, driver: type[SimulatedCharger] = SimulatedCharger) -> Outl
 async def test_a_charger_that_ignores_its_limit_causes_no_lasting_overload() -> None:
     """The other car waits from then on, and the charger is off when the site has less power."""
     site = Site(outlets=(outlet("a", Overruled), outlet("b")), site_power_w=SITE_W)
-    await site.trade.open()
+    await site.backend.open()
     cars = [await site.charge(1), await site.charge(2)]
     over_s = []
     for turn in range(20):
         await site.run(READ_S, *cars)
-        if sum(site.trade.powers_w.values()) > SITE_W:
+        if sum(site.backend.powers_w.values()) > SITE_W:
             over_s.append((turn + 1) * READ_S)
     assert 0 < max(over_s) <= EXCEEDS_S + 2 * READ_S
-    site.trade.site.capacity_w = SITE_W // 2
-    site.trade.power.share(site_power_w=SITE_W // 2)
+    site.backend.site.capacity_w = SITE_W // 2
+    site.backend.power.share(site_power_w=SITE_W // 2)
     await site.run(2 * READ_S, *cars)
-    assert sum(site.trade.powers_w.values()) <= SITE_W // 2
+    assert sum(site.backend.powers_w.values()) <= SITE_W // 2
 
 
 async def test_a_car_does_not_wait_for_power_that_the_site_never_has() -> None:
     """Once its charger keeps no limits, it needs more than the connection carries."""
     site = Site(outlets=(outlet("a", Overruled),), site_power_w=SITE_W // 2)
-    await site.trade.open()
+    await site.backend.open()
     car = await site.charge(1)
     await site.run(EXCEEDS_S + IGNORES_S, car)
-    assert site.trade.drivers["a"].power_w == 0
+    assert site.backend.drivers["a"].power_w == 0
     with pytest.raises(DeliveryOverError, match="its rated power is more than the site has"):
-        await site.trade.deliver(car, SITE_W)
+        await site.backend.deliver(car, SITE_W)
 
 
 class SaysTooMuch(SimulatedCharger):
@@ -88,7 +88,7 @@ class SaysTooMuch(SimulatedCharger):
 async def test_power_that_the_register_does_not_confirm_is_not_reserved() -> None:
     """It is a wrong unit, and both cars charge."""
     site = Site(outlets=(outlet("a", SaysTooMuch), outlet("b")), site_power_w=SITE_W)
-    await site.trade.open()
+    await site.backend.open()
     cars = [await site.charge(1), await site.charge(2)]
     await site.run(IGNORES_S + 2 * READ_S, *cars)
     assert site.limits_w() == {"a": SITE_W // 2, "b": SITE_W // 2}
@@ -97,7 +97,7 @@ async def test_power_that_the_register_does_not_confirm_is_not_reserved() -> Non
 async def test_a_charger_that_follows_its_limit_late_gets_limits_again() -> None:
     """It counts with its rated power for a moment, and is not taken for one without limits."""
     site = Site(outlets=(outlet("a", Overruled), outlet("b")), site_power_w=SITE_W)
-    await site.trade.open()
+    await site.backend.open()
     cars = [await site.charge(1), await site.charge(2)]
     await site.run(EXCEEDS_S + 2 * READ_S, *cars)
     assert site.limits_w()["b"] == 0
@@ -116,14 +116,14 @@ async def test_a_car_without_a_sale_is_counted_once(building_w: int | None) -> N
     if building_w is not None:
         meter = MeterSettings(driver="simulated", options={"building_w": [building_w]})
     site = Site(outlets=(outlet("a"), outlet("b", Lent)), site_power_w=SITE_W, meter=meter)
-    await site.trade.open()
-    watching = asyncio.create_task(site.trade.watch())
-    await site.story(3 * WATCH_S * SPEED)
+    await site.backend.open()
+    watching = asyncio.create_task(site.backend.watch())
+    await site.pass_time(3 * WATCH_S * SPEED)
     car = await site.charge(1)
     assert car.place == "a"
     await site.run(3 * WATCH_S * SPEED, car)
     await end_tasks(watching)
-    assert site.trade.powers_w["a"] == (0 if meter is None else SITE_W)
+    assert site.backend.powers_w["a"] == (0 if meter is None else SITE_W)
 
 
 class Hosting(SimulatedCharger):
@@ -137,6 +137,6 @@ class Hosting(SimulatedCharger):
 
 async def test_a_guest_host_gets_the_power_that_the_sales_leave() -> None:
     site = Site(outlets=(outlet("a"), outlet("b", Hosting)), site_power_w=SITE_W)
-    await site.trade.open()
+    await site.backend.open()
     await site.charge(1, 15_000)
-    assert site.trade.drivers["b"].room_w() == 7_000
+    assert site.backend.drivers["b"].room_w() == 7_000

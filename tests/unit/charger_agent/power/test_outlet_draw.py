@@ -5,7 +5,7 @@ import pytest
 from charger_agent.drivers import DeviceBudget
 from charger_agent.power.outlet_draw import OutletDraw
 from charger_agent.station_outlet import OutletLoad
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 from tests.unit.charger_agent.power.bench import A, Wallbox
 
 

@@ -43,12 +43,12 @@ def outlets(
 
 async def charging(site: Site, needs: Needs, demand_w: int = 22_000) -> list[Terms]:
     """Let three cars charge, and return what they have agreed."""
-    await site.trade.open()
+    await site.backend.open()
     cars = []
     for number in (1, 2, 3):
         memory, terms = site.agree(number, needs)
-        await site.trade.arrived(memory)
-        await site.trade.deliver(terms, demand_w)
+        await site.backend.arrived(memory)
+        await site.backend.deliver(terms, demand_w)
         cars.append(terms)
     await site.run(30, *cars)
     return cars
@@ -86,7 +86,7 @@ async def test_a_car_on_one_phase_gets_what_its_wire_carries(
     site = Site(outlets=outlets(3, rotations=rotations, car_phases=1), site_power_w=SITE_W)
     needs = Needs(energy_wh=50_000, power_w_max=7_360, phases=said)
     await charging(site, needs, 7_360)
-    assert set(site.trade.powers_w.values()) == {each_w}
+    assert set(site.backend.powers_w.values()) == {each_w}
 
 
 async def test_a_car_that_uses_more_phases_than_it_says_is_found_out() -> None:
@@ -94,7 +94,7 @@ async def test_a_car_that_uses_more_phases_than_it_says_is_found_out() -> None:
     site = Site(outlets=outlets(3, rotations=ROTATED), site_power_w=SITE_W)
     cars = await charging(site, Needs(energy_wh=50_000, power_w_max=22_000, phases=1))
     await site.run(30, *cars)
-    assert sum(site.trade.powers_w.values()) <= SITE_W
+    assert sum(site.backend.powers_w.values()) <= SITE_W
 
 
 async def test_a_car_may_load_two_wires_though_it_has_named_one_phase() -> None:
@@ -104,15 +104,15 @@ async def test_a_car_may_load_two_wires_though_it_has_named_one_phase() -> None:
         for each, car_phases in zip(outlets(3, rotations=ROTATED), (2, 1, 1), strict=True)
     )
     site = Site(outlets=hanging[:2], site_power_w=SITE_W)
-    await site.trade.open()
+    await site.backend.open()
     cars = []
     for number in (1, 2):
         memory, terms = site.agree(number, Needs(energy_wh=50_000, power_w_max=7_360, phases=1))
-        await site.trade.arrived(memory)
-        await site.trade.deliver(terms, 7_360)
+        await site.backend.arrived(memory)
+        await site.backend.deliver(terms, 7_360)
         cars.append(terms)
     await site.run(60, *cars)
-    drawn_w = site.trade.powers_w
+    drawn_w = site.backend.powers_w
     assert drawn_w["a"] / 2 + drawn_w["b"] <= FUSE_A * VOLTS
     assert min(drawn_w.values()) >= FUSE_A * VOLTS / 2
 
@@ -120,8 +120,8 @@ async def test_a_car_may_load_two_wires_though_it_has_named_one_phase() -> None:
 async def test_a_building_loads_the_same_wires() -> None:
     """It draws 10 A on each phase, so a car on one phase gets 22 A there, not all that is left."""
     site = Site(outlets=outlets(1, rotations=ROTATED), site_power_w=SITE_W)
-    site.trade.capacity.set(CapacitySource.METER, 22 * VOLTS * 3)
-    watching = asyncio.create_task(site.trade.watch())
+    site.backend.capacity.set(CapacitySource.METER, 22 * VOLTS * 3)
+    watching = asyncio.create_task(site.backend.watch())
     await charging(site, Needs(energy_wh=50_000, power_w_max=22_000))
     await end_tasks(watching)
     assert set(site.limits_w().values()) == {22 * VOLTS}
@@ -165,7 +165,7 @@ def test_settings_without_phases_mean_one_where_three_make_no_sense(
     )
     meter = MeterSettings(driver="simulated", options={"building_w": [0]}) if has_meter else None
     site = Site(outlets=hanging, site_power_w=site_w, meter=meter)
-    assert site.trade.site.alone_w("a") == alone_w
+    assert site.backend.site.alone_w("a") == alone_w
 
 
 def test_a_weak_circuit_tells_nothing_of_the_connection() -> None:

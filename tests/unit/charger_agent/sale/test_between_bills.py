@@ -49,8 +49,8 @@ async def test_carried_energy_is_billed_once_across_a_restart() -> None:
         assert 0 < billed_wh(sale) < 200
 
         await bench.restart(off_s=20)
-        bench.trade.restore(sale)
-        await bench.trade.deliver(sale.terms, sale.demand_w)
+        bench.backend.restore(sale)
+        await bench.backend.deliver(sale.terms, sale.demand_w)
         await bench.wait(30, sale)
         await bench.stop(sale)
         assert 1_000 + billed_wh(sale) == bench.device.total_wh > 1_200
@@ -81,7 +81,7 @@ async def test_an_outage_is_paid_although_its_sale_has_ended(leaves: bool) -> No
         bench.device.is_silent = True
         with pytest.raises(DriverSilentError):
             await bench.wait(1, sale)
-        assert bench.trade.awaits_device(sale.terms)
+        assert bench.backend.awaits_device(sale.terms)
         await bench.wait(99)
         with pytest.raises(DriverSilentError):
             await bench.stop(sale)

@@ -30,7 +30,7 @@ from tests.unit.charger_agent.site_bench import NEEDS, SPEED, TWO, Site
 async def site() -> Site:
     """Return an open site with two outlets, 22 and 11 kW, behind 22 kW."""
     site = Site()
-    await site.trade.open()
+    await site.backend.open()
     return site
 
 
@@ -41,7 +41,8 @@ async def test_offers_the_strongest_free_outlet(site: Site) -> None:
     assert (first.place, second.place) == ("left", "right")
     memory = memory_of(Service.CHARGE, NEEDS, 3)
     assert (
-        site.trade.offer_or_refuse(memory, call_of(memory), None).reason == "all outlets are taken"
+        site.backend.offer_or_refuse(memory, call_of(memory), None).reason
+        == "all outlets are taken"
     )
 
 
@@ -62,20 +63,20 @@ async def test_a_refusal_names_its_reason(
 ) -> None:
     """Other services, empty orders and starts in the far future get no offer."""
     memory = memory_of(service, needs)
-    assert site.trade.offer_or_refuse(memory, call_of(memory), None).reason == why
+    assert site.backend.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
 async def test_an_order_beyond_the_largest_amount_raises_an_error(site: Site) -> None:
     """The seller's session expects this error."""
     memory = memory_of(Service.CHARGE, Needs(energy_wh=2**63))
     with pytest.raises(ValueError, match="amount_max"):
-        site.trade.offer_or_refuse(memory, call_of(memory), None)
+        site.backend.offer_or_refuse(memory, call_of(memory), None)
 
 
 async def test_the_price_rises_with_the_sites_load(site: Site) -> None:
     await site.charge(1, demand_w=11_000)
     memory = memory_of(Service.CHARGE, NEEDS, 2)
-    terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
+    terms = agreed(memory, site.backend.offer_or_refuse(memory, call_of(memory), None))
     assert terms.tariff == tariff(energy=500)
 
 
@@ -83,18 +84,18 @@ async def test_simultaneous_buyers_are_offered_different_outlets(site: Site) -> 
     """This holds while there are enough. A buyer keeps its outlet in a counter-offer."""
     places, memories = [], [memory_of(Service.CHARGE, NEEDS, number) for number in (1, 2, 3)]
     for memory in memories:
-        terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
+        terms = agreed(memory, site.backend.offer_or_refuse(memory, call_of(memory), None))
         places.append(terms.place)
     assert places == ["left", "right", "left"]
-    again = site.trade.quote(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
+    again = site.backend.quote(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
     assert agreed(memories[1], again).place == places[1]
 
 
 async def test_a_counter_offer_moves_the_offered_price(site: Site) -> None:
     """Down to the floor of what was offered, whatever the load is meanwhile."""
     memory = memory_of(Service.CHARGE, NEEDS)
-    memory.terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
-    terms = site.trade.quote(memory, call_of(memory), counter(tariff(energy=370)))
+    memory.terms = agreed(memory, site.backend.offer_or_refuse(memory, call_of(memory), None))
+    terms = site.backend.quote(memory, call_of(memory), counter(tariff(energy=370)))
     assert agreed(memory, terms).tariff == tariff(energy=370)
 
 
@@ -103,13 +104,13 @@ async def test_reserved_time_is_billed_and_covered_by_the_hold(site: Site) -> No
     memory, terms = site.agree()
     kept_s = (terms.start_by_us - site.clock.now_us()) / 1e6 * SPEED
     assert terms.limits.amount_max >= (4_000 + kept_s) * 1.1 - 1
-    await site.story(600)
-    await site.trade.arrived(memory)
-    await site.trade.deliver(terms, 22_000)
-    opening = await site.trade.read(terms)
+    await site.pass_time(600)
+    await site.backend.arrived(memory)
+    await site.backend.deliver(terms, 22_000)
+    opening = await site.backend.read(terms)
     assert opening.reserved_s == 0
-    await site.story(60)
-    reading = await site.trade.read(terms)
+    await site.pass_time(60)
+    reading = await site.backend.read(terms)
     assert reading.since(opening).reserved_s == 600
 
 
@@ -120,7 +121,7 @@ async def test_an_expired_reservation_frees_its_outlet(site: Site) -> None:
     _, other = site.agree(2)
     assert other.place == terms.place
     with pytest.raises(OutletTakenError):
-        await site.trade.arrived(memory)
+        await site.backend.arrived(memory)
 
 
 async def test_two_cars_share_the_sites_power_and_one_gets_all(site: Site) -> None:
@@ -128,8 +129,8 @@ async def test_two_cars_share_the_sites_power_and_one_gets_all(site: Site) -> No
     second = await site.charge(2)
     shared = await site.run(90, first, second)
     assert [used.energy_wh for used in shared] == pytest.approx([275, 275], rel=0.02)
-    await site.trade.end(second)
-    await site.trade.free(second, State.SETTLED)
+    await site.backend.end(second)
+    await site.backend.free(second, State.SETTLED)
     (alone,) = await site.run(60, first)
     assert alone.energy_wh == pytest.approx(22_000 / 60, rel=0.02)
 
@@ -139,10 +140,10 @@ async def test_a_limit_is_not_renewed_once_all_is_delivered(
 ) -> None:
     """A slow device would deliver unpaid energy while the limit is being sent."""
     memory, terms = site.agree(needs=Needs(energy_wh=60, power_w_max=22_000))
-    await site.trade.arrived(memory)
-    await site.trade.deliver(terms, 22_000)
-    opening = await site.trade.read(terms)
-    driver, reported_at_wh = site.trade.drivers[terms.place], []
+    await site.backend.arrived(memory)
+    await site.backend.deliver(terms, 22_000)
+    opening = await site.backend.read(terms)
+    driver, reported_at_wh = site.backend.drivers[terms.place], []
     set_limit, used_wh = driver.set_limit, 0
 
     async def note(power_w: int, *, valid_for_s: float) -> None:
@@ -151,18 +152,18 @@ async def test_a_limit_is_not_renewed_once_all_is_delivered(
 
     monkeypatch.setattr(driver, "set_limit", note)
     while used_wh < 60:
-        await site.story(3)
-        used_wh = (await site.trade.read(terms)).since(opening).energy_wh
+        await site.pass_time(3)
+        used_wh = (await site.backend.read(terms)).since(opening).energy_wh
     renewals = len(reported_at_wh)
-    await site.story(3)
-    await site.trade.read(terms)
+    await site.pass_time(3)
+    await site.backend.read(terms)
     assert 0 < renewals == len(reported_at_wh)
 
 
 async def test_a_limit_that_is_not_renewed_expires_within_a_slice(site: Site) -> None:
     terms = await site.charge()
-    await site.story(600)
-    energy_wh = (await site.trade.read(terms)).energy_wh
+    await site.pass_time(600)
+    energy_wh = (await site.backend.read(terms)).energy_wh
     share_wh = terms.slice_amount * 1_000 / 400 / 4
     assert share_wh / 1.15 < energy_wh <= share_wh  # it would be all of it at 253 V
 
@@ -172,13 +173,13 @@ async def test_a_faulty_outlet_does_not_affect_other_sessions() -> None:
     site = Site(outlets=(broken, TWO[1]))
     first = await site.charge(1)
     second = await site.charge(2)
-    await site.story(120)
-    await site.trade.read(second)
-    await site.trade.pause(first)
+    await site.pass_time(120)
+    await site.backend.read(second)
+    await site.backend.pause(first)
     with pytest.raises(DriverFaultedError):
-        await site.trade.deliver(first, 22_000)
-    assert set(site.trade.status["faults"]) == {"left"}  # type: ignore[call-overload]
-    await site.trade.deliver(second, 11_000)
+        await site.backend.deliver(first, 22_000)
+    assert set(site.backend.status["faults"]) == {"left"}  # type: ignore[call-overload]
+    await site.backend.deliver(second, 11_000)
     (used,) = await site.run(60, second)
     assert used.energy_wh > 150
 
@@ -187,33 +188,35 @@ async def test_a_fault_is_reported_and_the_energy_before_it_is_billed() -> None:
     site = Site(outlets=(OutletSettings(name="left", options={"fault_at_s": 60.0}),))
     terms = await site.charge()
     await site.run(60, terms)
-    await site.story(10)
+    await site.pass_time(10)
     with pytest.raises(DriverFaultedError, match="'left' is faulted"):
-        await site.trade.read(terms)
-    assert (await site.trade.end(terms)).energy_wh == pytest.approx(22_000 / 60, rel=0.02)
+        await site.backend.read(terms)
+    assert (await site.backend.end(terms)).energy_wh == pytest.approx(22_000 / 60, rel=0.02)
 
 
 async def test_a_fault_at_arrival_takes_the_outlet_out_of_service_for_a_while() -> None:
     site = Site(outlets=(OutletSettings(name="left", options={"fault_at_s": 1.0}),))
     memory, _ = site.agree()
-    await site.story(10)
+    await site.pass_time(10)
     with pytest.raises(DriverFaultedError, match="'left' is faulted: ground failure"):
-        await site.trade.arrived(memory)
+        await site.backend.arrived(memory)
     other = memory_of(Service.CHARGE, NEEDS, 2)
-    refusal = site.trade.quote(other, call_of(other), None)
+    refusal = site.backend.quote(other, call_of(other), None)
     assert refusal == "no outlet is free, 1 out of service: ground failure"
-    await site.story(RETRY_S)
-    assert isinstance(site.trade.offer_or_refuse(other, call_of(other), None), Terms)
+    await site.pass_time(RETRY_S)
+    assert isinstance(site.backend.offer_or_refuse(other, call_of(other), None), Terms)
 
 
 async def test_neither_energy_nor_time_is_billed_during_a_pause(site: Site) -> None:
     terms = await site.charge()
-    await site.story(60)
-    await site.trade.pause(terms)
-    paused = await site.trade.read(terms)
-    await site.story(600)
-    assert (await site.trade.read(terms)).since(paused) == Reading(at_us=0).since(Reading(at_us=0))
-    await site.trade.deliver(terms, 22_000)
+    await site.pass_time(60)
+    await site.backend.pause(terms)
+    paused = await site.backend.read(terms)
+    await site.pass_time(600)
+    assert (await site.backend.read(terms)).since(paused) == Reading(at_us=0).since(
+        Reading(at_us=0)
+    )
+    await site.backend.deliver(terms, 22_000)
     (used,) = await site.run(60, terms)
     assert used.time_s == pytest.approx(60, abs=1)
     assert used.energy_wh == pytest.approx(22_000 / 60, rel=0.02)
@@ -222,11 +225,11 @@ async def test_neither_energy_nor_time_is_billed_during_a_pause(site: Site) -> N
 @pytest.mark.heavy
 async def test_a_deferred_car_is_not_billed_for_its_wait(site: Site) -> None:
     terms = await site.charge()
-    site.trade.defer_charging(frozenset({terms.place}))
+    site.backend.defer_charging(frozenset({terms.place}))
     await site.run(30, terms)  # Until the power has gone down.
     (waited,) = await site.run(7_200, terms)
     assert (waited.energy_wh, waited.time_s, waited.idle_s) == (0, 0, 0)
-    site.trade.defer_charging(frozenset())
+    site.backend.defer_charging(frozenset())
     await site.run(30, terms)
     (used,) = await site.run(60, terms)
     assert used.time_s == pytest.approx(60, abs=1)
@@ -237,7 +240,7 @@ async def test_a_car_without_a_share_is_not_billed_for_its_wait() -> None:
     """Behind 6 kW only one of two cars can charge on three phases, and the other one waits."""
     outlets = tuple(OutletSettings(name=name, options={"phases": 3}) for name in "ab")
     site = Site(outlets=outlets, site_power_w=6_000)
-    await site.trade.open()
+    await site.backend.open()
     first, second = await site.charge(1), await site.charge(2)
     await site.run(30, first, second)
     served, waited = await site.run(600, first, second)
@@ -247,26 +250,26 @@ async def test_a_car_without_a_share_is_not_billed_for_its_wait() -> None:
 
 async def test_time_counts_as_idle_when_a_car_requests_no_power(site: Site) -> None:
     terms = await site.charge()
-    await site.story(60)
-    await site.trade.read(terms)
-    await site.trade.deliver(terms, 0)
-    await site.story(30)
-    reading = await site.trade.read(terms)
+    await site.pass_time(60)
+    await site.backend.read(terms)
+    await site.backend.deliver(terms, 0)
+    await site.pass_time(30)
+    reading = await site.backend.read(terms)
     assert (reading.time_s, reading.idle_s) == (60, 30)
 
 
 async def test_the_end_stops_the_power(site: Site) -> None:
     """The last reading is final, and asking for it again is harmless."""
     terms = await site.charge()
-    await site.story(60)
-    last = await site.trade.end(terms)
-    await site.story(60)
-    again = await site.trade.end(terms)
+    await site.pass_time(60)
+    last = await site.backend.end(terms)
+    await site.pass_time(60)
+    again = await site.backend.end(terms)
     assert again.energy_wh == last.energy_wh
-    await site.trade.free(terms, State.SETTLED)
-    assert (site.trade.site.occupancy, site.trade.site.load) == (0, 0)
+    await site.backend.free(terms, State.SETTLED)
+    assert (site.backend.site.occupancy, site.backend.site.load) == (0, 0)
     with pytest.raises(DriverSilentError):
-        await site.trade.end(terms)
+        await site.backend.end(terms)
 
 
 @pytest.mark.parametrize(
@@ -285,8 +288,8 @@ async def test_a_restart_restores_reservations_and_sales_but_no_offers(
     memory, _ = site.agree()
     memory.state = state
     new = Site()
-    new.trade.restore(memory)
-    assert str(new.trade.site.outlets["left"].state) == outlet
+    new.backend.restore(memory)
+    assert str(new.backend.site.outlets["left"].state) == outlet
 
 
 async def test_a_sale_at_a_closed_outlet_goes_on_after_a_restart(site: Site, tmp_path) -> None:
@@ -296,41 +299,41 @@ async def test_a_sale_at_a_closed_outlet_goes_on_after_a_restart(site: Site, tmp
     try:
         await EventLog(journal).open()
         await journal.save(SessionSummary(opened_at_us=1).entry(memory, 1))
-        await Closures(site.trade, journal, site.clock).close("left", "damaged")
-        await Closures(new.trade, journal, new.clock).load()
+        await Closures(site.backend, journal, site.clock).close("left", "damaged")
+        await Closures(new.backend, journal, new.clock).load()
     finally:
         await journal.close()
-    outlet = new.trade.site.outlets["left"]
-    assert "closed" in new.trade.reserve_or_refuse(replace(terms, dialogue=bytes(16))).reason
+    outlet = new.backend.site.outlets["left"]
+    assert "closed" in new.backend.reserve_or_refuse(replace(terms, dialogue=bytes(16))).reason
 
-    new.trade.restore(memory)
+    new.backend.restore(memory)
     assert outlet.dialogue == terms.dialogue
 
-    await new.trade.free(terms, State.SETTLED)
-    assert "closed" in new.trade.reserve_or_refuse(terms).reason
+    await new.backend.free(terms, State.SETTLED)
+    assert "closed" in new.backend.reserve_or_refuse(terms).reason
 
 
 async def test_a_restart_tolerates_an_outlet_that_was_removed_from_the_settings(site: Site) -> None:
     memory, terms = site.agree()
     new = Site(outlets=(OutletSettings(name="other"),))
-    assert new.trade.reserve_or_refuse(terms).reason == "outlet 'left' no longer exists"
-    new.trade.restore(memory)
-    await new.trade.free(terms, State.CANCELLED)
-    assert new.trade.site.occupancy == 0
+    assert new.backend.reserve_or_refuse(terms).reason == "outlet 'left' no longer exists"
+    new.backend.restore(memory)
+    await new.backend.free(terms, State.CANCELLED)
+    assert new.backend.site.occupancy == 0
 
 
 async def test_the_cars_limits_follow_the_grid_operators_limit(site: Site) -> None:
     first, second = await site.charge(1), await site.charge(2, 11_000)
-    watching = asyncio.create_task(site.trade.watch())
-    site.trade.capacity.set(CapacitySource.OPERATOR, 10_000, valid_for_s=15, guaranteed_w=4_200)
+    watching = asyncio.create_task(site.backend.watch())
+    site.backend.capacity.set(CapacitySource.OPERATOR, 10_000, valid_for_s=15, guaranteed_w=4_200)
     await pass_turns()
     assert site.limits_w() == {"left": 5_000, "right": 5_000}
-    await site.story(6)  # Devices are told before it is over.
+    await site.pass_time(6)  # Devices are told before it is over.
     assert site.limits_w() == {"left": 2_100, "right": 2_100}
-    site.trade.capacity.withdraw(CapacitySource.OPERATOR)
+    site.backend.capacity.withdraw(CapacitySource.OPERATOR)
     await pass_turns()
     for terms in (first, second, first):
-        await site.trade.read(terms)
+        await site.backend.read(terms)
     assert site.limits_w() == {"left": 11_000, "right": 11_000}
     await end_tasks(watching)
 
@@ -351,8 +354,8 @@ async def test_after_a_crash_an_outlet_keeps_its_share_until_its_limit_expires(
         return ChargerStatus(connection=ConnectionState.CHARGING, enabled=True, limit_w=22_000)
 
     changed = ("status", go_on) if is_there else ("open", be_silent)
-    monkeypatch.setattr(site.trade.drivers["left"], *changed)
-    await site.trade.open()
+    monkeypatch.setattr(site.backend.drivers["left"], *changed)
+    await site.backend.open()
     if is_there:
         site.agree(3)  # Somebody is on its way to the outlet that still charges.
     terms = await site.charge(2, 11_000)
@@ -378,20 +381,20 @@ async def test_a_cable_is_unlocked_as_soon_as_its_device_answers() -> None:
     """This also holds after a crash of the site."""
     outlets = (OutletSettings(name="left", driver=f"{__name__}:Locking"),)
     site = Site(outlets=outlets)
-    await site.trade.open()
-    terms, driver = await site.charge(), site.trade.drivers["left"]
+    await site.backend.open()
+    terms, driver = await site.charge(), site.backend.drivers["left"]
     assert isinstance(driver, Locking)
     driver.is_deaf = True
-    await site.trade.end(terms)
+    await site.backend.end(terms)
     with pytest.raises(DriverSilentError):
-        await site.trade.free(terms, State.SETTLED)
+        await site.backend.free(terms, State.SETTLED)
     assert driver.is_locked
     driver.is_deaf = False
-    await site.trade._handle_status("left", await driver.status())
+    await site.backend._handle_status("left", await driver.status())
     assert not driver.is_locked
-    await site.story(RETRY_S + 1)
+    await site.pass_time(RETRY_S + 1)
     await site.charge(2)
     assert driver.is_locked
     site = Site(outlets=outlets)
-    await site.trade._handle_status("left", await site.trade.drivers["left"].status())
+    await site.backend._handle_status("left", await site.backend.drivers["left"].status())
     assert not Locking.is_locked

@@ -333,7 +333,7 @@ class Rig:
     def __init__(self) -> None:
         self.clock = ManualClock(speed=60.0)
         outlet = OutletSettings(name="left", driver=f"{__name__}:Talker")
-        self.trade = ChargingSeller(
+        self.backend = ChargingSeller(
             charger("mill", outlets=(outlet,)),
             DevicePorts(clock=self.clock, random=random.Random(1)),
             account=bytes(32),
@@ -343,9 +343,9 @@ class Rig:
     def agree(self) -> tuple[DialogueState, Terms]:
         """Return a dialogue whose outlet is kept."""
         memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000, power_w_max=22_000), 1)
-        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
+        terms = agreed(memory, self.backend.offer_or_refuse(memory, call_of(memory), None))
         memory.terms = terms
-        assert self.trade.reserve_or_refuse(terms) is None
+        assert self.backend.reserve_or_refuse(terms) is None
         return memory, terms
 
 
@@ -359,7 +359,7 @@ async def rig(monkeypatch: pytest.MonkeyPatch) -> Rig:
         lambda name, **more: Talker if "Talker" in name else load(name, **more),
     )
     rig = Rig()
-    await rig.trade.open()
+    await rig.backend.open()
     return rig
 
 
@@ -368,50 +368,50 @@ async def test_a_device_gets_the_commands_of_a_session_in_order(rig: Rig) -> Non
     memory, terms = rig.agree()
     await settle()
     token = session_token(memory.dialogue)
-    assert rig.device.told == [("reserve", token, round(rig.trade.site.outlets["left"].until_s))]
-    await rig.trade.arrived(memory)
-    await rig.trade.deliver(terms, 22_000)
-    await rig.trade.read(terms)
+    assert rig.device.told == [("reserve", token, round(rig.backend.site.outlets["left"].until_s))]
+    await rig.backend.arrived(memory)
+    await rig.backend.deliver(terms, 22_000)
+    await rig.backend.read(terms)
     await rig.clock.advance(0.1)
-    await rig.trade.read(terms)
-    await rig.trade.pause(terms)
-    await rig.trade.deliver(terms, 22_000)
-    await rig.trade.end(terms, StopReason.ENERGY)
+    await rig.backend.read(terms)
+    await rig.backend.pause(terms)
+    await rig.backend.deliver(terms, 22_000)
+    await rig.backend.end(terms, StopReason.ENERGY)
     assert rig.device.told[1:] == [
         ("begin", token),
         ("lock", True),
         ("finish", StopReason.ENERGY),
         ("lock", False),
     ]
-    assert await rig.trade.signed(terms) == (OCMF,)
-    await rig.trade.free(terms, State.SETTLED)
+    assert await rig.backend.signed(terms) == (OCMF,)
+    await rig.backend.free(terms, State.SETTLED)
     assert "cancel" not in rig.device.told
 
 
 async def test_the_status_shows_power_energy_and_state_of_charge(rig: Rig) -> None:
     _, terms = rig.agree()
-    reported = rig.trade.status
+    reported = rig.backend.status
     assert (reported["power_w"], reported["delivered_wh"], reported["charge_percent"]) == (
         {"left": 0},
         0,
         {},
     )
-    await rig.trade.deliver(terms, 11_000)
-    await rig.trade.read(terms)
+    await rig.backend.deliver(terms, 11_000)
+    await rig.backend.read(terms)
     await rig.clock.advance(0.1)
-    await rig.trade.read(terms)
-    reported = rig.trade.status
+    await rig.backend.read(terms)
+    reported = rig.backend.status
     assert reported["power_w"] == {"left": pytest.approx(11_000, rel=0.02)}
     assert reported["delivered_wh"] == pytest.approx(11_000 / 600, abs=1)
     assert reported["charge_percent"] == {"left": 61}
-    await rig.trade.pause(terms)
-    assert rig.trade.status["power_w"] == {"left": 0}
+    await rig.backend.pause(terms)
+    assert rig.backend.status["power_w"] == {"left": 0}
 
 
 async def test_a_no_show_cancels_the_devices_reservation(rig: Rig) -> None:
     _, terms = rig.agree()
     await settle()
-    await rig.trade.free(terms, State.NO_SHOW)
+    await rig.backend.free(terms, State.NO_SHOW)
     assert rig.device.told[-1] == "cancel"
 
 
@@ -424,11 +424,11 @@ async def test_the_display_shows_the_cost_of_the_signed_bill(rig: Rig) -> None:
         Chunk(start=pieces[1], end=pieces[2], cost=80),
     )
     memory.bill, memory.vouched = Bill(chunks=chunks), 1
-    await rig.trade.show(memory)
+    await rig.backend.show(memory)
     running = rig.device.told[-1]
     assert (running.status, running.total, len(running.chunks)) == ("running", 40, 1)
     memory.vouched, memory.state = 2, State.SETTLED
-    await rig.trade.show(memory)
+    await rig.backend.show(memory)
     final = rig.device.told[-1]
     assert (final.status, final.total) == ("finished", 120)
     assert (final.chunks[1].from_wh, final.chunks[1].until_wh) == (100, 300)
@@ -437,13 +437,13 @@ async def test_the_display_shows_the_cost_of_the_signed_bill(rig: Rig) -> None:
 async def test_a_late_payment_does_not_reach_the_next_cars_session(rig: Rig) -> None:
     """The last voucher may come ten minutes after the outlet was freed."""
     late = memory_of(Service.CHARGE, Needs(energy_wh=10_000, power_w_max=22_000), 2)
-    late.terms = agreed(late, rig.trade.offer_or_refuse(late, call_of(late), None))
+    late.terms = agreed(late, rig.backend.offer_or_refuse(late, call_of(late), None))
     _, terms = rig.agree()
-    await rig.trade.deliver(terms, 22_000)
+    await rig.backend.deliver(terms, 22_000)
     await settle()
 
     reported = list(rig.device.told)
-    await rig.trade.show(late)
+    await rig.backend.show(late)
     assert rig.device.told == reported
 
 
@@ -452,48 +452,48 @@ async def test_a_stop_by_the_device_ends_the_delivery_with_its_reason(
     rig: Rig, why: StopReason
 ) -> None:
     memory, terms = rig.agree()
-    await rig.trade.arrived(memory)
-    await rig.trade.deliver(terms, 22_000)
-    await rig.trade.read(terms)
+    await rig.backend.arrived(memory)
+    await rig.backend.deliver(terms, 22_000)
+    await rig.backend.read(terms)
     rig.device.stopped = why
     with pytest.raises(DeliveryOverError) as over:
-        await rig.trade.read(terms)
+        await rig.backend.read(terms)
     assert over.value.why is why
 
 
 async def test_a_late_voucher_does_not_resume_a_session_that_the_device_has_ended(rig: Rig) -> None:
     """Another car may be plugged in by now."""
     memory, terms = rig.agree()
-    await rig.trade.arrived(memory)
-    await rig.trade.deliver(terms, 22_000)
-    await rig.trade.read(terms)
-    await rig.trade.pause(terms)
+    await rig.backend.arrived(memory)
+    await rig.backend.deliver(terms, 22_000)
+    await rig.backend.read(terms)
+    await rig.backend.pause(terms)
     rig.device.stopped = StopReason.LOCAL
     with pytest.raises(DeliveryOverError) as over:
-        await rig.trade.deliver(terms, 22_000)
+        await rig.backend.deliver(terms, 22_000)
     assert over.value.why is StopReason.LOCAL
     assert not (await rig.device.status()).enabled
 
 
 async def test_an_implausible_meter_value_ends_the_delivery(rig: Rig) -> None:
     memory, terms = rig.agree()
-    await rig.trade.arrived(memory)
-    await rig.trade.deliver(terms, 22_000)
-    await rig.trade.read(terms)
+    await rig.backend.arrived(memory)
+    await rig.backend.deliver(terms, 22_000)
+    await rig.backend.read(terms)
     rig.device.lies = True
     with pytest.raises(DeliveryOverError, match="fell") as over:
-        await rig.trade.read(terms)
+        await rig.backend.read(terms)
     assert over.value.why is StopReason.METER
 
 
 async def test_an_outlet_is_out_of_service_only_while_its_device_is_offline(rig: Rig) -> None:
     memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000), 2)
-    watching = asyncio.create_task(rig.trade.watch())
+    watching = asyncio.create_task(rig.backend.watch())
     for is_far in (True, False, True, False):
         rig.device.is_away = is_far
         await settle()
         await rig.clock.advance(WATCH_S)
-        offer = rig.trade.quote(memory, call_of(memory), None)
+        offer = rig.backend.quote(memory, call_of(memory), None)
         assert isinstance(offer, str) is is_far, offer
     watching.cancel()
 
@@ -504,14 +504,14 @@ async def test_a_device_that_is_offline_at_the_start_is_opened_later(
     """The site opens without it."""
     late = Rig()
     late.device.is_away = True
-    await late.trade.open()
+    await late.backend.open()
     memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000), 2)
-    assert isinstance(late.trade.quote(memory, call_of(memory), None), str)
-    watching = asyncio.create_task(late.trade.watch())
+    assert isinstance(late.backend.quote(memory, call_of(memory), None), str)
+    watching = asyncio.create_task(late.backend.watch())
     await settle()
     late.device.is_away = False
     await late.clock.advance(WATCH_S)
-    assert isinstance(late.trade.offer_or_refuse(memory, call_of(memory), None), Terms)
+    assert isinstance(late.backend.offer_or_refuse(memory, call_of(memory), None), Terms)
     watching.cancel()
 
 

@@ -19,8 +19,8 @@ async def waits_for_device(bench: Bench, sale: DialogueState, time_s: int) -> bo
     """Look at a failing device as a sale does; return whether the sale may still wait."""
     for _ in range(time_s // 5):
         with pytest.raises(DriverError):
-            await bench.trade.read(sale.terms)
-        if not bench.trade.awaits_device(sale.terms):
+            await bench.backend.read(sale.terms)
+        if not bench.backend.awaits_device(sale.terms):
             return False
         await bench.wait(5)
     return True
@@ -34,20 +34,20 @@ async def test_a_fault_pauses_a_charge_and_costs_nothing() -> None:
 
         bench.device.fault = "too hot"
         assert await waits_for_device(bench, sale, 120)
-        assert bench.trade.delivery_state(sale.terms).obstacle.endswith(
+        assert bench.backend.delivery_state(sale.terms).obstacle.endswith(
             "outlet '1' is faulted: too hot"
         )
-        assert "too hot" in bench.trade.status["faults"]["1"]
+        assert "too hot" in bench.backend.status["faults"]["1"]
         assert not bench.device.is_on
 
         bench.device.fault = ""
-        await bench.trade.read(sale.terms)
-        await bench.trade.deliver(sale.terms, POWER_W)
+        await bench.backend.read(sale.terms)
+        await bench.backend.deliver(sale.terms, POWER_W)
         await bench.wait(10, sale)
-        assert bench.trade.delivery_state(sale.terms).obstacle == ""
+        assert bench.backend.delivery_state(sale.terms).obstacle == ""
         last = await bench.stop(sale)
         assert (billed_wh(sale), last.time_s) == (200, 20)
-        assert not bench.trade.site.outlets["1"].fault
+        assert not bench.backend.site.outlets["1"].fault
 
 
 async def test_a_car_that_came_during_a_fault_gets_nothing() -> None:
@@ -61,7 +61,7 @@ async def test_a_car_that_came_during_a_fault_gets_nothing() -> None:
         bench.device.fault = ""
         bench.device.plug_in()
         with pytest.raises(DeliveryOverError, match="another car may have come"):
-            await bench.trade.read(sale.terms)
+            await bench.backend.read(sale.terms)
 
 
 async def test_a_device_that_cannot_tell_cars_apart_may_fail_for_minutes() -> None:
@@ -72,7 +72,7 @@ async def test_a_device_that_cannot_tell_cars_apart_may_fail_for_minutes() -> No
         bench.device.is_silent = True
         assert await waits_for_device(bench, sale, 120)
         assert (
-            bench.trade.delivery_state(sale.terms).obstacle == "the device does not answer"
+            bench.backend.delivery_state(sale.terms).obstacle == "the device does not answer"
         )  # No address.
 
         bench.device.is_silent = False
@@ -90,9 +90,9 @@ async def test_the_device_decides_whether_an_outlet_is_out_of_service() -> None:
             bench.device.fault = fault
             if fault:
                 assert await waits_for_device(bench, sale, 5)
-            await bench.trade.end(sale.terms, why)
-            await bench.trade.free(sale.terms, sale.state)
-            assert bool(bench.trade.site.outlets["1"].fault) is bool(fault)
+            await bench.backend.end(sale.terms, why)
+            await bench.backend.free(sale.terms, sale.state)
+            assert bool(bench.backend.site.outlets["1"].fault) is bool(fault)
 
 
 async def test_a_cable_in_the_last_second_charges() -> None:
@@ -102,7 +102,7 @@ async def test_a_cable_in_the_last_second_charges() -> None:
 
         bench.device.plug_in()
         await bench.wait(10, sale)
-        assert (bench.trade.delivery_state(sale.terms).obstacle, billed_wh(sale)) == ("", 100)
+        assert (bench.backend.delivery_state(sale.terms).obstacle, billed_wh(sale)) == ("", 100)
         assert isinstance(bench.ask("ben"), str)
 
 
@@ -110,7 +110,7 @@ async def test_a_cable_gets_no_power_while_a_voucher_is_missing() -> None:
     async with Bench() as bench:
         sale = await bench.start()
         await bench.wait(IN_TIME_S, sale)
-        await bench.trade.pause(sale.terms)
+        await bench.backend.pause(sale.terms)
         bench.device.plug_in()
         await bench.wait(5, sale)
         assert bench.device.total_wh == 0
@@ -142,13 +142,13 @@ async def test_a_car_may_begin_late() -> None:
         bench.device.is_full = True
         sale = await bench.start()
         await bench.wait(int(BEGINS_S) + 60, sale)
-        assert "has delivered nothing" in bench.trade.delivery_state(sale.terms).obstacle
+        assert "has delivered nothing" in bench.backend.delivery_state(sale.terms).obstacle
 
         bench.device.is_full = False
         await bench.wait(10, sale)
-        assert (bench.trade.delivery_state(sale.terms).obstacle, billed_wh(sale)) == ("", 100)
+        assert (bench.backend.delivery_state(sale.terms).obstacle, billed_wh(sale)) == ("", 100)
         await bench.stop(sale)
-        assert not bench.trade.site.outlets["1"].fault
+        assert not bench.backend.site.outlets["1"].fault
 
 
 async def test_a_refused_limit_does_not_pause_a_charge() -> None:
@@ -159,11 +159,11 @@ async def test_a_refused_limit_does_not_pause_a_charge() -> None:
         bench.device.refuses_limits = True
         await bench.wait(120, sale)
         assert (bench.device.is_on, billed_wh(sale)) == (True, bench.device.total_wh)
-        assert bench.trade.overview.faults
+        assert bench.backend.overview.faults
 
         bench.device.refuses_limits = False
         await bench.wait(60, sale)
-        assert (bench.device.is_on, bench.trade.overview.faults) == (True, {})
+        assert (bench.device.is_on, bench.backend.overview.faults) == (True, {})
 
 
 async def jump(bench: Bench, sale: DialogueState) -> bool:

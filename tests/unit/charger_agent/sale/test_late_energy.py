@@ -87,7 +87,7 @@ async def test_an_outage_is_a_debt_up_to_the_order_except_for_a_kiosk(who, paid)
         bench.device.is_silent = True
         with pytest.raises(DriverSilentError):
             await bench.wait(1, sale)
-        assert bench.trade.awaits_device(sale.terms)
+        assert bench.backend.awaits_device(sale.terms)
         await bench.wait(60)
         with pytest.raises(DriverSilentError):
             await bench.stop(sale)

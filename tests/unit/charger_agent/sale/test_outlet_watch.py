@@ -47,14 +47,14 @@ class Site:
             outlets=tuple(OutletSettings(name=name, driver=driver) for name in names), **changes
         )
         ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=journal)
-        self.trade = ChargingSeller(settings, ports, account=bytes(32))
+        self.backend = ChargingSeller(settings, ports, account=bytes(32))
         self.devices = Wallbox.made
         self.dialogues = 0
 
     def offer(self) -> Terms | str:
         """Return what a car is offered."""
         memory = self._memory(255)
-        return self.trade.quote(memory, call_of(memory), None)
+        return self.backend.quote(memory, call_of(memory), None)
 
     def _memory(self, dialogue: int) -> DialogueState:
         """Return a new dialogue with the one buyer that comes here."""
@@ -75,25 +75,25 @@ class Site:
         """Return the terms of a car that charges. [W]"""
         self.dialogues += 1
         memory = self._memory(self.dialogues)
-        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
-        assert self.trade.reserve_or_refuse(terms) is None
+        terms = agreed(memory, self.backend.offer_or_refuse(memory, call_of(memory), None))
+        assert self.backend.reserve_or_refuse(terms) is None
         self.devices[terms.place].car = ConnectionState.CONNECTED
-        await self.lasts(self.trade.arrived(memory))
-        await self.lasts(self.trade.deliver(terms, demand_w))
-        await self.lasts(self.trade.read(terms))
+        await self.lasts(self.backend.arrived(memory))
+        await self.lasts(self.backend.deliver(terms, demand_w))
+        await self.lasts(self.backend.read(terms))
         return terms
 
     async def end(self, terms: Terms, why: StopReason) -> None:
         """End a session."""
-        await self.lasts(self.trade.end(terms, why))
-        await self.lasts(self.trade.free(terms, State.SETTLED))
+        await self.lasts(self.backend.end(terms, why))
+        await self.lasts(self.backend.free(terms, State.SETTLED))
 
     async def until_ended(self, terms: Terms) -> Exception:
         """Read the meter each second until that fails; return with what."""
         for _ in range(1_000):
             await self.clock.advance(1)
             try:
-                await self.trade.read(terms)
+                await self.backend.read(terms)
             except Exception as error:  # noqa: BLE001  (the test looks at it)
                 return error
         raise AssertionError("the session goes on")
@@ -110,8 +110,8 @@ def log() -> Any:
 async def site() -> AsyncIterator[Site]:
     """Return a site of one outlet that is looked after."""
     site = Site()
-    await site.trade.open()
-    watching = asyncio.create_task(site.trade.watch())
+    await site.backend.open()
+    watching = asyncio.create_task(site.backend.watch())
     yield site
     watching.cancel()
     await asyncio.gather(watching, return_exceptions=True)
@@ -126,7 +126,7 @@ async def test_a_fault_in_a_session_takes_the_outlet_out_of_service(site: Site) 
     for _ in range(100):
         await site.clock.advance(WATCH_S)
         assert site.offer() == "no outlet is free, 1 out of service: ground failure"
-        assert "ground failure" in site.trade.status["faults"]["000"]  # type: ignore[index]
+        assert "ground failure" in site.backend.status["faults"]["000"]  # type: ignore[index]
     site.devices["000"].fault = ""
     await site.clock.advance(2 * WATCH_S)
     assert isinstance(site.offer(), Terms)
@@ -142,7 +142,7 @@ async def test_an_outlet_that_delivers_nothing_is_not_sold_repeatedly(
     idle_s = []
     for _ in range(4):
         terms = await site.charge()
-        opening = await site.trade.read(terms)
+        opening = await site.backend.read(terms)
         error = await site.until_ended(terms)
         assert "has delivered nothing for" in str(error)
         log.clear()
@@ -169,9 +169,9 @@ async def test_an_outlet_that_has_stopped_giving_power_is_tested_again_with_the_
     device = site.devices["000"]
     for rest_s in BACK_OFFS_S[1:3]:
         terms = await site.charge()
-        await site.trade.read(terms)
+        await site.backend.read(terms)
         await site.clock.advance(30)
-        await site.trade.read(terms)
+        await site.backend.read(terms)
         device.is_stuck = True
         assert "the charger has delivered nothing for" in str(await site.until_ended(terms))
         await site.end(terms, StopReason.FAULT)
@@ -185,12 +185,12 @@ async def test_an_outlet_that_has_stopped_giving_power_is_tested_again_with_the_
 async def test_time_without_power_is_not_billed(site: Site) -> None:
     terms = await site.charge()
     await site.clock.advance(30)
-    before = await site.trade.read(terms)
+    before = await site.backend.read(terms)
     site.devices["000"].is_stuck = True
     assert "the charger has delivered nothing for 300 s, although the car requests power" in str(
         await site.until_ended(terms)
     )
-    last = await site.trade.end(terms, StopReason.FAULT)
+    last = await site.backend.end(terms, StopReason.FAULT)
     assert last.since(before).time_s == pytest.approx(10, abs=2)
 
 
@@ -205,7 +205,7 @@ async def test_a_successful_sale_resets_the_outlets_count_of_faults(site: Site) 
         await site.clock.advance(2 * WATCH_S)
         terms = await site.charge()
         await site.clock.advance(30)
-        await site.trade.read(terms)
+        await site.backend.read(terms)
         await site.end(terms, StopReason.BUYER)
         assert isinstance(site.offer(), Terms)
 
@@ -217,9 +217,9 @@ async def test_a_device_that_missed_its_stop_is_stopped_when_it_answers(site: Si
     device.is_away = True
     await site.until_ended(terms)
     with contextlib.suppress(DriverSilentError):
-        await site.trade.end(terms, StopReason.FAULT)
+        await site.backend.end(terms, StopReason.FAULT)
     with contextlib.suppress(DriverSilentError):
-        await site.trade.free(terms, State.SETTLED)
+        await site.backend.free(terms, State.SETTLED)
     assert device.enabled
     device.is_away = False
     await site.clock.advance(3 * WATCH_S)
@@ -228,11 +228,11 @@ async def test_a_device_that_missed_its_stop_is_stopped_when_it_answers(site: Si
 
 async def test_an_outlet_that_is_offline_at_arrival_is_no_longer_offered(site: Site) -> None:
     memory = memory_of(Service.CHARGE, NEEDS, 99)
-    terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
-    assert site.trade.reserve_or_refuse(terms) is None
+    terms = agreed(memory, site.backend.offer_or_refuse(memory, call_of(memory), None))
+    assert site.backend.reserve_or_refuse(terms) is None
     site.devices["000"].is_away = True
     with pytest.raises(DriverSilentError):
-        await site.trade.arrived(memory)
+        await site.backend.arrived(memory)
     assert site.offer() == "no outlet is free, 1 out of service: it is away"
 
 
@@ -241,15 +241,15 @@ async def test_a_site_waits_only_once_for_an_offline_device() -> None:
     site = Site(2)
     offline = site.devices["000"]
     offline.answer_s, offline.is_away = 2, True
-    await site.lasts(site.trade.open())
+    await site.lasts(site.backend.open())
 
-    assert await site.lasts(site.trade.open()) < 0.1
+    assert await site.lasts(site.backend.open()) < 0.1
     assert site.offer().place == "001"
 
     offline.answer_s, offline.is_away = 0, False
-    async with beside(site.trade.watch()):
+    async with beside(site.backend.watch()):
         await site.lasts(site.clock.sleep(2 * WATCH_S))
-        assert not site.trade.site.outlets["000"].fault
+        assert not site.backend.site.outlets["000"].fault
 
 
 @pytest.mark.parametrize("outlets", [8, 250])
@@ -258,7 +258,7 @@ async def test_devices_are_opened_concurrently(outlets: int) -> None:
     site = Site(outlets)
     for device in site.devices.values():
         device.answer_s = 0.2
-    assert await site.lasts(site.trade.open()) == pytest.approx(0.2, abs=0.06)
+    assert await site.lasts(site.backend.open()) == pytest.approx(0.2, abs=0.06)
 
 
 @pytest.mark.heavy
@@ -266,21 +266,21 @@ async def test_devices_are_opened_concurrently(outlets: int) -> None:
 async def test_a_reading_waits_only_for_its_own_device(outlets: int) -> None:
     """It needs three answers (status, meter and limit), however many cars come and go."""
     site = Site(outlets, site_power_w=(outlets - 1) * 4_000)
-    await site.trade.open()
+    await site.backend.open()
     cars = [await site.charge(4_000) for _ in range(outlets - 1)]
     for device in site.devices.values():
         device.answer_s = 0.2
     await site.clock.advance(5)
     coming = asyncio.create_task(site.charge())
     for terms in cars[:3]:
-        assert await site.lasts(site.trade.read(terms)) <= 0.85
+        assert await site.lasts(site.backend.read(terms)) <= 0.85
     while not coming.done():
         await site.clock.advance(0.05)
     site.devices[cars[0].place].answer_s = 15
-    stuck = asyncio.create_task(site.trade.read(cars[0]))
+    stuck = asyncio.create_task(site.backend.read(cars[0]))
     await site.end(cars[1], StopReason.BUYER)
     for terms in cars[2:5]:
-        assert await site.lasts(site.trade.read(terms)) <= 0.85
+        assert await site.lasts(site.backend.read(terms)) <= 0.85
     assert not stuck.done()
     stuck.cancel()
     await asyncio.gather(stuck, return_exceptions=True)
@@ -385,7 +385,7 @@ async def test_the_doctor_reports_the_loss_at_risk(
 async def test_a_site_sells_although_its_saved_suspicions_are_damaged(log):
     await (journal := MemoryJournal()).note(CABLES_NOTE, b'{"000": {"overl')
     site = Site(journal=journal)
-    await site.trade.open()
+    await site.backend.open()
     assert isinstance(site.offer(), Terms)
     assert any("suspicions are damaged" in each["event"] for each in log)
 

@@ -20,14 +20,14 @@ async def skip(bench, time_s):
 
 def named(bench, **call):
     """Return the plug-in that the site names to a buyer."""
-    return bench.trade.plug_in_at("1", Cfp(service=Service.CHARGE, needs=Needs(), **call))
+    return bench.backend.plug_in_at("1", Cfp(service=Service.CHARGE, needs=Needs(), **call))
 
 
 def why_over(bench, plug_in, *, has_charged=False):
     """Return why the site refuses a bound purchase for good; None if it may go on."""
     answer = bench.ask("anna", car=CarDetails(plug_in=plug_in), is_rest=has_charged)
     if not isinstance(answer, str):
-        bench.trade.site.outlets["1"].release(answer.dialogue)
+        bench.backend.site.outlets["1"].release(answer.dialogue)
     cause = cause_of(answer) if isinstance(answer, str) else None
     return cause if cause in {Cause.NO_CABLE, Cause.OTHER_CAR_CAME} else None
 
@@ -101,7 +101,7 @@ async def test_after_a_gap_the_cable_is_new_for_all_but_its_purchase():
         await bench.wait(2)
 
         assert why_over(bench, first, has_charged=True) is None
-        car = bench.trade.seen_car(sale.terms)
+        car = bench.backend.seen_car(sale.terms)
         assert (car.plugged_in_s < 10, car.served_in) == (True, b"")
 
 
@@ -120,11 +120,11 @@ async def hide(bench, sale, time_s):
     """Let a sale's device be silent for a time, and return the sale's next reading."""
     bench.device.is_silent, bench.device.is_on = True, False
     with pytest.raises(DriverError):
-        await bench.trade.read(sale.terms)
-    assert bench.trade.awaits_device(sale.terms)
+        await bench.backend.read(sale.terms)
+    assert bench.backend.awaits_device(sale.terms)
     await skip(bench, time_s)
     bench.device.is_silent = False
-    return await bench.trade.read(sale.terms)
+    return await bench.backend.read(sale.terms)
 
 
 @pytest.mark.parametrize(
@@ -173,8 +173,8 @@ async def test_a_charge_at_a_wallbox_without_a_register_outlasts_a_quick_restart
         await bench.wait(10, sale := await bench.start())
         bench.device.is_on = False
         await bench.restart(off_s=5)
-        bench.trade.restore(sale)
-        await bench.trade.deliver(sale.terms, POWER_W)
+        bench.backend.restore(sale)
+        await bench.backend.deliver(sale.terms, POWER_W)
         await bench.wait(10, sale)
         assert billed_wh(sale) == bench.device.total_wh == 200
 
@@ -186,9 +186,9 @@ async def test_an_agreement_gives_nothing_to_a_car_that_came_before_its_start():
         bench.device.has_car = False
         await bench.wait(40)
         await plug_in(bench)
-        await bench.trade.arrived(sale)
+        await bench.backend.arrived(sale)
         with pytest.raises(DeliveryOverError, match="the cable was pulled"):
-            await bench.trade.deliver(sale.terms, POWER_W)
+            await bench.backend.deliver(sale.terms, POWER_W)
         assert not bench.device.is_on
 
 
@@ -196,11 +196,11 @@ async def test_a_sale_that_waits_for_its_cable_names_it_before_any_energy():
     async with Bench() as bench:
         bench.device.is_full = True
         await bench.wait(5, sale := await bench.start())
-        assert not bench.trade.delivery_state(sale.terms).plug_in
+        assert not bench.backend.delivery_state(sale.terms).plug_in
 
         bench.device.plug_in()
         await bench.wait(1, sale)
-        assert bench.trade.delivery_state(sale.terms).plug_in == named(bench) > 0
+        assert bench.backend.delivery_state(sale.terms).plug_in == named(bench) > 0
 
 
 async def test_a_cable_from_long_before_the_buyer_binds_no_purchase():

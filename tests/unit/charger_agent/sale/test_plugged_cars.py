@@ -60,7 +60,7 @@ class Site:
     def start(self) -> None:
         """Start the site's agent, after a stop with the same journal."""
         ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=self.journal)
-        self.trade = ChargingSeller(self.settings, ports, account=bytes(32))
+        self.backend = ChargingSeller(self.settings, ports, account=bytes(32))
 
     async def plug(self, outlet: str, *, has_cable: bool = True) -> None:
         """Plug a car in, or pull its cable, and let the site see it."""
@@ -77,7 +77,7 @@ class Site:
         )
         memory = memory_of(Service.CHARGE, needs, self._dialogues)
         memory.partner = key_of(who).public_key
-        terms = self.trade.quote(memory, call_of(memory), None)
+        terms = self.backend.quote(memory, call_of(memory), None)
         memory.terms = terms if isinstance(terms, Terms) else None
         return memory, terms
 
@@ -90,33 +90,33 @@ class Site:
         """Let somebody buy some energy."""
         memory, terms = self.ask(who, place)
         assert isinstance(terms, Terms), terms
-        assert self.trade.reserve_or_refuse(terms) is None
-        await self.trade.arrived(memory)
-        await self.trade.deliver(terms, 22_000)
+        assert self.backend.reserve_or_refuse(terms) is None
+        await self.backend.arrived(memory)
+        await self.backend.deliver(terms, 22_000)
         for _ in range(3):
-            await self.trade.read(terms)
+            await self.backend.read(terms)
             await self.clock.advance(10)
-        await self.trade.end(terms, StopReason.BUYER)
-        await self.trade.free(terms, State.SETTLED)
+        await self.backend.end(terms, StopReason.BUYER)
+        await self.backend.free(terms, State.SETTLED)
 
     async def miss(self, who: str) -> None:
         """Let somebody buy, but not plug in in time."""
         memory, terms = self.ask(who)
         assert isinstance(terms, Terms), terms
-        await self.trade.arrived(memory)
-        await self.trade.deliver(terms, 22_000)
-        await self.trade.read(terms)
+        await self.backend.arrived(memory)
+        await self.backend.deliver(terms, 22_000)
+        await self.backend.read(terms)
         await self.clock.advance(PLUG_IN_TIMEOUT_S)
         with pytest.raises(DeliveryOverError, match="no cable was plugged in") as over:
-            await self.trade.read(terms)
-        await self.trade.end(terms, over.value.why)
-        await self.trade.free(terms, State.RELEASED)
+            await self.backend.read(terms)
+        await self.backend.end(terms, over.value.why)
+        await self.backend.free(terms, State.RELEASED)
 
 
 async def watched(site: Site) -> AsyncIterator[Site]:
     """Open a site, and let it look after its outlets."""
-    await site.trade.open()
-    watching = asyncio.create_task(site.trade.watch())
+    await site.backend.open()
+    watching = asyncio.create_task(site.backend.watch())
     await site.clock.advance(WATCH_S)
     yield site
     watching.cancel()
@@ -143,7 +143,7 @@ async def test_a_buyer_gets_the_outlet_that_it_names_or_none(site: Site) -> None
     assert site.place(ANNA, "3") == "there is no outlet '3' here"
     _, terms = site.ask(BEN, "2")
     assert isinstance(terms, Terms)
-    assert site.trade.reserve_or_refuse(terms) is None
+    assert site.backend.reserve_or_refuse(terms) is None
     assert site.place(ANNA, "2") == "outlet '2' is reserved"
 
 
@@ -178,13 +178,13 @@ async def test_a_kiosks_visitor_keeps_no_agent_from_its_car(
     monkeypatch.setattr(ChargingSeller, "is_own_kiosk", lambda _, account: account == kiosk)
     early, terms = site.ask(EVE, "2", in_s=600)
     assert isinstance(terms, Terms)
-    assert site.trade.reserve_or_refuse(terms) is None
+    assert site.backend.reserve_or_refuse(terms) is None
     await site.plug("2")
     await site.clock.advance(PRESENT_KEPT_S + 1)
     await site.charge("kiosk", "2")
 
     with pytest.raises(PlaceTakenError, match="another account pays for"):
-        await site.trade.arrived(early)
+        await site.backend.arrived(early)
     assert site.place(ANNA) == "1"
     await site.charge(ANNA, "2")
     await site.charge("kiosk", "2")  # The agent has bought no more than the visitor.
@@ -194,8 +194,8 @@ async def test_a_sale_without_energy_does_not_block_other_buyers(site: Site) -> 
     await site.plug("2")
     memory, terms = site.ask(EVE, "2")
     assert isinstance(terms, Terms)
-    await site.trade.arrived(memory)
-    await site.trade.free(terms, State.CANCELLED)
+    await site.backend.arrived(memory)
+    await site.backend.free(terms, State.CANCELLED)
     assert site.place(ANNA, "2") == "2"
 
 
@@ -205,7 +205,7 @@ async def test_an_outlet_with_a_cable_is_reserved_for_only_half_a_minute(site: S
     _, terms = site.ask(EVE, "2", in_s=3_600)
     assert isinstance(terms, Terms)
     assert (terms.start_by_us - site.clock.now_us()) / 1e6 == pytest.approx(PRESENT_KEPT_S, abs=1)
-    assert site.trade.reserve_or_refuse(terms) is None
+    assert site.backend.reserve_or_refuse(terms) is None
     assert site.place(ANNA, "2") == "outlet '2' is reserved"
     await site.clock.advance(PRESENT_KEPT_S + 1)
     assert site.place(ANNA, "2") == "2"
@@ -216,11 +216,11 @@ async def test_repeated_reservations_cannot_block_an_outlet(site: Site) -> None:
     await site.plug("2")
     _, terms = site.ask(EVE, "2")
     assert isinstance(terms, Terms)
-    assert site.trade.reserve_or_refuse(terms) is None
+    assert site.backend.reserve_or_refuse(terms) is None
     await site.clock.advance(PRESENT_KEPT_S + 1)
     _, terms = site.ask(EVE, "2")
     assert isinstance(terms, Terms)
-    assert site.trade.reserve_or_refuse(terms) is None
+    assert site.backend.reserve_or_refuse(terms) is None
     await site.charge(ANNA, "2")
     assert site.place(ANNA) == "2"
 
@@ -229,7 +229,7 @@ async def test_a_car_at_a_reserved_outlet_waits_for_half_a_minute(site: Site) ->
     """The outlet was promised from afar; then somebody has plugged in."""
     _, terms = site.ask(EVE, "2", in_s=3_600)
     assert isinstance(terms, Terms)
-    assert site.trade.reserve_or_refuse(terms) is None
+    assert site.backend.reserve_or_refuse(terms) is None
     await site.clock.advance(120)
     assert site.place(ANNA, "2") == "outlet '2' is reserved"
     await site.plug("2")
@@ -241,12 +241,12 @@ async def test_nobody_pays_for_a_car_that_came_in_between(site: Site) -> None:
     """The outlet was reserved from afar; another account pays for has charged there since."""
     memory, terms = site.ask(EVE, "2", in_s=600)
     assert isinstance(terms, Terms)
-    assert site.trade.reserve_or_refuse(terms) is None
+    assert site.backend.reserve_or_refuse(terms) is None
     await site.plug("2")
     await site.clock.advance(PRESENT_KEPT_S + 1)
     await site.charge(ANNA, "2")
     with pytest.raises(PlaceTakenError, match="another account pays for"):
-        await site.trade.arrived(memory)
+        await site.backend.arrived(memory)
 
 
 async def test_after_the_cable_was_pulled_nothing_is_sold_until_it_is_in_again(
@@ -256,15 +256,15 @@ async def test_after_the_cable_was_pulled_nothing_is_sold_until_it_is_in_again(
     memory, terms = single.ask(ANNA)
     assert isinstance(terms, Terms)
     await single.plug("1")
-    await single.trade.arrived(memory)
-    await single.trade.deliver(terms, 22_000)
+    await single.backend.arrived(memory)
+    await single.backend.deliver(terms, 22_000)
     for _ in range(2):
-        await single.trade.read(terms)
+        await single.backend.read(terms)
     await single.plug("1", has_cable=False)
     with pytest.raises(DeliveryOverError, match="the cable was pulled"):
-        await single.trade.read(terms)
-    await single.trade.end(terms, StopReason.BUYER)  # The device decides, not this code.
-    await single.trade.free(terms, State.SETTLED)
+        await single.backend.read(terms)
+    await single.backend.end(terms, StopReason.BUYER)  # The device decides, not this code.
+    await single.backend.free(terms, State.SETTLED)
     assert (single.place(ANNA), single.place(BEN), single.place(ANNA, "1")) == (
         NOT_PLUGGED_IN,
         "1",
@@ -316,15 +316,15 @@ async def test_a_buyer_whose_car_has_left_pays_for_no_other_car(site: Site) -> N
     await site.plug("1")
     memory, terms = site.ask(ANNA, "1")
     assert isinstance(terms, Terms)
-    await site.trade.arrived(memory)
-    await site.trade.deliver(terms, 22_000)
+    await site.backend.arrived(memory)
+    await site.backend.deliver(terms, 22_000)
     for _ in range(2):
-        await site.trade.read(terms)
+        await site.backend.read(terms)
     Wallbox.made["1"].car = ConnectionState.AVAILABLE
     with pytest.raises(DeliveryOverError, match="the cable was pulled"):
-        await site.trade.read(terms)
-    await site.trade.end(terms, StopReason.CABLE)
-    await site.trade.free(terms, State.SETTLED)
+        await site.backend.read(terms)
+    await site.backend.end(terms, StopReason.CABLE)
+    await site.backend.free(terms, State.SETTLED)
     await site.plug("2")
     assert site.place(ANNA) == NOT_PLUGGED_IN
 
@@ -345,7 +345,7 @@ async def test_an_offer_says_how_long_the_cable_has_been_in(site: Site) -> None:
     """A driver can then tell whether it is their car."""
     _, terms = site.ask(ANNA, "2")
     assert isinstance(terms, Terms)
-    assert site.trade.seen_car(terms).plugged_in_s is None
+    assert site.backend.seen_car(terms).plugged_in_s is None
     await site.plug("2")
     await site.clock.advance(60)
-    assert site.trade.seen_car(terms).plugged_in_s in {60, 61, 62}
+    assert site.backend.seen_car(terms).plugged_in_s in {60, 61, 62}

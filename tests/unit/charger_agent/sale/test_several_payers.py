@@ -60,7 +60,7 @@ async def test_sales_of_many_accounts_do_not_end_the_idle_fee() -> None:
         await buy(bench, "anna", time_s=2)
         for number in range(2 * ACCOUNTS_MAX):
             await buy(bench, f"other {number}", time_s=0)
-        assert len(bench.trade._places.get("1").purchases) == ACCOUNTS_MAX
+        assert len(bench.backend._places.get("1").purchases) == ACCOUNTS_MAX
         assert await debt_after(bench, UNPLUG_S) > 0
         assert bench.debtors == {ANNA}
 
@@ -102,7 +102,7 @@ async def test_no_other_account_takes_over_the_energy_of_an_outage() -> None:
         bench.device.is_silent = True
         with pytest.raises(DriverSilentError):
             await bench.wait(1, sale)
-        assert bench.trade.awaits_device(sale.terms)
+        assert bench.backend.awaits_device(sale.terms)
         await bench.wait(99)
         with pytest.raises(DriverSilentError):
             await bench.stop(sale)
@@ -117,7 +117,7 @@ async def test_a_sale_in_between_does_not_make_it_another_car() -> None:
     async with Bench() as bench:
         first = await buy(bench, "anna", time_s=2)
         await buy(bench, "ben", time_s=1)
-        assert bench.trade.seen_car(bench.ask("anna").terms).served_in == first.dialogue
+        assert bench.backend.seen_car(bench.ask("anna").terms).served_in == first.dialogue
 
 
 async def test_the_driver_starts_without_a_reservation() -> None:
@@ -125,15 +125,15 @@ async def test_the_driver_starts_without_a_reservation() -> None:
     async with Bench() as bench:
         await buy(bench, "stranger", time_s=1)
         agreed = bench.ask("anna")
-        assert bench.trade.site.outlets["1"].release(agreed.dialogue)
-        await bench.trade.arrived(agreed)
+        assert bench.backend.site.outlets["1"].release(agreed.dialogue)
+        await bench.backend.arrived(agreed)
 
 
 async def test_stalls_add_up_across_sales() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         for expected_s in (30, 60):
             sale = await buy(bench, "anna", time_s=1)
-            assert await bench.trade.add_stall(sale.terms, 30) == expected_s
+            assert await bench.backend.add_stall(sale.terms, 30) == expected_s
 
 
 async def stall(bench: Bench, trick: str) -> DialogueState:
@@ -143,10 +143,10 @@ async def stall(bench: Bench, trick: str) -> DialogueState:
     await bench.wait(10, sale)
     bench.device.is_full = True
     if trick == "no voucher":
-        await bench.trade.pause(sale.terms)
+        await bench.backend.pause(sale.terms)
     else:
-        bench.trade.site.outlets["1"].power_w_min = 4_140
-        await bench.trade.deliver(sale.terms, 1 if trick == "one watt" else 4_000)
+        bench.backend.site.outlets["1"].power_w_min = 4_140
+        await bench.backend.deliver(sale.terms, 1 if trick == "one watt" else 4_000)
     return sale
 
 
@@ -175,11 +175,11 @@ async def test_an_order_below_6_a_takes_no_outlet_out_of_service() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         bench.device.is_full = True  # No car charges with so little.
-        bench.trade.site.outlets["1"].power_w_min = 4_140
+        bench.backend.site.outlets["1"].power_w_min = 4_140
         sale = await bench.start("stranger")
-        await bench.trade.deliver(sale.terms, 4_000)
+        await bench.backend.deliver(sale.terms, 4_000)
         await bench.wait(150, sale)
-        assert "delivered nothing" in bench.trade.delivery_state(sale.terms).obstacle
+        assert "delivered nothing" in bench.backend.delivery_state(sale.terms).obstacle
         await bench.stop(sale)
         assert isinstance(bench.ask("anna"), DialogueState)
 
@@ -189,12 +189,12 @@ async def test_a_sale_that_resumes_before_a_takeover_keeps_its_outlet() -> None:
         stalled = await stall(bench, "no voucher")
         await bench.wait(PAUSED_MAX_S + 110, stalled)
         agreed = bench.ask("anna")
-        await bench.trade.deliver(stalled.terms, 11_000)
+        await bench.backend.deliver(stalled.terms, 11_000)
         await fail_to_start(bench, agreed, running=stalled)
 
 
 async def fail_to_start(bench: Bench, agreed: DialogueState, *, running: DialogueState) -> None:
-    starting = asyncio.create_task(bench.trade.arrived(agreed))
+    starting = asyncio.create_task(bench.backend.arrived(agreed))
     await bench.wait(int(TAKE_OVER_S) + 1, running)
     with pytest.raises(PlaceTakenError):
         await starting
@@ -204,10 +204,10 @@ async def test_a_car_that_waits_for_the_sun_is_not_pushed_out() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         bench.device.is_full = True  # This device ignores its limit of 0.
-        bench.trade.defer_charging(frozenset({"1"}))
+        bench.backend.defer_charging(frozenset({"1"}))
         sale = await bench.start("anna")
         await bench.wait(PAUSED_MAX_S + 60, sale)
-        assert bench.trade.delivery_state(sale.terms).holds_back
+        assert bench.backend.delivery_state(sale.terms).holds_back
         assert bench.ask("stranger") == "outlet '1' is occupied"
 
 
@@ -217,7 +217,7 @@ async def test_the_pauses_of_one_cable_add_up_across_sales() -> None:
         await bench.wait(PAUSED_MAX_S // 2, first)
         await bench.stop(first)
         second = await bench.start("another key")
-        await bench.trade.pause(second.terms)
+        await bench.backend.pause(second.terms)
         await bench.wait(PAUSED_MAX_S // 2 + 1, second)
         assert isinstance(bench.ask("anna"), DialogueState)
 
@@ -226,12 +226,12 @@ async def test_each_refusal_of_a_taken_outlet_has_its_code() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         early = bench.ask("anna")
-        bench.trade.site.outlets["1"].release(early.dialogue)
+        bench.backend.site.outlets["1"].release(early.dialogue)
         await bench.wait(5, sale := await bench.start("stranger"))
-        refusals = [bench.ask("anna"), bench.trade.reserve(early.terms)]
+        refusals = [bench.ask("anna"), bench.backend.reserve(early.terms)]
         await bench.stop(sale)
         with pytest.raises(PlaceTakenError) as taken:
-            await bench.trade.arrived(early)
+            await bench.backend.arrived(early)
     for each in (*refusals, str(taken.value)):
         assert ending_to_send(each) == ending_in(each) == Ending.PLACE_TAKEN
 
@@ -240,13 +240,13 @@ async def test_a_saved_bill_without_a_buyer_is_the_payers() -> None:
     """Earlier versions have saved the car like this."""
     async with Bench() as bench:
         await buy(bench, "anna", time_s=1)
-        car = msgspec.to_builtins(bench.trade._places.get("1"), builtin_types=(bytes,))
+        car = msgspec.to_builtins(bench.backend._places.get("1"), builtin_types=(bytes,))
         del car["last_bill"]["buyer"], car["purchases"]
         car["last_bill"]["has_blocking_fee"], car["bought_wh"] = False, 10
-        await bench.trade._places._notes.set("1", car)
+        await bench.backend._places._notes.set("1", car)
 
         await bench.restart(off_s=0)
-        assert bench.trade._places.get("1").last_bill.buyer == ANNA
+        assert bench.backend._places.get("1").last_bill.buyer == ANNA
 
 
 @pytest.mark.parametrize("is_other_car", [False, True])
@@ -258,4 +258,4 @@ async def test_a_car_that_came_unseen_has_a_new_cable(*, is_other_car: bool) -> 
             bench.device.plug_in()
         await bench.restart(off_s=20)
         await bench.wait(2)
-        assert (bench.trade.seen_car(bench.ask("kiosk").terms).plugged_in_s <= 2) is is_other_car
+        assert (bench.backend.seen_car(bench.ask("kiosk").terms).plugged_in_s <= 2) is is_other_car

@@ -43,7 +43,7 @@ def founding(cast: Cast) -> Records:
     """Return the record that begins the scenario's ledger."""
     return signed(
         genesis,
-        demo_key(cast.story, "network"),
+        demo_key(cast.scenario, "network"),
         target=cast.treasury.public_key,
         amount=1000,
     )

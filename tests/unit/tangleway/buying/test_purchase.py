@@ -28,8 +28,8 @@ async def test_a_car_that_has_to_wait_for_power_is_not_full(town: Town) -> None:
             if progress.energy_wh:
                 break
         for waiting in ({"left"}, set()):
-            shop.trade.site.waiting = frozenset(waiting)
-            shop.trade.power.share()
+            shop.backend.site.waiting = frozenset(waiting)
+            shop.backend.power.share()
             await town.clock.sleep(2 * FULL_S)
         result = await purchase.result()
     assert (result.energy_wh, result.reason) == (5_000, "the agreed energy is delivered")

@@ -101,8 +101,8 @@ def test_only_tables_name_the_checks_that_passed(command, has_tables, tmp_path, 
 def test_a_slower_scenario_gets_more_time(speed, limit_s, tmp_path, monkeypatch):
     played = []
 
-    async def play(story, _options, _emit):
-        played.append((story.title, story.speed, story.time_limit_s))
+    async def play(scenario, _options, _emit):
+        played.append((scenario.title, scenario.speed, scenario.time_limit_s))
         return result(session())
 
     monkeypatch.setattr("scenarios.run_scenario", play)

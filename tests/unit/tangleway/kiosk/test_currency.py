@@ -294,7 +294,7 @@ async def test_a_receipt_ends_when_its_driver_says_that_the_car_has_left(town, t
         async with town_kiosk(town, "square") as at:
             first = await ended(at, number)
             await town.clock.sleep(60)
-            shop.trade.cars[0].note_doubt(left_us := town.clock.now_us())
+            shop.backend.cars[0].note_doubt(left_us := town.clock.now_us())
             await town.clock.sleep(120)
             await at.kiosk.confirm_left(first)
             await at.kiosk.begin("late", card, await at.kiosk.way_out(first))

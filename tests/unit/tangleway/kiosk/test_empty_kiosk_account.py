@@ -46,7 +46,7 @@ async def test_a_car_that_owes_nothing_leaves(town: Town) -> None:
             shown = await at.kiosk.way_out(await ended_without_money(at, number))
             assert shown.at_most == 0
             await at.kiosk.begin("leaving", card, shown)
-            while shop.trade.cars:
+            while shop.backend.cars:
                 await town.clock.sleep(0.1)
 
 

@@ -46,7 +46,7 @@ async def test_an_error_in_one_purchase_ends_no_other(
             ben.stop()
             await ben.is_over.wait()
             assert ben.sale.paid > 0
-            assert len(shop.trade.cars) == 1
+            assert len(shop.backend.cars) == 1
         async with town_kiosk(town, "square") as at:
             while (sale := await at.kiosk.sale(anna.sale.number)).stage is not SaleStage.ENDED:
                 await town.clock.sleep(0.1)

@@ -156,7 +156,7 @@ async def test_a_charge_that_a_person_has_ended_stays_ended(
     """Only another cable begins a new one, also after a restart of the agent."""
     car = HomeCar(town, monkeypatch)
     async with town.playing(step_s=0.2), open_shop(town, charger()) as shop:
-        device = shop.trade.drivers["left"]
+        device = shop.backend.drivers["left"]
         async with car.living():
             await car.until_charged(wh=1_000)
             stopped = msgspec.structs.replace(await device.status(), stopped=StopReason.LOCAL)
@@ -250,7 +250,7 @@ async def test_a_start_that_failed_proves_nothing(
     """A guest stands at the outlet; then the owner's car begins to charge elsewhere."""
     car = HomeCar(town, monkeypatch, is_there=False)
     async with town.playing(step_s=0.2), open_shop(town, charger()) as shop:
-        device, refused = shop.trade.drivers["left"], asyncio.Event()
+        device, refused = shop.backend.drivers["left"], asyncio.Event()
         enable = device.enable
 
         async def refuse_once(on: bool) -> None:

@@ -94,7 +94,7 @@ async def test_a_charger_that_breaks_is_left_for_another(town: Town) -> None:
     paid = [entry for entry in charges if entry.paid]
     assert len(paid) == 2
     assert sum(entry.quantity for entry in paid) == pytest.approx(5_000, rel=0.05)
-    states = [outlet.state for shop in shops[:2] for outlet in shop.trade.site.outlets.values()]
+    states = [outlet.state for shop in shops[:2] for outlet in shop.backend.site.outlets.values()]
     assert OutletState.OCCUPIED not in states
     await town.check_books(*NAMES)
 

@@ -244,16 +244,16 @@ async def test_a_car_that_was_let_in_and_heard_nothing_pays() -> None:
 
     async def scenario() -> object:
         async with open_shop(town, SHOPS[1]) as shop:
-            read, has_died = shop.trade.read, asyncio.Event()
+            read, has_died = shop.backend.read, asyncio.Event()
 
             async def read_later(terms: Terms) -> Reading:
                 await has_died.wait()
                 return await read(terms)
 
-            shop.trade.read = read_later
+            shop.backend.read = read_later
             async with born(town, (stay,)) as (agent, _):
                 life = asyncio.create_task(agent.run())
-                while not shop.trade._stays.with_open_bill:  # The barrier has opened.
+                while not shop.backend._stays.with_open_bill:  # The barrier has opened.
                     await town.clock.sleep(0.05)
                 life.cancel()
                 await asyncio.gather(life, return_exceptions=True)
@@ -266,7 +266,7 @@ async def test_a_car_that_was_let_in_and_heard_nothing_pays() -> None:
                 why = await agent.run()
             took_s = (town.clock.now_us() - back_us) / 1_000_000
             assert took_s < 120, "it does not park again"
-            assert not shop.trade.status["bays"]
+            assert not shop.backend.status["bays"]
             await town.until_idle(shop.desk)
             return why
 

@@ -49,4 +49,4 @@ async def test_a_stranger_sees_the_debt_of_a_card_first(town: Town, tmp_path: Pa
             refused = await phone.tap(to="/card/add")
             assert "This card has another car in this car park" in refused
             assert await at.cards.balance(await at.cards.find(own)) == before
-            assert len(shop.trade.cars) == len(lives)
+            assert len(shop.backend.cars) == len(lives)

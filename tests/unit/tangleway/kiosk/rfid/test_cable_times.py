@@ -27,7 +27,7 @@ async def test_late_energy_is_no_late_cable(
     town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The visitor pays, plugs in and walks away. The site has no power for four minutes."""
-    power = shop.trade.power
+    power = shop.backend.power
     request = power.request
     async with town_kiosk(town, "mill") as at:
         with monkeypatch.context() as patch:

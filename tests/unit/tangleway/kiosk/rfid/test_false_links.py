@@ -35,7 +35,7 @@ async def test_a_later_link_sees_nothing(town: Town, shop: Shop, tmp_path: Path,
         assert "pays for no car at mill" in await phone.tap(code=code)
 
         if end == "full":
-            shop.trade.drivers["left"].plug_in(0)
+            shop.backend.drivers["left"].plug_in(0)
             await town.clock.sleep(120)
             live.stop()
         else:

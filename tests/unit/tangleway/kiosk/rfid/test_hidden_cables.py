@@ -85,7 +85,7 @@ async def test_a_neighbour_who_comes_during_an_outage_hides_no_car(town: Town, s
         await plug(shop, "right")
         await until_charging(at, neighbour)
 
-        ago_s = shop.trade._places.present_s("left")
+        ago_s = shop.backend._places.present_s("left")
         await readers.present(replace(CAR, plugged_before_s={"left": 0}, ago_s=ago_s))
         await until_paying(at, owner)
 

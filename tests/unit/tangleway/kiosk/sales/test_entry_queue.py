@@ -27,7 +27,7 @@ async def test_both_cars_of_a_queue_get_in_and_get_a_stay(tmp_path: Path) -> Non
         open_shop(town, SQUARE) as shop,
         town_kiosk(town, "square") as at,
     ):
-        entry = shop.trade._entry
+        entry = shop.backend._entry
         entry.vehicle_comes()
         async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
             await phone.load("/at/square")
@@ -42,7 +42,7 @@ async def test_both_cars_of_a_queue_get_in_and_get_a_stay(tmp_path: Path) -> Non
         entry.vehicle_leaves()
 
         await at.park(await at.card())
-        assert (entry.pulses, len(shop.trade.cars)) == (2, 2)
+        assert (entry.pulses, len(shop.backend.cars)) == (2, 2)
         shown = await at.kiosk.quote("square", "", time_s=3_600)
         third = await at.kiosk.begin("third", await at.card(), shown)
         await third.is_over.wait()
@@ -56,8 +56,8 @@ async def test_hard_passback_tells_a_driver_that_the_car_has_a_stay(tmp_path: Pa
         open_shop(town, car_park(entry=BARRIER, exit=BARRIER, passback=Passback.HARD)) as shop,
         town_kiosk(town, "square") as at,
     ):
-        camera = shop.trade._barriers.entry_cameras._lanes["entry"].camera
-        shop.trade._entry.vehicle_comes()
+        camera = shop.backend._barriers.entry_cameras._lanes["entry"].camera
+        shop.backend._entry.vehicle_comes()
         camera.plate = BEN
         await at.park(await at.card())
         await town.clock.sleep(30)
@@ -69,8 +69,8 @@ async def test_hard_passback_tells_a_driver_that_the_car_has_a_stay(tmp_path: Pa
             await phone.until(
                 "car already has a parking session here: pay for it, or call the staff"
             )
-        assert (shop.trade._entry.pulses, len(shop.trade.cars)) == (1, 1)
-        await shop.trade.close()
+        assert (shop.backend._entry.pulses, len(shop.backend.cars)) == (1, 1)
+        await shop.backend.close()
 
 
 async def test_a_second_driver_with_the_same_card_ends_no_stay(tmp_path: Path) -> None:
@@ -82,7 +82,7 @@ async def test_a_second_driver_with_the_same_card_ends_no_stay(tmp_path: Path) -
         town_kiosk(town, "square") as at,
     ):
         code = await at.cards.issue(GRANT)
-        shop.trade._entry.vehicle_comes()
+        shop.backend._entry.vehicle_comes()
         first = await at.park(await at.cards.find(code))
         async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
             await phone.load("/at/square")
@@ -91,8 +91,8 @@ async def test_a_second_driver_with_the_same_card_ends_no_stay(tmp_path: Path) -
             assert "Forget my card on this phone" in page
             await phone.tap(do="stop")
         await town.clock.sleep(1_000)
-        assert (shop.trade._exit.pulses, len(shop.trade.cars)) == (0, 1)
+        assert (shop.backend._exit.pulses, len(shop.backend.cars)) == (0, 1)
 
         await at.kiosk.begin("out", first.sale.payer, await at.kiosk.way_out(first.sale))
-        await shop.trade._exit.drive_through()
-        assert not shop.trade.cars
+        await shop.backend._exit.drive_through()
+        assert not shop.backend.cars

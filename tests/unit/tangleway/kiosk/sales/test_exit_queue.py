@@ -18,10 +18,10 @@ pytestmark = pytest.mark.heavy
 
 async def pay_as_second(at: TownKiosk, shop: Shop, live: LiveSale) -> None:
     """Pay behind another car, which takes the opening; then ask for a second one."""
-    shop.trade._exit.vehicle_comes()
+    shop.backend._exit.vehicle_comes()
     live.stop()
     await pass_exit(shop, 1)
-    shop.trade._exit.vehicle_comes()
+    shop.backend._exit.vehicle_comes()
     await live.is_over.wait()
     await at.town.clock.sleep(20)
     assert await at.kiosk.open_again(live.sale)
@@ -57,7 +57,7 @@ async def test_a_visitor_who_may_have_left_pays_only_to_leave(
                 assert "Nothing is due" in await phone.tap(do="left")
                 assert await at.cards.balance(card) == balance
                 assert await at.kiosk.parked_by(card) is None
-                assert (shop.trade.presumed_gone, len(shop.trade.to_check)) == ((), 1)
+                assert (shop.backend.presumed_gone, len(shop.backend.to_check)) == ((), 1)
                 if not is_inside:
                     return
                 assert (await at.kiosk.just_left(card, "square")).number == anna.sale.number
@@ -66,10 +66,10 @@ async def test_a_visitor_who_may_have_left_pays_only_to_leave(
 
             await phone.tap()
             await phone.until("The exit opens when you drive up to it")
-            shop.trade._exit.vehicle_comes()
+            shop.backend._exit.vehicle_comes()
             await pass_exit(shop, 3)
         assert await at.cards.balance(card) < balance
-        assert (shop.trade.cars, shop.trade.presumed_gone) == ((), ())
+        assert (shop.backend.cars, shop.backend.presumed_gone) == ((), ())
 
 
 async def test_a_driver_whose_early_payment_has_let_out_another_car_gets_out(
@@ -86,11 +86,11 @@ async def test_a_driver_whose_early_payment_has_let_out_another_car_gets_out(
         ben = await at.park(await at.cards.find(code))
         ben.stop()
         await ben.is_over.wait()
-        await shop.trade._exit.drive_through()
+        await shop.backend._exit.drive_through()
         await town.clock.sleep(180)
         assert await at.kiosk.parked_by(ben.sale.payer) is None
 
-        leaving = asyncio.create_task(shop.trade._exit.drive_through())
+        leaving = asyncio.create_task(shop.backend._exit.drive_through())
         async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
             await phone.load(f"/card/{code}")
             await phone.tap(remember="on")
@@ -101,4 +101,4 @@ async def test_a_driver_whose_early_payment_has_let_out_another_car_gets_out(
             assert "The exit opens again" in await phone.tap(do="again")
         await leaving
         await town.clock.sleep(5)
-        assert (anna.is_over.is_set(), len(shop.trade.to_check)) == (False, 1)
+        assert (anna.is_over.is_set(), len(shop.backend.to_check)) == (False, 1)

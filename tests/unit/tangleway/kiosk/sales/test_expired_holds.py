@@ -32,7 +32,7 @@ async def test_the_visitor_pays_what_the_car_park_gets_after_a_long_outage(
         town.ledger.offline = FOREVER
         live.stop()
         await town.clock.sleep(S_PER_HOUR)
-        assert not shop.trade.cars
+        assert not shop.backend.cars
 
         town.ledger.offline = 0
         await live.is_over.wait()

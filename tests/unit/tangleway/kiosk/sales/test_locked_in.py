@@ -29,7 +29,7 @@ async def test_a_card_lets_both_of_its_cars_out(town: Town) -> None:
             leaving = await at.kiosk.begin("leaving", card, await at.kiosk.way_out(first))
             await leaving.is_over.wait()
             assert leaving.sale.paid > 0
-            assert not shop.trade.cars
+            assert not shop.backend.cars
 
 
 async def test_a_driver_learns_why_the_exit_stays_shut(town: Town, tmp_path: Path) -> None:
@@ -73,7 +73,7 @@ async def test_a_card_that_cannot_pay_hides_no_stay(town: Town, tmp_path: Path) 
             await phone.tap(code=code)
             assert "Your car is still inside" in phone.text
             await phone.tap()
-            while shop.trade.cars:
+            while shop.backend.cars:
                 await town.clock.sleep(0.1)
 
 
@@ -148,14 +148,14 @@ async def test_a_visitor_who_taps_early_gets_out_by_itself(town: Town, tmp_path:
         await phone.tap(code=code)
         await phone.until("Pay first, then drive up to the exit")
         await phone.tap(do="stop")
-        while not shop.trade.cars[0].exit_by_us:
+        while not shop.backend.cars[0].exit_by_us:
             await town.clock.sleep(0.1)
         await town.clock.sleep(60)  # The card gets the rest of its money back.
         balance = await at.cards.balance(await at.cards.find(code))
         await town.clock.sleep(540)
-        assert (shop.trade._exit.pulses, len(shop.trade.cars)) == (0, 1)
-        await shop.trade._exit.drive_through()
-        assert (shop.trade._exit.pulses, shop.trade.cars) == (1, ())
+        assert (shop.backend._exit.pulses, len(shop.backend.cars)) == (0, 1)
+        await shop.backend._exit.drive_through()
+        assert (shop.backend._exit.pulses, shop.backend.cars) == (1, ())
         assert await at.cards.balance(await at.cards.find(code)) == balance
 
 
@@ -176,7 +176,7 @@ async def test_a_second_tap_opens_an_exit_whose_sensor_misses_the_car(
         await phone.tap(do="stop")
         await phone.until("Your car is still inside")
         await phone.tap("/at/square")
-        while not shop.trade._exit.pulses:
+        while not shop.backend._exit.pulses:
             await town.clock.sleep(0.1)
 
 
@@ -199,16 +199,16 @@ async def test_a_visitor_who_taps_twice_in_the_bay_gets_out_later(
         await phone.until("Your car is still inside")
         await phone.tap("/at/square")
         await phone.until("Your car is still inside")
-        while shop.trade.cars[0].exit_by_us:
+        while shop.backend.cars[0].exit_by_us:
             await town.clock.sleep(1)
 
-        leaving = asyncio.create_task(shop.trade._exit.drive_through())
+        leaving = asyncio.create_task(shop.backend._exit.drive_through())
         await phone.load("/at/square")
         assert "Pay and open" in await phone.until("Pay only if your car is still inside")
         phone.text = phone.text.partition("</form>")[0]
         await phone.tap("/at/square")
         await leaving
-        assert not shop.trade.cars
+        assert not shop.backend.cars
 
 
 async def test_two_small_cards_pay_after_one_was_tried_alone(town: Town, tmp_path: Path) -> None:
@@ -232,4 +232,4 @@ async def test_two_small_cards_pay_after_one_was_tried_alone(town: Town, tmp_pat
             assert "Your car is still inside" in await phone.tap("/card/add", code=code)
             await phone.tap()
             await phone.until("Nothing is due")
-            assert not shop.trade.cars
+            assert not shop.backend.cars

@@ -37,7 +37,7 @@ async def test_a_visitor_reads_the_balance_and_the_price(
         await phone.until(
             "Your card holds 0.0001 tokens, but this costs up to 0.01: use another card."
         )
-        assert not shop.trade.cars
+        assert not shop.backend.cars
         assert await phone.load(f"/card/{code}")
         assert "holds 0.0001 tokens" in phone.text
 

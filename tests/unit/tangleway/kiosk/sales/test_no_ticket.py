@@ -34,7 +34,7 @@ async def watched(town: Town, settings: ParkingSettings) -> AsyncIterator[Shop]:
     async with (
         town.playing(10_000, step_s=0.25),
         open_shop(town, settings) as shop,
-        beside(shop.trade.watch()),
+        beside(shop.backend.watch()),
     ):
         yield shop
 
@@ -47,13 +47,13 @@ async def test_a_car_that_staff_let_in_gets_out(town: Town, tmp_path: Path) -> N
         phone_of(settings) as phone,
     ):
         code = await at.cards.issue(GRANT)
-        parked = await shop.trade.note_entered()
+        parked = await shop.backend.note_entered()
         await town.clock.sleep(600)
         assert 'href="/no-ticket/square"' in await phone.load("/at/square")
 
-        shop.trade._exit.vehicle_comes()
+        shop.backend._exit.vehicle_comes()
         await town.clock.sleep(10)
-        owed = shop.trade.owed(parked)
+        owed = shop.backend.owed(parked)
         assert "Pay and open" in await phone.load("/no-ticket/square")
         assert "This code is not known" in await phone.tap(code="WRONG")
         await phone.tap(code=code)
@@ -62,15 +62,15 @@ async def test_a_car_that_staff_let_in_gets_out(town: Town, tmp_path: Path) -> N
 
         paid = GRANT - await at.cards.balance(await at.cards.find(code))
         assert owed <= paid <= owed + HOUR_PRICE / 6
-        assert [line.text for line in shop.trade.to_check] == ["a car has left on a lost ticket"]
+        assert [line.text for line in shop.backend.to_check] == ["a car has left on a lost ticket"]
 
 
 async def test_a_ticket_survives_a_restart_of_the_kiosk(town: Town) -> None:
     async with watched(town, SQUARE) as shop:
         async with town_kiosk(town, "square") as at:
             card = await at.card()
-            await shop.trade.note_entered()
-            shop.trade._exit.vehicle_comes()
+            await shop.backend.note_entered()
+            shop.backend._exit.vehicle_comes()
             await town.clock.sleep(120)
             shown, other = [await at.kiosk.lost_ticket("square") for _ in range(2)]
             assert shown.stay != other.stay
@@ -91,7 +91,7 @@ async def test_with_cameras_the_page_waits_for_the_car(town: Town, tmp_path: Pat
     ):
         assert "No car is detected" in await phone.load("/no-ticket/square")
         assert "<form" not in phone.text
-        await shop.trade.close()
+        await shop.backend.close()
 
 
 async def test_a_known_car_pays_its_running_agreement_only_once(town: Town) -> None:
@@ -131,8 +131,8 @@ async def test_a_ticket_that_costs_nothing_opens_the_exit(town: Town) -> None:
         watched(town, car_park(pricing=free, exit=SENSED)) as shop,
         town_kiosk(town, "square") as at,
     ):
-        await shop.trade.note_entered()
-        leaving = asyncio.create_task(shop.trade._exit.drive_through())
+        await shop.backend.note_entered()
+        leaving = asyncio.create_task(shop.backend._exit.drive_through())
         await town.clock.sleep(10)
         live = await at.kiosk.begin("out", await at.card(), await at.kiosk.lost_ticket("square"))
         await leaving
@@ -147,8 +147,8 @@ async def test_no_phone_stops_a_ticket_that_is_being_paid(town: Town, tmp_path: 
         at.phones(tmp_path) as settings,
         phone_of(settings) as phone,
     ):
-        await shop.trade.note_entered()
-        shop.trade._exit.vehicle_comes()
+        await shop.backend.note_entered()
+        shop.backend._exit.vehicle_comes()
         await town.clock.sleep(60)
         await phone.load("/no-ticket/square")
         is_answered, reserve = asyncio.Event(), at.cards.reserve

@@ -77,10 +77,10 @@ async def test_a_car_that_was_let_in_finds_its_way_out(
             await town.clock.sleep(60)
         monkeypatch.undo()
         sale = await ended(at, "first")
-        assert shop.trade.cars
+        assert shop.backend.cars
         assert await at.kiosk.parked_by(card) == sale
         await at.kiosk.begin("leaving", card, await at.kiosk.way_out(sale))
-        while shop.trade.cars:
+        while shop.backend.cars:
             await town.clock.sleep(0.1)
 
 
@@ -103,9 +103,9 @@ async def test_an_exit_opens_although_the_connection_breaks(
                 patch.setattr(town.network, "carry", lambda *_, **__: None)
                 await town.clock.sleep(60)
             await live.is_over.wait()
-            if shop.trade.cars:
+            if shop.backend.cars:
                 await at.kiosk.begin("again", card, await at.kiosk.way_out(sale))
-            while shop.trade.cars:
+            while shop.backend.cars:
                 await town.clock.sleep(0.1)
 
 

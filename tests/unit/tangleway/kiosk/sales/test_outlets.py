@@ -34,9 +34,9 @@ async def shop(town: Town, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Sho
 
 async def plug(shop: Shop, *, is_in: bool = True) -> None:
     """Plug in a cable, or pull it out."""
-    driver = shop.trade.drivers["left"]
+    driver = shop.backend.drivers["left"]
     driver.plug_in(CAR_W) if is_in else driver.unplug()
-    await shop.trade._handle_status("left", await driver.status())
+    await shop.backend._handle_status("left", await driver.status())
 
 
 async def begin(at: TownKiosk, number: str) -> LiveSale:
@@ -73,7 +73,7 @@ async def test_visitors_who_are_not_there_keep_no_outlet(town: Town, shop: Shop)
         for number in range(4):
             live = await begin(at, f"absent {number}")
             while not live.is_over.is_set():
-                taken_s += shop.trade.site.outlets["left"].state is not PlaceState.FREE
+                taken_s += shop.backend.site.outlets["left"].state is not PlaceState.FREE
                 await town.clock.sleep(1)
         assert 0 < taken_s < (town.clock.story_s() - start_s) / 5
         await plug(shop)

@@ -39,7 +39,7 @@ def outlets_count_per_car(monkeypatch: pytest.MonkeyPatch) -> None:
 
 async def fail(shop: Shop, *, for_s: float = 100_000) -> None:
     """Let the left outlet report a fault, and wait until the buyer knows it."""
-    driver, clock = shop.trade.drivers["left"], shop.runtime.clock
+    driver, clock = shop.backend.drivers["left"], shop.runtime.clock
     await clock.sleep(30)
     driver._options = msgspec.structs.replace(
         driver._options, fault_at_s=clock.story_s(), fault_for_s=for_s

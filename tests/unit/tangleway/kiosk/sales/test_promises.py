@@ -36,7 +36,7 @@ async def test_a_visitor_who_signed_for_a_stay_pays_exactly_that(town: Town) -> 
             await town.clock.sleep(10)
             town.ledger.offline = FOREVER
             live.stop()
-            while shop.trade.cars:
+            while shop.backend.cars:
                 await town.clock.sleep(0.1)
         async with town_kiosk(town, "square") as at:
             await town.clock.sleep(5)
@@ -86,7 +86,7 @@ async def test_a_promise_is_kept_when_the_ledger_is_back(
                     await at.kiosk.begin("again", await at.card(), shown)
                 town.ledger.offline = 0
                 await ended(at, "leaving")
-        assert not shop.trade.cars
+        assert not shop.backend.cars
         async with town_kiosk(town, "square") as at:
             town.ledger.offline = 0
             last = await ended(at, "leaving")
@@ -94,7 +94,7 @@ async def test_a_promise_is_kept_when_the_ledger_is_back(
             assert owed > first
             assert before - await at.cards.balance(card) == first + owed
             assert town.balance("square") - earned == first + owed
-            assert shop.trade.status["promised"] == 0
+            assert shop.backend.status["promised"] == 0
             assert await at.kiosk.parked_by(card) is None
 
 
@@ -109,7 +109,7 @@ async def test_a_promise_is_kept_although_nobody_heard_the_answer(
         lose_answers_after_promise(town, shop, monkeypatch)
         async with town_kiosk(town, "square") as at:
             await leave_without_ledger(at, card, number)
-            while not shop.trade.status["promised"]:
+            while not shop.backend.status["promised"]:
                 await town.clock.sleep(0.1)
         town.ledger.offline = 0
         async with town_kiosk(town, "square") as at:
@@ -118,7 +118,7 @@ async def test_a_promise_is_kept_although_nobody_heard_the_answer(
             monkeypatch.undo()
             sale = await ended(at, "leaving")
             assert sale.paid > 0
-            assert shop.trade.status["promised"] == 0
+            assert shop.backend.status["promised"] == 0
             assert town.balance("square") - earned == GRANT - await at.cards.balance(card)
 
 
@@ -137,7 +137,7 @@ async def test_a_car_park_that_refuses_a_promised_payment_locks_no_card(
         async with town_kiosk(town, "square", "plaza") as at:
             await promise(at, card, number)
             reserved = GRANT - await at.cards.balance(card)
-            monkeypatch.setattr(shop.trade, "quote", lambda *_: "the register is broken")
+            monkeypatch.setattr(shop.backend, "quote", lambda *_: "the register is broken")
             town.ledger.offline = 0
             shown = await at.kiosk.quote("plaza", "", time_s=3_600)
             other = await at.kiosk.begin("other", card, shown)
@@ -176,7 +176,7 @@ async def test_an_outage_between_two_refusals_ends_no_promise(
         with pytest.MonkeyPatch.context() as fault:
             async with town_kiosk(town, "square") as at:
                 await promise(at, card, number)
-                fault.setattr(shop.trade, "quote", lambda *_: "the register is broken")
+                fault.setattr(shop.backend, "quote", lambda *_: "the register is broken")
                 town.ledger.offline = 0
                 while not (await at.kiosk.sale("leaving")).refused_us:
                     await town.clock.sleep(0.1)
@@ -200,14 +200,14 @@ async def test_a_promise_is_kept_although_the_exit_was_broken(
     async with town.playing(limit_s=4_000), open_shop(town, car_park()) as shop:
         card, number = await parked(town, "square")
         async with town_kiosk(town, "square") as at:
-            monkeypatch.setattr(shop.trade._barriers, "_open_barrier", fail)
+            monkeypatch.setattr(shop.backend._barriers, "_open_barrier", fail)
             await promise(at, card, number)
             town.ledger.offline = 0
             await town.clock.sleep(60)
-            assert len(shop.trade.cars) == 1
+            assert len(shop.backend.cars) == 1
             monkeypatch.undo()
             assert (await ended(at, "leaving")).paid > 0
-            assert shop.trade.status["promised"] == 0
+            assert shop.backend.status["promised"] == 0
 
 
 @pytest.mark.heavy
@@ -220,20 +220,22 @@ async def test_an_exit_opens_once_more_without_the_ledger(
         card, number = await parked(town, "square")
         async with town_kiosk(town, "square") as at:
             await leave_without_ledger(at, card, number)
-            while shop.trade.cars or (await at.kiosk.sale("leaving")).stage is not SaleStage.OWING:
+            while (
+                shop.backend.cars or (await at.kiosk.sale("leaving")).stage is not SaleStage.OWING
+            ):
                 await town.clock.sleep(0.1)
             await town.clock.sleep(10)
-            open_barrier = shop.trade._barriers._open_barrier
+            open_barrier = shop.backend._barriers._open_barrier
 
             async def count(gate: object, *words: object, **more: object) -> None:
                 opened.append(gate)
                 await open_barrier(gate, *words, **more)
 
-            monkeypatch.setattr(shop.trade._barriers, "_open_barrier", count)
+            monkeypatch.setattr(shop.backend._barriers, "_open_barrier", count)
             assert await at.kiosk.open_again(await at.kiosk.sale("leaving"))
             await town.clock.sleep(10)
             assert not await at.kiosk.open_again(await at.kiosk.sale("leaving"))
-            assert opened == [shop.trade._exit]
+            assert opened == [shop.backend._exit]
             town.ledger.offline = 0
             assert (await ended(at, "leaving")).paid > 0
 
@@ -246,17 +248,17 @@ async def test_a_promise_from_the_bay_keeps_no_car_inside(town: Town, is_back: b
         card, number = await parked(town, "square")
         async with town_kiosk(town, "square") as at:
             await leave_without_ledger(at, card, number)
-            while not shop.trade.status["promised"]:
+            while not shop.backend.status["promised"]:
                 await town.clock.sleep(0.1)
             if is_back:
                 town.ledger.offline = 0
             sale = await ended(at, "leaving")
             assert (sale.reason, sale.paid) == (Reason.STILL_SHUT, 0)
 
-            leaving = asyncio.create_task(shop.trade._exit.drive_through())
+            leaving = asyncio.create_task(shop.backend._exit.drive_through())
             town.ledger.offline = 0
             (inside,) = await at.kiosk.stays_of(card, "square")
             await at.kiosk.begin("leaving late", card, await at.kiosk.way_out(inside))
             assert (await ended(at, "leaving late")).paid > 0
             await leaving
-            assert not shop.trade.cars
+            assert not shop.backend.cars

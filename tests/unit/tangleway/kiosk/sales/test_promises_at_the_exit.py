@@ -56,7 +56,7 @@ async def test_the_exit_opens_for_a_promise_although_its_sensor_misses_the_car(t
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         assert await at.kiosk.open_again(await at.kiosk.sale("leaving"))
         await town.clock.sleep(5)
-        assert shop.trade._exit.pulses == 1
+        assert shop.backend._exit.pulses == 1
         town.ledger.offline = 0
 
 
@@ -65,11 +65,11 @@ async def test_a_promise_is_paid_although_the_sensor_has_missed_the_car(
     town: Town, outage_s: int
 ) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
-        amount = shop.trade.status["promised"]
+        amount = shop.backend.status["promised"]
         await miss_car(at, outage_s=outage_s)
         town.ledger.offline = 0
         assert (await ended(at, "leaving")).paid == amount > 0
-        assert (shop.trade.status["promised"], shop.trade._exit.pulses) == (0, 1)
+        assert (shop.backend.status["promised"], shop.backend._exit.pulses) == (0, 1)
 
 
 async def test_a_driver_whose_promise_was_paid_in_doubt_frees_the_bay(
@@ -91,27 +91,27 @@ async def test_a_driver_whose_promise_was_paid_in_doubt_frees_the_bay(
                 phone.text = phone.text.partition("</form>")[2]
                 page = await phone.tap(do="left")
             assert ("Nothing is due" in page, "My car is still inside" in page) == (True, True)
-            assert (shop.trade.cars, await at.cards.balance(card)) == ((), balance)
+            assert (shop.backend.cars, await at.cards.balance(card)) == ((), balance)
 
 
 async def test_a_driver_who_has_stayed_gets_out_after_the_promise_is_paid(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         await miss_car(at, outage_s=5)
         town.ledger.offline = 0
-        card, (parked_car,) = (await ended(at, "leaving")).payer, shop.trade.cars
+        card, (parked_car,) = (await ended(at, "leaving")).payer, shop.backend.cars
 
         (inside,) = await at.kiosk.stays_of(card, "square")
         assert inside.number == "leaving", "the page that the driver has open shows the way out"
         await at.kiosk.begin("late", card, await at.kiosk.way_out(inside))
-        await shop.trade._exit.drive_through()
+        await shop.backend._exit.drive_through()
         await ended(at, "late")
-        assert shop.trade.cars == ()
+        assert shop.backend.cars == ()
         assert GRANT - await at.cards.balance(card) == parked_car.paid
 
 
 async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
-        first = shop.trade.status["promised"]
+        first = shop.backend.status["promised"]
         await miss_car(at, outage_s=20 * S_PER_MINUTE)
         with pytest.raises(OfferRefusedError, match="more is due"):
             await at.kiosk.open_again(await at.kiosk.sale("leaving"))
@@ -119,10 +119,10 @@ async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: 
         assert sale.paid == 0
 
         await at.kiosk.begin("late", sale.payer, await at.kiosk.way_out(sale))
-        await shop.trade._exit.drive_through()
+        await shop.backend._exit.drive_through()
         town.ledger.offline = 0
         assert (await ended(at, "late")).paid > first
-        assert (shop.trade.cars, shop.trade.status["promised"]) == ((), 0)
+        assert (shop.backend.cars, shop.backend.status["promised"]) == ((), 0)
 
 
 @pytest.mark.parametrize("is_being_paid", [False, True])
@@ -152,8 +152,8 @@ async def test_a_driver_who_has_stayed_gets_out_while_only_the_car_park_lacks_th
             async with town.clock.timeout(5 * S_PER_MINUTE):  # The kiosk may be trying to pay.
                 sale = await ended(at, "leaving")
         await at.kiosk.begin("late", card, await at.kiosk.way_out(sale))
-        await shop.trade._exit.drive_through()
-        assert (sale.paid, shop.trade.cars) == (0, ())
+        await shop.backend._exit.drive_through()
+        assert (sale.paid, shop.backend.cars) == (0, ())
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -183,11 +183,11 @@ async def test_a_driver_gets_out_if_the_ledger_fails_again_during_the_payment(
             await phone.load("/at/square")
             assert "and open the exit" in await phone.tap(code=code)
         await at.kiosk.confirm_left(await at.kiosk.sale(number))
-        assert shop.trade.cars, "the page of an earlier sale changes no promise"
+        assert shop.backend.cars, "the page of an earlier sale changes no promise"
         shown = await at.kiosk.way_out(await at.kiosk.sale("leaving"))
         await at.kiosk.begin("late", card, shown)
-        (parked_car,) = shop.trade.cars
-        await shop.trade._exit.drive_through()
+        (parked_car,) = shop.backend.cars
+        await shop.backend._exit.drive_through()
         due = parked_car.paid + parked_car.promised
 
         town.ledger.offline = 0
@@ -195,7 +195,7 @@ async def test_a_driver_gets_out_if_the_ledger_fails_again_during_the_payment(
         await ended(at, "leaving")
         await town.clock.sleep(S_PER_MINUTE)
         assert GRANT - await at.cards.balance(card) == town.balance("square") - earned == due
-        assert (shop.trade.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
+        assert (shop.backend.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
 
 
 async def promise_again(at: TownKiosk, step: str, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -216,7 +216,7 @@ async def test_the_exit_opens_for_a_second_promise_although_its_sensor_misses_th
         await promise_again(at, "collected", monkeypatch)
         assert await at.kiosk.open_again(await at.kiosk.sale("late"))
         await town.clock.sleep(5)
-        assert shop.trade._exit.pulses == 2
+        assert shop.backend._exit.pulses == 2
         town.ledger.offline = 0
 
 
@@ -226,14 +226,14 @@ async def test_a_promise_keeps_no_money_once_another_sale_has_paid_it(
 ) -> None:
     async with promised(town, car_park(exit=SENSED, ledger=LONG_HOLDS)) as (shop, at):
         await promise_again(at, step, monkeypatch)
-        (parked_car,) = shop.trade.cars
-        await shop.trade._exit.drive_through()
+        (parked_car,) = shop.backend.cars
+        await shop.backend._exit.drive_through()
         due, town.ledger.offline = parked_car.paid + parked_car.promised, 0
         await town.clock.sleep(5 * S_PER_MINUTE)
 
         card = (await at.kiosk.sale("late")).payer
         assert GRANT - await at.cards.balance(card) == due
-        assert (shop.trade.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
+        assert (shop.backend.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
 
 
 async def test_a_promise_that_another_sale_has_paid_blocks_no_way_out(
@@ -245,14 +245,14 @@ async def test_a_promise_that_another_sale_has_paid_blocks_no_way_out(
     async with promised(town, settings) as (shop, at):
         await promise_again(at, "dropped_hold", monkeypatch)
         assert await at.kiosk.open_again(await at.kiosk.sale("late"))
-        (parked_car,), town.ledger.offline = shop.trade.cars, 0
+        (parked_car,), town.ledger.offline = shop.backend.cars, 0
         await town.clock.sleep(20 * S_PER_MINUTE)
 
         card = (await at.kiosk.sale("late")).payer
         (inside,) = await at.kiosk.stays_of(card)
         await at.kiosk.begin("last", card, await at.kiosk.way_out(inside))
-        await shop.trade._exit.drive_through()
-        assert shop.trade.cars == ()
+        await shop.backend._exit.drive_through()
+        assert shop.backend.cars == ()
         assert GRANT - await at.cards.balance(card) == parked_car.paid == 200
 
 
@@ -262,9 +262,9 @@ async def test_a_driver_who_has_missed_a_short_pass_gets_out(town: Town) -> None
         sale = await at.kiosk.sale("leaving")
         assert await at.kiosk.is_inside(sale)
         await at.kiosk.begin("late", sale.payer, await at.kiosk.way_out(sale))
-        await shop.trade._exit.drive_through()
+        await shop.backend._exit.drive_through()
         town.ledger.offline = 0
-        assert (sale.paid, shop.trade.cars) == (0, ())
+        assert (sale.paid, shop.backend.cars) == (0, ())
         assert (await ended(at, "late")).paid > 0
 
 
@@ -277,8 +277,8 @@ async def test_no_tap_ends_a_promise_that_can_be_paid(
         if number == "late":
             await promise_again(at, "dropped_hold", monkeypatch)
         assert await at.kiosk.open_again(await at.kiosk.sale(number))
-        amount, town.ledger.offline = shop.trade.status["promised"], 0
-        (parked_car,) = shop.trade.cars
+        amount, town.ledger.offline = shop.backend.status["promised"], 0
+        (parked_car,) = shop.backend.cars
         while parked_car.exit_by_us:
             await town.clock.sleep(1)
 
@@ -344,7 +344,7 @@ async def test_the_exit_opens_for_a_second_promise_after_two_failed_payments(
     """Only the first attempt has reached the car park, and the sale names only the second."""
     async with promised(town, car_park(exit=SENSED, ledger=LONG_HOLDS)) as (shop, at):
         await miss_car(at, outage_s=5)
-        (parked_car,) = shop.trade.cars
+        (parked_car,) = shop.backend.cars
 
         def carry(deliver: Callable[[], None], **_: str) -> None:
             if not parked_car.billed_in:
@@ -364,7 +364,7 @@ async def test_the_exit_opens_for_a_second_promise_after_two_failed_payments(
         await town.clock.sleep(10)
         assert await at.kiosk.open_again(await at.kiosk.sale("late"))
         await town.clock.sleep(5)
-        assert shop.trade._exit.pulses == 2
+        assert shop.backend._exit.pulses == 2
         town.ledger.offline = 0
 
 
@@ -373,9 +373,9 @@ async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, _):
         town.ledger.offline = 0
         await town.clock.sleep(2 * NEXT_DRIVER_S)
-        shop.trade._exit.vehicle_comes()
+        shop.backend._exit.vehicle_comes()
         await town.clock.sleep(NEXT_DRIVER_S - 2)
-        assert shop.trade._exit.pulses == 0
+        assert shop.backend._exit.pulses == 0
 
 
 async def test_a_lost_answer_ends_no_promise(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -393,7 +393,7 @@ async def test_a_promise_is_kept_if_the_car_park_allows_more_time(town: Town) ->
     async with promised(town, car_park(exit=SENSED, leave_within_s=S_PER_HOUR / 2)) as (shop, at):
         town.ledger.offline = 0
         await town.clock.sleep(29 * S_PER_MINUTE)
-        await shop.trade._exit.drive_through()
+        await shop.backend._exit.drive_through()
         assert (await ended(at, "leaving")).paid > 0
 
 
@@ -407,7 +407,7 @@ async def test_a_promise_is_kept_if_the_exit_is_broken_for_long(
         await town.clock.sleep(70 * S_PER_MINUTE)
         monkeypatch.undo()
         await town.clock.sleep(2 * S_PER_MINUTE)
-        assert not shop.trade.cars
+        assert not shop.backend.cars
         town.ledger.offline = 0
         assert (await ended(at, "leaving")).paid > 0
 
@@ -421,11 +421,11 @@ async def test_a_promise_is_kept_if_the_kiosk_restarts_before_the_car_leaves(
         lose_answers_after_promise(town, shop, monkeypatch)
         async with town_kiosk(town, "square") as at:
             await leave_without_ledger(at, card, number)
-            while not shop.trade.status["promised"]:
+            while not shop.backend.status["promised"]:
                 await town.clock.sleep(0.1)
         monkeypatch.undo()
         town.ledger.offline = 0
         async with town_kiosk(town, "square") as at:
             await town.clock.sleep(5 * S_PER_MINUTE)
-            await shop.trade._exit.drive_through()
+            await shop.backend._exit.drive_through()
             assert (await ended(at, "leaving")).paid > 0

@@ -155,4 +155,4 @@ async def test_only_one_of_two_drivers_pays_for_a_bay(town: Town) -> None:
         await town.clock.sleep(15)
         (refused,) = (each.sale for each in lives if each.is_over.is_set())
         assert (refused.stay, await at.cards.balance(refused.payer)) == ("", GRANT)
-        assert len(shop.trade.cars) == 1
+        assert len(shop.backend.cars) == 1

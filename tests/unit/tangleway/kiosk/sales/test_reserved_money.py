@@ -57,7 +57,7 @@ async def test_one_tap_at_the_exit_gets_the_money_of_a_charge_and_of_a_stuck_pay
         assert max(stuck.reserved, charge.sale.reserved) < shown.tariff.cost(Usage())
         await kiosk.begin("late", stay.card, shown)
         async with town.clock.timeout(S_PER_MINUTE):
-            await stay.shop.trade._exit.drive_through()
+            await stay.shop.backend._exit.drive_through()
 
         town.ledger.offline = 0
         assert (await ended(at, "leaving")).paid == 0 < (await ended(at, "late")).paid

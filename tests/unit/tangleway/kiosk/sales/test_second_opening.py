@@ -45,14 +45,14 @@ async def test_an_exit_opens_once_more_for_a_slow_driver(
         balance, opened, open_barrier = (
             await at.cards.balance(card),
             [],
-            shop.trade._barriers._open_barrier,
+            shop.backend._barriers._open_barrier,
         )
 
         async def count(gate: object, *words: object, **more: object) -> None:
             opened.append(gate)
             await open_barrier(gate, *words, **more)
 
-        monkeypatch.setattr(shop.trade._barriers, "_open_barrier", count)
+        monkeypatch.setattr(shop.backend._barriers, "_open_barrier", count)
         await town.clock.sleep(10)
         assert "The exit opens again" in await phone.tap(do="again")
         while not opened:
@@ -61,7 +61,7 @@ async def test_an_exit_opens_once_more_for_a_slow_driver(
         phone.address, phone.text = sale, page
         assert "does not open again" in await phone.tap(do="again")
         await town.clock.sleep(10)
-        assert opened == [shop.trade._exit]
+        assert opened == [shop.backend._exit]
         assert await at.cards.balance(card) == balance
 
 
@@ -74,13 +74,13 @@ async def test_an_exit_that_opens_slowly_counts_as_open(
         open_shop(town, car_park()) as shop,
         town_kiosk(town, "square") as at,
     ):
-        pulse_open = shop.trade._exit.pulse_open
+        pulse_open = shop.backend._exit.pulse_open
 
         async def pulse_slowly(seconds: float) -> None:
             await town.clock.sleep(3)
             await pulse_open(seconds)
 
-        monkeypatch.setattr(shop.trade._exit, "pulse_open", pulse_slowly)
+        monkeypatch.setattr(shop.backend._exit, "pulse_open", pulse_slowly)
         live = await at.park(await at.card())
         live.stop()
         await live.is_over.wait()
@@ -121,5 +121,5 @@ async def test_a_driver_who_has_paid_early_can_ask_for_a_second_opening(
         await phone.until("Pay first, then drive up to the exit")
         await phone.tap(do="stop")
         await phone.until("Your car is still inside")
-        await shop.trade._exit.drive_through()
+        await shop.backend._exit.drive_through()
         assert "Open it again" in await phone.until("You have left")

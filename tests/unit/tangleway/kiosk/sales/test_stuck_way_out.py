@@ -38,10 +38,10 @@ async def test_a_card_that_covers_the_stay_once_opens_the_exit_beside_a_stuck_pr
 ) -> None:
     async with long_stay(town) as (stay, earned):
         await stay.get_stuck(step, monkeypatch)
-        (parked_car,) = stay.shop.trade.cars
+        (parked_car,) = stay.shop.backend.cars
         await stay.pay_again()
         async with town.clock.timeout(S_PER_MINUTE):
-            await stay.shop.trade._exit.drive_through()
+            await stay.shop.backend._exit.drive_through()
         due = parked_car.paid + parked_car.promised
         if restarts:
             await stay.start_kiosk()
@@ -64,7 +64,7 @@ async def test_a_card_that_covers_the_stay_once_opens_the_exit_beside_a_stuck_wa
         await town.clock.sleep(5 * S_PER_MINUTE)
         await stay.pay_again()
         async with town.clock.timeout(S_PER_MINUTE):
-            await stay.shop.trade._exit.drive_through()
+            await stay.shop.backend._exit.drive_through()
 
         town.ledger.offline = 0
         await town.clock.sleep(5 * S_PER_MINUTE)
@@ -90,7 +90,7 @@ async def test_a_phone_opens_the_exit_although_most_money_of_its_card_is_reserve
             assert "and open the exit" in await phone.tap(code=stay.code)
             assert "The entry opens" not in await phone.tap()
         async with town.clock.timeout(S_PER_MINUTE):
-            await stay.shop.trade._exit.drive_through()
+            await stay.shop.backend._exit.drive_through()
         town.ledger.offline = 0
 
 
@@ -102,7 +102,7 @@ async def test_a_sale_that_takes_over_the_money_and_fails_still_pays_the_promise
     async with long_stay(town) as (stay, earned):
         old_price = await stay.at.kiosk.way_out(await stay.at.kiosk.sale(stay.number))
         await stay.get_stuck("dropped_hold", monkeypatch)
-        at, amount = stay.at, stay.shop.trade.status["promised"]
+        at, amount = stay.at, stay.shop.backend.status["promised"]
         shown = await at.kiosk.way_out(await at.kiosk.sale("leaving"))
         if failure == "old price":  # The reservation no longer covers the debt.
             await at.cards.merge(stay.card, into=await at.card())
@@ -129,7 +129,7 @@ async def test_another_card_takes_over_nothing(town: Town, monkeypatch: pytest.M
         await stay.get_stuck("dropped_hold", monkeypatch)
         at, stuck = stay.at, await stay.at.kiosk.sale("leaving")
         await at.kiosk.begin("late", await at.card(), await at.kiosk.way_out(stuck))
-        await stay.shop.trade._exit.drive_through()
+        await stay.shop.backend._exit.drive_through()
         assert (await at.kiosk.sale("leaving")).reserved == stuck.reserved
 
         town.ledger.offline = 0
@@ -158,7 +158,7 @@ async def test_a_driver_gets_out_if_the_sale_that_has_taken_over_is_stuck_too(
 
         await kiosk.begin("last", stay.card, await kiosk.way_out(late))
         async with town.clock.timeout(S_PER_MINUTE):
-            await stay.shop.trade._exit.drive_through()
+            await stay.shop.backend._exit.drive_through()
         town.ledger.offline = 0
         await town.clock.sleep(5 * S_PER_MINUTE)
         await stay.check_books(earned)
@@ -179,7 +179,7 @@ async def test_an_outage_during_the_payment_lets_no_tap_end_a_promise(
     """The payment has failed because of the ledger, which is no refusal of the car park."""
     async with long_stay(town) as (stay, _):
         await stay.get_stuck("dropped_hold", monkeypatch)
-        amount, town.ledger.offline = stay.shop.trade.status["promised"], 0
+        amount, town.ledger.offline = stay.shop.backend.status["promised"], 0
         assert await tap_until_ended(stay.at, "leaving") == amount
 
 
@@ -188,9 +188,9 @@ async def test_an_old_refusal_lets_no_tap_end_a_promise(
 ) -> None:
     """The car park refuses for a while. Then the ledger fails, and the fault is repaired."""
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
-        amount = shop.trade.status["promised"]
+        amount = shop.backend.status["promised"]
         await miss_car(at, outage_s=16 * S_PER_MINUTE)
-        monkeypatch.setattr(shop.trade, "reserve", lambda _: "the register is broken")
+        monkeypatch.setattr(shop.backend, "reserve", lambda _: "the register is broken")
         town.ledger.offline = 0
         while not (await at.kiosk.sale("leaving")).refused_us:
             await town.clock.sleep(1)
@@ -229,7 +229,7 @@ async def test_a_crash_during_a_takeover_leaves_no_money_to_take_over_twice(
         await at.cards.merge(stay.card, into=await at.card())
         await at.kiosk.begin("last", stay.card, shown)
         assert (await ended(at, "last")).was_refused
-        assert stay.shop.trade.status["promised"] == 0
+        assert stay.shop.backend.status["promised"] == 0
 
         town.ledger.offline = 0
         await ended(at, "leaving")
@@ -238,7 +238,7 @@ async def test_a_crash_during_a_takeover_leaves_no_money_to_take_over_twice(
 
 def hold_back_first_bill(stay: Stay, monkeypatch: pytest.MonkeyPatch) -> list[Callable[[], None]]:
     """Deliver no message once the car park bills the stay; return the deliveries that wait."""
-    (parked_car,), waiting = stay.shop.trade.cars, list[Callable[[], None]]()
+    (parked_car,), waiting = stay.shop.backend.cars, list[Callable[[], None]]()
 
     def carry(deliver: Callable[[], None], **_: str) -> None:
         if parked_car.billed_in or waiting:
@@ -292,5 +292,5 @@ async def test_the_exit_opens_for_a_promise_after_a_failed_payment_is_forgotten(
         await promise(at, stay.card, stay.number)
         assert await kiosk.open_again(await kiosk.sale("leaving"))
         await town.clock.sleep(5)
-        assert stay.shop.trade._exit.pulses == 1
+        assert stay.shop.backend._exit.pulses == 1
         town.ledger.offline = 0

@@ -23,7 +23,7 @@ async def test_the_rest_of_the_reserved_money_pays_for_the_exit() -> None:
     async with (
         town.playing(3_600, step_s=0.25),
         open_shop(town, square) as shop,
-        beside(shop.trade.watch()),
+        beside(shop.backend.watch()),
         town_kiosk(town, "square") as at,
     ):
         price = (await at.kiosk.quote("square", "", time_s=3_600)).at_most
@@ -38,7 +38,7 @@ async def test_the_rest_of_the_reserved_money_pays_for_the_exit() -> None:
         leaving = await at.kiosk.begin("leaving", card, shown)
         await town.clock.sleep(10)
         assert leaving.has_left, leaving.sale.reason
-        await shop.trade._exit.drive_through()
+        await shop.backend._exit.drive_through()
 
         town.ledger.offline = 0
         await live.is_over.wait()
@@ -66,7 +66,7 @@ async def test_a_card_whose_car_has_left_pays_for_another(tmp_path: Path) -> Non
             town.ledger.offline = FOREVER
             first_out.stop()
             await town.clock.sleep(180)
-            assert len(shop.trade.cars) == 1
+            assert len(shop.backend.cars) == 1
 
             await phone.load(f"/sale/{quote(number)}")
             assert "You owe" in await phone.tap(code=empty)

@@ -63,7 +63,7 @@ async def test_the_way_out_survives_a_mistyped_code(town: Town, tmp_path: Path) 
                 assert "You owe" in phone.text
             await phone.tap(code=await at.cards.issue(GRANT))
             await phone.until("Nothing is due")
-            assert not shop.trade.cars
+            assert not shop.backend.cars
 
 
 async def test_a_scanned_code_that_is_unknown_can_be_typed(town: Town, tmp_path: Path) -> None:

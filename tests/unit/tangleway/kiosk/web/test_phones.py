@@ -145,7 +145,7 @@ async def test_a_borrowed_phone_shows_its_visitor_the_way_out(town: Town, tmp_pa
         assert "I am at the exit" in await phone.load("/at/square")
         await phone.tap(do="stop")
         await phone.until("Nothing is due")
-        assert not shop.trade.cars
+        assert not shop.backend.cars
         assert not await knows_card(phone, "/at/square")
 
 

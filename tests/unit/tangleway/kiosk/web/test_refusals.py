@@ -46,7 +46,7 @@ def visitor_at(request, monkeypatch, tmp_path):
 async def test_a_charger_says_why_it_refuses(visitor_at):
     async with visitor_at(MILL) as (shop, _, phone):
         assert "This site has no such place" in await phone.load("/at/mill/middle")
-        shop.trade.site.outlets["left"].break_down("Stecker kaputt")
+        shop.backend.site.outlets["left"].break_down("Stecker kaputt")
         assert "This outlet is out of order" in await phone.load("/at/mill/left")
 
 
@@ -59,7 +59,7 @@ async def test_a_full_car_park_says_so(visitor_at):
 
 async def test_a_car_park_warns_of_an_emergency(visitor_at):
     async with visitor_at(car_park()) as (shop, _, phone):
-        shop.trade.turned_away = TURNED_AWAY[SiteStanding.ALL_OPEN]
+        shop.backend.turned_away = TURNED_AWAY[SiteStanding.ALL_OPEN]
         assert "This site is open in an emergency: do" in await phone.load("/at/square")
 
 

@@ -36,7 +36,7 @@ async def test_an_outlet_that_is_faulted_shows_no_internals(
         phone_of(settings) as phone,
     ):
         cause = "outlet 'left' is faulted: set its address to ws://192.0.2.1"
-        monkeypatch.setattr(shop.trade, "quote", lambda *_: cause)
+        monkeypatch.setattr(shop.backend, "quote", lambda *_: cause)
         shown = await phone.load("/at/mill/left")
         assert "This outlet is out of order: use another one" in shown
         assert "192.0.2.1" not in shown

@@ -13,7 +13,7 @@ from tangleway.lab.fakes import (
     obey_lines,
     usage,
 )
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 
 
 class Bench:

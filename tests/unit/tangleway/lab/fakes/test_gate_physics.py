@@ -2,7 +2,7 @@
 
 from tangleway.lab.fakes.gate_controls import print_moves
 from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 
 
 def test_a_bystander_tells_each_movement_once() -> None:

@@ -3,7 +3,7 @@
 import random
 
 from tangleway.lab.fakes import OutletPhysics
-from tests.support.story_clock import BenchClock
+from tests.support.bench_clock import BenchClock
 
 
 def outlet_with_car(clock: BenchClock, demand_w: int = 22_000) -> OutletPhysics:

@@ -1,4 +1,4 @@
-"""A buyer's desk and its deals: offers, late ones, and moves that come too late."""
+"""A buyer's desk and its sessions: offers, late ones, and moves that come too late."""
 
 import asyncio
 from collections.abc import Callable
@@ -160,7 +160,7 @@ async def test_withdrawing_is_possible_at_any_time(town: Town, after: str, state
         if after != "offer":
             assert await session.accept()
         if after == "begin":
-            shop.trade.deliver = _never
+            shop.backend.deliver = _never
         if after in {"begin", "delivery"}:
             assert await session.begin(22_000)
         while after == "delivery" and session.memory.vouched < 3:

@@ -269,7 +269,7 @@ async def test_a_voucher_with_unknown_parents_ends_the_delivery(
         assert memory.reason == "the voucher names parents that the ledger does not have"
         assert memory.vouched >= 4
         await town.until_idle(shop.desk)
-        assert shop.trade.site.occupancy == 0
+        assert shop.backend.site.occupancy == 0
 
     await town.check_books("anna", "mill")
 
@@ -292,7 +292,7 @@ async def test_a_car_that_can_not_be_served_gets_its_money_back_at_once(
 
     async with town.playing(limit_s=5), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
-        shop.trade.arrived = arrived
+        shop.backend.arrived = arrived
         assert await session.begin(22_000)
         memory = await session.result()
         assert (memory.state, memory.reason) == (State.RELEASED, str(error))
@@ -310,7 +310,7 @@ async def test_a_device_that_does_not_start_costs_nothing(town: Town) -> None:
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
-        shop.trade.deliver = deliver
+        shop.backend.deliver = deliver
         assert await session.begin(22_000)
         memory = await session.result()
         assert (memory.state, memory.paid) == (State.RELEASED, 0)
@@ -336,7 +336,7 @@ async def test_a_meter_that_fails_for_a_moment_is_read_again(
         assert await session.begin(22_000)
         while session.memory.vouched < 4:
             await town.clock.sleep(0.1)
-        left, reading = [failures], shop.trade.read
+        left, reading = [failures], shop.backend.read
 
         async def read(terms: Terms) -> Reading:
             left[0] -= 1
@@ -345,7 +345,7 @@ async def test_a_meter_that_fails_for_a_moment_is_read_again(
             value: Reading = await reading(terms)
             return value
 
-        shop.trade.read = read
+        shop.backend.read = read
         memory = await session.result()
         assert (memory.state, memory.reason) == (State.SETTLED, reason)
         assert memory.paid > 0
@@ -361,11 +361,11 @@ async def test_a_place_is_free_even_if_its_device_fails(town: Town) -> None:
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
-        freeing, shop.trade.free = shop.trade.free, free
+        freeing, shop.backend.free = shop.backend.free, free
         await session.withdraw("it was only a test")
         await town.until_idle(shop.desk)
         await freeing(session.terms, State.CANCELLED)
-        shop.trade.free = freeing
+        shop.backend.free = freeing
         session = await anna.agree(Service.CHARGE, CHARGE)
         await session.withdraw("it was only a test")
 

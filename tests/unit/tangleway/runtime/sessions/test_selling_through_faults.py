@@ -95,9 +95,9 @@ async def serves(town: Town, anna: Shopper, shop: Shop) -> None:
     """Check that a seller still sells, and keeps no outlet for nobody."""
     assert not shop.serving.done()
     await town.until_idle(shop.desk)
-    states = {str(each.state) for each in shop.trade.site.outlets.values()}
+    states = {str(each.state) for each in shop.backend.site.outlets.values()}
     assert states <= {"free", "faulted"}
-    assert all(each.fault for each in shop.trade.site.outlets.values() if each.state == "faulted")
+    assert all(each.fault for each in shop.backend.site.outlets.values() if each.state == "faulted")
 
 
 @pytest.mark.heavy
@@ -123,7 +123,7 @@ async def test_a_device_that_fails_ends_its_own_session_alone(
         shopper(town, "berta") as berta,
     ):
         broken, neighbour = await begin(anna), await begin(berta)
-        working, place = getattr(shop.trade, call), broken.terms.place
+        working, place = getattr(shop.backend, call), broken.terms.place
 
         async def sometimes(subject: Any, *rest: Any) -> object:
             terms = subject.terms if isinstance(subject, DialogueState) else subject
@@ -131,7 +131,7 @@ async def test_a_device_that_fails_ends_its_own_session_alone(
                 return await FAULTS[fault](subject, *rest)
             return await working(subject, *rest)
 
-        setattr(shop.trade, call, sometimes)
+        setattr(shop.backend, call, sometimes)
         memory = await broken.result()
         assert (memory.state, memory.paid > 0) == (State.SETTLED, True)
         assert memory.reason
@@ -164,13 +164,13 @@ async def test_a_driver_that_fails_ends_its_own_session_alone(
         shopper(town, "berta") as berta,
     ):
         broken, neighbour = await begin(anna), await begin(berta)
-        setattr(shop.trade.drivers[broken.terms.place], call, FAULTS[fault])
+        setattr(shop.backend.drivers[broken.terms.place], call, FAULTS[fault])
         memory = await broken.result()
         assert (memory.state, memory.paid > 0) == (State.SETTLED, True)
         other = await neighbour.result()
         assert (other.state, other.reason) == (State.SETTLED, "the agreed energy is delivered")
         await serves(town, anna, shop)
-        await shop.trade.close()
+        await shop.backend.close()
 
     await town.check_books("anna", "berta", "mill")
 
@@ -190,7 +190,7 @@ async def test_registers_that_are_no_numbers_are_not_believed(town: Town, answer
     """No journal could keep them; the reading before them is billed."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await begin(anna)
-        shop.trade.read = shop.trade.end = answering(answer)
+        shop.backend.read = shop.backend.end = answering(answer)
         memory = await session.result()
         assert (memory.state, memory.paid > 0) == (State.SETTLED, True)
         assert "this meter reading is impossible" in memory.reason
@@ -214,7 +214,7 @@ async def test_a_driver_that_ignores_its_cancellation_is_left_behind(town: Town)
     async def scenario() -> None:
         async with open_shop(town, charger()) as shop, shopper(town) as anna:
             session = await begin(anna)
-            shop.trade.read = stuck
+            shop.backend.read = stuck
             memory = await session.result()
             assert (memory.state, memory.paid > 0) == (State.SETTLED, True)
             await town.until_idle(shop.desk)
@@ -269,7 +269,7 @@ async def test_a_mistake_that_never_goes_away_still_brings_the_money(
         session = await begin(anna)
         await town.until_idle(shop.desk)
         assert len(failures) == INTERRUPTIONS_MAX
-        assert str(shop.trade.site.outlets["left"].state) == "free"
+        assert str(shop.backend.site.outlets["left"].state) == "free"
         monkeypatch.undo()
         async with open_shop(town, charger(), port=1):
             while not (await town.entries("mill"))[0].ended:
@@ -331,15 +331,15 @@ async def test_a_journal_that_is_damaged_ends_the_seller(town: Town) -> None:
 async def test_a_barrier_that_fails_ends_no_car_park(town: Town, call: str, fault: str) -> None:
     """The next car is served."""
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town) as anna:
-        working = getattr(shop.trade, call)
-        setattr(shop.trade, call, FAULTS[fault])
+        working = getattr(shop.backend, call)
+        setattr(shop.backend, call, FAULTS[fault])
         session = await anna.agree(Service.PARK, PARK)
         await session.begin(0)
         await town.clock.sleep(2)
         await session.stop("enough")
         await session.result()
         await town.until_idle(shop.desk)
-        setattr(shop.trade, call, working)
+        setattr(shop.backend, call, working)
         session = await anna.agree(Service.PARK, PARK)
         await session.withdraw("it was only a test")
         assert not shop.serving.done()
@@ -351,7 +351,7 @@ async def test_a_barrier_that_fails_ends_no_car_park(town: Town, call: str, faul
 async def test_a_gate_that_fails_gives_the_toll_back(town: Town, fault: str) -> None:
     """Whatever its driver raises."""
     async with town.playing(), open_shop(town, gate()) as shop, shopper(town) as anna:
-        shop.trade.deliver = FAULTS[fault]
+        shop.backend.deliver = FAULTS[fault]
         session = await anna.agree(Service.TOLL, Needs())
         await session.pay()
         memory = await session.result()
@@ -373,7 +373,7 @@ async def test_a_toll_is_given_back_once(town: Town, trouble: str) -> None:
     async def pays() -> None:
         async with shopper(town) as anna:
             async with open_shop(town, gate()) as shop:
-                shop.trade.deliver = jam
+                shop.backend.deliver = jam
                 session = await anna.agree(Service.TOLL, Needs())
                 await session.pay()
                 while town.balance("anna") < GRANT or not backup:
@@ -479,9 +479,9 @@ async def test_decisions_that_fail_are_careful_ones(town: Town) -> None:
         raise ZeroDivisionError("division by zero")
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        quote, shop.trade.quote = shop.trade.quote, fail
+        quote, shop.backend.quote = shop.backend.quote, fail
         assert await anna.offers(Service.CHARGE, CHARGE) == {}
-        shop.trade.quote, shop.trade.reserve = quote, fail
+        shop.backend.quote, shop.backend.reserve = quote, fail
         (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
         assert not await session.accept()
         assert session.memory.reason == "the place cannot be reserved"

@@ -226,7 +226,7 @@ async def test_a_promise_that_falls_through_leads_to_the_next(town: Town) -> Non
         open_shop(town, expensive("port", 900, MILL)),
         bargaining(town, CHEAPEST) as anna,
     ):
-        mill.trade.reserve = lambda terms: "somebody else was faster"
+        mill.backend.reserve = lambda terms: "somebody else was faster"
         bargain = await anna.make_agreement(CHARGE, NOBODY)
         assert bargain is not None
         assert bargain.advert.agent == "port"

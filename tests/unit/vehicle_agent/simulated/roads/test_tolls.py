@@ -80,7 +80,7 @@ async def test_what_can_not_be_agreed_is_not_paid(town: Town, charge_request: Pa
     ):
         assert not await tolls.pass_gate(charge_request, crossing, reaches_s=REACHES_S)
         assert anna.position_m(town.clock.story_s()) == (3_000.0, 0.0)
-        assert shop.trade.gate.passages == ()
+        assert shop.backend.gate.passages == ()
 
     assert town.ledger.kinds() == []
 
