@@ -70,10 +70,11 @@ second-tier: $(SETUP)
 FLOOD_S ?= 20
 
 # Their slow cases need Wine, and run in `make windows`.
-WINDOWS_TESTS := tests/windows tests/integration/test_other_systems.py
+WINDOWS_TESTS := tests/windows tests/integration/buyers/test_other_systems.py
 
 # They time a node under a flood, or a growing ledger, so no other test may run beside them.
-TIMED_TESTS := $(addprefix tests/integration/test_,fairness_benchmark.py flooded_finality.py) \
+TIMED_TESTS := tests/integration/benchmarks/test_fairness_benchmark.py \
+	tests/integration/floods/test_flooded_finality.py \
 	tests/unit/ledger_core/engines/test_growth.py
 
 long: slow  ## before a release: the slow tests, other versions of Python and libraries, and Wine
@@ -92,7 +93,7 @@ search: $(SETUP)  ## give each generator fresh seeds for its share of MINUTES
 # The ledger without the compiled engines, in a temporary environment without the extra `fast`.
 PLAIN_TESTS := tests/unit/ledger_core \
 	$(addprefix tests/unit/tangleway/node/,audit process server validator) \
-	$(addprefix tests/integration/test_,engines.py validators.py)
+	$(addprefix tests/integration/ledger/test_,engines.py validators.py)
 
 # It may run beside the second tier, so it keeps its own lists of failed tests.
 plain: REPEATED := .venv/repeated-plain-tests

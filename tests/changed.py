@@ -20,7 +20,7 @@ OTHER_TESTS = {
     "CHANGELOG.md": "tests/documentation",
     "Makefile": "tests/documentation",
     "examples": "tests/documentation/test_examples.py",
-    "deployment": "tests/integration/test_deployment.py",
+    "deployment": "tests/integration/deployment/test_deployment.py",
     "pyproject.toml": "tests/architecture",
 }
 """The tests of the files and folders that are no Python packages."""

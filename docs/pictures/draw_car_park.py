@@ -5,7 +5,7 @@ from pathlib import Path
 
 from docs.pictures.terminal import save_svg
 from tangleway.dashboard.app import DashboardApp
-from tests.integration.whole_site import owner_in
+from tests.integration.support.whole_site import owner_in
 from tests.parking.staffed_gates import sees
 from tests.sites.troubled_site import cause_troubles, dashboard_of
 

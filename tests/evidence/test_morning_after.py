@@ -8,8 +8,8 @@ import pytest
 from tangleway.cli.watching.past_alerts import log_past_alerts
 from tangleway.dashboard.model.logbook import Logbook
 from tangleway.runtime import SystemClock
-from tests.integration.alert_phone import alert_phone
-from tests.integration.whole_site import owner_in, wait_for
+from tests.integration.support.alert_phone import alert_phone
+from tests.integration.support.whole_site import owner_in, wait_for
 
 pytestmark = pytest.mark.timeout(600)
 

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tangleway.runtime import embedded_broker
-from tests.integration.charging_street import Bank, simulation_speed
-from tests.integration.mill import Mill, open_mill
+from tests.integration.support.charging_street import Bank, simulation_speed
+from tests.integration.support.mill import Mill, open_mill
 from tests.support.processes.forked_parts import forking_parts
 from tests.support.processes.forked_process import template
 from tests.support.processes.mosquitto_server import MosquittoServer

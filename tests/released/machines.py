@@ -24,9 +24,9 @@ from tangleway.operations.machines.machine import TownMachine
 from tangleway.operations.networks.known_sellers import KnownSellers
 from tangleway.settings import load, read_table
 from tangleway.settings.editing import change_settings
-from tests.integration.town_machines import NOT_AS_ROOT, PORTS, Machines
-from tests.integration.town_owners import TownOwners
-from tests.integration.whole_site import wait_for
+from tests.integration.support.town_machines import NOT_AS_ROOT, PORTS, Machines
+from tests.integration.support.town_owners import TownOwners
+from tests.integration.support.whole_site import wait_for
 from tests.released.sites import PASSING, as_json, put_folders_back
 from tests.support.patience import PATIENCE_S
 from tests.support.processes.forked_process import template

@@ -1,6 +1,6 @@
 """Records marked sales, running and ended, and all the quirks that a site can learn of a station.
 
-Copy this file and `tests.integration.marked_sale.py` into a release's source, and run
+Copy this file and `tests/integration/support/marked_sale.py` into a release's source, and run
 `python -m tests.released.marked_sales FILE` there.
 """
 
@@ -14,7 +14,7 @@ from structlog import get_logger
 
 from charger_agent import MemoryNotes
 from charger_agent.drivers.ocpp.learned_quirks import NOTE, LearnedQuirksStore
-from tests.integration.marked_sale import store_marked_sale
+from tests.integration.support.marked_sale import store_marked_sale
 from tests.released.debts import KilledError, kill
 from tests.released.stations import KINDS, Forecourt, in_virtual_time
 from tests.released.stored import written

@@ -15,8 +15,8 @@ from contextlib import chdir
 from pathlib import Path
 
 import tangleway as tw
-from tests.integration.town_owners import TownOwners
-from tests.integration.whole_site import wait_for
+from tests.integration.support.town_owners import TownOwners
+from tests.integration.support.whole_site import wait_for
 from tests.released.sites import PASSING, as_json
 from tests.released.towns import JOIN
 from tests.support.processes import forked_process

@@ -11,7 +11,7 @@ import tempfile
 from collections import defaultdict
 from pathlib import Path
 
-from tests.integration.whole_site import owner_in, wait_for
+from tests.integration.support.whole_site import owner_in, wait_for
 from tests.released.stored import put_back, written
 from tests.support.processes.forked_process import template
 from tests.support.processes.servers import free_port

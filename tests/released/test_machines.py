@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from tangleway.operations.networks.known_sellers import KnownSellers
-from tests.integration.town_machines import Machines
-from tests.integration.town_owners import owners_in
-from tests.integration.whole_site import wait_for
+from tests.integration.support.town_machines import Machines
+from tests.integration.support.town_owners import owners_in
+from tests.integration.support.whole_site import wait_for
 from tests.released.machines import put_machines_back, start_town
 from tests.released.releases import record_file
 from tests.support.processes.running_command import run_here

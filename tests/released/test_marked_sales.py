@@ -9,7 +9,7 @@ from charger_agent import MemoryNotes
 from charger_agent.drivers.ocpp.learned_quirks import LearnedQuirksStore
 from ledger_core import TOKENS, using_currency
 from ledger_core.units import US_PER_S
-from tests.integration.marked_sale import SETTINGS
+from tests.integration.support.marked_sale import SETTINGS
 from tests.released.marked_sales import DEVICE, OUTAGE_S, QUIRKS
 from tests.released.stations import Forecourt, in_virtual_time
 from tests.released.stored import put_back, recorded

@@ -3,8 +3,8 @@
 import pytest
 
 from tangleway.node.process import confirm_clock
-from tests.integration.town_owners import owners_in
-from tests.integration.whole_site import wait_for
+from tests.integration.support.town_owners import owners_in
+from tests.integration.support.whole_site import wait_for
 from tests.released.releases import record_file
 from tests.released.separate_sellers import TOLL, shown
 from tests.released.sites import put_folders_back

@@ -14,8 +14,8 @@ from tangleway.dashboard.model import Model
 from tangleway.dashboard.site_link import SiteLink
 from tangleway.node.process import confirm_clock
 from tangleway.operations.sites.finding import find_site
-from tests.integration.town_owners import TownOwners
-from tests.integration.whole_site import Owner, wait_for
+from tests.integration.support.town_owners import TownOwners
+from tests.integration.support.whole_site import Owner, wait_for
 from tests.released.releases import record_file
 from tests.released.sites import put_folders_back
 from tests.released.towns import (

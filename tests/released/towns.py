@@ -14,8 +14,8 @@ from pathlib import Path
 
 import tangleway as tw
 from tangleway.buying import SellerUnavailableError
-from tests.integration.town_owners import TownOwners
-from tests.integration.whole_site import Owner
+from tests.integration.support.town_owners import TownOwners
+from tests.integration.support.whole_site import Owner
 from tests.released.sites import PASSING, as_json
 from tests.support.patience import PATIENCE_S
 

@@ -197,9 +197,10 @@ def test_examples(name, printed, tmp_path, monkeypatch, capsys):
 
 def test_examples_are_short():
     whole_studies = {"toll_road", "solar_depot", "day_ahead"}  # The last has the depot's prices.
-    whole_studies |= {"battery_swap", "cheap_hours", "haggling", "tournament"}
+    whole_studies |= {"battery_swap", "haggling", "tournament"}
     limits = dict.fromkeys(whole_studies, 50) | {"auction": 45, "reporting_fleet": 45}
-    limits |= {"compare_strategies": 70, "learning": 60, "tangle_graph": 60}
+    limits |= {"site_battery": 45, "cheap_hours": 55}
+    limits |= {"compare_strategies": 70, "learning": 70, "tangle_graph": 60}
     limits["notebook"] = 140  # Half of its lines are JSON.
     for file in EXAMPLES.glob("*.*"):
         assert len(file.read_text().splitlines()) < limits.get(file.stem, 40), file

@@ -5,7 +5,7 @@ import os
 import re
 import signal
 
-from tests.integration.whole_site import wait_for
+from tests.integration.support.whole_site import wait_for
 from tests.support.processes.running_command import run_here
 from tests.support.processes.servers import free_port
 

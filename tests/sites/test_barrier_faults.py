@@ -9,7 +9,7 @@ import time
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
-from tests.integration.whole_site import owner_in, wait_for
+from tests.integration.support.whole_site import owner_in, wait_for
 from tests.support.drivers.relay_bench import do, relay_bench
 from tests.support.manual_pages import FENCE, ROOT
 from tests.support.patience import until

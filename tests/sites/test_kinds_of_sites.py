@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.alert_phone import alert_phone
-from tests.integration.town_owners import owners_in
-from tests.integration.whole_site import owner_in, wait_for
+from tests.integration.support.alert_phone import alert_phone
+from tests.integration.support.town_owners import owners_in
+from tests.integration.support.whole_site import owner_in, wait_for
 from tests.sites.gate_site import HOUR_PRICE, NAMES, create, kill, park, passes, pay_toll
 from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, END_S, run_here

@@ -4,7 +4,7 @@ import asyncio
 import re
 
 from tangleway.dashboard.drawing.bar import clock
-from tests.integration.whole_site import owner_in, wait_for
+from tests.integration.support.whole_site import owner_in, wait_for
 from tests.parking.staffed_gates import confirm, sees
 from tests.sites.gate_site import passes
 from tests.sites.troubled_site import CARS, cause_troubles, dashboard_of

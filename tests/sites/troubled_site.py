@@ -8,7 +8,7 @@ import time
 from unittest.mock import patch
 
 from tangleway.dashboard import terminal
-from tests.integration.whole_site import wait_for
+from tests.integration.support.whole_site import wait_for
 from tests.sites.gate_site import create, pay_toll
 from tests.support.processes.servers import free_port
 

@@ -1,6 +1,6 @@
 """What `--limits` adds to a seed: a building, a grid operator, circuits, and other kinds of outlet.
 
-It has its own random stream, so the seed keeps its devices, visitors and troubles. When the scenario
+It has its own random stream, so the seed keeps its devices, visitors and troubles. When the day
 is over, the cars again have the plan's `site_a` together, whichever limit sets that.
 """
 

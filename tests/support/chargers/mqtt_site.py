@@ -152,7 +152,7 @@ def play(
 
     Args:
         kind: The driver's name.
-        script: What happens at the charger: a coroutine function of the `Bench`; None for `plug_in`.
+        script: What happens at the charger: a coroutine function of the `Bench`, or `plug_in`.
         habit: Class of the fake; None for the plain one.
         wanted_wh: What each car buys. [Wh]
         slice_wh: What the site risks. [Wh]

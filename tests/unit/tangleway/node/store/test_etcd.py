@@ -17,8 +17,8 @@ from tangleway.node.store import Etcd, etcd as client
 from tangleway.node.store.grpc_link import decode_fields, encode_fields
 from tangleway.operations.machines.database_files import DatabaseFiles
 from tangleway.operations.machines.machine import Host
-from tests.integration.town_machines import machine_ports
-from tests.integration.whole_site import wait_for
+from tests.integration.support.town_machines import machine_ports
+from tests.integration.support.whole_site import wait_for
 
 FIELDS = st.tuples(st.integers(1, 300), st.integers(0, 2**64 - 1) | st.binary(max_size=200))
 

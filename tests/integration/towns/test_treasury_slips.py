@@ -1,0 +1,103 @@
+"""A treasurer's slips, and names whose keys are replaced while the node prunes."""
+
+import csv
+import io
+import re
+import shlex
+import sqlite3
+from contextlib import closing
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from tests.integration.support.town_owners import owners_in
+from tests.support.processes.running_command import run_here
+
+EURO = 1_000_000
+
+
+@pytest.fixture
+def town(tmp_path, monkeypatch):
+    with owners_in(tmp_path, monkeypatch) as owners:
+        owners.found()
+        yield owners
+
+
+def attempt(line):
+    return run_here(*shlex.split(line))
+
+
+class Terminal(io.StringIO):
+    def isatty(self):
+        return True
+
+
+def test_slips_issue_nothing_and_each_top_up_is_listed(town, monkeypatch):
+    town.type("ledger card street 20 -o ben.toml --name Ben")
+    refused = attempt("ledger credit street Ben all")
+    assert (refused.returncode, "whole treasury" in refused.stderr) == (2, True)
+    for words, typed, code, is_asked in (
+        ("15000", "\n", 4, True),
+        ("15000", "", 4, True),
+        ("1000", "", 0, False),
+        ("1000.01", "y\n", 0, True),
+        ("2000 --yes", "", 0, False),
+    ):
+        with monkeypatch.context() as patch:
+            patch.setattr("tangleway.cli.ledger.credit.sys", SimpleNamespace(stdin=Terminal(typed)))
+            done = attempt(f"ledger credit street Ben {words}")
+        assert (done.returncode, "[y/N]" in done.stderr) == (code, is_asked)
+    reference = town.facts("ledger credit street Ben 3000")["id"][:12]
+
+    table = town.type("ledger statement street --top-ups --format csv")
+    amounts = [each["amount"] for each in csv.DictReader(table.splitlines())]
+    assert amounts == ["20.00", "1000.00", "1000.01", "2000.00", "3000.00"]
+    assert re.search(f"Ben .* {reference}", town.type("ledger statement street --top-ups"))
+
+
+def test_credit_for_a_name_never_goes_to_a_replaced_key(town):
+    def address(gate):
+        return town.facts(f"wallet address --key-file {gate}/toll.key --network street")["address"]
+
+    town.stop("street")
+    for file in Path("street").rglob("*.toml"):
+        file.write_text(re.sub(r"snapshot_every = \d+", "snapshot_every = 4", file.read_text()))
+    town.type("ledger run street &")
+    town.type("ledger card street 20 -o anna.toml --name Anna")
+    town.type("ledger card street 20 -o cleo.toml --name Cleo")
+    town.type("ledger cash-out cleo.toml all")
+    town.type("toll --name early --price 1 --join street/invitation.toml &")
+    town.stop("early")
+    town.type(f"ledger name street {address('early')} early")
+    town.type("ledger credit street early 5")
+    town.type("key site early/toll.toml")
+    with closing(sqlite3.connect("street/names.db")) as names:  # as version 0.4.0 wrote it
+        names.execute("DROP TABLE key_check")
+    town.type("ledger credit street Anna 1")
+    town.type("ledger cash-out anna.toml 1")
+    town.type("ledger card street 20 -o ben.toml --name Ben")
+    town.type("ledger cash-out ben.toml all")
+    for gate in ("seen", "unseen"):
+        town.type("ledger statement street")
+        town.type(f"toll --name {gate} --price 1 --join street/invitation.toml &")
+        town.stop(gate)
+        town.type(f"ledger name street {address(gate)} {gate}")
+        old = town.facts(f"ledger credit street {gate} 5")["to"]
+        town.type(f"key site {gate}/toll.toml")
+    town.type("ledger cash-out unseen 1")
+    for _ in range(8):
+        town.type(f"ledger credit street {old} 1")
+    town.stop("street")
+    town.type("ledger prune street/node/data")
+    town.type("ledger run street &")
+
+    for gate in ("early", "seen"):
+        assert town.facts(f"ledger credit street {gate} 7")["to"] == address(gate)
+    for card in ("Anna", "Ben", "Cleo"):
+        assert town.facts(f"ledger credit street {card} 7")["amount"] == 7 * EURO
+    refused = attempt("ledger credit street unseen 7")
+    assert (refused.returncode, refused.stdout) == (4, "")
+    for command in re.search("run (.*) and (.*), then", refused.stderr).groups():
+        town.type(command.replace("ADDRESS", address("unseen")))
+    assert town.facts("ledger credit street unseen 7")["to"] == address("unseen")
