@@ -15,10 +15,8 @@ The other modules are shared: prices (`policy`), `settings`, the staff's command
 (`operator_console`), and the devices (`barriers`, `cameras` and `drivers`).
 """
 
-from parking_agent.old_names.moved_modules import MOVED_MODULES
 from tangleway.basics.lazy_package import attach_stub
-from tangleway.basics.old_names.moved_packages import redirect_modules
+from tangleway.basics.old_names.packages import keep_old_names
 
-__getattr__, __dir__, __all__ = attach_stub(__name__, __file__, old=("trade",))
-__path__.append(f"{__path__[0]}/old_names/modules")
-redirect_modules(MOVED_MODULES)
+__getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
+keep_old_names(__name__)

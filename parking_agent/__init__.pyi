@@ -37,7 +37,6 @@ from .drivers.contract import (
     Position as Position,
 )
 from .drivers.sensing import (
-    Presence as Presence,
     VehiclePresence as VehiclePresence,
 )
 from .drivers.simple_barrier import (
@@ -67,6 +66,7 @@ from .old_names.aliases import (
     BayTakenError as BayTakenError,
     Inside as Inside,
     Order as Order,
+    Presence as Presence,
     TollPassage as TollPassage,
     UnknownPassageError as UnknownPassageError,
     door_of as door_of,

@@ -9,12 +9,7 @@ They share only the modules in this folder: `settings`, `budget`, `battery` and 
 """
 
 from tangleway.basics.lazy_package import attach_stub
-from tangleway.basics.old_names.moved_packages import redirect_modules
-from vehicle_agent.old_names.moved_modules import MOVED_MODULES
+from tangleway.basics.old_names.packages import keep_old_names
 
-MOVED = dict.fromkeys(("TripAccounts", "trip_purse"), "tangleway.buying")
-"""Names that are now in another package; programs may still import them from here."""
-
-__getattr__, __dir__, __all__ = attach_stub(__name__, __file__, moved=MOVED, old=("agent",))
-__path__.append(f"{__path__[0]}/old_names")
-redirect_modules(MOVED_MODULES)
+__getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
+keep_old_names(__name__)

@@ -6,7 +6,6 @@ from . import (
 from .contract import (
     PULSE_S_MAX as PULSE_S_MAX,
     Capability as Capability,
-    DriverSetup as DriverSetup,
     GateDriver as GateDriver,
     GateDriverSetup as GateDriverSetup,
     SimulatedLane as SimulatedLane,
@@ -21,6 +20,7 @@ from .loading import (
     load_driver as load_driver,
     load_sensor as load_sensor,
 )
+from .old_names import DriverSetup as DriverSetup
 from .sensing import (
     SensedGate as SensedGate,
     SensorSetup as SensorSetup,

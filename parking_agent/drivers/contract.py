@@ -172,7 +172,3 @@ def lane_of(driver: GateDriver) -> SimulatedLane | None:
     if Capability.LANE in driver.capabilities and isinstance(driver, SimulatedLane):
         return driver
     return None
-
-
-DriverSetup = GateDriverSetup
-"""The old name of `GateDriverSetup`."""

@@ -337,7 +337,3 @@ def _comparable(value: Scalar) -> tuple[str, object]:
         return "number", float(value)
     except (ValueError, OverflowError):
         return "text", str(value).strip().lower()
-
-
-Presence = VehiclePresence
-"""The old name of `VehiclePresence`."""

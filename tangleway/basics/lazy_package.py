@@ -1,11 +1,12 @@
 """Packages that load a name only when it is first used; a stub file lists the names."""
 
-import importlib
 from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
 import lazy_loader  # type: ignore[import-untyped]
+
+from tangleway.basics.old_names.packages import with_moved_names
 
 
 def attach_stub(
@@ -19,7 +20,7 @@ def attach_stub(
 
     Python understands every AttributeError from `__getattr__` as a missing name. An AttributeError
     from inside a module would be hidden behind "cannot import name", so it is raised as another
-    error.
+    error. Our own packages pass neither `moved` nor `old`, but call `keep_old_names`.
 
     Args:
         package: The package's `__name__`.
@@ -30,10 +31,6 @@ def attach_stub(
     find, directory, names = lazy_loader.attach_stub(package, file)
 
     def load(name: str) -> object:
-        if name in old:
-            return importlib.import_module(f"{package}.{name}")
-        if name in moved:
-            return getattr(importlib.import_module(moved[name]), name)
         try:
             return find(name)
         except AttributeError as error:
@@ -41,4 +38,6 @@ def attach_stub(
                 raise
             raise ImportError(f"{package}.{name} cannot be loaded: {error}") from error
 
-    return load, directory, [*names, *old]
+    if moved or old:
+        return with_moved_names(package, load, moved=moved, old=old), directory, [*names, *old]
+    return load, directory, [*names]

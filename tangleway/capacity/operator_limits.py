@@ -204,7 +204,3 @@ def _next_change(status: OperatorLimitState, rules: OperatorRules) -> _Change | 
         (each for each in coming if each.at_s < math.inf and (status.state, each.event) in NEXT),
         default=None,
     )
-
-
-# Names from earlier versions.
-OperatorWord = OperatorLimitState

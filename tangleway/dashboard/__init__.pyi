@@ -11,7 +11,6 @@ from .observed import (
     AlarmRaised as AlarmRaised,
     MapPoint as MapPoint,
     Observation as Observation,
-    Place as Place,
     ProcessChanged as ProcessChanged,
     RunBegan as RunBegan,
     RunEnded as RunEnded,
@@ -21,6 +20,7 @@ from .observed import (
     read_line as read_line,
     write_line as write_line,
 )
+from .old_names import Place as Place
 from .run_files import (
     CARD_FILE as CARD_FILE,
     HAPPENINGS_FILE as HAPPENINGS_FILE,

@@ -1,12 +1,12 @@
 from .device_link import (
     DeviceLink as DeviceLink,
     DeviceMessage as DeviceMessage,
-    Message as Message,
 )
 from .http_client import (
     BadRequestError as BadRequestError,
     HttpClient as HttpClient,
 )
+from .old_names import Message as Message
 from .payloads import (
     UNREADABLE as UNREADABLE,
     document_of as document_of,

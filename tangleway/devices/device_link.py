@@ -365,7 +365,3 @@ def _expiry_property(expires_s: float) -> Properties:
     properties = Properties(PacketTypes.PUBLISH)  # type: ignore[no-untyped-call] # so in paho
     properties.MessageExpiryInterval = max(1, round(expires_s))
     return properties
-
-
-Message = DeviceMessage
-"""The old name of `DeviceMessage`."""

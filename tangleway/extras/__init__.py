@@ -6,5 +6,7 @@
 - `community`: solar power that neighbours share.
 """
 
+from tangleway.basics.old_names.packages import keep_old_names
+
 __all__: list[str] = []
-__path__.append(f"{__path__[0]}/old_names")
+keep_old_names(__name__)

@@ -14,6 +14,7 @@ The formats follow the specifications, but none of their files is included.
 """
 
 from tangleway.basics.lazy_package import attach_stub
+from tangleway.basics.old_names.packages import keep_old_names
 
 __getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
-__path__.append(f"{__path__[0]}/old_names")
+keep_old_names(__name__)

@@ -30,10 +30,7 @@ simulation in one process with virtual time:
 """
 
 from tangleway.basics.lazy_package import attach_stub
+from tangleway.basics.old_names.packages import keep_old_names
 
-MOVED = dict.fromkeys(
-    ("DeviceLink", "DeviceMessage", "Message", "document_of", "value_at"), "tangleway.devices"
-)
-"""Names that are now in another package; programs may still import them from here."""
-
-__getattr__, __dir__, __all__ = attach_stub(__name__, __file__, moved=MOVED)
+__getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
+keep_old_names(__name__)

@@ -3,7 +3,6 @@ from .account_group import (
     next_fresh_index as next_fresh_index,
 )
 from .account_statement import (
-    Entry as Entry,
     Event as Event,
     StatementLine as StatementLine,
     statement as statement,
@@ -28,12 +27,10 @@ from .errors import (
     ForeignLedgerError as ForeignLedgerError,
     KeystoreDamagedError as KeystoreDamagedError,
     MemoryShortError as MemoryShortError,
-    NetworkMismatchError as NetworkMismatchError,
     NodeBusyError as NodeBusyError,
     PasswordError as PasswordError,
     PathError as PathError,
     PaymentDeclinedError as PaymentDeclinedError,
-    PaymentRefusedError as PaymentRefusedError,
     PaymentUnknownError as PaymentUnknownError,
     SecretFileError as SecretFileError,
     SecretFileExistsError as SecretFileExistsError,
@@ -53,10 +50,15 @@ from .keystore import (
     reseal_keystore as reseal_keystore,
 )
 from .ledger_port import (
-    LedgerPort as LedgerPort,
     WalletLedger as WalletLedger,
 )
-from .old_names import Purse as Purse
+from .old_names import (
+    Entry as Entry,
+    LedgerPort as LedgerPort,
+    NetworkMismatchError as NetworkMismatchError,
+    PaymentRefusedError as PaymentRefusedError,
+    Purse as Purse,
+)
 from .passwords import (
     check_new_password as check_new_password,
     password_bytes as password_bytes,

@@ -176,7 +176,3 @@ def _effect_of_closing(
     # An account that has paid itself gets everything back.
     came_back = hold.amount if hold.payee == own else hold.amount - amount
     return (Event.SETTLED if amount else Event.RETURNED), came_back, hold.payee
-
-
-Entry = StatementLine
-"""The old name of `StatementLine`."""

@@ -142,9 +142,3 @@ class PaymentDeclinedError(RefusedError):
 
 class KeystoreDamagedError(DamagedError):
     """A wallet's file is damaged."""
-
-
-NetworkMismatchError = ForeignLedgerError
-PaymentRefusedError = PaymentDeclinedError
-"""The old name of `PaymentDeclinedError`. `NetworkMismatchError` is the old name of
-`ForeignLedgerError`."""

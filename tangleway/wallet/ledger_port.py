@@ -34,7 +34,3 @@ class WalletLedger(Protocol):
     ) -> list[Transaction]:
         """Return the transactions of an account after a given position, in order."""
         ...
-
-
-LedgerPort = WalletLedger
-"""The old name of `WalletLedger`."""

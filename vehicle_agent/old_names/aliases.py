@@ -2,7 +2,7 @@
 
 from vehicle_agent.budget import SpendingLimits
 from vehicle_agent.real.charge_request import HomeChargeRequest
-from vehicle_agent.simulated.market.policy import POLICY_COUNTERS_MAX, OfferConditions
+from vehicle_agent.simulated.market.policy import POLICY_COUNTERS_MAX, BuyingPolicy, OfferConditions
 from vehicle_agent.simulated.roads.road import RouteCrossing
 
 COUNTERS_MAX = POLICY_COUNTERS_MAX
@@ -10,3 +10,4 @@ Passage = RouteCrossing
 HomeWish = HomeChargeRequest
 Wish = OfferConditions
 Purse = SpendingLimits
+Policy = BuyingPolicy

@@ -1,4 +1,4 @@
-"""Keeps a class importable by its old name from each module whose released signatures mention it.
+"""Keeps old names importable from the modules that defined them, or whose signatures had them.
 
 An import hook gives these modules a `__getattr__`, so that their source only has today's names.
 """
@@ -40,7 +40,7 @@ MODULES = {
     """,
     "charger_agent.drivers.agent_ports:DeviceListener as Door": "charger_agent.drivers.agent_ports",
     "tangleway.negotiation:Fact": "tangleway.negotiation.buyer tangleway.runtime.ledger.checks",
-    "parking_agent.agent:GateHousehold": "parking_agent.toll",
+    "parking_agent.agent:GateDeviceHost as GateHousehold": "parking_agent.toll",
     "charger_agent.drivers:GuestHost": """
         charger_agent.power.power_sharing charger_agent.power_sharing
     """,
@@ -137,6 +137,36 @@ MODULES = {
 }
 """For each class, as `MODULE:NAME` or `MODULE:NAME as OLD`, the modules that had its old name."""
 
+ALIASES = {
+    "charger_agent.agent": {"ChargerHousehold": "ChargerDeviceHost"},
+    "charger_agent.drivers.contract": {"DiesBy": "LimitExpiry"},
+    "charger_agent.drivers.simulated": {
+        "BAD_MOMENTS": "REJECTED_SHARE",
+        "SimulatedOptions": "SimulatedChargerOptions",
+        "Meter": "EnergyRegister",
+    },
+    "charger_agent.site": {"OutletState": "PlaceState", "WHOLE": "SIXTHS_IN_WHOLE"},
+    "parking_agent.agent": {
+        "GateHousehold": "GateDeviceHost",
+        "parking_household": "parking_device_host",
+    },
+    "parking_agent.drivers.contract": {"DriverSetup": "GateDriverSetup"},
+    "parking_agent.drivers.sensing": {"Presence": "VehiclePresence"},
+    "tangleway.capacity.operator_limits": {"OperatorWord": "OperatorLimitState"},
+    "tangleway.dashboard.observed": {"Place": "MapPoint"},
+    "tangleway.devices.device_link": {"Message": "DeviceMessage"},
+    "tangleway.extras.till.reserves": {"Cover": "TillReserves", "cover_of": "till_reserves"},
+    "tangleway.scripting.simulating": {"read_story": "read_scenario"},
+    "tangleway.wallet.account_statement": {"Entry": "StatementLine"},
+    "tangleway.wallet.errors": {
+        "NetworkMismatchError": "ForeignLedgerError",
+        "PaymentRefusedError": "PaymentDeclinedError",
+    },
+    "tangleway.wallet.ledger_port": {"LedgerPort": "WalletLedger"},
+    "vehicle_agent.simulated.market.policy": {"Policy": "BuyingPolicy"},
+}
+"""For each module, the old names of what it still has, each with its new name."""
+
 
 def keep_renamed_classes() -> None:
     """Install the hook. It applies to the modules that are imported afterwards."""
@@ -145,7 +175,7 @@ def keep_renamed_classes() -> None:
 
 class _Finder:
     def __init__(self) -> None:
-        self._modules = frozenset(" ".join(MODULES.values()).split())
+        self._modules = {*" ".join(MODULES.values()).split(), *ALIASES}
 
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
@@ -165,8 +195,11 @@ class _Loader(SourceFileLoader):
 
 
 def _renamed_class(module: str, otherwise: Callable[[str], object] | None, name: str) -> object:
+    if name in ALIASES.get(module, ()):
+        return getattr(sys.modules[module], ALIASES[module][name])
+    endings = (f":{name}", f" as {name}")
     for key, modules in MODULES.items():
-        if key.endswith((f":{name}", f" as {name}")) and module in modules.split():
+        if key.endswith(endings) and module in modules.split():
             home, _, there = key.partition(" ")[0].partition(":")
             return getattr(import_module(home), there)
     if otherwise is not None:

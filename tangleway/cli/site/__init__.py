@@ -8,6 +8,8 @@ import typer
 
 from tangleway.cli.arguments.lazy_verbs import lazy_group
 
+__all__ = ["VERBS", "verbs"]
+
 VERBS = {
     "new": ("site.new", "Write the folder of a new site, with one file to edit."),
     "run": ("site.run", "Run a site: its ledger, sellers and kiosk."),

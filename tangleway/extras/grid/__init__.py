@@ -5,9 +5,7 @@ minimums; `CapacityBuyer` books it for a site, and limits the site to it.
 """
 
 from tangleway.basics.lazy_package import attach_stub
+from tangleway.basics.old_names.packages import keep_old_names
 
-_MOVED = dict.fromkeys(("QUARTER_S", "QUARTERS_A_DAY", "QuarterClock"), "tangleway.capacity")
-_MOVED |= dict.fromkeys(("Quarter", "plan_charging"), "vehicle_agent")
-
-__getattr__, __dir__, __all__ = attach_stub(__name__, __file__, moved=_MOVED)
-__all__ += _MOVED
+__getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
+keep_old_names(__name__)

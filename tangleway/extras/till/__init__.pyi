@@ -2,11 +2,9 @@ from .errors import (
     ForgedTokenError as ForgedTokenError,
     SpentTokenError as SpentTokenError,
 )
-from .old_names import TokenPurse as TokenPurse
+from .old_names import Cover as Cover, TokenPurse as TokenPurse, cover_of as cover_of
 from .reserves import (
-    Cover as Cover,
     TillReserves as TillReserves,
-    cover_of as cover_of,
     till_reserves as till_reserves,
 )
 from .spent_tokens import (

@@ -81,8 +81,3 @@ async def till_reserves(ledger: PublicLedger, till: bytes) -> TillReserves:
                 spent += amount
     balance = (await ledger.account(till)).balance
     return TillReserves(sold=sold, handed_in=handed_in, spent=spent, balance=balance)
-
-
-# Names from earlier versions.
-Cover = TillReserves
-cover_of = till_reserves

@@ -14,4 +14,4 @@ from tangleway.lab.benchmarks.peers.comparing import run
 from tangleway.lab.benchmarks.peers.contract import AbsentError, Paying, PeerSystem
 from tangleway.lab.benchmarks.peers.postgresql import SignedPostgresql
 
-__all__ = ["AbsentError", "Paying", "Peer", "PeerSystem", "SignedPostgresql", "run"]
+__all__ = ["AbsentError", "Paying", "PeerSystem", "SignedPostgresql", "run"]

@@ -1,0 +1,1 @@
+"""What only serves programs that were written against a release."""
