@@ -4,8 +4,8 @@ import pytest
 
 EXCEPTIONS = {
     "They assert what only a long run shows": (
-        "test_a_car_parks_for_ten_days",
-        "test_a_rest_outlasts_the_time_that_a_fast_charger_has_agreed_to",
+        "test_ten_days_of_parking_take_two_agreements_at_the_normal_price",
+        "test_car_at_a_fast_charger_gets_power_again_after_idling_beyond_the_agreed_time",
         "test_a_year_of_sales_is_small_and_a_start_fetches_few_rows",
         "test_killed_nodes_are_replaced_quickly",
         "test_payments_become_final_during_a_flood",
@@ -72,16 +72,16 @@ EXCEPTIONS = {
     "They simulate many hours, and every check plays a shorter case of the same kind": (
         "test_a_night_with_everything",
         "test_channels_hold_in_trouble",
-        "test_parks_overnight_which_costs_more_than_a_charge_may",
-        "test_pays_two_hours_by_bank_card",
+        "test_overnight_parking_may_cost_more_than_the_limit_for_a_charge",
+        "test_driver_pays_two_hours_of_parking_by_bank_card",
         "test_the_mixed_city_keeps_its_books",
     ),
     "They need a Python for Windows under Wine": (
-        "test_it_is_a_virtual_environment_in_which_live_agents_recommend_wsl",
-        "test_simulations_replays_and_sweeps_give_the_same_rows",
-        "test_the_command_gives_the_same_digest",
-        "test_the_example_writes_the_same_csv",
-        "test_workers_end_with_their_caller",
+        "test_live_agents_recommend_wsl_when_run_in_a_windows_virtual_environment",
+        "test_simulations_replays_and_sweeps_give_the_same_rows_as_on_linux",
+        "test_simulate_command_gives_the_same_digest_as_on_linux",
+        "test_price_sweep_example_writes_the_same_csv_as_on_linux",
+        "test_worker_processes_end_when_their_caller_is_interrupted_or_crashes",
     ),
 }
 """The functions that only `make long` runs, by reason."""

@@ -59,7 +59,7 @@ PROTOCOLS = {"ocpp16": "ocpp1.6", "ocpp201": "ocpp2.0.1", "ocpp21": "ocpp2.1"}
 ABOUT_OCPP = ("doctor_power", "late_messages", "outages", "small_site", "station_reports")
 """The files whose visits differ between OCPP 1.6 and 2.0.1."""
 
-IN_EACH_VERSION = ("test_cards", "test_plug_in_scan_pay_and_stop_on_the_phone")
+IN_EACH_VERSION = ("test_cards", "test_driver_plugs_in_pays_and_stops_the_charge_by_phone")
 """The file and the visit that also use OCPP 2.1, which is costly: each of its frames is checked."""
 
 

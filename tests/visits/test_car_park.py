@@ -17,7 +17,7 @@ visit = partial(stage.visit, drivers=["ocpp16"])  # No station takes part.
 
 @pytest.mark.parametrize("minutes", slow_after(1, [4, 115, 60]))
 @visit(usual=4)
-async def test_parks_and_pays_at_the_exit(site, minutes):
+async def test_driver_parks_and_pays_at_the_exit(site, minutes):
     await site.car_park()
     driver = await site.parker()
     await driver.enter()
@@ -27,7 +27,7 @@ async def test_parks_and_pays_at_the_exit(site, minutes):
 
 @pytest.mark.slow
 @visit(usual=4)
-async def test_parks_overnight_which_costs_more_than_a_charge_may(site):
+async def test_overnight_parking_may_cost_more_than_the_limit_for_a_charge(site):
     await site.car_park(has_sensors=False)
     driver = await site.parker(euros=200)
     await driver.enter()
@@ -37,7 +37,7 @@ async def test_parks_overnight_which_costs_more_than_a_charge_may(site):
 
 @pytest.mark.parametrize("minutes", slow_after(1, [30, 90]))
 @visit(usual=4)
-async def test_pays_on_foot_and_reaches_the_exit_eight_minutes_later(site, minutes):
+async def test_driver_who_pays_on_foot_can_exit_eight_minutes_later(site, minutes):
     await site.car_park()
     driver = await site.parker()
     await driver.enter()
@@ -50,7 +50,7 @@ async def test_pays_on_foot_and_reaches_the_exit_eight_minutes_later(site, minut
 
 
 @visit(usual=4)
-async def test_enters_with_money_for_one_hour(site):
+async def test_driver_with_money_for_only_one_hour_can_park(site):
     await site.car_park()
     driver = await site.parker(euros=6)
     await driver.enter()
@@ -60,7 +60,7 @@ async def test_enters_with_money_for_one_hour(site):
 
 @pytest.mark.slow
 @visit(usual=6)
-async def test_pays_two_hours_by_bank_card(site):
+async def test_driver_pays_two_hours_of_parking_by_bank_card(site):
     await site.car_park(bank=True)
     driver = await site.parker()
     await driver.enter()
@@ -70,7 +70,7 @@ async def test_pays_two_hours_by_bank_card(site):
 
 @pytest.mark.parametrize("bank", [False, True])
 @visit(usual=8)
-async def test_sees_the_total_of_two_payments_on_one_receipt(site, bank):
+async def test_two_parking_payments_appear_on_one_receipt_with_their_total(site, bank):
     await site.car_park(bank=bank)
     driver = await site.parker()
     await driver.enter()
@@ -99,7 +99,7 @@ async def test_sees_the_total_of_two_payments_on_one_receipt(site, bank):
     ids=["grace", "two hours at most", "started hours", "first hour free"],
 )
 @visit(usual=4)
-async def test_two_and_a_half_hours_cost_what_the_sign_says(site, pricing, euros):
+async def test_two_and_a_half_hours_cost_the_list_price_of_each_tariff(site, pricing, euros):
     time = Element(kind=ElementKind.TIME, price=6 * TOKEN, **pricing.pop("elements", {}))
     overstay = Element(kind=ElementKind.PARKING_TIME, price=12 * TOKEN)
     await site.car_park(pricing={"tariff": Tariff(elements=(time, overstay)), **pricing})
@@ -113,7 +113,7 @@ async def test_two_and_a_half_hours_cost_what_the_sign_says(site, pricing, euros
 
 
 @visit(usual=4)
-async def test_three_cars_queue_at_the_entry_and_the_second_driver_pays_first(site):
+async def test_three_queued_cars_all_get_in_although_the_second_driver_pays_first(site):
     await site.car_park()
     drivers = [await site.parker() for _ in range(3)]
     await gather(*(each.enter(takes_s=s) for each, s in zip(drivers, (30, 15, 50), strict=True)))
@@ -123,7 +123,7 @@ async def test_three_cars_queue_at_the_entry_and_the_second_driver_pays_first(si
 
 
 @visit(usual=4)
-async def test_the_car_in_front_takes_the_opening_while_another_driver_owes(site):
+async def test_all_cars_get_out_if_the_one_in_front_uses_another_drivers_opening(site):
     await site.car_park()
     owing, first, second = [await site.parker() for _ in range(3)]
     await owing.enter()
@@ -136,7 +136,7 @@ async def test_the_car_in_front_takes_the_opening_while_another_driver_owes(site
 
 
 @visit(usual=5)
-async def test_a_lost_ticket_has_the_posted_price(site):
+async def test_lost_ticket_costs_the_list_price(site):
     await site.car_park(settings={"owed_s_max": HOUR})
     owing, driver = await site.parker(), await site.parker()
     await owing.enter()

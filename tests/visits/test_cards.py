@@ -36,7 +36,7 @@ def starts_with_card(site, driver):
 
 @visit(usual=3)
 @pytest.mark.parametrize("waits_s", slow_after(1, [10, 20 * MINUTE]))
-async def test_plug_in_tap_once_and_walk_away(site, waits_s):
+async def test_one_rfid_tap_after_plugging_in_starts_the_charge(site, waits_s):
     await site.charger(outlets=2)
     driver = await site.driver()
     await driver.enrolled_earlier()
@@ -50,7 +50,7 @@ async def test_plug_in_tap_once_and_walk_away(site, waits_s):
 
 
 @visit(usual=4)
-async def test_tap_plug_in_and_tap_to_stop_beside_a_neighbour_who_has_not_paid(site):
+async def test_tap_before_plugging_in_charges_only_that_car_not_an_unpaid_neighbour(site):
     await site.charger(outlets=2)
     driver, neighbour = await site.driver(2), await site.driver(1)
     await driver.enrolled_earlier()
@@ -71,7 +71,7 @@ async def test_tap_plug_in_and_tap_to_stop_beside_a_neighbour_who_has_not_paid(s
 @visit(usual=4)
 @pytest.mark.parametrize("habit", slow_after(1, [object, WithoutProfiles]))
 @pytest.mark.parametrize("is_card_first", [False, True])
-async def test_the_next_tap_stops(site, habit, is_card_first):
+async def test_second_rfid_tap_stops_the_charge(site, habit, is_card_first):
     await site.charger(habit=habit)
     driver = await site.driver()
     await driver.enrolled_earlier()
@@ -93,7 +93,9 @@ async def test_the_next_tap_stops(site, habit, is_card_first):
 
 @visit(usual=3, drivers=["ocpp201"])
 @pytest.mark.parametrize("is_card_first", [False, True])
-async def test_a_transaction_that_begins_with_the_first_of_both(site, is_card_first):
+async def test_rfid_charge_works_if_the_station_starts_its_transaction_at_card_or_cable(
+    site, is_card_first
+):
     await site.charger(outlets=2, habit=StartingEarly)
     driver = await site.driver()
     await driver.enrolled_earlier()
@@ -110,7 +112,7 @@ async def test_a_transaction_that_begins_with_the_first_of_both(site, is_card_fi
 
 
 @visit(usual=5)
-async def test_a_tap_after_the_stop_starts_again(site):
+async def test_rfid_tap_after_a_stop_starts_a_new_charge(site):
     await site.charger()
     driver = await site.driver()
     await driver.enrolled_earlier()
@@ -125,7 +127,7 @@ async def test_a_tap_after_the_stop_starts_again(site):
 
 
 @visit(usual=4)
-async def test_a_reader_that_ignores_other_cards_while_it_charges(site):
+async def test_own_card_stops_the_charge_at_a_reader_that_ignores_other_cards(site):
     await site.charger(outlets=2)
     station = site.station
     station.options = replace(station.options, deaf_reader=True)
@@ -147,7 +149,7 @@ async def test_a_reader_that_ignores_other_cards_while_it_charges(site):
 
 
 @visit(usual=3)
-async def test_another_station_writes_the_same_card_differently(site):
+async def test_rfid_card_is_recognised_regardless_of_case_and_separators(site):
     await site.charger()
     driver = await site.driver()
     driver.rfid = "04:A1:B2:C3"
@@ -159,7 +161,7 @@ async def test_another_station_writes_the_same_card_differently(site):
 
 
 @visit(usual=3, drivers=["ocpp16"])
-async def test_a_new_prepaid_card_pays_instead_of_an_almost_empty_one(site):
+async def test_rfid_card_linked_to_a_new_prepaid_card_no_longer_uses_the_old_one(site):
     await site.charger()
     before, driver = await site.driver(euros=1), await site.driver()
     await before.enrolled_earlier()
@@ -172,7 +174,7 @@ async def test_a_new_prepaid_card_pays_instead_of_an_almost_empty_one(site):
 
 
 @visit(usual=2)
-async def test_an_unknown_card_starts_nothing(site):
+async def test_unknown_rfid_card_starts_no_charge(site):
     await site.charger()
     driver = await site.driver()
     await driver.plug()
@@ -183,7 +185,7 @@ async def test_an_unknown_card_starts_nothing(site):
 
 
 @visit(usual=3)
-async def test_a_card_after_somebody_has_paid_and_changed_their_mind(site):
+async def test_rfid_card_starts_a_charge_after_another_driver_paid_and_cancelled(site):
     await site.charger()
     first, second = await site.driver(), await site.driver()
     await second.enrolled_earlier()
@@ -201,7 +203,7 @@ async def test_a_card_after_somebody_has_paid_and_changed_their_mind(site):
 
 
 @visit(usual=9)
-async def test_a_car_is_linked_by_plugging_in_once_and_then_needs_only_the_cable(site):
+async def test_car_enrolled_for_autocharge_starts_by_plugging_in_alone(site):
     await site.charger(kw=50, outlets=2)
     driver = await site.driver(kw=50)
     driver.car_id = CAR_ID
@@ -215,7 +217,7 @@ async def test_a_car_is_linked_by_plugging_in_once_and_then_needs_only_the_cable
 
 
 @visit(usual=3)
-async def test_a_car_is_linked_and_charges_beside_another_one(site):
+async def test_autocharge_starts_while_another_car_is_charging(site):
     await site.charger(outlets=2)
     driver, neighbour = await site.driver(1), await site.driver(2)
     driver.car_id = CAR_ID
@@ -228,7 +230,7 @@ async def test_a_car_is_linked_and_charges_beside_another_one(site):
 
 
 @visit(usual=3)
-async def test_a_car_that_comes_while_the_kiosk_is_off_charges_when_it_is_back(site):
+async def test_autocharge_starts_once_the_offline_kiosk_is_back(site):
     await site.charger()
     driver = await site.driver()
     driver.car_id = CAR_ID

@@ -56,10 +56,10 @@ async def charge(site, needs):
 
 @pytest.mark.parametrize("needs", [EDITION_2, EDITION_20], ids=["-2", "-20"])
 @visit(usual=4, drivers=["ocpp21"])
-async def test_a_car_with_either_edition_charges(site, needs):
+async def test_car_with_iso_15118_2_or_15118_20_charges_over_ocpp_2_1(site, needs):
     await charge(site, needs)
 
 
 @visit(usual=4, drivers=["ocpp201"])
-async def test_it_charges_with_the_older_ocpp(site):
+async def test_car_with_iso_15118_2_charges_over_ocpp_2_0_1(site):
     await charge(site, EDITION_2)

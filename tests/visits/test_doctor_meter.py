@@ -61,7 +61,9 @@ CASES = {
 
 @pytest.mark.parametrize("name", CASES)
 @visit(usual=0, drivers=["ocpp16"])
-async def test_the_meters_interval_direction_and_lag_are_measured(site, name, monkeypatch):
+async def test_doctor_measures_the_building_meters_interval_direction_and_lag(
+    site, name, monkeypatch
+):
     habits, verdicts, words = CASES[name]
     url = f"ws://127.0.0.1:{free_port()}/ocpp"
     options = {"unit": "A", "habits": "everest"}  # All test charges must share one transaction.

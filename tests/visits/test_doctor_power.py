@@ -26,7 +26,9 @@ from tests.visits.virtual_time import wait
     ],
 )
 @visit(usual=0, drivers=["ocpp16", "ocpp201"])
-async def test_a_power_cut_is_measured_within_the_sites_limit(site, site_kw, habits, verdict):
+async def test_doctor_tests_a_power_cut_without_exceeding_the_sites_limit(
+    site, site_kw, habits, verdict
+):
     url = f"ws://127.0.0.1:{free_port()}/ocpp"
     options = {"unit": "A"} | dict.fromkeys(habits, "true")
     setup = fake_setup(url, clock=site.clock, power_w=22_080, options=options)
@@ -61,7 +63,7 @@ async def test_a_power_cut_is_measured_within_the_sites_limit(site, site_kw, hab
 
 @pytest.mark.parametrize("stack", ["everest", ""])
 @visit(usual=0, drivers=["ocpp16", "ocpp201"])
-async def test_the_doctor_says_whether_its_test_car_must_be_plugged_in_again(site, stack):
+async def test_doctor_reports_whether_the_test_car_must_be_plugged_in_again(site, stack):
     url = f"ws://127.0.0.1:{free_port()}/ocpp"
     setup = fake_setup(url, clock=site.clock, power_w=22_080, options={"habits": stack})
     station = KINDS[PROTOCOLS[site.driver_name]](setup)
@@ -104,7 +106,7 @@ async def checked(site, *habits, journal=None, prepare):
 
 
 @visit(usual=0, drivers=["ocpp16"])
-async def test_a_car_that_gets_full_proves_no_limit(site):
+async def test_limit_checks_are_skipped_if_the_test_car_gets_full(site):
     checks, told = await checked(site, prepare=lambda it: it.plug_in(1, 22_080, needs_wh=15))
     unproven = ("limit", "limit_dies", "profiles", "fallback", "at_risk")
     assert {checks[name].verdict for name in unproven} == {CheckVerdict.SKIPPED}
@@ -112,7 +114,7 @@ async def test_a_car_that_gets_full_proves_no_limit(site):
 
 
 @visit(usual=0, drivers=["ocpp16"])
-async def test_a_mute_station_has_the_fault_that_the_site_has_saved(site):
+async def test_doctor_reports_the_saved_fault_of_a_station_that_sends_no_status(site):
     class Mute:
         def send_status(self, connector):
             pass

@@ -53,7 +53,7 @@ def verdicts(outlet):
 
 @pytest.mark.parametrize(("count", "connectors"), [(12, 1), (6, 2), (1, 12)])
 @visit(usual=0, drivers=["ocpp16"])
-async def test_twelve_outlets_take_at_most_twice_as_long_as_one(site, count, connectors):
+async def test_checking_twelve_outlets_takes_at_most_twice_as_long_as_one(site, count, connectors):
     began_s = now()
     await check_up(open_stations(site, 1)[0], site.clock)
     one_s = now() - began_s
@@ -96,7 +96,7 @@ async def test_a_station_that_has_neither_booted_nor_answered_does_not_pass(site
 
 
 @visit(usual=0, drivers=["ocpp16"])
-async def test_the_way_that_the_site_has_learned_is_shown(site):
+async def test_doctor_shows_the_charging_profile_type_that_the_site_has_learned(site):
     journal, learned = MemoryJournal(), b"\x82\xa3way\x07\xadis_way_proven\xc3"
     await journal.note(f"{DRIVER_NOTE}ocpp habits/CP0", learned)
     (found,) = await check_up(open_stations(site, 1)[0], site.clock, journal=journal)
@@ -106,7 +106,7 @@ async def test_the_way_that_the_site_has_learned_is_shown(site):
 
 
 @visit(usual=0, drivers=["ocpp201"])
-async def test_a_station_that_sends_nothing_on_request_fails_no_check(site):
+async def test_station_that_ignores_trigger_requests_fails_no_check(site):
     settings, _ = open_stations(site, 1, habits="microocpp")
     (outlet,) = await check_up(settings, site.clock)
     assert CheckVerdict.FAILED not in verdicts(outlet).values()

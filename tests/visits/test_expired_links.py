@@ -28,14 +28,14 @@ async def report_after_tap(site, *, days):
 
 
 @visit(usual=3)
-async def test_a_link_still_pays_after_300_days(site):
+async def test_rfid_card_link_still_pays_after_300_days(site):
     report = await report_after_tap(site, days=300)
 
     assert report.purchases[-1].has_charged
 
 
 @visit(usual=3)
-async def test_an_expired_link_is_called_that_with_the_way_to_renew_it(site):
+async def test_expired_rfid_link_is_reported_with_advice_to_renew_it(site):
     report = await report_after_tap(site, days=366)
     refused, kind = report.purchases[-1], SiteEventKind.ATTEMPT
     event = SiteEvent(at_us=1, kind=kind, code=refused.code, outlet="1", text=refused.why)

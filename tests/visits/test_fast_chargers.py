@@ -36,7 +36,7 @@ def report_second_plug(station, word):
 
 @visit(usual=4, drivers=["ocpp201"])
 @pytest.mark.parametrize("before", ["Available", "Faulted"])
-async def test_an_unused_plug_prevents_and_ends_no_charge(site, before):
+async def test_status_of_an_unused_second_plug_does_not_affect_a_charge(site, before):
     await site.charger(kw=50)
     report_second_plug(site.station, before)
     await wait(MINUTE)
@@ -50,7 +50,7 @@ async def test_an_unused_plug_prevents_and_ends_no_charge(site, before):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_the_alert_of_a_station_that_needs_free_power_names_the_key(site):
+async def test_alert_for_a_station_that_needs_power_before_payment_names_fallback_w(site):
     await site.charger(kw=150, habit=NeedsFreePower)
     await wait(MINUTE)
     assert "fallback_w" in site.agent.trade.overview.faults["1"]

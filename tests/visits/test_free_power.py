@@ -109,7 +109,7 @@ class Meter:
     ids=["full", "slow", "takes all"],
 )
 @visit(usual=5, drivers=["ocpp16"])
-async def test_the_surplus_that_the_first_car_leaves_goes_to_the_second(
+async def test_solar_surplus_unused_by_the_first_car_goes_to_the_second(
     site, *, sun_w, kw, needs_wh, least_w
 ):
     building = Building(-sun_w)
@@ -122,7 +122,7 @@ async def test_the_surplus_that_the_first_car_leaves_goes_to_the_second(
 
 @pytest.mark.parametrize("outlet_a", slow_after(1, [48, 32, 30]))
 @visit(usual=5, drivers=["ocpp16"])
-async def test_an_outlet_at_240_volts_follows_the_sun_with_one_phase(site, *, outlet_a):
+async def test_single_phase_240_v_outlet_follows_the_solar_surplus(site, *, outlet_a):
     building = Building(-3_500, volts=240, phases=1, outlet_a=outlet_a, fuse_a=200)
     await building.open(site)
     await building.arrive(site, 1, outlet_a * 0.24, order=LATER | {"kwh": 10})
@@ -136,7 +136,9 @@ async def test_an_outlet_at_240_volts_follows_the_sun_with_one_phase(site, *, ou
 
 @pytest.mark.parametrize(("used_a", "car_a"), slow_after(1, [(55, 32), (20, 32), (79.5, 20)]))
 @visit(usual=5, drivers=["ocpp16"])
-async def test_at_208_volts_a_car_gets_what_the_legs_have_left(site, *, used_a, car_a):
+async def test_at_208_v_a_car_gets_the_current_that_the_building_leaves_on_its_phases(
+    site, *, used_a, car_a
+):
     building = Building(used_a * 3 * 120, volts=208, phases=1, outlet_a=32)
     await building.open(site, control=None)
     await building.arrive(site, 1, 11.5, order={})

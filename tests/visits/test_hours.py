@@ -30,7 +30,7 @@ def seconds_until(site, time):
     ],
 )
 @visit(usual=4, drivers=["ocpp16", "ocpp201"])
-async def test_a_charge_across_a_change_is_right_to_the_cent(
+async def test_charge_across_a_price_change_is_billed_correctly_to_the_cent(
     site, *, opens, night, prices, every_s
 ):
     await open_at(site, opens, night=night, every_s=every_s)
@@ -48,7 +48,9 @@ async def test_a_charge_across_a_change_is_right_to_the_cent(
 
 @pytest.mark.parametrize("leaves", [False, True])
 @visit(usual=4, drivers=["ocpp16", "ocpp201"])
-async def test_an_outage_that_is_reported_value_by_value_costs_nothing_extra(site, leaves):
+async def test_meter_values_replayed_after_an_outage_do_not_raise_the_time_of_use_bill(
+    site, leaves
+):
     await open_at(site, "05:40")
     driver, link = await site.driver(), site.station.link
     await driver.start()
@@ -74,7 +76,7 @@ async def test_an_outage_that_is_reported_value_by_value_costs_nothing_extra(sit
 
 @pytest.mark.parametrize(("opens", "prices"), [("21:55", (0.40, 0.20)), ("05:55", (0.20, 0.40))])
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_card_buys_energy_for_all_its_money_and_no_more(site, opens, prices):
+async def test_prepaid_card_buys_exactly_its_balance_across_a_price_change(site, opens, prices):
     await open_at(site, opens, every_s=60)
     driver = await site.driver(kw=22, euros=1)
     await driver.start()
@@ -89,7 +91,9 @@ async def test_a_card_buys_energy_for_all_its_money_and_no_more(site, opens, pri
 
 @pytest.mark.parametrize(("kw", "waits"), [(11, True), (3, False)])
 @visit(usual=4, drivers=["ocpp201"])
-async def test_a_car_waits_for_free_unless_it_is_too_slow_to_be_ready(site, kw, waits):
+async def test_car_waits_for_the_low_price_without_idle_fee_unless_it_charges_too_slowly(
+    site, kw, waits
+):
     await open_at(site, "21:40", kw=11, blocking_fee=6)
     driver = await site.driver(kw=kw)
     await driver.scan()

@@ -9,7 +9,7 @@ IDLE = "Your car takes no power now"
 
 
 @visit(usual=4)
-async def test_a_pause_of_some_minutes(site):
+async def test_car_gets_power_again_after_a_12_minute_pause(site):
     await site.charger()
     driver = await site.driver()
     await driver.start()
@@ -22,7 +22,7 @@ async def test_a_pause_of_some_minutes(site):
 
 @visit(usual=4)
 @pytest.mark.parametrize("waits_s", [80 * MINUTE, pytest.param(8 * HOUR, marks=pytest.mark.slow)])
-async def test_a_timer_draws_nothing_at_first(site, waits_s):
+async def test_car_with_a_timer_gets_power_when_it_starts_late(site, waits_s):
     await site.charger()
     driver = await site.driver(kw=0)
     await driver.start()
@@ -34,7 +34,7 @@ async def test_a_timer_draws_nothing_at_first(site, waits_s):
 
 @visit(usual=4)
 @pytest.mark.parametrize("idle_s", [61 * MINUTE, pytest.param(7 * HOUR, marks=pytest.mark.slow)])
-async def test_a_full_car_preheats_in_the_morning(site, idle_s):
+async def test_full_car_gets_power_for_preheating_after_a_long_idle_time(site, idle_s):
     await site.charger()
     driver = await site.driver()
     await driver.start()
@@ -45,7 +45,7 @@ async def test_a_full_car_preheats_in_the_morning(site, idle_s):
 
 @pytest.mark.slow
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_rest_outlasts_the_time_that_a_fast_charger_has_agreed_to(site):
+async def test_car_at_a_fast_charger_gets_power_again_after_idling_beyond_the_agreed_time(site):
     await site.charger(kw=350)
     driver = await site.driver(kw=50)
     await driver.start()
@@ -55,7 +55,9 @@ async def test_a_rest_outlasts_the_time_that_a_fast_charger_has_agreed_to(site):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_long_rest_ends_the_purchase_and_the_next_driver_charges(site, monkeypatch):
+async def test_very_long_idle_time_ends_the_purchase_and_the_next_driver_can_charge(
+    site, monkeypatch
+):
     monkeypatch.setattr("tangleway.kiosk.sales.charges.REST_US", HOUR * 10**6)
     await site.charger()
     driver = await site.driver()
@@ -68,7 +70,7 @@ async def test_a_long_rest_ends_the_purchase_and_the_next_driver_charges(site, m
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_resting_car_pays_the_blocking_fee_and_still_gets_power(site):
+async def test_idle_car_pays_the_idle_fee_and_still_gets_power_afterwards(site):
     await site.charger(blocking_fee=6)
     driver = await site.driver()
     await driver.start()

@@ -32,7 +32,9 @@ class HoldsStopBack:
 
 @pytest.mark.parametrize("more_wh", [-500, 500])
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_late_stop_is_refunded_or_listed_and_never_billed_to_the_next(site, more_wh):
+async def test_late_stop_difference_is_refunded_or_logged_but_never_billed_to_the_next_car(
+    site, more_wh
+):
     await site.charger(kw=11, habit=HoldsStopBack)
     first = await arrive(site, 1)
     await wait(5 * MINUTE)
@@ -67,7 +69,7 @@ async def test_a_refund_waits_for_a_payment_that_is_not_final_yet(site):
 
 
 @visit(usual=4, drivers=["ocpp16", "ocpp201"])
-async def test_a_false_available_ends_no_sale_whose_meter_moves(site):
+async def test_false_available_status_does_not_end_a_sale_while_the_meter_advances(site):
     await site.charger(kw=11)
     driver = await arrive(site, 1)
     await wait(MINUTE)

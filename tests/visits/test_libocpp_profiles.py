@@ -19,7 +19,7 @@ def owned(**values):
 
 
 @visit(usual=0, drivers=["ocpp201"])
-async def test_the_alert_names_a_profile_that_is_in_the_way(site):
+async def test_alert_names_a_conflicting_charging_profile(site):
     await site.charger(site_kw=11, habit=owned(**{"SmartChargingCtrlr.ProfileStackLevel": "0"}))
     (alert,) = alerts_of(site).values()
     assert "another charging profile at stack level 0: remove" in alert
@@ -27,7 +27,7 @@ async def test_the_alert_names_a_profile_that_is_in_the_way(site):
 
 
 @visit(usual=3, drivers=["ocpp201"])
-async def test_limits_of_a_single_phase_outlet_say_so(site):
+async def test_charging_profiles_of_a_single_phase_outlet_set_number_phases_to_1(site):
     await site.charger(kw=7.4, phases=1, site_kw=5, habit=having(unit="W"))
     requests = record_requests(site.station)
     await arrive(site, 1, kw=7.4)
@@ -40,7 +40,7 @@ async def test_limits_of_a_single_phase_outlet_say_so(site):
 
 
 @visit(usual=3, drivers=["ocpp16"])
-async def test_a_full_station_gets_new_limits(site):
+async def test_station_at_its_maximum_number_of_profiles_still_gets_new_limits(site):
     full = owned(MaxChargingProfilesInstalled="5")
     await site.charger(kw=11, outlets=2, site_kw=11, habit=full)
     seen = Watch(site)

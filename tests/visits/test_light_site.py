@@ -22,7 +22,7 @@ def count_calls(monkeypatch, calls, owner, name):
 
 
 @visit(usual=4)
-async def test_a_steady_charge_is_seldom_read_and_saved(site):
+async def test_steady_charge_causes_few_meter_reads_and_journal_writes(site):
     await site.charger()
     driver = await site.driver()
     await driver.start()
@@ -42,7 +42,7 @@ async def test_a_steady_charge_is_seldom_read_and_saved(site):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_the_page_follows_the_meter_between_two_vouchers(site):
+async def test_status_page_shows_the_current_energy_between_two_vouchers(site):
     await site.charger()
     driver = await site.driver()
     await driver.start()

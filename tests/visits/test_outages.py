@@ -15,7 +15,9 @@ from tests.visits.virtual_time import HOUR, MINUTE, rest, wait
     slow_after(1, [("mute", 30), ("mute", 2 * MINUTE), ("cut", 2 * MINUTE), ("mute", 3 * HOUR)]),
 )
 @visit(usual=4)
-async def test_the_car_charges_on_and_the_bill_equals_the_register(site, fail, off_s):
+async def test_car_charges_through_a_station_outage_and_the_bill_matches_the_meter(
+    site, fail, off_s
+):
     await site.charger(kw=11)
     driver = await site.driver()
     await driver.start()
@@ -33,7 +35,7 @@ async def test_the_car_charges_on_and_the_bill_equals_the_register(site, fail, o
 
 
 @visit(usual=4)
-async def test_a_car_that_leaves_during_an_outage_pays_for_all(site):
+async def test_car_that_leaves_during_an_outage_pays_for_all_its_energy(site):
     await site.charger(kw=11)
     driver = await site.driver()
     await driver.start()
@@ -48,7 +50,7 @@ async def test_a_car_that_leaves_during_an_outage_pays_for_all(site):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_the_power_ends_with_the_money_although_the_station_is_offline(site):
+async def test_charging_stops_when_the_money_is_used_up_although_the_station_is_offline(site):
     await site.charger(kw=11)
     driver = await site.driver(euros=2)
     await driver.start()
@@ -80,7 +82,7 @@ async def test_a_station_that_loses_its_limit_in_a_reboot_gets_it_again(site):
 
 
 @visit(usual=4)
-async def test_a_steady_hour_takes_few_calls(site):
+async def test_hour_of_steady_charging_needs_few_ocpp_calls(site):
     calls = Counter()
 
     class Counting:

@@ -14,7 +14,7 @@ from tests.visits.virtual_time import MINUTE, wait
     ids=["the latest car first", "a failure shares equally"],
 )
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_function_ranks_real_cars(site, rule, amperes):
+async def test_custom_sharing_function_sets_the_currents_of_ocpp_stations(site, rule, amperes):
     with lent_name(rule) as name:
         _, fuse = await small_site(site, outlets=2, sharing=name)
     for outlet in (1, 2):

@@ -116,7 +116,9 @@ async def test_parked_cars_and_their_sensors_are_rarely_read(site):
 
 @pytest.mark.parametrize("event", ["bay sensor", "camera", "staff"])
 @visit()
-async def test_an_event_wakes_the_sale_of_its_car(site, event):
+async def test_sensor_camera_or_staff_event_triggers_an_immediate_update_of_the_session(
+    site, event
+):
     park = await CarPark(site).fill()
     await park.just_read("bay-2")
 
@@ -133,7 +135,7 @@ async def test_an_event_wakes_the_sale_of_its_car(site, event):
 
 
 @visit()
-async def test_a_rarely_billed_car_learns_at_once_that_its_booked_time_is_over(site):
+async def test_buyer_is_billed_at_once_when_its_booked_time_ends_despite_rare_billing(site):
     """The buyer of a long stay then renews it, before the price for overstay applies."""
     await site.car_park(has_sensors=False, settings={"slice_s": 300})
     await site.town.grant("anna", 20 * TOKEN)

@@ -15,7 +15,7 @@ from tests.visits.virtual_time import MINUTE, now, rest, wait
 
 
 @visit(usual=5)
-async def test_plug_in_scan_pay_and_stop_on_the_phone(site):
+async def test_driver_plugs_in_pays_and_stops_the_charge_by_phone(site):
     await site.charger(kw=11)
     driver = await site.driver()
     await driver.plug()
@@ -32,7 +32,7 @@ async def test_plug_in_scan_pay_and_stop_on_the_phone(site):
 
 @visit(usual=4)
 @pytest.mark.parametrize("order", ["plug scan pay", "scan plug pay", "scan pay plug"])
-async def test_the_page_asks_only_for_a_cable_that_is_not_in(site, order, monkeypatch):
+async def test_page_asks_to_plug_in_only_if_no_cable_is_connected(site, order, monkeypatch):
     async def on_a_slow_disk(*arguments):
         await wait(0.3)
         await save(*arguments)
@@ -56,7 +56,7 @@ async def test_the_page_asks_only_for_a_cable_that_is_not_in(site, order, monkey
 
 
 @visit(usual=4)
-async def test_scan_pay_plug_in_and_unplug(site):
+async def test_driver_pays_before_plugging_in_and_ends_the_charge_by_unplugging(site):
     await site.charger()
     driver = await site.driver(kw=22)
     await driver.start()
@@ -65,7 +65,7 @@ async def test_scan_pay_plug_in_and_unplug(site):
 
 
 @visit(usual=4)
-async def test_the_price_stays_when_it_rises_during_the_charge(site):
+async def test_agreed_price_holds_if_the_tariff_rises_during_the_charge(site):
     await site.charger(more="hours = [{from_hour=19, until_hour=20, percent=125}]\nfirst_hour = 18")
     await rest(55 * MINUTE)
     driver = await site.driver()
@@ -76,7 +76,7 @@ async def test_the_price_stays_when_it_rises_during_the_charge(site):
 
 @visit(usual=4)
 @pytest.mark.parametrize("after_s", slow_after(2, [100, 150, 9 * MINUTE]))
-async def test_the_cable_comes_minutes_after_the_payment(site, after_s):
+async def test_charge_starts_if_the_cable_is_plugged_in_minutes_after_paying(site, after_s):
     await site.charger()
     driver = await site.driver()
     await driver.scan()
@@ -89,7 +89,7 @@ async def test_the_cable_comes_minutes_after_the_payment(site, after_s):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_late_cable_keeps_the_only_start_that_it_has(site):
+async def test_late_plug_in_charges_at_a_station_that_starts_only_once_per_cable(site):
     """The site has stopped waiting, but the station still follows its last request to start."""
     await site.charger(habit=having("everest"))
     driver = await site.driver()
@@ -109,7 +109,7 @@ class StartsWhenAuthorised:
 
 
 @visit(usual=4, drivers=["ocpp201"])
-async def test_a_transaction_without_a_cable_leaves_ten_minutes_to_plug_in(site):
+async def test_driver_can_plug_in_minutes_after_the_station_started_its_transaction(site):
     await site.charger(habit=StartsWhenAuthorised)
     driver = await site.driver()
     await driver.scan()
@@ -122,7 +122,7 @@ async def test_a_transaction_without_a_cable_leaves_ten_minutes_to_plug_in(site)
 
 
 @visit(usual=3)
-async def test_a_payment_without_a_cable_ends_with_the_stations_reservation(site):
+async def test_payment_without_a_plug_in_expires_with_the_reservation_and_costs_nothing(site):
     await site.charger()
     driver = await site.driver()
     await driver.scan()
@@ -136,7 +136,7 @@ async def test_a_payment_without_a_cable_ends_with_the_stations_reservation(site
 
 
 @visit(usual=6)
-async def test_one_replug_before_the_car_draws(site):
+async def test_purchase_survives_a_replug_before_any_energy_has_flowed(site):
     await site.charger()
     driver = await site.driver(kw=0)
     await driver.plug()
@@ -151,7 +151,7 @@ async def test_one_replug_before_the_car_draws(site):
 
 
 @visit(usual=7)
-async def test_a_second_purchase_for_the_same_cable(site):
+async def test_second_purchase_charges_without_replugging(site):
     await site.charger()
     driver = await site.driver()
     await driver.start()
@@ -166,7 +166,7 @@ async def test_a_second_purchase_for_the_same_cable(site):
 
 
 @visit(usual=4)
-async def test_the_price_rises_between_the_payment_and_the_cable(site):
+async def test_agreed_price_holds_if_the_tariff_rises_between_payment_and_plug_in(site):
     await site.charger(more="hours = [{from_hour=19, until_hour=22, percent=125}]\nfirst_hour = 18")
     await rest(57 * MINUTE)
     driver = await site.driver()
@@ -209,7 +209,7 @@ async def test_the_purchase_waits_for_a_replug_if_the_station_has_given_up(site)
 
 
 @visit(usual=5)
-async def test_plug_in_and_need_twenty_minutes_for_the_bank(site):
+async def test_charge_starts_if_the_bank_payment_takes_twenty_minutes_after_plug_in(site):
     await site.charger(bank=True)
     driver = await site.driver()
     await driver.plug()
@@ -221,7 +221,7 @@ async def test_plug_in_and_need_twenty_minutes_for_the_bank(site):
 
 
 @visit(usual=5)
-async def test_a_large_battery_on_a_bank_card(site):
+async def test_bank_card_payment_covers_a_120_kwh_charge(site):
     await site.charger(kw=350, bank=True)
     driver = await site.driver(kw=350)
     await driver.start()
@@ -231,7 +231,7 @@ async def test_a_large_battery_on_a_bank_card(site):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_truck_gets_all_that_its_money_buys(site):
+async def test_truck_at_1_mw_gets_all_the_energy_that_it_paid_for(site):
     await site.charger(kw=1000, every_s=60, up_to=100 * TOKEN)
     driver = await site.driver(kw=1000)
     await driver.start()
@@ -240,7 +240,7 @@ async def test_a_truck_gets_all_that_its_money_buys(site):
 
 
 @visit(usual=4, drivers=["ocpp201"])
-async def test_a_household_socket_sells_although_a_battery_would_take_a_week(site):
+async def test_household_socket_sells_although_a_full_charge_would_take_a_week(site):
     await site.charger(kw=1.4, phases=1)
     driver = await site.driver(kw=2)
     await driver.start()
@@ -249,7 +249,7 @@ async def test_a_household_socket_sells_although_a_battery_would_take_a_week(sit
 
 
 @visit(usual=4)
-async def test_50_kw_with_a_value_a_minute_and_on_request(site):
+async def test_charge_at_50_kw_works_with_meter_values_each_minute_and_on_request(site):
     await site.charger(kw=50, every_s=60)
     driver = await site.driver(kw=50)
     await driver.start()
@@ -258,7 +258,7 @@ async def test_50_kw_with_a_value_a_minute_and_on_request(site):
 
 
 @visit(usual=4)
-async def test_a_card_that_holds_less_buys_what_it_holds(site):
+async def test_card_with_a_low_balance_charges_until_it_is_used_up(site):
     await site.charger(kw=50, every_s=60)
     driver = await site.driver(kw=50, euros=2)
     await driver.start()
@@ -269,7 +269,7 @@ async def test_a_card_that_holds_less_buys_what_it_holds(site):
 
 
 @visit(usual=5)
-async def test_a_stop_during_an_outage_pays_the_energy_until_then(site):
+async def test_stop_during_an_outage_bills_only_the_energy_until_the_stop(site):
     await site.charger()
     driver = await site.driver()
     await driver.start()

@@ -8,7 +8,7 @@ from tests.visits.stage import visit
 
 
 @visit(usual=4)
-async def test_150_kw_with_a_value_a_minute(site):
+async def test_car_gets_150_kw_with_only_one_meter_value_a_minute(site):
     await site.charger(kw=150, every_s=60, answers=False)
     driver = await site.driver(kw=150)
     await driver.start()
@@ -20,7 +20,7 @@ async def test_150_kw_with_a_value_a_minute(site):
     ("kw", "every_s"), slow_after(2, [(11, 60), (22, 60), (50, 60), (350, 60), (22, 10), (350, 10)])
 )
 @visit(usual=4)
-async def test_six_minutes_at_full_power(site, kw, every_s):
+async def test_car_gets_full_power_at_any_rating_despite_infrequent_meter_values(site, kw, every_s):
     await site.charger(kw=kw, every_s=every_s, answers=False, up_to=80 * TOKEN)
     driver = await site.driver(kw=kw)
     await driver.start()

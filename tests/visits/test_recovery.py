@@ -17,7 +17,7 @@ async def ground_fault(site, for_s):
 
 
 @visit(usual=4, drivers=["ocpp16", "ocpp201"])
-async def test_a_charge_outlasts_one_ground_fault_and_a_second_waits_for_staff(site):
+async def test_charge_resumes_after_one_ground_fault_but_a_second_needs_staff(site):
     await site.charger(kw=11)
     driver = await arrive(site, 1)
     await wait(30)
@@ -36,7 +36,7 @@ async def test_a_charge_outlasts_one_ground_fault_and_a_second_waits_for_staff(s
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_purchase_goes_on_after_a_fault_of_over_15_minutes_and_says_so(site):
+async def test_charge_resumes_after_a_fault_of_over_15_minutes_with_a_notice_on_the_page(site):
     await site.charger(kw=11)
     driver = await arrive(site, 1)
     await wait(30)
@@ -63,7 +63,9 @@ async def test_a_refused_start_is_tried_again_with_the_same_cable(site):
     ids=["saved without need", "saved with need", "found"],
 )
 @visit(usual=4, drivers=["ocpp16"])
-async def test_another_form_of_limit_is_kept_only_if_the_usual_one_fails(site, habit, saved, way):
+async def test_alternative_charging_profile_type_is_kept_only_if_the_usual_one_fails(
+    site, habit, saved, way
+):
     await site.charger(kw=11, habit=having(habit))
     quirks = site.agent.trade.drivers["1"]._station.learned_quirks
     await quirks.learn(way=saved, is_way_proven=bool(saved))

@@ -42,7 +42,7 @@ async def money_returns(driver, *, next_car=False):
 
 
 @visit(usual=3)
-async def test_the_site_has_stopped_a_station_that_exceeds_its_limit(site):
+async def test_reserved_money_is_released_after_the_site_stopped_a_station_over_its_limit(site):
     await site.charger(kw=11, outlets=2, site_kw=7, habit=NeverBelowSix)
     first, second = await site.driver(1), await site.driver(2)
     await first.start()
@@ -74,7 +74,9 @@ def has_empty_kiosk():
     ("refusal", "next_car"),
     [(lacks_power, False), (lacks_power, True), (has_empty_kiosk, False)],
 )
-async def test_a_sale_waits_through_refusals_only_while_its_cable_is_in(site, refusal, next_car):
+async def test_interrupted_sale_releases_the_reserved_money_once_the_cable_is_pulled(
+    site, refusal, next_car
+):
     await site.charger(kw=11)
     driver = await site.driver()
     await driver.start()
@@ -87,7 +89,7 @@ async def test_a_sale_waits_through_refusals_only_while_its_cable_is_in(site, re
 
 
 @visit(usual=3)
-async def test_a_charge_goes_on_after_a_refusal_if_its_cable_has_stayed(site):
+async def test_interrupted_charge_resumes_after_a_refusal_if_the_cable_stayed_in(site):
     await site.charger(kw=11)
     driver = await site.driver()
     await driver.start()
@@ -100,7 +102,9 @@ async def test_a_charge_goes_on_after_a_refusal_if_its_cable_has_stayed(site):
 
 @visit(usual=3, drivers=("ocpp201",))
 @pytest.mark.parametrize("is_closed", [False, True])
-async def test_a_sale_ends_at_a_station_that_is_out_of_service_and_hides_its_cable(site, is_closed):
+async def test_reserved_money_is_released_if_a_station_is_out_of_service_and_hides_its_cable(
+    site, is_closed
+):
     await site.charger(kw=11)
     driver = await site.driver()
     await driver.start()
@@ -121,7 +125,9 @@ async def test_a_sale_ends_at_a_station_that_is_out_of_service_and_hides_its_cab
 
 @visit(usual=3)
 @pytest.mark.parametrize("refusal", [nullcontext, lacks_power])
-async def test_a_visitor_leaves_before_any_energy_has_flowed(site, refusal):
+async def test_reserved_money_is_released_if_the_visitor_leaves_before_any_energy_flowed(
+    site, refusal
+):
     await site.charger(kw=11)
     driver = await site.driver(kw=0)
     await driver.plug()
@@ -137,7 +143,7 @@ async def test_a_visitor_leaves_before_any_energy_has_flowed(site, refusal):
 
 
 @visit(usual=4)
-async def test_a_payment_outlasts_the_cable_of_an_earlier_car(site):
+async def test_payment_stays_valid_when_an_earlier_car_unplugs(site):
     await site.charger(kw=11)
     site.station.plug_in(1, 0)
     await wait(20 * MINUTE)

@@ -26,7 +26,7 @@ async def test_a_car_with_a_timer_starts_beside_two_full_ones(site):
 
 
 @in_201
-async def test_cars_share_what_an_offline_station_leaves_and_the_last_is_told(site):
+async def test_cars_share_the_capacity_an_offline_station_leaves_and_the_last_waits_its_turn(site):
     stations, fuse = await small_site(site, outlets=4)
     for outlet in (1, 2):
         await arrive(site, outlet)
@@ -47,7 +47,7 @@ async def test_cars_share_what_an_offline_station_leaves_and_the_last_is_told(si
 
 @pytest.mark.parametrize("is_dead", slow_after(1, [True, False]))
 @in_16
-async def test_a_silent_station_steps_down_to_6_a_for_the_next_car(site, is_dead):
+async def test_offline_station_falls_back_to_6_a_and_frees_capacity_for_the_next_car(site, is_dead):
     stations, fuse = await small_site(site, outlets=2)
     await arrive(site, 1)
     (stations[1].power_off if is_dead else stations[1].link.cut)()
@@ -63,7 +63,7 @@ async def test_a_silent_station_steps_down_to_6_a_for_the_next_car(site, is_dead
 
 
 @in_201
-async def test_a_limit_of_an_online_station_is_renewed_before_it_steps_down(site):
+async def test_limit_of_an_online_station_is_renewed_before_its_fallback_applies(site):
     stations, fuse = await small_site(site, outlets=2)
     await arrive(site, 1)
     writes = stations[1].writes
@@ -72,7 +72,7 @@ async def test_a_limit_of_an_online_station_is_renewed_before_it_steps_down(site
 
 
 @in_both
-async def test_a_car_gets_what_two_slow_ones_leave(site):
+async def test_fast_car_gets_the_capacity_that_two_slow_cars_leave(site):
     _, fuse = await small_site(site, outlets=3)
     for outlet, kw in ((1, 2), (2, 2), (3, 22)):
         last = await arrive(site, outlet, kw)
@@ -82,7 +82,7 @@ async def test_a_car_gets_what_two_slow_ones_leave(site):
 
 
 @in_both
-async def test_customers_of_the_back_end_share_like_everybody(site):
+async def test_cars_authorised_by_the_upstream_csms_share_capacity_like_all_others(site):
     async with central(PROTOCOLS[site.driver_name]) as theirs:
         stations, fuse = await small_site(site, outlets=3, options={"forward": theirs.url})
         for outlet in (1, 2):
@@ -103,7 +103,7 @@ async def test_customers_of_the_back_end_share_like_everybody(site):
 
 
 @in_both
-async def test_a_station_that_refuses_tenths_and_holds_a_car_back_keeps_its_limits(site):
+async def test_limits_hold_at_a_station_that_refuses_fractional_amperes_and_pauses_a_car(site):
     await site.charger(outlets=3, site_kw=22)
     station, fuse = site.station, Fuse(site, [site.station], site_kw=22)
     get_habit(station, refuses_tenths=True)
@@ -120,7 +120,7 @@ async def test_a_station_that_refuses_tenths_and_holds_a_car_back_keeps_its_limi
 
 
 @in_both
-async def test_a_station_that_refuses_a_lower_limit_keeps_its_transaction_and_default(site):
+async def test_station_that_rejects_a_lower_limit_keeps_its_transaction_and_default_profile(site):
     stations, fuse = await small_site(site, outlets=2)
     await arrive(site, 1)
     stations[1].install_profile = lambda *_: {"status": "Rejected"}
@@ -174,7 +174,7 @@ async def test_an_outlet_that_overloads_the_site_is_stopped(site, is_sold):
 
 @pytest.mark.parametrize("is_reset", slow_after(1, [False, True]))
 @in_both
-async def test_a_sale_goes_on_after_a_reboot(site, is_reset):
+async def test_sale_continues_after_a_station_reboot(site, is_reset):
     stations, fuse = await small_site(site, outlets=2)
     driver = await arrive(site, 1)
     seller = site.agent.trade
@@ -191,7 +191,7 @@ async def test_a_sale_goes_on_after_a_reboot(site, is_reset):
 
 
 @in_16
-async def test_a_full_car_pays_the_blocking_fee_while_another_has_its_power(site):
+async def test_full_car_pays_the_idle_fee_while_its_capacity_goes_to_another_car(site):
     await site.charger(outlets=2, site_kw=22, blocking_fee=6)
     full, other = await site.driver(1, kw=22), await site.driver(2, kw=22)
     await full.start()

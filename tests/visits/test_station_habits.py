@@ -116,14 +116,14 @@ SHARING = {
 
 @pytest.mark.parametrize("name", slow_after(3, SHARING))
 @visit(usual=4, drivers=["ocpp16"])
-async def test_cars_get_their_shares(site, name):
+async def test_cars_get_fair_power_shares_despite_each_station_quirk(site, name):
     habit, more = SHARING[name]
     await check_shares(site, habit, **more)
 
 
 @pytest.mark.parametrize("habits", slow_after(1, ["drops_while_suspended", "", "level_zero"]))
 @visit(usual=4, drivers=["ocpp201"])
-async def test_cars_that_wake_slowly_get_their_shares(site, habits):
+async def test_cars_that_start_slowly_get_fair_power_shares(site, habits):
     await check_shares(site, having(habits), timer_s=8)
 
 
@@ -132,7 +132,9 @@ async def test_cars_that_wake_slowly_get_their_shares(site, habits):
     [("no_profiles", 'limits = "none"'), ("no_default", "lower power_w_max")],
 )
 @visit(usual=4, drivers=["ocpp16", "ocpp201"])
-async def test_a_car_whose_limit_a_power_cut_would_lift_waits_its_turn(site, habits, advice):
+async def test_second_car_waits_if_a_power_cut_would_remove_the_stations_limits(
+    site, habits, advice
+):
     seen = await charge(site, having(habits, **RESUMES), meanwhile=power_cut)
     assert (seen.end_w, seen.overload_s) == ([11_000, 0], 0)
     assert [WAITS in each.offer for each in seen.drivers] == [False, True]
@@ -141,20 +143,20 @@ async def test_a_car_whose_limit_a_power_cut_would_lift_waits_its_turn(site, hab
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_station_that_ignores_limits_offline_needs_its_whole_rating(site):
+async def test_station_that_ignores_limits_offline_is_budgeted_at_its_full_rating(site):
     seen = await charge(site, reporting(IgnoredProfilePurposesOffline="TxDefaultProfile,TxProfile"))
     assert seen.end_w == [11_000, 0]
     assert "clear IgnoredProfilePurposesOffline" in seen.open_alerts
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_without_a_default_cars_take_turns(site):
+async def test_cars_take_turns_at_a_station_without_a_default_profile(site):
     seen = await charge(site, having("no_default"), minutes=16)
     assert (seen.end_w, seen.overload_s) == ([0, 11_000], 0)
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_without_a_default_a_limit_still_fits_a_large_outlet_into_the_site(site):
+async def test_oversized_outlet_is_limited_to_the_site_even_without_a_default_profile(site):
     await site.charger(kw=22, site_kw=11, habit=having("no_default"))
     seen = Watch(site)
     await arrive(site, 1, kw=22)
@@ -164,7 +166,7 @@ async def test_without_a_default_a_limit_still_fits_a_large_outlet_into_the_site
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_an_outlet_whose_rating_never_fits_is_not_sold(site):
+async def test_outlet_rated_above_the_site_limit_is_not_sold_if_it_takes_no_profiles(site):
     await site.charger(kw=22, site_kw=11, habit=having("no_profiles"))
     seen = Watch(site)
     (await arrive(site, 1, kw=22, timer_s=4)).unplug()
@@ -176,7 +178,7 @@ async def test_an_outlet_whose_rating_never_fits_is_not_sold(site):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_default_without_effect_gets_a_date_after_one_power_cut(site):
+async def test_ineffective_relative_default_profile_overloads_only_in_the_first_power_cut(site):
     overloads_s = []
 
     async def cut_twice(site):
@@ -192,14 +194,14 @@ async def test_a_default_without_effect_gets_a_date_after_one_power_cut(site):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_station_that_ignores_every_way_is_stopped_and_named(site):
+async def test_station_that_ignores_every_profile_type_is_stopped_and_reported(site):
     seen = await charge(site, IgnoresAll)
     assert seen.overload_s <= 120
     assert "station 'CP1' exceeds its power limits" in seen.open_alerts
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_each_way_is_tried_once_and_a_start_delay_raises_no_alert(site):
+async def test_alternative_profile_type_is_tried_once_and_a_start_delay_raises_no_alert(site):
     await site.charger(kw=11, site_kw=7, habit=having("start_delay"))
     seen, requests = Watch(site), record_requests(site.station)
     for may_search in (True, False):
@@ -224,7 +226,7 @@ async def test_each_way_is_tried_once_and_a_start_delay_raises_no_alert(site):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_slow_or_late_car_keeps_a_proven_way(site):
+async def test_slow_or_late_car_does_not_change_a_proven_profile_type(site):
     await site.charger(kw=11, site_kw=7, habit=AlwaysCharging)
     requests = record_requests(site.station)
     for car in ({"kw": 2}, {"timer_s": 90}):
@@ -243,7 +245,7 @@ async def test_a_slow_or_late_car_keeps_a_proven_way(site):
     ids=["inoperative", "own tags"],
 )
 @visit(usual=4, drivers=["ocpp16"])
-async def test_an_alert_names_what_helps(site, habit, advice):
+async def test_alert_for_a_station_that_will_not_start_names_the_remedy(site, habit, advice):
     await site.charger(kw=11, habit=habit)
     site.station.plug_in(1, 11_000)
     await arrive(site, 1, is_plugged=True)
@@ -267,7 +269,9 @@ async def test_an_alert_names_what_helps(site, habit, advice):
     ),
 )
 @visit(usual=6, drivers=["ocpp16"])
-async def test_the_next_driver_charges_and_pays_only_for_that(site, habits, keeps_cable):
+async def test_next_driver_charges_and_pays_only_for_their_own_energy_despite_quirks(
+    site, habits, keeps_cable
+):
     await site.charger(kw=11, habit=having(habits))
     seen, first = Watch(site), await arrive(site, 1)
     await wait(MINUTE)

@@ -66,7 +66,7 @@ async def test_cars_on_one_and_three_phases_share_equally(site, form, has_power)
 
 @pytest.mark.parametrize("every_s", [10, 60])
 @visit(usual=4, drivers=["ocpp16"])
-async def test_the_phone_shows_a_steady_power(site, every_s):
+async def test_status_page_shows_a_steady_power_despite_infrequent_meter_values(site, every_s):
     await site.charger(every_s=every_s)
     driver = await site.driver(kw=11)
     await driver.start()
@@ -86,7 +86,7 @@ async def reboot(station):
 
 @pytest.mark.parametrize("ids", ["12", "11"])
 @visit(usual=4, drivers=["ocpp201", "ocpp21"])
-async def test_a_transactions_id_may_return_after_a_reboot(site, ids):
+async def test_transaction_id_reused_after_a_reboot_is_billed_as_a_new_charge(site, ids):
     await site.charger(kw=11)
     station, report, keys = site.station, site.station.report, iter(ids)
 

@@ -45,7 +45,9 @@ def written(tmp_path, monkeypatch, request):
     indirect=["written"],
 )
 @visit(usual=4, drivers=["ocpp16"])
-async def test_cars_get_the_supply(site, *, written, phases, voltage_v, unit, amperes):
+async def test_cars_get_exactly_the_available_current_on_each_type_of_grid_supply(
+    site, *, written, phases, voltage_v, unit, amperes
+):
     site.stack.enter_context(rarer(POLL_MAX_S=2.0))
     example = load("examples/ocpp16/charger.toml", ChargerSettings)
     url = f"ws://127.0.0.1:{free_port()}/ocpp"

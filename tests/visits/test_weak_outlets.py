@@ -40,7 +40,9 @@ async def test_a_weak_socket_does_not_raise_the_current_of_its_neighbour(site, m
         (4_140, 11_000, {}, None),
     ],
 )
-def test_the_owner_is_told(rated_w, site_w, options, warning):
+def test_outlet_or_site_rated_below_the_6_a_minimum_gets_a_warning(
+    rated_w, site_w, options, warning
+):
     options = {"station": "CP1", **options}
     outlet = OutletSettings(name="1", power_w_max=rated_w, driver="ocpp16", options=options)
     settings = charger(outlets=(outlet,), site_power_w=site_w)

@@ -79,26 +79,26 @@ def on_both(*words: object, folder: Path) -> tuple[str, str]:
     return linux.result(), windows
 
 
-def test_simulations_replays_and_sweeps_give_the_same_rows(tmp_path):
+def test_simulations_replays_and_sweeps_give_the_same_rows_as_on_linux(tmp_path):
     script = Path(__file__).with_name("studies.py")
     linux, windows = map(json.loads, on_both(script, folder=tmp_path))
     assert linux["sweep"]
     assert windows == linux
 
 
-def test_the_command_gives_the_same_digest(tmp_path):
+def test_simulate_command_gives_the_same_digest_as_on_linux(tmp_path):
     outputs = on_both("-m", "tangleway", "simulate", "town.toml", "--json=-", folder=tmp_path)
     linux, windows = (json.loads(each)["digests"] for each in outputs)
     assert linux
     assert windows == linux
 
 
-def test_the_example_writes_the_same_csv(tmp_path):
+def test_price_sweep_example_writes_the_same_csv_as_on_linux(tmp_path):
     linux, windows = on_both("price_sweep.py", folder=tmp_path)
     assert windows == linux != ""
 
 
-def test_workers_end_with_their_caller(tmp_path):
+def test_worker_processes_end_when_their_caller_is_interrupted_or_crashes(tmp_path):
     (tmp_path / "stops.py").write_text(STOPS)
     assert output(WINDOWS_PYTHON, "stops.py", folder=tmp_path).splitlines() == [
         "ended after an interrupt: True",
@@ -106,7 +106,7 @@ def test_workers_end_with_their_caller(tmp_path):
     ]
 
 
-def test_it_is_a_virtual_environment_in_which_live_agents_recommend_wsl(tmp_path):
+def test_live_agents_recommend_wsl_when_run_in_a_windows_virtual_environment(tmp_path):
     script = """
 import asyncio, sys, tangleway as tw
 print(sys.platform, sys.prefix != sys.base_prefix)

@@ -43,5 +43,5 @@ def test_each_value_is_found_by_its_keys_joined_with_dots():
     ("document", "is_about_it"),
     [({"bay.1": True}, True), ({"bay.1": None}, True), ({"bay": 5}, True), ({"bay": {}}, False)],
 )
-def test_a_parking_sensor_recognises_a_message_with_such_a_key(document, is_about_it):
+def test_has_path_matches_a_message_with_a_dotted_key(document, is_about_it):
     assert has_path(document, "bay.1") == is_about_it

@@ -25,7 +25,7 @@ DAILY_MAX = 2_060
 """The charge costs up to 2,024 and the toll on the way there 250. [base units]"""
 
 
-async def test_a_charge_that_is_agreed_counts_before_it_is_paid() -> None:
+async def test_agreed_but_unpaid_charge_counts_against_the_daily_limit() -> None:
     """The car drives around the gate: toll and charge together are above its limit for a day."""
     town = await town_of("far", "gate")
 
@@ -43,7 +43,7 @@ async def test_a_charge_that_is_agreed_counts_before_it_is_paid() -> None:
     ("energy_wh", "prices", "least"),
     [(2_000, {"flat": 1_000}, 1_800), (5_000, {"reservation": 30_000}, 2_500)],
 )
-async def test_a_fee_that_is_shown_is_no_reason_to_refuse(
+async def test_offer_with_a_large_disclosed_fee_is_still_accepted(
     energy_wh: int, prices: dict[str, int], least: int
 ) -> None:
     """It is more than a quarter of the price, and the whole is still the best offer."""
@@ -71,8 +71,7 @@ class TakesFees(ScriptedSeller):
         )
 
 
-async def test_sellers_take_fees_in_vain_up_to_a_limit_for_all_of_them() -> None:
-    """Under however many keys, and however often the car starts."""
+async def test_fees_paid_for_nothing_are_capped_across_all_sellers_and_restarts() -> None:
     keys = ("mallory", "trudy", "oscar", "eve")
     town = await town_of(*keys[1:])
     limits = SpendingLimits(daily_loss_max=3_500)
@@ -97,10 +96,10 @@ async def false_sellers(town: Town, stack: AsyncExitStack, count: int) -> None:
 
 
 @pytest.mark.parametrize(("loss_max", "holds"), [(8_000, 3), (1_000, 2)])
-async def test_money_on_hold_counts_as_lost(
+async def test_money_stuck_on_hold_counts_against_the_daily_loss_limit(
     loss_max: int, holds: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Under however many keys. One hold alone never uses up the limit."""
+    """The limit covers all sellers together. One hold alone never uses it up."""
     monkeypatch.setattr(
         "vehicle_agent.simulated.market.attempts.LARGE_HOLDS_MAX", 10
     )  # That limit would come first.
@@ -117,7 +116,7 @@ async def test_money_on_hold_counts_as_lost(
     assert holds_of(town) == [3_000] * holds
 
 
-async def test_a_car_that_finds_no_trial_names_the_holds_and_not_its_budget() -> None:
+async def test_car_blocked_by_open_holds_reports_the_hold_limit_not_its_budget() -> None:
     town = await town_of(speed=1)
 
     async with town.playing(limit_s=3_600, step_s=1), AsyncExitStack() as stack:
@@ -130,10 +129,10 @@ async def test_a_car_that_finds_no_trial_names_the_holds_and_not_its_budget() ->
 
 
 @pytest.mark.parametrize("loss_max", [1_000, 10_000_000], ids=["money", "tries"])
-async def test_false_sellers_do_not_keep_a_car_from_a_known_one(
+async def test_fake_sellers_cannot_keep_a_car_from_buying_at_a_known_seller(
     loss_max: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """They use up the limit for losses, or all tries."""
+    """They use up the limit for losses, or all attempts."""
     monkeypatch.setattr("vehicle_agent.simulated.market.attempts.FREE_ATTEMPTS_MAX", 0)
     town = await town_of("mill", speed=1)
     changes = {
@@ -153,8 +152,8 @@ async def test_false_sellers_do_not_keep_a_car_from_a_known_one(
     assert town.balance("mill") > earned
 
 
-def test_a_seller_that_has_delivered_ten_times_as_much_is_known() -> None:
-    """It still sells after others have cheated, and what it takes in vain counts tenfold."""
+def test_seller_that_delivered_ten_times_the_amount_at_risk_bypasses_the_loss_limit() -> None:
+    """What it takes without delivering counts tenfold."""
     clock = ManualClock()
 
     def purchase(seller: bytes, energy_wh: int) -> Entry:

@@ -46,8 +46,7 @@ def read(folder: Path, text: str) -> VehicleSettings:
     return load(path, VehicleSettings, environment={})
 
 
-def test_a_file_becomes_a_vehicle(tmp_path: Path) -> None:
-    """Battery, roads and itinerary are there."""
+def test_settings_file_gives_the_battery_roads_and_itinerary(tmp_path: Path) -> None:
     settings = read(tmp_path, COMMON + MAP + ITINERARY + "[battery]\ncapacity_wh = 40_001\n")
     assert settings.itinerary == (Drive(to="work"), Charge(budget=9_000_000, to_percent=80))
     battery = settings.new_battery()
@@ -55,7 +54,7 @@ def test_a_file_becomes_a_vehicle(tmp_path: Path) -> None:
     assert settings.road_network().route("home", "work").length_m == 5_000
 
 
-def test_roads_may_stand_in_a_file(tmp_path: Path) -> None:
+def test_road_map_can_be_loaded_from_a_separate_file(tmp_path: Path) -> None:
     """Many vehicles share one map; its path is relative to the settings."""
     (tmp_path / "town.toml").write_text(MAP.replace("road.", ""), "utf-8")
     settings = read(tmp_path, 'road_file = "town.toml"\n' + COMMON)
@@ -74,7 +73,8 @@ def test_roads_may_stand_in_a_file(tmp_path: Path) -> None:
         ("charge_percent = 101\n" + COMMON + MAP, "charge_percent"),
     ],
 )
-def test_a_wrong_file_is_refused(tmp_path: Path, text: str, sentence: str) -> None:
-    """The sentence names the key."""
+def test_invalid_settings_file_is_refused_with_the_key(
+    tmp_path: Path, text: str, sentence: str
+) -> None:
     with pytest.raises(SettingsError, match=sentence):
         read(tmp_path, text)

@@ -13,8 +13,7 @@ HEAVY = "sqlalchemy"
 """What a help text needs nothing of."""
 
 
-def test_help_shows_an_example_and_loads_nothing_heavy() -> None:
-    """Asking for help costs no database, and says how to start and which exit codes there are."""
+def test_help_shows_an_example_without_importing_heavy_modules() -> None:
     program = (
         "import sys; from tangleway.node.__main__ import main\n"
         "try: main(['--help'])\n"
@@ -28,8 +27,7 @@ def test_help_shows_an_example_and_loads_nothing_heavy() -> None:
     assert "Exit codes" in done.stdout
 
 
-def test_without_settings_it_says_what_it_needs(capsys: pytest.CaptureFixture[str]) -> None:
-    """A missing argument is a usage error."""
+def test_missing_config_option_is_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as end:
         main([])
     assert end.value.code == 2
@@ -37,8 +35,7 @@ def test_without_settings_it_says_what_it_needs(capsys: pytest.CaptureFixture[st
 
 
 @pytest.mark.heavy
-def test_a_missing_file_is_one_sentence(tmp_path: Path) -> None:
-    """The sentence names the file; the exit code says that the input is wrong."""
+def test_missing_config_file_logs_one_error_line_and_exits_with_2(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "tangleway.node", "--config", str(tmp_path / "none.toml")]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     (line,) = done.stderr.splitlines()

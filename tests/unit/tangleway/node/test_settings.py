@@ -16,7 +16,7 @@ def loaded(folder: Path, text: str) -> NodeSettings:
     return load(folder / "node.toml", NodeSettings, environment={})
 
 
-def test_paths_are_relative_to_the_file(tmp_path: Path) -> None:
+def test_paths_are_resolved_relative_to_the_settings_file(tmp_path: Path) -> None:
     """Key, genesis and data are found beside the settings; the rest has defaults."""
     settings = loaded(tmp_path, TEXT)
     assert settings.key_file == str(tmp_path / "node.key")
@@ -25,8 +25,7 @@ def test_paths_are_relative_to_the_file(tmp_path: Path) -> None:
     assert settings.limits == LimitSettings()
 
 
-def test_a_runner_can_write_them(tmp_path: Path) -> None:
-    """Settings that are dumped and loaded are the same."""
+def test_settings_round_trip_through_dump_and_load(tmp_path: Path) -> None:
     settings = loaded(tmp_path, TEXT + "[limits]\nroom_records = 9\n")
     assert loaded(tmp_path, dump(settings)) == settings
     assert settings.limits.room_records == 9
@@ -43,7 +42,8 @@ def test_a_runner_can_write_them(tmp_path: Path) -> None:
         ("[signatures]\ntable_bytes = 9", "table_bytes"),
     ],
 )
-def test_what_does_not_fit_is_named(tmp_path: Path, line: str, named: str) -> None:
-    """An unknown key or a value out of range is refused by name."""
+def test_unknown_key_or_value_out_of_range_is_refused_by_name(
+    tmp_path: Path, line: str, named: str
+) -> None:
     with pytest.raises(SettingsError, match=named):
         loaded(tmp_path, TEXT + line)

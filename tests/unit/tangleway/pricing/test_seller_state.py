@@ -32,7 +32,7 @@ def containers(values):
     )
 
 
-def test_sets_survive_whatever_their_order():
+def test_sets_round_trip_and_serialise_the_same_in_any_order():
     value = defaultdict(set, seen={"anna", 1, frozenset({2})})
     assert unpack(pack(value)) == value
     assert as_text({0, 8}) == as_text({8} | {0})
@@ -41,6 +41,6 @@ def test_sets_survive_whatever_their_order():
 @pytest.mark.heavy
 @settings(max_examples=40, derandomize=True)
 @given(st.recursive(SCALARS, containers, max_leaves=6))
-def test_values_survive_the_journal(value):
+def test_nested_values_round_trip_through_msgpack_with_their_types(value):
     stored = msgspec.msgpack.encode(pack(value))
     assert repr(unpack(msgspec.msgpack.decode(stored))) == repr(value)

@@ -33,7 +33,7 @@ def values(record: dict[str, Any]) -> list[list[float]]:
     ]
 
 
-def test_overstay_is_a_segment_of_its_own() -> None:
+def test_overstay_is_exported_as_a_separate_segment() -> None:
     """Another rate begins when the booked time is over."""
     record = written()
     times = [(each["actualStart"], each["actualEnd"]) for each in record["segments"]]
@@ -46,22 +46,20 @@ def test_overstay_is_a_segment_of_its_own() -> None:
     assert record["segments"][0]["assignedRight"]["payments"][0]["transactionID"] == "ab" * 32
 
 
-def test_a_stay_within_its_time_has_one_segment() -> None:
-    """Nothing is made up."""
+def test_parking_without_overstay_is_exported_as_one_segment() -> None:
     record = as_json(parking_session(sold(Service.PARK, PARKED[:3]), SETTINGS))
     assert len(record["segments"]) == 1
     assert record["actualEnd"] == "2027-01-01T10:00:00Z"
 
 
-def test_a_credit_is_a_payment_back() -> None:
-    """It is taken from the segments in order, and never more than was paid for one."""
+def test_refund_is_exported_as_negative_payments() -> None:
+    """It is taken from the segments in order, up to what was paid for each."""
     record = written(credited=1_700_000, transactions=("ab" * 32, "cd" * 32))
     assert values(record) == [[0.75, -0.75], [0.1667, -0.1]]
     assert record["segments"][1]["assignedRight"]["payments"][1]["transactionID"] == "cd" * 32
 
 
-def test_ids_stay_the_same() -> None:
-    """Writing a session again gives the same ids, all of them different."""
+def test_exported_ids_are_unique_and_deterministic() -> None:
     record = written()
     assert record == written()
     ids = [record["id"]]
@@ -71,13 +69,12 @@ def test_ids_stay_the_same() -> None:
     assert len(set(ids)) == len(ids)
 
 
-def test_an_unknown_car_park_is_named() -> None:
-    """Without its place nobody knows where the car stood."""
+def test_export_fails_if_the_settings_have_no_car_park() -> None:
     with pytest.raises(RecordSettingsError, match="the settings have no car park"):
         parking_session(sold(Service.PARK, PARKED), msgspec.structs.replace(SETTINGS, parking=None))
 
 
-def test_a_payment_after_a_restart_includes_the_time_of_its_fee() -> None:
+def test_session_paid_after_a_restart_includes_the_earlier_parking_time() -> None:
     since_us = sold(Service.PARK, PARKED).started_at_us - 1_800_000_000
     record = written(parked=ParkedTime(since_us=since_us, unbilled_s=1_800))
     first, overstay = record["segments"]
@@ -85,7 +82,7 @@ def test_a_payment_after_a_restart_includes_the_time_of_its_fee() -> None:
     assert [each["assignedRight"]["minutesUsed"] for each in (first, overstay)] == [90, 10]
 
 
-def test_a_payment_after_the_exit_ends_with_the_exit() -> None:
+def test_session_paid_after_the_exit_ends_at_the_exit_time() -> None:
     paid_us = sold(Service.PARK, PARKED).started_at_us
     parked = ParkedTime(since_us=paid_us - 7_200_000_000, left_us=paid_us - 3_600_000_000)
     record = written(parked=parked)

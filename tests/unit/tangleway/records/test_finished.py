@@ -26,13 +26,12 @@ def memory(**changes: object) -> DialogueState:
     return DialogueState(**{**values, **changes})  # type: ignore[arg-type] # fields by name
 
 
-def test_a_sale_is_read_from_memory() -> None:
-    """All that a record needs is in the seller's memory."""
+def test_finished_session_is_built_from_the_sellers_saved_state() -> None:
     assert FinishedSession.of(memory(), closed_at_us=sold().closed_at_us) == sold()
 
 
-def test_what_was_not_vouched_for_was_not_sold() -> None:
-    """A last chunk without a voucher is the seller's loss, and in no record."""
+def test_bill_excludes_a_last_chunk_without_a_voucher() -> None:
+    """That chunk is the seller's loss."""
     session = FinishedSession.of(memory(vouched=2), closed_at_us=1)
     assert session is not None
     assert session.bill == sold().bill.until(2)
@@ -42,6 +41,5 @@ def test_what_was_not_vouched_for_was_not_sold() -> None:
     "changes",
     [{"role": Role.BUYER}, {"state": State.UNPAID}, {"state": State.DELIVERING}, {"vouched": 0}],
 )
-def test_nothing_else_is_a_sale(changes: dict[str, object]) -> None:
-    """The buyer's side, what was not paid, and what was not delivered make no record."""
+def test_buyer_side_unpaid_or_running_sessions_are_not_exported(changes: dict[str, object]) -> None:
     assert FinishedSession.of(memory(**changes), closed_at_us=1) is None

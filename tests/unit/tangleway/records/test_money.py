@@ -30,8 +30,9 @@ def settings(token_price: str, *percentages: str) -> RecordSettings:
         (3, "1000000", "3.0000"),
     ],
 )
-def test_amounts_are_exact(base_units: int, token_price: str, amount: str) -> None:
-    """Products are of decimals; halves are rounded away from zero, once."""
+def test_token_amounts_convert_exactly_and_round_half_away_from_zero(
+    base_units: int, token_price: str, amount: str
+) -> None:
     assert str(Money(settings(token_price)).amount(base_units)) == amount
 
 
@@ -41,8 +42,9 @@ def test_amounts_are_exact(base_units: int, token_price: str, amount: str) -> No
     st.decimals("0.000001", "1000", places=6),
     st.lists(st.decimals(0, 30, places=1), max_size=3),
 )
-def test_parts_sum_up(base_units: int, token_price: Decimal, rates: list[Decimal]) -> None:
-    """Before taxes and all taxes together are what was paid, to the last digit."""
+def test_net_amount_and_taxes_add_up_exactly_to_the_gross_amount(
+    base_units: int, token_price: Decimal, rates: list[Decimal]
+) -> None:
     money = Money(settings(f"{token_price:f}", *(f"{rate:f}" for rate in rates)))
     price = money.price(base_units)
     taxes = price.get("taxes", [])
@@ -53,7 +55,6 @@ def test_parts_sum_up(base_units: int, token_price: Decimal, rates: list[Decimal
 
 
 @pytest.mark.parametrize("token_price", ["0", "-1", "nan", "Infinity", "a lot", ""])
-def test_wrong_prices_are_named(token_price: str) -> None:
-    """A token has a positive price in decimal digits."""
+def test_token_price_that_is_not_a_positive_number_is_refused(token_price: str) -> None:
     with pytest.raises(ValueError, match="token_price must be"):
         settings(token_price)

@@ -32,8 +32,7 @@ def written(
     return found
 
 
-def test_a_charge_is_one_record() -> None:
-    """Times, quantities, costs and identities are those of the session."""
+def test_charge_becomes_one_cdr_with_its_times_quantities_and_ids() -> None:
     [record] = written()
     assert record["start_date_time"] == "2027-01-01T08:55:00Z", "the reservation began before"
     assert record["end_date_time"] == "2027-01-01T09:25:00Z"
@@ -48,7 +47,7 @@ def test_a_charge_is_one_record() -> None:
     assert "credit" not in record
 
 
-def test_costs_are_told_by_parts() -> None:
+def test_cdr_breaks_the_total_cost_down_by_component() -> None:
     """Flat, energy, time, idle time and reservation sum up to the total."""
     [record] = written()
     parts = {key: value["before_taxes"] for key, value in record.items() if key.endswith("_cost")}
@@ -62,8 +61,7 @@ def test_costs_are_told_by_parts() -> None:
     }
 
 
-def test_taxes_are_contained_in_what_was_paid() -> None:
-    """The buyer has paid them already."""
+def test_amount_paid_is_exported_as_including_tax() -> None:
     [record] = written(SETTINGS)
     cost = record["total_cost"]
     assert cost["before_taxes"] + cost["taxes"][0]["amount"] == pytest.approx(1.5252)
@@ -71,8 +69,8 @@ def test_taxes_are_contained_in_what_was_paid() -> None:
     assert record["tariffs"][0]["tax_included"] == "YES"
 
 
-def test_periods_follow_the_chunks() -> None:
-    """The reservation comes first; each period has what was used in it, and the tariff's id."""
+def test_cdr_has_one_charging_period_per_bill_line_after_the_reservation() -> None:
+    """Each period has its usage and the tariff's id."""
     [record] = written()
     used = [
         (
@@ -161,8 +159,10 @@ LONG = tuple(reading(at_s, time_s=at_s, energy_wh=at_s * 3) for at_s in range(0,
     ],
     ids=["all", "odd", "long", "steps", "minimum", "maximum", "credited", "limit"],
 )
-def test_a_partner_comes_to_the_same_sums(taxes: tuple[str, ...], changes: dict[str, Any]) -> None:
-    """Who computes a record again from tariff and periods gets its cost, with and without taxes."""
+def test_recomputing_a_cdr_from_tariff_and_periods_gives_its_total(
+    taxes: tuple[str, ...], changes: dict[str, Any]
+) -> None:
+    """This holds with and without taxes."""
     settings = msgspec.structs.replace(
         SETTINGS, taxes=tuple(TaxSettings(percentage=each) for each in taxes)
     )
@@ -247,7 +247,9 @@ def line(kind: ElementKind, price: int, **changes: Any) -> Element:
     ],
     ids=["blocking fee", "grace", "bands", "dearer later"],
 )
-def test_a_partner_follows_prices_by_length(lines: list[Element], cost: int) -> None:
+def test_recomputing_a_cdr_with_duration_based_prices_gives_the_amount_paid(
+    lines: list[Element], cost: int
+) -> None:
     """Periods end where a price does, so that restrictions lead to what was paid."""
     tariff = Tariff(elements=(energy(400_000), *lines))
     session = sold(readings=CAR_THAT_STAYS, tariff=tariff)
@@ -262,8 +264,8 @@ def test_a_partner_follows_prices_by_length(lines: list[Element], cost: int) -> 
     assert used == pytest.approx({"ENERGY": 18, "TIME": 2.5, "PARKING_TIME": 3.1667})
 
 
-def test_lengths_that_ocpi_rounds_otherwise_are_left_out() -> None:
-    """A started hour of the whole stay, of which charging took a part, has no words in OCPI."""
+def test_tariff_rounded_over_the_whole_session_is_omitted_from_the_cdr() -> None:
+    """OCPI cannot express a started hour that covers both charging and idle time."""
     whole = line(ElementKind.TIME, 1_000_000, step=3_600, whole_stay=True)
     readings = (reading(0), reading(1_800, time_s=1_800), reading(2_400, time_s=1_800, idle_s=600))
     [record] = written(readings=readings, tariff=Tariff(elements=(whole,)))
@@ -271,8 +273,7 @@ def test_lengths_that_ocpi_rounds_otherwise_are_left_out() -> None:
     assert record["tariffs"] == []
 
 
-def test_parts_sum_up_before_and_after_taxes() -> None:
-    """An accountant who adds the parts comes to the total, to the last digit, tax by tax."""
+def test_cost_components_add_up_exactly_to_the_net_total_and_each_tax() -> None:
     taxes = tuple(TaxSettings(name=f"tax {each}", percentage=each) for each in ("5", "9.975"))
     for last_s in range(1_100, 1_120):
         readings = (reading(0), reading(last_s, time_s=last_s, energy_wh=last_s * 5))
@@ -287,8 +288,8 @@ def test_parts_sum_up_before_and_after_taxes() -> None:
             assert sum(part["taxes"][index]["amount"] for part in parts) == tax["amount"]
 
 
-def test_a_tariff_that_rounds_otherwise_is_left_out() -> None:
-    """OCPI does not round the time of charging up where the car stayed on; we did."""
+def test_tariff_is_omitted_if_ocpi_would_round_charging_time_differently() -> None:
+    """Unlike us, OCPI does not round the charging time up if idle time follows."""
     stayed = (reading(0), reading(1_130, time_s=1_130), reading(1_430, time_s=1_130, idle_s=300))
     [record] = written(readings=stayed)
     assert record["tariffs"] == []
@@ -296,14 +297,13 @@ def test_a_tariff_that_rounds_otherwise_is_left_out() -> None:
     assert record["tariffs"]
 
 
-def test_a_chunk_without_use_is_a_period() -> None:
-    """A car that takes nothing for less than a second is there all the same."""
+def test_bill_line_without_usage_becomes_a_period_of_zero_time() -> None:
     [record] = written(readings=(reading(0), reading(1)))
     assert record["charging_periods"][0]["dimensions"] == [{"type": "TIME", "volume": 0}]
 
 
-def test_the_tariff_is_told() -> None:
-    """A reservation is time under a restriction, and stands first; limits are told."""
+def test_cdr_tariff_lists_the_reservation_first_and_has_min_and_max_price() -> None:
+    """A reservation is a time component with a restriction."""
     tariff = Tariff(elements=sold().terms.tariff.elements, minimum=1_000_000, maximum=4_000_000)
     [record] = written(tariff=tariff)
     [reported] = record["tariffs"]
@@ -320,16 +320,15 @@ def test_the_tariff_is_told() -> None:
     )
 
 
-def test_parts_that_do_not_sum_up_are_not_told() -> None:
-    """A maximum lies between the parts and the total."""
+def test_cost_breakdown_is_omitted_if_a_maximum_price_caps_the_total() -> None:
     tariff = Tariff(elements=sold().terms.tariff.elements, maximum=1_000_000)
     [record] = written(tariff=tariff)
     assert record["total_cost"] == {"before_taxes": 0.5}
     assert "total_energy_cost" not in record
 
 
-def test_a_tariff_without_words_is_left_out() -> None:
-    """Two steps for one kind can not be told; the costs are."""
+def test_tariff_that_ocpi_cannot_express_is_omitted() -> None:
+    """OCPI cannot express two step sizes for one dimension."""
     elements = (
         Element(kind=ElementKind.ENERGY, price=100, step=10),
         Element(kind=ElementKind.ENERGY, price=200, step=20),
@@ -341,8 +340,8 @@ def test_a_tariff_without_words_is_left_out() -> None:
 
 @pytest.mark.parametrize("credited", [1_000_000, None])
 @pytest.mark.heavy
-def test_a_credit_note_credits_the_whole_record(credited: int | None) -> None:
-    """Nothing changes in the first record; what stays paid is billed anew."""
+def test_refund_credits_the_whole_cdr_and_rebills_the_remainder(credited: int | None) -> None:
+    """The original CDR does not change."""
     paid = sold().paid
     [first, credit, *anew] = written(credited=paid if credited is None else credited)
     assert first == written()[0]
@@ -357,8 +356,7 @@ def test_a_credit_note_credits_the_whole_record(credited: int | None) -> None:
     assert len({record["id"] for record in (first, credit, *anew)}) == 2 + len(anew)
 
 
-def test_signed_values_are_passed_on() -> None:
-    """What the meter has signed is in the record, unaltered, with its place in the session."""
+def test_signed_meter_values_are_included_unaltered_in_the_cdr() -> None:
     texts = ['OCMF|{"RD":[{"TX":"B"}]}|{"SD":"aa"}', 'OCMF|{"RD":[{"TX":"E"}]}|{"SD":"bb"}']
     values = tuple(SignedValue(format="OCMF", data=each, public_key="ab12") for each in texts)
     [record] = written(signed=values)
@@ -368,8 +366,8 @@ def test_signed_values_are_passed_on() -> None:
     assert signed["signed_values"][0]["plain_data"] == '{"RD":[{"TX":"B"}]}'
 
 
-def test_unknown_outlets_are_named() -> None:
-    """Without its EVSE id no partner can know the outlet."""
+def test_export_fails_for_an_outlet_missing_from_the_settings() -> None:
+    """A roaming partner needs the outlet's EVSE id."""
     assert SETTINGS.location is not None
     bare = msgspec.structs.replace(SETTINGS.location, outlets={})
     for location in (None, bare):

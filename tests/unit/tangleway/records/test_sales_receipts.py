@@ -28,7 +28,7 @@ def rows(receipt):
     return [(line.kind, line.quantity, line.price, line.amount) for line in receipt.lines]
 
 
-def test_a_receipt_has_what_an_accountant_needs():
+def test_receipt_has_seller_address_tax_number_lines_and_vat():
     receipt = sales_receipt(charged(8_501), UTILITY, EURO)
     assert (receipt.seller, receipt.address, receipt.tax_numbers) == (
         "Stadtwerke Mühlbach GmbH",
@@ -40,23 +40,23 @@ def test_a_receipt_has_what_an_accountant_needs():
     assert (receipt.total, receipt.taxes[0].amount, receipt.net) == (4_250_000, 680_000, 3_570_000)
 
 
-def test_the_location_stands_in_for_a_missing_address():
+def test_receipt_uses_the_location_if_the_seller_address_is_missing():
     assert sales_receipt(sold(), SETTINGS, EURO).address == ("Molenstraat 1", "6811 AA Arnhem")
 
 
-def test_minimum_and_maximum_have_lines_of_their_own():
+def test_minimum_and_maximum_price_adjustments_get_their_own_lines():
     least = sales_receipt(charged(100, minimum=180_000), None, EURO)
     assert rows(least) == [("energy", 100, 500_000, 50_000), ("minimum", 0, 0, 130_000)]
     most = sales_receipt(charged(8_000, maximum=3_000_000), None, EURO)
     assert rows(most)[1] == ("reduction", 0, 0, -1_000_000)
 
 
-def test_an_advance_that_came_back_is_no_refund():
+def test_returned_prepayment_is_not_listed_as_a_refund():
     session = msgspec.structs.replace(charged(100, minimum=180_000), credited=130_000)
     assert rows(sales_receipt(session, None, EURO)) == [("energy", 100, 500_000, 50_000)]
 
 
-def test_a_kiosks_old_debt_is_not_the_visitors():
+def test_kiosks_earlier_debt_is_excluded_from_the_visitors_receipt():
     receipt = sales_receipt(sold(), None, TOKENS, old_debt=200_000)
     assert rows(receipt)[-1] == ("flat", 0, 0, 300_000)
     assert receipt.total == sold().paid - 200_000

@@ -32,7 +32,9 @@ def with_price(folder: Path, typed: str) -> CommunitySettings:
         ("0", "0"),
     ],
 )
-def test_a_rate_as_people_type_it(tmp_path: Path, typed: str, meant: str) -> None:
+def test_tax_rate_is_accepted_with_quotes_comma_or_percent_sign(
+    tmp_path: Path, typed: str, meant: str
+) -> None:
     settings = with_rate(tmp_path, typed)
     assert (settings.taxes[0].percentage, settings_warnings(settings)) == (meant, ())
 
@@ -41,13 +43,13 @@ def test_a_rate_as_people_type_it(tmp_path: Path, typed: str, meant: str) -> Non
     ("typed", "advice"),
     [("0.21", "write 21 for 21 %"), ('"0,081"', "write 8.1 for 8.1 %"), ("121", "is very high")],
 )
-def test_an_unlikely_rate_gets_a_warning(tmp_path: Path, typed: str, advice: str) -> None:
+def test_implausible_tax_rate_gets_a_warning(tmp_path: Path, typed: str, advice: str) -> None:
     (warning,) = settings_warnings(with_rate(tmp_path, typed))
     assert advice in warning
 
 
 @pytest.mark.parametrize("typed", ['"some"', "-7", "nan", '"1,2,3"', '"%"', "true", "1e300"])
-def test_anything_else_is_no_rate(tmp_path: Path, typed: str) -> None:
+def test_invalid_tax_rate_is_refused(tmp_path: Path, typed: str) -> None:
     with pytest.raises(SettingsError, match=r"percentage:? must be a"):
         with_rate(tmp_path, typed)
 
@@ -67,7 +69,9 @@ def test_vat_without_an_address_gets_a_warning(tmp_path: Path) -> None:
         ("Am Wehr 1", "12345", "Mühlbach"),
     ],
 )
-def test_a_house_number_stays_with_its_street(lines: tuple[str, ...]) -> None:
+def test_splitting_an_address_keeps_the_house_number_with_its_street(
+    lines: tuple[str, ...],
+) -> None:
     for separator in (", ", "\n"):
         assert RecordSettings(operator="B", address=separator.join(lines)).address_lines == lines
 
@@ -76,12 +80,14 @@ def test_a_house_number_stays_with_its_street(lines: tuple[str, ...]) -> None:
     ("typed", "meant"),
     [("0.15", 150_000), ("1.125", 1_125_000), ('"0,15"', 150_000), ("150_000", 150_000)],
 )
-def test_a_communitys_price_needs_no_quotes(tmp_path: Path, typed: str, meant: int) -> None:
+def test_community_price_is_accepted_as_number_or_string(
+    tmp_path: Path, typed: str, meant: int
+) -> None:
     settings = with_price(tmp_path, typed)
     assert (settings.price, settings_warnings(settings)) == (meant, ())
 
 
-def test_a_communitys_price_in_cents_gets_a_warning(tmp_path: Path) -> None:
+def test_community_price_that_looks_like_cents_gets_a_warning(tmp_path: Path) -> None:
     assert settings_warnings(with_price(tmp_path, "15")) == (
         "price: 15 without a decimal point means 0.000015: write 0.15 for 15 cents",
     )

@@ -24,15 +24,13 @@ def changed(value: SignedValue, **fields: str) -> SignedValue:
 
 
 @pytest.mark.heavy
-def test_a_genuine_value_is_recognised() -> None:
-    """The key belongs to the signature, and the signature to the words."""
+def test_correctly_signed_meter_value_is_genuine() -> None:
     genuine = genuine_value()
     assert check_signed_value(genuine) is SignedCheck.GENUINE
 
 
 @pytest.mark.parametrize("old", ['"RV":1.0', "OCMF|", "ACME", '"SD": "30'])
-def test_an_altered_value_is_recognised(old: str) -> None:
-    """One other character, anywhere, and it is not what the meter has signed."""
+def test_meter_value_with_one_changed_character_counts_as_forged(old: str) -> None:
     genuine = genuine_value()
     new = old[:-1] + chr(ord(old[-1]) ^ 1)
     altered = changed(genuine, data=genuine.data.replace(old, new, 1))
@@ -40,14 +38,14 @@ def test_an_altered_value_is_recognised(old: str) -> None:
     assert check_signed_value(altered) is SignedCheck.FORGED
 
 
-def test_a_wrong_key_is_recognised() -> None:
-    """What is no key can not have signed it."""
+def test_meter_value_with_an_invalid_public_key_counts_as_forged() -> None:
     genuine = genuine_value()
     assert check_signed_value(changed(genuine, public_key="ab12")) is SignedCheck.FORGED
 
 
-def test_what_can_not_be_checked_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
-    """No key, another format, or no library: nobody claims to have checked it."""
+def test_value_is_unchecked_without_a_key_a_known_format_or_the_library(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     genuine = genuine_value()
     assert check_signed_value(changed(genuine, public_key="")) is SignedCheck.UNCHECKED
     assert check_signed_value(changed(genuine, format="EDL")) is SignedCheck.UNCHECKED
@@ -55,8 +53,8 @@ def test_what_can_not_be_checked_is_told(monkeypatch: pytest.MonkeyPatch) -> Non
     assert check_signed_value(genuine) is SignedCheck.UNCHECKED
 
 
-def test_values_are_placed_in_the_session() -> None:
-    """By their own mark where they have one, else by their order; one format counts."""
+def test_unmarked_values_are_labelled_start_intermediate_and_end_by_order() -> None:
+    """Values in another format than the first, and oversized ones, are skipped."""
     values = [
         SignedValue(format="EDL", data="first"),
         SignedValue(format="Alfen", data="of another kind"),
@@ -86,8 +84,10 @@ def test_values_are_placed_in_the_session() -> None:
         ("CS", ["Intermediate", "Intermediate"]),
     ],
 )
-def test_marks_say_which_event_it_was(marks: str, natures: list[str]) -> None:
-    """OCMF's table 7: only E, L, R, A and P end a transaction; its place says nothing then."""
+def test_ocmf_tx_mark_decides_between_start_intermediate_and_end(
+    marks: str, natures: list[str]
+) -> None:
+    """OCMF's table 7: only E, L, R, A and P end a transaction, whatever their position."""
     values = [
         SignedValue(format="OCMF", data=f'OCMF|{{"RD":[{{"TX":"{mark}","RV":{place}}}]}}|{{}}')
         for place, mark in enumerate(marks)
@@ -97,16 +97,15 @@ def test_marks_say_which_event_it_was(marks: str, natures: list[str]) -> None:
     assert [each["nature"] for each in found["signed_values"]] == natures
 
 
-def test_one_container_may_hold_begin_and_end() -> None:
-    """It is that of the end (SAFE-eV/OCMF-Open-Charge-Metering-Format issue 8)."""
+def test_ocmf_value_with_both_begin_and_end_readings_counts_as_end() -> None:
+    """See SAFE-eV/OCMF-Open-Charge-Metering-Format issue 8."""
     both = SignedValue(format="OCMF", data='OCMF|{"RD":[{"TX":"B"},{"TX":"E"}]}|{}')
     found = signed_data([both])
     assert found is not None
     assert [each["nature"] for each in found["signed_values"]] == ["End"]
 
 
-def test_a_reading_leaves_out_what_it_shares() -> None:
-    """A mark counts for all readings behind it in the same payload."""
+def test_ocmf_reading_without_a_tx_mark_inherits_the_previous_one() -> None:
     found = signed_data(
         [SignedValue(format="OCMF", data='OCMF|{"RD":[{"TX":"B"},{"TX":" C "},{"RV":7}]}|{}')]
     )
@@ -114,16 +113,14 @@ def test_a_reading_leaves_out_what_it_shares() -> None:
     assert found["signed_values"][0]["nature"] == "Intermediate"
 
 
-def test_marks_are_those_of_another_reader() -> None:
-    """The library that checks signatures knows the same marks, and the same ones as ends."""
+def test_ocmf_tx_marks_match_those_of_pyocmf() -> None:
     reasons = pytest.importorskip("pyocmf.enums.reading").MeterReadingReason
     assert set(NATURES) == set(reasons)
     ends = {mark for mark, nature in NATURES.items() if nature == "End"}
     assert ends == {reason for reason in reasons if reason.is_end_reading()}
 
 
-def test_nothing_signed_is_nothing_told() -> None:
-    """No value, or none that there is room for."""
+def test_signed_data_is_omitted_if_values_are_missing_or_too_long() -> None:
     assert signed_data([]) is None
     assert signed_data([SignedValue(format="EDL", data="x" * 4_000)]) is None
 
@@ -131,8 +128,8 @@ def test_nothing_signed_is_nothing_told() -> None:
 @pytest.mark.parametrize(
     "payload", ["", "{}", '{"RD":[]}', '{"RD":7}', '{"RD":["x"]}', "[" * 9_999]
 )
-def test_unreadable_payloads_are_passed_on(payload: str) -> None:
-    """What we can not read, somebody else may."""
+def test_unparsable_ocmf_payload_is_still_exported(payload: str) -> None:
+    """The recipient may be able to read it."""
     found = signed_data([SignedValue(format="OCMF", data=f"OCMF|{payload[:2_000]}|x")])
     assert found is not None
     assert found["signed_values"][0]["nature"] == "End"

@@ -18,8 +18,8 @@ from tangleway.runtime import (
 )
 
 
-def test_the_scenario_begins_at_its_epoch() -> None:
-    """Simulated time counts from the epoch, as fast as it is told, and is negative before it."""
+def test_simulated_time_counts_from_the_epoch_at_the_configured_speed() -> None:
+    """It is negative before the epoch."""
     now_us = SystemClock().now_us()
     clock = SystemClock(speed=60.0, epoch_us=now_us - 10_000_000)
     assert 600.0 <= clock.story_s() < 660.0
@@ -28,23 +28,21 @@ def test_the_scenario_begins_at_its_epoch() -> None:
     assert 0.0 <= SystemClock(speed=1_000.0).story_s() < 1_000.0
 
 
-def test_story_time_never_falls() -> None:
-    """Readings of the scenario's time are in order."""
+def test_simulated_time_is_monotonic() -> None:
     clock = SystemClock(speed=1e6)
     readings = [clock.story_s() for _ in range(1_000)]
     assert readings == sorted(readings)
 
 
 @pytest.mark.skipif(not hasattr(time, "CLOCK_BOOTTIME"), reason="only Linux tells it")
-def test_a_machine_that_sleeps_loses_no_time(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_system_clock_counts_time_spent_in_suspend(monkeypatch: pytest.MonkeyPatch) -> None:
     """A parked car sleeps for hours, and wakes up to pay for them."""
     clock, uptime_s = SystemClock(), time.clock_gettime(time.CLOCK_BOOTTIME)
     monkeypatch.setattr(time, "clock_gettime", lambda _: uptime_s + 3_600)
     assert clock.story_s() == pytest.approx(3_600, abs=5)
 
 
-async def test_the_machine_clock_waits() -> None:
-    """Waiting lasts at least as long as asked, in simulated time as in real time."""
+async def test_system_clock_sleeps_at_least_as_long_as_requested() -> None:
     clock = SystemClock(speed=100.0)
     began_s = clock.story_s()
     await clock.sleep(0.01)
@@ -54,8 +52,7 @@ async def test_the_machine_clock_waits() -> None:
     await clock.sleep_story(-1)
 
 
-async def test_the_machine_clock_ends_what_takes_too_long() -> None:
-    """A block that takes too long is left with TimeoutError, another is not."""
+async def test_system_clock_timeout_raises_only_when_exceeded() -> None:
     clock = SystemClock()
     with pytest.raises(TimeoutError):
         async with clock.timeout(0.01):
@@ -64,8 +61,7 @@ async def test_the_machine_clock_ends_what_takes_too_long() -> None:
         await settle(1)
 
 
-async def test_a_manual_clock_stands_still() -> None:
-    """Nobody wakes before the clock is moved, and then they wake in the order of their times."""
+async def test_manual_clock_wakes_sleepers_in_order_only_when_advanced() -> None:
     clock = ManualClock(speed=10.0)
     woken: list[tuple[str, float]] = []
 
@@ -84,8 +80,7 @@ async def test_a_manual_clock_stands_still() -> None:
     await asyncio.gather(*tasks)
 
 
-async def test_a_manual_clock_wakes_those_who_sleep_again() -> None:
-    """One move carries a sleeper through all the naps that lie within it."""
+async def test_one_manual_clock_advance_runs_consecutive_sleeps() -> None:
     clock = ManualClock()
     naps = 0
 
@@ -104,8 +99,7 @@ async def test_a_manual_clock_wakes_those_who_sleep_again() -> None:
     assert clock.sleepers == 0
 
 
-async def test_a_manual_clock_ends_what_takes_too_long() -> None:
-    """A block is left when the clock moves past its time, and not before."""
+async def test_manual_clock_timeout_fires_when_advanced_past_it() -> None:
     clock = ManualClock()
 
     async def patient() -> str:
@@ -128,14 +122,13 @@ async def test_a_manual_clock_ends_what_takes_too_long() -> None:
     assert clock.sleepers == 0
 
 
-def test_runs_as_the_scenario_does() -> None:
-    """Without a pause it shows the scenario's time."""
+def test_service_time_equals_simulated_time_without_a_pause() -> None:
     time = ServiceTime()
     assert (time.at_s(5), time.at_s(100), time.is_paused) == (5, 100, False)
 
 
-def test_stands_still_while_paused() -> None:
-    """And goes on from there; pausing or going on twice changes nothing."""
+def test_service_time_excludes_pauses() -> None:
+    """Pausing or resuming twice changes nothing."""
     time = ServiceTime()
     time.go_on(1)
     time.pause(10)
@@ -149,16 +142,15 @@ def test_stands_still_while_paused() -> None:
     assert time.at_s(90) == 30
 
 
-def test_a_clock_set_back_takes_nothing_away() -> None:
-    """A pause that ends before it began has lasted for nothing."""
+def test_pause_that_ends_before_it_began_deducts_no_service_time() -> None:
     time = ServiceTime()
     time.pause(10)
     time.go_on(5)
     assert time.at_s(20) == 20
 
 
-def test_a_time_gone_by_can_be_left_out() -> None:
-    """Less than nothing is nothing."""
+def test_past_interval_can_be_deducted_from_service_time() -> None:
+    """A negative interval is ignored."""
     time = ServiceTime()
     time.leave_out(20)
     time.leave_out(-5)
@@ -172,15 +164,14 @@ NOON_US = round(dt.datetime(2026, 7, 1, 12, tzinfo=dt.UTC).timestamp()) * 1_000_
 @pytest.mark.parametrize(
     ("zone", "hour"), [("UTC", 12), ("Europe/Berlin", 14), ("America/New_York", 8)]
 )
-def test_hours_are_those_of_the_place(zone: str, hour: int) -> None:
-    """However long the process has run."""
+def test_local_time_follows_the_time_zone_regardless_of_uptime(zone: str, hour: int) -> None:
     for at_s in (0.0, 99_999.0):
         shown = place_time(zone, at_s=at_s, at_us=NOON_US)
         assert (shown.weekday(), shown.hour, shown.minute) == (2, hour, 0)
 
 
-def test_a_scenario_has_its_own_hours() -> None:
-    """They begin at the first hour, on a Monday; so do those of a site that names one."""
+def test_simulated_local_time_starts_on_monday_at_the_configured_hour() -> None:
+    """This also applies to a site that sets a first hour."""
     assert place_time("UTC", first_hour=20, at_s=5 * 3_600).strftime("%A %H:%M") == "Tuesday 01:00"
     assert place_time("UTC", first_hour=20, at_us=NOON_US).hour == 20
 
@@ -194,13 +185,14 @@ def test_a_scenario_has_its_own_hours() -> None:
         (ClockSettings(epoch_us=1), 0, None),
     ],
 )
-def test_a_car_comes_now_or_later(clock: ClockSettings, arrival_us: int, at_us: int | None) -> None:
-    """A scenario, which has a speed or a beginning of its own, has no time by the clock."""
+def test_arrival_has_a_wall_clock_time_only_outside_simulations(
+    clock: ClockSettings, arrival_us: int, at_us: int | None
+) -> None:
+    """A simulation has its own speed or epoch."""
     assert clock_us(clock, now_us=NOON_US, arrival_us=arrival_us) == at_us
 
 
 @pytest.mark.parametrize("name", ["Berlin", "", "Europe/Berln", "Europe"])
-def test_a_strange_zone_is_refused(name: str) -> None:
-    """The sentence says how zones are written."""
+def test_unknown_time_zone_is_refused_with_an_example(name: str) -> None:
     with pytest.raises(ValueError, match=r"unknown time zone .*: write one like Europe/"):
         check_zone(name)

@@ -19,14 +19,14 @@ def daily(*free_gb):
     return [DiskSample(day * DAY_US, free * GB) for day, free in enumerate(free_gb)]
 
 
-def test_the_forecast_follows_the_usual_day():
+def test_days_left_forecast_uses_typical_daily_growth_and_ignores_outliers():
     assert days_left(daily(20, 19, 18, 17), 17 * GB) == 17
     assert days_left(daily(20, 10), 10 * GB) is None, "too early to say"
     assert days_left(daily(20, 20, 5, 5), 5 * GB) is None, "one large copy"
     assert days_left(daily(9, 8, 20, 19, 18), 18 * GB) == 18, "one clean-up"
 
 
-async def test_a_site_warns_six_weeks_before_even_if_it_restarts_daily(tmp_path, monkeypatch):
+async def test_disk_warning_comes_six_weeks_ahead_even_with_daily_restarts(tmp_path, monkeypatch):
     town, reports = Town(speed=1), []
     telemetry = SimpleNamespace(publish=lambda kind, **facts: reports.append((kind, facts)))
     for day in range(12):

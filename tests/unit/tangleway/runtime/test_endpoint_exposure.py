@@ -35,8 +35,8 @@ def site(listen: str = "ws://0.0.0.0:9016/ocpp", **options: str) -> ChargerSetti
         ),
     ],
 )
-def test_an_open_door_beyond_the_machine_has_advice(settings, advice):
-    """It names the line that shuts the door; on this machine all stays as simple as it is."""
+def test_unprotected_endpoint_beyond_localhost_gets_a_warning_with_the_fix(settings, advice):
+    """An endpoint on this machine needs no protection."""
     reported = [endpoint for endpoint in exposed_endpoints(settings) if endpoint.advice]
     assert bool(reported) == bool(advice)
     assert all(
@@ -45,7 +45,7 @@ def test_an_open_door_beyond_the_machine_has_advice(settings, advice):
     assert "secret" not in repr(exposed_endpoints(settings))
 
 
-def test_all_doors_of_a_site_are_named():
+def test_all_endpoints_of_a_site_are_listed():
     """Partners, broker, devices, stations and the operator's commands."""
     names = [
         endpoint.name for endpoint in (*exposed_endpoints(site()), *exposed_endpoints(car_park()))
@@ -66,8 +66,10 @@ def test_all_doors_of_a_site_are_named():
         ("127.0.0.1", {"telemetry": False}, False),
     ],
 )
-def test_a_car_that_can_be_followed_is_told_so(host, telemetry, tells):
-    """Whoever signs in at a broker on another machine sees where it is, password or not."""
+def test_car_that_publishes_telemetry_to_a_remote_broker_gets_a_privacy_warning(
+    host, telemetry, tells
+):
+    """Every user of that broker can see where the car is."""
     settings = car(broker=BrokerSettings(url=f"mqtts://joe:secret@{host}"), **telemetry)
     reported = [endpoint.warning for endpoint in exposed_endpoints(settings) if endpoint.advice]
     assert publishes_telemetry(settings) is tells
@@ -77,12 +79,10 @@ def test_a_car_that_can_be_followed_is_told_so(host, telemetry, tells):
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1", "127.8.0.1", "::1"])
-def test_what_only_this_machine_reaches(host):
-    """Names and numbers of the loopback."""
+def test_localhost_and_loopback_addresses_count_as_loopback(host):
     assert is_loopback(host)
 
 
 @pytest.mark.parametrize("host", [None, "", "0.0.0.0", "::", "10.0.0.1", "hub"])
-def test_what_others_may_reach(host):
-    """All addresses of a machine are none of its own alone."""
+def test_wildcard_and_remote_addresses_do_not_count_as_loopback(host):
     assert not is_loopback(host)

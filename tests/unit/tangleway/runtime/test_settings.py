@@ -28,7 +28,7 @@ def settings(folder: Path, text: str) -> AgentSettings:
     return load(path, AgentSettings, environment={})
 
 
-def test_little_is_needed(tmp_path: Path) -> None:
+def test_minimal_settings_load_with_defaults(tmp_path: Path) -> None:
     """Name, network, key and node are enough; paths are relative to the file."""
     found = settings(tmp_path, SMALLEST)
     assert found.key_file == str(tmp_path / "ada.key")
@@ -59,15 +59,16 @@ def test_little_is_needed(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_mistakes_are_named(tmp_path: Path, old: str, new: str, expected: str) -> None:
-    """A wrong or missing key is named in one sentence."""
+def test_wrong_or_missing_key_is_named_in_the_error(
+    tmp_path: Path, old: str, new: str, expected: str
+) -> None:
     with pytest.raises(SettingsError) as caught:
         settings(tmp_path, SMALLEST.replace(old, new))
     assert str(caught.value).startswith(f"{tmp_path}/ada.toml: {expected}")
 
 
-def test_a_broker_address_is_taken_apart() -> None:
-    """User, password, port and TLS are read from the address; the place to log has no secret."""
+def test_broker_url_is_parsed_into_host_port_tls_and_credentials() -> None:
+    """The form that is logged has no password."""
     broker = BrokerSettings(url="mqtts://ada:secret@broker.example")
     assert (broker.host, broker.port, broker.is_encrypted) == ("broker.example", 8883, True)
     assert (broker.user, broker.password) == ("ada", "secret")
@@ -76,16 +77,16 @@ def test_a_broker_address_is_taken_apart() -> None:
     assert (plain.host, plain.port, plain.is_encrypted, plain.user) == ("::1", 1884, False, None)
 
 
-def test_trust_is_the_logs_alone_unless_told(tmp_path: Path) -> None:
-    """Without a policy the node's own log is believed, and nothing waits."""
+def test_without_a_policy_file_only_the_nodes_log_key_is_trusted(tmp_path: Path) -> None:
+    """No payment waits for finality."""
     found = settings(tmp_path, SMALLEST)
     assert (found.ledger.policy_file, found.ledger.final_from) == (None, None)
     assert found.receipts == str(tmp_path / "receipts")
     assert trusted_policy(found) == Policy(log_key("test", bytes.fromhex(KEY)))
 
 
-def test_a_policy_is_read(tmp_path: Path) -> None:
-    """Its path is relative to the file, and it decides whom the agent trusts."""
+def test_policy_file_sets_the_trusted_validators(tmp_path: Path) -> None:
+    """Its path is relative to the settings file."""
     city = validator_key("city", KeyPair.from_seed(bytes(32)).public_key)
     policy = Policy(log_key("test", bytes.fromhex(KEY)), (city,), 1)
     write_policy(tmp_path / "policy.toml", policy)

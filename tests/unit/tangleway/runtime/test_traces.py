@@ -65,7 +65,7 @@ def meter_frames(count, seed=1):
         yield json.dumps([3, name, {}])
 
 
-async def test_a_fault_outlasts_many_frames_and_a_restart(tmp_path):
+async def test_fault_frame_stays_in_the_trace_after_many_frames_and_a_restart(tmp_path):
     before = Site(tmp_path)
     async with before.traces.writing():
         await before.receives("CP1", FAULT)
@@ -82,7 +82,7 @@ async def test_a_fault_outlasts_many_frames_and_a_restart(tmp_path):
 
 
 @pytest.mark.heavy
-async def test_the_default_limit_holds_three_days_of_two_charging_cars(tmp_path):
+async def test_default_size_limit_holds_three_days_of_traces_of_two_charging_cars(tmp_path):
     defaults = {each.name: each.default for each in msgspec.structs.fields(AgentSettings)}
     default = defaults["trace_size_mb"] * 1_000_000
     site = Site(tmp_path, size_max=int(default))
@@ -122,7 +122,7 @@ async def test_a_limit_of_zero_deletes_the_traces_and_shows_the_latest_from_memo
     assert not list(tmp_path.iterdir())
 
 
-async def test_secrets_are_masked_where_a_later_batch_quotes_them(tmp_path):
+async def test_secrets_are_masked_where_a_later_frame_quotes_them(tmp_path):
     site = Site(tmp_path, secrets=["station-password"])
     await site.receives("CP1", '[2,"1","Authorize",{"idTag":"04A1B2C3"}]')
     await site.receives("CP1", '[4,"2","GenericError","no 04a1b2c3 or station-password",{}]')
@@ -130,7 +130,7 @@ async def test_secrets_are_masked_where_a_later_batch_quotes_them(tmp_path):
     assert site.stored("station CP1")[-1] == '[4,"2","GenericError","no *** or ***",{}]'
 
 
-async def test_a_full_disk_drops_frames_and_the_trace_says_so(tmp_path, monkeypatch):
+async def test_full_disk_drops_frames_and_the_trace_records_how_many(tmp_path, monkeypatch):
     site = Site(tmp_path)
     await site.receives("CP1")
     with monkeypatch.context() as full:
@@ -141,7 +141,7 @@ async def test_a_full_disk_drops_frames_and_the_trace_says_so(tmp_path, monkeypa
     assert site.stored("station CP1")[1:] == ["2 entries were dropped", "[3,1,{}]"]
 
 
-async def test_a_line_torn_by_a_power_cut_costs_only_itself(tmp_path):
+async def test_line_torn_by_a_power_cut_is_skipped_and_the_rest_is_kept(tmp_path):
     site = Site(tmp_path)
     await site.receives("../CP 1")
     with (traced_devices(tmp_path)["station ../CP 1"] / CURRENT).open("ab") as file:
@@ -197,7 +197,7 @@ async def test_each_command_change_and_error_of_a_driver_is_recorded_once(tmp_pa
     ]
 
 
-async def test_an_alert_is_recorded_when_it_begins_and_ends_without_a_members_name(tmp_path):
+async def test_alert_start_and_end_are_traced_without_members_names(tmp_path):
     site = Site(tmp_path)
     alerts = AlertTracer(site.traces.device("alerts"))
 

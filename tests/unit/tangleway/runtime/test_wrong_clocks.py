@@ -81,10 +81,9 @@ async def died(session: Recorder) -> None:
     await asyncio.gather(running, return_exceptions=True)
 
 
-async def test_a_deadline_is_not_put_off_when_the_clock_is_set_right(
+async def test_deadline_is_not_delayed_when_the_clock_is_set_back(
     runtime: Runtime, clock: WrongClock
 ) -> None:
-    """What was to wait for seconds by the wrong clock waits for seconds by the right one."""
     session = recorder(runtime)
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
@@ -94,8 +93,10 @@ async def test_a_deadline_is_not_put_off_when_the_clock_is_set_right(
     assert session.memory.state is State.EXPIRED
 
 
-async def test_nor_across_a_restart(runtime: Runtime, clock: WrongClock) -> None:
-    """The journal says when it was written: by that, a deadline comes as soon as it was to come."""
+async def test_deadline_is_not_delayed_when_the_clock_is_set_back_during_a_restart(
+    runtime: Runtime, clock: WrongClock
+) -> None:
+    """The journal records when it was written, which gives the remaining time."""
     await died(recorder(runtime))
     clock.wrong_us = 0
     ((memory, _),) = await open_dialogues(runtime.journal, runtime.clock, Role.BUYER)
@@ -107,8 +108,9 @@ async def test_nor_across_a_restart(runtime: Runtime, clock: WrongClock) -> None
     assert session.memory.state is State.EXPIRED
 
 
-async def test_a_clock_that_was_right_changes_nothing(runtime: Runtime, clock: WrongClock) -> None:
-    """Time that has passed while the process was away has passed, no more and no less."""
+async def test_restart_with_a_correct_clock_leaves_deadlines_unchanged(
+    runtime: Runtime, clock: WrongClock
+) -> None:
     session = recorder(runtime)
     await died(session)
     await clock.advance(3)
@@ -116,10 +118,9 @@ async def test_a_clock_that_was_right_changes_nothing(runtime: Runtime, clock: W
     assert memory == session.memory
 
 
-async def test_a_clock_that_was_behind_ends_what_is_over(
+async def test_clock_set_forward_during_a_restart_expires_the_session_at_once(
     runtime: Runtime, clock: WrongClock
 ) -> None:
-    """Set forward across a restart, a deadline has passed, and nothing waits for it."""
     clock.wrong_us = -HOUR_US
     await died(recorder(runtime))
     clock.wrong_us = 0
@@ -129,8 +130,9 @@ async def test_a_clock_that_was_behind_ends_what_is_over(
     assert session.memory.state is State.EXPIRED
 
 
-async def test_no_deadline_becomes_never(runtime: Runtime, clock: WrongClock) -> None:
-    """A dialogue that waits for nothing goes on doing so."""
+async def test_session_without_a_deadline_gets_none_from_a_clock_correction(
+    runtime: Runtime, clock: WrongClock
+) -> None:
     session = recorder(runtime)
     await died(session)
     memory = session.memory
@@ -156,10 +158,10 @@ async def after_the_clock_was_set_back(
     return await asking
 
 
-async def test_a_hold_that_never_came_is_not_waited_for_by_the_time_of_day(
+async def test_wait_for_a_missing_hold_is_not_prolonged_when_the_clock_is_set_back(
     runtime: Runtime, clock: WrongClock
 ) -> None:
-    """Buyer and seller believe it after seconds, though the clock is set back by an hour."""
+    """Buyer and seller give up after seconds, although the clock goes back an hour."""
     asks = LedgerChecks(runtime.ledger, runtime.wallet, clock)
     async with runtime.wallet.turn():
         record = await runtime.wallet.sign_hold(

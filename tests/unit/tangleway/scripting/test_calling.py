@@ -12,17 +12,17 @@ async def inverse(number):
     return 1 / number
 
 
-def test_result_and_error_reach_the_caller():
+def test_run_blocking_returns_the_result_or_raises_the_error():
     assert run_blocking(inverse(2)) == 0.5
     with pytest.raises(ZeroDivisionError):
         run_blocking(inverse(0))
 
 
-async def test_they_do_inside_an_event_loop():
-    test_result_and_error_reach_the_caller()
+async def test_run_blocking_works_inside_a_running_event_loop():
+    test_run_blocking_returns_the_result_or_raises_the_error()
 
 
-async def test_another_loop_runs_in_this_thread_and_the_outer_one_continues():
+async def test_nested_event_loop_runs_while_the_outer_one_is_paused():
     outer, task = asyncio.get_running_loop(), asyncio.current_task()
     with outer_loop_paused():
         assert asyncio.run(inverse(2)) == 0.5

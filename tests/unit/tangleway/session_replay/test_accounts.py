@@ -62,11 +62,11 @@ def test_one_bad_row_is_left_out_with_its_reason(row, kwh, reason):
         ([*DAYS, DAYS[0] | {"departure": None, "kwh": 40}], "27% of the energy.*ends are empty"),
     ],
 )
-def test_a_large_loss_names_its_likely_cause(rows, cause):
+def test_warning_names_the_likely_cause_if_much_data_is_left_out(rows, cause):
     warned(cause, rows)
 
 
-def test_neither_a_total_nor_an_overflow_is_a_large_loss(tmp_path):
+def test_totals_row_or_meter_overflow_does_not_count_as_much_lost_data(tmp_path):
     lines = [f"{row['arrival']},{row['departure']},11" for row in DAYS]
     lines += ["Total,,110", "2026-06-20 08:00,2026-06-20 09:00,4294967.2"]
     (tmp_path / "export.csv").write_text("\n".join(["Start,End,kWh", *lines]))
@@ -106,7 +106,7 @@ def test_neither_a_total_nor_an_overflow_is_a_large_loss(tmp_path):
         ),
     ],
 )
-def test_a_probable_mistake_in_a_python_object_gives_a_warning(rows, more, warning):
+def test_implausible_argument_or_session_value_gives_a_warning(rows, more, warning):
     warned(warning, rows, **more)
 
 
@@ -130,27 +130,27 @@ def test_max_kw_in_watts_is_converted_but_a_lorry_keeps_its_megawatt():
     assert tw.replay([CAR | {"kwh": 700, "max_kw": 1_200}]).sessions[0]["max_kw"] == 1_200
 
 
-def test_a_zone_named_utc_is_not_taken_for_the_sites():
+def test_utc_timestamps_give_a_warning_unless_the_sites_time_zone_is_set():
     times = {key: JUNE.replace(hour=CAR[key] - 2, tzinfo=ZoneInfo("UTC")) for key in [*CAR][:2]}
     for prices in (HOURLY, PRICES, [{"Time": at, "EUR/kWh": each} for at, each in PRICES.items()]):
         warned("hours are in UTC", [CAR | times], prices=prices)
     assert total(tw.replay([CAR | times], prices=HOURLY, time_zone="Europe/Berlin"), "cost") == 4.4
 
 
-def test_solar_surplus_is_free_and_shared():
+def test_solar_surplus_is_free_and_shared_in_proportion_to_power():
     rows = [CAR | {"max_kw": 2, "kwh": 2}, CAR | {"max_kw": 6, "kwh": 12}]
     run = tw.replay(rows, prices=1, building_kw=-6)
     assert [row["cost"] for row in run.sessions] == [0.5, 1.5]
 
 
 @pytest.mark.parametrize("load", [{"Use (kWh)": 0.5}, {"Load K W": 2}, {"P (W)": 2_000}])
-def test_a_load_table_has_powers_or_energies_per_interval(load):
+def test_building_load_is_accepted_as_power_or_as_energy_per_interval(load):
     rows = [{"Time": JUNE + timedelta(minutes=15 * at)} | load for at in range(96)]
     assert tw.replay(DAYS[:1], building_kw=[*rows, {}]).power[0]["building_kw"] == 2
 
 
 @pytest.mark.heavy
-def test_a_default_index_is_hourly_except_for_96_values():
+def test_series_without_times_is_read_as_hourly_unless_it_has_96_values():
     import pandas as pd
 
     load_kw = [21.5 if 32 <= quarter < 72 else 2 for quarter in range(96)]
@@ -161,7 +161,7 @@ def test_a_default_index_is_hourly_except_for_96_values():
 
 
 @pytest.mark.heavy
-def test_a_session_has_the_label_of_its_row():
+def test_result_sessions_keep_the_index_labels_of_the_dataframe():
     import pandas as pd
 
     frame = pd.DataFrame([CAR | {"kwh": kwh} for kwh in range(9)], index=list("ihgfedcba"))
@@ -173,7 +173,7 @@ def test_a_session_has_the_label_of_its_row():
 
 
 @pytest.mark.heavy
-def test_results_suit_pandas_and_matplotlib():
+def test_results_convert_to_pandas_and_plot_with_matplotlib():
     from matplotlib.figure import Figure
 
     run = tw.replay(DAYS[:2], limit_kw=20, building_kw=2)

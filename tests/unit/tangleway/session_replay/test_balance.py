@@ -28,8 +28,8 @@ def played(*, price: float | None = 0.35, currency: str = "EUR", peaks: float = 
     return replay(site, prices, peak_price=peaks)
 
 
-def test_the_gain_is_what_the_owner_has_of_it() -> None:
-    """Drivers pay what they paid, so that only cheaper energy is a gain."""
+def test_owners_gain_equals_the_saving_in_energy_cost() -> None:
+    """Drivers pay the same in every strategy."""
     street = played()
     outcomes = street.outcomes
     kwh = sum(each.energy_wh for each in street.site.sessions) / 1000
@@ -43,7 +43,7 @@ def test_the_gain_is_what_the_owner_has_of_it() -> None:
     assert f"You gain {saved:.0f} EUR in " in replay_page(street)
 
 
-def test_peaks_can_take_the_gain() -> None:
+def test_peak_demand_charge_is_included_in_the_gain() -> None:
     """What the grid operator charges for a month's highest quarter hour counts."""
     document = summary_document(played(peaks=100.0))
     ways = {each["way"]: each for each in document["ways"]}
@@ -52,8 +52,9 @@ def test_peaks_can_take_the_gain() -> None:
 
 
 @pytest.mark.parametrize(("price", "currency"), [(None, "EUR"), (3.5, "NOK")])
-def test_what_drivers_pay_is_never_made_up(price: float | None, currency: str) -> None:
-    """Nor are two currencies added."""
+def test_revenue_is_omitted_if_payments_are_unknown_or_in_another_currency(
+    price: float | None, currency: str
+) -> None:
     street = played(price=price, currency=currency)
     reported = "\n".join(summary_lines(street))
     assert "drivers pay  " not in reported
@@ -68,8 +69,7 @@ def test_what_drivers_pay_is_never_made_up(price: float | None, currency: str) -
 
 
 @pytest.mark.heavy
-def test_rows_that_are_left_out_are_told_on_top() -> None:
-    """Where they are many."""
+def test_report_highlights_a_large_number_of_skipped_rows() -> None:
     street = played()
     assert "left out</b>" not in replay_page(street)
     copies = (street.site.sessions[0].left_out(RowFault.REPEATED),) * 90

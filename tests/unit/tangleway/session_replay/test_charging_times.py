@@ -48,7 +48,7 @@ CHARGING_COLUMNS = {
 
 
 @pytest.mark.parametrize("name", CHARGING_COLUMNS)
-def test_the_peak_follows_from_the_charging_times(name):
+def test_peak_power_is_estimated_from_the_charging_time_column(name):
     others = {
         "Total Duration": lambda _at, stay, _charge: stay,
         "Idle duration": lambda _at, stay, charge: stay - charge,
@@ -77,7 +77,7 @@ def test_the_peak_follows_from_the_charging_times(name):
         "longer than the stay",
     ],
 )
-def test_without_charging_times_it_warns_unless_it_gets_the_power(more):
+def test_replay_without_charging_times_warns_unless_max_kw_is_set(more):
     with pytest.warns(UserWarning, match="the peak may be too low: set max_kw"):
         assert peak_kw(tw.replay(export(**more))) < KW
     assert peak_kw(tw.replay(export(**more), max_kw=KW)) == 2 * KW
@@ -89,7 +89,7 @@ def test_one_wrong_charging_time_does_not_raise_an_outlets_power():
     assert peak_kw(tw.replay(rows)) == pytest.approx(2 * KW, abs=0.1)
 
 
-def test_the_column_can_be_named_or_ignored():
+def test_charging_time_column_can_be_chosen_or_disabled():
     rows = export(Flow=charge_in(seconds=1), Note=lambda *_: "none")
     run = tw.replay(rows, columns={"charging_time": "Flow"})
     assert peak_kw(run) == pytest.approx(2 * KW, abs=0.1)
@@ -99,7 +99,7 @@ def test_the_column_can_be_named_or_ignored():
         tw.replay(export(ChargeTime=charge_in(hours=1)), columns={"charging_time": ""})
 
 
-def test_easees_sessions(tmp_path):
+def test_easee_export_gives_energy_and_peak_power(tmp_path):
     rows = [
         {
             "id": number,
@@ -116,7 +116,7 @@ def test_easees_sessions(tmp_path):
     assert peak_kw(run) == pytest.approx(2 * KW, abs=0.1)
 
 
-def test_carys_sessions(tmp_path):
+def test_town_of_cary_export_gives_duration_and_power_from_the_charging_time(tmp_path):
     (tmp_path / "sessions.csv").write_text(
         "start_date;station_name;charging_time_hh_mm_ss;energy_kwh;address_1;zip_postal_code\n"
         "2023-01-03T17:00:00+00:00;HALL;01:30:00;9.0;1 Main Street;27513\n"

@@ -27,7 +27,7 @@ def warnings_of(row, **arguments):
 
 
 @pytest.mark.parametrize(("remedy", "headings"), HEADINGS.items())
-def test_an_unused_column_about_physics_is_named(remedy, headings):
+def test_ignored_column_with_a_physical_quantity_gets_a_warning(remedy, headings):
     for heading in headings.split(","):
         [warning] = warnings_of(CAR | {heading: 1})
 
@@ -35,13 +35,13 @@ def test_an_unused_column_about_physics_is_named(remedy, headings):
         assert remedy in warning
 
 
-def test_columns_of_one_topic_share_a_warning():
+def test_related_ignored_columns_share_one_warning():
     [warning] = warnings_of(CAR | {"soc": 0.95, "capacity_kwh": 40})
 
     assert "columns 'soc', 'capacity_kwh'" in warning
 
 
-def test_labels_and_columns_without_effect_are_silent():
+def test_id_price_and_empty_columns_give_no_warning():
     ids = "user,vehicle,battery_id,consumer,seller,Unnamed: 0,index,sessionid,Charge point no."
     prices = "price_per_kwh,energy_cost,paid,EUR/kWh"
     row = CAR | dict.fromkeys(f"{ids},{prices}".split(","), 1) | {"soc": None, "v2g": False}
@@ -64,7 +64,7 @@ NUMBERS = {
 
 
 @pytest.mark.parametrize("heading", NUMBERS)
-def test_every_other_column_of_numbers_is_named_and_names_no_outlet(heading):
+def test_unknown_numeric_column_gets_a_warning_and_is_not_taken_as_the_outlet(heading):
     with pytest.warns(UserWarning, match=repr(heading)):
         run = tw.replay([CAR | {heading: NUMBERS[heading], "user": 17}])
 
@@ -72,7 +72,7 @@ def test_every_other_column_of_numbers_is_named_and_names_no_outlet(heading):
 
 
 @pytest.mark.parametrize("heading", ["charger", "EVSE ID", "station_no", "Ladepunkt", "port"])
-def test_a_number_still_names_an_outlet(heading):
+def test_numeric_charger_column_is_used_as_the_outlet_name(heading):
     assert tw.replay([CAR | {heading: 12}]).sessions[0]["outlet"] == "12"
 
 
@@ -86,14 +86,14 @@ def test_a_number_still_names_an_outlet(heading):
         ("power_outlet", ["7", "8", "9"]),
     ],
 )
-def test_names_that_resemble_quantities_still_name_outlets(heading, names):
+def test_outlet_names_that_look_like_quantities_are_kept(heading, names):
     run = tw.replay([CAR | {heading: name} for name in names])
 
     assert [each["outlet"] for each in run.sessions] == names
 
 
 @pytest.mark.parametrize("powers", [[3.7, 7.2], [11.1, 22], [11.1, 11.1], ["3700 W", "7400 W"]])
-def test_powers_under_a_plain_heading_name_no_outlets(powers):
+def test_charger_column_that_holds_power_values_gets_a_warning(powers):
     with pytest.warns(UserWarning, match="'charger'"):
         tw.replay([CAR | {"charger": each} for each in powers])
 
@@ -105,7 +105,7 @@ def test_a_user_may_choose_any_column_for_the_outlets():
     assert len(warnings_of(row, columns={"outlet": ""})) == 1
 
 
-def test_an_exports_readings_are_silent():
+def test_measurement_columns_of_an_export_give_no_warning():
     readings = """SoC Start (%),SOC arrival,start_battery_level,Avg. power (kW),Preq_max (W),
         Energy capacity (Wh),Efficiency_WhKm,connector_power_type,Battery (kWh),Voltage"""
     row = EXPORTED | {each.strip(): 1 for each in readings.split(",")} | {"Discharged": 0}
@@ -114,20 +114,20 @@ def test_an_exports_readings_are_silent():
 
 
 @pytest.mark.parametrize("heading", ["Phases", "V2G", "Min power (kW)", "soc", "capacity_kwh"])
-def test_an_exports_settings_are_named(heading):
+def test_ignored_configuration_columns_of_an_export_get_a_warning(heading):
     [warning] = warnings_of(EXPORTED | {heading: 1})
 
     assert f"ignoring column {heading!r}" in warning
 
 
-def test_a_power_that_is_taken_for_a_measurement_warns_if_a_session_exceeds_it():
+def test_max_power_column_gives_a_warning_if_a_session_needs_more_power():
     [warning] = warnings_of(CAR | {"max_power": 3.7})
 
     assert "'max_power' is read as a measurement" in warning
     assert warnings_of(CAR | {"max_power": 7}) == ()
 
 
-def test_the_command_names_the_spare_energy_that_its_strategies_ignore():
+def test_command_line_reader_reports_that_it_ignores_spare_kwh():
     [note] = read_sessions("arrival,departure,kwh,spare_kwh\n8,9,5,10").notes
 
     assert "ignoring column 'spare_kwh'" in note
@@ -139,7 +139,7 @@ OVERLAPPING = [
 ]
 
 
-def test_a_step_warns_once_if_it_misses_a_renamed_car():
+def test_step_warns_once_if_its_limits_miss_an_overlapping_car_at_the_outlet():
     site = tw.ReplaySite(OVERLAPPING)
 
     with pytest.warns(UserWarning, match="outlet 'a', which miss the car that is called 'a#2'"):
@@ -150,12 +150,12 @@ def test_a_step_warns_once_if_it_misses_a_renamed_car():
     assert len(site.result().warnings) == 1
 
 
-def test_a_control_function_warns_if_it_misses_a_renamed_car():
+def test_control_function_gets_a_warning_if_it_misses_an_overlapping_car():
     with pytest.warns(UserWarning, match="control returned watts for outlet 'a', which miss"):
         tw.replay(OVERLAPPING, step_s=900, control=lambda _: {"a": 2_000})
 
 
-def test_watts_for_the_present_cars_have_no_warning():
+def test_limits_keyed_by_the_current_cars_give_no_warning():
     site = tw.ReplaySite(OVERLAPPING)
     while site.state:
         site.step({car.outlet: 2_000 for car in site.state.cars})

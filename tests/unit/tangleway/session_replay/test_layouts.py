@@ -39,20 +39,20 @@ def cells(run, *keys):
     ],
 )
 @pytest.mark.parametrize("day", ["2019-05-{}T00:00:00", "{}/05/2019 00:00", "2019-05-{}"])
-def test_dates_at_midnight_take_their_times_from_other_columns(replay, heading, day):
+def test_separate_date_and_time_columns_are_combined(replay, heading, day):
     first, second = day.format(21), day.format(22)
     rows = f"{first},22:30,{second},07:15,20", f"{first},17:00,{first},17:30,14"
     run = replay(f"{heading},Total kWh", *rows)
     assert cells(run, "arrival_h", "departure_h", "kwh") == [(22.5, 31.25, 20), (17, 17.5, 14)]
 
 
-def test_whole_days_need_no_column_of_times():
+def test_dates_without_times_are_read_as_midnight():
     run = tw.replay([{"arrival": "2027-01-04", "departure": "2027-01-05", "kwh": 5}])
     assert cells(run, "arrival_h", "departure_h") == [(0, 24)]
 
 
 @pytest.mark.parametrize("names", ["CP ID,Connector", "Station,Outlet", "Site,Port Number"])
-def test_an_outlet_is_a_connector_of_a_station(replay, names):
+def test_outlet_name_combines_the_station_and_connector_columns(replay, names):
     run = replay(
         f"{names},Start,End,kWh",
         "70001,1,2018-08-21 08:00,2018-08-21 11:00,21",
@@ -71,7 +71,7 @@ def test_one_implausible_session_does_not_set_the_power_of_its_outlet(replay, da
     assert "powers are estimated" in repr(run)
 
 
-def test_a_measured_power_replaces_the_estimate_but_not_the_argument(replay):
+def test_measured_power_overrides_the_estimate_and_max_kw_overrides_both(replay):
     lines = ("Started,Ended,TotalEnergy,MaxPower", "2018-01-01 08:00,2018-01-01 18:00,7000,3500")
     assert cells(run := replay(*lines), "max_kw", "charged_h") == [(3.5, 10)]
     assert not run.powers_are_estimated
@@ -88,7 +88,7 @@ def acn_row(**more):
     } | more
 
 
-def test_a_column_names_the_zone_of_a_site_whose_times_are_in_utc(replay):
+def test_time_zone_column_converts_utc_times_to_site_time(replay):
     run = replay(json.dumps({"_items": [acn_row()]}), prices=MORNING)
     assert cells(run, "arrival_h", "cost") == [(9, 1)]
 
@@ -96,7 +96,7 @@ def test_a_column_names_the_zone_of_a_site_whose_times_are_in_utc(replay):
 @pytest.mark.parametrize(
     ("summer", "winter"), [("PDT", "PST"), ("-07:00", "-08:00"), ("America/Los_Angeles",) * 2]
 )
-def test_columns_name_the_zones_of_local_times(replay, summer, winter):
+def test_time_zone_columns_apply_to_local_times_across_a_dst_change(replay, summer, winter):
     run = replay(
         "Start Date,Start Time Zone,End Date,End Time Zone,Energy (kWh)",
         f"2019-11-02 22:00,{summer},2019-11-03 10:00,{winter},5",
@@ -113,7 +113,7 @@ def first_car_seen(replay):
     return (seen[0].leaves_in_s / 3_600, seen[0].wanted_wh, seen[-1].missing_wh), run
 
 
-def test_the_function_sees_what_was_announced_and_cars_do_what_happened():
+def test_control_function_sees_announced_values_while_cars_follow_actual_ones():
     row = {"arrival": 8, "departure": 10, "kwh": 20, "announced_departure": 17, "announced_kwh": 5}
     seen, run = first_car_seen(lambda control: tw.replay([row], control=control))
     assert seen == (9, 5_000, 0)
@@ -124,14 +124,14 @@ def test_the_function_sees_what_was_announced_and_cars_do_what_happened():
     assert seen[:2] == (2, 20_000)
 
 
-def test_an_announced_local_time_follows_the_clocks():
+def test_announced_departure_accounts_for_a_dst_change():
     row = {"arrival": "2027-03-28 00:00", "departure": "2027-03-28 01:00", "kwh": 5}
     rows = [row | {"announced_departure": "2027-03-28 06:00"}]
     seen, _ = first_car_seen(lambda control: tw.replay(rows, control=control, time_zone="CET"))
     assert seen[:2] == (5, 5_000)
 
 
-def test_acn_data_announces_in_its_first_user_input(replay):
+def test_acn_data_announced_values_come_from_the_first_user_input(replay):
     answers = [
         {"kWhRequested": kwh, "requestedDeparture": f"Mon, 06 May 2019 {hour}:00:00 GMT"}
         for kwh, hour in ((25.0, 23), (40.0, 20))
@@ -159,7 +159,7 @@ def test_acn_data_announces_in_its_first_user_input(replay):
         "date,arrival,departure,kwh,max_kw\n2026-06-01,08:00,17:00,11,3.7",
     ],
 )
-def test_a_file_keeps_max_kw_however_it_is_saved(replay, text):
+def test_max_kw_column_is_read_from_any_csv_dialect(replay, text):
     assert cells(replay(text), "arrival_h", "departure_h", "kwh", "max_kw") == [(8, 17, 11, 3.7)]
 
 
@@ -178,7 +178,7 @@ def test_swapped_days_and_months_are_noticed(replay):
     ],
     ids=["gzip", "parquet"],
 )
-def test_a_binary_file_that_cannot_be_read_names_its_format(
+def test_unreadable_gzip_or_parquet_file_gets_a_specific_error(
     tmp_path, monkeypatch, content, message
 ):
     monkeypatch.setattr(tables, "find_spec", lambda _: None)
@@ -200,7 +200,7 @@ def test_endless_iterators_are_refused(monkeypatch):
 
 @pytest.mark.heavy
 @pytest.mark.filterwarnings("ignore::UserWarning")
-def test_no_single_cell_refuses_a_table():
+def test_one_bad_cell_never_makes_the_whole_table_fail():
     cells = [None, "", "x", "0", "-1", "1e99", "1,5", "24:00", "PDT", "+99:00", "a/../b", {}, [1]]
     cells += ["0001-01-01T00:00+01:00", "0001-01-01", "9999-12-31 23:59-08:00", 45_000, 1e300]
     own = {"arrival": "2019-05-06 08:00-07:00", "departure": "2019-05-06 12:00-07:00", "kwh": 5}
@@ -224,23 +224,23 @@ def test_no_single_cell_refuses_a_table():
     ("name", "energy"),
     [("ConsumedkWh", 12), ("TotalkWh", 12), ("VerbruikkWh", 12), ("VerbruikWh", 12_000)],
 )
-def test_a_unit_may_be_joined_to_the_name(replay, name, energy):
+def test_energy_unit_is_recognised_without_a_separator_in_the_heading(replay, name, energy):
     run = replay(f"Start,End,{name}", f"2018-03-14 18:00,2018-03-15 07:00,{energy}")
     assert cells(run, "kwh") == [(12,)]
 
 
-def test_energy_by_distance_is_not_the_charged_energy(replay):
+def test_wh_per_km_column_is_not_mistaken_for_the_charged_energy(replay):
     run = replay("Start,End,kwhTotal,Efficiency_WhKm", "2018-03-14 18:00,2018-03-15 07:00,7,161")
     assert cells(run, "kwh") == [(7,)]
 
 
 @pytest.mark.parametrize("names", ["Connected Time,Disconnected Time", "Start Time,End Time"])
-def test_times_of_day_are_preferred_to_the_time_spent_charging(replay, names):
+def test_end_time_column_is_preferred_to_the_charging_duration(replay, names):
     run = replay(f"Date,{names},Charge Duration (min),kWh", "08/21/2023,22:30:00,01:15:00,60,20")
     assert cells(run, "arrival_h", "departure_h") == [(22.5, 25.25)]
 
 
-def test_a_length_with_an_unknown_name_is_asked_for_as_a_length(replay):
+def test_unrecognised_duration_column_gives_an_error_that_says_how_to_map_it(replay):
     lines = ("start_date;elapsed;energy_kwh", "2022-07-06T12:00:00;08:15:00;27")
     with pytest.raises(InputError, match=re.escape('columns={"duration": "NAME"}')):
         replay(*lines)

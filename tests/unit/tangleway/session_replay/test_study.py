@@ -19,7 +19,7 @@ def column(rows, key):
     return [row[key] for row in rows]
 
 
-def test_cars_share_what_the_building_leaves():
+def test_cars_share_the_capacity_that_the_building_load_leaves():
     run = tw.replay([CAR, CAR], limit_kw=12, building_kw=[2, 12], prices=CHEAP_FROM_NINE)
     assert run.sessions[1] == {
         "session": 1,
@@ -37,7 +37,7 @@ def test_cars_share_what_the_building_leaves():
     assert run.power[0] == {"hour": 8, "time": None, "kw": 10, "building_kw": 2, "price": 0.4}
 
 
-def test_control_sees_the_site_and_pauses_a_car():
+def test_control_function_receives_the_site_state_and_can_pause_a_car():
     seen = []
 
     def when_cheap(site):
@@ -51,12 +51,12 @@ def test_control_sees_the_site_and_pauses_a_car():
     assert (car.leaves_in_s, car.missing_wh, len(site.prices)) == (7_200, 11_000, 192)
 
 
-def test_sharing_serves_the_lowest_rank_first():
+def test_sharing_function_gives_power_to_the_lowest_ranked_car_first():
     run = tw.replay([CAR, CAR | {"kwh": 11}], limit_kw=11, sharing=lambda car: car.wanted_wh)
     assert column(run.sessions, "charged_h") == [11, 9]
 
 
-def test_with_steps_control_is_called_only_at_steps():
+def test_control_function_is_called_only_at_multiples_of_step_s():
     rows, hours = [CAR | {"arrival": 8.1, "kwh": 1}, CAR | {"arrival": 8.2, "kwh": 5}], []
     rows.append({"arrival": 8.01, "departure": 8.02, "kwh": 0.1})
     run = tw.replay(rows, step_s=900, control=lambda site: hours.append(site.hour) or {})
@@ -66,7 +66,7 @@ def test_with_steps_control_is_called_only_at_steps():
 
 
 @pytest.mark.parametrize("step_s", [None, 420])
-def test_any_answers_keep_the_limit_and_the_sums(step_s):
+def test_random_control_never_exceeds_the_limit_and_totals_stay_consistent(step_s):
     dice = Random(1)
     rows = [
         {"arrival": at, "departure": at + dice.uniform(0.1, 9), "kwh": dice.uniform(1, 30)}
@@ -98,19 +98,19 @@ def test_any_answers_keep_the_limit_and_the_sums(step_s):
         ("2027-01-04T08:00-08:00", "2027-01-04T20:00Z"),
     ],
 )
-def test_each_kind_of_time_has_the_local_prices(arrival, departure):
+def test_hours_naive_and_zoned_times_all_use_local_prices(arrival, departure):
     run = tw.replay([CAR | {"arrival": arrival, "departure": departure}], prices=CHEAP_FROM_NINE)
     assert [run.sessions[0][key] for key in ("arrival_h", "departure_h", "cost")] == [8, 12, 6.6]
 
 
-def test_a_night_is_shorter_when_summer_time_begins():
+def test_overnight_session_is_an_hour_shorter_when_dst_begins():
     night = {"arrival": "2027-03-28 00:00", "departure": "2027-03-28 04:00", "kwh": 44}
     run = tw.replay([night], time_zone="Europe/Oslo", max_kw=11)
     assert run.sessions[0]["kwh"] == 33
     assert run.power[8]["time"].isoformat() == "2027-03-28T03:00:00+02:00"
 
 
-def test_a_fine_series_gives_the_mean_of_each_quarter_hour():
+def test_finer_load_series_is_averaged_per_quarter_hour():
     run = tw.replay([CAR], building_kw={8: 0, 8.125: 10, 12: 0})
     assert column(run.power, "building_kw")[:2] == [5, 10]
 
@@ -134,7 +134,7 @@ def test_a_dataframe_and_its_file_give_the_same_rows(tmp_path):
         tw.replay(frame)
 
 
-def test_an_ambiguous_file_names_the_argument_that_decides(tmp_path):
+def test_ambiguous_file_gives_an_error_that_names_the_argument_to_set(tmp_path):
     file, prices = tmp_path / "export.csv", tmp_path / "prices.csv"
     file.write_text("Start;End;Foo\n04/01/2027 08:00;04/01/2027 12:00;22 kWh\n")
     hours = (f"2027-01-04 {hour:02}:00,{price}\n" for hour, price in enumerate(CHEAP_FROM_NINE))
@@ -166,7 +166,7 @@ def test_an_ambiguous_file_names_the_argument_that_decides(tmp_path):
         ),
     ],
 )
-def test_a_probable_mistake_gives_one_warning(rows, more, warning):
+def test_suspicious_input_gives_exactly_one_warning(rows, more, warning):
     with pytest.warns(UserWarning, match=warning) as caught:
         run = tw.replay(rows, **more)
     assert run.warnings == (str(caught[0].message),)
@@ -189,7 +189,7 @@ def test_a_probable_mistake_gives_one_warning(rows, more, warning):
         ([CAR], {"control": "cheap"}, "control: "),
     ],
 )
-def test_a_mistake_is_named(rows, more, message):
+def test_invalid_argument_raises_input_error_with_advice(rows, more, message):
     with pytest.raises(InputError, match=re.escape(message)):
         tw.replay(rows, **more)
 
@@ -229,12 +229,12 @@ def test_any_value_gives_a_result_or_an_input_error():
         *(({"1": each}, "0 or more") for each in (np.nan, -5_000, "7000")),
     ],
 )
-def test_a_wrong_answer_of_control_is_explained(answer, message):
+def test_invalid_return_value_of_the_control_function_is_explained(answer, message):
     with pytest.raises((TypeError, ValueError), match=message):
         tw.replay([CAR], control=lambda _: answer)
 
 
-def test_an_error_of_control_keeps_its_traceback():
+def test_exception_in_the_control_function_keeps_its_traceback():
     def broken(_):
         raise InputError("mine")
 

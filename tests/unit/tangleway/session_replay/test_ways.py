@@ -43,8 +43,10 @@ def least_cost(street: PlayedPast) -> float:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(3))
-def test_what_each_way_keeps(seed: int) -> None:
-    """Limits hold to the watt, no energy is lost, and who books pays close to the least."""
+def test_strategies_conserve_energy_and_booking_meets_the_limit_at_near_least_cost(
+    seed: int,
+) -> None:
+    """Fair sharing keeps the limit too."""
     street = played(seed)
     wanted_wh = sum(each.energy_wh for each in street.site.sessions)
     for way, outcome in street.outcomes.items():
@@ -60,8 +62,7 @@ def test_what_each_way_keeps(seed: int) -> None:
     assert booked.cost <= 1.03 * least_cost(street)
 
 
-def test_who_shares_nothing_is_summed_up() -> None:
-    """Each car by itself comes to the same as all together at a connection that carries all."""
+def test_coordinated_strategies_match_uncoordinated_ones_under_an_ample_limit() -> None:
     past, prices = street(7)
     site = PastSite(past, limit_w=1_000_000, power_w=11_000)
     outcomes = replay(site, prices).outcomes
@@ -72,8 +73,8 @@ def test_who_shares_nothing_is_summed_up() -> None:
 
 
 @pytest.mark.heavy
-def test_homes_and_firms_come_first() -> None:
-    """Cars share what is left, and what all use together stays below the limit."""
+def test_cars_plus_other_loads_stay_within_the_grid_limit() -> None:
+    """Homes and businesses come first, and cars share the rest."""
     past, prices = street(3)
     others_w = (10_000, 15_000, 20_000, 25_000)
     site = PastSite(past, limit_w=LIMIT_W + 25_000, power_w=11_000, others_w=others_w)
@@ -89,7 +90,7 @@ def test_homes_and_firms_come_first() -> None:
 
 
 @pytest.mark.heavy
-def test_time_grows_with_the_sessions_alone() -> None:
+def test_run_time_grows_about_linearly_with_the_number_of_sessions() -> None:
     """Four times as many cars behind four times the power take four times as long."""
     took_s = []
     for cars in (150, 600):

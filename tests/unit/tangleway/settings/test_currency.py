@@ -25,11 +25,11 @@ def loaded(tmp_path, price, currency=None, **environment):
 
 
 @pytest.mark.parametrize("price", ['"0.49"', '"0.49 EUR"', '"0,49 €"', '"€0.49"', "490_000"])
-def test_a_price_in_euros(tmp_path, price):
+def test_euro_price_is_parsed_in_any_notation(tmp_path, price):
     assert loaded(tmp_path, price, "EUR").price == 490_000
 
 
-def test_a_variable_can_set_the_currency(tmp_path):
+def test_environment_variable_can_set_the_currency(tmp_path):
     assert loaded(tmp_path, '"5 SEK"', TANGLEWAY_LEDGER_CURRENCY="SEK").price == 5_000_000
 
 
@@ -43,7 +43,9 @@ def test_a_variable_can_set_the_currency(tmp_path):
         ("0.49", "EUR", 'write "0.49" for 0.49 EUR'),
     ],
 )
-def test_mistakes_are_named(tmp_path, price, currency, advice):
+def test_ambiguous_price_or_wrong_currency_is_refused_with_advice(
+    tmp_path, price, currency, advice
+):
     with pytest.raises(SettingsError) as refusal:
         loaded(tmp_path, price, currency)
     assert advice in str(refusal.value)

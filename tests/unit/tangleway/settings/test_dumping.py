@@ -69,15 +69,15 @@ scenario_list = st.builds(
 
 @pytest.mark.heavy
 @given(scenario=scenario_list)
-def test_loads_into_the_same(scenario: Scenario, tmp_path_factory: pytest.TempPathFactory) -> None:
-    """Any settings come back equal, whatever characters and tables they hold."""
+def test_any_settings_round_trip_through_toml(
+    scenario: Scenario, tmp_path_factory: pytest.TempPathFactory
+) -> None:
     path = tmp_path_factory.getbasetemp() / "story.toml"
     path.write_text(dump(scenario), encoding="utf-8", newline="")
     assert load(path, Scenario, environment={}) == scenario
 
 
-def test_reads_well() -> None:
-    """The text is what a person would have written: own keys first, then sections."""
+def test_dump_writes_plain_keys_first_and_then_sections() -> None:
     scenario = Scenario(
         title="x", places=(Place(name="a", at_m=(1.0, 2.5)),), free={"b c": {"d": ["e"]}}
     )
@@ -89,14 +89,12 @@ def test_reads_well() -> None:
 
 
 @pytest.mark.parametrize("value", [Choice(limit=None), Choice(speed=math.nan)])
-def test_refuses_what_toml_can_not_say(value: Choice) -> None:
-    """A None by choice and a number that is none are refused, not lost."""
+def test_none_and_nan_are_refused_instead_of_being_dropped(value: Choice) -> None:
     with pytest.raises(SettingsError, match="Choice cannot be written as TOML"):
         dump(value)
 
 
-def test_refuses_what_would_not_load(tmp_path: Path) -> None:
-    """A value outside its own class's range is refused when written, not when read."""
+def test_value_of_the_wrong_type_is_refused_when_dumping(tmp_path: Path) -> None:
 
     class Wide(msgspec.Struct, frozen=True):
         """A number of 64 bits."""

@@ -15,7 +15,7 @@ from tangleway.settings.editing import change_settings, changed_strings
         '[ "node" ]\n"endpoint" = {}',
     ],
 )
-def test_only_the_value_changes(tmp_path, written):
+def test_changing_a_value_preserves_comments_layout_and_file_mode(tmp_path, written):
     file = tmp_path / "a.toml"
     file.write_text(written.format('"old"'), "utf-16")
     file.chmod(0o640)
@@ -41,7 +41,7 @@ def test_keys_are_added_and_removed(tmp_path, written):
 
 
 @pytest.mark.parametrize(("written", "cause"), [("a = 1", "by hand"), ("a = ", "not valid TOML")])
-def test_a_file_that_cannot_be_changed_stays(tmp_path, written, cause):
+def test_file_is_left_unchanged_if_the_edit_fails(tmp_path, written, cause):
     file = tmp_path / "a.toml"
     file.write_text(written)
 
@@ -60,7 +60,7 @@ def test_a_file_that_cannot_be_changed_stays(tmp_path, written, cause):
         "[a.b]\nc = @\n[d]\n[a.e]\nf = @\n",
     ],
 )
-def test_strings_change_at_any_depth_and_are_quoted_again(written):
+def test_strings_are_replaced_at_any_nesting_depth_and_quoted_correctly(written):
     text = written.replace("@", "'old'")
     changed = changed_strings(text, lambda value: value.replace("old", "Tom's"), name="a.toml")
     assert changed == written.replace("@", '"Tom\'s"')

@@ -32,7 +32,7 @@ def file(tmp_path: Path) -> Path:
     return path
 
 
-def test_a_variable_wins(file: Path) -> None:
+def test_environment_variable_overrides_the_file(file: Path) -> None:
     """Keys outside and inside a section are set, numbers as numbers, texts as they are."""
     environment = {
         "TANGLEWAY_NAME": "42",
@@ -47,8 +47,9 @@ def test_a_variable_wins(file: Path) -> None:
     )
 
 
-def test_the_process_environment_counts(file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without an explicit environment that of the process is used."""
+def test_process_environment_is_used_by_default(
+    file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("TANGLEWAY_SPEED", "2.5")
     assert load(file, Agent).speed == 2.5
 
@@ -75,15 +76,13 @@ def test_errors_name_the_variable(file: Path, variable: str, value: str, expecte
     assert str(caught.value) == f"{file}: {expected}"
 
 
-def test_a_section_that_is_no_table_is_blamed_on_the_file(file: Path) -> None:
-    """A variable inside a section does not hide that the file has something else there."""
+def test_section_that_is_not_a_table_is_reported_despite_a_variable_inside_it(file: Path) -> None:
     file.write_text('name = "ada"\nbroker = 3\n', encoding="utf-8")
     with pytest.raises(SettingsError, match="broker: must be a table, not a whole number"):
         load(file, Agent, environment={"TANGLEWAY_BROKER_URL": "mqtt://broker"})
 
 
-def test_lists_the_variables() -> None:
-    """Each key that the environment can set is listed with its variable."""
+def test_every_overridable_key_is_listed_with_its_variable() -> None:
     assert variables(Agent) == {
         "TANGLEWAY_NAME": ("name",),
         "TANGLEWAY_SPEED": ("speed",),

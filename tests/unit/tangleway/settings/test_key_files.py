@@ -19,8 +19,7 @@ def key_file(folder: Path, text: str, mode: int = 0o600) -> Path:
     return path
 
 
-def test_comes_back(tmp_path: Path) -> None:
-    """A written key is read back, from a file that only its owner can read, and nothing else."""
+def test_key_round_trips_through_a_file_with_mode_600(tmp_path: Path) -> None:
     path = tmp_path / "car.key"
     write_key(path, KeyPair.from_seed(SEED))
     assert read_key(path).public_key == KeyPair.from_seed(SEED).public_key
@@ -28,8 +27,8 @@ def test_comes_back(tmp_path: Path) -> None:
     assert [file.name for file in tmp_path.iterdir()] == ["car.key"]
 
 
-def test_never_overwrites(tmp_path: Path) -> None:
-    """A key that is there already is kept, for losing it is losing the account."""
+def test_existing_key_file_is_never_overwritten(tmp_path: Path) -> None:
+    """Losing the key means losing the account."""
     path = tmp_path / "car.key"
     write_key(path, KeyPair.from_seed(SEED))
     with pytest.raises(KeyFileError, match="this key file exists"):
@@ -38,15 +37,15 @@ def test_never_overwrites(tmp_path: Path) -> None:
     assert [file.name for file in tmp_path.iterdir()] == ["car.key"]
 
 
-def test_names_what_can_not_be_written(tmp_path: Path) -> None:
-    """A missing folder is named."""
+def test_writing_into_a_missing_folder_raises_key_file_error(tmp_path: Path) -> None:
     with pytest.raises(KeyFileError, match=r"cannot write .*: No such file or directory"):
         write_key(tmp_path / "nowhere" / "car.key", KeyPair.generate())
 
 
 @pytest.mark.parametrize("mode", [0o640, 0o604, 0o660])
-def test_refuses_what_others_can_read(tmp_path: Path, mode: int) -> None:
-    """A key that others can read is no secret; the sentence says how to mend it."""
+def test_key_file_readable_by_others_is_refused_with_a_chmod_hint(
+    tmp_path: Path, mode: int
+) -> None:
     path = key_file(tmp_path, SEED.hex(), mode)
     with pytest.raises(KeyFileError, match=f"chmod 600 {path}$"):
         read_key(path)
@@ -57,8 +56,7 @@ def test_refuses_what_others_can_read(tmp_path: Path, mode: int) -> None:
     ["", SEED.hex()[:-1], SEED.hex() + "00", "x" * 64, SEED.hex() + " " * 100],
     ids=["empty", "short", "long", "not hexadecimal", "too large"],
 )
-def test_refuses_what_is_no_key(tmp_path: Path, text: str) -> None:
-    """A damaged key file is refused without showing what is in it."""
+def test_damaged_key_file_is_refused_without_showing_its_content(tmp_path: Path, text: str) -> None:
     path = key_file(tmp_path, text)
     with pytest.raises(KeyFileError) as caught:
         read_key(path)
@@ -70,8 +68,7 @@ def test_refuses_what_is_no_key(tmp_path: Path, text: str) -> None:
     assert caught.value.__context__ is None or SEED.hex()[:16] not in repr(caught.value.__context__)
 
 
-def test_names_a_missing_file(tmp_path: Path) -> None:
-    """A key file that is not there, or is a folder, is named."""
+def test_missing_or_unreadable_key_file_raises_key_file_error(tmp_path: Path) -> None:
     with pytest.raises(
         KeyFileError,
         match=r"car.key: this key file does not exist: name another one, or create it with"

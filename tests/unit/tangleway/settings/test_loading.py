@@ -69,8 +69,7 @@ def sentence(folder: Path, text: str, **environment: str) -> str:
     return str(caught.value).removeprefix(f"{folder}/")
 
 
-def test_reads_everything(tmp_path: Path) -> None:
-    """Sections, lists of tables, tagged tables, free tables and paths arrive as written."""
+def test_sections_lists_tagged_tables_and_paths_are_loaded(tmp_path: Path) -> None:
     path = write(
         tmp_path,
         """
@@ -154,20 +153,19 @@ def test_reads_everything(tmp_path: Path) -> None:
         ('title = "two wrongs"', "commute.toml: two wrongs make no right"),
     ],
 )
-def test_names_what_does_not_fit(tmp_path: Path, text: str, expected: str) -> None:
-    """An unknown key, a wrong kind, a range, a missing key: the sentence names the whole path."""
+def test_invalid_setting_is_reported_with_its_full_key_path(
+    tmp_path: Path, text: str, expected: str
+) -> None:
     assert sentence(tmp_path, text) == expected
 
 
-def test_names_the_line_that_is_not_toml(tmp_path: Path) -> None:
-    """What is no TOML is named with its line."""
+def test_toml_syntax_error_is_reported_with_its_line(tmp_path: Path) -> None:
     reported = sentence(tmp_path, 'title = "x"\nclock speed = 3')
     assert reported.startswith("commute.toml: this is not valid TOML: ")
     assert "line 2" in reported
 
 
-def test_names_the_line_that_is_not_text(tmp_path: Path) -> None:
-    """Bytes that are no UTF-8 are named with their line."""
+def test_invalid_utf_8_is_reported_with_its_line(tmp_path: Path) -> None:
     path = tmp_path / "commute.toml"
     path.write_bytes(b'title = "x"\n# \xff\n')
     with pytest.raises(SettingsError, match=r"line 2 is not UTF-8 text: save the file as UTF-8$"):
@@ -179,16 +177,14 @@ def test_refuses_deep_nesting(tmp_path: Path) -> None:
     assert "nested too deeply" in sentence(tmp_path, "title = " + "[" * 100_000)
 
 
-def test_refuses_a_large_file(tmp_path: Path) -> None:
-    """A file over the limit is refused before it is parsed."""
+def test_file_over_the_size_limit_is_refused(tmp_path: Path) -> None:
     reported = sentence(tmp_path, "#" * (FILE_SIZE_MAX + 1))
     assert reported.startswith(
         f"commute.toml: this has more than {FILE_SIZE_MAX} bytes, so it is not"
     )
 
 
-def test_names_a_missing_file(tmp_path: Path) -> None:
-    """A file that is not there is an error of the input, with the file's name."""
+def test_missing_or_unreadable_file_raises_settings_error(tmp_path: Path) -> None:
     with pytest.raises(
         SettingsError, match=r"nowhere.toml: this file does not exist: name another one"
     ):
@@ -197,6 +193,5 @@ def test_names_a_missing_file(tmp_path: Path) -> None:
         load(tmp_path, Scenario, environment={})
 
 
-def test_the_exit_code_is_that_of_wrong_input() -> None:
-    """Wrong settings end a program with the code of wrong input."""
+def test_settings_error_has_exit_code_2() -> None:
     assert SettingsError.exit_code == 2

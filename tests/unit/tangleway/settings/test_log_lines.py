@@ -11,15 +11,17 @@ FAILED = {"event": "failed", "level": "critical", "error": "PortError", "reason"
 
 
 @pytest.mark.parametrize("is_terminal", [True, False])
-def test_a_failure_is_one_line_for_its_reader(monkeypatch, is_terminal) -> None:
-    """Somebody at a terminal gets the sentence, a log collector all fields."""
+def test_fatal_error_is_plain_text_on_a_terminal_and_json_otherwise(
+    monkeypatch, is_terminal
+) -> None:
     monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal, raising=False)
     line = log_renderer()(None, "critical", dict(FAILED))
     assert line == "it is taken" if is_terminal else json.loads(line) == FAILED
 
 
-def test_what_happens_is_a_line_with_its_facts(monkeypatch) -> None:
-    """Time, level and agent come first, the reason next, and a traceback last."""
+def test_terminal_log_line_shows_time_level_agent_reason_and_traceback_in_order(
+    monkeypatch,
+) -> None:
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True, raising=False)
     event = {
         "event": "a step is left out", "level": "warning", "agent": "car", "role": "vehicle",

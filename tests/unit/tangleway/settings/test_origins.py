@@ -54,8 +54,8 @@ def shown(folder: Path, text: str = TEXT, **environment: str) -> dict[str, Setti
     return {each.key: each for each in found}
 
 
-def test_each_value_names_its_origin(tmp_path: Path) -> None:
-    """The file, the variable that wins over it, or the default; also within tables and lists."""
+def test_each_value_is_shown_with_its_source_file_variable_or_default(tmp_path: Path) -> None:
+    """This includes values in tables and lists. Secrets are masked."""
     found = shown(tmp_path, TANGLEWAY_NAME="other", TANGLEWAY_LINK_URL="mqtt://joe:geheim@host")
     file = str(tmp_path / "mill.toml")
     assert {key: (each.value, each.origin) for key, each in found.items()} == {
@@ -74,7 +74,6 @@ def test_each_value_names_its_origin(tmp_path: Path) -> None:
     }
 
 
-def test_settings_that_do_not_fit_are_refused(tmp_path: Path) -> None:
-    """What the program could not use is not shown either, but named."""
+def test_unknown_key_is_refused_when_showing_settings(tmp_path: Path) -> None:
     with pytest.raises(SettingsError, match="nam is unknown here"):
         shown(tmp_path, 'nam = "mill"')

@@ -18,8 +18,7 @@ MARK = "MARK"
 @example("?token=1&x#")
 @example("://")
 @pytest.mark.heavy
-def test_no_part_of_a_typed_password_is_shown(password):
-    """Whatever signs it has, encoded or not: the address stays readable behind it."""
+def test_password_in_a_url_is_masked_whatever_characters_it_has(password):
     shown = without_secrets(f"mqtt://joe:{password}{MARK}@hub:1883")
     assert MARK not in shown
     assert shown.startswith("mqtt://")
@@ -34,27 +33,26 @@ def test_no_part_of_a_typed_password_is_shown(password):
         "https://hub/ocpp?pass%77ord=MARK",
     ],
 )
-def test_secrets_behind_the_question_mark_are_hidden(address):
-    """By the names that they have there, however those are written."""
+def test_secrets_in_a_urls_query_or_fragment_are_masked(address):
+    """They are recognised by the parameter's name, in any spelling."""
     shown = without_secrets(address)
     assert MARK not in shown
     assert shown.startswith(address[:12])
 
 
 @pytest.mark.parametrize("text", ["mqtt://hub:1883", "no address, joe@hub", "mqtt://h?a_file=b"])
-def test_what_has_no_secret_stays(text):
-    """Also the name of a file that holds one."""
+def test_text_without_secrets_is_unchanged(text):
+    """The name of a password file is not a secret."""
     assert without_secrets(text) == text
 
 
-def test_a_password_in_an_address_is_decoded():
-    """Signs that part an address can stand in it: as in every other address."""
+def test_percent_encoded_credentials_in_a_url_are_decoded():
     broker = BrokerSettings(url="mqtts://j%40e:p%40ss%2Fw%3F@hub")
     assert (broker.user, broker.password, broker.place) == ("j@e", "p@ss/w?", "hub:8883")
 
 
-def test_an_address_names_a_file_with_the_password(tmp_path):
-    """The file is read anew each time, since passwords are replaced."""
+def test_password_file_in_a_url_is_read_again_on_each_use(tmp_path):
+    """Passwords are replaced while programs run."""
     file = tmp_path / "pass word"
     file.write_text("p@ss\n")
     broker = BrokerSettings(url=f"mqtt://joe@hub?password_file={file}")
@@ -63,7 +61,7 @@ def test_an_address_names_a_file_with_the_password(tmp_path):
     assert broker.password == "newer"
 
 
-def test_a_password_file_is_taken_from_others(tmp_path):
+def test_world_readable_password_file_is_changed_to_mode_600(tmp_path):
     """It was written with an ordinary editor, which lets everybody read it."""
     file = tmp_path / "password"
     file.write_text("secret\n")
@@ -73,8 +71,7 @@ def test_a_password_file_is_taken_from_others(tmp_path):
 
 
 @pytest.mark.parametrize("content", [None, b"\xff\xfe\x00", b"x" * 5_000])
-def test_no_password_is_one_sentence(tmp_path, content):
-    """The file is named, and nothing of what is in it."""
+def test_missing_or_invalid_password_file_raises_an_error_without_its_content(tmp_path, content):
     file = tmp_path / "password"
     if content is not None:
         file.write_bytes(content)
@@ -83,8 +80,8 @@ def test_no_password_is_one_sentence(tmp_path, content):
     assert "xx" not in str(refused.value)
 
 
-def test_a_password_on_the_command_line_is_warned_of(capsys):
-    """The list of processes shows it; the sentence does not, and says what to write."""
+def test_password_on_the_command_line_gets_a_warning_that_does_not_repeat_it(capsys):
+    """The process list shows it. The warning recommends a password file."""
     check_broker_address("mqtt://joe:MARK@hub", given="--mqtt")
     check_broker_address("mqtt://joe@hub", given="--mqtt")
     check_broker_address("mqtt://joe:MARK@hub", given="TANGLEWAY_BROKER_URL")

@@ -35,8 +35,10 @@ NAME = (
         ('topic = "a/#"', "topic: must be a text matching regex '^[^#+]*$'"),
     ],
 )
-def test_what_is_allowed_stands_in_words(tmp_path: Path, line: str, sentence: str) -> None:
-    """With the nearest name that would do; a pattern that is no set of letters is shown."""
+def test_pattern_mismatch_explains_the_allowed_characters_and_suggests_a_name(
+    tmp_path: Path, line: str, sentence: str
+) -> None:
+    """A pattern that is not a simple character set is shown as it is."""
     path = tmp_path / "site.toml"
     path.write_text(line, "utf-8")
     with pytest.raises(SettingsError) as caught:
@@ -45,14 +47,13 @@ def test_what_is_allowed_stands_in_words(tmp_path: Path, line: str, sentence: st
 
 
 @pytest.mark.parametrize("name", ["doc\n", "\ndoc", "a\nb", "a\tb", "=1+1", ""])
-def test_a_name_is_one_word_on_one_line(name: str) -> None:
-    """It stands in topics, in names of files and in lines of a log."""
+def test_empty_name_or_one_with_whitespace_or_symbols_is_refused(name: str) -> None:
+    """Names appear in topics, file names and log lines."""
     with pytest.raises(msgspec.ValidationError):
         msgspec.convert(name, Name)
 
 
 @pytest.mark.heavy
-def test_no_pattern_lets_a_line_break_in() -> None:
-    """A dollar sign also matches before one at the end of a text."""
+def test_no_validation_pattern_ends_in_a_dollar_that_allows_a_trailing_newline() -> None:
     loose = re.compile(r"""pattern=r?"[^"]*\$\"""")
     assert [str(path) for path in sources(*PACKAGES) if loose.search(path.read_text("utf-8"))] == []

@@ -63,13 +63,16 @@ def read(folder: Path, text: str, **environment: str) -> Site:
         ('name_s = "22 kW"', "22 kW"),
     ],
 )
-def test_a_quantity_is_read_as_it_is_meant(tmp_path: Path, line: str, value: object) -> None:
-    """A whole number is what it was; a text is read with its unit, whatever parts thousands."""
+def test_quantities_are_parsed_with_units_and_any_number_separators(
+    tmp_path: Path, line: str, value: object
+) -> None:
+    """A whole number is taken as it is."""
     assert getattr(read(tmp_path, line), line.partition(" ")[0]) == value
 
 
-def test_quantities_stand_anywhere(tmp_path: Path) -> None:
-    """Lists of tables, free tables, a driver's own table and variables are read alike."""
+def test_quantities_are_parsed_in_nested_tables_driver_options_and_variables(
+    tmp_path: Path,
+) -> None:
     text = """
         classes = { car = "2", truck = 7_000_000 }
         [[outlets]]
@@ -132,18 +135,16 @@ def test_quantities_stand_anywhere(tmp_path: Path) -> None:
         ("count = 0.5", "must be a whole number, not a number"),
     ],
 )
-def test_what_can_not_be_read_is_named_with_its_fix(
+def test_ambiguous_or_invalid_quantity_is_refused_with_a_suggested_fix(
     tmp_path: Path, line: str, sentence: str
 ) -> None:
-    """Two meanings, no unit, the wrong one: the sentence names the key, the value and the fix."""
     with pytest.raises(SettingsError) as caught:
         read(tmp_path, line)
     key = line.partition(" ")[0]
     assert str(caught.value) == f"{tmp_path}/site.toml: {key}: {sentence}"
 
 
-def test_a_price_typed_in_tokens_is_told(tmp_path: Path) -> None:
-    """It is read as it always was, with a sentence that names both ways to write what is meant."""
+def test_tiny_integer_price_is_read_as_base_units_with_a_warning(tmp_path: Path) -> None:
     site = read(tmp_path, "price = 3")
     assert site.price == 3
     [warning] = settings_warnings(site)
@@ -151,8 +152,8 @@ def test_a_price_typed_in_tokens_is_told(tmp_path: Path) -> None:
     assert settings_warnings(read(tmp_path, "price = 0")) == ()
 
 
-def test_what_can_hardly_be_meant_is_told() -> None:
-    """Each such value has a sentence; defaults, nothing at all and what can be meant have none."""
+def test_implausibly_small_amounts_and_powers_get_warnings() -> None:
+    """Defaults, zero and plausible values get none."""
     site = Site(
         price=2_000,
         budget=6,

@@ -31,7 +31,7 @@ def own(**options):
         {"notify": f"https://ntfy.example/{SECRET}"},
     ],
 )
-def test_a_secret_is_neither_in_the_settings_nor_in_a_text_that_quotes_it(settings):
+def test_secret_is_masked_in_the_settings_and_in_any_text_that_quotes_it(settings):
     assert SECRET not in json.dumps(masked_settings(settings))
     assert SecretMask(secrets_in(settings)).masked(f"refused {SECRET.upper()}!") == "refused ***!"
 
@@ -42,7 +42,7 @@ def test_a_password_is_read_from_the_file_that_the_settings_name(tmp_path):
     assert secrets_in({"password_file": "stations.password"}, tmp_path) == {SECRET}
 
 
-def test_what_a_reader_needs_stays():
+def test_settings_without_secrets_are_not_masked():
     settings = own(address="192.168.1.40:80", phases=3) | {"listen": "ws://0.0.0.0:9016/ocpp"}
 
     assert masked_settings(settings) == settings

@@ -31,8 +31,9 @@ class Scenario(msgspec.Struct, frozen=True):
         TEXT.replace("\n", "\r").encode(),
     ],
 )
-def test_a_file_is_read_as_it_was_saved(tmp_path: Path, content: bytes) -> None:
-    """A mark, UTF-16 and other line ends change nothing."""
+def test_file_is_read_with_any_unicode_encoding_bom_and_line_ending(
+    tmp_path: Path, content: bytes
+) -> None:
     path = tmp_path / "story.toml"
     path.write_bytes(content)
     assert load(path, Scenario, environment={}) == Scenario("Müllers Säule", 2)
@@ -40,16 +41,18 @@ def test_a_file_is_read_as_it_was_saved(tmp_path: Path, content: bytes) -> None:
 
 
 @pytest.mark.parametrize("code_page", ["cp1252", "cp850", "mac_roman"])
-def test_a_code_page_is_not_guessed(tmp_path: Path, code_page: str) -> None:
-    """Nothing in the file says which one it is: the line is named, and what to do."""
+def test_file_in_a_legacy_code_page_is_refused_with_its_line(
+    tmp_path: Path, code_page: str
+) -> None:
+    """Nothing in the file identifies the code page."""
     path = tmp_path / "story.toml"
     path.write_bytes(b"speed = 2\n" + TEXT.partition("\n")[0].encode(code_page))
     with pytest.raises(SettingsError, match=r"line 2 is not UTF-8 text: save the file as UTF-8$"):
         load(path, Scenario, environment={})
 
 
-def test_a_copied_block_of_code_is_read(tmp_path: Path) -> None:
-    """Its fence is no part of it, and errors name the lines as they stand in the file."""
+def test_markdown_code_fence_around_the_settings_is_ignored(tmp_path: Path) -> None:
+    """Errors still give the line numbers of the file."""
     path = tmp_path / "story.toml"
     path.write_text(f"```toml\n{TEXT}```\n", "utf-8")
     assert load(path, Scenario, environment={}) == Scenario("Müllers Säule", 2)
@@ -66,7 +69,9 @@ def test_a_copied_block_of_code_is_read(tmp_path: Path) -> None:
         ("\u200bspeed = 2", "invisible characters (type the line again)"),
     ],
 )
-def test_signs_that_only_look_right_are_named(tmp_path: Path, line: str, cause: str) -> None:
+def test_error_points_out_typographic_quotes_and_invisible_characters(
+    tmp_path: Path, line: str, cause: str
+) -> None:
     """Word processors and web pages leave them, and no editor shows what is wrong."""
     path = tmp_path / "story.toml"
     path.write_text(f"# a story\n{line}\n", "utf-8")

@@ -9,7 +9,7 @@ from tangleway.settings import UNITS, quantity
 from tangleway.settings.times import dated, day_s, duration_s
 
 
-def test_written_times_are_read_back():
+def test_dates_times_and_durations_round_trip_through_text():
     chance = random.Random(1)
     for _ in range(200):
         seconds = chance.randrange(10 ** chance.randint(1, 7))
@@ -22,7 +22,7 @@ def test_written_times_are_read_back():
             assert quantity(text, UNITS["s"], is_whole=True) == seconds
 
 
-def test_a_damaged_time_has_at_most_one_date_or_length_and_raises_nothing():
+def test_corrupted_time_never_raises_or_parses_as_both_date_and_duration():
     chance = random.Random(2)
     for _ in range(500):
         text = list(chance.choice(["2026-06-01T08:00:00+02:00", "1 day, 2:00:00", "P1DT2H"]))

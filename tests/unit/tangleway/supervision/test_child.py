@@ -39,8 +39,7 @@ async def started(folder: Path, program: str, **more: tuple[str, ...]) -> Child:
     return await Child.start(part(folder, program, **more), log_path=folder / "log", folder=folder)
 
 
-async def test_ready_when_every_agent_has_said_so(tmp_path: Path) -> None:
-    """A process with two agents is ready after the second word, not after the first."""
+async def test_process_is_ready_once_all_its_agents_have_reported_ready(tmp_path: Path) -> None:
     second = READY.replace("anna", "ben")
     child = await started(tmp_path, f"{READY}\n{second}\n{FOR_EVER}", agents=("anna", "ben"))
     await child.ready()
@@ -49,8 +48,9 @@ async def test_ready_when_every_agent_has_said_so(tmp_path: Path) -> None:
     assert await child.ended() == -signal.SIGTERM
 
 
-async def test_end_without_a_word_is_not_ready(tmp_path: Path) -> None:
-    """Waiting for the word of a process that ends silently ends too."""
+async def test_process_that_exits_before_reporting_ready_does_not_block_the_wait(
+    tmp_path: Path,
+) -> None:
     child = await started(tmp_path, "import sys; sys.exit(3)")
     await child.ready()
     assert not child.has_said_ready
@@ -77,8 +77,7 @@ async def test_output_and_errors_go_to_the_log(tmp_path: Path) -> None:
     assert sorted((tmp_path / "log").read_text().split()) == ["one", "one", "two", "two"]
 
 
-async def test_line_without_end_does_not_block(tmp_path: Path) -> None:
-    """A line longer than the buffer is left out with a remark, and the next ones are heard."""
+async def test_overlong_output_line_is_skipped_and_later_lines_are_read(tmp_path: Path) -> None:
     child = await started(tmp_path, f"print('x' * 1_000_000)\n{READY}")
     await child.ready()
     assert child.has_said_ready
@@ -86,8 +85,7 @@ async def test_line_without_end_does_not_block(tmp_path: Path) -> None:
     assert b"left out" in (tmp_path / "log").read_bytes()
 
 
-async def test_frozen_process_is_killed(tmp_path: Path) -> None:
-    """A process that does not hear SIGTERM is ended by kill."""
+async def test_process_that_ignores_sigterm_can_be_killed(tmp_path: Path) -> None:
     deaf = f"import signal; signal.signal(signal.SIGTERM, signal.SIG_IGN)\n{READY}\n{FOR_EVER}"
     child = await started(tmp_path, deaf)
     await child.ready()
@@ -131,8 +129,7 @@ async def test_child_dies_with_its_parent(tmp_path: Path) -> None:
     os.close(watch)
 
 
-def test_command_names_every_configuration() -> None:
-    """The module runs with one --config for each agent."""
+def test_command_line_has_one_config_option_per_agent() -> None:
     shared = Part(
         name="cars",
         role="vehicle",
@@ -159,8 +156,7 @@ def test_settings_variables_are_not_inherited() -> None:
 @pytest.mark.parametrize(
     ("code", "words"), [(0, "exit code 0"), (3, "exit code 3"), (-9, "signal SIGKILL")]
 )
-def test_exit_in_words(code: int, words: str) -> None:
-    """An exit code or a signal is told by its name."""
+def test_exit_status_is_described_as_code_or_signal_name(code: int, words: str) -> None:
     assert describe_exit(code) == words
 
 
@@ -174,19 +170,18 @@ def test_exit_in_words(code: int, words: str) -> None:
         ("[1, 2]", "[1, 2]"),
     ],
 )
-def test_last_line(tmp_path: Path, text: str, said: str) -> None:
-    """The last line that says something is what a report needs."""
+def test_last_line_returns_the_last_non_empty_log_line_as_plain_text(
+    tmp_path: Path, text: str, said: str
+) -> None:
     (tmp_path / "log").write_text(text)
     assert last_line(tmp_path / "log") == said
 
 
-def test_last_line_of_no_log(tmp_path: Path) -> None:
-    """A log that was never written says nothing."""
+def test_last_line_of_a_missing_log_is_empty(tmp_path: Path) -> None:
     assert last_line(tmp_path / "log") == ""
 
 
-async def test_what_else_it_says_is_heard(tmp_path: Path) -> None:
-    """Lines of JSON with an event are passed on, but for the word that it is ready."""
+async def test_json_events_other_than_ready_are_passed_to_the_parent(tmp_path: Path) -> None:
     received: list[dict[str, object]] = []
     alarm = {"event": "alarm", "position": 7}
     program = f"{READY}\nprint('{json.dumps(alarm)}')\nprint('{{}}')\nprint('no JSON')"
@@ -198,8 +193,8 @@ async def test_what_else_it_says_is_heard(tmp_path: Path) -> None:
     assert received == [alarm]
 
 
-async def test_a_long_log_is_put_aside(tmp_path: Path) -> None:
-    """Its process goes on at the new one's beginning; the old one is kept until the next time."""
+async def test_oversized_log_is_rotated_while_the_process_keeps_writing(tmp_path: Path) -> None:
+    """The old log is kept until the next rotation."""
     log, go = tmp_path / "log", tmp_path / "go"
     wait = f"import pathlib, time\nwhile not pathlib.Path({str(go)!r}).exists(): time.sleep(0.01)"
     say = "import sys; print('{}', file=sys.stderr, flush=True)"

@@ -49,7 +49,7 @@ def run(folder, shared):
     return [line.split() for line in (folder / "log").read_text().splitlines()]
 
 
-def test_children_share_modules_but_not_random_numbers(tmp_path):
+def test_forked_children_share_loaded_modules_but_not_random_state(tmp_path):
     anna, ben = run(tmp_path, "import os, random, numpy.random\nloaded_by = os.getpid()")
     assert anna[0] == ben[0] == "True"
     assert len({*anna[1:], *ben[1:]}) == 4
@@ -63,5 +63,5 @@ def test_children_share_modules_but_not_random_numbers(tmp_path):
     ],
     ids=["thread", "file"],
 )
-def test_no_server_is_forked_if_a_module_holds_something(tmp_path, code):
+def test_fork_server_is_not_started_if_a_module_has_a_thread_or_an_open_file(tmp_path, code):
     assert run(tmp_path, code) == []

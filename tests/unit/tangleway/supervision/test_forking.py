@@ -59,8 +59,9 @@ async def start(folder: Path, wanted: Part, server: ForkServer) -> Child:
     return child
 
 
-async def test_a_forked_process(tmp_path: Path, server: ForkServer) -> None:
-    """It has its own group, folder, command line and log, and its exit code is heard."""
+async def test_forked_process_has_its_own_group_folder_log_and_exit_code(
+    tmp_path: Path, server: ForkServer
+) -> None:
     child = await start(tmp_path, part(), server)
     assert child.has_said_ready
     assert await child.ended() == 3
@@ -69,16 +70,18 @@ async def test_a_forked_process(tmp_path: Path, server: ForkServer) -> None:
     assert "a complaint" in log
 
 
-async def test_signals_reach_it(tmp_path: Path, server: ForkServer) -> None:
-    """Whoever is asked to stop stops, and it is known by what."""
+async def test_forked_process_can_be_stopped_with_sigterm(
+    tmp_path: Path, server: ForkServer
+) -> None:
     child = await start(tmp_path, part("a.toml"), server)
     child.stop()
     assert await child.ended() == -signal.SIGTERM
     assert f"{tmp_path} True --config a.toml\n" in (tmp_path / "log").read_text()
 
 
-async def test_without_a_server(tmp_path: Path, server: ForkServer) -> None:
-    """When the server dies, its children die, and the next process starts by itself."""
+async def test_fork_server_death_kills_its_children_and_later_starts_still_work(
+    tmp_path: Path, server: ForkServer
+) -> None:
     child = await start(tmp_path, part("a.toml"), server)
     os.kill(server.process_id, signal.SIGKILL)
     assert await child.ended() == -signal.SIGKILL
@@ -87,7 +90,7 @@ async def test_without_a_server(tmp_path: Path, server: ForkServer) -> None:
 
 
 @pytest.mark.parametrize("forks_restarts", [True, False])
-async def test_only_a_new_program_loads_changed_code(
+async def test_restart_loads_changed_code_only_if_it_is_not_forked(
     tmp_path: Path, server: ForkServer, forks_restarts: bool
 ) -> None:
     events = asyncio.Queue()
@@ -127,7 +130,9 @@ async def test_a_cancelled_start_leaves_the_server_usable(
 
 
 @pytest.mark.parametrize("is_forked", [True, False])
-async def test_a_file_in_the_folder_replaces_no_standard_module(tmp_path, server, is_forked):
+async def test_file_in_the_working_folder_does_not_shadow_a_standard_module(
+    tmp_path, server, is_forked
+):
     for name in ("secrets", "token", "wave"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit(9)")
     (tmp_path / "own.py").write_text("import driver, secrets, tokenize, wave; exit(7)")

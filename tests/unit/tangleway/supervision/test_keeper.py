@@ -55,7 +55,7 @@ async def kept(folder):
         await keeper.stop()
 
 
-async def test_only_a_frozen_part_is_restarted(tmp_path, monkeypatch):
+async def test_process_is_restarted_when_frozen_but_not_when_merely_slow(tmp_path, monkeypatch):
     """Its start, and its work until the alarm, each take longer than it may be frozen."""
     monkeypatch.setattr(keeping, "FROZEN_S", 1.0)
     monkeypatch.setattr(keeping, "HEARTBEAT_INTERVAL_S", 0.1)
@@ -70,7 +70,7 @@ async def test_only_a_frozen_part_is_restarted(tmp_path, monkeypatch):
         assert "heartbeat" not in keeper.log_path.read_text()
 
 
-async def test_a_part_returns_when_its_log_can_be_written_again(tmp_path):
+async def test_process_is_restarted_once_its_log_is_writable_again(tmp_path):
     async with kept(tmp_path) as (keeper, until):
         (tmp_path / "logs").rename(tmp_path / "away")
         keeper.strike(0.01)

@@ -10,22 +10,21 @@ from tangleway.supervision.errors import ScenarioPortError
 from tangleway.supervision.ports import CHOICE, HOST, choose_ports
 
 
-def test_free_ports_differ_and_lie_below_outgoing_ones() -> None:
-    """Every port chosen is another one, and none can be given to a connection."""
+def test_chosen_ports_are_distinct_and_below_the_ephemeral_range() -> None:
     ports = choose_ports(*[0] * 20)
     assert len(set(ports)) == 20
     assert all(port in CHOICE for port in ports)
 
 
-def test_fixed_port_is_kept() -> None:
-    """A port that a scenario fixes is used when it is free."""
+def test_configured_port_is_used_if_it_is_free() -> None:
     (free,) = choose_ports(0)
     assert choose_ports(0, free)[1] == free
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux can keep a port")
-def test_a_port_is_kept_for_whoever_is_to_listen_there(monkeypatch: pytest.MonkeyPatch) -> None:
-    """No other run chooses it, before it is listened at and in between."""
+def test_reserved_port_can_be_bound_but_is_not_chosen_by_another_run(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     with ExitStack() as kept:
         (port,) = choose_ports(0, kept_until=kept)
         monkeypatch.setattr("tangleway.supervision.ports.CHOICE", range(port, port + 1))
@@ -37,8 +36,7 @@ def test_a_port_is_kept_for_whoever_is_to_listen_there(monkeypatch: pytest.Monke
     assert choose_ports(0) == (port,)
 
 
-def test_taken_port_is_named() -> None:
-    """A fixed port that somebody else has is an error that names it."""
+def test_configured_port_that_is_in_use_raises_an_error() -> None:
     with socket.socket() as other:
         other.bind((HOST, 0))
         other.listen()
@@ -47,8 +45,7 @@ def test_taken_port_is_named() -> None:
             choose_ports(0, taken)
 
 
-def test_no_free_port(monkeypatch: pytest.MonkeyPatch) -> None:
-    """When all ports are taken the search ends, with a sentence."""
+def test_exhausted_port_range_raises_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.socket() as other:
         other.bind((HOST, 0))
         other.listen()

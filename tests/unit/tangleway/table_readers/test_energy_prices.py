@@ -64,16 +64,15 @@ SAME = {
 
 
 @pytest.mark.parametrize("form", SAME)
-def test_each_form_tells_the_same(form: str) -> None:
-    """A kilowatt-hour costs what a thousandth of a megawatt-hour does."""
+def test_every_published_format_gives_the_same_prices_per_kwh(form: str) -> None:
     found = read_prices(SAME[form])
     assert found.times_s == (HOUR_S, HOUR_S + 3600)
     assert found.per_kwh == pytest.approx((0.0454, -0.005))
     assert found.currency == "EUR"
 
 
-def test_prices_follow_each_other() -> None:
-    """So the days of a month are told from months, also in its first days."""
+def test_day_and_month_order_is_inferred_from_consecutive_prices() -> None:
+    """A single day is not enough to decide."""
     times = [f"{day:02}/03/2024 {hour:02}:00:00" for day in (1, 2, 3) for hour in range(24)]
     text = "\n".join(["MTU (UTC),Price (EUR/MWh)", *(f"{each},50" for each in times)])
     found = read_prices(text)
@@ -82,15 +81,14 @@ def test_prices_follow_each_other() -> None:
         read_prices("\n".join(text.split("\n")[:25]))
 
 
-def test_the_clock_that_is_wanted() -> None:
-    """Sessions that tell their zone are priced by the column in UTC."""
+def test_utc_column_is_used_for_sessions_with_a_time_zone() -> None:
     found = read_prices(SAME["two clocks"], is_zoned=True)
     assert found.times_s == (HOUR_S - 3600, HOUR_S)
     assert found.is_zoned
 
 
-def test_a_price_holds_until_the_next() -> None:
-    """Also over the hour that clocks skip in spring, but not for a day."""
+def test_price_applies_until_the_next_one_but_not_a_day_later() -> None:
+    """It also covers the hour that clocks skip in spring."""
     found = read_prices(SAME["German"])
     assert found.at(HOUR_S + 1800) == found.at(HOUR_S) == pytest.approx(0.0454)
     assert found.at(HOUR_S + 3 * 3600) == pytest.approx(-0.005)
@@ -98,8 +96,8 @@ def test_a_price_holds_until_the_next() -> None:
     assert math.isnan(found.at(HOUR_S + 86_400))
 
 
-def test_two_countries_are_asked_for() -> None:
-    """The sentence names both columns and the option."""
+def test_file_with_two_price_columns_requires_choosing_one() -> None:
+    """The error names both columns and the option."""
     text = "Time;DE (EUR/MWh);NL (EUR/MWh)\n2024-01-01 00:00;45,4;46,5\n2024-01-01 01:00;1,5;2,5\n"
     with pytest.raises(PastFileError, match=r"'DE \(EUR/MWh\)' and 'NL \(EUR/MWh\)'.*price=NAME"):
         read_prices(text)
@@ -112,8 +110,7 @@ CDR = (
 )
 
 
-def test_sessions_and_prices_are_brought_to_one_clock() -> None:
-    """Where one is told in UTC and the other by a clock, it is asked for whose."""
+def test_utc_sessions_and_local_prices_need_a_time_zone_to_be_aligned() -> None:
     past, prices = read_sessions(CDR), read_prices(SAME["German"])
     with pytest.raises(PastFileError, match=r"sessions are in UTC.*--time-zone"):
         on_one_clock(past, prices)
@@ -126,8 +123,8 @@ def test_sessions_and_prices_are_brought_to_one_clock() -> None:
 
 
 @pytest.mark.parametrize("cell", ["\u221212.5", "\u201312.5", "(12.5)", "12.5-", "€ -12.5"])
-def test_prices_below_nothing(cell: str) -> None:
-    """As books, back ends and word processors write them."""
+def test_negative_prices_are_read_in_any_notation(cell: str) -> None:
+    """Accountants, back ends and word processors each write them differently."""
     text = f"From;EUR/MWh\n2026-06-01 12:00 \u2013 13:00;{cell}\n2026-06-01 13:00 - 14:00;40.5\n"
     assert read_prices(text).per_kwh == pytest.approx((-0.0125, 0.0405))
 
@@ -144,7 +141,7 @@ UNITS = {
 
 
 @pytest.mark.parametrize("name", UNITS)
-def test_units_and_currencies_come_from_the_name(name: str) -> None:
+def test_unit_and_currency_are_read_from_the_column_heading(name: str) -> None:
     """A sunny day costs one or two euros a megawatt-hour, never as much a kilowatt-hour."""
     cell, per_kwh, currency = UNITS[name]
     found = read_prices(f"Tid;{name}\n2024-01-01 00:00;{cell}\n2024-01-01 01:00;{cell}\n")
@@ -152,7 +149,7 @@ def test_units_and_currencies_come_from_the_name(name: str) -> None:
     assert found.currency == currency
 
 
-def test_a_unit_that_nothing_tells_is_asked_for() -> None:
+def test_prices_without_a_recognisable_unit_require_the_unit_option() -> None:
     """Prices with taxes are those of consumers, in euros or in cents."""
     text = (
         '{"results":[{"value_exc_vat":18.2,"value_inc_vat":19.1,"valid_from":"2024-01-01T00:00Z"},'
@@ -177,8 +174,7 @@ def quarters(day: str, *, marked: bool) -> str:
 
 
 @pytest.mark.parametrize("marked", [True, False])
-def test_days_on_which_clocks_change(*, marked: bool) -> None:
-    """Each quarter hour counts, and has its place in UTC."""
+def test_quarter_hour_prices_on_dst_change_days_map_to_continuous_utc(*, marked: bool) -> None:
     for day, many, second_s in (("2026-10-25", 100, 3600), ("2026-03-29", 92, 0)):
         found = read_prices(quarters(day, marked=marked), TableOptions(dates=DateOrder.DAY_FIRST))
         assert (len(found.times_s), found.zone) == (many, "Europe/Brussels")
@@ -191,8 +187,8 @@ def test_days_on_which_clocks_change(*, marked: bool) -> None:
 
 
 @pytest.mark.parametrize(("day", "hours"), [("2026-10-25", 25), ("2026-03-29", 23)])
-def test_hours_that_are_counted_on_such_days(day: str, hours: int) -> None:
-    """The third one is the one that comes twice, or the first after the gap."""
+def test_numbered_hours_on_dst_change_days_map_to_continuous_utc(day: str, hours: int) -> None:
+    """The third hour is the repeated one, or the first after the gap."""
     before = (datetime.fromisoformat(day) - timedelta(days=1)).date()
     rows = [f"{before};{at};{at}" for at in range(1, 25)]
     rows += [f"{day};{at};{at}" for at in range(1, hours + 1)]
@@ -203,8 +199,8 @@ def test_hours_that_are_counted_on_such_days(day: str, hours: int) -> None:
     assert moved.per_kwh[24:] == pytest.approx(tuple(at / 1000 for at in range(1, hours + 1)))
 
 
-def test_several_series_below_each_other() -> None:
-    """The first is taken and that is told; another can be chosen."""
+def test_first_of_several_price_areas_is_used_unless_another_is_chosen() -> None:
+    """A note names the area that is used."""
     rows = [
         f"2024-01-01 0{hour}:00;{area};{price + hour}"
         for hour in range(3)
@@ -221,8 +217,7 @@ def test_several_series_below_each_other() -> None:
         read_prices(text, TableOptions(columns={"series": "West"}))
 
 
-def test_a_day_a_row() -> None:
-    """An hour a column."""
+def test_table_with_a_row_per_day_and_a_column_per_hour_is_read() -> None:
     hours = ",".join(f"{at:02}:00 - {(at + 1) % 24:02}:00" for at in range(24))
     days = [
         f"2024-01-0{day}," + ",".join(str(day * 100 + at) for at in range(24)) for day in (1, 2)
@@ -232,8 +227,7 @@ def test_a_day_a_row() -> None:
     assert found.at(HOUR_S + 26 * 3600) == pytest.approx(0.202)
 
 
-def test_the_same_prices_in_two_currencies_and_by_two_clocks() -> None:
-    """Euros are taken, and the clock that is wanted."""
+def test_euro_column_and_matching_time_column_are_chosen_among_alternatives() -> None:
     text = (
         "HourUTC;HourDK;SpotPriceDKK;SpotPriceEUR\n"
         "2023-12-31 23:00;2024-01-01 00:00;339,0;45,4\n"
@@ -245,8 +239,8 @@ def test_the_same_prices_in_two_currencies_and_by_two_clocks() -> None:
         assert found.per_kwh == pytest.approx((0.0454, -0.005))
 
 
-def test_lists_beside_each_other_are_one() -> None:
-    """Today's and tomorrow's prices, and not the one of this moment."""
+def test_json_lists_for_today_and_tomorrow_are_joined() -> None:
+    """The separate entry for the current hour is ignored."""
     hours = [{"total": 0.2 + at / 100, "energy": 0.1 + at / 100, "tax": 0.1} for at in range(4)]
     hours = [each | {"startsAt": f"2024-01-01T0{at}:00:00+01:00"} for at, each in enumerate(hours)]
     found = read_prices(
@@ -256,8 +250,8 @@ def test_lists_beside_each_other_are_one() -> None:
     assert found.currency == "SEK"
 
 
-def test_a_session_in_the_hour_that_comes_twice() -> None:
-    """It lasts as long as the clock shows, and is priced in one of the two hours."""
+def test_session_in_the_repeated_dst_hour_gets_a_duration_and_a_price() -> None:
+    """Its duration is what the clock shows, and its price that of one of the two hours."""
     hours = ["00:00,100", "01:00,100", "02:00,10", "02:00,20", "03:00,300", "04:00,300"]
     rows = [f"2026-10-25 {each}" for each in (*hours[1:], hours[0])]
     prices = read_prices("\n".join(["MTU (CET/CEST),EUR/MWh", *rows]))
@@ -269,8 +263,8 @@ def test_a_session_in_the_hour_that_comes_twice() -> None:
         assert costs.at(session.start_s) == pytest.approx(price)
 
 
-def test_times_at_which_a_price_ends() -> None:
-    """As markets in America and some suppliers tell them."""
+def test_hour_ending_timestamps_are_shifted_to_the_start_of_the_hour() -> None:
+    """American markets and some suppliers publish prices this way."""
     rows = [f"2024-01-01 0{hour}:00,{hour}" for hour in (1, 2, 3)]
     found = read_prices("\n".join(["Hour Ending,EUR/MWh", *rows]))
     assert found.times_s == (HOUR_S, HOUR_S + 3600, HOUR_S + 7200)

@@ -44,12 +44,12 @@ def test_the_dates_of_european_languages_are_read() -> None:
         ("mar, 3 de feb de 2026, 11:17:00 GMT+1", "2026-02-03 10:17"),
     ],
 )
-def test_a_single_date_is_read(cell: str, moment: str) -> None:
+def test_localised_date_is_parsed_from_a_single_sample(cell: str, moment: str) -> None:
     expected = datetime.fromisoformat(moment).replace(tzinfo=UTC)
     assert TimeColumn("Start", [cell]).read(cell) == expected.timestamp()
 
 
-def test_any_text_is_a_time_or_none() -> None:
+def test_arbitrary_text_parses_to_a_time_or_none_without_raising() -> None:
     chance = random.Random(1)
     parts = ["1", "21", "2026", ".", ". ", " ", ":17", "/", "(", "lip", "klo", "μ.μ.", "GMT+1", "²"]
     for _ in range(3_000):
@@ -58,18 +58,18 @@ def test_any_text_is_a_time_or_none() -> None:
         assert at_s is None or is_time(text), text
 
 
-def test_a_column_with_unreadable_values_shows_one() -> None:
+def test_error_for_an_unreadable_time_column_quotes_an_example_value() -> None:
     with pytest.raises(PastFileError, match=r"column 'Start' looks like .* such as 'day 4, noon'"):
         read_sessions('Start,End,kWh\n"day 4, noon",2026-02-01 11:17,5\n')
 
 
-def test_a_few_unreadable_times_show_one() -> None:
+def test_note_about_a_few_unreadable_times_quotes_an_example() -> None:
     rows = [f"{day} 2026 10:00,{day} 2026 12:00,5" for day in ("1 May", "2 May", "3 Xyz")]
     [note] = read_sessions("\n".join(["Start,End,kWh", *rows])).notes
     assert "'3 Xyz 2026 10:00'" in note
 
 
-def test_an_empty_row_is_no_heading() -> None:
+def test_empty_row_is_not_taken_as_the_header() -> None:
     text = "Bericht\nAlgus;Lõpp;kWh\n\n2026-02-01 10:00;2026-02-01 12:00;5\n"
     with pytest.raises(PastFileError, match="'Algus', 'Lõpp', 'Kogus'"):
         read_sessions(text.replace("kWh", "Kogus"))
@@ -85,7 +85,9 @@ def test_an_empty_row_is_no_heading() -> None:
         ((310, 280, 420, 350), False),  # lorries
     ],
 )
-def test_readings_of_a_meter_are_doubted(energies_kwh, is_doubtful) -> None:
+def test_energies_that_look_like_cumulative_meter_readings_get_a_warning(
+    energies_kwh, is_doubtful
+) -> None:
     rows = [
         f"2026-02-0{day} 10:00,2026-02-0{day} 14:00,{kwh}"
         for day, kwh in enumerate(energies_kwh, 1)
@@ -107,7 +109,7 @@ def test_a_charge_that_was_refunded_in_full_earns_nothing() -> None:
 @pytest.mark.parametrize(
     ("rows", "paid"), [(["-10,-4"], 0), (["10,-1"], 3), (["-10,-4", "10,3.5"], 3.5)]
 )
-def test_a_row_may_refund_a_session(rows, paid) -> None:
+def test_refund_row_reduces_the_amount_paid_for_its_session(rows, paid) -> None:
     lines = [f"2026-02-01 10:00,2026-02-01 12:00,{row}" for row in ("10,4", *rows)]
     [session] = read_sessions("\n".join(["Start,End,Energy (kWh),Cost", *lines])).sessions
     assert session.paid == paid
@@ -123,7 +125,7 @@ def test_a_row_may_refund_a_session(rows, paid) -> None:
         ("Duration", "2026-03-29 01:30,1:00", 60),
     ],
 )
-def test_a_stay_keeps_its_length_when_clocks_change(column, stay, minutes) -> None:
+def test_session_duration_is_correct_across_a_dst_change(column, stay, minutes) -> None:
     usual = "2026-01-01 10:00," + ("2:00" if column == "Duration" else "2026-01-01 12:00")
     local = read_sessions(f"Start,{column},kWh\n{usual},5\n{stay},5\n")
     past = sessions_in_utc(local, PlaceClock("Europe/Berlin"))
@@ -131,6 +133,6 @@ def test_a_stay_keeps_its_length_when_clocks_change(column, stay, minutes) -> No
     assert not past.left_out
 
 
-def test_a_computer_needs_no_time_zones_of_its_own() -> None:
+def test_time_zones_work_without_a_system_time_zone_database() -> None:
     program = "import zoneinfo; zoneinfo.reset_tzpath([]); zoneinfo.ZoneInfo('Europe/Berlin')"
     subprocess.run([sys.executable, "-c", program], check=True)

@@ -108,8 +108,7 @@ SAME = {
 
 
 @pytest.mark.parametrize("form", SAME)
-def test_each_form_tells_the_same(form: str) -> None:
-    """Nobody has to say how it is written."""
+def test_every_file_format_gives_the_same_sessions_without_options(form: str) -> None:
     first, second = reported(SAME[form])
     assert first == FIRST
     if form == "a spreadsheet by hand":  # It says nothing of the second day.
@@ -118,8 +117,8 @@ def test_each_form_tells_the_same(form: str) -> None:
         assert second == SECOND
 
 
-def test_charge_detail_records() -> None:
-    """As a list, or as a page of answers; a credited one counts as the one that replaces it."""
+def test_ocpi_cdrs_are_read_and_a_credited_one_is_replaced() -> None:
+    """They may be a list, a page of a response, or JSON lines."""
     records = [
         cdr("1", "2018-12-21T10:20:00Z", "2018-12-21T18:26:00Z", 29.87),
         cdr("2", "2018-12-22T16:15:00Z", "2018-12-23T16:40:00Z", 99, session_id="B"),
@@ -135,8 +134,7 @@ def test_charge_detail_records() -> None:
     assert found.sessions[0] == PastSession(*FIRST[:2], 29_870.0, "1", 4.84, row=0)
 
 
-def test_what_is_missing_is_counted() -> None:
-    """Rows without an end are left out, and it is said how many."""
+def test_rows_without_an_end_are_skipped_and_counted() -> None:
     found = read_sessions(SAME["published"])
     assert found.left_out == {"without an end": 1}
     assert found.columns["start"] == "Start_plugin"
@@ -170,8 +168,10 @@ def test_what_is_missing_is_counted() -> None:
         ),
     ],
 )
-def test_what_can_be_two_things_is_asked_for(text: str, words: str, options: dict) -> None:
-    """The sentence names the column and the option; with that it is read."""
+def test_ambiguous_column_raises_an_error_that_names_the_option_to_set(
+    text: str, words: str, options: dict
+) -> None:
+    """With that option, the file is read."""
     with pytest.raises(PastFileError) as refused:
         read_sessions(text)
     assert words in str(refused.value)
@@ -181,15 +181,13 @@ def test_what_can_be_two_things_is_asked_for(text: str, words: str, options: dic
 
 
 @pytest.mark.parametrize("text", ["", "\n\n", "hello", "[]", "{", "Start;End;kWh\n", "a;b\n1;2\n"])
-def test_what_is_no_past_is_refused(text: str) -> None:
-    """In one sentence."""
+def test_file_without_sessions_is_refused(text: str) -> None:
     with pytest.raises(PastFileError):
         read_sessions(text)
 
 
 @pytest.mark.parametrize("credited", [0, 500, 2_000])
-def test_what_we_export_can_be_played_again(credited: int) -> None:
-    """Each session once, whatever was given back."""
+def test_own_ocpi_export_is_read_back_as_one_session_even_if_refunded(credited: int) -> None:
     session = sold(credited=credited)
     records = as_json(charge_records(session, SETTINGS))
     [found] = read_sessions(json.dumps(records)).sessions
@@ -215,15 +213,14 @@ def test_what_we_export_can_be_played_again(credited: int) -> None:
         "0012.5",
     ],
 )
-def test_numbers_as_they_are_saved(cell: str) -> None:
+def test_energy_is_parsed_in_any_number_notation(cell: str) -> None:
     """With a unit, a power of ten, or the digits of another keyboard."""
     text = f'Start;End;Energy\n2018-12-21 10:20;2018-12-21 18:26;"{cell}"\n'
     assert reported(text) == [(*FIRST[:2], 12_500)]
 
 
 @pytest.mark.parametrize("cell", ["nan", "inf", "-3", "0", "#REF!", "12.5.1", "1,5", "twelve"])
-def test_what_is_no_energy_is_left_out(cell: str) -> None:
-    """And counted, never played."""
+def test_row_with_invalid_energy_is_skipped_and_counted(cell: str) -> None:
     text = f"Start;End;kWh\n2018-12-21 10:20;2018-12-21 18:26;{cell}\n"
     text += "".join(f"2018-12-2{day} 16:15;2018-12-23 16:40;1.5\n" for day in range(3))
     found = read_sessions(text)
@@ -234,8 +231,8 @@ def test_what_is_no_energy_is_left_out(cell: str) -> None:
     "cell",
     ["€ 12.40", "EUR 12.40", "12.40 €", "$12.40", "kr 12.40", "CHF 12.40", "12.40 zł", "R$ 12.40"],
 )
-def test_what_was_paid_in_any_encoding(cell: str) -> None:
-    """Whatever became of the currency's sign."""
+def test_amount_paid_is_read_with_any_currency_sign_and_encoding(cell: str) -> None:
+    """The encoding may have lost the sign."""
     saved = f"Start,End,kWh,Paid\n2018-12-21 10:20,2018-12-21 18:26,12.5,{cell}\n"
     for encoding in ("utf-8", "cp1250", "cp1251", "cp1252", "cp949", "gb18030"):
         text = table_text(saved.encode(encoding, "replace"), name="sessions.csv")
@@ -243,20 +240,19 @@ def test_what_was_paid_in_any_encoding(cell: str) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-be", "utf-16-le"])
-def test_a_utf_16_file_that_is_cut_off(encoding: str) -> None:
+def test_truncated_utf_16_file_is_refused(encoding: str) -> None:
     with pytest.raises(PastFileError, match="damaged or cut off"):
         table_text("Start,End,kWh\n".encode(encoding)[:-1], name="sessions.csv")
 
 
 @pytest.mark.parametrize("cell", ["12,-", "12,--", "€ 12,\u2013", "12,- €", "12.- CHF"])
-def test_prices_without_cents(cell: str) -> None:
-    """Their dash is no minus."""
+def test_dash_in_place_of_the_cents_is_not_read_as_a_minus(cell: str) -> None:
     text = f"Start;End;kWh;Paid\n2018-12-21 10:20;2018-12-21 18:26;12,5;{cell}\n"
     assert read_sessions(text).sessions[0].paid == 12
 
 
 @pytest.mark.heavy
-def test_a_column_that_is_seldom_filled() -> None:
+def test_mostly_empty_payment_column_is_still_read() -> None:
     """Only some drivers pay, and only later ones."""
     free = [f"2018-12-21 10:20,2018-12-21 18:26,{at / 10 + 1},NA\n" for at in range(400)]
     text = "Start,End,kWh,Paid\n" + "".join(free) + free[0].replace("1.0,NA", "99.5,2.5")
@@ -277,8 +273,8 @@ def workbook(*sheets: list[list]) -> bytes:
 
 
 @pytest.mark.heavy
-def test_workbook() -> None:
-    """The largest sheet counts; its cells have types, so nothing can be two things."""
+def test_sessions_are_read_from_the_largest_sheet_of_a_workbook() -> None:
+    """Its cells have types, so no value is ambiguous."""
     rows = [
         ["Our garage", None, None, None],
         [],
@@ -292,8 +288,7 @@ def test_workbook() -> None:
 
 
 @pytest.mark.heavy
-def test_workbook_with_days_and_lengths() -> None:
-    """Each in a cell of its own type."""
+def test_workbook_with_date_time_and_duration_cells_is_read() -> None:
     rows = [
         ["Day", "Start", "Total duration", "kWh"],
         [date(2018, 12, 21), time(10, 20), timedelta(hours=8, minutes=6), 29.87],
@@ -304,16 +299,15 @@ def test_workbook_with_days_and_lengths() -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("content", [b"PK\x03\x04 and more", workbook([["Start"]])[:400]])
-def test_what_is_no_workbook_is_refused(content: bytes) -> None:
-    """A packed folder, or half of a workbook."""
+def test_zip_archive_or_truncated_workbook_is_refused(content: bytes) -> None:
     with pytest.raises(PastFileError, match=r"sessions\.xlsx is an archive or a damaged workbook"):
         table_text(content, name="sessions.xlsx")
 
 
 @pytest.mark.parametrize("last", ["XFD1048576", "ZZ20000"])
 @pytest.mark.heavy
-def test_a_far_cell_costs_no_memory(last: str) -> None:
-    """The library makes room for all cells between two: that once ended a whole charging site."""
+def test_workbook_with_a_very_distant_cell_is_refused_to_save_memory(last: str) -> None:
+    """The library allocates all cells in between, which once crashed a charging site."""
     content = io.BytesIO()
     with ZipFile(io.BytesIO(workbook([["Start"], ["End"]]))) as old, ZipFile(content, "w") as new:
         for name in old.namelist():
@@ -348,8 +342,8 @@ LANGUAGES = {
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_names_in_the_languages_of_europe(language: str) -> None:
-    """Meters, shares, prices and emissions of a kilowatt-hour are no energy."""
+def test_column_headings_are_recognised_in_european_languages(language: str) -> None:
+    """Meter readings, shares, prices and emissions per kWh are not taken as the energy."""
     text = (
         f"{LANGUAGES[language]}\n"
         "2018-12-21 10:20,2018-12-21 18:26,Yard,1000.5,1030.37,29.87,11.95,0.4,181,12.5\n"
@@ -378,22 +372,20 @@ def test_names_in_the_languages_of_europe(language: str) -> None:
         "21/12/2018 à 10h20,21.12.2018 18:26 Uhr",
     ],
 )
-def test_times_as_they_are_written(times: str) -> None:
-    """Also in two forms below or beside each other."""
+def test_times_are_parsed_in_many_formats_even_mixed_in_one_file(times: str) -> None:
     text = f"Start,End,kWh\n{times},29.87\n"
     text += "2018-12-22 16:15:00,2018-12-23 16:40:00,1.234\n"
     assert reported(text) == [FIRST, SECOND]
 
 
-def test_days_that_follow_each_other_tell_their_order() -> None:
-    """No site has had cars on the third of each month alone."""
+def test_day_and_month_order_is_inferred_from_consecutive_days() -> None:
+    """No site has sessions only on the third of each month."""
     rows = "".join(f"3/{day}/2026 5:00 AM,3/{day}/2026 9:00 AM,{day}.5\n" for day in range(2, 7))
     first, *_, last = reported("Start,End,kWh\n" + rows)
     assert last[0] - first[0] == 4 * 86_400
 
 
-def test_units_come_from_the_file() -> None:
-    """From a name, a cell, or from what cars can do."""
+def test_energy_unit_is_inferred_from_the_heading_the_cell_or_the_magnitude() -> None:
     row = "2018-12-21 10:20,2018-12-21 18:26"
     for name, cell in (("Energy", "29870"), ("Energy (Wh)", "29870"), ("Energy", "29870 Wh")):
         assert reported(f"Start,End,{name}\n{row},{cell}\n") == [FIRST]
@@ -401,8 +393,8 @@ def test_units_come_from_the_file() -> None:
     assert reported(text) == [FIRST, SECOND]
 
 
-def test_what_no_car_charges_is_left_out() -> None:
-    """A counter that ran over, the meter's whole life, and sessions that are listed twice."""
+def test_duplicate_sessions_and_impossible_energies_are_skipped() -> None:
+    """An overflowed counter or a meter's lifetime total gives such an energy."""
     row = "2018-12-2{} 10:20,2018-12-2{} 11:20,{},Gate\n"
     text = "Start,End,kWh,Outlet\n"
     text += "".join(row.format(day, day, f"{day}.5") for day in range(1, 8))
@@ -422,15 +414,17 @@ def test_what_no_car_charges_is_left_out() -> None:
         ("Kosten (ct)", "1250", "EUR"), ("Fee,Currency", "12.5,GBP", "GBP"), ("Paid", "12.5", ""),
     ],
 )  # fmt: skip
-def test_currencies_come_from_the_file(name: str, cell: str, currency: str) -> None:
-    """Nothing is taken for euros that is something else."""
+def test_currency_is_read_from_the_heading_the_cell_or_its_own_column(
+    name: str, cell: str, currency: str
+) -> None:
+    """Euros are not assumed."""
     text = f"Start,End,kWh,{name}\n2018-12-21 10:20,2018-12-21 18:26,29.87,{cell}\n"
     found = read_sessions(text)
     assert (found.sessions[0].paid, found.currency) == (12.5, currency)
 
 
-def test_all_that_is_missing_is_asked_at_once() -> None:
-    """And the answers work."""
+def test_one_error_lists_the_options_for_all_unrecognised_columns() -> None:
+    """With those options, the file is read."""
     text = "A,B,C,D\n03/04/2018 10:20,03/04/2018 11:20,03/04/2018 18:26,12.5\n"
     with pytest.raises(PastFileError) as refused:
         read_sessions(text)
@@ -444,8 +438,8 @@ def test_all_that_is_missing_is_asked_at_once() -> None:
     assert len(reported(text, columns=columns, dates=DateOrder.DAY_FIRST)) == 1
 
 
-def test_clocks_that_a_standard_or_a_name_tells() -> None:
-    """OCPI's times are in UTC where they say nothing, and so is what a column calls so."""
+def test_time_zone_is_inferred_from_ocpi_or_from_the_column_heading() -> None:
+    """OCPI times without an offset are in UTC."""
     record = cdr("1", "2018-12-21T10:20:00", "2018-12-21T18:26:00", 29.87)
     assert read_sessions(json.dumps([record])).is_zoned
     row = "2018-12-21 10:20;2018-12-21 18:26;29,87\n"
@@ -460,8 +454,7 @@ def test_clocks_that_a_standard_or_a_name_tells() -> None:
 
 
 @pytest.mark.heavy
-def test_a_sheet_for_each_month() -> None:
-    """Sheets that hold the same are read together, and it is said which are left out."""
+def test_sheets_with_the_same_columns_are_combined_and_others_are_reported() -> None:
     names = ["Beginn", "Ende", "Energie (kWh)"]
     first, second = (
         [*map(datetime.fromisoformat, times), energy]
@@ -484,8 +477,7 @@ def test_a_sheet_for_each_month() -> None:
     assert "'Sheet 3', 'Sheet 0'" in note
 
 
-def test_the_list_of_a_document_that_holds_sessions() -> None:
-    """Wherever it stands, and whatever lists are beside it."""
+def test_session_list_is_found_anywhere_in_a_json_document() -> None:
     rows = [
         {"begin": "2018-12-21 10:20", "end": "2018-12-21 18:26", "charged": {"energy": 29.87}},
         {"begin": "2018-12-22 16:15", "end": "2018-12-23 16:40", "charged": {"energy": 1.234}},
@@ -505,14 +497,13 @@ def test_the_list_of_a_document_that_holds_sessions() -> None:
         ("2026-01-01 10:00;2026-01-01 11:00;5\n", "write the column names into the first row"),
     ],
 )
-def test_a_refusal_names_the_cause(text: str, words: str) -> None:
-    """And what helps."""
+def test_empty_headerless_or_html_file_is_refused_with_the_cause(text: str, words: str) -> None:
     with pytest.raises(PastFileError, match=words):
         read_sessions(text)
 
 
-def test_sales_that_we_export_for_accounts() -> None:
-    """Tokens that were paid, less those given back; the price is that of a kilowatt-hour."""
+def test_own_accounting_export_is_read_with_payments_net_of_refunds() -> None:
+    """Its price column is per kWh."""
     began, ended = (datetime(2018, 12, 21, hour, 20, tzinfo=UTC) for hour in (10, 18))
     booked = BookedSale("cd", Service.CHARGE, sold().terms, "ab", 0, 0, 29_870, paid=10_000_000)
     sale = Movement(booked, SaleOrigin("mill", "street", TOKENS), began, ended)
@@ -536,8 +527,8 @@ def test_sales_that_we_export_for_accounts() -> None:
     )
 
 
-def test_prices_of_a_kilowatt_hour_are_no_payments() -> None:
-    """The column with their products has those; where there is none, that is told."""
+def test_price_per_kwh_column_is_not_mistaken_for_the_amount_paid() -> None:
+    """Without a column of totals, a note points out the identical payments."""
     rows = [
         f"2018-12-2{day} 10:20,2018-12-2{day} 18:26,{day * 7.5},0.4,{day * 3}"
         for day in range(1, 8)
@@ -550,8 +541,8 @@ def test_prices_of_a_kilowatt_hour_are_no_payments() -> None:
     assert "every driver paid 0.4" in alone.notes[0]
 
 
-def test_documents_that_python_writes() -> None:
-    """With numbers that JSON does not have, as in a column without values."""
+def test_json_with_nan_values_is_read() -> None:
+    """Python writes them for missing values, although JSON has no NaN."""
     row = {"start": "2018-12-21 10:20", "end": "2018-12-21 18:26", "energy": 29.87}
     assert reported(
         json.dumps([row | {"price": float("nan")}, row | {"energy": float("nan")}])

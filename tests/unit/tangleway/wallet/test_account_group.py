@@ -14,8 +14,7 @@ numbers = st.integers(0, 2**31 - 1)
 """Numbers that a path takes."""
 
 
-def test_main_and_fresh_accounts() -> None:
-    """The main account is number 0; fresh ones are others, and the same each time."""
+def test_main_account_is_index_0_and_fresh_accounts_are_distinct_and_repeatable() -> None:
     group = AccountGroup(SEED)
     assert group.main == group.account(0)
     assert group.fresh_account(1) == AccountGroup(SEED, number=0).account(1)
@@ -25,22 +24,20 @@ def test_main_and_fresh_accounts() -> None:
 
 
 @given(numbers, numbers, numbers, numbers)
-def test_no_two_numbers_share_an_account(
+def test_each_group_and_index_derives_a_different_account(
     group: int, index: int, other_group: int, other_index: int
 ) -> None:
-    """Accounts are equal exactly when purse and index are."""
     one, other = AccountGroup(SEED, number=group), AccountGroup(SEED, number=other_group)
     is_same = (group, index) == (other_group, other_index)
     assert (one.account(index) == other.account(other_index)) is is_same
 
 
-def test_another_seed_is_another_purse() -> None:
-    """Whoever has other words has no account in common."""
+def test_another_seed_derives_another_main_account() -> None:
     assert AccountGroup(SEED).main != AccountGroup(Seed.from_words(WORDS, passphrase="x")).main
 
 
-def test_numbers_out_of_range() -> None:
-    """Neither index nor purse may be one that no path takes; the main account is not fresh."""
+def test_index_or_group_out_of_range_is_refused() -> None:
+    """Index 0 is the main account, and cannot be a fresh one."""
     with pytest.raises(PathError, match="0 is the number of the main account"):
         AccountGroup(SEED).fresh_account(0)
     for group, index in (
@@ -52,13 +49,11 @@ def test_numbers_out_of_range() -> None:
             group.account(index)
 
 
-def test_a_purse_shows_nothing() -> None:
-    """A purse may stand in a log."""
+def test_repr_of_an_account_group_shows_no_secret() -> None:
     assert repr(AccountGroup(SEED, number=2)) == "Purse(2)"
 
 
-async def test_next_fresh_index() -> None:
-    """The next trip gets the first account that nobody has paid, wherever the search begins."""
+async def test_next_fresh_index_is_the_first_account_that_was_never_paid() -> None:
     ledger, group = MemoryLedger(), AccountGroup(SEED)
     assert await next_fresh_index(ledger, group) == 1
     for index in (1, 2, 4):
@@ -69,7 +64,6 @@ async def test_next_fresh_index() -> None:
         await next_fresh_index(ledger, group, start=0)
 
 
-def test_keys_are_ordinary_key_pairs() -> None:
-    """What a purse derives signs like any other key."""
+def test_derived_key_pair_can_be_rebuilt_from_its_seed() -> None:
     pair = AccountGroup(SEED).main
     assert KeyPair.from_seed(pair.seed) == pair

@@ -21,8 +21,8 @@ networks = st.text(min_size=1, max_size=64).filter(str.isprintable)
 """Names of networks."""
 
 
-def test_known_address() -> None:
-    """This one never changes: people have written addresses down."""
+def test_address_of_a_known_key_is_stable() -> None:
+    """Users have written addresses down."""
     assert ADDRESS == "commute18d4z00xwk6jz6c4r4rgz5mcdwdjny9thrh3y8f36cpy2rz6emg5s37gty0"
     assert decode_address(ADDRESS, network="commute") == KEY
     assert decode_address(f" {ADDRESS.upper()}\n", network="commute") == KEY
@@ -39,15 +39,15 @@ def test_known_address() -> None:
         ("Köln", "k-ln-430b4fc5"),
     ],
 )
-def test_prefixes(network: str, prefix: str) -> None:
-    """Plain names are their own prefix; others are made plain and told apart by a hash."""
+def test_prefix_is_the_network_name_or_a_sanitised_name_with_a_hash(
+    network: str, prefix: str
+) -> None:
     assert address_prefix(network) == prefix
 
 
 @given(networks, st.binary(min_size=32, max_size=32))
 @pytest.mark.heavy
-def test_round_trip_on_any_network(network: str, seed: bytes) -> None:
-    """Whatever a network is called, its addresses fit and come back."""
+def test_address_round_trips_for_any_network_name(network: str, seed: bytes) -> None:
     key = KeyPair.from_seed(seed).public_key
     prefix = address_prefix(network)
     assert 1 <= len(prefix) <= PREFIX_LENGTH_MAX
@@ -55,20 +55,18 @@ def test_round_trip_on_any_network(network: str, seed: bytes) -> None:
 
 
 @given(networks, networks)
-def test_networks_are_told_apart(one: str, other: str) -> None:
-    """Two names never share a prefix."""
+def test_different_networks_have_different_prefixes(one: str, other: str) -> None:
     assert (address_prefix(one) == address_prefix(other)) is (one == other)
 
 
 @pytest.mark.parametrize("network", ["", "x" * 65, "two\nlines", "\udcff"])
-def test_no_names_of_networks(network: str) -> None:
-    """A name that no node can have is refused before anything is kept under it."""
+def test_empty_overlong_or_unprintable_network_name_is_refused(network: str) -> None:
     with pytest.raises(AddressError, match="1 to 64 printable characters"):
         address_prefix(network)
 
 
-def test_another_network_is_refused() -> None:
-    """The sentence names what was given and what is wanted."""
+def test_address_of_another_network_is_refused() -> None:
+    """The error names both prefixes."""
     with pytest.raises(
         AddressNetworkError,
         match="starts with 'commute1', but addresses of city start with 'city1'",
@@ -76,22 +74,21 @@ def test_another_network_is_refused() -> None:
         decode_address(ADDRESS, network="city")
 
 
-def test_bare_keys_are_refused() -> None:
-    """A key in hexadecimal digits has no checksum; the sentence says how to get one."""
+def test_hexadecimal_key_is_refused_as_an_address() -> None:
+    """It has no checksum. The error explains how to get the address."""
     with pytest.raises(AddressError, match="wallet address --public-key"):
         decode_address(KEY.hex(), network="commute")
 
 
 @pytest.mark.parametrize("size", [20, 31, 33])
-def test_other_sizes_are_refused(size: int) -> None:
-    """What stands for fewer or more bytes than a key is no address, although its sum is right."""
+def test_address_whose_payload_is_not_32_bytes_is_refused(size: int) -> None:
+    """Its checksum is correct."""
     text = encode("commute", to_symbols(bytes(size)))
     with pytest.raises(AddressError, match=f"32 bytes, not {size}"):
         decode_address(text, network="commute")
 
 
-def test_keys_that_no_account_can_have() -> None:
-    """A key off the curve's good points is refused when written and when read."""
+def test_invalid_public_key_is_refused_when_encoding_and_decoding() -> None:
     with pytest.raises(AddressError, match="so the money would be lost"):
         encode_address(bytes(32), network="commute")
     with pytest.raises(AddressError, match="so the money would be lost"):
@@ -102,7 +99,7 @@ def test_keys_that_no_account_can_have() -> None:
 
 @given(st.integers(0, len(ADDRESS) - 1), st.characters(codec="ascii"))
 def test_one_wrong_character_is_refused(place: int, other: str) -> None:
-    """No single slip, in the prefix or behind it, gives another account."""
+    """No typing error, in the prefix or after it, gives another account."""
     slipped = ADDRESS[:place] + other + ADDRESS[place + 1 :]
     try:
         key = decode_address(slipped, network="commute")

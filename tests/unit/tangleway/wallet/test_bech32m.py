@@ -16,22 +16,19 @@ prefixes = st.text(st.characters(codec="ascii", min_codepoint=33, max_codepoint=
 
 
 @pytest.mark.parametrize("text", PUBLISHED["valid"])
-def test_published_texts(text: str) -> None:
-    """Each valid text is read, and writing what was read gives it again."""
+def test_valid_test_vectors_decode_and_encode_back(text: str) -> None:
     prefix, symbols = decode(text)
     assert encode(prefix, symbols) == text.lower()
 
 
 @pytest.mark.parametrize("case", PUBLISHED["invalid"], ids=lambda case: case["reason"])
-def test_published_refusals(case: dict[str, str]) -> None:
-    """Each invalid text is refused."""
+def test_invalid_test_vectors_are_refused(case: dict[str, str]) -> None:
     with pytest.raises(AddressError):
         decode(case["text"])
 
 
 @pytest.mark.parametrize("case", PUBLISHED["segwit"], ids=lambda case: case["text"][:12])
-def test_published_bytes(case: dict[str, Any]) -> None:
-    """Addresses of another ledger, whose bytes are published, hold these bytes."""
+def test_segwit_test_vectors_decode_to_their_published_bytes(case: dict[str, Any]) -> None:
     _, (version, *symbols) = decode(case["text"])
     script = bytes.fromhex(case["script"])
     assert version == script[0] - 0x50
@@ -39,16 +36,15 @@ def test_published_bytes(case: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("case", PUBLISHED["invalid_padding"], ids=lambda case: case["reason"])
-def test_published_padding(case: dict[str, str]) -> None:
-    """What fills the last symbol up is less than a symbol, and zero."""
+def test_vectors_with_invalid_padding_are_refused(case: dict[str, str]) -> None:
+    """Padding must be zero, and shorter than a symbol."""
     _, (_, *symbols) = decode(case["text"])
     with pytest.raises(AddressError, match="The address is invalid"):
         from_symbols(symbols)
 
 
 @given(prefixes, st.binary(max_size=32))
-def test_round_trip(prefix: str, data: bytes) -> None:
-    """Any bytes come back, under any prefix that leaves room for them."""
+def test_any_bytes_round_trip_in_lower_and_upper_case(prefix: str, data: bytes) -> None:
     prefix = prefix.lower()[: TEXT_LENGTH_MAX - 59]
     text = encode(prefix, to_symbols(data))
     for written in (text, text.upper()):
@@ -58,8 +54,9 @@ def test_round_trip(prefix: str, data: bytes) -> None:
 
 @pytest.mark.heavy
 @given(st.binary(min_size=32, max_size=32), st.data())
-def test_slips_are_noticed(data: bytes, chance: st.DataObject) -> None:
-    """Up to four other characters, or a neighbour's place taken, never pass."""
+def test_up_to_four_wrong_characters_are_always_detected(
+    data: bytes, chance: st.DataObject
+) -> None:
     text = encode("commute", to_symbols(data))
     places = chance.draw(st.sets(st.integers(8, len(text) - 1), min_size=1, max_size=4))
     slipped = list(text)
@@ -82,7 +79,8 @@ def test_slips_are_noticed(data: bytes, chance: st.DataObject) -> None:
         ("commute1qqqqqqqqq", "checksum is wrong"),
     ],
 )
-def test_sentences(text: str, sentence: str) -> None:
-    """Each way to go wrong is told."""
+def test_each_kind_of_malformed_address_has_a_specific_error_message(
+    text: str, sentence: str
+) -> None:
     with pytest.raises(AddressError, match=sentence):
         decode(text)

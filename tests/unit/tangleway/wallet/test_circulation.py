@@ -9,8 +9,8 @@ from tests.support.wallet.wallet_ledger import SUPPLY, TREASURY, MemoryLedger
 ANN, BEN = (KeyPair.from_seed(bytes([number] * 32)) for number in (1, 2))
 
 
-async def test_each_token_is_somewhere() -> None:
-    """Credit that is spent among others stays in circulation; what is paid back does not."""
+async def test_circulation_is_what_the_treasury_paid_out_minus_what_came_back() -> None:
+    """Payments between other accounts do not change it."""
     ledger = MemoryLedger()
     ledger.pay(TREASURY, ANN.public_key, 1000)
     ledger.pay(TREASURY, BEN.public_key, 50)
@@ -27,7 +27,6 @@ async def test_each_token_is_somewhere() -> None:
     assert (found.treasury, found.circulating, found.held) == (SUPPLY - 843, 843, 40)
 
 
-async def test_a_node_that_is_away_says_nothing() -> None:
-    """Nobody is told a number that nobody knows."""
+async def test_offline_node_raises_unavailable_error() -> None:
     with pytest.raises(UnavailableError):
         await circulation(MemoryLedger(offline=1), TREASURY.public_key)

@@ -12,8 +12,7 @@ PUBLISHED = vectors("slip_0010_ed25519")
 
 
 @pytest.mark.parametrize("case", PUBLISHED["cases"], ids=lambda case: case["public"][:8])
-def test_published_keys(case: dict[str, Any]) -> None:
-    """Seed and path give the chain code and both keys that SLIP-0010 publishes."""
+def test_derived_keys_match_the_slip_0010_test_vectors(case: dict[str, Any]) -> None:
     branch = Branch.root(bytes.fromhex(case["seed"])).descendant(case["path"])
     pair = branch.key_pair()
     assert branch.chain_code.hex() == case["chain_code"]
@@ -21,14 +20,14 @@ def test_published_keys(case: dict[str, Any]) -> None:
     assert pair.public_key.hex() == case["public"]
 
 
-def test_both_published_seeds_are_there() -> None:
-    """Both vectors, with six steps each, were looked at."""
+def test_all_twelve_slip_0010_test_vectors_are_present() -> None:
+    """There are two seeds with six steps each."""
     assert len(PUBLISHED["cases"]) == 12
 
 
 @pytest.mark.parametrize("number", [-1, HARDENED, HARDENED + 1])
-def test_numbers_out_of_range(number: int) -> None:
-    """A number that hardening would push out of 32 bits is refused, nothing wraps around."""
+def test_child_index_out_of_range_is_refused(number: int) -> None:
+    """Hardening must not wrap around at 32 bits."""
     branch = Branch.root(bytes(16))
     with pytest.raises(PathError, match="is outside the range of 0 to 2147483647"):
         branch.child(number)
@@ -36,15 +35,14 @@ def test_numbers_out_of_range(number: int) -> None:
         branch.descendant([0, number])
 
 
-def test_largest_number() -> None:
-    """The largest number is a path like any other."""
+def test_largest_child_index_derives_its_own_key() -> None:
     assert Branch.root(bytes(16)).child(HARDENED - 1).key_pair() != (
         Branch.root(bytes(16)).child(0).key_pair()
     )
 
 
-def test_path_of_an_account() -> None:
-    """The path is the documented one, and this one key never changes: wallets depend on it."""
+def test_account_path_and_its_derived_key_are_stable() -> None:
+    """The path is the documented one. Existing wallets depend on both."""
     assert COIN_TYPE == 1_415_004_505
     assert path_text(account_path(2, 5)) == "m/44'/1415004505'/2'/0'/5'"
     pair = derive(Seed.from_words(WORDS), account_path(0, 0))
@@ -53,8 +51,8 @@ def test_path_of_an_account() -> None:
     )
 
 
-def test_a_branch_shows_nothing() -> None:
-    """A branch may stand in a log or a traceback."""
+def test_repr_of_a_derivation_branch_hides_its_key() -> None:
+    """It may appear in a log or a traceback."""
     branch = Branch.root(bytes(16))
     assert repr(branch) == str(branch) == "Branch(hidden)"
     assert not hasattr(branch, "__dict__")

@@ -50,8 +50,7 @@ def grants(count: int, amount: int = 10) -> list[Grant]:
     return [Grant(key.public_key, amount) for key in keys]
 
 
-async def test_every_wallet_is_filled() -> None:
-    """Each account gets its tokens, in submissions of a modest size."""
+async def test_every_account_is_funded_in_batches() -> None:
     client = LedgerInMemory()
     wanted = grants(BATCH_SIZE + 1)
     await fund(client, TREASURY, wanted, now_us=NOW_US)
@@ -59,20 +58,17 @@ async def test_every_wallet_is_filled() -> None:
     assert client.sizes == [BATCH_SIZE, 1]
 
 
-async def test_too_little_supply() -> None:
-    """A refusal names the verdict and what to change."""
+async def test_insufficient_supply_raises_funding_error_with_advice() -> None:
     with pytest.raises(FundingError, match=r"INSUFFICIENT_FUNDS\): raise the scenario's supply"):
         await fund(LedgerInMemory(), TREASURY, grants(2, 600_000), now_us=NOW_US)
 
 
-async def test_node_that_is_away() -> None:
-    """A silent node ends the attempt, with its own sentence within."""
+async def test_silent_node_raises_funding_error() -> None:
     with pytest.raises(FundingError, match="could not be funded: no answer"):
         await fund(LedgerInMemory(silent=True), TREASURY, grants(1), now_us=NOW_US)
 
 
-def test_each_transfer_vouches_for_the_two_before() -> None:
-    """The graph begins as a chain whose every record names two others."""
+def test_each_funding_transfer_has_the_previous_two_as_parents() -> None:
     start = record_ids(GENESIS).tobytes()
     records = grant_records(TREASURY, grants(3), network=7, genesis_id=start, now_us=NOW_US)
     ids = [row.tobytes() for row in record_ids(records)]

@@ -46,16 +46,14 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "wallet.json"
 
 
-def test_round_trip(path: Path) -> None:
-    """The password brings back the wallet; the network is readable without it."""
+def test_password_opens_the_wallet_and_the_network_is_readable_without_it(path: Path) -> None:
     assert open_keystore(path, PASSWORD) == WALLET
     assert keystore_network(path) == "commute"
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
 
 
 @pytest.mark.heavy
-def test_the_real_cost(tmp_path: Path) -> None:
-    """Without saying anything else, a guess takes libsodium's moderate advice."""
+def test_default_key_derivation_cost_is_libsodiums_moderate_level(tmp_path: Path) -> None:
     assert (MODERATE.operations, MODERATE.memory_bytes) == (3, 256 << 20)
     create_keystore(tmp_path / "wallet.json", WALLET, PASSWORD)
     box = json.loads((tmp_path / "wallet.json").read_text())["wallet"]["box"]
@@ -63,8 +61,8 @@ def test_the_real_cost(tmp_path: Path) -> None:
     assert open_keystore(tmp_path / "wallet.json", PASSWORD) == WALLET
 
 
-def test_two_files_have_nothing_in_common(path: Path) -> None:
-    """The same wallet under the same password is another salt, nonce and text."""
+def test_each_keystore_gets_its_own_salt_nonce_and_ciphertext(path: Path) -> None:
+    """The wallet and the password are the same."""
     create_keystore(path.with_name("other"), WALLET, PASSWORD, cost=CHEAP)
     one, other = (
         json.loads(file.read_text())["wallet"]["box"] for file in (path, path.with_name("other"))
@@ -72,8 +70,7 @@ def test_two_files_have_nothing_in_common(path: Path) -> None:
     assert all(one[key] != other[key] for key in ("salt", "nonce", "ciphertext"))
 
 
-def test_the_file_shows_no_secret(path: Path) -> None:
-    """Neither words, seed nor password stand in the file or in the opened wallet's text."""
+def test_neither_file_nor_repr_contains_the_seed_or_password(path: Path) -> None:
     text = path.read_text()
     secret = WALLET.seed.secret
     for hidden in (secret.hex(), base64.b64encode(secret).decode()[:20], PASSWORD.decode()):
@@ -84,8 +81,7 @@ def test_the_file_shows_no_secret(path: Path) -> None:
 
 
 @given(st.binary(max_size=40).filter(lambda guess: guess != PASSWORD))
-def test_wrong_passwords(guess: bytes) -> None:
-    """No other password opens it, and the error is the same for all of them."""
+def test_any_wrong_password_raises_the_same_error(guess: bytes) -> None:
     box = seal(b"secret", PASSWORD, cost=CHEAP)
     with pytest.raises(WrongPasswordError, match="Wrong password") as caught:
         open_box(box, guess)
@@ -93,8 +89,7 @@ def test_wrong_passwords(guess: bytes) -> None:
     assert caught.value.__suppress_context__
 
 
-def test_wrong_password_of_a_file(path: Path) -> None:
-    """A wrong password is no damage, and changes nothing."""
+def test_wrong_password_raises_and_leaves_the_file_unchanged(path: Path) -> None:
     before = path.read_bytes()
     with pytest.raises(WrongPasswordError):
         open_keystore(path, b"incorrect horse")
@@ -102,8 +97,7 @@ def test_wrong_password_of_a_file(path: Path) -> None:
 
 
 @pytest.mark.heavy
-def test_any_flipped_bit_is_damage(path: Path) -> None:
-    """Wherever the disk lies, the error says so instead of blaming the password."""
+def test_flipped_bit_is_reported_as_damage_not_as_a_wrong_password(path: Path) -> None:
     whole = path.read_bytes()
     for place in range(len(whole)):
         path.write_bytes(whole[:place] + bytes([whole[place] ^ 1]) + whole[place + 1 :])
@@ -113,8 +107,7 @@ def test_any_flipped_bit_is_damage(path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", [b"", b"{}", b"\xff\xfe", b"[1]", b"null", b"{" * 4000])
-def test_other_files_are_damage(path: Path, content: bytes) -> None:
-    """What is no keystore, or half of one, is named."""
+def test_file_that_is_not_a_keystore_is_reported_as_damaged(path: Path, content: bytes) -> None:
     path.write_bytes(content)
     with pytest.raises(KeystoreDamagedError):
         open_keystore(path, PASSWORD)
@@ -122,8 +115,7 @@ def test_other_files_are_damage(path: Path, content: bytes) -> None:
         keystore_network(path)
 
 
-def test_cut_short(path: Path) -> None:
-    """A torn file is damage."""
+def test_truncated_keystore_is_reported_as_damaged(path: Path) -> None:
     path.write_bytes(path.read_bytes()[:-2])
     with pytest.raises(KeystoreDamagedError):
         open_keystore(path, PASSWORD)
@@ -137,23 +129,22 @@ def rewritten(path: Path, change: Callable[[dict[str, Any]], None]) -> None:
     path.write_bytes(msgspec.json.format(msgspec.json.encode(facts), indent=2) + b"\n")
 
 
-def test_rewriting_is_what_somebody_could_do(path: Path) -> None:
-    """Rewriting without a change gives the same file: what is refused below is the change."""
+def test_tampering_helper_reproduces_an_unchanged_file_exactly(path: Path) -> None:
+    """So the following tests fail on their change alone."""
     before = path.read_bytes()
     rewritten(path, lambda _: None)
     assert path.read_bytes() == before
 
 
-def test_another_network_in_clear_is_noticed(path: Path) -> None:
-    """The network's name is sealed as well: exchanging the readable one is damage."""
+def test_tampered_plaintext_network_name_is_reported_as_damage(path: Path) -> None:
+    """The network's name is encrypted as well."""
     rewritten(path, lambda wallet: wallet.update(network="city"))
     assert keystore_network(path) == "city"
     with pytest.raises(KeystoreDamagedError):
         open_keystore(path, PASSWORD)
 
 
-def test_other_salt_or_nonce_does_not_open(path: Path) -> None:
-    """Whoever exchanges what the key is made of gets nothing that opens."""
+def test_keystore_with_a_changed_salt_does_not_open(path: Path) -> None:
     salt = base64.b64encode(bytes(16)).decode()
     rewritten(path, lambda wallet: wallet["box"].update(salt=salt))
     with pytest.raises(WrongPasswordError):
@@ -169,8 +160,10 @@ def test_other_salt_or_nonce_does_not_open(path: Path) -> None:
         {"operations": 1, "memory_bytes": 1},
     ],
 )
-def test_costs_are_bounded_on_reading(path: Path, cost: dict[str, int]) -> None:
-    """A file can not make us compute for days or take all memory."""
+def test_key_derivation_cost_out_of_range_is_refused_on_opening(
+    path: Path, cost: dict[str, int]
+) -> None:
+    """A file must not make the program compute for days or use all memory."""
     rewritten(path, lambda wallet: wallet["box"].update(cost=cost))
     with pytest.raises(KeystoreDamagedError):
         open_keystore(path, PASSWORD)
@@ -189,8 +182,7 @@ def no_memory(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("no_memory")
-def test_memory_that_is_short(tmp_path: Path) -> None:
-    """The sentence says how much it takes; no file is made."""
+def test_insufficient_memory_raises_an_error_and_creates_no_file(tmp_path: Path) -> None:
     with pytest.raises(
         MemoryShortError,
         match=r"Checking the password needs 256 MiB of free memory: end other programs and try"
@@ -201,8 +193,7 @@ def test_memory_that_is_short(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_files(path: Path) -> None:
-    """A wallet is never overwritten, is looked for where it was named, and is its owner's alone."""
+def test_existing_missing_and_world_readable_keystores_raise_their_own_errors(path: Path) -> None:
     before = path.read_bytes()
     with pytest.raises(SecretFileExistsError):
         create_keystore(path, WALLET, b"another one", cost=CHEAP)
@@ -216,15 +207,13 @@ def test_files(path: Path) -> None:
         keystore_network(path)
 
 
-def test_networks_that_can_not_be(tmp_path: Path) -> None:
-    """A wallet whose addresses nobody could write is not made."""
+def test_keystore_is_not_created_for_an_invalid_network_name(tmp_path: Path) -> None:
     with pytest.raises(AddressError):
         create_keystore(tmp_path / "wallet.json", OpenWallet("", WALLET.seed), PASSWORD)
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_sealed_seed_of_another_length_is_damage(path: Path) -> None:
-    """What opens but holds no seed is damage, not a fault."""
+def test_decrypted_content_without_a_valid_seed_is_reported_as_damage(path: Path) -> None:
     for content in (b"{}", b"\xff", msgspec.json.encode({"network": "commute", "seed": b"short"})):
         box = msgspec.json.decode(msgspec.json.encode(seal(content, PASSWORD, cost=CHEAP)))
         rewritten(path, partial(_put_box, box=box))

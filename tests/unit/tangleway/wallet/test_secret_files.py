@@ -25,8 +25,7 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "secret"
 
 
-def test_round_trip(path: Path) -> None:
-    """What was written is read; the file is its owner's alone, whatever the umask says."""
+def test_secret_round_trips_with_mode_600_regardless_of_the_umask(path: Path) -> None:
     before = os.umask(0)
     try:
         check_absent(path)
@@ -38,8 +37,8 @@ def test_round_trip(path: Path) -> None:
     assert [entry.name for entry in path.parent.iterdir()] == ["secret"]
 
 
-def test_nothing_is_overwritten(path: Path) -> None:
-    """A file that is there stays as it is, also when it appears at the last moment."""
+def test_existing_file_is_never_overwritten(path: Path) -> None:
+    """This holds even if it appears after the check."""
     write_secret(path, b"old")
     with pytest.raises(SecretFileExistsError, match="may be the only copy"):
         check_absent(path)
@@ -49,8 +48,7 @@ def test_nothing_is_overwritten(path: Path) -> None:
     assert [entry.name for entry in path.parent.iterdir()] == ["secret"]
 
 
-def test_links_count_as_files(path: Path) -> None:
-    """A link that leads nowhere is not written through."""
+def test_dangling_symlink_is_not_written_through(path: Path) -> None:
     path.symlink_to(path.with_name("elsewhere"))
     with pytest.raises(SecretFileExistsError):
         check_absent(path)
@@ -59,8 +57,9 @@ def test_links_count_as_files(path: Path) -> None:
     assert not path.exists()
 
 
-def test_a_failure_leaves_nothing(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """When the disk refuses, neither the file nor its draft is there."""
+def test_failed_write_leaves_neither_file_nor_temporary_file(
+    path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
 
     def refuse(descriptor: int) -> None:
         raise OSError(28, "No space left on device")
@@ -72,8 +71,7 @@ def test_a_failure_leaves_nothing(path: Path, monkeypatch: pytest.MonkeyPatch) -
 
 
 @pytest.mark.parametrize("mode", [0o640, 0o604, 0o620, 0o602, 0o660])
-def test_files_that_others_can_read_or_change(path: Path, mode: int) -> None:
-    """Such a file is refused with the command that mends it."""
+def test_file_accessible_to_others_is_refused_with_a_chmod_hint(path: Path, mode: int) -> None:
     write_secret(path, b"secret")
     path.chmod(mode)
     with pytest.raises(SecretFileExposedError, match=f"chmod 600 {path}") as caught:
@@ -81,15 +79,13 @@ def test_files_that_others_can_read_or_change(path: Path, mode: int) -> None:
     assert "secret\n" not in str(caught.value)
 
 
-def test_missing_file(path: Path) -> None:
-    """A file that is not there is its own error."""
+def test_missing_file_raises_secret_file_missing_error(path: Path) -> None:
     with pytest.raises(SecretFileMissingError, match="this file does not exist") as caught:
         read_secret(path)
     assert isinstance(caught.value, InputError)
 
 
-def test_folders(path: Path) -> None:
-    """A folder is no secret, and a folder that is not there can not hold one."""
+def test_reading_a_folder_or_writing_into_a_missing_one_raises_an_error(path: Path) -> None:
     with pytest.raises(SecretFileError, match="cannot be read: Is a directory"):
         read_secret(path.parent)
     with pytest.raises(SecretFileError, match="you cannot write to the folder"):
@@ -98,8 +94,7 @@ def test_folders(path: Path) -> None:
         write_secret(path / "inside", b"secret")
 
 
-def test_large_files(path: Path) -> None:
-    """A file of the largest size is read, a larger one was named by mistake."""
+def test_file_is_read_up_to_the_size_limit_and_refused_above_it(path: Path) -> None:
     write_secret(path, bytes(SECRET_FILE_SIZE_MAX))
     assert len(read_secret(path)) == SECRET_FILE_SIZE_MAX
     write_secret(path.with_name("large"), bytes(SECRET_FILE_SIZE_MAX + 1))
@@ -107,8 +102,8 @@ def test_large_files(path: Path) -> None:
         read_secret(path.with_name("large"))
 
 
-def test_pipes_are_read() -> None:
-    """A descriptor that a script opened will do, since nobody else can open it."""
+def test_secret_can_be_read_from_a_pipe() -> None:
+    """No other user can open a script's file descriptor."""
     receiving, sending = os.pipe()
     try:
         os.write(sending, b"secret\n")

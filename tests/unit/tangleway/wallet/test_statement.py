@@ -58,8 +58,9 @@ async def check_balance(ledger: MemoryLedger, pair: KeyPair) -> None:
     assert sum(entry.change for entry in entries) == ledger.ledger.balance(pair.public_key)
 
 
-async def test_payments(ledger: MemoryLedger) -> None:
-    """Payments have a sign and a partner; the first one opened the account."""
+async def test_payments_are_listed_with_signed_amount_and_counterparty(
+    ledger: MemoryLedger,
+) -> None:
     ledger.pay(ANN, BEN.public_key, 150)
     ledger.pay(ANN, ANN.public_key, 5)
     entries = await statement(ledger, ANN.public_key)
@@ -78,8 +79,10 @@ async def test_payments(ledger: MemoryLedger) -> None:
     await check_balance(ledger, ANN)
 
 
-async def test_the_beginning(ledger: MemoryLedger) -> None:
-    """The supply came from nobody; the network's key has signed, but gained nothing."""
+async def test_genesis_credits_the_supply_to_the_treasury_without_a_counterparty(
+    ledger: MemoryLedger,
+) -> None:
+    """The network's key has signed it, but gains nothing."""
     first, *_ = await statement(ledger, TREASURY.public_key)
     assert (first.event, first.change, first.partner) == (Event.FOUNDED, SUPPLY, None)
     [only] = await statement(ledger, NETWORK_KEY.public_key)
@@ -87,8 +90,9 @@ async def test_the_beginning(ledger: MemoryLedger) -> None:
     await check_balance(ledger, TREASURY)
 
 
-async def test_a_charge(ledger: MemoryLedger) -> None:
-    """A session is set aside and settled: the payer sees the rest come back, the payee its part."""
+async def test_settled_hold_shows_the_remainder_to_the_payer_and_the_income_to_the_payee(
+    ledger: MemoryLedger,
+) -> None:
     settled(ledger, ANN, opened(ledger, ANN, BEN, 400), 120)
     ann, ben = [await statement(ledger, pair.public_key) for pair in (ANN, BEN)]
     assert lines(ann)[1:] == [(Event.SET_ASIDE, -400, 400), (Event.SETTLED, 280, 120)]
@@ -99,8 +103,7 @@ async def test_a_charge(ledger: MemoryLedger) -> None:
     await check_balance(ledger, BEN)
 
 
-async def test_released(ledger: MemoryLedger) -> None:
-    """A hold that the payee gave up is back with the payer."""
+async def test_released_hold_is_listed_as_returned_to_the_payer(ledger: MemoryLedger) -> None:
     record = ledger.sign(release, BEN, hold_id=opened(ledger, ANN, BEN, 400))
     accepted(ledger, record)
     ann, ben = [await statement(ledger, pair.public_key) for pair in (ANN, BEN)]
@@ -109,8 +112,7 @@ async def test_released(ledger: MemoryLedger) -> None:
     await check_balance(ledger, ANN)
 
 
-async def test_reclaimed(ledger: MemoryLedger) -> None:
-    """A hold that ran out is back with the payer."""
+async def test_reclaimed_hold_is_listed_as_returned_to_the_payer(ledger: MemoryLedger) -> None:
     hold_id = opened(ledger, ANN, BEN, 400)
     await ledger.clock.sleep(HOLD_S)
     record = ledger.sign(reclaim, ANN, hold_id=hold_id)
@@ -121,16 +123,16 @@ async def test_reclaimed(ledger: MemoryLedger) -> None:
     await check_balance(ledger, ANN)
 
 
-async def test_a_hold_for_oneself(ledger: MemoryLedger) -> None:
-    """Who sets aside for itself has all of it back, settled or not."""
+async def test_settled_hold_to_oneself_returns_the_full_amount(ledger: MemoryLedger) -> None:
     settled(ledger, ANN, opened(ledger, ANN, ANN, 400), 120)
     entries = await statement(ledger, ANN.public_key)
     assert lines(entries)[1:] == [(Event.SET_ASIDE, -400, 400), (Event.SETTLED, 400, 120)]
     await check_balance(ledger, ANN)
 
 
-async def test_a_forgotten_hold(ledger: MemoryLedger) -> None:
-    """When the node knows the hold no more, its end is told without an effect or a partner."""
+async def test_settlement_of_a_hold_unknown_to_the_node_has_no_change_or_counterparty(
+    ledger: MemoryLedger,
+) -> None:
     settled(ledger, ANN, opened(ledger, ANN, BEN, 400), 120)
     entries = await statement(ForgetfulLedger(ledger), ANN.public_key)
     assert (entries[-1].event, entries[-1].change, entries[-1].partner) == (Event.SETTLED, 0, None)
@@ -148,8 +150,8 @@ class ForgetfulLedger(MemoryLedger):
         return None
 
 
-async def test_notes(ledger: MemoryLedger) -> None:
-    """A DATA record moves nothing, and its channel is nobody's account."""
+async def test_data_record_is_listed_without_a_change_or_counterparty(ledger: MemoryLedger) -> None:
+    """Its channel is not an account."""
     record = ledger.sign(data, ANN, digest=bytes([7] * 32), target=bytes([3] * 32))
     accepted(ledger, record)
     note = (await statement(ledger, ANN.public_key))[-1]
@@ -157,8 +159,7 @@ async def test_notes(ledger: MemoryLedger) -> None:
 
 
 @pytest.mark.heavy
-async def test_pages(ledger: MemoryLedger) -> None:
-    """More than a page is read to the end; of all, the latest are kept."""
+async def test_statement_reads_all_pages_and_honours_latest_and_after(ledger: MemoryLedger) -> None:
     for _ in range(300):
         ledger.pay(ANN, BEN.public_key, 1)
     entries = await statement(ledger, BEN.public_key, latest=1000)
@@ -169,8 +170,9 @@ async def test_pages(ledger: MemoryLedger) -> None:
     assert await statement(ledger, bytes(32)) == []
 
 
-async def test_a_node_that_is_away(ledger: MemoryLedger) -> None:
-    """Half a statement is none."""
+async def test_offline_node_raises_instead_of_giving_a_partial_statement(
+    ledger: MemoryLedger,
+) -> None:
     ledger.offline = 1
     with pytest.raises(UnavailableError):
         await statement(ledger, ANN.public_key)

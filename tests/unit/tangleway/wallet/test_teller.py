@@ -41,8 +41,9 @@ def balances(ledger: MemoryLedger) -> tuple[int, int, int]:
     return treasury, ann, ben
 
 
-async def test_payment(ledger: MemoryLedger, teller: Teller) -> None:
-    """A payment returns its id and place, and the money has moved."""
+async def test_payment_moves_the_money_and_returns_its_id_and_position(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     first = await teller.pay(TREASURY, ANN.public_key, 400)
     second = await teller.pay(ANN, BEN.public_key, 150)
     assert (first.position, second.position) == (1, 2)
@@ -51,8 +52,9 @@ async def test_payment(ledger: MemoryLedger, teller: Teller) -> None:
     assert balances(ledger) == (SUPPLY - 400, 250, 150)
 
 
-async def test_sweep(ledger: MemoryLedger, teller: Teller) -> None:
-    """Sweeping moves all there is, and is done when there is nothing."""
+async def test_sweep_moves_the_whole_balance_and_returns_none_if_it_is_empty(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     assert await teller.sweep(ANN, BEN.public_key) is None
     await teller.pay(TREASURY, ANN.public_key, 400)
     swept = await teller.sweep(ANN, BEN.public_key)
@@ -62,8 +64,9 @@ async def test_sweep(ledger: MemoryLedger, teller: Teller) -> None:
     assert balances(ledger) == (SUPPLY - 400, 0, 400)
 
 
-async def test_sweep_while_somebody_pays(ledger: MemoryLedger, teller: Teller) -> None:
-    """What comes in meanwhile stays until the next sweep."""
+async def test_money_received_during_a_sweep_stays_in_the_account(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     await teller.pay(TREASURY, ANN.public_key, 400)
     ledger.meanwhile = lambda: ledger.pay(TREASURY, ANN.public_key, 7)
     swept = await teller.sweep(ANN, BEN.public_key)
@@ -71,8 +74,9 @@ async def test_sweep_while_somebody_pays(ledger: MemoryLedger, teller: Teller) -
     assert balances(ledger) == (SUPPLY - 407, 7, 400)
 
 
-async def test_sweep_while_the_account_pays(ledger: MemoryLedger, teller: Teller) -> None:
-    """When another program spends meanwhile, what is left is swept."""
+async def test_sweep_moves_the_remainder_if_another_program_spends_meanwhile(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     await teller.pay(TREASURY, ANN.public_key, 400)
     ledger.meanwhile = lambda: ledger.pay(ANN, TREASURY.public_key, 100)
     swept = await teller.sweep(ANN, BEN.public_key)
@@ -81,16 +85,19 @@ async def test_sweep_while_the_account_pays(ledger: MemoryLedger, teller: Teller
     assert balances(ledger) == (SUPPLY - 300, 0, 300)
 
 
-async def test_another_program_on_the_same_key(ledger: MemoryLedger, teller: Teller) -> None:
-    """A number that was taken meanwhile is refused by the ledger, and the payment signed anew."""
+async def test_payment_is_signed_again_if_another_program_took_its_sequence_number(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     ledger.meanwhile = lambda: ledger.pay(TREASURY, ANN.public_key, 1)
     payment = await teller.pay(TREASURY, BEN.public_key, 10)
     assert payment.position == 2
     assert balances(ledger) == (SUPPLY - 11, 1, 10)
 
 
-async def test_it_does_not_sign_for_ever(ledger: MemoryLedger, teller: Teller) -> None:
-    """When others are quicker each time, the payment is given up and nothing was paid."""
+async def test_payment_gives_up_after_repeated_sequence_number_conflicts(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
+    """Nothing is paid."""
     ledger.endpoint = [Answer(Verdict.SEQUENCE_USED, None)] * SIGNINGS_MAX
     with pytest.raises(PaymentDeclinedError, match=r"SEQUENCE_USED.*try again") as caught:
         await teller.pay(TREASURY, BEN.public_key, 10)
@@ -99,10 +106,10 @@ async def test_it_does_not_sign_for_ever(ledger: MemoryLedger, teller: Teller) -
 
 
 @pytest.mark.parametrize("lost", [1, 3])
-async def test_lost_answers_do_not_pay_twice(
+async def test_lost_replies_do_not_cause_a_double_payment(
     ledger: MemoryLedger, teller: Teller, lost: int
 ) -> None:
-    """The same record is handed in until an answer comes, and counts once."""
+    """The same record is resubmitted until a reply arrives."""
     ledger.lost_answers = lost
     payment = await teller.pay(TREASURY, ANN.public_key, 10)
     assert len(set(ledger.submitted)) == 1
@@ -112,13 +119,13 @@ async def test_lost_answers_do_not_pay_twice(
 
 
 @pytest.mark.parametrize("is_pruned", [False, True])
-async def test_a_refusal_after_a_lost_answer_is_looked_into(
+async def test_refusal_after_a_lost_reply_is_reported_as_an_unknown_outcome(
     ledger: MemoryLedger,
     teller: Teller,
     monkeypatch: pytest.MonkeyPatch,
     is_pruned: bool,
 ) -> None:
-    """A node that has pruned the payment takes it for a new one: nobody pays again for that."""
+    """A node that has pruned the payment treats it as new, which must not cause a second one."""
     ledger.lost_answers = 1
     ledger.endpoint = [Answer(Verdict.SEQUENCE_USED, None)]
     if is_pruned:
@@ -128,10 +135,10 @@ async def test_a_refusal_after_a_lost_answer_is_looked_into(
     assert balances(ledger) == (SUPPLY - 10, 10, 0)
 
 
-async def test_an_error_after_a_lost_answer_proves_nothing(
+async def test_error_after_a_lost_reply_is_reported_as_an_unknown_outcome(
     ledger: MemoryLedger, teller: Teller, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Who makes a prepaid card would else delete it, with the key of the money."""
+    """A caller that creates a prepaid card would otherwise delete the key to its money."""
     submit, errors = ledger.submit, [UnavailableError("lost"), RefusedError("too many requests")]
 
     async def fail(records: Records) -> Sequence[Answer]:
@@ -144,8 +151,9 @@ async def test_an_error_after_a_lost_answer_proves_nothing(
     assert balances(ledger) == (SUPPLY - 10, 10, 0)
 
 
-async def test_an_answer_that_never_comes(ledger: MemoryLedger, teller: Teller) -> None:
-    """The error names the payment and says until when it can still happen."""
+async def test_unanswered_payment_raises_an_error_with_its_id_and_expiry_time(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     ledger.lost_answers = 1_000_000
     issued_at_us = ledger.clock.now_us()
     with pytest.raises(PaymentUnknownError, match="wallet history before you pay again") as caught:
@@ -157,8 +165,9 @@ async def test_an_answer_that_never_comes(ledger: MemoryLedger, teller: Teller) 
     assert sum(ledger.clock.slept) <= RETRY_FOR_S
 
 
-async def test_a_node_that_is_away(ledger: MemoryLedger, teller: Teller) -> None:
-    """Away from the beginning, nothing was signed and nothing is in doubt."""
+async def test_node_offline_from_the_start_is_a_definite_failure_with_nothing_submitted(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     ledger.offline = 1
     with pytest.raises(UnavailableError) as caught:
         await teller.pay(TREASURY, ANN.public_key, 10)
@@ -166,16 +175,18 @@ async def test_a_node_that_is_away(ledger: MemoryLedger, teller: Teller) -> None
     assert ledger.submitted == []
 
 
-async def test_a_short_rush(ledger: MemoryLedger, teller: Teller) -> None:
-    """Turned away at the door, the payment comes again when the node said."""
+async def test_payment_is_retried_after_the_delay_that_a_busy_node_asks_for(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     ledger.endpoint = [BUSY, Answer(Verdict.RATE_LIMITED, None)]
     await teller.pay(TREASURY, ANN.public_key, 10)
     assert ledger.clock.slept == [0.5, 0.25]
     assert balances(ledger) == (SUPPLY - 10, 10, 0)
 
 
-async def test_a_long_rush(ledger: MemoryLedger, teller: Teller) -> None:
-    """Turned away time and again, nothing was paid, and the error says when to come back."""
+async def test_permanently_busy_node_raises_node_busy_error_and_nothing_is_paid(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     ledger.endpoint = [BUSY] * 1000
     with pytest.raises(NodeBusyError, match=r"Nothing was paid.*in 0.5 s") as caught:
         await teller.pay(TREASURY, ANN.public_key, 10)
@@ -183,16 +194,18 @@ async def test_a_long_rush(ledger: MemoryLedger, teller: Teller) -> None:
     assert balances(ledger) == (SUPPLY, 0, 0)
 
 
-async def test_a_rush_after_a_lost_answer(ledger: MemoryLedger, teller: Teller) -> None:
-    """Once an answer got lost, a busy node leaves it open whether the payment was made."""
+async def test_busy_node_after_a_lost_reply_is_reported_as_an_unknown_outcome(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     ledger.lost_answers = 1
     ledger.endpoint = [BUSY] * 1000
     with pytest.raises(PaymentUnknownError):
         await teller.pay(TREASURY, ANN.public_key, 10)
 
 
-async def test_too_little(ledger: MemoryLedger, teller: Teller) -> None:
-    """The sentence says what is there, and nothing is submitted."""
+async def test_insufficient_balance_is_declined_without_submitting(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     await teller.pay(TREASURY, ANN.public_key, 400)
     with pytest.raises(PaymentDeclinedError, match=r"has 0.0004 tokens, not 0.0005") as caught:
         await teller.pay(ANN, BEN.public_key, 500)
@@ -201,8 +214,9 @@ async def test_too_little(ledger: MemoryLedger, teller: Teller) -> None:
     assert len(ledger.submitted) == 1
 
 
-async def test_an_account_that_nobody_paid(ledger: MemoryLedger, teller: Teller) -> None:
-    """An account that is not there can not pay."""
+async def test_payment_from_an_account_that_was_never_funded_is_declined(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     with pytest.raises(
         PaymentDeclinedError, match="this account has not received any money yet"
     ) as caught:
@@ -220,10 +234,9 @@ async def test_an_account_that_nobody_paid(ledger: MemoryLedger, teller: Teller)
         (Verdict.UNKNOWN_PARENT, "the manual's list of verdicts"),
     ],
 )
-async def test_refusals(
+async def test_ledger_refusal_is_reported_with_advice_and_not_retried(
     ledger: MemoryLedger, teller: Teller, verdict: Verdict, advice: str
 ) -> None:
-    """The ledger's word is named with what to do, and is not argued with."""
     ledger.endpoint = [Answer(verdict, None)]
     with pytest.raises(PaymentDeclinedError, match=rf"\({verdict.name}\): .*{advice}") as caught:
         await teller.pay(TREASURY, ANN.public_key, 1)
@@ -231,8 +244,7 @@ async def test_refusals(
     assert len(ledger.submitted) == 1
 
 
-async def test_another_network(ledger: MemoryLedger) -> None:
-    """A node of another network is not paid through."""
+async def test_node_of_another_network_is_refused_without_submitting(ledger: MemoryLedger) -> None:
     ledger.network = "city"
     teller = Teller(ledger, network=NETWORK)
     with pytest.raises(
@@ -244,10 +256,10 @@ async def test_another_network(ledger: MemoryLedger) -> None:
     assert ledger.submitted == []
 
 
-async def test_nothing_is_paid_at_a_node_that_may_be_an_old_copy(
+async def test_nothing_is_paid_through_a_node_that_may_run_on_an_outdated_copy(
     ledger: MemoryLedger, teller: Teller
 ) -> None:
-    """Its sentence says whom it waits for, instead of silence."""
+    """The error explains that the node waits for its validators."""
     info = replace(await ledger.info(), is_unsure=True)
     ledger.info = AsyncMock(return_value=info)  # type: ignore[method-assign]
     with pytest.raises(UnavailableError, match="and waits for its validators"):
@@ -255,7 +267,7 @@ async def test_nothing_is_paid_at_a_node_that_may_be_an_old_copy(
     assert balances(ledger) == (SUPPLY, 0, 0)
 
 
-async def test_a_payment_waits_while_a_new_start_asks_its_validators(
+async def test_payment_waits_while_a_restarted_node_checks_with_its_validators(
     ledger: MemoryLedger, teller: Teller
 ) -> None:
     info = await ledger.info()
@@ -265,8 +277,9 @@ async def test_a_payment_waits_while_a_new_start_asks_its_validators(
     assert balances(ledger) == (SUPPLY - 1, 1, 0)
 
 
-async def test_a_trip_on_a_fresh_account(ledger: MemoryLedger, teller: Teller) -> None:
-    """Funded before and swept after, the fresh account ends empty and no token is lost."""
+async def test_fresh_account_funded_for_a_trip_and_swept_afterwards_ends_empty(
+    ledger: MemoryLedger, teller: Teller
+) -> None:
     main, fresh = ANN, BEN
     await teller.pay(TREASURY, main.public_key, 1000)
     await teller.pay(main, fresh.public_key, 300)

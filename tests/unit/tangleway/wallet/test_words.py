@@ -21,15 +21,13 @@ PUBLISHED = vectors("bip_0039_english")
 
 
 @pytest.mark.parametrize("case", PUBLISHED["cases"], ids=lambda case: case["seed"][:8])
-def test_published_seeds(case: dict[str, str]) -> None:
-    """Words and passphrase give the seed that BIP-39's authors published."""
+def test_seeds_match_the_bip_39_test_vectors(case: dict[str, str]) -> None:
     seed = Seed.from_words(case["words"], passphrase=PUBLISHED["passphrase"])
     assert seed.secret.hex() == case["seed"]
 
 
 @pytest.mark.parametrize("count", [12, 24])
-def test_new_words_are_good(count: int) -> None:
-    """New words pass their own check and differ each time."""
+def test_generated_mnemonic_is_valid_and_differs_each_time(count: int) -> None:
     words = new_words(count)
     assert len(words.split()) == count
     assert check_words(words) == words
@@ -37,23 +35,20 @@ def test_new_words_are_good(count: int) -> None:
 
 
 @pytest.mark.parametrize("count", [0, 11, 15, 23, 25])
-def test_other_counts_are_refused(count: int) -> None:
-    """Neither new nor known words may be fewer or more than 12 or 24."""
+def test_mnemonic_must_have_12_or_24_words(count: int) -> None:
     with pytest.raises(WordCountError, match=f"12 or 24 words, not {count}"):
         new_words(count)
     with pytest.raises(WordCountError):
         check_words(" ".join(["abandon"] * count))
 
 
-def test_words_as_people_type_them() -> None:
-    """Capitals, line ends and more spaces make no difference."""
+def test_case_and_whitespace_in_a_mnemonic_are_ignored() -> None:
     typed = "\n " + WORDS.upper().replace(" ", "  \t") + "\n"
     assert check_words(typed) == WORDS
     assert Seed.from_words(typed) == Seed.from_words(WORDS)
 
 
-def test_a_passphrase_opens_another_wallet() -> None:
-    """The same words with another passphrase are another seed, in whatever form it was typed."""
+def test_passphrase_gives_a_different_seed_and_is_unicode_normalised() -> None:
     composed, decomposed = "Grüße", "Gru\u0308ße"
     assert composed != decomposed
     seed = Seed.from_words(WORDS, passphrase=composed)
@@ -63,8 +58,7 @@ def test_a_passphrase_opens_another_wallet() -> None:
 
 
 @pytest.mark.parametrize("number", [1, 7, 24])
-def test_unknown_words_are_told_by_number(number: int) -> None:
-    """The sentence says which word it is, not what it says."""
+def test_unknown_word_is_reported_by_its_position_without_echoing_it(number: int) -> None:
     words = WORDS.split()
     words[number - 1] = "sekret"
     with pytest.raises(UnknownWordError, match=f"^Word {number} of 24 is not in") as caught:
@@ -75,8 +69,7 @@ def test_unknown_words_are_told_by_number(number: int) -> None:
 
 @pytest.mark.heavy
 @given(st.integers(0, 23), st.sampled_from(["legal", "zoo", "winner", "abandon", "title", "thank"]))
-def test_exchanged_words_are_noticed(place: int, other: str) -> None:
-    """A word in the place of another gives a checksum error, or happens to be a wallet as well."""
+def test_replaced_word_fails_the_checksum_or_gives_a_different_seed(place: int, other: str) -> None:
     words = WORDS.split()
     words[place] = other
     text = " ".join(words)
@@ -89,8 +82,7 @@ def test_exchanged_words_are_noticed(place: int, other: str) -> None:
         assert text == WORDS or Seed.from_words(text) != Seed.from_words(WORDS)
 
 
-def test_checksum_error() -> None:
-    """Words that are all known but do not belong together are their own error."""
+def test_known_words_with_a_wrong_checksum_raise_checksum_error() -> None:
     with pytest.raises(WordChecksumError, match="checksum is wrong"):
         check_words(" ".join(["abandon"] * 24))
 
@@ -113,8 +105,8 @@ def chain(error: BaseException) -> list[str]:
     return sentences
 
 
-def test_a_seed_shows_nothing() -> None:
-    """A seed may stand in a log or a traceback, and is not equal to its own bytes."""
+def test_repr_of_a_seed_hides_the_secret() -> None:
+    """It may appear in a log or a traceback. A seed does not equal its own bytes."""
     seed = Seed.from_words(WORDS)
     assert repr(seed) == str(seed) == f"{seed}" == "Seed(hidden)"
     assert seed != seed.secret
@@ -152,13 +144,12 @@ COLUMNS = "\n".join(
         COLUMNS,
     ],
 )
-def test_words_as_people_save_them(written: str) -> None:
-    """Marks, commas, quotes and numbers around the words change nothing; numbers give the order."""
+def test_mnemonic_is_read_despite_punctuation_bullets_and_numbering(written: str) -> None:
+    """The numbers give the order."""
     assert check_words(written) == WORDS
 
 
-def test_a_list_with_a_hole_is_no_wallet() -> None:
-    """A word that was left out is missed, whatever the numbers say."""
+def test_numbered_mnemonic_with_a_missing_word_is_refused() -> None:
     whole = listed(". ").splitlines()
     with pytest.raises(WordCountError, match="12 or 24 words, not 23"):
         check_words("\n".join(whole[:5] + whole[6:]))

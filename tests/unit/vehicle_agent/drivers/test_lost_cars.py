@@ -84,7 +84,7 @@ def test_a_car_that_sleeps_for_three_days_raises_no_alert(source_with, options, 
     assert source.repeat(repeated, 3 * DAY, every_s=10 * MINUTE) == set()
 
 
-def test_an_older_teslamate_that_retains_its_health_need_not_repeat_it(source_with):
+def test_retained_health_message_of_an_older_teslamate_raises_no_alert(source_with):
     source = source_with(TESLA)
     source.broker._retained["teslamate/cars/1/healthy"] = b"true"
     source.broker.connect()
@@ -103,7 +103,7 @@ def test_an_older_teslamate_that_retains_its_health_need_not_repeat_it(source_wi
         (TOPICS, {"plugged": "unknown"}, 'plugged is "unknown"', {"plugged": "idle"}),
     ],
 )
-def test_an_hour_without_data_is_an_alert_with_its_cause(
+def test_hour_without_car_data_raises_an_alert_with_its_cause(
     source_with, options, failure, cause, repair
 ):
     source = source_with(options)
@@ -122,9 +122,7 @@ def test_an_hour_without_data_is_an_alert_with_its_cause(
         (b'{"class":"TPV","mode":1}', False),
     ],
 )
-def test_gpsd_without_a_receiver_is_an_alert_and_one_without_a_fix_is_none(
-    source_with, line, is_alert
-):
+def test_gpsd_raises_an_alert_without_a_receiver_but_not_without_a_fix(source_with, line, is_alert):
     clock = source_with(TOPICS)
     signals = CarSignals(clock)
     receiver = GpsdReceiver("", signals, SimpleNamespace(clock=clock, log=None))
@@ -144,7 +142,7 @@ def test_gpsd_without_a_receiver_is_an_alert_and_one_without_a_fix_is_none(
         ("offline", DAY, 0, 12 * HOUR),
     ],
 )
-def test_teslamates_heartbeat_for_an_offline_car_does_not_shorten_the_search(
+def test_teslamate_heartbeat_for_an_offline_car_does_not_narrow_the_plug_in_window(
     source_with, state, seconds, delay_s, span_s
 ):
     source = source_with(TESLA)
@@ -157,7 +155,7 @@ def test_teslamates_heartbeat_for_an_offline_car_does_not_shorten_the_search(
     assert source.span_s == span_s
 
 
-def test_a_state_of_charge_does_not_date_an_unknown_cable(source_with):
+def test_state_of_charge_reports_do_not_narrow_the_plug_in_time_window(source_with):
     source = source_with(TOPICS | {"charge": "charge"})
     source.send({"plugged": False})
     source.send({"plugged": "unknown"})
@@ -166,7 +164,7 @@ def test_a_state_of_charge_does_not_date_an_unknown_cable(source_with):
     assert source.span_s == HOUR
 
 
-def test_the_last_values_stay_in_a_gap_but_not_beyond_their_cable(source_with):
+def test_last_charging_state_survives_a_data_gap_but_not_an_unplug(source_with):
     source = source_with(TOPICS)
     source.send({"plugged": True, "charging": True})
     source.send({"charging": "unavailable"})
@@ -176,7 +174,7 @@ def test_the_last_values_stay_in_a_gap_but_not_beyond_their_cable(source_with):
 
 
 @pytest.mark.parametrize(("name", "last", "is_unknown"), [("", 0, True), ("golf", None, False)])
-def test_a_guests_values_do_not_count_after_evcc_has_restarted(source_with, name, last, is_unknown):
+def test_values_of_another_car_are_ignored_after_evcc_restarts(source_with, name, last, is_unknown):
     source = source_with(EVCC)
     source.send({"vehicleName": "id3", "connected": True, "charging": False})
     source.send({"vehicleName": "", "connected": "", "charging": ""})
@@ -185,7 +183,7 @@ def test_a_guests_values_do_not_count_after_evcc_has_restarted(source_with, name
     assert source.car.is_unknown(CarValue.CHARGING) is is_unknown
 
 
-def test_evcc_has_five_minutes_to_recognise_a_car(source_with):
+def test_car_counts_as_foreign_if_evcc_has_not_recognised_it_in_five_minutes(source_with):
     source = source_with(EVCC)
     source.repeat({"connected": True, "vehicleName": ""}, 5 * MINUTE)
     assert source.car.other_car == ""
@@ -193,7 +191,7 @@ def test_evcc_has_five_minutes_to_recognise_a_car(source_with):
     assert "has not recognised" in source.car.other_car
 
 
-def test_a_car_that_evcc_has_not_named_denies_no_charge(source_with):
+def test_charging_state_is_unknown_while_evcc_has_not_identified_the_car(source_with):
     source = source_with(EVCC)
     source.send({"vehicleName": "", "connected": True, "charging": True})
     assert source.car.is_unknown(CarValue.CHARGING)
@@ -208,7 +206,7 @@ def test_a_car_that_evcc_has_not_named_denies_no_charge(source_with):
         (ASSISTANT, "cable/state", ["off", "off", "off", "on"], False),
     ],
 )
-def test_silence_is_a_gap_only_for_a_source_that_repeats_itself(
+def test_silence_means_a_lost_car_only_if_the_source_publishes_periodically(
     source_with, options, topic, words, is_lost
 ):
     source = source_with(options)

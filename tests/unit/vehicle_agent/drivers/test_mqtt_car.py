@@ -34,8 +34,8 @@ class Broker:
                 receive(DeviceMessage(topic, text.encode(), is_retained))
 
 
-async def test_a_broker_that_reconnects_makes_no_value_old() -> None:
-    """It repeats what it has retained, without a time."""
+async def test_retained_repeat_after_a_reconnect_does_not_make_a_fresh_value_stale() -> None:
+    """The broker repeats retained messages without a time."""
     broker = Broker(plugged="plugged", charging="charging")
     broker.say("charging", "on")
     await broker.clock.advance(60)
@@ -56,10 +56,10 @@ async def test_a_broker_that_reconnects_makes_no_value_old() -> None:
         ("anna", "", "0", False),
     ],
 )
-def test_evcc_reports_about_any_car_at_its_charger(
+def test_evcc_values_count_only_if_they_are_about_the_owners_car(
     vehicle: str, name: str, known: str, *, is_ours: bool
 ) -> None:
-    """Only what it reports about the owner's car counts."""
+    """It reports about any car at its charger."""
     broker = Broker(source="evcc", vehicle=vehicle)
     values = {"vehicleName": name, "connected": "true", "charging": "true", "vehicleSoc": "50"}
     broker.say("evcc/vehicles", known)
@@ -72,7 +72,7 @@ def test_evcc_reports_about_any_car_at_its_charger(
 
 
 @pytest.mark.parametrize("text", ["0", "unavailable", "", "101"])
-def test_an_unknown_charge_is_no_empty_battery(text: str) -> None:
+def test_zero_or_invalid_state_of_charge_counts_as_unknown(text: str) -> None:
     """With evcc, 0 stands for a car that does not report its charge."""
     broker = Broker(plugged="plugged", charging="charging", charge="charge")
     broker.say("charge", text)
@@ -99,7 +99,7 @@ def test_an_unknown_charge_is_no_empty_battery(text: str) -> None:
         ("Laddar", 1, 1),
     ],
 )
-def test_the_words_of_common_cars_are_understood(text, plugged, charging) -> None:
+def test_common_status_texts_map_to_plugged_and_charging_states(text, plugged, charging) -> None:
     broker = Broker(plugged="state", charging="state", words={"laddar": CarState.CHARGING})
     with capture_logs() as lines:
         broker.say("state", text)
@@ -109,11 +109,11 @@ def test_the_words_of_common_cars_are_understood(text, plugged, charging) -> Non
 
 
 @pytest.mark.parametrize("text", ["41", "41.0", "41,0", "41 %", '"41"', " 41%\n"])
-def test_a_charge_may_have_its_unit(text: str) -> None:
+def test_state_of_charge_is_parsed_with_percent_sign_comma_or_quotes(text: str) -> None:
     assert value_of(text, CarValue.CHARGE) == 41
 
 
-def test_any_text_is_a_value_or_refused() -> None:
+def test_arbitrary_text_gives_a_valid_value_or_a_value_error() -> None:
     chance = random.Random(1)
     for _ in range(3_000):
         text = "".join(chance.choices("019.,-%\"' onkW٣e", k=chance.randrange(7)))
@@ -123,7 +123,7 @@ def test_any_text_is_a_value_or_refused() -> None:
             assert 0 < (value_of(text, CarValue.CHARGE) or 1) <= 100
 
 
-def test_an_unknown_word_is_named_once_at_the_start() -> None:
+def test_unknown_status_text_is_logged_only_once() -> None:
     broker = Broker(plugged="plugged", charging="charging")
     with capture_logs() as lines:
         broker.say("charging", "lädt", is_retained=True)
@@ -131,7 +131,7 @@ def test_an_unknown_word_is_named_once_at_the_start() -> None:
     assert [(line["topic"], line["word"]) for line in lines] == [("charging", "lädt")]
 
 
-async def test_silent_topics_are_named() -> None:
+async def test_topics_without_messages_are_logged_with_a_remedy() -> None:
     broker = Broker(source="home_assistant", plugged="sensor.cable", charging="sensor.state")
     broker.say("homeassistant/sensor/cable/state", "on")
     with capture_logs() as lines:
@@ -141,7 +141,7 @@ async def test_silent_topics_are_named() -> None:
     assert "base_topic: homeassistant" in line["remedy"]
 
 
-async def test_a_charge_that_evcc_only_repeats_is_not_new() -> None:
+async def test_state_of_charge_that_evcc_repeats_from_the_last_plug_in_is_stale() -> None:
     """It is from yesterday, unless it has changed since the cable was plugged in."""
     broker = Broker(source="evcc")
 
@@ -162,7 +162,9 @@ async def test_a_charge_that_evcc_only_repeats_is_not_new() -> None:
 
 
 @pytest.mark.parametrize(("text", "charging"), [("1.0", 0), ("-1", None), ("2", 1), ("0.2", 0)])
-def test_an_owners_numbers_are_compared_by_value(text: str, charging: int | None) -> None:
+def test_configured_numeric_status_codes_are_compared_by_value(
+    text: str, charging: int | None
+) -> None:
     """A code for "plugged" must not prove a charge because it has a decimal."""
     words = {
         "1": CarState.PLUGGED,
@@ -187,7 +189,7 @@ def test_an_owners_numbers_are_compared_by_value(text: str, charging: int | None
         ({"root": "car", "latitude": "n", "longitude": "e"}, {"car/n": "48,1", "car/e": "11.5"}),
     ],
 )
-async def test_only_a_live_position_counts(options, messages) -> None:
+async def test_retained_position_is_ignored_and_a_live_one_is_used(options, messages) -> None:
     broker = Broker(**options)
     async with beside(broker.car._position.run()):
         for is_retained, location in ((True, None), (False, (48.1, 11.5))):
@@ -198,7 +200,7 @@ async def test_only_a_live_position_counts(options, messages) -> None:
             assert (broker.car.location if broker.car.is_fresh else None) == location
 
 
-async def test_an_old_teslamate_tells_by_its_state_that_the_car_charges() -> None:
+async def test_teslamate_state_topic_signals_charging_until_charging_state_appears() -> None:
     broker, seen = Broker(source="teslamate"), []
     for key, text in (("state", "charging"), ("charging_state", "Stopped"), ("state", "charging")):
         broker.say(f"teslamate/cars/1/{key}", text)

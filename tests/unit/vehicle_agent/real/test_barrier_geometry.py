@@ -33,7 +33,9 @@ def report(signals, east_m, *, speed_kmh=0, heading=90):
         (1_061, {"speed_kmh": 50}, 100, "is_beyond"),
     ],
 )
-async def test_a_moving_car_may_be_further_than_its_position(east_m, motion, age_s, holds):
+async def test_barrier_proximity_accounts_for_heading_speed_and_age_of_the_position(
+    east_m, motion, age_s, holds
+):
     car = BarrierGeometry(signals := CarSignals(clock := ManualClock()))
     report(signals, east_m, **motion)
     await clock.advance(age_s)
@@ -53,7 +55,9 @@ async def test_a_moving_car_may_be_further_than_its_position(east_m, motion, age
         (Cause.FULL, False, 60, (7, False, True, None)),
     ],
 )
-async def test_a_lasting_refusal_counts_until_the_car_moves(cause, has_stay, after_s, then):
+async def test_prolonged_barrier_refusal_changes_the_retries_until_the_car_moves(
+    cause, has_stay, after_s, then
+):
     signals, error = CarSignals(clock := ManualClock()), RefusedError(CodedReason("no", cause))
     report(signals, -9)
     turn = BarrierTurn(7, signals, clock, has_stay=has_stay)
@@ -66,7 +70,7 @@ async def test_a_lasting_refusal_counts_until_the_car_moves(cause, has_stay, aft
 
 
 @pytest.mark.parametrize(("gap_s", "reach_m"), [(15, 0), (60, 150)])
-async def test_a_car_with_rare_positions_may_be_gone_after_an_opening(gap_s, reach_m):
+async def test_car_with_infrequent_positions_is_assumed_to_move_on_after_an_opening(gap_s, reach_m):
     report(signals := CarSignals(clock := ManualClock()), -2)
     await clock.advance(gap_s)
     report(signals, -2)
@@ -76,7 +80,7 @@ async def test_a_car_with_rare_positions_may_be_gone_after_an_opening(gap_s, rea
 
 
 @pytest.mark.parametrize(("back_m", "faces"), [(3, True), (11, False)])
-async def test_a_receivers_error_does_not_turn_a_car_that_moves_up(back_m, faces):
+async def test_small_backward_gps_error_does_not_reverse_the_cars_heading(back_m, faces):
     report(signals := CarSignals(clock := ManualClock()), -9)
     await clock.advance(5)
     report(signals, -9 - back_m, speed_kmh=7, heading=None)

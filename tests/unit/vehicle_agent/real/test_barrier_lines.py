@@ -21,7 +21,7 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
         (SILENT, False, 0, "does not answer", "offline"),
     ],
 )
-def test_a_refusal_is_told_at_once_and_a_queue_later(
+def test_barrier_fault_is_reported_at_once_and_a_queue_only_after_a_delay(
     car, refusal, camera, after_s, reported, trouble
 ):
     ScriptedGate(car, camera=camera).refusal = refusal
@@ -42,9 +42,7 @@ def test_a_refusal_is_told_at_once_and_a_queue_later(
         (True, Cause.FULL, "full"),
     ],
 )
-def test_a_refused_second_opening_is_a_trouble_until_the_barrier_opens(
-    car, camera, refusal, reported
-):
+def test_refused_second_opening_is_reported_until_the_barrier_opens(car, camera, refusal, reported):
     square = ScriptedCarPark(car, camera=camera)
     car.start()
     car.stand(-2)
@@ -66,7 +64,9 @@ def test_a_refused_second_opening_is_a_trouble_until_the_barrier_opens(
         (True, None, {"sellers": ()}, "it is not listed"),
     ],
 )
-def test_a_car_that_is_lost_before_a_barrier_is_told_why(car, camera, refusal, settings, reported):
+def test_owner_gets_the_reason_if_positions_stop_before_an_unpaid_barrier(
+    car, camera, refusal, settings, reported
+):
     ScriptedGate(car, camera=camera).refusal = refusal
     car.start(**settings)
     car.drive(-70, every_s=70)
@@ -87,7 +87,9 @@ def test_a_car_that_is_lost_before_a_barrier_is_told_why(car, camera, refusal, s
         (-5, 180, "parked", 0),
     ],
 )
-def test_a_car_with_a_wrong_heading_is_told_if_it_may_wait_there(car, at_m, heading, state, lines):
+def test_owner_is_warned_if_the_car_stands_at_a_barrier_with_the_wrong_heading(
+    car, at_m, heading, state, lines
+):
     ScriptedGate(car)
     square = ScriptedCarPark(car, at_m=200)
     car.start()
@@ -99,7 +101,7 @@ def test_a_car_with_a_wrong_heading_is_told_if_it_may_wait_there(car, at_m, head
     assert car.told("does not show it standing there") == lines
 
 
-def test_a_queue_that_moves_is_no_news(car):
+def test_moving_queue_produces_no_message(car):
     ScriptedGate(car)
     car.start()
     for at_m in (-24, -20, -16, -12):
@@ -111,7 +113,7 @@ def test_a_queue_that_moves_is_no_news(car):
 @pytest.mark.parametrize(
     "why_not", [None, "camera", "cable", "behind", "far", "moves", "old", "next"]
 )
-def test_a_car_that_stands_75_s_after_an_opening_may_be_left_behind(car, why_not):
+def test_owner_is_warned_if_the_car_still_waits_75_s_after_an_opening(car, why_not):
     ScriptedGate(car, reads_plates=why_not == "camera")
     car.start()
     car.stand(-2)
@@ -139,7 +141,9 @@ def test_a_car_that_stands_75_s_after_an_opening_may_be_left_behind(car, why_not
         (1, 31, True, []),
     ],
 )
-def test_a_late_opening_is_explained(car, starts, gap_s, reads_plates, reported):
+def test_late_opening_is_explained_by_a_restart_or_infrequent_positions(
+    car, starts, gap_s, reads_plates, reported
+):
     ScriptedGate(car, reads_plates=reads_plates)
     for _ in range(starts):
         car.start()
@@ -149,7 +153,7 @@ def test_a_late_opening_is_explained(car, starts, gap_s, reads_plates, reported)
     assert car.has_reported("Paid", *reported)
 
 
-def test_a_car_with_rare_positions_counts_as_gone_after_an_opening(car):
+def test_car_with_infrequent_positions_pays_once_and_is_assumed_to_have_passed(car):
     gate = ScriptedGate(car)
     car.start()
     car.signals.repeats_position, car.signals.fresh_s = False, 90
@@ -168,7 +172,9 @@ def test_a_car_with_rare_positions_counts_as_gone_after_an_opening(car):
         (True, "M-A 1", 2, "the car's plate, or the agent was not running."),
     ],
 )
-def test_an_exit_without_a_stay_is_explained_and_not_asked(car, camera, plate, starts, reported):
+def test_car_without_a_parking_session_warns_its_owner_and_does_not_ask_the_exit(
+    car, camera, plate, starts, reported
+):
     square = ScriptedCarPark(car, camera=camera)
     for _ in range(starts):
         car.start(plate=plate)
@@ -181,7 +187,7 @@ def test_an_exit_without_a_stay_is_explained_and_not_asked(car, camera, plate, s
 
 
 @pytest.mark.parametrize("why_not", ["cable", "unlisted", "stay", "entry", "moves", "turned"])
-def test_no_stay_is_missed_unless_the_car_waits_at_a_listed_exit(car, why_not):
+def test_missing_parking_session_is_not_reported_unless_waiting_at_a_listed_exit(car, why_not):
     square = ScriptedCarPark(car, exit_m=5 if why_not == "entry" else 300)
     car.start(**({"sellers": ()} if why_not == "unlisted" else {}))
     if why_not == "stay":
@@ -195,7 +201,7 @@ def test_no_stay_is_missed_unless_the_car_waits_at_a_listed_exit(car, why_not):
 
 
 @pytest.mark.parametrize("stops_s", [0, 5])
-def test_a_stay_that_has_not_ended_at_the_exit_is_explained(car, stops_s):
+def test_owner_is_notified_if_the_parking_session_did_not_end_at_the_exit(car, stops_s):
     ScriptedCarPark(car)
     car.start()
     car.stand(-2)
@@ -214,7 +220,9 @@ def test_a_stay_that_has_not_ended_at_the_exit_is_explained(car, stops_s):
         *[(-2, each, 0) for each in ("first run", "unlisted", "slow", "cable", "heading", "seen")],
     ],
 )
-def test_a_restart_that_finds_an_old_position_at_a_barrier_is_explained(car, at_m, state, lines):
+def test_owner_is_warned_if_a_restart_finds_only_a_stale_position_at_a_barrier(
+    car, at_m, state, lines
+):
     ScriptedCarPark(car)
     if state != "first run":
         car.start()

@@ -24,7 +24,9 @@ gates_and_entries = pytest.mark.parametrize("seller", [ScriptedGate, ScriptedCar
     ("at_m", "refusal", "asked_s"),
     [(-59, EMPTY, [*range(15)]), (-61, EMPTY, [10, 14]), (-59, SILENT, [0, 10]), (-59, None, [0])],
 )
-def test_a_moving_car_asks_the_cameras_within_its_reach(car, at_m, refusal, asked_s):
+def test_moving_car_polls_barriers_with_a_plate_camera_within_its_range(
+    car, at_m, refusal, asked_s
+):
     gate = ScriptedGate(car, camera=True)
     gate.refusal = refusal
     car.start()
@@ -38,7 +40,7 @@ def test_a_moving_car_asks_the_cameras_within_its_reach(car, at_m, refusal, aske
 @pytest.mark.parametrize(
     "obstacle", ["no plate", "unlisted", "slow", "cable", "other camera", "role"]
 )
-def test_no_camera_is_asked_in_vain(car, obstacle):
+def test_camera_barrier_is_not_polled_if_the_car_could_not_use_it(car, obstacle):
     details = {"camera_decides": ["entry"]} if obstacle == "other camera" else {}
     gate = ScriptedGate(car, camera=True, **details)
     if obstacle == "role":
@@ -51,7 +53,7 @@ def test_no_camera_is_asked_in_vain(car, obstacle):
 
 
 @pytest.mark.parametrize("repeats", [True, False])
-def test_a_camera_is_asked_for_five_minutes_after_the_last_move(car, repeats):
+def test_camera_barrier_is_polled_for_five_minutes_after_the_car_last_moved(car, repeats):
     gate = ScriptedGate(car, camera=True)
     gate.refusal = SILENT
     car.start()
@@ -61,7 +63,7 @@ def test_a_camera_is_asked_for_five_minutes_after_the_last_move(car, repeats):
 
 
 @pytest.mark.parametrize("at_m", [-40, -2])
-def test_a_recognised_car_without_money_asks_until_it_has_some(car, at_m):
+def test_recognised_car_without_money_retries_until_it_is_topped_up(car, at_m):
     gate, car.balance = ScriptedGate(car, camera=True), 0
     car.start()
     car.stand(at_m)
@@ -74,14 +76,14 @@ def test_a_recognised_car_without_money_asks_until_it_has_some(car, at_m):
 
 @gates_and_entries
 @pytest.mark.parametrize(("at_m", "requests"), [(-30, 3), (9, 3), (11, 1)])
-def test_a_camera_is_asked_again_until_the_car_is_seen_behind_it(car, seller, at_m, requests):
+def test_camera_barrier_is_polled_again_until_the_car_is_seen_past_it(car, seller, at_m, requests):
     barrier = seller(car, camera=True)
     car.start()
     car.drive(-40, *[at_m] * 3)
     assert (barrier.asked_s, len(barrier.sales)) == ([0, 20, 40][:requests], 1)
 
 
-def test_a_camera_that_has_lost_the_car_gets_no_second_toll(car):
+def test_no_second_toll_is_paid_if_the_gates_camera_has_forgotten_the_car(car):
     gate = ScriptedGate(car, camera=True)
     gate.knows_car = False
     car.start()
@@ -89,7 +91,7 @@ def test_a_camera_that_has_lost_the_car_gets_no_second_toll(car):
     assert (gate.asked_s, gate.sold_s) == ([0, 20, 40], [0])
 
 
-def test_the_camera_of_a_passed_gate_is_left_alone_for_a_minute(car):
+def test_camera_gate_is_not_polled_for_a_minute_after_passing_it(car):
     gate = ScriptedGate(car, camera=True)
     gate.knows_car = False
     car.start()
@@ -97,7 +99,7 @@ def test_the_camera_of_a_passed_gate_is_left_alone_for_a_minute(car):
     assert gate.sold_s == [0, 80]
 
 
-def test_a_car_that_has_entered_a_car_park_asks_no_other_camera_until_it_is_seen(car):
+def test_car_in_a_car_park_polls_no_other_camera_until_it_has_a_new_position(car):
     ScriptedCarPark(car, camera=True)
     gate = ScriptedGate(car, camera=True, at_m=200)
     car.start()
@@ -106,7 +108,7 @@ def test_a_car_that_has_entered_a_car_park_asks_no_other_camera_until_it_is_seen
     assert gate.asked_s == [50]
 
 
-def test_a_parked_car_asks_no_camera_of_its_car_park_after_a_restart(car):
+def test_parked_car_does_not_poll_its_car_parks_cameras_after_a_restart(car):
     square = ScriptedCarPark(car, camera=True, exit_m=50)
     car.start()
     car.drive(-20)
@@ -129,7 +131,9 @@ def test_a_parked_car_asks_no_camera_of_its_car_park_after_a_restart(car):
         (-26, {}, []),
     ],
 )
-def test_a_car_asks_if_it_stands_facing_a_barrier_after_those_ahead(car, at_m, motion, sold_s):
+def test_car_pays_only_when_stopped_facing_the_barrier_and_later_if_further_back(
+    car, at_m, motion, sold_s
+):
     gate = ScriptedGate(car)
     car.start()
     car.report(at_m, **motion)
@@ -138,7 +142,7 @@ def test_a_car_asks_if_it_stands_facing_a_barrier_after_those_ahead(car, at_m, m
 
 
 @pytest.mark.parametrize(("plate", "sold_s"), [("M-A 1", [0]), ("", [24])])
-def test_a_car_that_an_earlier_releases_camera_can_recognise_asks_at_once(car, plate, sold_s):
+def test_car_with_a_plate_pays_at_once_at_the_camera_gate_of_an_older_release(car, plate, sold_s):
     gate = ScriptedGate(car, reads_plates=True)
     gate.knows_car = True
     car.start(plate=plate)
@@ -146,7 +150,7 @@ def test_a_car_that_an_earlier_releases_camera_can_recognise_asks_at_once(car, p
     assert gate.sold_s == sold_s
 
 
-def test_a_car_that_has_stood_for_long_asks_a_gate_that_comes_online(car):
+def test_long_waiting_car_pays_as_soon_as_the_gate_comes_online(car):
     car.start()
     car.stand(-2)
     car.wait(400)
@@ -157,7 +161,7 @@ def test_a_car_that_has_stood_for_long_asks_a_gate_that_comes_online(car):
 
 
 @pytest.mark.parametrize("at_m", [0, 1_000])
-def test_each_of_two_lanes_is_a_barrier(car, at_m):
+def test_car_pays_at_either_lane_of_a_two_lane_gate(car, at_m):
     lanes = [barriers(False, 90, gate=each)["barriers"][0] for each in (0, 1_000)]
     gate = ScriptedGate(car, barriers=lanes)
     car.start()
@@ -170,7 +174,7 @@ def test_each_of_two_lanes_is_a_barrier(car, at_m):
 @pytest.mark.parametrize(
     ("at_m", "speed_kmh", "sold_s"), [(24, 9, [0]), (26, 9, [0, 10]), (26, 0, [0]), (-26, 9, [0])]
 )
-def test_a_crossing_is_over_once_the_car_drives_25_m_behind_the_gate(car, at_m, speed_kmh, sold_s):
+def test_crossing_ends_once_the_car_drives_25_m_past_the_gate(car, at_m, speed_kmh, sold_s):
     gate = ScriptedGate(car)
     car.start()
     car.stand(-2)
@@ -181,7 +185,7 @@ def test_a_crossing_is_over_once_the_car_drives_25_m_behind_the_gate(car, at_m, 
 
 
 @pytest.mark.parametrize(("after_s", "tolls"), [(300, 1), (301, 2)])
-def test_a_programs_toll_counts_for_five_minutes(car, after_s, tolls):
+def test_toll_paid_through_the_api_prevents_an_automatic_one_for_five_minutes(car, after_s, tolls):
     gate = ScriptedGate(car)
     car.start()
     car.do(car.agent.places.gate(gate.entry).pay(CarDetails()))
@@ -198,7 +202,9 @@ def test_a_programs_toll_counts_for_five_minutes(car, after_s, tolls):
         (ScriptedCarPark, False, [0, 24, 45], 1),
     ],
 )
-def test_a_car_that_still_stands_asks_again(car, seller, camera, asked_s, sales):
+def test_car_still_standing_at_the_barrier_requests_another_opening(
+    car, seller, camera, asked_s, sales
+):
     barrier = seller(car, camera=camera)
     car.start()
     car.stand(-2, 65)
@@ -210,7 +216,7 @@ def test_a_car_that_still_stands_asks_again(car, seller, camera, asked_s, sales)
 
 
 @pytest.mark.parametrize(("at_m", "sold_s"), [(9, [0, 39]), (11, [0])])
-def test_a_car_that_moves_up_waits_with_its_second_toll(car, at_m, sold_s):
+def test_second_toll_is_delayed_while_the_car_moves_up_in_the_queue(car, at_m, sold_s):
     gate = ScriptedGate(car)
     car.start()
     car.stand(-9, 15)
@@ -223,7 +229,7 @@ def test_a_car_that_moves_up_waits_with_its_second_toll(car, at_m, sold_s):
     ("at_m", "repeats", "reads_plates", "tolls"),
     [(-5, 0, 0, 1), (-7, 0, 0, 2), (-12, 0, 0, 2), (-14, 0, 0, 1), (-7, 1, 0, 1), (-7, 0, 1, 1)],
 )
-def test_without_a_new_position_only_the_second_car_pays_again(
+def test_without_a_new_position_only_a_car_second_in_the_queue_pays_again(
     car, at_m, repeats, reads_plates, tolls
 ):
     gate = ScriptedGate(car, reads_plates=reads_plates)
@@ -238,7 +244,7 @@ def test_without_a_new_position_only_the_second_car_pays_again(
     ("reads_plates", "empty_s", "then_m", "tolls"),
     [(0, 55, -20, 1), (0, 60, -11, 0), (0, 60, -9, 1), (1, 60, -20, 1)],
 )
-def test_a_car_beside_an_empty_lane_must_roll_on_or_be_recognised(
+def test_car_long_beside_an_empty_lane_pays_only_after_moving_up_or_a_plate_match(
     car, reads_plates, empty_s, then_m, tolls
 ):
     gate = ScriptedGate(car, reads_plates=reads_plates)
@@ -253,7 +259,7 @@ def test_a_car_beside_an_empty_lane_must_roll_on_or_be_recognised(
 @pytest.mark.parametrize(
     ("at_m", "moves", "insists"), [(-2, 0, False), (298, 0, True), (298, 1, False)]
 )
-def test_a_recognised_car_doubts_the_camera_only_if_held_up_at_an_exit(car, at_m, moves, insists):
+def test_car_retries_without_its_plate_only_if_it_is_stuck_at_an_exit(car, at_m, moves, insists):
     square = ScriptedCarPark(car, camera=True)
     car.start()
     car.stand(-2)
@@ -266,7 +272,7 @@ def test_a_recognised_car_doubts_the_camera_only_if_held_up_at_an_exit(car, at_m
 
 @pytest.mark.parametrize("obstacle", [None, "cable", "empty lane"])
 @pytest.mark.parametrize("camera", [True, False])
-def test_an_exit_is_asked_even_if_unlisted_but_not_from_a_bay_beside_it(car, obstacle, camera):
+def test_car_opens_even_an_unlisted_exit_but_not_while_parked_beside_it(car, obstacle, camera):
     square = ScriptedCarPark(car, camera=camera)
     car.start()
     car.say(plugged=obstacle == "cable")
@@ -281,7 +287,7 @@ def test_an_exit_is_asked_even_if_unlisted_but_not_from_a_bay_beside_it(car, obs
 
 
 @pytest.mark.parametrize(("to_m", "is_seen_out"), [(330, True), (200, False)])
-def test_a_car_is_out_once_it_drives_behind_the_exit(car, to_m, is_seen_out):
+def test_car_counts_as_having_left_once_it_drives_past_the_exit(car, to_m, is_seen_out):
     square = ScriptedCarPark(car)
     car.start()
     car.stand(-2)
@@ -290,7 +296,7 @@ def test_a_car_is_out_once_it_drives_behind_the_exit(car, to_m, is_seen_out):
     assert car.agent.places.car_park(square.entry).is_seen_out is is_seen_out
 
 
-def test_a_car_that_faces_entry_and_exit_opens_only_one(car):
+def test_car_facing_both_entry_and_exit_opens_only_the_right_one(car):
     square = ScriptedCarPark(car, heading=None, exit_m=5)
     car.start()
     car.stand(-2, 15)

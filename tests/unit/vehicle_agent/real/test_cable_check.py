@@ -48,21 +48,25 @@ class Cable:
     ("looks_s", "step_wh", "after_s"),
     [(30, 1, 105), (1_800, 1, 1_875), (30, 60, 150), (30, 1_000, 2_030)],
 )
-def test_a_flow_is_anothers_once_the_source_must_have_seen_it(looks_s, step_wh, after_s):
+def test_energy_flow_is_attributed_to_another_car_if_ours_fails_to_report_it_in_time(
+    looks_s, step_wh, after_s
+):
     cable = Cable(looks_s=looks_s, step_wh=step_wh)
     assert (cable.go_on(after_s - 5), cable.go_on(5)) == ("", NOT_OUR_CAR)
 
 
 @pytest.mark.parametrize("report", [{"charging": 1}, {"charge": 51}])
 @pytest.mark.parametrize("cause", [None, Cause.CAR_RESTS])
-def test_a_report_confirms_only_a_cable_with_energy(report, cause):
+def test_cars_charging_report_confirms_the_cable_only_if_energy_flows(report, cause):
     cable = Cable()
     cable.go_on(10, cause, **report)
     assert cable.check.is_confirmed is (cause is None)
 
 
 @pytest.mark.parametrize(("pause", "is_swap"), [(Cause.CAR_RESTS, False), (Cause.LOW_POWER, True)])
-def test_a_confirmed_cable_may_take_5_kwh_and_preheats_only_after_a_rest(pause, is_swap):
+def test_confirmed_cable_tolerates_5_kwh_and_counts_it_as_preheating_only_after_idling(
+    pause, is_swap
+):
     cable = Cable()
     cable.go_on(60, charging=1)
     cable.go_on(600, pause, charging=0)
@@ -71,7 +75,7 @@ def test_a_confirmed_cable_may_take_5_kwh_and_preheats_only_after_a_rest(pause, 
 
 
 @pytest.mark.parametrize("last_charging", [0, 1])
-def test_a_confirmed_cable_is_denied_only_once_its_source_is_back(last_charging):
+def test_confirmed_cable_is_not_rejected_while_the_cars_data_is_unavailable(last_charging):
     cable = Cable()
     cable.go_on(60, charging=1)
     cable.go_on(5, charging=last_charging)
@@ -80,21 +84,21 @@ def test_a_confirmed_cable_is_denied_only_once_its_source_is_back(last_charging)
     assert (cable.go_on(5_000, plugged=1, charging=0), cable.go_on(5)) == ("", NOT_OUR_CAR)
 
 
-def test_a_gap_neither_confirms_a_cable_nor_prolongs_its_try():
+def test_gap_in_car_data_neither_confirms_a_cable_nor_extends_its_probe():
     cable = Cable()
     cable.car.say(charging=1)
     cable.car.report_unknown(*CarValue)
     assert (cable.go_on(100), cable.go_on(5)) == ("", NOT_OUR_CAR)
 
 
-def test_the_time_between_rare_meter_values_is_no_rest():
+def test_gap_between_infrequent_meter_values_does_not_count_as_idle():
     cable = Cable(step_wh=300)
     cable.go_on(300, charging=1)
     cable.go_on(700, charging=0)
     assert cable.check.may_be_swapped
 
 
-def test_an_unplugged_car_does_not_preheat():
+def test_unplugged_car_gets_no_allowance_for_preheating():
     cable = Cable()
     cable.go_on(60, charging=1)
     assert cable.go_on(105, plugged=0, charging=0) == NOT_OUR_CAR
@@ -109,14 +113,16 @@ def test_an_unplugged_car_does_not_preheat():
         (Cause.DEVICE_SILENT, 90, 51, ""),
     ],
 )
-def test_a_battery_that_fills_at_a_resting_outlet_is_elsewhere(cause, seconds, percent, verdict):
+def test_rising_battery_level_at_an_idle_outlet_means_the_car_charges_elsewhere(
+    cause, seconds, percent, verdict
+):
     cable = Cable()
     cable.go_on(600, cause)
     cable.go_on(seconds, cause, charging=1)
     assert cable.go_on(5, cause, charge=percent) == verdict
 
 
-def test_only_offered_power_can_be_refused():
+def test_cable_counts_as_idle_only_while_power_is_offered():
     cable, seen = Cable(), []
     for seconds, cause in ((900, Cause.LOW_POWER), (295, Cause.CAR_RESTS), (10, Cause.CAR_RESTS)):
         cable.go_on(seconds, cause)
@@ -128,7 +134,9 @@ def test_only_offered_power_can_be_refused():
     ("percents", "is_confirmed"),
     [([50.4], False), ([50.25, 50.5], True), ([40], False), ([40, 41], True)],
 )
-def test_half_a_percent_above_the_lowest_state_of_charge_is_a_rise(percents, is_confirmed):
+def test_rise_of_half_a_percent_over_the_lowest_state_of_charge_confirms_the_cable(
+    percents, is_confirmed
+):
     cable = Cable()
     for percent in percents:
         cable.go_on(5, charge=percent)
@@ -139,7 +147,9 @@ def test_half_a_percent_above_the_lowest_state_of_charge_is_a_rise(percents, is_
     ("rest_s", "report", "is_confirmed"),
     [(70, {"charging": 1}, True), (75, {"charging": 1}, False), (75, {"charge": 51}, True)],
 )
-def test_only_a_rise_confirms_a_flow_that_is_over(rest_s, report, is_confirmed):
+def test_after_the_flow_has_ended_only_a_rising_state_of_charge_confirms_the_cable(
+    rest_s, report, is_confirmed
+):
     cable = Cable()
     cable.go_on(10)
     cable.go_on(rest_s, Cause.CAR_RESTS)
@@ -148,7 +158,7 @@ def test_only_a_rise_confirms_a_flow_that_is_over(rest_s, report, is_confirmed):
 
 
 @pytest.mark.parametrize(("rest_s", "after_s"), [(295, 5), (300, 90)])
-def test_a_flow_after_five_minutes_of_rest_gets_its_own_time(rest_s, after_s):
+def test_flow_after_five_idle_minutes_restarts_the_confirmation_timeout(rest_s, after_s):
     cable = Cable(looks_s=200)
     cable.go_on(80)
     assert cable.go_on(rest_s, Cause.CAR_RESTS) == ""
@@ -165,7 +175,9 @@ def test_a_flow_after_five_minutes_of_rest_gets_its_own_time(rest_s, after_s):
         (30, 0, Cause.DEVICE_SILENT, False),
     ],
 )
-def test_an_unconfirmed_cable_is_idle_once_the_source_has_looked(looks_s, charging, cause, is_idle):
+def test_unconfirmed_cable_counts_as_idle_once_the_source_had_time_to_poll_the_car(
+    looks_s, charging, cause, is_idle
+):
     cable = Cable(looks_s=looks_s)
     cable.go_on(10, charging=charging)
     cable.go_on(295, cause)
@@ -176,7 +188,7 @@ def test_an_unconfirmed_cable_is_idle_once_the_source_has_looked(looks_s, chargi
 
 @pytest.mark.parametrize(("seconds", "verdict"), [(75, ""), (80, CHARGES_ELSEWHERE)])
 @pytest.mark.parametrize("waits_for_price", [True, False])
-def test_a_battery_that_fills_while_power_is_withheld_is_elsewhere(
+def test_rising_battery_level_while_power_is_withheld_means_the_car_charges_elsewhere(
     seconds, verdict, waits_for_price
 ):
     cable, cause = Cable(), Cause.IN_USE if waits_for_price else Cause.LOW_POWER
@@ -185,7 +197,7 @@ def test_a_battery_that_fills_while_power_is_withheld_is_elsewhere(
     assert cable.go_on(5, cause, charge=51) == verdict
 
 
-def test_a_rest_excuses_no_flow_after_the_car_has_charged_again():
+def test_earlier_idle_time_no_longer_excuses_unreported_flow_after_charging_resumed():
     cable = Cable()
     cable.go_on(300, Cause.CAR_RESTS)
     cable.go_on(10, charging=1)
@@ -196,7 +208,7 @@ def test_a_rest_excuses_no_flow_after_the_car_has_charged_again():
 
 
 @pytest.mark.parametrize("restart_s", [40, 100, 1_500])
-def test_a_restart_does_not_prolong_a_probe(restart_s):
+def test_restart_does_not_extend_the_timeout_for_confirming_a_cable(restart_s):
     cable = Cable(looks_s=1_800)
     cable.go_on(restart_s)
     cable.restart()
@@ -212,7 +224,9 @@ def test_a_restarted_check_waits_briefly_for_the_cars_first_report():
 
 
 @pytest.mark.parametrize(("pause_s", "is_swap"), [(0, True), (60, False)])
-def test_a_charge_that_ends_amid_a_steady_flow_needs_no_second_look(pause_s, is_swap):
+def test_cable_swap_is_suspected_at_once_if_the_car_stops_charging_amid_steady_flow(
+    pause_s, is_swap
+):
     cable = Cable(looks_s=1_800)
     cable.go_on(300, charging=1)
     cable.go_on(pause_s, Cause.CAR_RESTS)

@@ -21,7 +21,7 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
         (0, False, "3", 152, "several cables"),
     ],
 )
-def test_a_car_goes_last_unless_its_cable_is_sure(
+def test_car_delays_its_purchase_unless_it_can_identify_its_cable_for_sure(
     car, mill, ago_s, looks_rarely, neighbours, after_s, warning
 ):
     car.park()
@@ -36,7 +36,7 @@ def test_a_car_goes_last_unless_its_cable_is_sure(
 
 
 @pytest.mark.parametrize(("outlet", "sold"), [("2", ["2"]), ("3", [])])
-def test_a_configured_outlet_comes_first_and_is_its_sites_only_one(car, mill, outlet, sold):
+def test_configured_outlet_is_tried_first_and_no_other_outlet_of_that_site(car, mill, outlet, sold):
     dock = ScriptedSite(car, "dock", at_m=100)
     car.park(outlets={dock.entry: 2})
     dock.plug("1")
@@ -46,7 +46,7 @@ def test_a_configured_outlet_comes_first_and_is_its_sites_only_one(car, mill, ou
     assert bool(mill.requests) is not bool(sold)
 
 
-def test_a_configured_outlet_that_charges_another_car_is_left_until_the_next_cable(car, mill):
+def test_configured_outlet_that_charged_another_car_is_avoided_until_the_next_plug_in(car, mill):
     car.park(outlets={"mill": 2})
     mill.plug("2")
     car.plug(mill, "1")
@@ -64,7 +64,7 @@ def test_a_configured_outlet_that_charges_another_car_is_left_until_the_next_cab
 
 
 @pytest.mark.parametrize("refusal", [None, SILENT, Cause.OUT_OF_ORDER])
-def test_the_cable_may_be_at_the_second_site(car, mill, refusal):
+def test_car_finds_its_cable_at_the_second_nearby_site(car, mill, refusal):
     dock, mill.refusal = ScriptedSite(car, "dock", at_m=100), refusal
     car.park()
     car.plug(dock, "1", ago_s=10)
@@ -73,7 +73,7 @@ def test_the_cable_may_be_at_the_second_site(car, mill, refusal):
 
 
 @pytest.mark.parametrize(("refusal", "site"), [(None, "mill"), (Cause.OUT_OF_ORDER, "dock")])
-def test_the_owner_reads_the_refusal_that_explains_most(car, mill, refusal, site):
+def test_owner_sees_the_most_informative_of_several_sites_refusals(car, mill, refusal, site):
     ScriptedSite(car, "dock", at_m=100).refusal = refusal
     car.park()
     car.say(plugged=1)
@@ -87,7 +87,9 @@ def test_the_owner_reads_the_refusal_that_explains_most(car, mill, refusal, site
     ("ready_by", "reports", "has_trial"),
     [("07:00", {"charging": 0}, True), ("07:00", {}, False), (None, {"charging": 0}, False)],
 )
-def test_a_cable_is_tried_before_a_wait_for_low_prices(car, mill, ready_by, reports, has_trial):
+def test_cable_is_verified_with_a_short_charge_before_waiting_for_low_prices(
+    car, mill, ready_by, reports, has_trial
+):
     car.start(ready_by=ready_by)
     car.report(0)
     car.say(**reports)
@@ -100,7 +102,7 @@ def test_a_cable_is_tried_before_a_wait_for_low_prices(car, mill, ready_by, repo
 
 
 @pytest.mark.parametrize(("sees_cables", "sales"), [(False, 1), (None, 0)])
-def test_only_a_simulated_outlet_needs_no_cable(car, sees_cables, sales):
+def test_only_a_simulated_outlet_is_bought_without_cable_detection(car, sees_cables, sales):
     site = ScriptedSite(car, sees_cables=sees_cables)
     car.park()
     car.say(plugged=1)
@@ -112,7 +114,9 @@ def test_only_a_simulated_outlet_needs_no_cable(car, sees_cables, sales):
 @pytest.mark.parametrize(
     ("reports", "ago_s", "sold"), [({}, 290, ["1"]), ({}, 310, []), ({"charging": 0}, 9_000, ["1"])]
 )
-def test_an_undated_cable_may_be_old_if_the_car_can_check_it(car, mill, reports, ago_s, sold):
+def test_without_a_plug_in_time_an_old_cable_is_accepted_only_if_the_car_can_verify_it(
+    car, mill, reports, ago_s, sold
+):
     car.start()
     car.report(0)
     car.say(**reports)
@@ -132,7 +136,9 @@ def test_an_undated_cable_may_be_old_if_the_car_can_check_it(car, mill, reports,
         ({"name": "shed", "at_m": None}, 0, []),
     ],
 )
-def test_a_car_asks_listed_sites_within_its_reach(car, site, speed_kmh, reported):
+def test_car_buys_only_from_listed_sites_within_range_of_its_position(
+    car, site, speed_kmh, reported
+):
     site = ScriptedSite(car, **site)
     car.park()
     car.report(0, speed_kmh=speed_kmh)
@@ -141,7 +147,7 @@ def test_a_car_asks_listed_sites_within_its_reach(car, site, speed_kmh, reported
     assert car.has_reported(*reported)
 
 
-def test_a_source_without_positions_asks_all_listed_sites_that_see_cables(car):
+def test_car_without_positions_asks_all_listed_sites_that_detect_cables(car):
     others = ScriptedSite(car, "shed"), ScriptedSite(car, "dock", sees_cables=False)
     mill = ScriptedSite(car, at_m=9_000)
     car.start()
@@ -152,7 +158,7 @@ def test_a_source_without_positions_asks_all_listed_sites_that_see_cables(car):
 
 
 @pytest.mark.parametrize(("inside", "sold"), [("square", ["1"]), ("hall", [])])
-def test_a_car_underground_asks_the_sites_of_its_car_park(car, mill, inside, sold):
+def test_car_without_a_position_asks_the_charging_sites_in_its_car_park(car, mill, inside, sold):
     ScriptedCarPark(car, "square", at_m=100)
     ScriptedCarPark(car, "hall", at_m=900)
     car.start()
@@ -171,6 +177,6 @@ def test_a_car_that_drives_past_asks_no_site(car, mill):
 
 
 @pytest.mark.parametrize(("sellers", "lines"), [(["mill"], 0), (["dock"], 1), ([], 0)])
-def test_an_outlet_at_a_site_that_is_not_listed_is_named(car, sellers, lines):
+def test_outlet_configured_for_an_unlisted_site_gets_a_warning(car, sellers, lines):
     car.start(outlets={"mill": 1}, sellers=tuple(map(entry_of, sellers)))
     assert car.told("outlets names mill") == lines

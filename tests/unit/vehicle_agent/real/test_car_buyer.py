@@ -40,7 +40,7 @@ def buy(car, seller, **order):
         (10.4, 99, "bridge", 0.4),
     ],
 )
-def test_a_charge_shrinks_and_leaves_money_for_the_way_home(
+def test_charge_is_reduced_to_leave_money_for_tolls(
     car, mill, takes_counters, balance, limit, gate, held
 ):
     ScriptedGate(car, gate)
@@ -51,7 +51,7 @@ def test_a_charge_shrinks_and_leaves_money_for_the_way_home(
 
 
 @pytest.mark.parametrize(("at_most", "limit"), [(3, 10), (10, 3)])
-def test_the_lower_of_an_orders_limit_and_the_owners_applies(car, mill, at_most, limit):
+def test_lower_of_the_orders_and_the_owners_spending_limits_applies(car, mill, at_most, limit):
     car.start(purse=spending_limits(daily_spend_max=limit))
     assert buy(car, mill, at_most=at_most * TOKEN) == 3
 
@@ -65,7 +65,9 @@ def test_the_lower_of_an_orders_limit_and_the_owners_applies(car, mill, at_most,
         (99, 0.6, OverLimitError, "leave only 0.60 tokens, and 0.30 tokens must stay"),
     ],
 )
-def test_a_charge_without_money_names_card_or_limit(car, mill, balance, limit, error, reported):
+def test_unaffordable_charge_is_blamed_on_the_balance_or_the_spending_limit(
+    car, mill, balance, limit, error, reported
+):
     ScriptedCarPark(car)
     car.balance, mill.takes_counters = round(balance * TOKEN), False
     car.start(purse=spending_limits(daily_spend_max=limit))
@@ -73,7 +75,7 @@ def test_a_charge_without_money_names_card_or_limit(car, mill, balance, limit, e
         ask(car, mill)
 
 
-def test_a_price_may_equal_its_limit(car, mill):
+def test_price_equal_to_its_limit_is_accepted(car, mill):
     car.start(kwh_price_max=400_000, purse=spending_limits(toll_max=2, daily_spend_max=6))
     assert (buy(car, mill, energy_wh=10_000), buy(car, ScriptedGate(car))) == (4, 2)
 
@@ -88,7 +90,9 @@ def test_a_price_may_equal_its_limit(car, mill):
         (1, {}, None, "the card has only 1.00"),
     ],
 )
-def test_a_refused_toll_names_what_is_too_low(car, balance, limits, at_most, reported):
+def test_refused_toll_names_the_limit_or_balance_that_is_too_low(
+    car, balance, limits, at_most, reported
+):
     car.balance = balance * TOKEN
     car.start(purse=spending_limits(**limits))
     with pytest.raises(OverLimitError, match=reported):
@@ -96,7 +100,7 @@ def test_a_refused_toll_names_what_is_too_low(car, balance, limits, at_most, rep
 
 
 @pytest.mark.parametrize(("role", "at_most"), [("toll", None), (SHOP, 30 * TOKEN), (SHOP, None)])
-def test_an_item_above_20_needs_a_limit_in_its_order(car, role, at_most):
+def test_shop_item_above_20_tokens_needs_an_explicit_limit_in_the_order(car, role, at_most):
     shop = ScriptedGate(car)
     shop.price, car.adverts["bridge"] = 21 * TOKEN, replace(shop.advert, role=role)
     car.start(purse=spending_limits(toll_max=30))
@@ -105,7 +109,7 @@ def test_an_item_above_20_needs_a_limit_in_its_order(car, role, at_most):
     assert len(shop.sales) == (role == "toll" or at_most is not None)
 
 
-def test_two_offers_cannot_use_the_same_money(car):
+def test_two_offers_together_cannot_exceed_the_daily_limit(car):
     car.start(purse=spending_limits(daily_spend_max=3))
     first, second = (ask(car, ScriptedGate(car, name)) for name in ("bridge", "ring"))
     car.do(car.agent.buyer.buy(first))
@@ -113,7 +117,7 @@ def test_two_offers_cannot_use_the_same_money(car):
         car.do(car.agent.buyer.buy(second))
 
 
-def test_money_that_was_taken_for_nothing_stops_charges_but_no_toll(car, mill):
+def test_reaching_the_daily_loss_limit_blocks_charges_but_not_tolls(car, mill):
     car.start(purse=spending_limits(daily_loss_max=1))
     buy(car, mill)
     mill.running.end(paid=2 * TOKEN)
@@ -134,7 +138,7 @@ def test_a_gate_that_sells_offline_is_found_without_the_broker(car, has_ledger):
     assert [each.pays_offline for each in gate.sales] == [False, not has_ledger]
 
 
-def test_each_visit_is_saved_apart_from_the_cards_own(car, mill):
+def test_purchases_of_different_sessions_are_saved_and_reopened_separately(car, mill):
     car.start()
     buy(car, mill)
     other = car.agent.buyer.for_visit("other")

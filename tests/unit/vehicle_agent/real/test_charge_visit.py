@@ -34,7 +34,7 @@ def sale(car, mill):
 
 
 @pytest.mark.parametrize(("strangers", "sold"), [("1", ["1", "4"]), ("123", ["1", "2"])])
-def test_a_car_has_two_tries_even_across_a_restart(car, mill, strangers, sold):
+def test_car_tries_at_most_two_cables_even_across_a_restart(car, mill, strangers, sold):
     car.park()
     mill.plug(*strangers)
     car.plug(mill, "4")
@@ -49,7 +49,9 @@ def test_a_car_has_two_tries_even_across_a_restart(car, mill, strangers, sold):
 
 
 @pytest.mark.parametrize(("is_silent", "sold"), [(True, ["1", "1"]), (False, ["1"])])
-def test_an_outlet_is_tried_again_if_it_was_left_in_silence(car, mill, sale, is_silent, sold):
+def test_outlet_abandoned_while_car_data_was_silent_is_retried_when_data_returns(
+    car, mill, sale, is_silent, sold
+):
     mill.own = None
     car.wait(1_800) if is_silent else look(car, 1_800)
     assert (mill.sold, mill.running) == (["1"], None)
@@ -58,7 +60,7 @@ def test_an_outlet_is_tried_again_if_it_was_left_in_silence(car, mill, sale, is_
     assert mill.sold == sold
 
 
-def test_cables_that_take_nothing_have_turns_and_cost_no_try(car, mill):
+def test_idle_cables_are_tried_in_rotation_without_using_up_attempts(car, mill):
     car.park()
     mill.plug("1")
     car.plug(mill, "2")
@@ -70,7 +72,7 @@ def test_cables_that_take_nothing_have_turns_and_cost_no_try(car, mill):
 
 
 @pytest.mark.parametrize(("outlets", "asked_s"), [({}, [3, 303, 363, 483]), ({"mill": 1}, [3])])
-def test_a_sleeping_car_keeps_its_sole_cable(car, mill, outlets, asked_s):
+def test_sleeping_car_keeps_its_purchase_if_no_other_cable_matches(car, mill, outlets, asked_s):
     car.park(outlets=outlets)
     car.plug(mill, "1")
     mill.resting = {"1"}
@@ -81,7 +83,7 @@ def test_a_sleeping_car_keeps_its_sole_cable(car, mill, outlets, asked_s):
 
 
 @pytest.mark.parametrize(("other", "sold"), [("2", ["1", "2"]), ("", ["1"])])
-def test_a_cable_that_charges_on_without_the_car_is_swapped_if_another_fits(
+def test_car_switches_to_another_matching_cable_if_its_own_flows_while_it_is_idle(
     car, mill, sale, other, sold
 ):
     mill.plug(*other, ago_s=5)
@@ -96,7 +98,7 @@ def test_a_cable_that_charges_on_without_the_car_is_swapped_if_another_fits(
     ("has_energy", "plugged", "speed_kmh", "goes_on"),
     [(True, 0, 20, False), (True, 1, 20, True), (True, 0, 0, True), (False, 0, 20, True)],
 )
-def test_a_car_has_driven_off_if_it_moves_unplugged_after_its_first_energy(
+def test_charge_ends_if_the_car_moves_unplugged_after_energy_has_flowed(
     car, sale, has_energy, plugged, speed_kmh, goes_on
 ):
     car.wait(20 * has_energy)
@@ -106,7 +108,7 @@ def test_a_car_has_driven_off_if_it_moves_unplugged_after_its_first_energy(
     assert sale.is_running is goes_on
 
 
-def test_a_charge_ends_at_the_wanted_percent_with_its_bill(car, mill, sale):
+def test_charge_ends_at_the_target_state_of_charge_and_shows_its_bill(car, mill, sale):
     for percent in (79, 80, 80):
         car.say(charge=percent)
         car.wait(15)
@@ -127,7 +129,9 @@ def test_a_charge_ends_at_the_wanted_percent_with_its_bill(car, mill, sale):
         ({"obstacle": "a fuse has blown"}, ["waits: a fuse has blown"], "not_charging"),
     ],
 )
-def test_each_wait_is_explained_once(car, mill, sale, state, reported, trouble):
+def test_each_reason_for_waiting_is_shown_to_the_owner_once(
+    car, mill, sale, state, reported, trouble
+):
     mill.resting = {"1"}
     sale.change(**state)
     began_us = car.clock.now_us()
@@ -149,7 +153,9 @@ def test_each_wait_is_explained_once(car, mill, sale, state, reported, trouble):
         (15, Ending.CAR_GONE, 0, ["Paid 0.00 tokens for 0.05 kWh from outlet 1 at mill."]),
     ],
 )
-def test_an_end_is_told_with_its_reason_unless_it_is_usual(car, sale, after_s, ending, paid, lines):
+def test_end_of_a_charge_is_shown_with_its_reason_unless_it_is_a_normal_one(
+    car, sale, after_s, ending, paid, lines
+):
     car.wait(after_s)
     sale.end(ending, "why", paid=paid * TOKEN)
     car.wait(1)
@@ -164,7 +170,9 @@ def test_an_end_is_told_with_its_reason_unless_it_is_usual(car, sale, after_s, e
         ({"purse": spending_limits()}, False),
     ],
 )
-def test_a_charge_outlasts_a_restart_with_the_same_limits(car, sale, changes, goes_on):
+def test_charge_continues_after_a_restart_only_if_the_limits_are_unchanged(
+    car, sale, changes, goes_on
+):
     car.wait(20)
     car.start(**changes)
     assert sale.is_running is goes_on
@@ -175,7 +183,9 @@ def test_a_charge_outlasts_a_restart_with_the_same_limits(car, sale, changes, go
 
 @pytest.mark.parametrize("is_confirmed", [True, False])
 @pytest.mark.usefixtures("no_trust")
-def test_only_a_confirmed_cable_may_preheat_after_a_restart(car, mill, sale, is_confirmed):
+def test_after_a_restart_only_a_confirmed_cable_keeps_its_preheating_allowance(
+    car, mill, sale, is_confirmed
+):
     car.wait(20 * is_confirmed)
     mill.own = None
     car.start()
@@ -185,7 +195,9 @@ def test_only_a_confirmed_cable_may_preheat_after_a_restart(car, mill, sale, is_
 
 
 @pytest.mark.parametrize("is_proved", [True, False])
-def test_an_earlier_releases_charge_is_checked_unless_it_was_proved(car, mill, sale, is_proved):
+def test_cable_of_a_charge_saved_by_an_older_release_is_verified_unless_confirmed(
+    car, mill, sale, is_proved
+):
     saved = json.loads(car.do(car.runtime.journal.notes(NOTE))[NOTE])
     earlier = {"visit": saved["visit"], "limits": saved["limits"], "is_proved": is_proved}
     car.do(car.runtime.journal.note(NOTE, json.dumps(earlier).encode()))
@@ -198,7 +210,7 @@ def test_an_earlier_releases_charge_is_checked_unless_it_was_proved(car, mill, s
 
 @pytest.mark.parametrize("is_same_car", [True, False])
 @pytest.mark.usefixtures("no_trust")
-def test_a_cable_stays_confirmed_for_the_next_agreement_of_the_same_car(
+def test_cable_stays_confirmed_when_the_same_car_resumes_an_interrupted_charge(
     car, mill, sale, is_same_car
 ):
     car.wait(15)
@@ -209,7 +221,9 @@ def test_a_cable_stays_confirmed_for_the_next_agreement_of_the_same_car(
 
 
 @pytest.mark.parametrize(("flows_s", "sold"), [(0, "123"), (15, "12")])
-def test_the_last_try_leaves_an_idle_cable_only_if_nothing_has_flowed(car, mill, flows_s, sold):
+def test_on_its_last_attempt_a_car_leaves_an_idle_cable_only_if_no_energy_flowed(
+    car, mill, flows_s, sold
+):
     car.park()
     mill.plug(*"123")
     car.plug(mill, "4")
@@ -220,7 +234,7 @@ def test_the_last_try_leaves_an_idle_cable_only_if_nothing_has_flowed(car, mill,
     assert (mill.sold, bool(mill.running)) == ([*sold], True)
 
 
-def test_a_guess_is_still_in_doubt_after_a_restart(car, mill, sale):
+def test_guessed_cable_stays_unconfirmed_after_a_restart(car, mill, sale):
     mill.plug("2", ago_s=5)
     mill.resting = {"1"}
     car.start()

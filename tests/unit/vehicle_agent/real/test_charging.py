@@ -50,7 +50,7 @@ def ordered_wh(site):
         (CHARGE_REQUEST, 60, 1_000, [100_000]),
     ],
 )
-def test_a_car_orders_a_fifth_more_than_it_lacks(
+def test_car_orders_20_percent_more_energy_than_it_needs(
     car, mill, charge_request, percent, age_s, energy_wh
 ):
     car.park(wish=charge_request)
@@ -65,7 +65,7 @@ def test_a_car_orders_a_fifth_more_than_it_lacks(
 
 @pytest.mark.parametrize("charge_request", [None, CHARGE_REQUEST])
 @pytest.mark.parametrize(("ending", "sales"), [(Ending.INTERRUPTED, 2), (Ending.AT_DEVICE, 1)])
-def test_only_an_interrupted_charge_goes_on_at_the_same_cable(
+def test_charge_resumes_on_the_same_cable_if_interrupted_but_not_if_stopped_locally(
     car, mill, charge_request, ending, sales
 ):
     car.park(wish=charge_request)
@@ -83,7 +83,7 @@ def test_only_an_interrupted_charge_goes_on_at_the_same_cable(
     assert (car.told("Charging at"), car.told(", in all")) == (2, sales - 1)
 
 
-def test_a_charge_that_has_ended_during_a_restart_counts(car, mill):
+def test_energy_of_a_charge_that_ended_during_a_restart_is_deducted(car, mill):
     charge(car, mill)
     car.stop()
     mill.running.end(Ending.INTERRUPTED)
@@ -100,7 +100,7 @@ def test_a_charge_that_has_ended_during_a_restart_counts(car, mill):
         (CHARGE_REQUEST, [1, 11, 31, 71, 151, 311, 631, 1_231, 1_831]),
     ],
 )
-def test_pauses_double_up_to_ten_minutes_and_are_short_after_a_charge(
+def test_retry_delay_doubles_up_to_ten_minutes_and_resets_after_a_charge(
     car, mill, charge_request, asked_s
 ):
     mill.refusal = SILENT
@@ -117,7 +117,7 @@ def test_pauses_double_up_to_ten_minutes_and_are_short_after_a_charge(
 
 
 @pytest.mark.parametrize("charge_request", [None, CHARGE_REQUEST])
-def test_a_move_ends_the_pause_of_a_car_that_may_be_anywhere(car, mill, charge_request):
+def test_moving_resets_the_retry_delay_unless_the_car_has_a_fixed_outlet(car, mill, charge_request):
     mill.refusal = SILENT
     charge(car, mill, 400, wish=charge_request)
     mill.requests.clear()
@@ -126,13 +126,13 @@ def test_a_move_ends_the_pause_of_a_car_that_may_be_anywhere(car, mill, charge_r
     assert mill.asked_s == ([] if charge_request else [403, 415])
 
 
-def test_a_car_that_is_unplugged_at_once_asks_nobody(car, mill):
+def test_car_unplugged_right_after_plugging_in_contacts_no_site(car, mill):
     charge(car, mill, 1)
     car.unplug(mill)
     assert not mill.requests
 
 
-def test_a_card_that_runs_out_is_named(car, mill):
+def test_owner_is_notified_when_a_charge_ends_because_the_card_is_empty(car, mill):
     charge(car, mill)
     car.balance = 0
     mill.running.end(Ending.USED_UP)
@@ -141,7 +141,9 @@ def test_a_card_that_runs_out_is_named(car, mill):
 
 
 @pytest.mark.parametrize(("free_s", "restarts"), [(280, False), (350, False), (350, True)])
-def test_a_car_on_other_money_buys_only_after_that_power_has_stopped(car, mill, free_s, restarts):
+def test_car_charging_at_someone_elses_expense_buys_only_after_that_stops(
+    car, mill, free_s, restarts
+):
     mill.refusal, is_long = Cause.IN_USE, free_s > 300
     charge(car, mill, 5)
     car.say(charging=1)
@@ -157,7 +159,7 @@ def test_a_car_on_other_money_buys_only_after_that_power_has_stopped(car, mill, 
 
 
 @pytest.mark.parametrize(("looks_rarely", "after_s"), [(False, 10), (True, 90)])
-def test_a_pulled_cable_was_anothers_once_the_car_is_seen_plugged_in(
+def test_car_tries_another_cable_if_still_plugged_in_after_the_bought_one_was_pulled(
     car, mill, looks_rarely, after_s
 ):
     charge(car, mill, 200)
@@ -172,7 +174,7 @@ def test_a_pulled_cable_was_anothers_once_the_car_is_seen_plugged_in(
 
 
 @pytest.mark.parametrize(("seconds", "sold"), [(5, "123"), (20, "12")])
-def test_a_pulled_cable_costs_a_try_only_if_it_has_cost_money(car, mill, seconds, sold):
+def test_pulled_cable_uses_up_an_attempt_only_if_it_cost_money(car, mill, seconds, sold):
     car.park()
     mill.plug("1", "2", "3")
     car.say(plugged=1)
@@ -196,7 +198,7 @@ def test_a_pulled_cable_costs_a_try_only_if_it_has_cost_money(car, mill, seconds
         (SILENT, 35, 300, True),
     ],
 )
-def test_a_car_waits_for_its_outlet_unless_that_is_taken_dead_or_far(
+def test_car_asks_other_sites_only_if_its_outlet_is_taken_never_worked_or_is_far(
     car, mill, refusal, seconds, at_m, searches
 ):
     dock = ScriptedSite(car, "dock", at_m=150)
@@ -207,7 +209,7 @@ def test_a_car_waits_for_its_outlet_unless_that_is_taken_dead_or_far(
     assert bool(dock.requests) is searches
 
 
-def test_a_car_that_charges_on_after_its_own_purchase_has_no_other_payer(car, mill):
+def test_charging_report_after_its_own_purchase_is_not_blamed_on_another_payer(car, mill):
     charge(car, mill)
     mill.unplug("1")
     car.say(charging=1)
@@ -218,7 +220,7 @@ def test_a_car_that_charges_on_after_its_own_purchase_has_no_other_payer(car, mi
 
 
 @pytest.mark.parametrize(("before_s", "sales"), [(15, 1), (0, 2)])
-def test_an_unplugged_was_false_if_the_charge_has_gone_on(car, mill, before_s, sales):
+def test_unplugged_report_is_disregarded_if_the_charge_continued(car, mill, before_s, sales):
     charge(car, mill, 17)
     car.say(plugged=0)
     car.say(plugged=1)
@@ -241,7 +243,7 @@ def test_a_car_without_a_position_waits_for_its_offline_site(car, mill):
     assert mill.sold == ["1", "1"]
 
 
-def test_an_error_that_is_no_refusal_is_logged_and_ends_no_car(car, mill):
+def test_unexpected_error_while_buying_is_logged_and_the_agent_keeps_running(car, mill):
     car.adverts["twin"] = mill.advert
     charge(car, mill, 5)
     assert [event for event, _ in car.log] == ["nothing can be bought"]
@@ -253,7 +255,9 @@ def test_an_error_that_is_no_refusal_is_logged_and_ends_no_car(car, mill):
 @pytest.mark.parametrize(
     ("outlet", "charging", "reported"), [("2", 0, "sees no cable"), ("1", 1, "nothing flows here")]
 )
-def test_a_wish_buys_nothing_for_a_car_that_is_elsewhere(car, mill, outlet, charging, reported):
+def test_home_charging_buys_nothing_if_the_car_is_plugged_in_elsewhere(
+    car, mill, outlet, charging, reported
+):
     car.park(wish=CHARGE_REQUEST)
     car.say(charging=charging)
     car.plug(mill, outlet)
@@ -261,7 +265,7 @@ def test_a_wish_buys_nothing_for_a_car_that_is_elsewhere(car, mill, outlet, char
     assert (mill.sales, car.told(reported)) == ([], 1)
 
 
-def test_a_wish_pays_for_two_guests_in_six_hours(car, mill):
+def test_home_charging_pays_for_at_most_two_foreign_cars_in_six_hours(car, mill):
     car.park(wish=CHARGE_REQUEST)
     car.say(plugged=1)
     for seconds, sales in ((HOUR, 1), (HOUR, 2), (4 * HOUR, 2), (2 * HOUR, 3)):
@@ -270,7 +274,7 @@ def test_a_wish_pays_for_two_guests_in_six_hours(car, mill):
         assert (len(mill.sales), mill.running) == (sales, None)
 
 
-def test_a_wish_tries_its_cable_again_when_a_silent_source_is_back(car, mill):
+def test_home_charging_retries_its_cable_when_the_cars_data_returns(car, mill):
     charge(car, mill, 5, wish=CHARGE_REQUEST)
     mill.own = None
     car.wait(1_560)
@@ -281,7 +285,7 @@ def test_a_wish_tries_its_cable_again_when_a_silent_source_is_back(car, mill):
 
 
 @pytest.mark.parametrize(("later_s", "sales"), [(2, 1), (3, 2)])
-def test_a_wish_notices_a_new_cable_that_its_data_has_missed(car, mill, later_s, sales):
+def test_home_charging_notices_a_new_plug_in_that_the_cars_data_missed(car, mill, later_s, sales):
     charge(car, mill, 30, wish=CHARGE_REQUEST)
     mill.running.end(Ending.FULL)
     car.wait(later_s)
@@ -291,7 +295,9 @@ def test_a_wish_notices_a_new_cable_that_its_data_has_missed(car, mill, later_s,
 
 
 @pytest.mark.parametrize(("back_s", "sales"), [(12, 1), (13, 2)])
-def test_an_end_in_the_future_blocks_no_charge(car, mill, back_s, sales):
+def test_end_time_in_the_future_after_a_clock_change_does_not_block_charging(
+    car, mill, back_s, sales
+):
     charge(car, mill, 30, wish=CHARGE_REQUEST)
     mill.running.end(Ending.AT_DEVICE)
     car.clock.offset_us = -back_s * 10**6
@@ -299,7 +305,7 @@ def test_an_end_in_the_future_blocks_no_charge(car, mill, back_s, sales):
     assert len(mill.sales) == sales
 
 
-def test_a_charge_of_its_own_gives_a_wish_its_tries_back(car, mill):
+def test_charging_the_own_car_resets_the_attempts_of_home_charging(car, mill):
     car.park(wish=CHARGE_REQUEST)
     car.say(plugged=1)
     for mill.own in (None, "1", None, "1"):
@@ -313,7 +319,9 @@ def test_a_charge_of_its_own_gives_a_wish_its_tries_back(car, mill):
 
 
 @pytest.mark.parametrize(("is_same_car", "sales"), [(True, 2), (False, 1)])
-def test_a_late_report_of_charging_fits_only_the_car_that_was_served(car, mill, is_same_car, sales):
+def test_late_charging_report_allows_resuming_only_if_the_same_car_is_plugged_in(
+    car, mill, is_same_car, sales
+):
     charge(car, mill, wish=CHARGE_REQUEST)
     mill.served_in = mill.running.memory.dialogue if is_same_car else b"another"
     mill.running.end(Ending.INTERRUPTED)
@@ -325,7 +333,7 @@ def test_a_late_report_of_charging_fits_only_the_car_that_was_served(car, mill, 
 # For a program.
 
 
-def test_an_order_replaces_the_cars_own_charge_and_its_goal(car, mill):
+def test_explicit_order_replaces_the_automatic_charge_and_its_target(car, mill):
     charge(car, mill)
     mill.plug("2")
     car.say(charge=90)
@@ -348,7 +356,7 @@ def test_an_order_may_name_another_outlet_or_site(car, mill, wanted, sold):
 
 
 @pytest.mark.parametrize(("place", "sold"), [("", ["1", "2"]), ("1", ["1"])])
-def test_an_order_checks_only_a_cable_that_it_has_guessed(car, mill, place, sold):
+def test_order_verifies_its_cable_only_if_no_outlet_was_named(car, mill, place, sold):
     car.park(sellers=())
     mill.plug("1")
     car.plug(mill, "2")
@@ -356,7 +364,7 @@ def test_an_order_checks_only_a_cable_that_it_has_guessed(car, mill, place, sold
     assert mill.sold_s[0] <= 3
 
 
-def test_an_interrupted_order_buys_its_rest(car, mill):
+def test_interrupted_order_buys_the_remaining_energy(car, mill):
     car.start()
     mill.plug("1")
     call = car.beside(order(car))
@@ -392,7 +400,7 @@ def test_an_order_whose_result_was_lost_is_not_bought_twice(car, mill, after_s, 
 
 @pytest.mark.parametrize(("is_cancelled", "sales"), [(False, 1), (True, 2)])
 @pytest.mark.parametrize("after_s", [5, 20])
-def test_a_repeated_order_joins_its_charge_unless_that_was_cancelled(
+def test_repeated_order_attaches_to_the_running_charge_unless_that_was_cancelled(
     car, mill, is_cancelled, sales, after_s
 ):
     car.start()
@@ -406,7 +414,7 @@ def test_a_repeated_order_joins_its_charge_unless_that_was_cancelled(
 
 
 @pytest.mark.parametrize(("ago_s", "sold_s"), [(0, 2), (20, 4), (60, 30), (200, 32)])
-def test_an_order_waits_half_a_minute_before_it_takes_an_old_cable(car, mill, ago_s, sold_s):
+def test_order_waits_30_s_before_accepting_a_cable_plugged_in_long_ago(car, mill, ago_s, sold_s):
     car.start()
     mill.plug("1", ago_s=ago_s)
     car.do(order(car, 50))
@@ -414,7 +422,7 @@ def test_an_order_waits_half_a_minute_before_it_takes_an_old_cable(car, mill, ag
 
 
 @pytest.mark.parametrize(("refusal", "after_s"), [(None, 62), (Cause.OUT_OF_ORDER, 2)])
-def test_an_order_waits_a_minute_for_a_cable_that_is_newer_than_the_last_unplugged(
+def test_order_fails_after_a_minute_if_the_only_cable_predates_the_cars_unplugged_report(
     car, mill, refusal, after_s
 ):
     car.park()
@@ -428,7 +436,7 @@ def test_an_order_waits_a_minute_for_a_cable_that_is_newer_than_the_last_unplugg
 @pytest.mark.parametrize(
     ("energy_wh", "ready_by_us", "rest_s"), [(None, 0, 90), (200, 0, 300), (None, 1, 300)]
 )
-def test_an_order_for_an_energy_or_a_time_outlasts_a_longer_rest(
+def test_order_with_an_energy_or_departure_time_tolerates_a_longer_idle_period(
     car, mill, energy_wh, ready_by_us, rest_s
 ):
     car.start()
@@ -439,7 +447,7 @@ def test_an_order_for_an_energy_or_a_time_outlasts_a_longer_rest(
 
 
 @pytest.mark.parametrize("has_driven_off", [True, False])
-def test_an_order_returns_to_no_cable_that_was_left_or_never_confirmed(car, mill, has_driven_off):
+def test_order_does_not_reuse_a_cable_that_was_left_or_never_confirmed(car, mill, has_driven_off):
     charge(car, mill, 20 if has_driven_off else 10)
     car.say(plugged=0)
     car.drive(10) if has_driven_off else car.wait(1)
@@ -447,7 +455,7 @@ def test_an_order_returns_to_no_cable_that_was_left_or_never_confirmed(car, mill
     assert car.do(order(car, 50)).latest.terms.place == "2"
 
 
-def test_a_lost_result_is_not_returned_once_its_outlet_is_sold_to_another(car, mill):
+def test_repeated_order_is_refused_once_its_outlet_is_sold_to_another_car(car, mill):
     car.start()
     car.do(order(car, place="1"))
     car.start(after_s=600)
@@ -456,13 +464,13 @@ def test_a_lost_result_is_not_returned_once_its_outlet_is_sold_to_another(car, m
         car.do(order(car, place="1"))
 
 
-def test_an_order_takes_the_cable_that_the_car_has_reported_not_a_newer_one(car, mill):
+def test_order_uses_the_cable_matching_the_cars_plug_in_report_not_a_newer_one(car, mill):
     charge(car, mill, 60, sellers=())
     mill.plug("2")
     assert car.do(order(car, 50)).latest.terms.place == "1"
 
 
-def test_a_guest_gets_the_allowance_for_heating_only_once(car, mill):
+def test_foreign_car_that_replugs_gets_the_preheating_allowance_only_once(car, mill):
     charge(car, mill, 5, wish=CHARGE_REQUEST)
     mill.own = None
     for _ in range(8):

@@ -37,7 +37,7 @@ def call(car, seller):
         (call, 9, call, 2),
     ],
 )
-def test_a_call_and_a_position_within_five_minutes_are_one_crossing(
+def test_crossing_reported_by_both_api_and_position_within_five_minutes_is_paid_once(
     car, first, after_s, second, tolls
 ):
     ring, other = gantry(car), gantry(car, "bridge")
@@ -57,7 +57,7 @@ def test_a_call_and_a_position_within_five_minutes_are_one_crossing(
 
 
 @pytest.mark.parametrize("report", [see, call])
-def test_an_owed_toll_is_tried_with_growing_pauses(car, report):
+def test_owed_toll_is_retried_with_exponential_backoff(car, report):
     ring = gantry(car)
     car.start()
     for ring.refusal in (SILENT, Cause.OUT_OF_ORDER, None):
@@ -69,7 +69,7 @@ def test_an_owed_toll_is_tried_with_growing_pauses(car, report):
 
 
 @pytest.mark.parametrize(("report", "name"), [(see, "ring"), (call, "unlisted")])
-def test_a_crossing_outlasts_a_restart_without_node_and_broker(car, report, name):
+def test_owed_toll_survives_a_restart_without_node_and_broker(car, report, name):
     car.start()
     ring, car.has_ledger = gantry(car, name), False
     report(car, ring)
@@ -82,7 +82,9 @@ def test_a_crossing_outlasts_a_restart_without_node_and_broker(car, report, name
 
 
 @pytest.mark.parametrize(("paid", "attempts"), [(0, 2), (2 * TOKEN, 1)])
-def test_a_new_attempt_waits_until_the_last_is_ruled_out(car, paid, attempts):
+def test_toll_is_retried_only_once_the_previous_payment_is_known_to_have_failed(
+    car, paid, attempts
+):
     ring = gantry(car)
     ring.delivers = SILENT
     car.start()
@@ -97,7 +99,7 @@ def test_a_new_attempt_waits_until_the_last_is_ruled_out(car, paid, attempts):
 
 
 @pytest.mark.parametrize(("plate", "reads_plates"), [("M-A 1", True), ("M-A 1", False), ("", True)])
-def test_only_a_camera_gets_a_hash_of_the_plate(car, plate, reads_plates):
+def test_plate_hash_is_sent_only_to_a_gantry_that_reads_plates(car, plate, reads_plates):
     car.start(plate=plate)
     see(car, ring := gantry(car, reads_plates=reads_plates))
     assert bool(ring.sales[0].car) is bool(plate and reads_plates)
@@ -112,7 +114,9 @@ def test_only_a_camera_gets_a_hash_of_the_plate(car, plate, reads_plates):
         ((-100,), 60, 2),
     ],
 )
-def test_a_second_crossing_within_four_legs_and_two_minutes_is_a_jump(car, back_m, every_s, tolls):
+def test_second_crossing_within_four_positions_and_two_minutes_is_ignored_as_gps_error(
+    car, back_m, every_s, tolls
+):
     ring = gantry(car)
     car.start()
     car.drive(-100, 100, *back_m, 100, every_s=every_s)
@@ -131,7 +135,9 @@ def test_a_second_crossing_within_four_legs_and_two_minutes_is_a_jump(car, back_
         ("unlisted", (-500, 500, 600, 700), 21, []),
     ],
 )
-def test_a_source_is_slow_above_20_s(car, name, places_m, every_s, reported):
+def test_positions_more_than_20_s_apart_give_a_warning_instead_of_a_toll(
+    car, name, places_m, every_s, reported
+):
     gantry(car, name)
     ScriptedGate(car, at_m=9_000)
     car.start()
@@ -147,7 +153,9 @@ def test_a_source_is_slow_above_20_s(car, name, places_m, every_s, reported):
         ({}, None, "no location"),
     ],
 )
-def test_a_gantry_that_the_car_would_miss_is_named_once(car, source, at_m, reported):
+def test_owner_is_warned_once_about_a_gantry_that_the_car_cannot_detect(
+    car, source, at_m, reported
+):
     gantry(car, at_m=at_m)
     car.start()
     assert not car.lines
@@ -156,7 +164,7 @@ def test_a_gantry_that_the_car_would_miss_is_named_once(car, source, at_m, repor
     assert car.has_reported(reported)
 
 
-def test_only_listed_gantries_are_saved(car):
+def test_only_adverts_of_gantries_in_the_owners_list_are_saved(car):
     ring, _ = gantry(car), gantry(car, "unlisted")
     car.start()
     car.adverts.clear()
@@ -166,9 +174,7 @@ def test_only_listed_gantries_are_saved(car):
 @pytest.mark.parametrize(
     ("refusal", "reported"), [(None, ["later: stopped", "Paid"]), (Ending.ENTRY_OPENS, [])]
 )
-def test_a_payment_that_was_not_taken_is_repeated_unless_the_crossing_is_free(
-    car, refusal, reported
-):
+def test_untaken_toll_payment_is_retried_unless_the_crossing_is_free(car, refusal, reported):
     ring = gantry(car)
     ring.refusal, ring.delivers = refusal, False
     car.start()

@@ -41,14 +41,16 @@ PATHS = {
 
 
 @pytest.mark.parametrize("name", PATHS)
-def test_a_path_crosses_at_its_time(name):
+def test_gantry_crossing_is_detected_at_the_expected_time_for_each_path(name):
     reports, expected_s = PATHS[name]
     assert crossed_s(*reports) == expected_s
 
 
 @pytest.mark.parametrize("has_heading", [True, False])
 @pytest.mark.parametrize(("aside_m", "count"), [(0, 1), (100, 0), (-100, 0)])
-def test_reports_every_15_s_follow_a_bend_of_700_m(has_heading, aside_m, count):
+def test_positions_every_15_s_on_a_700_m_bend_detect_only_the_gantrys_own_road(
+    has_heading, aside_m, count
+):
     radius_m = 700 + aside_m
     for first_s in range(15):
         reports = []
@@ -61,7 +63,9 @@ def test_reports_every_15_s_follow_a_bend_of_700_m(has_heading, aside_m, count):
 
 
 @pytest.mark.parametrize(("speed_m_s", "count"), [(0.5, 1), (-0.5, 0)])
-def test_a_wandering_position_in_a_jam_crosses_only_with_its_car(speed_m_s, count):
+def test_noisy_gps_in_a_jam_counts_one_crossing_and_none_in_the_opposite_direction(
+    speed_m_s, count
+):
     error = random.Random(1).gauss
     reports = [(at_s, error((at_s - 300) * speed_m_s, 8), error(0, 8)) for at_s in range(600)]
     assert len(crossed_s(*reports)) == count
@@ -76,6 +80,8 @@ def test_a_wandering_position_in_a_jam_crosses_only_with_its_car(speed_m_s, coun
         (0, 900, 0, False),
     ],
 )
-def test_a_gap_may_hide_a_crossing_if_the_detour_is_a_tenth(from_m, to_m, north_m, may_have):
+def test_gap_in_positions_may_hide_a_crossing_if_the_detour_is_at_most_10_percent(
+    from_m, to_m, north_m, may_have
+):
     leg = PathLeg(*(Fix((north_m / 111_195, each / 111_195), 0) for each in (from_m, to_m)))
     assert leg.may_have_crossed(GANTRY) is may_have

@@ -25,10 +25,9 @@ ORDERED_WH = 6_000
 """From 70 to 80 % of 50 kWh, and a fifth more."""
 
 
-async def test_a_site_that_is_updated_in_the_night_charges_on(
+async def test_charge_continues_across_a_clean_restart_of_the_site(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its service manager stops it properly, and starts it again; the same charge goes on."""
     car = HomeCar(town, monkeypatch, charge=70)
     async with town.playing(step_s=0.2), car.living():
         async with town.runtime(charger(), "charger") as site:
@@ -48,10 +47,10 @@ async def test_a_site_that_is_updated_in_the_night_charges_on(
     assert charge.quantity == pytest.approx(ORDERED_WH, abs=100)
 
 
-async def test_a_node_that_is_offline_for_a_minute_leaves_no_car_empty(
+async def test_car_charges_after_a_one_minute_node_outage(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It vanishes when the money is set aside."""
+    """The node goes offline when the hold is submitted."""
     car = HomeCar(town, monkeypatch)
     async with town.playing(step_s=0.2), open_shop(town, charger()):
         town.ledger.dropped_hold = 1_000_000
@@ -80,7 +79,7 @@ async def test_an_agent_that_is_killed_before_its_purchase_has_spent_nothing(
             await car.until_charged()
 
 
-async def test_a_killed_agent_goes_on_with_its_charge(
+async def test_killed_agent_resumes_its_charge_after_a_restart(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car has reported nothing new since."""
@@ -96,7 +95,7 @@ async def test_a_killed_agent_goes_on_with_its_charge(
     assert charge.quantity == pytest.approx(ORDERED_WH, abs=100)
 
 
-async def test_a_lower_limit_ends_the_running_charge_at_the_next_start(
+async def test_lowered_spending_limit_applies_to_the_running_charge_after_a_restart(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its hold was made for the earlier limit."""
@@ -110,10 +109,9 @@ async def test_a_lower_limit_ends_the_running_charge_at_the_next_start(
     assert 0.9 * most < sum(each.paid for each in await car.charges()) <= most
 
 
-async def test_a_wish_spends_no_more_than_the_purse_allows(
+async def test_home_charging_stays_within_the_monthly_limit_across_a_restart(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The limits of a month and of a day hold together, also after a restart."""
     car, most = HomeCar(town, monkeypatch), 500
     async with town.playing(step_s=0.2), open_shop(town, charger()):
         for _ in range(2):
@@ -122,8 +120,10 @@ async def test_a_wish_spends_no_more_than_the_purse_allows(
     assert 0.9 * most < sum(each.paid for each in await car.charges()) <= most
 
 
-async def test_each_day_brings_new_money_once(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The next day finds the car still plugged in."""
+async def test_daily_budget_renews_once_per_day(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The car is still plugged in on the next day."""
     car, most, day_us = HomeCar(town, monkeypatch), 1_000, 0
     monkeypatch.setattr(spending, "latest_time_us", lambda *_: day_us)
     async with town.playing(step_s=0.2), open_shop(town, charger()), car.living(at_most=most):
@@ -138,7 +138,7 @@ async def test_each_day_brings_new_money_once(town: Town, monkeypatch: pytest.Mo
     assert max(first, second) <= most
 
 
-async def test_a_new_state_of_charge_begins_a_charge(
+async def test_lower_state_of_charge_report_starts_a_charge(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first one is from before the drive home."""
@@ -150,10 +150,10 @@ async def test_a_new_state_of_charge_begins_a_charge(
         await car.until_charged()
 
 
-async def test_a_charge_that_a_person_has_ended_stays_ended(
+async def test_manually_stopped_charge_is_not_restarted_until_the_next_plug_in(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Only another cable begins a new one, also after a restart of the agent."""
+    """This holds after a restart of the agent too."""
     car = HomeCar(town, monkeypatch)
     async with town.playing(step_s=0.2), open_shop(town, charger()) as shop:
         device = shop.backend.drivers["left"]
@@ -172,7 +172,7 @@ async def test_a_charge_that_a_person_has_ended_stays_ended(
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
-async def test_a_guest_is_paid_for_only_once_and_briefly(
+async def test_foreign_car_at_the_outlet_is_paid_for_only_once_and_briefly(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_restarted: bool
 ) -> None:
     """The owner's car comes later, and charges."""
@@ -190,10 +190,10 @@ async def test_a_guest_is_paid_for_only_once_and_briefly(
             await car.until_charged(2)
 
 
-async def test_a_car_that_charges_elsewhere_pays_for_nobody(
+async def test_car_charging_elsewhere_does_not_pay_for_a_foreign_car_at_home(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A guest stands at its outlet; its own data repeats that it is plugged in and charges."""
+    """Its own data keeps reporting that it is plugged in and charging."""
     car = HomeCar(town, monkeypatch, is_there=False, charging=1)
     async with town.playing(step_s=0.2), open_shop(town, charger()), car.living():
         for _ in range(10):
@@ -205,7 +205,7 @@ async def test_a_car_that_charges_elsewhere_pays_for_nobody(
         await car.until_charged()
 
 
-async def test_a_charge_that_ends_just_after_a_new_day_leaves_its_money(
+async def test_charge_ending_just_after_the_day_change_leaves_most_of_the_new_budget(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Otherwise a car at a slow outlet would stay empty every other night."""
@@ -222,7 +222,7 @@ async def test_a_charge_that_ends_just_after_a_new_day_leaves_its_money(
     assert 0.7 * most < second.terms.limits.amount_max < 0.9 * most
 
 
-async def test_a_guest_who_plugs_in_again_and_again_is_paid_for_twice(
+async def test_foreign_car_that_replugs_repeatedly_is_paid_for_only_twice(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The owner's car charges as soon as it has reported its drive home."""
@@ -244,10 +244,10 @@ async def test_a_guest_who_plugs_in_again_and_again_is_paid_for_twice(
         await car.until_charged(wh=2_000)  # That is more than a guest gets.
 
 
-async def test_a_start_that_failed_proves_nothing(
+async def test_charging_report_during_a_failed_start_does_not_confirm_the_cable(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A guest stands at the outlet; then the owner's car begins to charge elsewhere."""
+    """Another car is at the outlet, and the owner's car begins to charge elsewhere."""
     car = HomeCar(town, monkeypatch, is_there=False)
     async with town.playing(step_s=0.2), open_shop(town, charger()) as shop:
         device, refused = shop.backend.drivers["left"], asyncio.Event()
@@ -267,7 +267,7 @@ async def test_a_start_that_failed_proves_nothing(
         assert not any(each.quantity for each in await car.charges())
 
 
-async def test_a_complete_charge_stays_complete_after_a_restart(
+async def test_completed_charge_is_not_bought_again_after_a_restart(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car sleeps, and its agent starts much later; only another cable begins a new charge."""
@@ -284,10 +284,10 @@ async def test_a_complete_charge_stays_complete_after_a_restart(
             await car.until_charged(2)
 
 
-async def test_a_drive_that_the_data_misses_ends_the_last_charge(
+async def test_new_plug_in_seen_only_by_the_site_starts_a_new_charge(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The car has got its order, and reports nothing new; only the site has seen it leave."""
+    """The car's data has missed the drive in between."""
     car = HomeCar(town, monkeypatch, charge=70)
     async with town.playing(6_000, step_s=0.2), open_shop(town, charger()), car.living():
         await car.until_charged(wh=ORDERED_WH - 100)

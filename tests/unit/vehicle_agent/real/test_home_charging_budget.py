@@ -76,15 +76,14 @@ async def left_at(
     return budget.left()
 
 
-async def test_a_charge_counts_for_its_day() -> None:
-    """A day begins at seven o'clock."""
+async def test_charge_counts_against_the_budget_day_that_starts_at_seven() -> None:
     evening, morning = us(2026, 6, 1, 23), us(2026, 6, 2, 10)
     assert await left_at(us(2026, 6, 2, 6), evening) == AT_MOST * 2 // 3
     assert await left_at(us(2026, 6, 2, 12), evening, morning) == AT_MOST * 2 // 3
     assert await left_at(us(2026, 6, 3, 7), evening, morning) == AT_MOST
 
 
-async def test_a_crash_moves_no_cost_to_the_next_day() -> None:
+async def test_payment_seen_late_after_a_crash_counts_for_the_day_of_the_charge() -> None:
     """The agent was off from evening to morning, and has only now seen the payment."""
     evening, hours_us = us(2026, 6, 1, 23), 9 * 3_600_000_000
     assert await left_at(us(2026, 6, 2, 9), evening, settled_late_us=hours_us) == AT_MOST
@@ -101,19 +100,21 @@ async def test_a_crash_moves_no_cost_to_the_next_day() -> None:
         ("02:30", us(2026, 10, 25, 2, 40, fold=1), us(2026, 10, 25, 2, 30)),
     ],
 )
-def test_a_day_begins_once_when_the_clocks_change(by: str, now_us: int, began_us: int) -> None:
+def test_budget_day_starts_exactly_once_on_dst_change_days(
+    by: str, now_us: int, began_us: int
+) -> None:
     """That day has 23 or 25 hours."""
     assert latest_time_us(by, now_us) == began_us
 
 
-async def test_a_wrong_clock_blocks_no_car_and_renews_no_limit() -> None:
+async def test_briefly_wrong_clock_neither_blocks_charging_nor_renews_the_budget() -> None:
     """It showed next year, or tomorrow, and was corrected a moment later."""
     now_us = us(2026, 6, 1, 20)
     assert await left_at(now_us, us(2027, 6, 1, 20)) == AT_MOST
     assert await left_at(now_us, us(2026, 6, 2, 20)) == AT_MOST * 2 // 3
 
 
-async def test_the_note_of_an_earlier_version_is_understood() -> None:
+async def test_budget_state_saved_by_an_older_release_is_still_read() -> None:
     """It had amounts, which the journal knows as well."""
     note = b'{"until_us":1780376400000000,"spent":2000000,"at_risk":4000000}'
     assert await left_at(us(2026, 6, 1, 20), us(2026, 6, 1, 19), note=note) == AT_MOST * 2 // 3

@@ -21,13 +21,13 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
         ((entry_of("mill").replace("@", "s@"),), "not listed"),
     ],
 )
-def test_a_seller_needs_its_name_and_its_key(car, mill, entries, why):
+def test_seller_is_admitted_only_if_both_name_and_key_are_listed(car, mill, entries, why):
     car.start(sellers=entries)
     assert car.do(car.agent.sellers.admits(mill.advert)) is (why is None)
     assert [why in each and mill.entry in each for each in car.lines] == [True] * bool(why)
 
 
-def test_a_replaced_key_is_followed_and_remembered_without_the_node(car, mill):
+def test_sellers_rotated_key_is_accepted_and_remembered_while_the_node_is_offline(car, mill):
     answers = [[SimpleNamespace(key=mill.advert.public_key)], UnavailableError("offline")]
     car.runtime.questions.successions = AsyncMock(side_effect=answers)
     car.do(car.runtime.journal.note(SELLER_NOTE + "mill", bytes(32)))

@@ -19,7 +19,7 @@ from vehicle_agent.real.troubles import LowCardError
         (RefusedError, "refused"),
     ],
 )
-def test_a_cause_is_told_once_for_each_visit_whatever_its_sums_are(error, kind):
+def test_refusal_is_shown_once_per_session_even_if_its_amounts_change(error, kind):
     lines = OwnerLines((shown := []).append, ManualClock())
     for due in ("9.50", "10.25"):
         lines.not_bought("mill@09be", error(f"mill: {due} is due"))
@@ -32,7 +32,7 @@ def test_a_cause_is_told_once_for_each_visit_whatever_its_sums_are(error, kind):
     assert len(shown) == 2
 
 
-def test_the_latest_trouble_lasts_until_its_own_seller_serves_and_may_come_back():
+def test_latest_problem_is_cleared_only_by_its_own_seller_and_can_recur():
     lines = OwnerLines((shown := []).append, ManualClock())
     for seller in ("bridge", "mill", "bridge"):
         lines.not_bought(seller, "no")

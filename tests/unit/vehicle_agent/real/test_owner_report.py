@@ -16,7 +16,7 @@ def present(car):
     return OwnerReport(car.agent, title="anna").present()
 
 
-def test_the_activity_follows_a_trip(car, mill):
+def test_status_shows_the_current_activity_at_each_stage_of_a_trip(car, mill):
     square = ScriptedCarPark(car, at_m=900)
     car.start()
     stay = car.agent.places.car_park(square.entry)
@@ -35,7 +35,7 @@ def test_the_activity_follows_a_trip(car, mill):
     assert (present(car).signal_us, present(car).limit_left) == (car.clock.now_us(), None)
 
 
-def test_a_source_has_ten_seconds_to_connect(car):
+def test_unconnected_data_source_becomes_a_fault_after_ten_seconds(car):
     car.start()
     report, car.signals.receiver_problem = OwnerReport(car.agent, title="anna"), "no gpsd"
     car.runtime.problems = {"disk": "full", "debts": ""}
@@ -50,7 +50,7 @@ def test_a_source_has_ten_seconds_to_connect(car):
     }
 
 
-def test_the_file_follows_the_balance_until_the_car_stops(car, tmp_path, monkeypatch):
+def test_status_file_tracks_the_balance_until_the_agent_stops(car, tmp_path, monkeypatch):
     async def run():
         async with OwnerReport(car.agent, title="anna").running():
             await car.clock.sleep(25)
@@ -69,7 +69,7 @@ def test_the_file_follows_the_balance_until_the_car_stops(car, tmp_path, monkeyp
     assert report.limit_left == 30 * TOKEN
 
 
-def test_the_latest_purchase_or_refusal_outlasts_its_cable(car, mill):
+def test_latest_purchase_or_refusal_stays_in_the_status_after_unplugging(car, mill):
     car.park()
     car.plug(mill, "1")
     car.wait(40)
@@ -82,7 +82,7 @@ def test_the_latest_purchase_or_refusal_outlasts_its_cable(car, mill):
     assert (present(car).latest_us, present(car).faults) == (car.clock.now_us(), {})
 
 
-def test_the_latest_refusal_outlasts_a_restart(car, tmp_path, monkeypatch):
+def test_latest_refusal_stays_in_the_status_after_a_restart(car, tmp_path, monkeypatch):
     async def run():
         async with OwnerReport(car.agent, title="anna").running():
             pass

@@ -48,7 +48,9 @@ def run_into_debt(car, square, **settings):
     ("balance", "limit", "minutes"),
     [(57.6, 99, 240), (99, 57.5, 60), (14.3, 99, 15), (99, 0.9, 15), (0.06, 99, 1)],
 )
-def test_a_hold_of_hours_takes_a_quarter_of_the_money(car, square, balance, limit, minutes):
+def test_parking_hold_for_an_hour_or_more_uses_at_most_a_quarter_of_the_funds(
+    car, square, balance, limit, minutes
+):
     car.balance = round(balance * TOKEN)
     car.start(purse=spending_limits(daily_spend_max=limit))
     enter(car)
@@ -61,7 +63,9 @@ def test_a_hold_of_hours_takes_a_quarter_of_the_money(car, square, balance, limi
     ("balance", "limit", "reported"),
     [(0.05, 9, "card has only"), (9, 0.05, "leave only"), (9, 9, "fault")],
 )
-def test_a_stay_that_cannot_begin_says_why(car, square, balance, limit, reported):
+def test_parking_session_that_cannot_start_raises_an_error_with_the_reason(
+    car, square, balance, limit, reported
+):
     car.balance, square.delivers = round(balance * TOKEN), False
     car.start(purse=spending_limits(daily_spend_max=limit))
     with pytest.raises(RefusedError, match=reported):
@@ -70,7 +74,7 @@ def test_a_stay_that_cannot_begin_says_why(car, square, balance, limit, reported
 
 
 @pytest.mark.parametrize(("after_s", "times"), [(19, 1), (20, 2)])
-def test_an_opening_serves_for_20_s_and_the_next_is_free(car, square, after_s, times):
+def test_repeated_request_reopens_the_barrier_for_free_only_after_20_s(car, square, after_s, times):
     car.start()
     for step in (enter, leave):
         step(car)
@@ -80,14 +84,14 @@ def test_an_opening_serves_for_20_s_and_the_next_is_free(car, square, after_s, t
     assert (len(square.sales), car.told("Paid 0.06")) == (1, 1)
 
 
-def test_a_car_that_comes_back_at_once_has_a_new_stay(car, square):
+def test_car_that_returns_at_once_starts_a_new_parking_session(car, square):
     car.start()
     for step in (enter, leave) * 2:
         step(car)
     assert (square.openings, car.told("Paid 0.06")) == (["entry", "exit"] * 2, 2)
 
 
-def test_a_stay_outlasts_its_agreements_and_a_restart_and_has_one_bill(car, square):
+def test_parking_session_spans_renewals_and_a_restart_with_one_bill(car, square):
     car.start()
     enter(car)
     for _ in range(2):
@@ -103,7 +107,7 @@ def test_a_stay_outlasts_its_agreements_and_a_restart_and_has_one_bill(car, squa
     assert car.lines[1:] == ["Paid 0.24 tokens for 10 min of parking at square."]
 
 
-def test_an_empty_card_is_named_and_tried_again_each_minute(car, square):
+def test_renewal_with_an_empty_card_warns_the_owner_and_is_retried_each_minute(car, square):
     car.start()
     enter(car)
     car.balance = 0
@@ -119,7 +123,9 @@ def test_an_empty_card_is_named_and_tried_again_each_minute(car, square):
     ("camera", "plate", "gets_out"),
     [(True, "M-A 1", True), (True, "", False), (False, "M-A 1", False)],
 )
-def test_a_car_beyond_its_limit_pays_when_the_exits_camera_sees_it(car, camera, plate, gets_out):
+def test_car_over_its_spending_limit_pays_the_rest_when_the_exit_camera_sees_it(
+    car, camera, plate, gets_out
+):
     square = ScriptedCarPark(car, camera=camera)
     run_into_debt(car, square, plate=plate)
     car.wait(10)
@@ -130,7 +136,7 @@ def test_a_car_beyond_its_limit_pays_when_the_exits_camera_sees_it(car, camera, 
 
 
 @pytest.mark.parametrize(("is_held_up", "requests"), [(True, 6), (False, 1)])
-def test_the_exits_camera_ends_a_stay_and_is_asked_while_it_sees_the_car(
+def test_exit_camera_ends_the_session_and_is_polled_while_it_still_sees_the_car(
     car, square, is_held_up, requests
 ):
     car.start()
@@ -143,7 +149,9 @@ def test_the_exits_camera_ends_a_stay_and_is_asked_while_it_sees_the_car(
 
 
 @pytest.mark.parametrize("refusal", [Ending.EXIT_IS_FREE, Cause.FULL, None])
-def test_a_failed_renewal_ends_the_stay_only_if_staff_have_let_the_car_out(car, square, refusal):
+def test_failed_renewal_ends_the_parking_session_only_if_staff_let_the_car_out(
+    car, square, refusal
+):
     car.start(plate="")
     enter(car)
     square.refusal, square.bay, car.balance = refusal, NO_BAY, 1
@@ -153,7 +161,7 @@ def test_a_failed_renewal_ends_the_stay_only_if_staff_have_let_the_car_out(car, 
     assert (len(square.sales), car.trouble) == (1, None)
 
 
-def test_an_entry_that_a_crash_has_cut_is_no_stay_if_the_car_park_knows_none(car, square):
+def test_entry_interrupted_by_a_crash_is_dropped_if_the_car_park_has_no_record(car, square):
     car.start()
     enter(car)
     square.running.change(bill=Bill())
@@ -166,7 +174,9 @@ def test_an_entry_that_a_crash_has_cut_is_no_stay_if_the_car_park_knows_none(car
     ("how", "refusal", "error"),
     [(BY_POSITION, Cause.IN_USE, RefusedError), (BY_CALL, SILENT, UnavailableError)],
 )
-def test_a_stay_goes_on_in_the_exits_queue_and_in_an_outage(car, square, how, refusal, error):
+def test_parking_session_continues_in_the_exit_queue_and_during_an_outage(
+    car, square, how, refusal, error
+):
     car.start()
     enter(car)
     square.refusal = refusal
@@ -177,7 +187,9 @@ def test_a_stay_goes_on_in_the_exits_queue_and_in_an_outage(car, square, how, re
 
 @pytest.mark.parametrize("first", [BY_CALL, BY_POSITION])
 @pytest.mark.parametrize("second", [BY_CALL, BY_POSITION])
-def test_only_a_car_that_is_left_behind_at_the_exit_buys_a_lost_ticket(car, square, first, second):
+def test_only_a_car_still_stuck_at_the_exit_after_paying_buys_a_lost_ticket(
+    car, square, first, second
+):
     car.start()
     enter(car)
     leave(car, first)
@@ -193,7 +205,7 @@ def test_only_a_car_that_is_left_behind_at_the_exit_buys_a_lost_ticket(car, squa
 
 @pytest.mark.parametrize("has_ledger", [True, False])
 @pytest.mark.parametrize("then", ["waits", "restarts", "comes back"])
-def test_a_promise_at_the_exit_is_paid_once(car, square, has_ledger, then):
+def test_debt_deferred_at_the_exit_is_later_paid_exactly_once(car, square, has_ledger, then):
     run_into_debt(car, square)
     car.has_ledger, square.withdrawal = has_ledger, Ending.PAYS_LATER
     leave(car)
@@ -213,7 +225,9 @@ def test_a_promise_at_the_exit_is_paid_once(car, square, has_ledger, then):
 
 
 @pytest.mark.parametrize(("has_ledger", "reported"), [(True, "fault"), (False, "takes no promise")])
-def test_a_debt_that_is_not_taken_is_an_error(car, square, has_ledger, reported):
+def test_leaving_raises_an_error_if_the_car_park_does_not_take_the_debt(
+    car, square, has_ledger, reported
+):
     run_into_debt(car, square)
     car.has_ledger, square.delivers = has_ledger, False
     with pytest.raises((RefusedError, UnavailableError), match=reported):
@@ -223,7 +237,9 @@ def test_a_debt_that_is_not_taken_is_an_error(car, square, has_ledger, reported)
 @pytest.mark.parametrize(
     ("to_m", "debt", "paid"), [(799, 0, ""), (801, 0, "0.06"), (801, 1, "1.06")]
 )
-def test_a_stay_ends_when_the_car_drives_500_m_from_all_barriers(car, square, to_m, debt, paid):
+def test_parking_session_ends_when_the_car_drives_500_m_from_all_barriers(
+    car, square, to_m, debt, paid
+):
     car.start(purse=spending_limits(daily_spend_max=1))
     enter(car)
     square.debt = debt * TOKEN
@@ -235,7 +251,7 @@ def test_a_stay_ends_when_the_car_drives_500_m_from_all_barriers(car, square, to
 
 
 @pytest.mark.parametrize("billed", [{"awaits_ledger": True}, {"final": True, "leaves": True}])
-def test_a_leaving_car_waits_ten_seconds_for_the_ledger(car, square, billed):
+def test_leaving_car_waits_at_most_ten_seconds_for_the_ledger(car, square, billed):
     car.start()
     enter(car)
     square.running.change(phase=Phase.CLOSING, **billed)
@@ -243,14 +259,14 @@ def test_a_leaving_car_waits_ten_seconds_for_the_ledger(car, square, billed):
     assert (car.now_s, stay(car).is_inside) == (10, False)
 
 
-def test_a_stay_that_the_car_park_has_lost_ends_with_a_lost_ticket(car, square):
+def test_session_unknown_to_the_car_park_is_paid_as_a_lost_ticket(car, square):
     run_into_debt(car, square)
     square.bay = NO_BAY
     leave(car)
     assert car.lines[-1] == "Paid 1.06 tokens for 2 min of parking at square."
 
 
-def test_a_bill_names_its_receipt(car, square):
+def test_bill_shown_to_the_owner_includes_the_receipt_number(car, square):
     car.start()
     enter(car)
     square.running.change(issued=SimpleNamespace(number="S-7"))

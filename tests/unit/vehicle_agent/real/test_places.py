@@ -9,7 +9,7 @@ from ledger_core import RefusedError
 
 
 @pytest.mark.parametrize("is_closed", [True, False])
-def test_only_the_end_of_the_car_cancels_a_step(car, is_closed):
+def test_barrier_operation_survives_its_callers_cancellation_but_not_agent_shutdown(car, is_closed):
     async def step():
         await car.clock.sleep(5)
         car.lines.append("done")
@@ -23,7 +23,7 @@ def test_only_the_end_of_the_car_cancels_a_step(car, is_closed):
     assert (car.told("done"), car.loop.failure) == (not is_closed, None)
 
 
-def test_a_gate_is_known_with_or_without_its_key(car):
+def test_visited_gate_is_matched_by_name_with_or_without_its_key(car):
     car.start()
     for name in ("bridge@ab", "ring@cd"):
         car.agent.places.gate(name)
@@ -32,7 +32,7 @@ def test_a_gate_is_known_with_or_without_its_key(car):
 
 
 @pytest.mark.heavy
-def test_a_car_keeps_no_step_that_is_over(car):
+def test_result_of_a_finished_barrier_operation_is_garbage_collected(car):
     async def step():
         return {"a result"}
 

@@ -16,7 +16,9 @@ from tangleway.negotiation import Cause, CodedReason
         (Cause.IN_USE, {}, 301),
     ],
 )
-def test_a_call_asks_each_second_while_waiting_may_help(car, plate, cause, turn, after_s):
+def test_barrier_request_is_retried_each_second_while_the_refusal_may_be_temporary(
+    car, plate, cause, turn, after_s
+):
     async def refuse(details):
         asked[car.now_s] = details
         raise RefusedError(CodedReason("no", cause))

@@ -27,7 +27,7 @@ def damaged(text, chance):
     return text[:at] + chance.randbytes(chance.randrange(3)) + text[at + chance.randrange(3) :]
 
 
-def test_only_a_fix_is_a_position():
+def test_only_a_valid_gpsd_fix_sets_the_position():
     signals = after(FIX)
     assert (signals.location, signals.heading, signals.is_standing) == ((48.1, 11.5), 90, True)
     for right, wrong in ((b":3", b":1"), (b"TPV", b"GST"), (b"48.1", b"148.1"), (b"}", b"")):
@@ -35,19 +35,19 @@ def test_only_a_fix_is_a_position():
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_sellers_are_read_as_people_save_them(tmp_path, encoding):
+def test_sellers_file_is_read_in_utf_8_or_utf_16_with_or_without_bom(tmp_path, encoding):
     (file := tmp_path / "sellers.txt").write_bytes(SELLERS.encode(encoding))
     assert read_sellers(file) == ["mill@09be41d7a3c5", "bridge@c76a5db0e1f2"]
 
 
 @pytest.mark.parametrize("line", ["mill", "mill@09be", "mill@09be41d7a3c5 bridge@c76a5db0e1f2"])
-def test_a_seller_needs_its_key_and_its_own_line(tmp_path, line):
+def test_sellers_file_needs_one_name_with_a_full_key_per_line(tmp_path, line):
     (file := tmp_path / "sellers.txt").write_text(f"\n{line}")
     with pytest.raises(InputError, match=r"line 2: .* is not a seller: write name@key"):
         read_sellers(file)
 
 
-def test_damaged_input_gives_valid_values_or_a_message(tmp_path):
+def test_corrupted_gpsd_or_sellers_input_gives_valid_values_or_an_input_error(tmp_path):
     chance, file = random.Random(1), tmp_path / "sellers.txt"
     for _ in range(200):
         latitude, longitude = after(damaged(FIX, chance)).location or (0, 0)
@@ -69,7 +69,9 @@ def test_damaged_input_gives_valid_values_or_a_message(tmp_path):
         ("# mine", ["--seller", "mill"], "need --from-card"),
     ],
 )
-def test_an_owners_mistake_is_named(tmp_path, capsys, text, options, reported):
+def test_invalid_car_file_or_option_exits_with_advice_and_keeps_the_file(
+    tmp_path, capsys, text, options, reported
+):
     (file := tmp_path / "car.toml").write_text(text)
     assert run_command(["vehicle", str(file), *options]) == 2
     assert reported in capsys.readouterr().err

@@ -29,7 +29,7 @@ class Battery:
         self.energy.record_charge(msgspec.structs.replace(memory, latest=latest), is_full=is_full)
 
 
-async def test_the_rest_counts_until_the_car_reports_a_new_value() -> None:
+async def test_delivered_energy_is_deducted_until_a_new_state_of_charge_arrives() -> None:
     """A program may repeat the old value."""
     battery = Battery(charge=60)
     assert battery.energy.missing_wh() == 12_000
@@ -44,7 +44,9 @@ async def test_the_rest_counts_until_the_car_reports_a_new_value() -> None:
 
 
 @pytest.mark.parametrize(("reported", "missing_wh"), [(77, 0), (20, 36_000)])
-async def test_a_complete_charge_needs_a_reason_for_another(reported: int, missing_wh: int) -> None:
+async def test_after_a_completed_charge_only_a_much_lower_state_of_charge_needs_energy(
+    reported: int, missing_wh: int
+) -> None:
     """The value before the charge was from before the drive home, or some energy was lost."""
     battery = Battery(charge=60)
     battery.end(10_000)
@@ -54,8 +56,7 @@ async def test_a_complete_charge_needs_a_reason_for_another(reported: int, missi
     assert battery.energy.missing_wh() == missing_wh
 
 
-async def test_an_unknown_need_ends_when_the_car_is_full() -> None:
-    """Such a car reports no state of charge."""
+async def test_car_without_a_state_of_charge_needs_no_energy_once_it_is_full() -> None:
     battery = Battery()
     assert battery.energy.missing_wh() is None
     battery.end(5_000, is_full=True)

@@ -46,25 +46,25 @@ async def after_restart(*saved, live=()):
         ({"role": "car_park", "details": {"gantry": {}, "offline": True}}, False),
     ],
 )
-async def test_only_gantries_and_offline_gates_are_kept(changes, is_kept):
+async def test_only_adverts_of_gantries_and_offline_capable_gates_are_saved(changes, is_kept):
     assert len((await after_restart(advert(**changes))).with_latest_adverts()) == is_kept
 
 
 @pytest.mark.parametrize(
     "changes", [{"boot": 2}, {"endpoint": "tcp://127.0.0.1:1"}, {"public_key": OTHER_KEY}]
 )
-async def test_a_new_start_address_or_key_replaces_the_advert(changes):
+async def test_saved_advert_is_replaced_on_a_new_boot_address_or_key(changes):
     assert (await after_restart(advert(), advert(**changes))).with_latest_adverts() == [
         advert(**changes)
     ]
 
 
-async def test_a_renewal_is_not_written_and_a_former_gantry_is_forgotten():
+async def test_renewed_advert_is_not_saved_again_and_a_former_gantry_is_dropped():
     assert not (await after_restart(advert())).is_news(advert(expires_at_us=3))
     assert not (await after_restart(advert(), advert(boot=2, details={}))).with_latest_adverts()
 
 
-async def test_the_brokers_advert_comes_first_unless_it_is_a_namesakes():
+async def test_live_advert_overrides_the_saved_one_unless_it_has_another_key():
     adverts = await after_restart(advert(), live=[advert(boot=2)])
     assert (adverts.with_latest_adverts(), adverts.instead_of_live("ring")) == (
         [advert(boot=2)],

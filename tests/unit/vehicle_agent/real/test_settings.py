@@ -22,7 +22,7 @@ def test_an_invalid_setting_is_named(wrong, reported):
         CarSettings(card="anna", **wrong)
 
 
-def test_each_open_car_needs_40_files_of_the_raised_limit(monkeypatch):
+def test_each_car_needs_40_file_descriptors_and_one_too_many_is_refused(monkeypatch):
     limits = [0]
     monkeypatch.setattr(
         "vehicle_agent.real.file_limit.allow_many_files", lambda: limits.append(144)
@@ -41,7 +41,7 @@ def test_each_open_car_needs_40_files_of_the_raised_limit(monkeypatch):
         ({"source": "gpsd"}, False),
     ],
 )
-def test_only_a_source_with_topics_needs_a_broker(car, monkeypatch, data, has_broker):
+def test_only_a_data_source_with_mqtt_topics_uses_the_broker(car, monkeypatch, data, has_broker):
     monkeypatch.setattr("vehicle_agent.real.car.MqttCar", mqtt := Mock())
     settings = CarSettings(card="", data=CarDataOptions(reports_every_s=600, **data))
     signals = RealCar(settings, Mock(runtime=car.runtime), report=print).signals

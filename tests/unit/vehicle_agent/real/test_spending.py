@@ -36,7 +36,9 @@ def pay_tolls(car, tokens_by_day):
     ("limit", "day", "left"),
     [("daily", 0.99, 6), ("daily", 1, 7), ("monthly", 29.99, 6), ("monthly", 30, 7)],
 )
-def test_a_purchase_counts_for_24_hours_and_for_30_days(car, limit, day, left):
+def test_purchase_counts_24_hours_for_the_daily_and_30_days_for_the_monthly_limit(
+    car, limit, day, left
+):
     car.start(purse=spending_limits(**{f"{limit}_spend_max": 10}))
     pay_tolls(car, {0: 1, day: 3})
     before = car.agent.budget.left()
@@ -53,7 +55,9 @@ def test_a_purchase_counts_for_24_hours_and_for_30_days(car, limit, day, left):
         ({}, {0.1: 5, 0.2: 5, 0.3: 2, 8: 3}, 10),
     ],
 )
-def test_a_day_needs_two_tolls_or_as_much_as_the_weeks_dearest(car, limits, tolls, need):
+def test_daily_need_is_the_greater_of_two_tolls_and_the_weeks_costliest_day(
+    car, limits, tolls, need
+):
     car.start(purse=spending_limits(**limits))
     pay_tolls(car, tolls)
     assert (car.agent.budget.daily_need(), car.agent.budget.has_limit) == (
@@ -62,7 +66,7 @@ def test_a_day_needs_two_tolls_or_as_much_as_the_weeks_dearest(car, limits, toll
     )
 
 
-def test_holds_count_until_their_purchases_end(car, mill):
+def test_open_holds_count_against_the_budget_until_their_purchases_end(car, mill):
     car.start(purse=spending_limits(daily_spend_max=50))
     gate = ScriptedGate(car)
     gate.delivers = SILENT
@@ -78,7 +82,7 @@ def test_holds_count_until_their_purchases_end(car, mill):
     assert (car.agent.budget.left(), car.agent.budget.charging_site()) == (45_940_000, "mill")
 
 
-def test_a_toll_on_trust_is_owed_only_to_its_gate(car):
+def test_unpaid_offline_toll_is_owed_only_to_its_own_gate(car):
     gates = ScriptedGate(car), ScriptedGate(car, "ring")
     car.start()
     buy(car, gates[0]).change(paid=0, on_trust=True)
@@ -88,7 +92,7 @@ def test_a_toll_on_trust_is_owed_only_to_its_gate(car):
 
 @pytest.mark.parametrize(("since_s", "share"), [(0, 1), (59, 1), (60, 0.75), (120, 0), (180, 0)])
 @pytest.mark.parametrize(("phase", "cost"), [(Phase.OPEN, 160_000), (Phase.ENDED, 100_000)])
-def test_a_charge_counts_for_a_new_day_by_its_energy(since_s, share, phase, cost):
+def test_charge_across_a_day_boundary_is_split_by_energy(since_s, share, phase, cost):
     readings = reading(0, 0), reading(100, 60), reading(400, 120), reading(400, 180)
     charge = bought(400, 100_000, bill=bill(*readings), latest=readings[-1])
     charge.phase = phase
@@ -100,6 +104,6 @@ def test_a_fee_without_energy_counts_for_the_day_of_its_start():
 
 
 @pytest.mark.parametrize(("read_us", "at_us"), [(None, 20), (5, 10), (15, 15), (25, 20)])
-def test_a_charge_has_ended_at_its_last_reading_within_its_dialogue(read_us, at_us):
+def test_end_time_of_a_charge_is_its_last_reading_clamped_to_the_session(read_us, at_us):
     snapshot = bought(1, 1, latest=read_us and Reading(at_us=read_us)).encode()
     assert ended_us(SimpleNamespace(snapshot=snapshot, opened_at_us=10, changed_at_us=20)) == at_us

@@ -27,7 +27,7 @@ def pay(car):
 
 @pytest.mark.parametrize("restarts", [True, False])
 @pytest.mark.parametrize(("after_s", "is_closed", "tolls"), [(300, 0, 1), (301, 0, 2), (1, 1, 2)])
-def test_an_unreported_toll_counts_for_five_minutes(
+def test_toll_of_an_unfinished_crossing_is_not_paid_again_for_five_minutes(
     car, bridge, restarts, after_s, is_closed, tolls
 ):
     assert (gate(car).has_just_paid, pay(car)) == (False, True)
@@ -46,7 +46,9 @@ def test_an_unreported_toll_counts_for_five_minutes(
 @pytest.mark.parametrize(
     ("after_s", "knows_car", "requests", "tolls"), [(19, 0, 1, 1), (20, 0, 2, 2), (20, 1, 2, 1)]
 )
-def test_a_gate_opens_again_after_20_s(car, bridge, after_s, knows_car, requests, tolls):
+def test_reopening_is_requested_after_20_s_and_is_free_if_the_gate_knows_the_car(
+    car, bridge, after_s, knows_car, requests, tolls
+):
     bridge.knows_car = knows_car
     pay(car)
     car.wait(after_s)
@@ -58,7 +60,7 @@ def test_a_gate_opens_again_after_20_s(car, bridge, after_s, knows_car, requests
     )
 
 
-def test_a_payment_that_was_not_taken_is_no_toll(car, bridge):
+def test_payment_that_the_gate_did_not_take_does_not_count_as_a_paid_toll(car, bridge):
     bridge.delivers = False
     with pytest.raises(RefusedError, match="stopped"):
         pay(car)
@@ -66,7 +68,7 @@ def test_a_payment_that_was_not_taken_is_no_toll(car, bridge):
     assert (pay(car), len(bridge.sales), len(car.lines)) == (True, 2, 1)
 
 
-def test_no_toll_follows_one_that_the_ledger_has_not_decided(car, bridge):
+def test_no_second_toll_is_paid_while_the_first_is_undecided_on_the_ledger(car, bridge):
     bridge.delivers = SILENT
     car.beside(gate(car).pay(CarDetails())).cancel()
     bridge.refusal = SILENT
@@ -77,7 +79,9 @@ def test_no_toll_follows_one_that_the_ledger_has_not_decided(car, bridge):
 
 
 @pytest.mark.parametrize(("delivers", "reported"), [(True, "Paid"), (SILENT, "call the staff")])
-def test_a_gate_that_stays_shut_without_the_node_is_explained(car, delivers, reported):
+def test_owner_is_advised_to_call_staff_if_a_gate_stays_shut_while_the_node_is_offline(
+    car, delivers, reported
+):
     ScriptedGate(car, offline=True).delivers, car.has_ledger = delivers, False
     car.start()
     car.beside(gate(car).pay(CarDetails()))

@@ -44,8 +44,7 @@ async def run_car(
     return await town.play(scenario(), limit_s=1_800)
 
 
-async def test_a_whole_life(town: Town) -> None:
-    """It charges, parks, pays its toll, and is where it wanted to be."""
+async def test_car_charges_parks_pays_a_toll_and_reaches_its_destination(town: Town) -> None:
     agent, _ = await run_car(town, (CHARGE, PARK, Drive(to="far")), *SHOPS)
     assert await services(town) == [
         ("charge", "settled"), ("park", "settled"), ("toll", "settled")
@@ -56,14 +55,12 @@ async def test_a_whole_life(town: Town) -> None:
     await town.check_books(*NAMES)
 
 
-async def test_it_departs_when_it_should(town: Town) -> None:
-    """A drive begins not before its time."""
+async def test_drive_does_not_start_before_its_departure_time(town: Town) -> None:
     await run_car(town, (Drive(to="mill", depart_s=7_200),))
     assert town.clock.story_s() >= 7_200 + 1_000 * 3.6 / 50
 
 
-async def test_overstay_is_paid(town: Town) -> None:
-    """Who stays longer than booked pays for it."""
+async def test_parking_beyond_the_booked_time_is_billed(town: Town) -> None:
     late = Park(budget=20_000, duration_s=1_800, near="square", overstay_s=600)
     await run_car(town, (late,), *SHOPS)
     (entry,) = await town.entries("anna")
@@ -72,7 +69,7 @@ async def test_overstay_is_paid(town: Town) -> None:
 
 
 @pytest.mark.parametrize("wanted_wh", [20, 100])
-async def test_a_small_charge_is_one_session(wanted_wh: int) -> None:
+async def test_very_small_charge_is_bought_in_a_single_session(wanted_wh: int) -> None:
     """Some chargers sell only once to a car that stays."""
     town = await Town.of(*NAMES, speed=1.0)
     await run_car(town, (Charge(budget=20_000, energy_wh=wanted_wh),), SHOPS[0])
@@ -81,8 +78,8 @@ async def test_a_small_charge_is_one_session(wanted_wh: int) -> None:
     await town.check_books(*NAMES)
 
 
-async def test_a_charger_that_breaks_is_left_for_another(town: Town) -> None:
-    """What is missing is charged elsewhere, and both are paid for what they gave."""
+async def test_car_finishes_at_another_charger_if_the_first_breaks_down(town: Town) -> None:
+    """Each is paid for what it has delivered."""
     breaks = charger(
         "mill",
         position_m=MILL,
@@ -99,10 +96,10 @@ async def test_a_charger_that_breaks_is_left_for_another(town: Town) -> None:
     await town.check_books(*NAMES)
 
 
-async def test_a_seller_that_cancels_at_the_last_moment_is_left_for_another(
+async def test_car_switches_to_another_seller_after_a_last_minute_cancellation(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The car goes on to the next one, and nothing stays on hold."""
+    """No money stays on hold."""
     beginning = BuyerSession.begin
 
     async def begin(purchase: BuyerSession, demand_w: int) -> bool:
@@ -133,8 +130,7 @@ async def test_a_seller_that_cancels_at_the_last_moment_is_left_for_another(
     await town.check_books(*NAMES)
 
 
-async def test_a_gate_that_refuses_is_driven_around(town: Town) -> None:
-    """There is another, longer way; it is taken, and no toll is paid."""
+async def test_car_drives_around_a_gate_whose_toll_exceeds_its_limit(town: Town) -> None:
     agent, _ = await run_car(town, (Drive(to="far"),), *SHOPS, purse=SpendingLimits(toll_max=1))
     assert agent._car.place == "far"
     assert town.balance("anna") == GRANT
@@ -160,10 +156,9 @@ async def test_a_car_turns_back_at_a_gate_that_is_offline(town: Town) -> None:
         (Drive(to="atlantis"), "the road map has no place 'atlantis'"),
     ],
 )
-async def test_a_step_that_can_not_be_taken_is_left_out(
+async def test_impossible_itinerary_step_is_reported_and_skipped(
     town: Town, monkeypatch: pytest.MonkeyPatch, step: Charge | Park | Drive, said: str
 ) -> None:
-    """The car tells why, and goes on with the next step."""
     reported: list[str] = []
 
     def publish(topic: str, payload: bytes, *, retained: bool) -> None:
@@ -188,10 +183,10 @@ async def test_a_step_that_can_not_be_taken_is_left_out(
         (Charge(budget=20_000, energy_wh=1_000), NoOfferError, "mill: 'all outlets are taken'"),
     ],
 )
-async def test_a_car_that_has_bought_nothing_says_why(
+async def test_car_that_bought_nothing_ends_with_an_error_that_gives_the_reason(
     town: Town, monkeypatch: pytest.MonkeyPatch, step, error, said
 ) -> None:
-    """Its process ends with the error's exit code; who heard no seller need not pay more."""
+    """The error advises a higher budget only if the budget was too low."""
     if "taken" in said:
         monkeypatch.setattr(ChargingSeller, "quote", lambda *_: "all outlets are taken")
     outcomes = []
@@ -209,8 +204,9 @@ async def test_a_car_that_has_bought_nothing_says_why(
 
 
 @pytest.mark.parametrize("step", [CHARGE, PARK], ids=["charge", "park"])
-async def test_a_car_without_money_says_so_at_once(step: Charge | Park) -> None:
-    """Nobody is asked, and the address to send tokens to stands in the sentence."""
+async def test_car_without_money_reports_its_address_and_asks_no_seller(
+    step: Charge | Park,
+) -> None:
     town = await Town.of("mill")
     agent, shops = await run_car(town, (step,), SHOPS[0])
     (undone,) = agent._skipped
@@ -222,30 +218,26 @@ async def test_a_car_without_money_says_so_at_once(step: Charge | Park) -> None:
     assert not shops[0].desk._ended
 
 
-async def test_a_car_that_can_not_reach_its_goal_stays(town: Town) -> None:
-    """It does not set off to break down on the road."""
+async def test_car_does_not_set_off_without_enough_charge_for_the_route(town: Town) -> None:
     agent, _ = await run_car(town, (Drive(to="far"),), charge_percent=0)
     assert (agent._car.place, agent._car.journey) == ("home", None)
 
 
-async def test_the_purse_is_kept_to(town: Town) -> None:
-    """Nothing is bought above what the owner allows, whatever the needs say."""
+async def test_purchases_stay_within_the_spending_limit(town: Town) -> None:
     await run_car(town, (CHARGE, CHARGE), *SHOPS, purse=SpendingLimits(spend_max=3_000))
     spent = GRANT - town.balance("anna")
     assert 0 < spent <= 3_000
     await town.check_books(*NAMES)
 
 
-async def test_a_node_that_is_away_when_the_car_wants_to_know_its_balance(town: Town) -> None:
-    """Nothing crashes: the car waits for it."""
+async def test_car_waits_for_an_offline_node_and_then_charges(town: Town) -> None:
     town.ledger.offline = 50
     agent, _ = await run_car(town, (CHARGE,), *SHOPS)
     assert await services(town) == [("charge", "settled")]
     assert agent._car.doing == "done"
 
 
-async def test_a_restarted_car_closes_its_books_first(town: Town) -> None:
-    """What it had on hold is paid or given back before it lives on."""
+async def test_restarted_car_settles_its_open_session(town: Town) -> None:
     async with town.playing(), AsyncExitStack() as stack:
         for settings in SHOPS:
             await stack.enter_async_context(open_shop(town, settings))

@@ -12,8 +12,7 @@ SPEED_M_S = 50 / 3.6
 """What all roads are driven at."""
 
 
-def test_drives_and_uses_energy() -> None:
-    """The battery is charged for what was driven, once, however often it is asked."""
+def test_driving_deducts_the_journeys_energy_exactly_once() -> None:
     anna = Car(car())
     journey = anna.plan("square", at_s=100)
     anna.depart(journey)
@@ -24,8 +23,7 @@ def test_drives_and_uses_energy() -> None:
     assert 25_000 - anna.battery.energy_wh == journey.energy_wh_total
 
 
-def test_planning_changes_nothing() -> None:
-    """A car that only asks for the way is where it was, also when there is none."""
+def test_planning_a_route_does_not_move_the_car() -> None:
     anna = Car(car())
     assert anna.plan("far", at_s=0).route.length_m == 4_000
     assert anna.plan("far", at_s=0, avoid=frozenset({"gate"})).route.length_m == 10_000
@@ -35,8 +33,7 @@ def test_planning_changes_nothing() -> None:
 
 
 @pytest.mark.parametrize(("percent", "reaches"), [(50, True), (0, False)])
-def test_knows_what_it_can_reach(percent: float, reaches: bool) -> None:
-    """An empty car reaches nothing."""
+def test_destination_is_reachable_only_with_enough_charge(percent: float, reaches: bool) -> None:
     assert Car(car(charge_percent=percent)).can_reach("far") is reaches
 
 
@@ -51,8 +48,7 @@ def standing() -> tuple[Car, float]:
     return anna, reaches_s
 
 
-def test_is_shown_at_the_gate_while_it_waits() -> None:
-    """It drives up to the gate, and stays there until it goes on."""
+def test_status_shows_the_car_stopped_at_the_gate_while_it_waits() -> None:
     anna, since_s = standing()
     for at_s in (since_s, since_s + 1, since_s + 3_600):
         status = anna.status(at_s)
@@ -60,8 +56,7 @@ def test_is_shown_at_the_gate_while_it_waits() -> None:
     assert anna.position_m(since_s - 10)[0] == pytest.approx(3_000 - 10 * SPEED_M_S)
 
 
-def test_goes_on_after_the_wait() -> None:
-    """All that follows is later by the wait, and the wait takes no energy."""
+def test_car_arrives_later_by_its_wait_and_uses_no_extra_energy() -> None:
     anna, since_s = standing()
     anna.use_energy(since_s + 60)
     anna.go_on(since_s + 60)
@@ -73,8 +68,7 @@ def test_goes_on_after_the_wait() -> None:
     assert 25_000 - anna.battery.energy_wh == journey.energy_wh_total
 
 
-def test_turns_back_to_the_last_place() -> None:
-    """The way back to it takes time and energy."""
+def test_turning_back_to_the_last_place_costs_time_and_energy() -> None:
     anna, since_s = standing()
     there_wh = Car(car()).plan("far", at_s=0).energy_wh(since_s)
     assert anna.turn_back(since_s) == pytest.approx(1_000 / SPEED_M_S)

@@ -51,8 +51,9 @@ class LetsOutOnAPromise(ScriptedSeller):
             await self.charge_for(buyer, time_s=1, final=True)
 
 
-async def test_a_promise_is_paid_once() -> None:
-    """However often a car park asks, it gets no more than the car had agreed to when it left."""
+async def test_car_park_that_repeatedly_claims_a_deferred_payment_gets_only_the_agreed_sum() -> (
+    None
+):
     town = await town_of()
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
@@ -92,8 +93,8 @@ class StaysShut(ScriptedSeller):
         await self.cash(buyer)
 
 
-async def test_a_barrier_that_stays_shut_earns_no_more_than_a_late_stay() -> None:
-    """The car pays twice what its first agreement says, then its driver has to call for help."""
+async def test_car_park_that_keeps_its_exit_shut_earns_at_most_twice_the_agreement() -> None:
+    """Then the driver has to call for help."""
     town = await town_of()
 
     async with town.playing(limit_s=3_000, step_s=0.2), AsyncExitStack() as stack:
@@ -118,8 +119,9 @@ class SellsExpensiveData(ScriptedSeller):
 
 
 @pytest.mark.parametrize("fee", [90_000, 50])
-async def test_data_about_bays_keeps_to_its_limit(fee: int, monkeypatch: Any) -> None:
-    """A fee counts like the price of messages, whether it is large or small."""
+async def test_bay_data_is_not_bought_if_a_fee_takes_it_over_the_price_limit(
+    fee: int, monkeypatch: Any
+) -> None:
     monkeypatch.setattr(SellsExpensiveData, "fee", fee)
     town = await town_of(speed=10.0)
 
@@ -154,8 +156,8 @@ class TakesTollsElsewhere(TakesTolls):
     position_m = (30_000.0, 0.0)
 
 
-async def test_a_gate_that_two_agents_claim_gets_no_toll() -> None:
-    """The car drives around it: a name does not tell which of them is the gate."""
+async def test_no_toll_is_paid_if_two_agents_claim_the_same_gate() -> None:
+    """The car drives around it, because the name does not identify the real gate."""
     town = await town_of("gate")
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
@@ -166,8 +168,7 @@ async def test_a_gate_that_two_agents_claim_gets_no_toll() -> None:
     assert town.balance("anna") == GRANT
 
 
-async def test_a_gate_is_where_the_map_has_it() -> None:
-    """An agent elsewhere that has a gate's name gets nothing."""
+async def test_agent_with_a_gates_name_at_another_position_gets_no_toll() -> None:
     town = await town_of("gate")
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
@@ -177,8 +178,8 @@ async def test_a_gate_is_where_the_map_has_it() -> None:
     assert town.balance("anna") == GRANT
 
 
-async def test_the_way_out_is_bought_where_the_car_stands() -> None:
-    """A car that has lost its disk pays the car park in which it is, not the first by name."""
+async def test_car_that_lost_its_journal_pays_the_car_park_where_it_is_parked() -> None:
+    """It does not pay the first one by name."""
     town = await town_of("alpha", "square")
 
     async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
@@ -213,8 +214,7 @@ class KeepsTheToll(TakesTolls):
         return self.terms(buyer, tariff(flat=TOLL), amount_max=TOLL, power_w_max=0)
 
 
-async def test_a_toll_is_worthless_after_turning_round() -> None:
-    """The car drives around a gate that stays shut, which gets nothing for it later."""
+async def test_gate_that_stays_shut_cannot_collect_the_toll_after_the_car_turns_round() -> None:
     town = await town_of()
 
     async def scenario() -> list[int]:
@@ -257,10 +257,9 @@ class NeverConfirms(IgnoresCounterOffers):
 
 
 @pytest.mark.parametrize("kind", [IgnoresCounterOffers, NeverConfirms])
-async def test_a_silent_favourite_does_not_cost_the_other_offers(
+async def test_car_falls_back_to_the_next_offer_in_time_if_the_best_seller_goes_silent(
     kind: type[ScriptedSeller],
 ) -> None:
-    """The next best offer still binds when the car turns to it."""
     town = await town_of("mill")
 
     async def scenario() -> float:
@@ -293,8 +292,7 @@ class IsFull(ScriptedSeller):
         return "all outlets are taken"
 
 
-async def test_other_sellers_are_asked_in_the_next_round() -> None:
-    """Behind as many full sites as one round asks there is a free one."""
+async def test_further_sellers_are_asked_if_all_in_the_first_round_are_full() -> None:
     full = [f"full-{number}" for number in range(SELLERS_ASKED_MAX)]
     town = await town_of("mill")
 
@@ -327,8 +325,7 @@ class GivesNothing(ScriptedSeller):
         await self.charge_for(buyer, time_s=20 if buyer.bill.chunks else 0)
 
 
-async def test_a_charger_that_gives_nothing_is_left() -> None:
-    """The car goes elsewhere after some minutes, whatever the meter tells."""
+async def test_car_leaves_a_charger_that_delivers_nothing_without_paying() -> None:
     town = await town_of("port", speed=1.0)
 
     async def scenario() -> float:
@@ -342,8 +339,8 @@ async def test_a_charger_that_gives_nothing_is_left() -> None:
     assert town.balance("anna") == GRANT
 
 
-async def test_false_sellers_at_the_place_lock_two_large_holds_at_most() -> None:
-    """The others only get trials, and the honest site sells everything."""
+async def test_fake_sellers_can_lock_at_most_two_large_holds() -> None:
+    """The others get only small trial holds, and the honest site sells everything."""
     town = await town_of("mill")
     order = Charge(budget=15_000, energy_wh=20_000)
 

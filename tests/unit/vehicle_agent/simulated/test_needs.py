@@ -26,8 +26,7 @@ STEPS: list[dict[str, Any]] = [
 ]
 
 
-def test_an_itinerary_is_read() -> None:
-    """Each step becomes what its word says."""
+def test_itinerary_steps_are_parsed_into_their_types() -> None:
     itinerary = msgspec.convert(STEPS, Itinerary)
     assert itinerary == (
         Drive(to="mall", depart_s=60),
@@ -49,14 +48,15 @@ def test_an_itinerary_is_read() -> None:
         ({"step": "park", "budget": 1, "duration_s": 1, "bay": 7}, "unknown field `bay`"),
     ],
 )
-def test_a_wrong_step_is_refused(step: dict[str, Any], sentence: str) -> None:
-    """Each mistake is named."""
+def test_invalid_itinerary_step_is_refused_with_the_reason(
+    step: dict[str, Any], sentence: str
+) -> None:
     with pytest.raises(msgspec.ValidationError, match=sentence):
         msgspec.convert([step], Itinerary)
 
 
-def test_the_next_destination_is_found() -> None:
-    """Detours are measured against where the car drives next, or where it is."""
+def test_next_destination_is_the_next_drives_target_or_the_current_place() -> None:
+    """Detours are measured against it."""
     itinerary = msgspec.convert(STEPS, Itinerary)
     found = [destination_after(itinerary, index, here="lot") for index in range(4)]
     assert found == ["home", "home", "home", "lot"]
@@ -71,14 +71,14 @@ def test_the_next_destination_is_found() -> None:
         (Charge(budget=1, energy_wh=9_999), 5_000),
     ],
 )
-def test_wanted_energy_fits(charge: Charge, wanted_wh: int) -> None:
-    """A charge never wants more than the battery still takes."""
+def test_requested_energy_never_exceeds_the_batterys_free_capacity(
+    charge: Charge, wanted_wh: int
+) -> None:
     battery = Battery(BatteryModel(capacity_wh=10_000), energy_wh=5_000)
     assert charge.wanted_wh(battery) == wanted_wh
 
 
-def test_a_gate_makes_a_need() -> None:
-    """Tolls come from the route."""
+def test_toll_need_is_built_from_a_route_crossing() -> None:
     need = Pass.through(RouteCrossing("west", 10.0, 1.0), budget=7, vehicle_class="van")
     assert need == Pass(gate="west", budget=7, vehicle_class="van")
 
@@ -86,6 +86,8 @@ def test_a_gate_makes_a_need() -> None:
 @pytest.mark.parametrize(
     ("spent", "held", "room"), [(0, 0, 60), (50, 0, 50), (50, 30, 20), (90, 20, 0), (0, 60, 0)]
 )
-def test_a_purse_has_room_within_both_limits(spent: int, held: int, room: int) -> None:
+def test_available_amount_respects_both_the_spending_and_the_hold_limit(
+    spent: int, held: int, room: int
+) -> None:
     """Open holds count against what may be spent and against what may be held."""
     assert SpendingLimits(spend_max=100, hold_max=60).room(spent=spent, held=held) == room

@@ -37,7 +37,7 @@ async def opened(town: Town, stack: AsyncExitStack, *shops: Settings) -> None:
         await stack.enter_async_context(open_shop(town, each))
 
 
-async def test_a_gate_that_restarts_is_waited_for() -> None:
+async def test_car_waits_for_a_gate_that_comes_online_late() -> None:
     """Each of the two gates is paid once."""
     town = await town_of("west", "east")
 
@@ -53,8 +53,8 @@ async def test_a_gate_that_restarts_is_waited_for() -> None:
     assert [town.balance(name) - GRANT for name in ("west", "east")] == [TOLL, TOLL]
 
 
-async def test_a_gate_that_stays_offline_costs_one_toll_before_it() -> None:
-    """The car names that gate, with exit code 3; later steps do not pay the first one again."""
+async def test_unreachable_second_gate_is_reported_and_the_first_toll_is_paid_only_once() -> None:
+    """The exit code is 3."""
     town = await town_of("west")
 
     async def scenario() -> TanglewayError | None:
@@ -68,8 +68,8 @@ async def test_a_gate_that_stays_offline_costs_one_toll_before_it() -> None:
     assert town.balance("west") - GRANT == TOLL
 
 
-async def test_no_step_is_left_out_for_an_outage_of_the_node() -> None:
-    """It is offline for two minutes when the car sets off, after a charge; all is bought."""
+async def test_two_minute_node_outage_skips_no_itinerary_step() -> None:
+    """It begins when the car sets off after a charge."""
     town = await town_of("mill", "square", "gate")
     day = (
         Charge(budget=5_000, energy_wh=2_000),
@@ -94,8 +94,8 @@ async def test_no_step_is_left_out_for_an_outage_of_the_node() -> None:
     assert bought == {"charge", "park", "toll"}
 
 
-async def test_a_charged_car_does_not_wait_for_the_node() -> None:
-    """It has signed for all, so it drives on while its payment is still to come."""
+async def test_charged_car_drives_on_without_waiting_for_an_offline_node() -> None:
+    """It has signed all vouchers, which are settled later."""
     town = await town_of("mill")
 
     async def scenario() -> float:

@@ -91,8 +91,7 @@ def driven(metres: float, town: Town) -> Moment:
     return has_come
 
 
-async def test_what_was_charged_is_not_charged_again(town: Town) -> None:
-    """The same session goes on when the car's program is back."""
+async def test_restarted_car_resumes_its_charge_without_buying_the_energy_twice(town: Town) -> None:
     async with town.playing(limit_s=1_800), shops_of(town):
         await killed(town, (CHARGE,), lambda agent: agent._car.battery.energy_wh > 27_000)
         agent = await lived(town, (CHARGE,))
@@ -104,8 +103,7 @@ async def test_what_was_charged_is_not_charged_again(town: Town) -> None:
     await town.check_books(*NAMES)
 
 
-async def test_a_stay_ends_when_it_should(town: Town) -> None:
-    """Only the rest of the time is parked after the restart."""
+async def test_restarted_car_parks_only_for_the_remaining_time(town: Town) -> None:
     stay = Park(budget=20_000, duration_s=3_600, near="square")
 
     async with town.playing(limit_s=1_800), shops_of(town):
@@ -119,8 +117,10 @@ async def test_a_stay_ends_when_it_should(town: Town) -> None:
     await town.check_books(*NAMES)
 
 
-async def test_a_long_stay_is_renewed(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It is three and a half times as long as one agreement may be, and costs no overstay."""
+async def test_parking_longer_than_one_agreement_is_renewed_without_overstay_fees(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It lasts three and a half times as long as one agreement may."""
     for module in (stays, appraisal):
         monkeypatch.setattr(module, "BOOKING_MAX_S", 3_600 / town.clock.speed)
     stay = Park(budget=20_000, duration_s=3.5 * 3_600, near="square")
@@ -135,7 +135,7 @@ async def test_a_long_stay_is_renewed(town: Town, monkeypatch: pytest.MonkeyPatc
     await town.check_books(*NAMES)
 
 
-async def test_the_progress_of_a_released_car_becomes_a_visit(town: Town) -> None:
+async def test_charge_progress_saved_by_an_older_release_is_resumed(town: Town) -> None:
     """It had bought 2 kWh before, and was in its second session."""
     async with town.playing(limit_s=1_800), shops_of(town):
         await killed(town, (CHARGE,), lambda agent: agent._car.battery.energy_wh > 26_000)
@@ -152,8 +152,9 @@ async def test_the_progress_of_a_released_car_becomes_a_visit(town: Town) -> Non
 
 
 @pytest.mark.parametrize("metres", [2_500, 3_200])
-async def test_a_toll_is_paid_once(town: Town, metres: int) -> None:
-    """Killed before the gate or behind it, the car comes to its destination and pays one toll."""
+async def test_toll_is_paid_once_if_the_agent_is_killed_before_or_after_the_gate(
+    town: Town, metres: int
+) -> None:
     async with town.playing(limit_s=1_800), shops_of(town):
         await killed(town, (Drive(to="far"),), driven(metres, town))
         agent = await lived(town, (Drive(to="far"),))
@@ -163,7 +164,7 @@ async def test_a_toll_is_paid_once(town: Town, metres: int) -> None:
     await town.check_books(*NAMES)
 
 
-async def test_steps_that_are_done_are_not_done_again(town: Town) -> None:
+async def test_completed_itinerary_steps_are_not_repeated_after_a_restart(town: Town) -> None:
     """A car that was killed on its way back drives back."""
     async with town.playing(limit_s=1_800), shops_of(town):
         await killed(town, THERE_AND_BACK, doing("driving to home"))
@@ -178,8 +179,8 @@ async def test_steps_that_are_done_are_not_done_again(town: Town) -> None:
     await town.check_books(*NAMES)
 
 
-async def test_a_reservation_of_the_first_releases_is_made_anew(town: Town) -> None:
-    """Their journals do not say where the seller is, so the car cannot drive on to it."""
+async def test_reservation_saved_without_the_sellers_position_is_made_again(town: Town) -> None:
+    """The first releases did not save it, so the car cannot drive on to the seller."""
     encode = DialogueState._encode_with
 
     def without_position(memory: DialogueState, *, bill: Bill | int) -> bytes:
@@ -197,8 +198,8 @@ async def test_a_reservation_of_the_first_releases_is_made_anew(town: Town) -> N
     await town.check_books(*NAMES)
 
 
-async def test_a_stay_ends_when_it_was_to_end() -> None:
-    """A real car's scenario restarts with each start, and the driver still comes back at noon."""
+async def test_parking_end_time_is_preserved_when_simulated_time_restarts() -> None:
+    """A real car's simulated time restarts with its agent."""
     town = Town(speed=1.0)
     itinerary: Itinerary = (Park(duration_s=600, budget=5_000),)
     async with born(town, itinerary) as (agent, runtime):
@@ -212,8 +213,10 @@ async def test_a_stay_ends_when_it_was_to_end() -> None:
         assert progress.now.until_s == pytest.approx(runtime.clock.story_s() + 700 - 500 - 60)
 
 
-async def test_a_crash_just_after_the_way_in(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The end of the stay was not written yet: the car stays for its time, pays and gets out."""
+async def test_car_that_crashes_just_after_entering_still_parks_its_time_and_pays(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The end of the parking session was not saved yet."""
     stay = Park(budget=20_000, duration_s=3_600, near="square")
     write = ProgressStore.write
 
@@ -237,8 +240,8 @@ async def test_a_crash_just_after_the_way_in(town: Town, monkeypatch: pytest.Mon
     await town.check_books(*NAMES)
 
 
-async def test_a_car_that_was_let_in_and_heard_nothing_pays() -> None:
-    """Its computer is back when the stay should be over: it asks the car park, and leaves."""
+async def test_car_that_crashed_before_its_entry_was_confirmed_still_pays_and_leaves() -> None:
+    """It restarts after the booked time is over."""
     town = await Town.of(*NAMES, speed=1.0)
     stay = Park(budget=20_000, duration_s=600, near="square")
 
@@ -274,8 +277,9 @@ async def test_a_car_that_was_let_in_and_heard_nothing_pays() -> None:
     assert town.balance("square") > GRANT
 
 
-async def test_a_completed_itinerary_buys_nothing_again(town: Town) -> None:
-    """Not at any further start, unless the driver says so; another itinerary is a new one."""
+async def test_completed_itinerary_is_not_repeated_unless_again_is_set_or_it_changes(
+    town: Town,
+) -> None:
 
     async def scenario() -> list[int]:
         counts = []
@@ -297,7 +301,7 @@ async def test_a_completed_itinerary_buys_nothing_again(town: Town) -> None:
 
 
 @pytest.mark.parametrize("failures", [2, 99])
-async def test_a_live_itinerary_is_asked_three_times_a_minute_apart(
+async def test_failing_itinerary_function_is_called_three_times_a_minute_apart(
     town: Town, failures, monkeypatch
 ) -> None:
     def run_at_once(_caller, call):
@@ -328,8 +332,8 @@ async def test_a_live_itinerary_is_asked_three_times_a_minute_apart(
 
 
 @pytest.mark.parametrize("release", ["440eed2", "86395d08", "another"])
-async def test_an_upgrade_goes_on_with_the_itinerary(town: Town, release: str) -> None:
-    """Each release wrote an itinerary's digest in its own way; fields that are new change none."""
+async def test_itinerary_progress_survives_an_upgrade(town: Town, release: str) -> None:
+    """Each release computed the itinerary's digest differently. New fields do not affect it."""
     itinerary = (CHARGE, PARK)
     steps = [msgspec.to_builtins(step) for step in itinerary]
     del steps[0]["leaves_s"], steps[0]["seller"]
@@ -354,7 +358,9 @@ async def test_an_upgrade_goes_on_with_the_itinerary(town: Town, release: str) -
 
 
 @pytest.mark.parametrize("period", ["daily", "monthly"])
-async def test_spending_is_limited_over_restarts(town: Town, period: str) -> None:
+async def test_daily_and_monthly_spending_limits_hold_across_restarts(
+    town: Town, period: str
+) -> None:
     """Each start counts what earlier ones have paid, until that is long enough ago."""
     limits = SpendingLimits(**{f"{period}_spend_max": 3_000})
     pause_s = {"daily": 86_400, "monthly": 30 * 86_400}[period]
@@ -375,8 +381,7 @@ async def test_spending_is_limited_over_restarts(town: Town, period: str) -> Non
     assert 3_000 < spent[-1] <= spent[2] + 3_000
 
 
-async def test_money_on_hold_is_found_without_the_journal(town: Town) -> None:
-    """A car with a new disk takes back what its seller has kept until the hold's end."""
+async def test_expired_hold_is_reclaimed_after_the_journal_is_lost(town: Town) -> None:
     charge = Charge(budget=20_000, energy_wh=5_000)
 
     async def scenario() -> None:
@@ -393,7 +398,9 @@ async def test_money_on_hold_is_found_without_the_journal(town: Town) -> None:
 
 
 @pytest.mark.slow
-async def test_a_car_parks_for_ten_days(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_ten_days_of_parking_take_two_agreements_at_the_normal_price(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Time runs fast, and an agreement books as much as it does in real time."""
     town = Town(speed=3_600)
     for name in NAMES:

@@ -49,8 +49,8 @@ async def start_for_the_first_time(town: Town) -> None:
     await town.play(scenario())
 
 
-async def test_an_old_journal_buys_nothing_again(town: Town) -> None:
-    """The driver is told, and can go on with it where the latest one is lost."""
+async def test_car_with_an_outdated_journal_refuses_to_buy_until_again_is_set(town: Town) -> None:
+    """The option lets a driver continue who has lost the latest journal."""
     await start_for_the_first_time(town)
     backup = deepcopy(town.journals["anna"])
     await charge(town)
@@ -69,8 +69,8 @@ async def test_an_old_journal_buys_nothing_again(town: Town) -> None:
     assert town.balance("anna") < GRANT - price
 
 
-async def test_tokens_are_not_bought_on_an_old_journal(town: Town) -> None:
-    """That would hide what it lacks."""
+async def test_e_cash_is_not_bought_with_an_outdated_journal(town: Town) -> None:
+    """The purchase would hide the payments that the journal lacks."""
     private = car(fresh_account=True, till="till")
 
     async def start() -> None:
@@ -86,8 +86,9 @@ async def test_tokens_are_not_bought_on_an_old_journal(town: Town) -> None:
     assert town.balance("anna") == balance
 
 
-async def test_cars_with_one_key_do_not_stop_each_other(town: Town) -> None:
-    """What the other one has paid is on the same account, and is not missing here."""
+async def test_cars_sharing_a_key_do_not_mistake_each_others_payments_for_a_restore(
+    town: Town,
+) -> None:
     await start_for_the_first_time(town)
     await charge(town, "anna's twin")
     price = GRANT - town.balance("anna")
@@ -95,8 +96,7 @@ async def test_cars_with_one_key_do_not_stop_each_other(town: Town) -> None:
     assert town.balance("anna") < GRANT - price
 
 
-async def test_money_on_hold_that_an_old_journal_lacks_comes_back(town: Town) -> None:
-    """The account is searched for it again."""
+async def test_hold_missing_from_a_restored_journal_is_found_and_reclaimed(town: Town) -> None:
 
     async def put_on_hold() -> None:
         async with town.runtime(car(), "vehicle") as runtime, runtime.wallet.turn():
@@ -115,7 +115,9 @@ async def test_money_on_hold_that_an_old_journal_lacks_comes_back(town: Town) ->
     assert not [hold for hold in town.ledger.holds.values() if hold.open]
 
 
-async def test_money_on_hold_is_asked_for_until_it_comes(town: Town) -> None:
+async def test_reclaim_is_retried_while_the_ledger_reports_the_hold_as_not_expired(
+    town: Town,
+) -> None:
     """The ledger's time may be behind the car's."""
     late = Answer(Verdict.HOLD_NOT_EXPIRED, None)
     async with town.playing(), town.runtime(car(), "vehicle") as runtime:
@@ -131,8 +133,8 @@ async def test_money_on_hold_is_asked_for_until_it_comes(town: Town) -> None:
             assert town.balance("anna") == balance
 
 
-async def test_only_a_journal_and_its_copies_mark_payments(town: Town) -> None:
-    """Else a car would stop when another one has paid from its account."""
+async def test_payment_is_recognised_as_own_only_by_the_journal_that_signed_it(town: Town) -> None:
+    """Otherwise a car would stop when another one has paid from its account."""
     async with town.playing(), town.runtime(car(), "vehicle") as runtime, runtime.wallet.turn():
         payment = await runtime.wallet.sign_transfer(
             target=key_of("mill").public_key, amount=1, digest=bytes(32), valid_for_s=60

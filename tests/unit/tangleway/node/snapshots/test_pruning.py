@@ -51,8 +51,8 @@ from tests.support.node.street import (
 pytestmark = pytest.mark.heavy
 
 
-async def test_without_a_quorum_nothing_goes(tmp_path: Path) -> None:
-    """What only the node has signed is kept, whatever the budget says."""
+async def test_nothing_is_pruned_until_a_quorum_has_signed_a_snapshot(tmp_path: Path) -> None:
+    """This holds even if the disk budget is exceeded."""
     async with small_street(tmp_path, POLICY) as street:
         await street.take(payments(EVERY))
         tight = PruneSettings(budget_bytes=1, age_s=0.001)
@@ -66,8 +66,9 @@ async def test_without_a_quorum_nothing_goes(tmp_path: Path) -> None:
         assert (await street.pruner.prune(tight)).first == EVERY + 1
 
 
-async def test_nothing_above_the_snapshot_goes(tmp_path: Path) -> None:
-    """The records behind the latest snapshot stay, and are proved as before."""
+async def test_records_after_the_latest_snapshot_are_kept_and_still_provable(
+    tmp_path: Path,
+) -> None:
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         await street.take(payments(4, first=EVERY))
@@ -80,8 +81,7 @@ async def test_nothing_above_the_snapshot_goes(tmp_path: Path) -> None:
         assert not street.pruner.is_due(PruneSettings(age_s=0.001))
 
 
-async def test_only_what_is_old_goes(tmp_path: Path) -> None:
-    """By age whole batches go, from the oldest on."""
+async def test_pruning_by_age_deletes_only_batches_older_than_the_limit(tmp_path: Path) -> None:
     async with small_street(tmp_path) as street:
         for number in range(3):
             street.clock.now_us = START_US + number * 10_000_000
@@ -98,8 +98,8 @@ def noted(sequence: int, payload: bytes) -> Records:
     return signed(data, ANN, sequence=sequence, digest=sha256(payload).digest())
 
 
-async def test_payloads_go_first(tmp_path: Path) -> None:
-    """A budget that payloads alone exceed costs no record, and the answer names what is gone."""
+async def test_disk_budget_prunes_payloads_before_records(tmp_path: Path) -> None:
+    """Queries then report the payload as pruned, also after a restart."""
     payloads = {number: bytes([number]) * PAYLOAD_SIZE_MAX for number in range(EVERY)}
     records = [noted(number, payload) for number, payload in payloads.items()]
     async with small_street(tmp_path) as street:
@@ -139,7 +139,7 @@ async def store_payloads(street: Street, count: int) -> list[Records]:
 
 
 @pytest.mark.parametrize(("total", "kept"), [(10**9, 10**8), (10**12, 5 * 10**8)])
-async def test_a_disk_is_nearly_full_in_its_last_tenth_or_500_mb(
+async def test_disk_is_nearly_full_below_the_smaller_of_10_percent_and_500_mb_free(
     tmp_path, monkeypatch, total, kept
 ) -> None:
     async with small_street(tmp_path, POLICY) as street:
@@ -150,8 +150,10 @@ async def test_a_disk_is_nearly_full_in_its_last_tenth_or_500_mb(
         assert street.pruner.is_disk_nearly_full()
 
 
-async def test_payloads_need_no_snapshot_to_go(tmp_path: Path) -> None:
-    """The older ones go until the budget is met, and a restarted node still says that they did."""
+async def test_oldest_payloads_are_pruned_to_meet_the_budget_without_a_snapshot(
+    tmp_path: Path,
+) -> None:
+    """A restarted node still reports them as pruned."""
     async with small_street(tmp_path, POLICY) as street:
         records = await store_payloads(street, 8)
         wanted = PruneSettings(budget_bytes=street.pruner.disk_bytes - 1)
@@ -170,7 +172,7 @@ async def test_payloads_need_no_snapshot_to_go(tmp_path: Path) -> None:
         assert found == [(False, True)] * 4 + [(True, False)] * 4
 
 
-async def test_old_payloads_go_without_a_snapshot(tmp_path: Path) -> None:
+async def test_payloads_over_the_age_limit_are_pruned_without_a_snapshot(tmp_path: Path) -> None:
     wanted = PruneSettings(age_s=5.0)
     async with small_street(tmp_path, POLICY) as street:
         await store_payloads(street, 2)
@@ -194,8 +196,10 @@ async def with_holds(street: Street) -> tuple[bytes, bytes]:
 
 
 @pytest.mark.parametrize("restarted", [False, True])
-async def test_open_holds_stay_with_their_records(tmp_path: Path, restarted: bool) -> None:
-    """A hold of before is shown, settled, proved by a receipt with its HOLD, and then let go."""
+async def test_open_hold_survives_pruning_and_can_still_be_settled(
+    tmp_path: Path, restarted: bool
+) -> None:
+    """Its receipt includes the HOLD record."""
     async with small_street(tmp_path) as street:
         closed, opened = await with_holds(street)
         await street.prune_all()
@@ -232,8 +236,8 @@ async def settled(street: Street, closed: bytes, opened: bytes) -> None:
     assert [kept.position for kept in street.state.lookups.kept] == [0]
 
 
-async def test_what_can_be_handed_in_again_is_known(tmp_path: Path) -> None:
-    """Whose answer got lost is not told that nothing was paid, also behind a restart."""
+async def test_resubmitted_pruned_payment_is_reported_as_already_accepted(tmp_path: Path) -> None:
+    """A client that lost the reply must not conclude that nothing was paid."""
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         assert (await street.pruner.prune(None)).first == 11
@@ -242,8 +246,9 @@ async def test_what_can_be_handed_in_again_is_known(tmp_path: Path) -> None:
         assert (again.verdicts, again.positions) == ([Verdict.ALREADY_ACCEPTED] * 4, [1, 2, 3, 4])
 
 
-async def test_a_voucher_may_name_what_was_pruned_since(tmp_path: Path) -> None:
-    """The seller had seen its parents on the ledger, and hands it in after a restart."""
+async def test_voucher_whose_parents_were_pruned_is_accepted_after_a_restart(
+    tmp_path: Path,
+) -> None:
     clock = HandClock()
     held = signed(hold, ANN, target=BEN.public_key, amount=50, valid_for=86_400)
     paid = payments(3 * EVERY, first=1)
@@ -268,8 +273,9 @@ async def test_a_voucher_may_name_what_was_pruned_since(tmp_path: Path) -> None:
         assert (await street.take([voucher])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_a_backup_has_the_ids(tmp_path: Path) -> None:
-    """A node that goes on from it takes the same vouchers."""
+async def test_node_restored_from_a_backup_accepts_a_payment_with_pruned_parents(
+    tmp_path: Path,
+) -> None:
     data, place = tmp_path / "data", tmp_path / "backup"
     async with small_street(data) as street:
         await street.take(payments(EVERY))
@@ -281,10 +287,9 @@ async def test_a_backup_has_the_ids(tmp_path: Path) -> None:
         assert (await street.take([late])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_ids_go_when_nobody_can_name_them(
+async def test_pruned_ids_are_dropped_once_all_holds_open_at_pruning_are_closed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """That is when all holds are closed that were open when their records were pruned."""
     monkeypatch.setattr("tangleway.node.snapshots.pruning.LATEST_IDS_KEPT", 0)
     monkeypatch.setattr("tangleway.node.log.pruned_ids.PART_MAX", EVERY)
     held = signed(hold, ANN, target=BEN.public_key, amount=50, valid_for=86_400)
@@ -306,8 +311,7 @@ async def test_ids_go_when_nobody_can_name_them(
         assert len(files) == len(pruned.parts)
 
 
-async def test_a_budget_bounds_the_ids(tmp_path: Path) -> None:
-    """However many records are pruned, the disk is for what comes."""
+async def test_pruned_ids_are_dropped_when_the_disk_budget_is_exceeded(tmp_path: Path) -> None:
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         await street.pruner.prune(PruneSettings(budget_bytes=1))
@@ -315,8 +319,10 @@ async def test_a_budget_bounds_the_ids(tmp_path: Path) -> None:
         assert (street.state.log.first, street.state.pruned.count) == (EVERY + 1, 0)
 
 
-async def test_what_is_gone_is_named(tmp_path: Path) -> None:
-    """Each question about it gets PRUNED with the position, and young strangers are unknown."""
+async def test_queries_for_pruned_records_are_refused_with_the_first_kept_position(
+    tmp_path: Path,
+) -> None:
+    """A recent id that is not found is reported as unknown, not as pruned."""
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         await street.take(payments(2, first=EVERY))
@@ -342,10 +348,9 @@ async def test_what_is_gone_is_named(tmp_path: Path) -> None:
         assert info.first == 11
 
 
-async def test_a_crash_in_between_is_made_good(
+async def test_pruning_interrupted_by_a_crash_is_completed_at_the_next_start(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Killed between writing what stays and dropping the rest, it goes on at the next start."""
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         await street.take(payments(3, first=EVERY))
@@ -363,8 +368,10 @@ async def test_a_crash_in_between_is_made_good(
         assert (await street.take(payments(1, first=13))).positions == [14]
 
 
-async def test_receipts_come_from_a_pruned_directory(tmp_path: Path) -> None:
-    """What is there is proved without a node, with a HOLD of before; what is gone is named."""
+async def test_pruned_directory_gives_receipts_for_kept_records_and_an_error_for_others(
+    tmp_path: Path,
+) -> None:
+    """No node is needed, and the receipt includes a HOLD from before the pruning."""
     async with small_street(tmp_path) as street:
         _, opened = await with_holds(street)
         await street.pruner.prune(None)
@@ -378,8 +385,8 @@ async def test_receipts_come_from_a_pruned_directory(tmp_path: Path) -> None:
         stored_receipt(tmp_path, opened)
 
 
-async def test_what_has_expired_since_goes_without_another_snapshot(tmp_path: Path) -> None:
-    """A payment is remembered for as long as it can be handed in again, and no longer."""
+async def test_expired_pruned_payments_are_forgotten_without_a_new_snapshot(tmp_path: Path) -> None:
+    """A payment is remembered only for as long as it can be resubmitted."""
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         await street.pruner.prune(None)
@@ -394,8 +401,10 @@ async def test_what_has_expired_since_goes_without_another_snapshot(tmp_path: Pa
         assert not street.pruner.is_due(wanted)
 
 
-async def test_a_pruned_record_can_come_again_while_others_push_it_out(tmp_path: Path) -> None:
-    """Its id is the oldest in memory, and gone when the batch is written: the position is known."""
+async def test_resubmitted_pruned_record_keeps_its_position_while_its_id_is_evicted(
+    tmp_path: Path,
+) -> None:
+    """Its id is the oldest in memory, and is evicted when the batch is written."""
     async with small_street(tmp_path, window=EVERY) as street:
         old = payments(EVERY)
         await street.take(old)
@@ -405,10 +414,10 @@ async def test_a_pruned_record_can_come_again_while_others_push_it_out(tmp_path:
         assert reply.positions == [1, *range(EVERY + 1, EVERY + 6)]
 
 
-async def test_open_holds_do_not_multiply_the_work(
+async def test_many_open_holds_are_not_rewritten_at_every_pruning_step(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A hold costs next to nothing and may last for a century: that slows no node down."""
+    """A hold is almost free and may last for a century, so it must not slow a node down."""
     monkeypatch.setattr("tangleway.node.snapshots.pruning.STEP_RECORDS", 2)
     written = 0
 

@@ -14,15 +14,13 @@ from tangleway.node.log.port import LogEntry
 from tangleway.node.store.data_directory import RESERVE_BUDGET_MIN, WRITE_AHEAD_BYTES, DataDirectory
 
 
-def test_it_is_made_when_it_is_not_there(tmp_path: Path) -> None:
-    """Folders on the way are made, too; the files have their names in it."""
+def test_missing_directory_is_created_with_its_parents(tmp_path: Path) -> None:
     with DataDirectory(tmp_path / "a" / "b") as directory:
         assert directory.log == tmp_path / "a" / "b" / "log.sqlite"
         assert directory.index.parent.is_dir()
 
 
-def test_a_second_node_is_refused_and_told_who_is_there(tmp_path: Path) -> None:
-    """The sentence names the process that works there, and that one is not disturbed."""
+def test_second_node_is_refused_with_the_pid_of_the_lock_holder(tmp_path: Path) -> None:
     with DataDirectory(tmp_path):
         with pytest.raises(DataInUseError, match=f"process {os.getpid()}"):
             DataDirectory(tmp_path)
@@ -30,23 +28,21 @@ def test_a_second_node_is_refused_and_told_who_is_there(tmp_path: Path) -> None:
             DataDirectory(tmp_path)
 
 
-def test_it_is_free_again_afterwards(tmp_path: Path) -> None:
-    """The next node may have it, though the lock's file is still there."""
+def test_directory_can_be_reopened_although_the_lock_file_remains(tmp_path: Path) -> None:
     with DataDirectory(tmp_path):
         pass
     with DataDirectory(tmp_path):
         assert (tmp_path / "lock").exists()
 
 
-def test_a_place_that_is_no_directory_is_named(tmp_path: Path) -> None:
-    """A file in its place is an error that names it."""
+def test_file_in_place_of_the_directory_raises_an_error_with_its_path(tmp_path: Path) -> None:
     (tmp_path / "file").write_bytes(b"")
     with pytest.raises(LogWriteError, match="file"):
         DataDirectory(tmp_path / "file")
 
 
-def test_a_copy_is_told_until_somebody_vouches_for_it(tmp_path: Path) -> None:
-    """Wherever it comes from, and also where the first one was; a restart makes it no better."""
+def test_restored_directory_counts_as_a_copy_until_confirmed_as_the_latest(tmp_path: Path) -> None:
+    """This holds at the original path too, and across restarts."""
     first = tmp_path / "first"
     for _ in range(2):
         with DataDirectory(first) as directory:
@@ -62,8 +58,8 @@ def test_a_copy_is_told_until_somebody_vouches_for_it(tmp_path: Path) -> None:
         assert not directory.is_copy
 
 
-def test_a_damaged_note_is_that_of_a_copy(tmp_path: Path) -> None:
-    """One flipped bit ends no node; nobody knows any more whether this was copied."""
+def test_directory_with_a_damaged_location_marker_counts_as_a_copy(tmp_path: Path) -> None:
+    """A flipped bit must not stop the node, but a copy can no longer be ruled out."""
     with DataDirectory(tmp_path) as directory:
         assert not directory.is_copy
         content = directory.home_is.read_bytes()
@@ -72,7 +68,7 @@ def test_a_damaged_note_is_that_of_a_copy(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("written_before", [0, 2])
-async def test_an_extended_write_ahead_file_loses_no_batch_in_a_crash(
+async def test_preallocated_write_ahead_file_loses_no_batch_in_a_crash(
     tmp_path: Path, written_before: int
 ) -> None:
     """Batches from before and after the zeros are found in the files of a running node."""
@@ -93,8 +89,7 @@ async def test_an_extended_write_ahead_file_loses_no_batch_in_a_crash(
         assert list(log.entries()) == entries
 
 
-def test_a_small_budget_leaves_no_room_for_an_extended_write_ahead_file(tmp_path: Path) -> None:
-    """The log takes only what it has written."""
+def test_write_ahead_file_is_not_preallocated_under_a_small_disk_budget(tmp_path: Path) -> None:
     with DataDirectory(tmp_path) as directory, closing(LocalLog(directory.log)) as log:
         before = log.disk_bytes()
         directory.keep_reserve(budget_bytes=RESERVE_BUDGET_MIN - 1)
@@ -102,7 +97,7 @@ def test_a_small_budget_leaves_no_room_for_an_extended_write_ahead_file(tmp_path
         assert log.disk_bytes() == before
 
 
-def test_a_promotion_does_not_shorten_the_wait_of_a_real_copy(tmp_path: Path) -> None:
+def test_directory_already_marked_as_a_copy_cannot_be_marked_as_promoted(tmp_path: Path) -> None:
     with DataDirectory(tmp_path) as directory:
         directory.mark_as_promoted()
         assert (directory.is_copy, directory.is_promoted) == (True, True)

@@ -25,18 +25,20 @@ FIELDS = st.tuples(st.integers(1, 300), st.integers(0, 2**64 - 1) | st.binary(ma
 
 @pytest.mark.heavy
 @given(st.lists(FIELDS, unique_by=lambda field: field[0]))
-def test_fields_are_decoded_as_they_were_encoded(fields):
+def test_protobuf_fields_round_trip(fields):
     assert decode_fields(encode_fields(*fields)) == {number: [value] for number, value in fields}
 
 
 @given(st.binary(max_size=40))
-def test_any_bytes_are_fields_or_damage(message):
+def test_arbitrary_bytes_decode_to_fields_or_raise_damaged_error(message):
     with suppress(DamagedError):
         assert sum(map(len, decode_fields(message).values())) <= len(message) // 2
 
 
 @pytest.mark.heavy
-def test_keys_are_swapped_only_while_they_are_unchanged(tmp_path, server_program, monkeypatch):
+def test_compare_and_swap_succeeds_only_if_the_revision_is_unchanged(
+    tmp_path, server_program, monkeypatch
+):
     host, folder = Host("127.0.0.1", machine_ports()), tmp_path / "database"
     DatabaseFiles([host]).write(folder, 1)
     certificate, key = str(folder / "town.crt"), str(folder / "town.key")

@@ -8,30 +8,27 @@ from tangleway.node import GenesisFileError, read_genesis, write_genesis
 from tests.support.node.street import ANN, BEN, GENESIS, pay
 
 
-def test_a_genesis_comes_back_as_it_was(tmp_path: Path) -> None:
-    """The file is the record."""
+def test_genesis_round_trips_through_its_file(tmp_path: Path) -> None:
+    """The file contains exactly the record's bytes."""
     write_genesis(tmp_path / "genesis", GENESIS)
     assert (tmp_path / "genesis").read_bytes() == GENESIS.tobytes()
     assert read_genesis(tmp_path / "genesis") == GENESIS
 
 
-def test_a_file_is_never_overwritten(tmp_path: Path) -> None:
-    """A second genesis in the same place is refused, and the first one stays."""
+def test_existing_genesis_file_is_never_overwritten(tmp_path: Path) -> None:
     write_genesis(tmp_path / "genesis", GENESIS)
     with pytest.raises(GenesisFileError, match="this genesis file exists"):
         write_genesis(tmp_path / "genesis", GENESIS)
     assert read_genesis(tmp_path / "genesis") == GENESIS
 
 
-def test_only_a_genesis_is_written(tmp_path: Path) -> None:
-    """Another record can not begin a ledger, and no file is left behind."""
+def test_writing_a_transfer_as_genesis_fails_and_leaves_no_file(tmp_path: Path) -> None:
     with pytest.raises(GenesisFileError, match="This transaction cannot start a ledger"):
         write_genesis(tmp_path / "genesis", pay(ANN, BEN))
     assert not (tmp_path / "genesis").exists()
 
 
-def test_a_folder_that_is_not_there_is_named(tmp_path: Path) -> None:
-    """Writing into nowhere says so."""
+def test_writing_into_a_missing_folder_raises_an_error_with_its_path(tmp_path: Path) -> None:
     with pytest.raises(GenesisFileError, match="nowhere"):
         write_genesis(tmp_path / "nowhere" / "genesis", GENESIS)
 
@@ -47,15 +44,15 @@ def test_a_folder_that_is_not_there_is_named(tmp_path: Path) -> None:
     ],
     ids=["cut short", "too long", "empty", "forged", "another kind"],
 )
-def test_what_is_no_genesis_is_refused(tmp_path: Path, content: bytes, reason: str) -> None:
-    """Anything but 256 bytes that begin a ledger is refused with the reason."""
+def test_invalid_genesis_file_is_refused_with_the_reason(
+    tmp_path: Path, content: bytes, reason: str
+) -> None:
     (tmp_path / "genesis").write_bytes(content)
     with pytest.raises(GenesisFileError, match=reason):
         read_genesis(tmp_path / "genesis")
 
 
-def test_a_missing_file_is_named(tmp_path: Path) -> None:
-    """No file, or a folder in its place: the sentence names it."""
+def test_missing_or_unreadable_genesis_file_raises_an_error(tmp_path: Path) -> None:
     with pytest.raises(GenesisFileError, match="this genesis file does not exist"):
         read_genesis(tmp_path / "genesis")
     with pytest.raises(GenesisFileError, match="cannot be read"):

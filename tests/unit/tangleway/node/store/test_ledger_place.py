@@ -11,10 +11,10 @@ from tests.support.processes.servers import live_node
 pytestmark = pytest.mark.heavy
 
 
-def test_a_misspelt_folder_is_refused(
+def test_misspelt_data_folder_stops_the_node_instead_of_starting_a_second_ledger(
     tmp_path: Path,
 ) -> None:
-    """The node names the folder that has its ledger, and makes no other one."""
+    """The error names the folder that has the node's ledger."""
     with live_node(tmp_path):
         pass
     [config] = tmp_path.glob("*.toml")

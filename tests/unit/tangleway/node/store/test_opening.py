@@ -53,8 +53,7 @@ from tests.support.node.street import (
 pytestmark = pytest.mark.heavy
 
 
-async def test_an_empty_directory_begins_with_the_genesis(tmp_path: Path) -> None:
-    """The genesis stands at position 0 and is found by its id."""
+async def test_empty_directory_starts_with_the_genesis_at_position_0(tmp_path: Path) -> None:
     async with opened(tmp_path, HandClock()) as state:
         assert (state.ledger.size, state.log.size, state.at_us) == (1, 1, START_US)
         assert state.lookups.position(ORIGIN) == 0
@@ -63,14 +62,12 @@ async def test_an_empty_directory_begins_with_the_genesis(tmp_path: Path) -> Non
         assert (first.record, first.at_us) == (GENESIS.tobytes(), START_US)
 
 
-async def test_a_genesis_of_tomorrow_does_not_set_the_clock(tmp_path: Path) -> None:
-    """The ledger's time begins no later than the node's."""
+async def test_future_genesis_does_not_move_ledger_time_past_the_node_clock(tmp_path: Path) -> None:
     async with opened(tmp_path, HandClock(START_US - 5)) as state:
         assert state.at_us == START_US - 5
 
 
-async def test_everything_is_there_again(tmp_path: Path) -> None:
-    """Accounts, positions, tips and time are what they were before the restart."""
+async def test_balances_positions_tips_and_time_survive_a_restart(tmp_path: Path) -> None:
     clock = HandClock(START_US + 10)
     async with running(tmp_path, clock=clock) as node:
         await submit(node, payments(3))
@@ -80,8 +77,9 @@ async def test_everything_is_there_again(tmp_path: Path) -> None:
         assert (len(state.tips), state.at_us) == (3, START_US + 10)
 
 
-async def test_another_genesis_is_refused(tmp_path: Path) -> None:
-    """A directory belongs to one ledger, and stays as it was."""
+async def test_opening_with_a_different_genesis_fails_and_leaves_the_ledger_intact(
+    tmp_path: Path,
+) -> None:
     async with opened(tmp_path, HandClock()):
         pass
     other = genesis(
@@ -97,8 +95,7 @@ async def test_another_genesis_is_refused(tmp_path: Path) -> None:
         assert state.ledger.genesis_id == ORIGIN
 
 
-async def test_a_flipped_bit_is_not_served(tmp_path: Path) -> None:
-    """Damage anywhere in the log ends the opening with its position."""
+async def test_corrupted_log_fails_to_open_and_reports_the_position(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         for number in range(3):
             await submit(node, payments(1, first=number))
@@ -109,8 +106,7 @@ async def test_a_flipped_bit_is_not_served(tmp_path: Path) -> None:
             pass
 
 
-async def test_a_log_that_is_whole_but_not_sound_is_not_served(tmp_path: Path) -> None:
-    """A record that breaks the rules is a mismatch, however well it is chained."""
+async def test_intact_log_with_an_invalid_transaction_fails_to_open(tmp_path: Path) -> None:
     async with opened(tmp_path, HandClock()):
         pass
     with closing(LocalLog(tmp_path / "log.sqlite")) as log:
@@ -148,10 +144,9 @@ COUNT = RUN_RECORDS + 10
 
 
 @pytest.mark.parametrize("damage", ["none", "foreign", "longer", "removed", "another log's"])
-async def test_an_index_that_does_not_fit_is_made_anew(
+async def test_damaged_missing_or_foreign_index_is_rebuilt(
     tmp_path: Path, two_ledgers: Path, damage: str
 ) -> None:
-    """Whatever became of the index, what it should find is found."""
     shutil.copytree(two_ledgers / "mine", tmp_path / "mine")
     index = tmp_path / "mine" / "index.sqlite"
     match damage:
@@ -221,8 +216,10 @@ def replayed(monkeypatch: pytest.MonkeyPatch) -> list[int]:
 
 
 @pytest.mark.parametrize("prune", [False, True])
-async def test_it_goes_on_from_the_latest(tmp_path: Path, replayed: list[int], prune: bool) -> None:
-    """Accounts, positions, tree, index and time are those of before, pruned or not."""
+async def test_restart_resumes_from_the_latest_snapshot(
+    tmp_path: Path, replayed: list[int], prune: bool
+) -> None:
+    """Accounts, positions, tree, index and time are restored, pruned or not."""
     found = await fill(tmp_path, prune=prune)
     async with small_street(tmp_path) as street:
         first = 31 if prune else 0
@@ -236,8 +233,10 @@ async def test_it_goes_on_from_the_latest(tmp_path: Path, replayed: list[int], p
 
 
 @pytest.mark.parametrize("ending", ["snapshot", "note", "tiles"])
-async def test_damage_falls_back(tmp_path: Path, replayed: list[int], ending: str) -> None:
-    """To an older snapshot, and only the tree's hashes are made anew from the log."""
+async def test_damaged_snapshot_falls_back_to_an_older_one(
+    tmp_path: Path, replayed: list[int], ending: str
+) -> None:
+    """If only the tree's hashes are damaged, they are rebuilt from the log."""
     found = await fill(tmp_path)
     path = tmp_path / "snapshots" / f"31.{ending}"
     path.write_bytes(b"damaged" + path.read_bytes()[7:])
@@ -247,8 +246,10 @@ async def test_damage_falls_back(tmp_path: Path, replayed: list[int], ending: st
 
 
 @pytest.mark.parametrize("prune", [False, True])
-async def test_a_lost_history_has_no_snapshots(tmp_path: Path, prune: bool) -> None:
-    """Nor anything pruned: the log was put back from a backup, and has gone another way since."""
+async def test_snapshots_of_an_abandoned_history_are_ignored_after_a_restore(
+    tmp_path: Path, prune: bool
+) -> None:
+    """The log was restored from a backup and has diverged since."""
     data = tmp_path / "data"
     await fill(data, batches=1)
     backup = shutil.copytree(data, tmp_path / "backup")
@@ -277,8 +278,9 @@ async def more(path: Path, *, count: int, amount: int, prune: bool = False) -> N
             await street.prune_all()
 
 
-async def test_without_any_the_log_is_replayed(tmp_path: Path, replayed: list[int]) -> None:
-    """Snapshots are a shortcut as long as the log has everything; they are taken anew."""
+async def test_without_snapshots_the_log_is_replayed_and_a_new_snapshot_is_taken(
+    tmp_path: Path, replayed: list[int]
+) -> None:
     found = await fill(tmp_path)
     shutil.rmtree(tmp_path / "snapshots")
     async with small_street(tmp_path) as street:
@@ -289,8 +291,7 @@ async def test_without_any_the_log_is_replayed(tmp_path: Path, replayed: list[in
     assert replayed == []
 
 
-async def test_a_pruned_log_needs_one(tmp_path: Path) -> None:
-    """Where the beginning is gone and no snapshot is sound, nothing is served."""
+async def test_pruned_log_without_a_valid_snapshot_fails_to_open(tmp_path: Path) -> None:
     await fill(tmp_path, prune=True)
     for path in (tmp_path / "snapshots").glob("*.snapshot"):
         path.write_bytes(path.read_bytes()[:-1])
@@ -307,8 +308,7 @@ async def without_snapshots(path: Path) -> None:
         await open_state(stores, GENESIS, window=9, clock=HandClock())
 
 
-async def test_the_index_is_made_anew(tmp_path: Path) -> None:
-    """A lost index of a pruned log begins where the log does."""
+async def test_lost_index_of_a_pruned_log_is_rebuilt(tmp_path: Path) -> None:
     found = await fill(tmp_path, prune=True)
     for path in tmp_path.glob("index.sqlite*"):
         path.unlink()
@@ -316,8 +316,10 @@ async def test_the_index_is_made_anew(tmp_path: Path) -> None:
         check(street.state, found, first=31)
 
 
-async def test_a_made_up_state_is_not_believed(tmp_path: Path, replayed: list[int]) -> None:
-    """Whoever can write files can not make up balances: the note has to be signed."""
+async def test_snapshot_signed_with_an_untrusted_key_is_ignored(
+    tmp_path: Path, replayed: list[int]
+) -> None:
+    """Write access to the files must not be enough to forge balances."""
     found = await fill(tmp_path)
     snapshots = snapshots_of(tmp_path)
     content = bytearray(snapshots.folder.content(31))
@@ -333,7 +335,6 @@ async def test_a_made_up_state_is_not_believed(tmp_path: Path, replayed: list[in
 
 
 async def test_snapshots_of_another_ledger_are_refused(tmp_path: Path) -> None:
-    """The genesis file says which ledger it is."""
     await fill(tmp_path, prune=True)
     other = genesis(
         NETWORK_PAIR, network=NETWORK, target=BEN.public_key, amount=9, issued_at=START_US
@@ -348,8 +349,8 @@ async def test_snapshots_of_another_ledger_are_refused(tmp_path: Path) -> None:
         )
 
 
-async def test_parents_of_before_are_no_reason_to_refuse_oneself(tmp_path: Path) -> None:
-    """What was judged with a parent that is pruned since is replayed, and others may name it."""
+async def test_log_that_refers_to_pruned_parents_replays_after_a_restart(tmp_path: Path) -> None:
+    """New transactions may refer to those parents too."""
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         early = id_of(payments(2)[1])

@@ -17,7 +17,9 @@ LONG = "ledger-of-the-town-in-the-north-of-the-county"
         pytest.param([(f"{LONG}-1", "one"), (f"{LONG}-2", "one")], id="containers with long names"),
     ],
 )
-def test_nodes_with_one_process_id_have_different_names(machines, tmp_path, monkeypatch):
+def test_nodes_with_the_same_pid_on_different_machines_get_different_names(
+    machines, tmp_path, monkeypatch
+):
     monkeypatch.setattr(boot, "BOOT", tmp_path / "boot_id")
     names = set()
     for host, boot_id in machines:

@@ -10,8 +10,7 @@ from tangleway.node.store.store_url import parse_store
 SECRET = "0pen-sesame"
 
 
-def test_its_parts_are_found() -> None:
-    """Who, where and which schema; what PostgreSQL's library knows is passed on."""
+def test_url_is_parsed_into_credentials_host_database_and_options() -> None:
     text = f"postgresql://ann:{SECRET}@db.example:6543/ledgers?sslmode=verify-full"
     address = parse_store(text, schema="street")
     url = address.url
@@ -20,7 +19,7 @@ def test_its_parts_are_found() -> None:
     assert (url.drivername, address.schema) == ("postgresql+psycopg", "street")
 
 
-def test_the_schema_of_the_url_wins() -> None:
+def test_schema_in_the_url_overrides_the_default_schema() -> None:
     """Two ledgers of one network can share a database."""
     address = parse_store("postgres://h/d?schema=mine", schema="street")
     assert address.schema == "mine"
@@ -28,8 +27,8 @@ def test_the_schema_of_the_url_wins() -> None:
 
 
 @pytest.mark.parametrize("host", ["db.example:6543", "db.example", "[::1]:6543"])
-def test_what_is_told_has_no_password(host: str) -> None:
-    """The note in the data directory leads back to the same schema, and errors say where it is."""
+def test_public_url_description_and_repr_omit_the_password(host: str) -> None:
+    """The public URL, which the data directory stores, still leads to the same schema."""
     address = parse_store(f"postgresql://ann:{SECRET}@{host}/ledgers?sslmode=require", schema="a b")
     again = parse_store(address.public(), schema="other")
     assert (again.url.password, again.schema, again.place) == (None, "a b", address.place)
@@ -39,8 +38,7 @@ def test_what_is_told_has_no_password(host: str) -> None:
         assert SECRET not in shown
 
 
-def test_a_socket_is_named_by_its_folder() -> None:
-    """Without a host, the folder of the server's socket says where it is."""
+def test_unix_socket_url_is_described_by_the_socket_folder() -> None:
     address = parse_store("postgresql://ann@/ledgers?host=/run/pg&port=5433", schema="s")
     assert address.place == "PostgreSQL at /run/pg:5433, database ledgers, schema s"
 
@@ -52,8 +50,7 @@ def test_a_socket_is_named_by_its_folder() -> None:
         f"postgresql://ann:{SECRET}@/ledgers?host=one,::1&port=5432,6543&sslmode=require",
     ],
 )
-def test_a_primary_and_its_replica_are_named_together(text: str) -> None:
-    """Each can be reached alone, with all that the URL says beside."""
+def test_multi_host_url_splits_into_one_url_per_server_with_the_same_options(text: str) -> None:
     address = parse_store(text, schema="s")
     assert address.place == "PostgreSQL at one:5432 or ::1:6543, database ledgers, schema s"
     queries = [dict(one.url.query) for one in address.by_server()]
@@ -65,8 +62,7 @@ def test_a_primary_and_its_replica_are_named_together(text: str) -> None:
     assert SECRET not in address.public()
 
 
-def test_a_ledger_is_known_again_beside_a_new_replica() -> None:
-    """One server in common is enough; another schema is another ledger."""
+def test_urls_sharing_a_server_and_schema_count_as_the_same_ledger() -> None:
     old, new, other = (
         parse_store(f"postgresql://ann@{hosts}/d", schema=schema)
         for hosts, schema in (("one", "s"), ("two,one:5432", "s"), ("one", "t"))
@@ -92,8 +88,8 @@ def test_a_ledger_is_known_again_beside_a_new_replica() -> None:
         (f"postgresql://ann:{SECRET}@h/d?schema={'x' * 64}", "more than 63 bytes"),
     ],
 )
-def test_another_url_is_refused_without_repeating_it(text: str, complaint: str) -> None:
-    """The sentence says what is wrong, and not even a traceback has the password."""
+def test_invalid_url_is_refused_without_leaking_the_password(text: str, complaint: str) -> None:
+    """Not even the traceback contains it."""
     with pytest.raises(StoreError, match=complaint) as caught:
         parse_store(text, schema="street")
     lines = traceback.format_exception(caught.value)

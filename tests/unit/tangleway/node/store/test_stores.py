@@ -45,8 +45,9 @@ def url(postgres_server: PostgresServer) -> str:
     return f"{postgres_server.url}&schema={postgres_server.schema()}"
 
 
-async def test_all_is_kept_on_the_server(directory: DataDirectory, url: str) -> None:
-    """Log and checkpoints are there again; of the directory only its note is needed."""
+async def test_log_and_checkpoints_are_stored_in_postgres_not_in_the_directory(
+    directory: DataDirectory, url: str
+) -> None:
     with open_stores(directory, url) as stores:
         await stores.log.append(ENTRY)
         stores.checkpoints.save({CheckpointRole.SIGNED: note("one")})
@@ -56,7 +57,7 @@ async def test_all_is_kept_on_the_server(directory: DataDirectory, url: str) -> 
         assert stores.checkpoints.read(CheckpointRole.SIGNED) == note("one")
 
 
-def test_a_note_that_a_power_cut_has_emptied_is_written_again(
+def test_store_url_file_emptied_by_a_power_cut_is_rewritten(
     directory: DataDirectory, url: str
 ) -> None:
     """Up to 0.6.0, it was not synced."""
@@ -65,8 +66,7 @@ def test_a_note_that_a_power_cut_has_emptied_is_written_again(
     assert (directory.path / "store.url").read_text().startswith("postgresql://")
 
 
-def test_the_index_is_removed_and_made_anew(directory: DataDirectory, url: str) -> None:
-    """Removing the index leaves nothing of it, and everything else."""
+def test_removed_index_is_recreated_empty(directory: DataDirectory, url: str) -> None:
     with open_stores(directory, url) as stores:
         for _ in range(2):
             index = stores.open_index()
@@ -76,8 +76,10 @@ def test_the_index_is_removed_and_made_anew(directory: DataDirectory, url: str) 
         assert stores.log.size == 0
 
 
-async def test_it_is_read_while_a_node_is_at_work(directory: DataDirectory, url: str) -> None:
-    """An auditor needs no lock, finds the server by the directory, and can change nothing."""
+async def test_postgres_log_opens_read_only_while_a_node_holds_the_lock(
+    directory: DataDirectory, url: str
+) -> None:
+    """An auditor finds the server through the data directory."""
     with open_stores(directory, url) as stores:
         await stores.log.append(ENTRY)
         stores.checkpoints.save({CheckpointRole.SIGNED: note("one")})
@@ -92,8 +94,9 @@ async def test_it_is_read_while_a_node_is_at_work(directory: DataDirectory, url:
         await stores.log.append(LogEntry(first=1, at_us=1, records=ENTRY.records))
 
 
-def test_a_schema_without_a_ledger_is_named(directory: DataDirectory, url: str) -> None:
-    """Whoever reads makes nothing: what is not there is said."""
+def test_reading_a_schema_without_a_ledger_raises_no_ledger_error(
+    directory: DataDirectory, url: str
+) -> None:
     (directory.path / "store.url").write_text(f"{url}\n")
     with pytest.raises(NoLedgerError, match="has no ledger: name another schema"):
         open_log(directory.path)
@@ -101,27 +104,28 @@ def test_a_schema_without_a_ledger_is_named(directory: DataDirectory, url: str) 
         stored_facts(directory.path)
 
 
-def test_a_ledger_on_a_server_is_not_begun_anew_in_files(
+def test_directory_of_a_postgres_ledger_cannot_be_opened_without_its_url(
     directory: DataDirectory, url: str
 ) -> None:
-    """Who forgets the setting would forget what was signed: it is refused, and nothing is made."""
+    """A node that started again in files would forget what it has signed."""
     open_stores(directory, url).close()
     with pytest.raises(StoreError, match="is on a server"):
         open_stores(directory, None)
     assert not directory.log.exists()
 
 
-def test_a_ledger_in_files_is_not_begun_anew_on_a_server(
+def test_directory_of_a_file_ledger_cannot_be_opened_with_a_postgres_url(
     directory: DataDirectory, url: str
 ) -> None:
-    """The files stay, and no note is left."""
     open_stores(directory, None).close()
     with pytest.raises(StoreError, match="already has a ledger in files"):
         open_stores(directory, url)
     assert noted_store(directory.path) is None
 
 
-def test_another_schema_is_another_ledger(directory: DataDirectory, url: str) -> None:
+def test_reopening_a_directory_with_another_schema_is_refused(
+    directory: DataDirectory, url: str
+) -> None:
     """A directory belongs to one ledger."""
     open_stores(directory, url).close()
     before = noted_store(directory.path)
@@ -130,10 +134,10 @@ def test_another_schema_is_another_ledger(directory: DataDirectory, url: str) ->
     assert noted_store(directory.path) == before
 
 
-def test_a_schema_is_for_one_node(
+def test_second_node_on_a_schema_is_refused_until_the_first_closes(
     directory: DataDirectory, url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The second one hears which process has it; the first goes on, and then it is free."""
+    """The error names the process that holds the lock."""
     monkeypatch.setattr("tangleway.node.store.postgres_database.LOCK_WAIT", "50ms")
     with DataDirectory(tmp_path / "other") as other:
         with (
@@ -145,10 +149,10 @@ def test_a_schema_is_for_one_node(
 
 
 @pytest.mark.parametrize("table", ["batch", "payload", "beginning", "checkpoint"])
-def test_a_lost_table_is_not_begun_anew(
+def test_dropped_table_is_reported_as_damage_and_not_recreated(
     directory: DataDirectory, postgres_server: PostgresServer, table: str
 ) -> None:
-    """Who lost what it signed must not sign on as if it never had."""
+    """A node that has lost what it signed must not continue to sign."""
     schema = postgres_server.schema()
     open_stores(directory, postgres_server.url, schema=schema).close()
     with postgres_server.connect(schema) as connection:
@@ -159,10 +163,10 @@ def test_a_lost_table_is_not_begun_anew(
         open_log(directory.path)
 
 
-def test_a_lost_index_is_made_anew(
+def test_dropped_index_table_is_recreated(
     directory: DataDirectory, postgres_server: PostgresServer
 ) -> None:
-    """All of it is in the log."""
+    """The index can be rebuilt from the log."""
     schema = postgres_server.schema()
     open_stores(directory, postgres_server.url, schema=schema).close()
     with postgres_server.connect(schema) as connection:
@@ -171,20 +175,18 @@ def test_a_lost_index_is_made_anew(
         stores.open_index().close()
 
 
-def test_the_network_names_the_schema(
+def test_default_schema_is_used_if_the_url_names_none(
     directory: DataDirectory, postgres_server: PostgresServer
 ) -> None:
-    """Where the URL names none."""
     name = postgres_server.schema()
     open_stores(directory, postgres_server.url, schema=name).close()
     with postgres_server.connect(name) as connection:
         assert connection.execute("SELECT count(*) FROM batch").fetchone() == (0,)
 
 
-async def test_a_lost_session_can_not_write_any_more(
+async def test_node_that_lost_its_database_lock_cannot_write_log_or_checkpoints(
     directory: DataDirectory, postgres_server: PostgresServer, url: str
 ) -> None:
-    """Who has lost the lock has lost the way to write, for the log and for checkpoints."""
     with open_stores(directory, url) as stores:
         await stores.log.append(ENTRY)
         with postgres_server.connect("public") as connection:
@@ -202,10 +204,9 @@ async def test_a_lost_session_can_not_write_any_more(
         assert (stores.log.size, stores.checkpoints.read_all()) == (1, {})
 
 
-async def test_a_server_that_is_gone_is_named(
+async def test_stopped_server_is_reported_as_offline_not_as_damage(
     directory: DataDirectory, server_program: Callable[[str], Path]
 ) -> None:
-    """Writing, reading, opening: each says that the server is away, and none calls it damage."""
     with PostgresServer(server_program("postgres").resolve().parent) as server:
         stores = open_stores(directory, server.url)
         index = stores.open_index()
@@ -228,20 +229,19 @@ async def test_a_server_that_is_gone_is_named(
             open_stores(directory, server.url)
 
 
-def test_a_missing_driver_names_what_to_install(
+def test_missing_psycopg_raises_an_error_that_names_the_extra_to_install(
     directory: DataDirectory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """PostgreSQL is an extra."""
     monkeypatch.setitem(sys.modules, "psycopg", None)
     with pytest.raises(StoreUnavailableError, match=r"install .*\[postgres\]"):
         open_stores(directory, "postgresql://ann@127.0.0.1/ledgers")
     assert noted_store(directory.path) is None
 
 
-def test_a_server_that_may_forget_is_refused(
+def test_server_with_fsync_off_is_refused(
     directory: DataDirectory, postgres_server: PostgresServer, url: str
 ) -> None:
-    """A server with fsync off breaks the promise that the node makes."""
+    """It would break the node's promise of durability."""
     with postgres_server.connect("public") as connection:
         connection.execute("ALTER SYSTEM SET fsync TO off")
         connection.execute("SELECT pg_reload_conf()")

@@ -10,8 +10,7 @@ from tangleway.node.errors import ExportError
 from tangleway.node.store.whole_files import make_folder, whole_file, write_whole
 
 
-def test_a_file_appears_when_the_block_ends(tmp_path: Path) -> None:
-    """Until then, what was there is there."""
+def test_new_content_replaces_the_file_only_when_the_with_block_ends(tmp_path: Path) -> None:
     path = tmp_path / "file"
     path.write_bytes(b"old")
     with whole_file(path) as file:
@@ -21,18 +20,16 @@ def test_a_file_appears_when_the_block_ends(tmp_path: Path) -> None:
     assert [one.name for one in tmp_path.iterdir()] == ["file"]
 
 
-def test_a_failure_changes_nothing(tmp_path: Path) -> None:
-    """Nothing is left behind."""
+def test_failed_write_leaves_no_file_behind(tmp_path: Path) -> None:
     path = tmp_path / "file"
     with pytest.raises(ValueError, match="closed"), whole_file(path) as file:
         file.close()
     assert list(tmp_path.iterdir()) == []
 
 
-def test_it_is_on_the_disk_before_it_has_its_name(
+def test_temporary_file_is_synced_before_its_folder(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The content is synced, then the name, in this order."""
     done: list[str] = []
 
     def noted(handle: int) -> None:
@@ -45,8 +42,9 @@ def test_it_is_on_the_disk_before_it_has_its_name(
     assert done[2] == str(tmp_path / "a")
 
 
-def test_a_full_disk_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The sentence says what happened, and nothing is left behind."""
+def test_full_disk_raises_export_error_and_leaves_no_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
 
     def full(_handle: int) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -57,8 +55,7 @@ def test_a_full_disk_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     assert list(tmp_path.iterdir()) == []
 
 
-def test_folders_are_made_on_the_way(tmp_path: Path) -> None:
-    """One that is there is fine; a file in its place is not."""
+def test_make_folder_creates_parents_and_fails_if_a_file_is_in_the_path(tmp_path: Path) -> None:
     make_folder(tmp_path / "a" / "b")
     make_folder(tmp_path / "a" / "b")
     assert (tmp_path / "a" / "b").is_dir()

@@ -76,8 +76,10 @@ def flipped(frames: list[bytes]) -> list[bytes]:
     return [*frames[:-1], frames[-1][:-1] + bytes([frames[-1][-1] ^ 1])]
 
 
-async def test_a_newcomer_begins_where_a_quorum_stands(tmp_path: Path) -> None:
-    """The log begins behind the snapshot, with the snapshot's own digest."""
+async def test_new_validator_joins_from_a_snapshot_only_once_a_quorum_signed_it(
+    tmp_path: Path,
+) -> None:
+    """Its log begins after the snapshot, with the snapshot's digest."""
     async with small_street(tmp_path / "node", POLICY) as street:
         await street.take(payments(EVERY))
         note = street.snapshots.latest
@@ -97,8 +99,7 @@ async def test_a_newcomer_begins_where_a_quorum_stands(tmp_path: Path) -> None:
         assert snapshots.latest is None, "what was not derived here is not signed here"
 
 
-async def test_a_newcomer_believes_no_single_log(tmp_path: Path) -> None:
-    """A node that takes its own word for a quorum convinces nobody with a policy."""
+async def test_new_validator_rejects_a_snapshot_signed_only_by_the_node(tmp_path: Path) -> None:
     async with small_street(tmp_path / "node", ALONE) as street:
         await street.take(payments(EVERY))
         log, snapshots = (
@@ -110,8 +111,9 @@ async def test_a_newcomer_believes_no_single_log(tmp_path: Path) -> None:
         assert (log.size, snapshots.sizes) == (0, [])
 
 
-async def test_a_newcomer_takes_no_other_state(tmp_path: Path) -> None:
-    """Another state than the signed one, and that of another ledger, are refused."""
+async def test_new_validator_rejects_a_tampered_snapshot_or_one_of_another_ledger(
+    tmp_path: Path,
+) -> None:
     other = genesis(
         NETWORK_PAIR, network=NETWORK, target=BEN.public_key, amount=9, issued_at=START_US
     )
@@ -144,8 +146,10 @@ def naming(*parents: bytes) -> list[LogEntry]:
     return [LogEntry(first=EVERY + 1, at_us=START_US, records=joined([one]).tobytes())]
 
 
-async def test_old_parents_are_believed_when_proved(tmp_path: Path) -> None:
-    """Afterwards the rules know them; a parent that nobody knows stays unknown."""
+async def test_parents_older_than_the_snapshot_are_accepted_with_an_inclusion_proof(
+    tmp_path: Path,
+) -> None:
+    """A parent that the node does not know stays unknown."""
     ids = await late_street(tmp_path, tmp_path / "late")
     async with small_street(tmp_path / "node") as street, small_street(tmp_path / "late") as late:
         await street.take(payments(EVERY))
@@ -160,8 +164,7 @@ async def test_old_parents_are_believed_when_proved(tmp_path: Path) -> None:
         assert late.state.ledger.balance(CLEO.public_key) == 1
 
 
-async def test_false_proofs_are_refused(tmp_path: Path) -> None:
-    """A proof that does not lead to the signed root proves nothing."""
+async def test_forged_inclusion_proof_of_a_parent_is_refused(tmp_path: Path) -> None:
     ids = await late_street(tmp_path, tmp_path / "late")
     async with small_street(tmp_path / "node") as street, small_street(tmp_path / "late") as late:
         await street.take(payments(EVERY))
@@ -170,8 +173,10 @@ async def test_false_proofs_are_refused(tmp_path: Path) -> None:
         assert late.state.ledger.position(ids[2]) is None
 
 
-async def test_a_parent_that_everybody_has_pruned_is_believed(tmp_path: Path) -> None:
-    """The node has its id in memory and accepts the payment: a validator has to get past it."""
+async def test_validator_accepts_a_pruned_parent_that_the_node_can_no_longer_prove(
+    tmp_path: Path,
+) -> None:
+    """The node has its id in memory and accepts the payment, so a validator must too."""
     ids = await late_street(tmp_path, tmp_path / "late")
     async with small_street(tmp_path / "node") as street, small_street(tmp_path / "late") as late:
         await street.take(payments(EVERY))

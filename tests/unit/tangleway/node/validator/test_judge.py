@@ -40,8 +40,7 @@ from tests.support.node.street_judge import batch, judging, signed_note
 KEY = validator_key("city", CLEO.public_key)
 
 
-async def test_it_signs_what_it_derived(tmp_path: Path) -> None:
-    """Right batches are kept, and a checkpoint over them gets a true signature."""
+async def test_validator_cosigns_a_checkpoint_that_matches_its_own_log(tmp_path: Path) -> None:
     async with judging(tmp_path) as judge:
         await judge.take([batch(1, payments(2)), batch(3, payments(1, first=2))])
         note = judge.cosign(signed_note(payments(3)))
@@ -51,8 +50,10 @@ async def test_it_signs_what_it_derived(tmp_path: Path) -> None:
         assert judge.size == 4
 
 
-async def test_it_signs_a_size_once(tmp_path: Path) -> None:
-    """The same checkpoint gets the same signature, an older one none, also behind a restart."""
+async def test_repeated_checkpoint_gets_the_same_signature_and_an_older_one_none(
+    tmp_path: Path,
+) -> None:
+    """This holds after a restart too."""
     async with judging(tmp_path) as judge:
         await judge.take([batch(1, payments(3))])
         first = judge.cosign(signed_note(payments(3)))
@@ -62,8 +63,10 @@ async def test_it_signs_a_size_once(tmp_path: Path) -> None:
         assert judge.cosign(signed_note(payments(1))) is None
 
 
-async def test_one_from_a_backup_signs_when_enough_others_have(tmp_path: Path) -> None:
-    """Enough are so many that one of them is in every quorum; signatures of before do not count."""
+async def test_validator_restored_from_backup_signs_only_after_enough_others_have(
+    tmp_path: Path,
+) -> None:
+    """Every quorum must include one of them. Older signatures do not count."""
     others = {"auditor": ANN, "toll": BEN}
     keys = [validator_key(name, pair.public_key) for name, pair in others.items()]
     policy = Policy(log_key("street", NODE_PAIR.public_key), (KEY, *keys), 2)
@@ -80,8 +83,7 @@ async def test_one_from_a_backup_signs_when_enough_others_have(tmp_path: Path) -
         assert judge.cosign(note) is not None
 
 
-async def test_what_was_signed_is_written_down_before(tmp_path: Path) -> None:
-    """The signature stands in the store by the time that anybody gets it."""
+async def test_cosignature_is_stored_before_it_is_returned(tmp_path: Path) -> None:
     async with judging(tmp_path) as judge:
         note = judge.cosign(signed_note([]))
         with closing(CheckpointStore(tmp_path / "checkpoints.sqlite")) as store:
@@ -114,10 +116,9 @@ def altered(record: Records) -> Records:
         ),
     ],
 )
-async def test_wrong_batches_are_named(
+async def test_invalid_batch_is_rejected_with_its_first_wrong_position(
     tmp_path: Path, entries: list[LogEntry], position: int, reason: str
 ) -> None:
-    """The first position that is wrong is named, and nothing of its stretch is kept."""
     async with judging(tmp_path) as judge:
         with pytest.raises(DivergedError, match=reason) as caught:
             await judge.take(entries)
@@ -142,8 +143,8 @@ async def test_wrong_batches_are_named(
         ),
     ],
 )
-async def test_wrong_checkpoints_are_not_signed(tmp_path: Path, note: Note, reason: str) -> None:
-    """Other roots, unknown lengths and strangers' checkpoints leave no signature anywhere."""
+async def test_invalid_checkpoints_are_not_signed(tmp_path: Path, note: Note, reason: str) -> None:
+    """They have a wrong root, an unknown length, a foreign signer or no valid text."""
     async with judging(tmp_path) as judge:
         await judge.take([batch(1, payments(1))])
         with pytest.raises(DivergedError, match=reason):
@@ -152,8 +153,9 @@ async def test_wrong_checkpoints_are_not_signed(tmp_path: Path, note: Note, reas
         assert store.read_all() == {}
 
 
-async def test_it_finds_where_a_log_parts(tmp_path: Path) -> None:
-    """However the batches are cut, the first other record is named, and nothing where none is."""
+async def test_first_differing_position_is_found_regardless_of_batch_boundaries(
+    tmp_path: Path,
+) -> None:
     true, other = payments(6), pay(ANN, CLEO, sequence=3)
     async with judging(tmp_path) as judge:
         await judge.take([batch(1, true[:2]), batch(3, true[2:])])
@@ -166,7 +168,7 @@ async def test_it_finds_where_a_log_parts(tmp_path: Path) -> None:
 
 
 async def test_a_store_of_another_validator_is_refused(tmp_path: Path) -> None:
-    """A validator goes on under the name with which it signed."""
+    """A validator must keep the name with which it has signed."""
     async with judging(tmp_path) as judge:
         judge.cosign(signed_note([]))
     with pytest.raises(
@@ -177,8 +179,8 @@ async def test_a_store_of_another_validator_is_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_log_behind_its_signature_is_refused(tmp_path: Path) -> None:
-    """A validator whose own log was put back does not sign that size again."""
+async def test_log_shorter_than_the_last_signed_checkpoint_is_refused(tmp_path: Path) -> None:
+    """A validator whose log was restored must not sign that size again."""
     async with judging(tmp_path):
         pass
     earlier = (tmp_path / "log.sqlite").read_bytes()
@@ -191,8 +193,7 @@ async def test_a_log_behind_its_signature_is_refused(tmp_path: Path) -> None:
             pass
 
 
-async def test_a_log_that_is_gone_behind_its_signature_is_refused(tmp_path: Path) -> None:
-    """A validator whose own log is missing does not begin another one."""
+async def test_validator_that_has_signed_refuses_to_start_without_its_log(tmp_path: Path) -> None:
     async with judging(tmp_path) as judge:
         await judge.take([batch(1, payments(1))])
         judge.cosign(signed_note(payments(1)))
@@ -203,8 +204,8 @@ async def test_a_log_that_is_gone_behind_its_signature_is_refused(tmp_path: Path
             pass
 
 
-def test_only_what_time_does_not_change_is_judged_at_once() -> None:
-    """Expired, early and closing records are judged at their own time."""
+def test_batch_is_merged_for_validation_only_if_time_cannot_change_its_verdicts() -> None:
+    """Expired, early and closing records are validated at their own time."""
     opening = held(0)
     closing_late = signed(reclaim, ANN, hold_id=id_of(opening))
     late_us = START_US + 600 * MICROSECONDS

@@ -14,7 +14,9 @@ from tests.support.node.street import BEN, payments
 pytestmark = pytest.mark.heavy
 
 
-async def test_a_node_gets_signatures_once_it_has_the_snapshot(tmp_path: Path) -> None:
+async def test_snapshot_signatures_are_resubmitted_until_a_restarted_node_accepts_them(
+    tmp_path: Path,
+) -> None:
     """After a start, saving it may take longer than the validator needs to submit them."""
     async with small_street(tmp_path, POLICY) as street:
         await street.take(payments(EVERY))

@@ -45,8 +45,10 @@ def own_ledger(folder: Path) -> bytes:
     return key
 
 
-def test_one_file_says_where_all_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its own keys, which only the site understands, are left alone."""
+def test_settings_file_alone_locates_ledger_broker_and_journal(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Keys that only the site understands are ignored."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     file, key = tmp_path / "site.toml", "ab" * 32
     file.write_text(FILE.format(key=key), "utf-8")
@@ -62,8 +64,8 @@ def test_one_file_says_where_all_is(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert journal_or_folder(file) == tmp_path / "journal.db"
 
 
-def test_the_settings_lead_to_any_data_folder(tmp_path: Path) -> None:
-    """They need no key of a node, once the site has started with a ledger of its own."""
+def test_settings_without_node_key_find_the_data_folder_of_the_last_start(tmp_path: Path) -> None:
+    """This applies once the site has started with a ledger of its own."""
     file, folder = tmp_path / "site.toml", tmp_path / "some" / "where"
     file.write_text(FILE.replace('node_key = "{key}"', ""), "utf-8")
     with pytest.raises(SettingsError, match=r"node_key is missing.*--with-ledger"):
@@ -76,8 +78,8 @@ def test_the_settings_lead_to_any_data_folder(tmp_path: Path) -> None:
     assert journal_or_folder(file) == folder
 
 
-def test_the_folder_of_a_site_will_do(tmp_path: Path) -> None:
-    """Where `--data` has put it; any other folder is refused in a sentence."""
+def test_config_option_accepts_the_data_folder_of_a_site(tmp_path: Path) -> None:
+    """Any other folder is refused with an error."""
     key = own_ledger(tmp_path / "data")
     assert where(config=[tmp_path / "data"]).node_key == key.hex()
     with pytest.raises(InputError, match=r"has no agents.toml"):
@@ -86,7 +88,7 @@ def test_the_folder_of_a_site_will_do(tmp_path: Path) -> None:
         where(config=[tmp_path / "data"], network="street")
 
 
-def test_several_files_name_all_sellers_of_an_owner(tmp_path: Path) -> None:
+def test_several_config_files_list_all_sellers_and_must_share_a_network(tmp_path: Path) -> None:
     def settings(name: str, network: str = "street") -> Path:
         ledger = f'{{ endpoint = "tcp://127.0.0.1:5600", node_key = "{"ab" * 32}" }}'
         file = tmp_path / f"{name}.toml"

@@ -137,14 +137,16 @@ def play(tmp_path):
         ({C: "abcd"}, A, 40),
     ],
 )
-def test_a_complete_database_replaces_a_primary_without_the_head(play, logs, primary, patience_s):
+def test_up_to_date_database_replaces_a_primary_that_lacks_the_ledger_head(
+    play, logs, primary, patience_s
+):
     assert play(Town(logs, primary), patience_s, head="abc").leader == primary
     town = Town(logs, primary)
     assert play(town, patience_s + 1, head="abc").leader == C
     assert town.events == []
 
 
-def test_a_leader_that_is_not_promoted_restarts_its_patroni_and_is_named(play):
+def test_leader_stuck_before_promotion_restarts_patroni_and_is_reported(play):
     logs = {B: "abc", C: "abc"}
     assert play(Town(logs, C, is_promoted=False), 30, head="abc").problems == {}
     town = Town(logs, C, is_promoted=False)
@@ -153,7 +155,7 @@ def test_a_leader_that_is_not_promoted_restarts_its_patroni_and_is_named(play):
 
 
 @pytest.mark.parametrize(("own", "leader"), [("abc", C), ("ab", B)])
-def test_only_a_complete_database_replaces_a_leader_that_is_not_promoted(play, own, leader):
+def test_only_an_up_to_date_database_replaces_a_leader_stuck_before_promotion(play, own, leader):
     town = Town({B: "abc", C: own}, B, is_promoted=False)
     assert play(town, 45, head="abc").leader == B
     found = play(town, 46, head="abc")
@@ -173,7 +175,7 @@ class BusyTown(Town):
 
 
 @pytest.mark.parametrize("takes_key_again", [False, True])
-def test_a_leader_that_keeps_trying_to_be_promoted_is_replaced(play, takes_key_again):
+def test_leader_that_keeps_failing_its_promotion_is_replaced(play, takes_key_again):
     keys, town = Keys(), BusyTown({B: "abc", C: "abc"}, B, is_promoted=False)
 
     def try_again():
@@ -196,13 +198,13 @@ def test_a_primary_that_has_just_stored_a_payment_is_not_replaced(play):
     assert play(town, 46, head="abc", keys=keys).leader == B
 
 
-def test_a_complete_database_that_never_leads_is_named(play):
+def test_up_to_date_database_that_never_becomes_leader_is_reported(play):
     found = play(Town({B: "abc", C: "ab"}), 101, head="abc")
     assert found.problems == {(B,): head_keeper.NOT_PROMOTED}
 
 
 @pytest.mark.parametrize(("upstream", "restarts_s"), [(B, [6, 15]), ("", [6, 15]), (A, [8])])
-def test_a_patroni_that_has_missed_the_new_primary_is_restarted_before_a_copy(
+def test_patroni_that_missed_the_new_primary_is_restarted_before_recloning(
     play, upstream, restarts_s
 ):
     town = Town({A: "abc", C: "abc"}, A, upstream=upstream)
@@ -218,7 +220,7 @@ def test_a_patroni_that_has_missed_the_new_primary_is_restarted_before_a_copy(
         ({A: "ab", B: "abc", C: "a"}, {}),
     ],
 )
-def test_an_incomplete_database_waits_and_names_the_machine_to_bring_back(play, logs, problems):
+def test_outdated_database_waits_and_reports_which_machine_to_bring_back(play, logs, problems):
     town = Town(logs, A)
     found = play(town, 90, head="abc")
     assert (found.leader, found.problems, town.events) == (A, problems, [])
@@ -233,7 +235,7 @@ def test_an_incomplete_database_waits_and_names_the_machine_to_bring_back(play, 
         (None, {}, ["copy", "adopt"]),
     ],
 )
-def test_a_replica_that_cannot_follow_is_copied_once(play, own, replicas, events):
+def test_replica_that_cannot_replicate_is_recloned_once(play, own, replicas, events):
     town = Town({A: "abc"} | ({C: own} if own else {}), A, replicas)
     play(town, 50, head="abc")
     assert town.events == events
@@ -248,7 +250,7 @@ def test_a_replica_that_cannot_follow_is_copied_once(play, own, replicas, events
         lambda town: town.replicas.update({C: 9}),
     ],
 )
-def test_a_replica_stays_if_the_town_has_changed_during_its_copy(play, mishap):
+def test_fresh_clone_is_not_adopted_if_the_cluster_changed_while_cloning(play, mishap):
     town = Town({A: "abc", C: "abc"}, A)
     town.during_copy = lambda: mishap(town)
     play(town, 12, head="abc")
@@ -264,7 +266,7 @@ def test_a_replica_stays_if_the_town_has_changed_during_its_copy(play, mishap):
         ({A: "ab", B: "abcd"}, (C,), "abcd", {}),  # as the remedy says
     ],
 )
-def test_an_upgraded_town_takes_its_first_head_from_all_databases(
+def test_upgraded_cluster_derives_the_first_ledger_head_by_comparing_all_databases(
     play, logs, empty, head, problems
 ):
     town = Town(logs)
@@ -273,13 +275,13 @@ def test_an_upgraded_town_takes_its_first_head_from_all_databases(
     assert (found.problems, town.events) == (problems, [])
 
 
-def test_the_machine_that_etcd_has_never_met_is_named(play):
+def test_machine_that_never_joined_etcd_is_reported(play):
     keys = Keys()
     keys.has_met_all, keys.started_members = lambda: False, lambda: {A, C}
     assert play(Town({}), 60, keys=keys).problems == {(B,): first_head.UNCOMPARED}
 
 
-def test_only_a_new_town_needs_no_third_database(play, tmp_path):
+def test_only_a_new_cluster_sets_the_ledger_head_without_the_third_database(play, tmp_path):
     assert play(Town({A: ""}, A), 1).head is None
     assert play(Town({A: ""}, A), 1, empty=[C]).head == end_of("")
     (tmp_path / "store.url").touch()
@@ -287,7 +289,9 @@ def test_only_a_new_town_needs_no_third_database(play, tmp_path):
 
 
 @pytest.mark.parametrize(("has_served", "events"), [(False, ["set aside"]), (True, [])])
-def test_an_interrupted_first_start_is_repeated(play, tmp_path, has_served, events):
+def test_interrupted_cluster_bootstrap_is_reset_only_if_the_node_never_served(
+    play, tmp_path, has_served, events
+):
     keys, town = Keys(), Town({})
     keys.put(INITIALIZE, "")
     if has_served:
@@ -297,7 +301,7 @@ def test_an_interrupted_first_start_is_repeated(play, tmp_path, has_served, even
     assert bool(keys.get(INITIALIZE).revision) == has_served
 
 
-def test_a_guard_outlives_any_error_and_reports_an_unexpected_one_once(capsys):
+def test_guard_loop_survives_any_error_and_logs_an_unexpected_one_once(capsys):
     errors, stopped = [OSError("offline"), KeyError("odd"), KeyError("odd")], threading.Event()
 
     def step():
@@ -318,7 +322,7 @@ def log_of(text):
     )
 
 
-def test_a_claim_covers_unacknowledged_commits_and_stops_the_former_writer():
+def test_claiming_the_head_includes_unacknowledged_commits_and_fences_the_old_writer():
     keys = Keys()
     with pytest.raises(StoreUnavailableError, match="has not compared"):
         claim_head(keys, log_of("ab"), place="one")
@@ -335,7 +339,7 @@ def test_a_claim_covers_unacknowledged_commits_and_stops_the_former_writer():
 
 
 @pytest.mark.parametrize(("own", "may"), [("ab", False), ("abx", False), ("abcd", True)])
-def test_only_a_database_with_the_head_is_promoted(monkeypatch, own, may):
+def test_only_a_database_that_contains_the_ledger_head_is_promoted(monkeypatch, own, may):
     monkeypatch.setattr(promotion_gate, "REPLAY_S", 0.05)
     monkeypatch.setattr(promotion_gate, "POLL_INTERVAL_S", 0.05)
     keys, town = Keys(), Town({C: own})
@@ -358,6 +362,6 @@ def test_only_a_database_with_the_head_is_promoted(monkeypatch, own, may):
         ("patroni", "", ""),
     ],
 )
-def test_old_programs_get_a_warning(name, said, needed):
+def test_outdated_etcd_or_patroni_version_gets_a_warning(name, said, needed):
     warning = version_warning(name, said)
     assert f"install {needed} or later" in warning if needed else not warning

@@ -47,7 +47,7 @@ def after(seconds, *, on=1, **state):
         ({"clocks_s": (300, 0, 299)}, texts.WRONG_CLOCK),  # It has the primary, and is slow.
     ],
 )
-def test_a_lasting_problem_has_one_alert(state, problem):
+def test_persistent_machine_problem_raises_one_alert_until_it_ends(state, problem):
     assert after(15, **state).of_town == {}
     alerts = after(25, **state)
     assert alerts.of_town == {"machine 2 (b)": problem}
@@ -56,7 +56,7 @@ def test_a_lasting_problem_has_one_alert(state, problem):
     assert alerts.of_town == {}
 
 
-def test_only_a_machine_whose_clock_is_outvoted_keeps_its_node_off():
+def test_machine_clock_counts_as_wrong_only_if_both_other_machines_outvote_it():
     assert not after(1, on=1, clocks_s=(0, 300, 0)).has_wrong_clock
     assert not after(1, on=2, clocks_s=(0, 300, 0), absent=[3]).has_wrong_clock
     assert not after(1, on=2, clocks_s=(0, 300, 600)).has_wrong_clock
@@ -68,7 +68,7 @@ def test_only_a_machine_whose_clock_is_outvoted_keeps_its_node_off():
     assert not alerts.has_wrong_clock
 
 
-def test_one_standby_also_names_a_serving_machine_that_misses_the_devices():
+def test_exactly_one_standby_reports_a_primary_that_cannot_reach_the_devices():
     reaching = {"reaches_silent": True}
     cut_off = {"machine 1 (a)": texts.CUT_OFF}
     assert after(25, m2=reaching, m3=reaching).of_town == cut_off
@@ -76,23 +76,23 @@ def test_one_standby_also_names_a_serving_machine_that_misses_the_devices():
     assert after(25, on=3, m2=reaching, m3=reaching).of_standby(25) == {}
 
 
-def test_a_seller_with_an_old_password_blames_no_machine():
+def test_silent_seller_that_all_machines_can_reach_raises_no_machine_alert():
     reaching = {"reaches_silent": True}
     assert after(25, m1=reaching, m2=reaching, m3=reaching).of_town == {}
 
 
-def test_without_a_database_each_machine_speaks_for_itself_after_a_minute():
+def test_standby_reports_an_unreachable_database_after_a_minute():
     alerts = after(5, on=3)
     assert alerts.of_standby(50) == {}
     assert alerts.of_standby(70) == {"machine 3 (c)": texts.NO_DATABASE}
 
 
-def test_the_longest_report_fits_into_a_sessions_name():
+def test_longest_report_fits_the_63_bytes_of_a_postgres_application_name():
     report = MachineReport(number=99, has_disk=False, revision="f" * 8)
     assert len(b"tangleway 123456 " + msgspec.json.encode(report)) <= 63
 
 
-def test_a_slow_start_raises_no_alert_and_ends_none():
+def test_slowly_starting_node_neither_raises_nor_clears_an_alert():
     starting = {"has_node": False, "is_starting": True}
     assert after(60, m2=starting).of_town == {}
     alerts = after(25, absent=[2])

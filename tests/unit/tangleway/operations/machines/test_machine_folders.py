@@ -56,7 +56,7 @@ def assert_guards_the_head(folder):
     assert Path(url.query["sslrootcert"]).samefile(folder / "database/town.crt")
 
 
-def test_each_machine_gets_a_strict_database_and_the_invitation_names_all():
+def test_each_machine_gets_strict_synchronous_replication_and_is_in_the_invitation():
     do("ledger new street --host a.example --host b.example:6000 --host [fd00::3]")
     [first] = Invitation.in_folder(Path("street")).operators
     assert first.node == "tcp://a.example:5600,tcp://b.example:6000,tcp://[fd00::3]:5600"
@@ -75,7 +75,7 @@ def test_each_machine_gets_a_strict_database_and_the_invitation_names_all():
     assert read_table(Path("street/machine-2/node.toml"))["bind"] == "tcp://*:6000"
 
 
-def test_the_folders_of_0_6_0_are_upgraded_alike_even_after_an_interruption(tmp_path):
+def test_folders_of_release_0_6_0_upgrade_consistently_even_if_interrupted(tmp_path):
     put_folders_back(record_file("machines", "db993cd4"), tmp_path, home=tmp_path)
     for folder in Path("street").glob("machine-*"):
         released = (folder / "node.toml").read_bytes()
@@ -87,7 +87,9 @@ def test_the_folders_of_0_6_0_are_upgraded_alike_even_after_an_interruption(tmp_
     assert len({read_table(each)["store"] for each in Path("street").glob("*/node.toml")}) == 1
 
 
-def test_a_database_that_a_power_cut_has_left_empty_hides_no_program(server_program, monkeypatch):
+def test_postgres_binaries_are_found_although_a_power_cut_emptied_pg_version(
+    server_program, monkeypatch
+):
     _, _, postgres = map(server_program, ("etcd", "patroni", "postgres"))
     monkeypatch.setattr("os.geteuid", lambda: 1_000)
     do("ledger new street --host a --host b --host c")
@@ -97,7 +99,7 @@ def test_a_database_that_a_power_cut_has_left_empty_hides_no_program(server_prog
     assert Path(patroni.environment["PATRONI_POSTGRESQL_BIN_DIR"]) == postgres.resolve().parent
 
 
-def test_two_hosts_without_a_store_warn_and_use_the_last_as_before():
+def test_two_hosts_without_a_store_warn_that_only_the_last_is_used():
     assert "only the last --host counts" in do("ledger new street --host a --host b")
     assert Invitation.in_folder(Path("street/node")).operators[0].node == "tcp://b:5600"
 
@@ -116,7 +118,7 @@ def test_two_hosts_without_a_store_warn_and_use_the_last_as_before():
         ("--from nowhere --currency EUR", "leave those out"),
     ],
 )
-def test_bad_options_write_nothing(options, advice):
+def test_invalid_options_are_refused_and_create_no_files(options, advice):
     said = do(f"ledger new street {options}", 2)
     assert advice in said
     assert "secret" not in said
@@ -139,7 +141,7 @@ def test_bad_options_write_nothing(options, advice):
         ("prune street/machine-1", 2, "cannot prune"),
     ],
 )
-def test_a_command_that_cannot_work_says_what_to_do_and_changes_nothing(line, code, advice):
+def test_command_that_cannot_run_on_a_cluster_prints_advice_and_changes_no_file(line, code, advice):
     store = f"postgresql://town@127.0.0.1:{free_port()}/town"
     do(f"ledger new street --host 127.0.0.1:7000 --host 127.0.0.1:7010 --store {store}")
     Path("street/machine-1/data").mkdir()

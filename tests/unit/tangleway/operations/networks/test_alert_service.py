@@ -21,7 +21,7 @@ SILENT = Alert(subject="bridge", code=AlertCode.SILENT, problem="is silent: star
 HOT = Alert(subject="mill", about="1", problem="hot: wait")
 
 
-def test_posts_are_remembered_until_their_end(tmp_path):
+def test_open_notifications_are_stored_and_ended_ones_are_dropped(tmp_path):
     NotificationBook(tmp_path, "town").save([Notification(SILENT, UNSENT), Notification(HOT, OPEN)])
     NotificationBook(tmp_path, "town").save([Notification(SILENT, OPEN), Notification(HOT, ENDED)])
 
@@ -29,7 +29,7 @@ def test_posts_are_remembered_until_their_end(tmp_path):
 
 
 @pytest.mark.heavy
-async def test_metrics_have_each_alert():
+async def test_alert_is_exported_as_a_prometheus_metric():
     bind = f"127.0.0.1:{free_port()}"
     with (
         serving_metrics(bind, [SimpleNamespace(alerts=lambda: [SILENT])]),
@@ -40,7 +40,7 @@ async def test_metrics_have_each_alert():
     assert 'tangleway_fault{about="silent",reason="is silent: start it",who="bridge"} 1.0' in text
 
 
-def test_a_read_only_disk_is_one_fault_however_often_parts_die(tmp_path, monkeypatch):
+def test_read_only_disk_is_one_fault_however_often_processes_crash(tmp_path, monkeypatch):
     faults = RunnerFaults(tmp_path, ledger=None, notify_after_s=8)
     with monkeypatch.context() as disk:
         disk.setattr(os, "statvfs", lambda _: SimpleNamespace(f_flag=os.ST_RDONLY))
@@ -55,7 +55,7 @@ def test_a_read_only_disk_is_one_fault_however_often_parts_die(tmp_path, monkeyp
 @pytest.mark.heavy
 @pytest.mark.parametrize("verb", ["watch", "ledger run"])
 @pytest.mark.parametrize("option", ["--notify ntfy.example/secret", "--notify-after nan"])
-def test_a_wrong_option_is_named_without_the_address(verb, option):
+def test_invalid_notify_option_is_reported_without_leaking_the_url(verb, option):
     done = run_here(*verb.split(), *option.split())
 
     assert done.returncode == 2

@@ -32,14 +32,14 @@ def alert(tmp_path, monkeypatch):
     return CopyAlert(Path("street"))
 
 
-def test_only_a_copy_that_has_waited_for_long_is_reported(alert):
+def test_restored_ledger_raises_an_alert_only_after_waiting_20_s(alert):
     assert [alert.present([STARTING], now_s) for now_s in (0, 99)] == [{}, {}]
     found = [alert.present([STARTING, COPIED], now_s) for now_s in (100, 119, 120)]
     assert found == [{}, {}, {"ledger": WAITING.format(missing="")}]
     assert alert.present([], 121) == {}
 
 
-def test_the_validators_that_are_still_missing_are_named(alert):
+def test_alert_lists_the_validators_that_are_still_missing(alert):
     alert.present([COPIED], 0, awaited=["north", "south"])
     assert "(missing: north, south)" in alert.present([], 20, awaited=["north", "south"])["ledger"]
     problem = alert.present([COPIED], 21, awaited=["south"])["ledger"]
@@ -47,7 +47,7 @@ def test_the_validators_that_are_still_missing_are_named(alert):
     assert "lost for good, restart one ledger run with --accept-copy" in problem
 
 
-def test_the_longest_ledger_is_named_until_a_longer_one_is_known(alert, tmp_path):
+def test_alert_names_the_validator_with_the_longest_ledger_and_how_to_restore_it(alert, tmp_path):
     doubts = [COPIED, shorter("east", 7), shorter("north", 9)]
     assert alert.present(doubts, 0) == {}
     [(subject, problem)] = alert.present(doubts, 10).items()
@@ -65,7 +65,7 @@ def test_the_longest_ledger_is_named_until_a_longer_one_is_known(alert, tmp_path
     assert "copy its folder" not in alert.present(doubts, 21)["validator south"]
 
 
-def test_a_directory_keeps_its_most_serious_doubt_until_it_is_confirmed(tmp_path):
+def test_copy_marker_keeps_its_most_serious_warning_until_cleared(tmp_path):
     with DataDirectory(tmp_path) as directory:
         mark = CopyMark(directory)
         mark.add(STARTING)

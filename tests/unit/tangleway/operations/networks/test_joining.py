@@ -31,14 +31,14 @@ def _street(tmp_path, monkeypatch):
     assert run_here("ledger", "new", "street", "--currency", "EUR").returncode == 0
 
 
-def test_a_founders_node_opens_no_further_port_and_reports_no_password():
+def test_founding_node_opens_no_extra_port_and_publishes_no_broker_password():
     assert "changes" not in read_table("street/node/node.toml")
     invitation = read_invitation(INVITATION)
     assert invitation.operators[0].broker.startswith("mqtt://street:")
     assert invitation.public_operators[0].broker == "mqtt://127.0.0.1:5602"
 
 
-def test_an_invitation_survives_a_windows_editor():
+def test_invitation_saved_as_utf_16_with_crlf_is_still_readable():
     Path("mail.toml").write_text(INVITATION.read_text(), "utf-16", newline="\r\n")
     assert read_invitation(Path("mail.toml")) == read_invitation(INVITATION)
 
@@ -54,7 +54,7 @@ def test_a_gate_that_joins_again_keeps_its_key_and_takes_the_new_price():
     assert Path("bridge/toll.key").read_text() == key
 
 
-def test_members_that_join_again_take_the_new_password():
+def test_sellers_that_join_again_take_the_new_broker_password():
     join_as_car_park("square", INVITATION, price="2", bays=40, location="1,2")
     assert run_here("site", "new", "mill", "--emulated", "--join", INVITATION).returncode == 0
     old = read_invitation(INVITATION).operators[0].broker
@@ -80,7 +80,7 @@ def _with_ledger():
 
 
 @pytest.mark.usefixtures("_with_ledger")
-def test_members_that_join_again_take_the_new_addresses():
+def test_sellers_that_join_again_take_the_new_node_and_broker_addresses():
     join_as_car_park("square", INVITATION, price="2", bays=40, location="1,2")
     assert run_here("site", "new", "mill", "--emulated", "--join", INVITATION).returncode == 0
     new = move_street()
@@ -93,7 +93,7 @@ def test_members_that_join_again_take_the_new_addresses():
 
 
 @pytest.mark.usefixtures("_with_ledger")
-def test_a_gate_that_has_followed_a_takeover_keeps_its_first_node_and_moves_with_the_present_one():
+def test_rejoining_after_a_takeover_updates_the_current_node_but_not_the_original():
     config = join_as_toll_gate("bridge", INVITATION, TollOptions(price="1"))
     change_settings(config, {"ledger.node_key": "ab" * 32})
     present = read_invitation(INVITATION)
@@ -109,7 +109,7 @@ def test_a_gate_that_has_followed_a_takeover_keeps_its_first_node_and_moves_with
 @pytest.mark.parametrize(
     ("own", "expected"), [("tcp://tunnel:1", "tcp://tunnel:1"), (None, "tcp://a:5600")]
 )
-def test_a_saved_invitation_replaces_the_networks_former_address_but_not_the_owners(own, expected):
+def test_rejoining_updates_the_node_address_unless_the_owner_has_overridden_it(own, expected):
     config = join_as_toll_gate("bridge", INVITATION, TollOptions(price="1"))
     SavedNetwork(operators=read_invitation(INVITATION).public_operators).save(config.parent)
     change_settings(config, {"ledger.endpoint": own} if own else {})
@@ -120,14 +120,14 @@ def test_a_saved_invitation_replaces_the_networks_former_address_but_not_the_own
 
 
 @pytest.mark.usefixtures("_with_ledger")
-def test_only_a_new_network_gets_frequent_snapshots():
+def test_new_network_gets_frequent_snapshots_and_a_moved_one_keeps_its_interval():
     policy = read_policy("street/node/policy.toml")
     assert policy.snapshot_every == 32_768
     write_policy("street/node/policy.toml", replace(policy, snapshot_every=262_144))
     assert read_invitation(move_street()).trusted.snapshot_every == 262_144
 
 
-def test_an_invitation_has_the_password_and_not_the_founders_file():
+def test_invitation_contains_the_broker_password_instead_of_the_password_file():
     Path("secret").touch(0o600)
     Path("secret").write_text("a/b@c?d\n")
     broker = "mqtt://town@127.0.0.1:9?password_file=secret"
@@ -138,12 +138,12 @@ def test_an_invitation_has_the_password_and_not_the_founders_file():
     assert (invited.user, invited.password) == ("town", "a/b@c?d")
 
 
-def test_no_network_gets_the_number_of_own_ledgers(monkeypatch):
+def test_new_network_never_gets_the_number_reserved_for_single_site_ledgers(monkeypatch):
     monkeypatch.setattr("secrets.choice", min)
     assert (new_network_number(), new_network_number(other_than=2)) == (2, 3)
 
 
-def test_a_holder_is_found_by_name_until_it_is_forgotten():
+def test_account_is_found_by_its_holders_name_and_forget_erases_the_name():
     assert [run_here("key", "new", "street/a.key").returncode for _ in range(2)] == [0, 2]
     address = run_here("wallet", "address", "--key-file", "street/a.key").stdout.strip()
     assert run_here("ledger", "name", "street", address, "Zoë  Berg").returncode == 0
@@ -164,7 +164,7 @@ def test_sites_in_one_folder_get_different_ports():
     assert mill["drivers"] != harbour["drivers"]
 
 
-def test_a_validator_that_is_not_admitted_learns_what_to_send():
+def test_unadmitted_validator_prints_which_key_file_to_send_for_admission():
     done = run_here("validator", "--name", "city", "--join", INVITATION)
     assert (done.returncode, "send city/city.pub" in done.stderr) == (4, True)
     assert run_here("ledger", "change", "street", "--validator", "city/city.pub").returncode == 0
@@ -194,7 +194,7 @@ def test_a_validator_that_is_not_admitted_learns_what_to_send():
         ("ledger run x", "x has no node"),
     ],
 )
-def test_a_mistake_leaves_nothing_behind(line, reason):
+def test_invalid_command_exits_with_the_reason_and_creates_no_files(line, reason):
     done = run_here(*line.split())
     assert (done.returncode, reason in done.stderr) == (2, True), done.stderr
     assert list(Path().iterdir()) == [Path("street")]

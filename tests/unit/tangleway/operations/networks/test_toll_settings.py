@@ -31,7 +31,7 @@ def joined(**options):
     return load(join_as_toll_gate("ring", INVITATION, TollOptions(**options)), TollSettings)
 
 
-def test_offline_writes_limits_and_a_port_that_stays():
+def test_offline_option_writes_credit_limits_and_a_fixed_port():
     gate = joined(price="2.50", offline="50")
     assert gate.offline == OfflineSettings(
         max_total=50 * TOKEN, max_account=10 * TOKEN, known_only=True, within_s=86_400
@@ -42,7 +42,7 @@ def test_offline_writes_limits_and_a_port_that_stays():
     assert joined(offline="0").offline == OfflineSettings()
 
 
-def test_wrong_options_write_nothing():
+def test_invalid_options_are_refused_and_create_no_files():
     for options, words in {
         "--gantry --location 48,11": "add --location and --heading",
         "--gantry --heading 0": "add --location and --heading",
@@ -56,7 +56,7 @@ def test_wrong_options_write_nothing():
         assert not Path("ring").exists()
 
 
-def test_staff_list_and_export_the_unpaid_crossings():
+def test_unpaid_crossings_can_be_listed_and_exported():
     joined(price="1")
     assert "is not a gantry" in run_here(*UNPAID).stderr
     joined(is_gantry=True, location="48,11", heading=0)

@@ -37,7 +37,7 @@ class Watch:
 
 
 @pytest.mark.heavy
-def test_a_seller_is_missed_across_restarts_until_it_is_forgotten(tmp_path):
+def test_silent_seller_alert_survives_restarts_until_the_seller_is_forgotten(tmp_path):
     assert Watch(tmp_path, "a", "b", "c", "d").alerts() == []
     watch = Watch(tmp_path, "d")
     assert watch.alerts() == ["silent a", "silent b", "silent c"]
@@ -52,7 +52,7 @@ def test_a_seller_is_missed_across_restarts_until_it_is_forgotten(tmp_path):
     assert Watch(tmp_path).alerts() == ["silent d"], "it ran, so it is expected again"
 
 
-def test_evidence_stays_across_restarts_until_it_is_cleared(tmp_path):
+def test_ledger_alarm_alert_survives_restarts_until_it_is_cleared(tmp_path):
     first = Watch(tmp_path)
     take(first.model, AlarmRaised(at_us=at(0), by="node", about="city"))
     first.alerts()
@@ -64,7 +64,7 @@ def test_evidence_stays_across_restarts_until_it_is_cleared(tmp_path):
     assert second.alerts() == Watch(tmp_path).alerts() == []
 
 
-def test_the_number_of_sellers_is_bounded(tmp_path, monkeypatch):
+def test_number_of_remembered_sellers_is_bounded(tmp_path, monkeypatch):
     monkeypatch.setattr(town_memory, "SELLERS_MAX", 2)
     watch = Watch(tmp_path, "a", "b", "c")
     watch.alerts()
@@ -73,7 +73,7 @@ def test_the_number_of_sellers_is_bounded(tmp_path, monkeypatch):
     assert "--silent" in watch.memory.faults["sellers"]
 
 
-def test_a_damaged_file_is_reported_and_the_watch_goes_on(tmp_path):
+def test_damaged_sellers_file_is_reported_and_monitoring_continues(tmp_path):
     KnownSellers(tmp_path).file.write_text("no database" * 99)
     watch = Watch(tmp_path, "a")
     watch.alerts()
@@ -87,7 +87,7 @@ def test_a_damaged_file_is_reported_and_the_watch_goes_on(tmp_path):
     ("folder", "seller", "words"),
     [(".", "", "choose what"), (".", "b", "no seller 'b'"), ("x", "a", "remembers no sellers")],
 )
-def test_a_mistake_forgets_nothing(tmp_path, folder, seller, words):
+def test_forget_with_invalid_arguments_fails_and_removes_no_seller(tmp_path, folder, seller, words):
     Watch(tmp_path, "a").alerts()
 
     with pytest.raises(InputError, match=words):
@@ -96,7 +96,7 @@ def test_a_mistake_forgets_nothing(tmp_path, folder, seller, words):
 
 
 @pytest.mark.heavy
-async def test_only_the_seller_itself_passes_the_handshake():
+async def test_handshake_succeeds_only_with_the_sellers_own_key():
     own, other = KeyPair(bytes([1]) * 32), KeyPair(bytes([2]) * 32)
     async with ZmqTransport() as transport:
         endpoint = transport.listen("tcp://127.0.0.1:*", own).endpoint

@@ -45,13 +45,13 @@ def edit(pattern, replacement):
         ("--toll 2.50 --bays 4 --station CP1 --emulated", ["charger", "car_park", "toll_gate"]),
     ],
 )
-def test_the_options_choose_the_sellers(options, sellers):
+def test_site_new_options_select_charger_car_park_and_toll_gate(options, sellers):
     site = new_site(options)
     assert list(site.sellers) == sellers
     assert not any("no effect" in each for each in site.settings_warnings())
 
 
-def test_a_terminal_asks_first_what_is_sold_and_then_nothing_about_outlets(monkeypatch):
+def test_interactive_setup_of_parking_and_toll_skips_the_outlet_questions(monkeypatch):
     common = ["Lot Ltd", "", "", "", "UTC"]
     answers = ["petrol", "parking and toll", *common, "many", "40", "1,50", "3"]
     keyboard = io.StringIO("".join(f"{each}\n" for each in answers))
@@ -79,7 +79,7 @@ def test_a_wrong_option_is_named_and_nothing_is_written(options, words):
     assert not Path("lot").exists()
 
 
-def test_the_commented_devices_are_valid_settings():
+def test_commented_out_barrier_examples_are_valid_when_uncommented():
     new_site("--bays 4 --toll 1")
     edit(r"(?m)^# (?=\[|driver|options|sensor|opens_on)", "")
     barriers = checked_site(Path("lot")).barriers
@@ -94,7 +94,7 @@ def test_a_real_site_refuses_a_relay_that_is_still_emulated():
     assert re.search(r"line \d+: toll_gate.gate is still emulated", done.stderr)
 
 
-def test_a_site_whose_outlets_were_deleted_names_the_keys_without_effect():
+def test_site_without_outlets_warns_that_its_power_settings_have_no_effect():
     new_site("")
     edit(r"(?s)outlets = \[.*?(?=# What receipts)", "")
     assert "sells nothing" in run_here("site", "run", "lot").stderr
@@ -104,14 +104,14 @@ def test_a_site_whose_outlets_were_deleted_names_the_keys_without_effect():
     assert "no effect: site_power_w, site_phases, site_voltage_v" in warnings
 
 
-def test_staff_can_name_one_of_two_sellers():
+def test_seller_option_selects_the_gate_of_one_of_two_sellers():
     new_site("--bays 4 --toll 1")
     assert [each.name for each in find_gates(Path("lot"))] == ["lot-parking", "lot-toll"]
     assert [each.name for each in find_gates(Path("lot"), seller="toll")] == ["lot-toll"]
 
 
 @pytest.mark.parametrize("name", ["parking", "toll"])
-def test_commands_find_the_separate_seller_of_the_current_folder(name):
+def test_commands_default_to_the_standalone_seller_file_in_the_current_folder(name):
     run_here("example", name)
     with chdir(name):
         assert {each.name for each in Path().iterdir()} == {f"{name}.toml", f"{name}_car.toml"}

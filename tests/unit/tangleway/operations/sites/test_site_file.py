@@ -70,7 +70,9 @@ def new_site(*options, name="mill"):
         ("emulated = true", "emulated = yes", "not valid TOML"),
     ],
 )
-def test_a_mistake_is_named_with_its_line_and_changes_nothing(folder, old, new, words):
+def test_invalid_setting_is_reported_with_its_line_number_and_creates_no_files(
+    folder, old, new, words
+):
     new_site("--time-zone", "UTC")
     file = folder / "mill" / "site.toml"
     text = file.read_text() + CAR_PARK
@@ -85,7 +87,7 @@ def test_a_mistake_is_named_with_its_line_and_changes_nothing(folder, old, new, 
     assert {each.name for each in file.parent.iterdir()} == {"site.toml", "members.csv"}
 
 
-def test_each_key_is_found_on_its_line():
+def test_line_number_of_any_toml_key_is_found():
     chance = random.Random(1)
     for _ in range(30):
         lines, places = [], {}
@@ -114,7 +116,7 @@ def test_each_key_is_found_on_its_line():
         ("--currency KES --price 60", 9_600),
     ],
 )
-def test_the_limit_of_a_purchase_suits_the_currency(options, up_to):
+def test_default_purchase_limit_scales_with_the_currency(options, up_to):
     assert new_site(*options.split()).kiosk.up_to == up_to * TOKEN
 
 
@@ -138,7 +140,7 @@ def test_a_wrong_option_makes_no_folder(folder, options):
     assert not (folder / "mill").exists()
 
 
-def test_a_terminal_is_asked_until_each_answer_is_valid(monkeypatch):
+def test_interactive_setup_repeats_each_question_until_the_answer_is_valid(monkeypatch):
     answers = ['Müller "&" $Söhne', "Weir 1", "chf", "8,1", "", "Zurich", "Europe/Zurich", "11"]
     typed = ["", *answers, "0,60", "", "A:2 B", "fast", "7,4", "2", "", ""]
     keyboard = io.StringIO("\n".join(typed))
@@ -158,14 +160,14 @@ def test_a_terminal_is_asked_until_each_answer_is_valid(monkeypatch):
     assert {(it.power_w_max, it.options["phases"]) for it in site.charger.outlets} == {(7_400, 1)}
 
 
-def test_real_stations_get_a_private_hexadecimal_password():
+def test_real_stations_get_a_hexadecimal_password_in_an_owner_only_file():
     run_here("site", "new", "mill", "--address", "http://127.0.0.1:8080")
     password = Path("mill", "stations.password")
     assert (len(bytes.fromhex(password.read_text())), password.stat().st_mode & 0o77) == (16, 0)
 
 
 @pytest.mark.parametrize("example", ["ocpp16", "ocpp201", "goe", "openevse", "evcc", "everest"])
-def test_a_released_file_is_a_valid_one(folder, example):
+def test_example_charger_files_are_valid_site_files(folder, example):
     text = (ROOT / "examples" / example / "charger.toml").read_text()
     (folder / "charger.toml").write_text(text)
     site = checked_site(folder)
@@ -173,7 +175,7 @@ def test_a_released_file_is_a_valid_one(folder, example):
     assert site.charger.ledger.endpoint == tomllib.loads(text)["ledger"]["endpoint"]
 
 
-def test_emulated_stations_never_call_another_site(folder):
+def test_emulated_stations_never_connect_to_another_site_on_the_same_port(folder):
     new_site()
     file = folder / "mill" / "site.toml"
     with socket.create_server(("127.0.0.1", 0)) as other:
@@ -186,7 +188,7 @@ def test_emulated_stations_never_call_another_site(folder):
     assert "another port for listen in" in done.stderr
 
 
-def test_no_new_journal_begins_beside_an_old_one(folder):
+def test_kiosk_refuses_to_start_a_new_journal_beside_an_existing_one(folder):
     new_site()
     old = folder / "mill" / "desk"
     old.mkdir()
@@ -238,19 +240,19 @@ def test_stickers_warn_of_an_address_that_phones_cannot_reach(folder, address, w
         ("mill", "sessions export --by month", "sessions export --data . --by month"),
     ],
 )
-def test_commands_take_the_folder_or_find_it(where, typed, meant):
+def test_commands_take_the_site_folder_as_argument_or_use_the_current_one(where, typed, meant):
     new_site()
     with chdir(where):
         assert with_site_folder(typed.split()) == meant.split()
 
 
 @pytest.mark.parametrize("driver", ["box", "box.py:Box", "../box:Box", "box:class", "json:Box"])
-def test_an_own_driver_needs_a_name_that_python_can_import(folder, driver):
+def test_custom_driver_needs_a_name_that_python_can_import(folder, driver):
     assert run_here("site", "new", "yard", "--driver", driver).returncode == 2
     assert not (folder / "yard").exists()
 
 
-def test_an_own_drivers_file_is_kept_and_its_mistake_is_named(folder):
+def test_existing_custom_driver_file_is_kept_and_its_syntax_error_is_reported(folder):
     (folder / "yard").mkdir()
     (folder / "yard/typo.py").write_text("class Box\n")
     assert run_here("site", "new", "yard", "--driver", "typo:Box").returncode == 0

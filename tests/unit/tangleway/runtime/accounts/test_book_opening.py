@@ -11,7 +11,9 @@ from tangleway.runtime.missing_files import MissingFileError
 from tests.unit.tangleway.runtime.accounts.samples import NOW, draft, taxed
 
 
-async def test_a_lost_book_needs_consent_and_gets_a_new_series_with_its_old_rates(tmp_path):
+async def test_lost_receipt_book_needs_consent_then_starts_a_new_series_with_old_tax_rates(
+    tmp_path,
+):
     file, folder, marker = (tmp_path / each for each in ("journal.db", "receipts", "receipts.gone"))
     journal = await SqlJournal.open(file)
 
@@ -38,7 +40,7 @@ async def test_a_lost_book_needs_consent_and_gets_a_new_series_with_its_old_rate
     assert not marker.exists()
 
 
-def test_a_book_in_a_new_place_continues_the_numbers(tmp_path):
+def test_relocated_receipt_book_continues_the_numbering(tmp_path):
     old, new = ReceiptBook(tmp_path / "old"), ReceiptBook(tmp_path / "new/receipts")
     old.issue(draft("ab"), refunded=0, at=NOW)
     join_books(new, noted=[old], folders=[], now_us=1)

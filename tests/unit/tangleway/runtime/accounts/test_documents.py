@@ -19,7 +19,7 @@ def part(cents, **changes):
     ("cents", "lines", "tax"),
     [(500, [120, 80, 300], 100), (505, [120, 80, 305], 101), (450, [120, 80, 300, -50], 90)],
 )
-def test_the_lines_of_a_joined_receipt_add_up(cents, lines, tax):
+def test_lines_of_a_receipt_merged_from_several_sessions_add_up(cents, lines, tax):
     first, last = part(120, place="7"), part(300, place="", started=NOW, ended=NOW)
     joined = joined_receipt([first, part(80), last], taxed("25").taxes, total=cents * CENT)
 
@@ -39,7 +39,7 @@ def test_each_credit_note_has_only_its_own_refund():
 
 
 @pytest.mark.parametrize("lacks", [["taxes"], ["address"], ["taxes", "address"]])
-def test_taxes_or_an_address_are_a_sellers_data(lacks):
+def test_document_has_seller_data_if_it_has_taxes_or_an_address(lacks):
     document = replace(draft("ab"), content=part(1, **dict.fromkeys(lacks, ())))
     assert document.has_sellers_data == (len(lacks) == 1)
 
@@ -48,9 +48,9 @@ def test_taxes_or_an_address_are_a_sellers_data(lacks):
     ("typed", "number"),
     [(" #17.", ("", 17)), ("r261229kqx-3", ("R261229KQX", 3)), ("017", None), ("3f9a", None)],
 )
-def test_a_number_is_read_as_people_type_it(typed, number):
+def test_typed_receipt_number_is_split_into_series_and_number(typed, number):
     assert split_number(typed) == number
 
 
-def test_a_joined_receipt_names_the_last_place():
+def test_merged_receipt_shows_the_location_of_its_last_session():
     assert joined_receipt([part(0, place="7"), part(0, place="8")], (), total=0).place == "8"

@@ -39,12 +39,12 @@ def proved(folder, receipt, *, seller=TERMS.seller):
     ("receipt", "sales"),
     [(SETTLED, [(400_000, 1_000)]), (PASSED, [(TOLL.limits.amount_max, 1)]), (RELEASED, [])],
 )
-def test_only_a_payment_to_this_seller_is_a_sale(tmp_path, receipt, sales):
+def test_receipt_counts_as_a_sale_only_if_it_pays_this_seller(tmp_path, receipt, sales):
     assert [(each.paid, each.quantity) for each in proved(tmp_path, receipt)] == sales
     assert not proved(tmp_path, receipt, seller=TERMS.buyer)
 
 
-async def test_the_latest_refund_survives_beside_the_receipt(tmp_path):
+async def test_latest_refund_is_recovered_from_the_file_beside_the_receipts(tmp_path):
     journal = MemoryJournal()
     (tmp_path / GIVEN_BACK_FILE).write_text('{"dialogue": "cut off')
     for credited in (110, 130):
@@ -69,11 +69,11 @@ def free_receipt(energy_wh):
     return SessionReceipt.of(conversation(terms, pieces(billed)), terms=terms, ledger=ledger)
 
 
-def test_a_transfer_for_other_terms_is_no_sale(tmp_path):
+def test_receipt_whose_transfer_does_not_match_its_terms_is_not_a_sale(tmp_path):
     assert not proved(tmp_path, replace(SETTLED, ledger=PASSED.ledger))
 
 
-def test_a_refund_is_noted_before_the_first_receipt(tmp_path):
+def test_refund_can_be_recorded_before_the_receipts_folder_exists(tmp_path):
     (sale,) = proved(tmp_path, SETTLED)
     write_given_back(folder := tmp_path / "new/receipts", sale._replace(advance=100))
     assert proved(folder, SETTLED)[0].paid == 399_900
@@ -88,7 +88,7 @@ def test_a_refund_is_noted_before_the_first_receipt(tmp_path):
         (free_receipt(0), 0, (0, 0)),
     ],
 )
-async def test_the_weeks_sum_has_a_sale_that_the_journal_lacks(
+async def test_weekly_total_includes_a_sale_known_only_from_its_receipt(
     tmp_path, receipt, journal_paid, week
 ):
     proved(tmp_path, receipt)

@@ -25,7 +25,7 @@ from tests.support.records.sold import sold
 from tests.unit.tangleway.runtime.accounts.samples import EURO, NOW, draft, taxed
 
 
-def test_a_new_rate_changes_no_receipt_and_no_later_credit_note(tmp_path: Path) -> None:
+def test_new_tax_rate_changes_neither_an_issued_receipt_nor_its_credit_note(tmp_path: Path) -> None:
     (first,) = ReceiptBook(tmp_path).issue(draft("ab"), refunded=0, at=NOW)
     receipt, note = ReceiptBook(tmp_path).issue(draft("ab", "21"), refunded=1_000_000, at=NOW)
 
@@ -36,7 +36,7 @@ def test_a_new_rate_changes_no_receipt_and_no_later_credit_note(tmp_path: Path) 
     assert receipt_id(note.content.number.upper()) == receipt.content.number
 
 
-def test_credit_notes_for_all_leave_no_cent_of_tax(tmp_path: Path) -> None:
+def test_credit_notes_for_a_full_refund_cancel_the_tax_exactly(tmp_path: Path) -> None:
     book, total = ReceiptBook(tmp_path), draft("ab").content.total
     for refunded in (30_000, 30_000, 60_000, total, total + EURO.step):
         documents = book.issue(draft("ab"), refunded=refunded, at=NOW)
@@ -48,7 +48,7 @@ def test_credit_notes_for_all_leave_no_cent_of_tax(tmp_path: Path) -> None:
     assert book.of_session("a0a") == book.of_session("%") == []
 
 
-def test_the_sums_after_refunds_are_those_of_all_documents(tmp_path: Path) -> None:
+def test_totals_after_refunds_equal_receipt_plus_credit_notes(tmp_path: Path) -> None:
     receipt, note = ReceiptBook(tmp_path).issue(draft("ab"), refunded=600_000, at=NOW)
     kept = after_refunds(receipt, note.refunded)
 
@@ -58,7 +58,9 @@ def test_the_sums_after_refunds_are_those_of_all_documents(tmp_path: Path) -> No
     assert after_refunds(receipt, 0) == receipt.content
 
 
-def test_a_receipt_without_a_seller_gets_a_completed_copy(tmp_path: Path) -> None:
+def test_receipt_without_seller_data_gets_an_unnumbered_copy_that_includes_it(
+    tmp_path: Path,
+) -> None:
     bare = replace(draft("ab"), content=sales_receipt(sold(), None, EURO))
     issued = ReceiptBook(tmp_path).issue(bare, refunded=1_190_000, at=NOW)
     taxes = (TaxSettings(percentage="19"),)
@@ -72,7 +74,7 @@ def test_a_receipt_without_a_seller_gets_a_completed_copy(tmp_path: Path) -> Non
 
 
 @pytest.mark.heavy
-def test_programs_that_share_a_book_leave_no_gap_and_no_double(tmp_path: Path) -> None:
+def test_concurrent_writers_leave_no_gap_or_duplicate_in_receipt_numbers(tmp_path: Path) -> None:
     def issue(index: int) -> int:
         book = ReceiptBook(tmp_path / "receipts")
         return book.issue(draft(str(index // 2)), refunded=0, at=NOW)[0].running_number
@@ -81,7 +83,7 @@ def test_programs_that_share_a_book_leave_no_gap_and_no_double(tmp_path: Path) -
         assert sorted(pool.map(issue, range(12))) == sorted(2 * [*range(1, 7)])
 
 
-def test_a_damaged_book_is_named_and_left_alone(tmp_path: Path) -> None:
+def test_damaged_book_raises_an_error_and_is_not_modified(tmp_path: Path) -> None:
     book = ReceiptBook(tmp_path)
     book.file.write_bytes(damaged := b"no database " * 99)
     with pytest.raises(UnavailableError, match=r"receipts .*issued\.db \(file is not a database\)"):
@@ -89,7 +91,7 @@ def test_a_damaged_book_is_named_and_left_alone(tmp_path: Path) -> None:
     assert book.file.read_bytes() == damaged
 
 
-def test_a_book_that_is_lost_while_in_use_does_not_begin_again(tmp_path: Path) -> None:
+def test_book_deleted_while_in_use_raises_an_error_and_is_not_recreated(tmp_path: Path) -> None:
     book = ReceiptBook(tmp_path)
     book.issue(draft("ab"), refunded=0, at=NOW)
     book.file.unlink()
@@ -98,7 +100,7 @@ def test_a_book_that_is_lost_while_in_use_does_not_begin_again(tmp_path: Path) -
     assert not book.file.exists()
 
 
-def test_joined_books_go_on_with_the_latest_series(tmp_path: Path) -> None:
+def test_merged_books_continue_with_the_latest_number_series(tmp_path: Path) -> None:
     """The other book has the series of an earlier restore, whose numbers may be used up."""
     book, other = ReceiptBook(tmp_path), ReceiptBook(tmp_path / "other")
     other.begin_series(now_us=1)
@@ -111,7 +113,7 @@ def test_joined_books_go_on_with_the_latest_series(tmp_path: Path) -> None:
     assert split_number(f" #{receipt.number.lower()}") == (latest, 1)
 
 
-def test_a_late_receipt_has_the_rate_of_its_day(tmp_path: Path) -> None:
+def test_late_receipt_uses_the_tax_rate_at_the_time_of_the_sale(tmp_path: Path) -> None:
     book = ReceiptBook(tmp_path)
     for now_us, rate in ((10, "19"), (20, "19"), (30, "7")):
         seller = RecordSettings(operator="Mill", taxes=(TaxSettings(percentage=rate),))
@@ -137,7 +139,7 @@ def test_the_file_is_opened_once_unless_it_is_replaced_or_closed(tmp_path: Path)
     assert connect.call_count == 1
 
 
-def test_a_row_that_an_earlier_release_writes_meanwhile_keeps_its_number(tmp_path: Path) -> None:
+def test_receipt_written_by_an_older_release_keeps_its_number(tmp_path: Path) -> None:
     book = ReceiptBook(tmp_path)
     (first,) = book.issue(draft("ab"), refunded=0, at=NOW)
     with closing(sqlite3.connect(book.file)) as file, file:
@@ -148,7 +150,7 @@ def test_a_row_that_an_earlier_release_writes_meanwhile_keeps_its_number(tmp_pat
     assert book.issue(draft("cd"), refunded=0, at=NOW)[0].running_number == 8
 
 
-def test_a_book_that_does_not_exist_is_empty_and_stays_so(tmp_path):
+def test_missing_book_reads_as_empty_and_is_not_created(tmp_path):
     book = ReceiptBook(tmp_path / "new")
     book.adopt(ReceiptBook(tmp_path))
     assert book.with_number(1) == book.of_sale("ab") == book.tax_periods() == []
@@ -156,7 +158,7 @@ def test_a_book_that_does_not_exist_is_empty_and_stays_so(tmp_path):
     assert not book.file.parent.exists()
 
 
-def test_a_period_finds_whole_sales(tmp_path):
+def test_date_query_returns_a_credit_note_together_with_its_receipt(tmp_path):
     book = ReceiptBook(tmp_path)
     book.issue(draft("cd"), refunded=0, at=NOW)
     refunded = book.issue(draft("ab"), refunded=10_000, at=NOW)
@@ -165,7 +167,7 @@ def test_a_period_finds_whole_sales(tmp_path):
     assert book.sales_by_session().items() >= {("ab", "ab"), ("cd", "cd")}
 
 
-def test_a_copy_lacks_later_documents_until_it_adopts_them(tmp_path):
+def test_outdated_copy_detects_and_imports_missing_documents(tmp_path):
     book, copy = ReceiptBook(tmp_path / "book"), ReceiptBook(tmp_path / "copy")
     for sale in ("ab", "cd"):
         book.issue(replace(draft(sale), member="Anna"), refunded=0, at=NOW)
@@ -176,7 +178,7 @@ def test_a_copy_lacks_later_documents_until_it_adopts_them(tmp_path):
     assert copy.file.stat().st_mode & 0o777 == 0o600
 
 
-def test_series_and_rates_begin_although_the_clock_is_behind(tmp_path):
+def test_new_series_and_tax_rate_take_effect_although_the_clock_went_back(tmp_path):
     book = ReceiptBook(tmp_path)
     assert book.begin_series(now_us=86_400_000_000 + 1 + 2 * 20 + 3 * 400) == "R700102CDF"
     book.begin_series(now_us=1, prefix="LATER")
@@ -189,7 +191,7 @@ def test_series_and_rates_begin_although_the_clock_is_behind(tmp_path):
     assert rates == [taxed("19"), taxed("19"), taxed("7")]
 
 
-def test_a_book_from_before_series_is_read_unchanged_and_then_continued(tmp_path):
+def test_old_format_book_is_read_without_migration_and_its_numbering_continues(tmp_path):
     first = ReceiptBook(tmp_path).issue(draft("ab"), refunded=0, at=NOW)
     book = ReceiptBook(tmp_path)
     with closing(sqlite3.connect(book.file)) as file:
@@ -228,7 +230,7 @@ def test_two_taxes_are_stored_and_refunded_each_at_its_rate(tmp_path):
     assert after_refunds(receipt, 9_000_000).total == 0
 
 
-def test_a_book_of_tokens_adopts_a_series_that_has_no_document_yet(tmp_path):
+def test_book_without_a_currency_imports_and_uses_a_still_empty_number_series(tmp_path):
     book, other = ReceiptBook(tmp_path), ReceiptBook(tmp_path / "other")
     receipt = replace(draft("ab"), content=sales_receipt(sold(), None, Currency()))
     book.issue(receipt, refunded=0, at=NOW)
@@ -238,7 +240,7 @@ def test_a_book_of_tokens_adopts_a_series_that_has_no_document_yet(tmp_path):
     assert [book.with_number(1, series=each) for each in ("", "NEW")] == [issued[:1], issued[1:]]
 
 
-def test_without_a_seller_or_periods_no_rate_is_replaced(tmp_path):
+def test_tax_rate_is_not_overridden_without_a_seller_or_a_rate_history(tmp_path):
     book = ReceiptBook(tmp_path)
     book.file.touch()
     assert not book.exists()
@@ -249,7 +251,7 @@ def test_without_a_seller_or_periods_no_rate_is_replaced(tmp_path):
     assert (book.seller_at(None, 30), book.seller_at(taxed("19"), 30)) == (None, taxed("16"))
 
 
-def test_damaged_rates_are_named_like_any_damage(tmp_path):
+def test_damaged_tax_rates_raise_an_error_that_names_the_file(tmp_path):
     book = ReceiptBook(tmp_path)
     book.note_start(taxed("19"), now_us=1)
     with closing(sqlite3.connect(book.file)) as file, file:
@@ -258,7 +260,7 @@ def test_damaged_rates_are_named_like_any_damage(tmp_path):
         book.tax_periods()
 
 
-def test_a_folder_that_cannot_be_made_is_named_with_the_cause(tmp_path):
+def test_folder_that_cannot_be_created_raises_an_error_with_the_cause(tmp_path):
     (tmp_path / "file").touch()
     with pytest.raises(UnavailableError, match=r"\(Not a directory\)"):
         ReceiptBook(tmp_path / "file/receipts").note_start(None, now_us=1)

@@ -36,7 +36,9 @@ MOVED = replace(JOINED, since_us=400, network="city", network_number=9)
         (130, False, 100, PaidRefund(at_us=500, amount=30)),
     ],
 )
-def test_money_that_is_given_back_is_first_the_advance(*, credited, is_open, returned, refund):
+def test_returned_money_counts_against_the_prepayment_before_it_is_a_refund(
+    *, credited, is_open, returned, refund
+):
     entry, state = charge(advance=100, credited=credited)
     sale = SellerAccounts([], {}, {entry.dialogue} if is_open else set()).booked(entry, state)
     assert (sale.paid, sale.advance, sale.refund) == (COST + 100 - returned, returned, refund)
@@ -45,7 +47,7 @@ def test_money_that_is_given_back_is_first_the_advance(*, credited, is_open, ret
 @pytest.mark.parametrize(
     ("service", "stay_s", "cost"), [(Service.CHARGE, 1_500, 5_001 * 400_000), (Service.PARK, 0, 0)]
 )
-def test_only_a_charge_has_a_stay_and_a_cost_of_energy(service, stay_s, cost):
+def test_only_a_charge_has_a_plugged_in_time_and_an_energy_cost(service, stay_s, cost):
     session = sold(service)
     assert stay_of(service, session.bill) == stay_s
     assert (energy_cost_of(session.terms, session.bill), energy_cost_of(None, session.bill)) == (
@@ -58,7 +60,7 @@ def test_only_a_charge_has_a_stay_and_a_cost_of_energy(service, stay_s, cost):
     "change",
     [{}, {"quantity": 0}, {"paid": 1}, {"billed": 1}, {"state": "unpaid"}, {"service": "toll"}],
 )
-def test_a_free_sale_has_delivered_without_a_bill(change):
+def test_sale_is_free_only_if_something_was_delivered_and_nothing_billed(change):
     free = replace(charge()[0], quantity=1, paid=0, billed=0)
     assert is_free_sale(replace(free, **change)) == (not change)
 
@@ -75,41 +77,43 @@ def test_a_free_sale_has_delivered_without_a_bill(change):
         (400, {"network": 9}, ("weir", "city", "EUR", ""), True),
     ],
 )
-def test_a_sale_belongs_to_the_period_of_its_end(*, ended_us, terms, origin, is_current):
+def test_sale_is_attributed_to_the_seller_name_and_network_at_its_end(
+    *, ended_us, terms, origin, is_current
+):
     accounts = SellerAccounts([MILL, RENAMED, JOINED, MOVED], {}, frozenset())
     terms, (seller, network, currency, counts_with) = replace(sold().terms, **terms), origin
     assert accounts.origin(ended_us, terms) == (seller, network, Currency(currency), counts_with)
     assert accounts.is_current(ended_us, terms) == is_current
 
 
-def test_tokens_get_no_currency_from_another_network():
+def test_token_sales_do_not_inherit_the_currency_of_a_later_network():
     assert SellerAccounts([MILL, JOINED], {}, frozenset()).origin(100).currency == Currency()
 
 
-async def test_only_a_change_begins_a_period():
+async def test_new_seller_period_is_saved_only_if_the_seller_details_change():
     journal = MemoryJournal()
     for period in (MILL, RENAMED, replace(RENAMED, since_us=250), JOINED):
         await save_period(journal, period)
     assert SellerAccounts.of(await journal.notes(PERIOD_NOTE)).periods == [MILL, RENAMED, JOINED]
 
 
-def test_a_damaged_period_is_named():
+def test_damaged_seller_period_raises_journal_damaged_error():
     with pytest.raises(JournalDamagedError, match="restore the journal"):
         SellerAccounts.of({f"{PERIOD_NOTE}0": b"{"})
 
 
-def test_sales_in_another_currency_are_not_current():
+def test_sales_in_an_earlier_currency_do_not_count_as_current():
     crowns = replace(RENAMED, since_us=300, currency="NOK")
     accounts = SellerAccounts([RENAMED, crowns], {}, frozenset())
     assert [accounts.is_current(at_us) for at_us in (199, 299, 300)] == [False, False, True]
 
 
-def test_another_number_means_the_sites_own_ledger_only_if_it_has_one():
+def test_other_network_number_keeps_the_network_name_if_the_site_has_no_own_ledger():
     accounts = SellerAccounts([MILL], {}, frozenset())
     assert accounts.origin(100, replace(sold().terms, network=6)).network == "yard"
 
 
-def test_energy_costs_the_price_of_its_time():
+def test_energy_cost_uses_the_price_in_force_when_it_was_delivered():
     schedule = Schedule(starts_us=(STARTED_US, STARTED_US + 600 * 10**6), levels=(400, 100))
     energy = Element(kind=ElementKind.ENERGY, price=400, schedule=schedule)
     session = sold(tariff=Tariff(elements=(energy,)))

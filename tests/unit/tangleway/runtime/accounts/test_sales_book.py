@@ -66,8 +66,10 @@ async def filled(journal: Journal) -> Journal:
     return journal
 
 
-async def test_today_and_this_week(tmp_path: Path) -> None:
-    """The journal knows it after a restart, by outlet; last week and purchases do not count."""
+async def test_daily_weekly_and_per_outlet_totals_are_restored_from_the_journal(
+    tmp_path: Path,
+) -> None:
+    """Last week's sales and the agent's own purchases do not count."""
     file = await SqlJournal.open(tmp_path / "journal.db")
     for journal in (await filled(MemoryJournal()), await filled(file)):
         clock = ManualClock(now_us=NOON_US)
@@ -108,7 +110,9 @@ async def test_sales_and_refunds_count_from_midnight(hours_ago, today, week):
 
 
 @pytest.mark.parametrize(("credited", "refunded"), [(0, None), (100, None), (130, (30, 30))])
-async def test_an_advance_is_no_income_and_no_refund_also_after_a_restart(credited, refunded):
+async def test_returned_prepayment_is_neither_income_nor_refund_even_after_a_restart(
+    credited, refunded
+):
     journal = MemoryJournal()
     entry, state = charge(at_us=NOON_US, advance=100, credited=credited)
     running, refunding = await loaded(journal), await loaded(journal)
@@ -162,7 +166,9 @@ async def test_sales_in_an_earlier_network_do_not_count():
         pytest.param({"snapshot": b"damaged"}, (1, COST), id="damaged"),
     ],
 )
-async def test_what_a_saved_sale_counts_for(tmp_path, change, week):
+async def test_saved_sale_counts_if_free_or_with_damaged_state_but_not_if_unpaid(
+    tmp_path, change, week
+):
     journal = await SqlJournal.open(tmp_path / "journal.db")
     await journal.save(replace(charge(at_us=NOON_US)[0], **change))
     book = await loaded(journal)
@@ -170,7 +176,7 @@ async def test_what_a_saved_sale_counts_for(tmp_path, change, week):
     assert book.week == week
 
 
-async def test_a_debt_for_an_unknown_or_running_sale_adds_nothing(tmp_path):
+async def test_refund_owed_for_an_unknown_or_running_sale_changes_no_total(tmp_path):
     journal, (entry, _) = MemoryJournal(), charge(at_us=NOON_US)
     await journal.save(replace(entry, ended=False))
     await journal.note_all({OPEN_REFUND_NOTE + name: b"1" for name in (entry.dialogue, "gone")})
@@ -181,7 +187,7 @@ async def test_a_debt_for_an_unknown_or_running_sale_adds_nothing(tmp_path):
 
 
 @pytest.mark.parametrize(("refund", "cents"), [(5_399, 0), (5_400, 1)])
-async def test_a_refund_counts_with_the_cents_by_which_the_receipt_falls(refund, cents):
+async def test_refund_total_is_the_drop_in_the_rounded_receipt_total(refund, cents):
     book = await loaded(MemoryJournal())
     with using_currency(EURO):
         book.refund_notes(charge(advance=100, credited=100 + refund)[1])

@@ -10,7 +10,7 @@ from tests.support.town.shops import charger
 @pytest.mark.parametrize(
     ("written", "chosen"), [("", ""), ("UTC", "Etc/UTC"), ("Europe/Oslo", "Europe/Oslo")]
 )
-def test_utc_counts_only_if_the_owner_has_written_it(tmp_path, written, chosen):
+def test_utc_counts_as_the_chosen_zone_only_if_set_explicitly(tmp_path, written, chosen):
     (file := tmp_path / "site.toml").write_text(written and f'pricing.time_zone = "{written}"')
     settings = charger(pricing=replace(charger().pricing, time_zone=written or "UTC"))
     assert chosen_zone(with_chosen_utc(settings, file)) == chosen
@@ -24,12 +24,12 @@ def test_utc_counts_only_if_the_owner_has_written_it(tmp_path, written, chosen):
         ("Mars", ""),
     ],
 )
-def test_the_machines_zone(monkeypatch, variable, name):
+def test_machine_zone_is_read_from_the_tz_variable(monkeypatch, variable, name):
     monkeypatch.setenv("TZ", variable)
     assert machine_zone() == name
 
 
-def test_a_zone_by_its_name():
+def test_zone_is_looked_up_by_name_and_an_unknown_name_is_refused():
     assert (zone_named(""), str(zone_named("Asia/Tokyo"))) == (None, "Asia/Tokyo")
     with pytest.raises(ValueError, match="Mars"):
         zone_named("Mars")

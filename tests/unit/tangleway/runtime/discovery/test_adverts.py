@@ -20,21 +20,20 @@ def resigned(**changes: object) -> bytes:
     return msgspec.json.encode(envelope)
 
 
-def test_comes_back() -> None:
-    """A sealed advert is read back equal."""
+def test_signed_advert_round_trips() -> None:
     assert unseal(seal(advert(), SELLER), advert().address) == advert()
 
 
-def test_the_exact_bytes_are_signed() -> None:
-    """The signature is over the text as it stands, so strangers can check it with any library."""
+def test_signature_covers_the_exact_advert_text() -> None:
+    """Third parties can then verify it with any library."""
     envelope = msgspec.json.decode(seal(advert(), SELLER))
     assert set(envelope) == {"advert", "key", "signature"}
     assert envelope["signature"] == SELLER.sign(envelope["advert"].encode()).hex()
     assert msgspec.json.decode(envelope["advert"])["public_key"] == SELLER.public_key.hex()
 
 
-def test_unknown_fields_are_left_alone() -> None:
-    """A later program may say more: in the advert, where it is signed, and around it."""
+def test_unknown_fields_are_ignored() -> None:
+    """A later version may add fields to the signed advert or to its envelope."""
     assert unseal(resigned(colour="green"), advert().address) == advert()
     envelope = msgspec.json.decode(seal(advert(), SELLER)) | {"hint": [1, 2]}
     assert unseal(msgspec.json.encode(envelope), advert().address) == advert()
@@ -67,15 +66,15 @@ def test_unknown_fields_are_left_alone() -> None:
         (b"[" * 10_000, "this is not an advert"),
     ],
 )
-def test_others_are_not_believed(payload: bytes, reason: str) -> None:
-    """Garbage, other versions, other topics and strange endpoints are refused by name."""
+def test_malformed_or_mismatched_advert_is_refused_with_the_reason(
+    payload: bytes, reason: str
+) -> None:
     with pytest.raises(AdvertError) as caught:
         unseal(payload, advert().address)
     assert str(caught.value).startswith(reason)
 
 
-def test_forgeries_are_not_believed() -> None:
-    """A changed text and a stranger's signature are false."""
+def test_altered_text_or_foreign_signature_is_refused() -> None:
     envelope = msgspec.json.decode(seal(advert(), SELLER))
     changed = envelope | {"advert": envelope["advert"].replace("22000", "22001")}
     stolen = envelope | {"signature": STRANGER.sign(envelope["advert"].encode()).hex()}
@@ -85,8 +84,7 @@ def test_forgeries_are_not_believed() -> None:
 
 
 @given(st.data())
-def test_a_changed_byte_is_never_believed_otherwise(data: st.DataObject) -> None:
-    """Whatever byte is changed, the advert is refused or unchanged, and nothing else is raised."""
+def test_changing_any_byte_never_yields_a_different_valid_advert(data: st.DataObject) -> None:
     payload = bytearray(seal(advert(), SELLER))
     position = data.draw(st.integers(0, len(payload) - 1))
     payload[position] = data.draw(st.integers(0, 255))
@@ -95,8 +93,7 @@ def test_a_changed_byte_is_never_believed_otherwise(data: st.DataObject) -> None
 
 
 @given(st.binary(max_size=200))
-def test_garbage_is_an_advert_error(payload: bytes) -> None:
-    """Any bytes at all end in the one named error."""
+def test_arbitrary_bytes_raise_advert_error(payload: bytes) -> None:
     with pytest.raises(AdvertError):
         unseal(payload, advert().address)
 
@@ -104,6 +101,7 @@ def test_garbage_is_an_advert_error(payload: bytes) -> None:
 @pytest.mark.parametrize(
     ("after_s", "expected"), [(-61, False), (-60, True), (0, True), (89.9, True), (90, False)]
 )
-def test_lives_for_its_time(after_s: float, expected: bool) -> None:
-    """An advert is believed until it has expired by all clocks that the ledger allows."""
+def test_advert_is_valid_within_its_lifetime_plus_the_allowed_clock_skew(
+    after_s: float, expected: bool
+) -> None:
     assert is_live(advert(), NOW_US + round(after_s * SECOND_US)) is expected

@@ -55,15 +55,13 @@ def directory(*received: Advert) -> Directory:
     return found
 
 
-def test_an_advert_lives_until_it_expires() -> None:
-    """A signed advert is there, and gone when its time is over."""
+def test_advert_is_listed_until_it_expires() -> None:
     found = directory(advert())
     assert found.live(NOW_US) == {SELLER.public_key: advert()}
     assert found.live(NOW_US + 90 * SECOND_US) == {}
 
 
-def test_one_advert_is_found_by_its_key() -> None:
-    """It is believed as it is among all of them: not of a stranger, not late, not once gone."""
+def test_lookup_by_key_finds_an_advert_unless_it_expired_or_its_seller_is_offline() -> None:
     found = directory(advert())
     assert found.live_of(SELLER.public_key, NOW_US) == advert()
     assert found.live_of(STRANGER.public_key, NOW_US) is None
@@ -72,7 +70,7 @@ def test_one_advert_is_found_by_its_key() -> None:
     assert found.live_of(SELLER.public_key, NOW_US) is None
 
 
-def test_duplicates_change_nothing() -> None:
+def test_duplicate_advert_is_listed_once() -> None:
     """A broker may send a retained advert twice, as amqtt does."""
     found = directory(advert(), advert())
     assert found.live(NOW_US) == {SELLER.public_key: advert()}
@@ -88,8 +86,8 @@ def test_an_older_advert_does_not_replace_a_newer() -> None:
     assert found.refused == 2
 
 
-def test_a_seller_that_lost_its_journal_comes_back() -> None:
-    """Boots that begin anew are believed once the old advert has expired."""
+def test_advert_with_a_reset_boot_counter_is_accepted_once_the_old_one_expired() -> None:
+    """A seller that has lost its journal counts its starts from 1 again."""
     found = directory(advert(boot=9))
     later_us = NOW_US + 91 * SECOND_US
     again = advert(boot=1, issued_at_us=later_us, expires_at_us=later_us + 30 * SECOND_US)
@@ -99,8 +97,7 @@ def test_a_seller_that_lost_its_journal_comes_back() -> None:
     assert found.live(later_us) == {SELLER.public_key: again}
 
 
-def test_a_will_hides_the_advert() -> None:
-    """An agent that has vanished is not there, whichever of the two messages comes first."""
+def test_mqtt_last_will_hides_the_advert_in_either_order_of_arrival() -> None:
     found = directory(advert())
     assert found.receive(STATE, state(online=False, boot=3), NOW_US)
     assert found.live(NOW_US) == {}
@@ -112,8 +109,7 @@ def test_a_will_hides_the_advert() -> None:
     assert other.live(NOW_US) == {SELLER.public_key: advert()}
 
 
-def test_a_late_will_is_ignored() -> None:
-    """The will of an earlier start does not hide what this start offers."""
+def test_last_will_of_an_earlier_boot_is_ignored() -> None:
     found = directory(advert(boot=3))
     found.receive(STATE, state(online=True, boot=3), NOW_US)
     found.receive(STATE, state(online=False, boot=2), NOW_US)
@@ -123,38 +119,34 @@ def test_a_late_will_is_ignored() -> None:
     assert found.live(NOW_US) == {}, "a late will does not take the newer one back"
 
 
-def test_a_stale_greeting_does_not_undo_a_will() -> None:
-    """A state of an earlier start does not bring back what has vanished since."""
+def test_online_state_of_an_earlier_boot_does_not_undo_a_last_will() -> None:
     found = directory(advert(boot=3))
     found.receive(STATE, state(online=False, boot=3), NOW_US)
     assert not found.receive(STATE, state(online=True, boot=2), NOW_US)
     assert found.live(NOW_US) == {}
 
 
-def test_a_cleared_advert_is_gone() -> None:
-    """An empty retained payload ends the advert."""
+def test_empty_retained_message_removes_the_advert() -> None:
     found = directory(advert())
     assert found.receive(ADVERT, b"", NOW_US)
     assert found.live(NOW_US) == {}
     assert not found.receive(ADVERT, b"", NOW_US)
 
 
-def test_names_are_not_identities() -> None:
-    """A stranger who takes a seller's name does not push the seller out: both keys are there."""
+def test_advert_with_the_same_name_but_another_key_does_not_replace_the_first() -> None:
     stolen = advert(public_key=STRANGER.public_key, boot=99)
     found = directory(advert(), stolen)
     assert found.live(NOW_US) == {SELLER.public_key: advert(), STRANGER.public_key: stolen}
 
 
-def test_a_stranger_with_a_later_start_hides_nobody() -> None:
-    """The seller whose name was taken is online again after each of its own starts."""
+def test_impostor_with_a_higher_boot_counter_cannot_keep_a_seller_offline() -> None:
     found = directory(advert(), advert(public_key=STRANGER.public_key, boot=99))
     found.receive(STATE, state(online=False, boot=3), NOW_US)
     assert found.receive(STATE, state(online=True, boot=4), NOW_US)
     assert list(found.online("charger")) == [advert().address]
 
 
-def test_other_networks_and_topics_are_left_alone() -> None:
+def test_other_networks_and_topics_are_ignored() -> None:
     """Only adverts and states of this network are read."""
     found = Directory("other")
     assert not found.receive(ADVERT, seal(advert(), SELLER), NOW_US)
@@ -164,8 +156,7 @@ def test_other_networks_and_topics_are_left_alone() -> None:
     assert found.live(NOW_US) == {}
 
 
-def test_expired_and_future_adverts_are_not_taken() -> None:
-    """What is over, or not yet to be, is refused on arrival."""
+def test_expired_and_future_adverts_are_refused() -> None:
     found = Directory("test")
     payload = seal(advert(), SELLER)
     assert not found.receive(ADVERT, payload, NOW_US + 90 * SECOND_US)
@@ -173,7 +164,7 @@ def test_expired_and_future_adverts_are_not_taken() -> None:
     assert found.refused == 2
 
 
-def test_a_large_advert_is_not_read() -> None:
+def test_oversized_advert_or_state_is_refused() -> None:
     """A payload over the limit is refused before it is parsed."""
     found = Directory("test")
     assert not found.receive(ADVERT, seal(advert(details={"x": "y" * 20_000}), SELLER), NOW_US)
@@ -181,8 +172,9 @@ def test_a_large_advert_is_not_read() -> None:
     assert (found.live(NOW_US), found.refused) == ({}, 1)
 
 
-def test_a_flood_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    """When too many are known, newcomers wait until others have expired; the known stay."""
+def test_full_directory_refuses_new_adverts_until_old_ones_expire(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("tangleway.runtime.discovery.directory.ADVERTS_MAX", 2)
     keys = [KeyPair.from_seed(bytes([number] * 32)) for number in (3, 4, 5)]
     found = Directory("test")
@@ -200,8 +192,7 @@ def test_a_flood_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.heavy
-def test_a_flood_of_wills_is_bounded() -> None:
-    """Wills of agents that never were fill no memory."""
+def test_number_of_remembered_last_wills_is_bounded() -> None:
     found = directory(advert())
     for number in range(ABSENT_MAX + 10):
         topic = f"tangleway/1/test/charger/agent{number}/state"
@@ -215,16 +206,14 @@ def test_a_flood_of_wills_is_bounded() -> None:
     st.sampled_from([ADVERT, STATE]),
     st.binary(max_size=80) | st.text(max_size=40).map(lambda text: f'{{"{text}":1}}'.encode()),
 )
-def test_garbage_changes_nothing(topic: str, payload: bytes) -> None:
-    """Whatever strangers publish, the directory neither fails nor believes it."""
+def test_malformed_messages_do_not_change_the_listed_adverts(topic: str, payload: bytes) -> None:
     found = directory(advert())
     found.receive(topic, payload, NOW_US)
     if payload or topic == STATE:
         assert found.live(NOW_US) == {SELLER.public_key: advert()}
 
 
-def test_states_are_read() -> None:
-    """A state with unknown fields is read, one without boot is not."""
+def test_state_with_unknown_fields_is_parsed_and_a_malformed_one_is_not() -> None:
     assert read_state(b'{"online":true,"boot":2,"more":[]}') == AgentState(online=True, boot=2)
     for payload in (b'{"online":true}', b"", b'"online"', b"[" * 1_000, b"\xff"):
         assert read_state(payload) is None
@@ -319,8 +308,9 @@ async def world() -> AsyncIterator[World]:
         yield World(stack)
 
 
-async def test_a_buyer_finds_sellers(world: World) -> None:
-    """Sellers of the role are found with all that they offer, whoever came first."""
+async def test_buyer_finds_all_sellers_of_a_role_with_their_advertised_details(
+    world: World,
+) -> None:
     car = await world.member("car", role="vehicle")
     north = await world.member("north")
     await north.offer()
@@ -336,8 +326,7 @@ async def test_a_buyer_finds_sellers(world: World) -> None:
     assert {each.agent for each in car.discovery.adverts.values()} == {"north", "south"}
 
 
-async def test_finding_waits_for_the_first_and_a_little_for_the_others(world: World) -> None:
-    """Nobody there is waited for; once one is, the others get a moment to come too."""
+async def test_search_waits_for_the_first_advert_and_briefly_for_more(world: World) -> None:
     car = await world.member("car", role="vehicle")
     finding = asyncio.create_task(car.discovery.find("charger", 5.0))
     await settle()
@@ -354,8 +343,7 @@ async def test_finding_waits_for_the_first_and_a_little_for_the_others(world: Wo
     assert [advert.agent for advert in await finding] == ["north", "south"]
 
 
-async def test_finding_ends_in_time(world: World) -> None:
-    """When nobody comes, the list is empty and the time is over."""
+async def test_search_without_sellers_returns_nothing_at_its_timeout(world: World) -> None:
     car = await world.member("car", role="vehicle")
     finding = asyncio.create_task(car.discovery.find("charger", 5.0))
     await settle()
@@ -365,8 +353,7 @@ async def test_finding_ends_in_time(world: World) -> None:
     assert await finding == []
 
 
-async def test_finding_by_service(world: World) -> None:
-    """Only those who sell the wanted service are found."""
+async def test_search_by_service_returns_only_sellers_of_that_service(world: World) -> None:
     car = await world.member("car", role="vehicle")
     north = await world.member("north")
     await north.offer()
@@ -378,8 +365,8 @@ async def test_finding_by_service(world: World) -> None:
     assert await finding == []
 
 
-async def test_only_the_nearest_adverts_are_read(world: World) -> None:
-    """The others are read if the nearest ones do not suit."""
+async def test_nearby_search_reads_only_the_nearest_adverts(world: World) -> None:
+    """The others are read if the nearest ones do not match."""
     car = await world.member("car", role="vehicle")
     await world.street("a", "b", "c", "d", "e", "f")
     assert await world.found_near(car) == ["a", "b"]
@@ -390,8 +377,7 @@ async def test_only_the_nearest_adverts_are_read(world: World) -> None:
     assert await world.found_near(car, count=1, suits=lambda each: each.agent in "de") == ["d"]
 
 
-async def test_a_search_waits_for_the_first_seller(world: World) -> None:
-    """It ends as soon as one comes, or when its time is over."""
+async def test_nearby_search_waits_until_a_seller_appears(world: World) -> None:
     car = await world.member("car", role="vehicle")
     assert await world.found_near(car) == []
     finding = asyncio.create_task(
@@ -404,8 +390,8 @@ async def test_a_search_waits_for_the_first_seller(world: World) -> None:
     assert [advert.agent for advert in await finding] == ["a"]
 
 
-async def test_sellers_of_earlier_versions_are_found_nearby(world: World) -> None:
-    """Their states have no position, so their adverts are read wherever they are."""
+async def test_nearby_search_finds_older_sellers_whose_state_has_no_position(world: World) -> None:
+    """Their adverts are read wherever they are."""
     car = await world.member("car", role="vehicle")
     for name, member in (await world.street("a", "b", "c")).items():
         if name != "a":
@@ -414,8 +400,7 @@ async def test_sellers_of_earlier_versions_are_found_nearby(world: World) -> Non
     assert await world.found_near(car, count=1, radius_m=1_500) == ["a", "b"]
 
 
-async def test_nobody_moves_a_seller_away(world: World) -> None:
-    """A seller whose state was published with another position corrects it at once."""
+async def test_seller_corrects_a_forged_position_in_its_state(world: World) -> None:
     car = await world.member("car", role="vehicle")
     north = (await world.street("north"))["north"]
     far = AgentState(online=True, boot=1, position_m=(9e9, 9e9))
@@ -424,8 +409,7 @@ async def test_nobody_moves_a_seller_away(world: World) -> None:
     assert await world.found_near(car, radius_m=100) == ["north"]
 
 
-async def test_nobody_is_found_by_a_state_alone(world: World) -> None:
-    """Strangers that claim to be near delay a search, but lead it nowhere."""
+async def test_forged_states_without_adverts_do_not_displace_real_sellers(world: World) -> None:
     car = await world.member("car", role="vehicle")
     await world.street("a", "b")
     near = msgspec.json.encode(AgentState(online=True, boot=1, position_m=(0.0, 0.0)))
@@ -434,10 +418,10 @@ async def test_nobody_is_found_by_a_state_alone(world: World) -> None:
     assert await world.found_near(car) == ["a", "b"]
 
 
-async def test_too_many_false_states_hide_nobody(
+async def test_flood_of_forged_states_does_not_hide_real_sellers(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A car that cannot remember all of them reads the adverts of all sellers."""
+    """A car that cannot store all states reads the adverts of all sellers."""
     monkeypatch.setattr("tangleway.runtime.discovery.directory.ONLINE_MAX", 5)
     car = await world.member("car", role="vehicle")
     near = msgspec.json.encode(AgentState(online=True, boot=1, position_m=(0.0, 0.0)))
@@ -447,8 +431,7 @@ async def test_too_many_false_states_hide_nobody(
     assert await world.found_near(car, radius_m=1_500) == ["a", "b"]
 
 
-async def test_a_stranger_that_publishes_all_the_time_hides_nobody(world: World) -> None:
-    """A search does not wait until it is quiet."""
+async def test_search_finishes_although_an_attacker_publishes_continuously(world: World) -> None:
     car = await world.member("car", role="vehicle")
     await world.street("a")
     finding = asyncio.create_task(
@@ -461,7 +444,7 @@ async def test_a_stranger_that_publishes_all_the_time_hides_nobody(world: World)
     assert [advert.agent for advert in await finding] == ["a"]
 
 
-async def test_a_partner_that_was_offline_is_found_by_name(world: World) -> None:
+async def test_seller_looked_up_by_name_is_found_once_it_comes_online(world: World) -> None:
     """A car that has just restarted does not know its advert yet."""
     car = await world.member("car", role="vehicle")
     key = KeyPair.from_seed(b"a".ljust(32)).public_key
@@ -473,8 +456,10 @@ async def test_a_partner_that_was_offline_is_found_by_name(world: World) -> None
     assert car.discovery.advert_of(key, role="charger", agent="a") is not None
 
 
-async def test_a_car_listens_only_while_it_searches(world: World) -> None:
-    """Later it hears of its partner only, and the next search finds what has changed since."""
+async def test_idle_car_subscribes_only_to_its_current_seller_until_the_next_search(
+    world: World,
+) -> None:
+    """The next search finds what has changed since."""
     car = await world.member("car", role="vehicle")
     sellers = await world.street("a", "b")
     assert await world.found_near(car) == ["a", "b"]
@@ -495,8 +480,7 @@ async def test_a_car_listens_only_while_it_searches(world: World) -> None:
     assert endpoints == {"a": "tcp://127.0.0.1:7000", "b": "tcp://127.0.0.1:7001"}
 
 
-async def test_a_long_search_keeps_listening(world: World) -> None:
-    """A seller that comes after minutes is still found."""
+async def test_long_search_still_finds_a_seller_that_appears_minutes_later(world: World) -> None:
     car = await world.member("car", role="vehicle")
     finding = asyncio.create_task(car.discovery.find("charger", 5 * UNUSED_S, agent="a"))
     for _ in range(10):
@@ -506,8 +490,7 @@ async def test_a_long_search_keeps_listening(world: World) -> None:
     assert [advert.agent for advert in await finding] == ["a"]
 
 
-async def test_finding_by_name_reads_one_advert(world: World) -> None:
-    """The adverts of other agents are not read."""
+async def test_search_by_name_reads_only_that_sellers_advert(world: World) -> None:
     car = await world.member("car", role="vehicle")
     await world.street("a", "b", "c")
     [advert] = await car.discovery.find("charger", 0.0, agent="b")
@@ -515,8 +498,7 @@ async def test_finding_by_name_reads_one_advert(world: World) -> None:
     assert len(car.discovery.adverts) == 1
 
 
-async def test_adverts_are_refreshed(world: World) -> None:
-    """A seller that stays is found long after its first advert has expired."""
+async def test_advert_is_renewed_so_the_seller_stays_listed(world: World) -> None:
     car = await world.member("car", role="vehicle")
     north = await world.member("north")
     await north.offer()
@@ -528,7 +510,7 @@ async def test_adverts_are_refreshed(world: World) -> None:
     assert await world.found(car) == ["north"]
 
 
-async def test_a_corrected_clock_renews_the_advert_soon(world: World) -> None:
+async def test_advert_is_reissued_soon_after_the_clock_is_corrected(world: World) -> None:
     """Buyers ignore an advert from the future; they need not wait for the usual renewal."""
     north = await world.member("north")
     await north.offer()
@@ -538,8 +520,10 @@ async def test_a_corrected_clock_renews_the_advert_soon(world: World) -> None:
     assert world.advert(north).issued_at_us == right.now_us()
 
 
-async def test_a_seller_that_is_overwritten_again_and_again_comes_back(world: World) -> None:
-    """It repeats its advert at most once a second, and makes up for the rest soon after."""
+async def test_repeatedly_overwritten_advert_is_republished_after_a_short_delay(
+    world: World,
+) -> None:
+    """A seller republishes at most once a second."""
     north, other = await world.member("north"), await world.member("other")
     await north.offer()
     topic = north.presence.address.topic(TopicKind.ADVERT)
@@ -551,8 +535,7 @@ async def test_a_seller_that_is_overwritten_again_and_again_comes_back(world: Wo
     assert world.advert(north).endpoint == "tcp://127.0.0.1:6000"
 
 
-async def test_a_silent_seller_expires(world: World) -> None:
-    """A seller that can not be heard any more is forgotten when its advert expires."""
+async def test_disconnected_seller_is_dropped_when_its_advert_expires(world: World) -> None:
     car = await world.member("car", role="vehicle")
     north = await world.member("north")
     await north.offer()
@@ -563,8 +546,7 @@ async def test_a_silent_seller_expires(world: World) -> None:
     assert await world.found(car) == []
 
 
-async def test_a_changed_offer_is_heard(world: World) -> None:
-    """Advertising again replaces the offer, withdrawing ends it."""
+async def test_buyers_see_an_updated_or_withdrawn_advert(world: World) -> None:
     car = await world.member("car", role="vehicle")
     north = await world.member("north")
     await north.offer()
@@ -578,8 +560,9 @@ async def test_a_changed_offer_is_heard(world: World) -> None:
     assert car.discovery.adverts == {}, "a withdrawn offer is not refreshed"
 
 
-async def test_a_vanished_seller_is_hidden_and_comes_back(world: World) -> None:
-    """The last will hides a seller at once; when its link is back it is found again."""
+async def test_seller_is_hidden_by_its_last_will_and_listed_again_after_reconnecting(
+    world: World,
+) -> None:
     car = await world.member("car", role="vehicle")
     north = await world.member("north")
     await north.offer()
@@ -592,8 +575,7 @@ async def test_a_vanished_seller_is_hidden_and_comes_back(world: World) -> None:
     assert await world.found(car) == ["north"]
 
 
-async def test_a_late_will_is_taken_back(world: World) -> None:
-    """A will of this start's earlier connection is answered by saying that we are there."""
+async def test_online_seller_overwrites_its_own_late_last_will(world: World) -> None:
     car = await world.member("car", role="vehicle")
     north = await world.member("north", boot=7)
     await north.offer()
@@ -605,8 +587,7 @@ async def test_a_late_will_is_taken_back(world: World) -> None:
     assert await world.found(car) == ["north"]
 
 
-async def test_an_overwritten_advert_is_said_anew(world: World) -> None:
-    """Whoever clears or replaces our advert does not keep it so."""
+async def test_cleared_or_overwritten_advert_is_republished(world: World) -> None:
     north = await world.member("north")
     await north.offer()
     topic = north.presence.address.topic(TopicKind.ADVERT)
@@ -619,8 +600,8 @@ async def test_an_overwritten_advert_is_said_anew(world: World) -> None:
     assert topic not in world.broker.kept
 
 
-async def test_two_agents_of_one_name_do_not_shout(world: World) -> None:
-    """Two starts that overwrite each other do so slowly, and neither waits for the other."""
+async def test_two_agents_with_the_same_name_cause_no_message_storm(world: World) -> None:
+    """They overwrite each other's state, but only slowly."""
     north = await world.member("north", boot=1)
     said: list[bytes] = []
     north.link.listen(
@@ -633,7 +614,7 @@ async def test_two_agents_of_one_name_do_not_shout(world: World) -> None:
 
 
 @pytest.mark.parametrize("boot", [1, 2])
-async def test_a_copy_of_an_agent_is_warned_of(world: World, boot: int) -> None:
+async def test_second_agent_with_the_same_name_triggers_a_warning(world: World, boot: int) -> None:
     """Customers reach only one of the two. A late will of the agent's own is no copy."""
     with structlog.testing.capture_logs() as reported:
         north = await world.member("north")
@@ -651,7 +632,9 @@ async def test_a_copy_of_an_agent_is_warned_of(world: World, boot: int) -> None:
     assert "another program uses this agent's name on the broker" in warned[0]
 
 
-async def test_own_wills_of_several_outages_are_no_copy(world: World) -> None:
+async def test_own_last_wills_after_outages_are_not_mistaken_for_a_duplicate_agent(
+    world: World,
+) -> None:
     """Each outage of the broker may bring the agent its own last will."""
     north = await world.member("north")
     will = msgspec.json.encode(AgentState(online=False, boot=1))
@@ -661,8 +644,7 @@ async def test_own_wills_of_several_outages_are_no_copy(world: World) -> None:
     assert not north.discovery.trouble
 
 
-async def test_leaving_tells(world: World) -> None:
-    """At the end of the block the advert is cleared and the state says that it has ended."""
+async def test_clean_shutdown_clears_the_advert_and_publishes_an_ended_state(world: World) -> None:
     async with AsyncExitStack() as stack:
         here = World(stack)
         north = await here.member("north")
@@ -677,8 +659,9 @@ async def test_leaving_tells(world: World) -> None:
     assert here.state(north) == AgentState(online=False, boot=1, ended=True)
 
 
-async def test_a_failure_is_no_orderly_end(world: World) -> None:
-    """An agent that ends by an error is missed like one whose last will speaks."""
+async def test_agent_that_stops_on_an_error_is_published_as_offline_but_not_ended(
+    world: World,
+) -> None:
     async with AsyncExitStack() as stack:
         here = World(stack)
         north = await here.member("north")
@@ -688,8 +671,10 @@ async def test_a_failure_is_no_orderly_end(world: World) -> None:
         assert here.state(north) == AgentState(online=False, boot=1)
 
 
-async def test_telemetry_is_told(world: World) -> None:
-    """News reach whoever watches, with both times; they are not kept."""
+async def test_telemetry_reaches_subscribers_with_timestamps_and_is_not_retained(
+    world: World,
+) -> None:
+    """It has both the real and the simulated time."""
     north = await world.member("north")
     received: list[tuple[str, bytes]] = []
     watcher = await world.member("watcher")
@@ -711,8 +696,8 @@ async def test_telemetry_is_told(world: World) -> None:
     assert topic not in world.broker.kept
 
 
-async def test_ids_of_dialogues_stay_secret(world: World) -> None:
-    """Watchers can tell dialogues apart, but cannot name the stay of a parked car."""
+async def test_telemetry_replaces_session_ids_with_stable_public_ids(world: World) -> None:
+    """Subscribers can distinguish sessions, but do not learn the id of a parked car's."""
     north = await world.member("north")
     received: list[bytes] = []
     north.link.listen("tangleway/1/test/+/+/telemetry", lambda _, payload: received.append(payload))
@@ -724,8 +709,7 @@ async def test_ids_of_dialogues_stay_secret(world: World) -> None:
     assert len({*reported, "ab" * 16, "cd" * 16}) == 4
 
 
-async def test_large_telemetry_is_not_told(world: World) -> None:
-    """What nobody would read is dropped and logged, and the agent goes on."""
+async def test_oversized_telemetry_is_dropped_and_logged(world: World) -> None:
     north = await world.member("north")
     received: list[tuple[str, bytes]] = []
     north.link.listen("tangleway/1/test/+/+/telemetry", lambda *each: received.append(each))
@@ -735,8 +719,7 @@ async def test_large_telemetry_is_not_told(world: World) -> None:
     assert [line["event"] for line in lines] == ["telemetry is too large and was not sent"]
 
 
-def test_news_are_read_from_anybody() -> None:
-    """States and telemetry become news; adverts, garbage and foreign topics do not."""
+def test_state_message_is_parsed_and_adverts_and_malformed_messages_are_ignored() -> None:
     topic = "tangleway/1/test/charger/north/"
     state = msgspec.json.encode(AgentState(online=True, boot=2, status="free"))
     assert read_news(topic + "state", state) == News(

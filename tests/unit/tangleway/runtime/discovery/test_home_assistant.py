@@ -33,8 +33,8 @@ def keys_of(value: object) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("role", ["charger", "car_park", "toll"])
-def test_it_reads_our_topics_and_commands_none(role: str) -> None:
-    """State says whether it is there, telemetry what it does; every sensor has an id of its own."""
+def test_discovery_config_defines_read_only_sensors_on_the_agents_topics(role: str) -> None:
+    """The state topic gives the availability, telemetry the values. Sensor ids are unique."""
     address = Address("city", role, "one")
     found = discovery(address)
     assert found["avty_t"] == address.topic(TopicKind.STATE)
@@ -57,8 +57,7 @@ def test_it_reads_our_topics_and_commands_none(role: str) -> None:
         ("toll", {str(outcome) for outcome in Outcome}),
     ],
 )
-def test_it_reads_what_the_sellers_tell(role: str, known: set[str]) -> None:
-    """Each value that is read stands in the news of that seller."""
+def test_sensor_templates_use_only_fields_that_sellers_publish(role: str, known: set[str]) -> None:
     read = set(re.findall(r"value_json\.(\w+)", json.dumps(SENSORS[role])))
     assert read - {"kind"} <= known
 
@@ -75,7 +74,7 @@ def test_it_reads_what_the_sellers_tell(role: str, known: set[str]) -> None:
         ("vehicle", {"online": True, "status": ""}, "online"),
     ],
 )
-def test_the_status_is_never_empty(role, message, status):
+def test_status_template_renders_a_status_for_every_kind_of_message(role, message, status):
     template = discovery(Address("city", role, "one"))["cmps"]["status"]["val_tpl"]
     this = SimpleNamespace(state="as before")
     assert jinja2.Template(template).render(value_json=message, this=this) == status
@@ -136,8 +135,8 @@ class NumericSensor:
             self.shown = shown
 
 
-def test_energy_counts_once_in_any_unit() -> None:
-    """Who shows kilowatt-hours gets what was delivered, whatever else is told in between."""
+def test_energy_sensor_shown_in_kwh_counts_each_delivery_once() -> None:
+    """Other messages in between do not change its value."""
     sensor = NumericSensor(SENSORS["charger"]["energy"]["val_tpl"], per_unit=1_000)
     sensor.receive({"kind": "said"})
     assert sensor.shown is None, "before the first news nothing is known"
@@ -160,8 +159,8 @@ def test_energy_counts_once_in_any_unit() -> None:
         ("toll", {}),
     ],
 )
-def test_every_sensor_stays_as_it_is_at_other_news(role: str, news: dict[str, Any]) -> None:
-    """Each is numeric for Home Assistant, shows a number at its news, and ignores the rest."""
+def test_sensors_keep_their_value_on_unrelated_messages(role: str, news: dict[str, Any]) -> None:
+    """Each is numeric for Home Assistant, which then ignores an empty result."""
     for sensor in SENSORS[role].values():
         assert "stat_cla" in sensor, "only a numeric sensor ignores an empty text"
         shown = NumericSensor(sensor["val_tpl"], per_unit=1)
@@ -174,8 +173,8 @@ def test_every_sensor_stays_as_it_is_at_other_news(role: str, news: dict[str, An
         assert shown.shown == before
 
 
-async def test_it_is_said_anew_when_home_assistant_starts() -> None:
-    """Retained, at first and at each birth; at its death nothing is said."""
+async def test_discovery_config_is_republished_when_home_assistant_starts() -> None:
+    """Its "offline" message triggers nothing."""
     broker = MemoryBroker()
     received: list[tuple[str, Any]] = []
     async with MemoryLink(broker) as watcher, MemoryLink(broker) as link:

@@ -84,8 +84,9 @@ TERMS = Terms(
     ],
     ids=lambda value: type(value).__name__,
 )
-def test_the_meaning_is_told(body: Message, reported: dict[str, object]) -> None:
-    """Each message says what a person wants to know of it, in JSON that fits on the topic."""
+def test_each_protocol_message_is_summarised_as_compact_json(
+    body: Message, reported: dict[str, object]
+) -> None:
     meant = msgspec.json.decode(msgspec.json.encode(public_content(body)))
     assert {key: meant[key] for key in reported} == reported
     assert (
@@ -94,8 +95,7 @@ def test_the_meaning_is_told(body: Message, reported: dict[str, object]) -> None
 
 
 @pytest.mark.parametrize("body", [Voucher(index=4, record=SETTLE), Start(transfer=TRANSFER)])
-def test_no_money_is_told(body: Message) -> None:
-    """Neither a signed record nor its signature leaves the agent for a watcher."""
+def test_telemetry_contains_no_signed_payment_or_signature(body: Message) -> None:
     said = msgspec.json.encode(public_content(body)).decode()
     for record in (SETTLE, TRANSFER):
         assert record.hex() not in said
@@ -114,10 +114,10 @@ class _Voice(Telemetry):
 
 
 @pytest.mark.parametrize(("wanted", "reported"), [(True, [("said", "refuse")]), (False, [])])
-def test_nothing_is_put_together_for_nobody(
+def test_message_is_published_once_and_only_if_message_telemetry_is_enabled(
     wanted: bool, reported: list[tuple[str, object]]
 ) -> None:
-    """A message is always kept as evidence; it is told once, and only where somebody may listen."""
+    """It is kept as evidence in either case."""
     voice = _Voice(reports_messages=wanted)
     memory = DialogueState(
         dialogue=bytes(16),

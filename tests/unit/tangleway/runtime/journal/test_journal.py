@@ -57,8 +57,10 @@ def delivering(service: Service = Service.CHARGE) -> DialogueState:
     ("service", "unit", "delivered"),
     [(Service.CHARGE, "Wh", 900), (Service.PARK, "s", 110), (Service.TOLL, "passage", 0)],
 )
-def test_each_service_counts_in_its_unit(service: Service, unit: str, delivered: int) -> None:
-    """Energy, time with overstay, or crossings; a crossing is one when it is paid."""
+def test_quantity_is_in_wh_seconds_or_crossings_depending_on_the_service(
+    service: Service, unit: str, delivered: int
+) -> None:
+    """Time includes overstay. A crossing counts once it is paid."""
     memory = delivering(service)
     entry = SessionSummary(opened_at_us=1).entry(memory, 2)
     assert (entry.unit, entry.quantity) == (unit, delivered)
@@ -66,8 +68,8 @@ def test_each_service_counts_in_its_unit(service: Service, unit: str, delivered:
     assert quantity(memory) == (delivered or 1)
 
 
-def test_the_bill_is_in_the_end_what_both_have_agreed_on() -> None:
-    """While it runs, all chunks count; in the end those that a voucher covers."""
+def test_settled_bill_includes_only_the_chunks_covered_by_a_voucher() -> None:
+    """While the session runs, all chunks count."""
     memory = delivering()
     assert billed(memory) == 360
     memory.state = State.SETTLED
@@ -75,7 +77,7 @@ def test_the_bill_is_in_the_end_what_both_have_agreed_on() -> None:
 
 
 @pytest.mark.parametrize(("paid", "amount"), [(0, 0), (1_000, 1_000)])
-def test_a_toll_is_billed_when_it_is_paid(paid: int, amount: int) -> None:
+def test_toll_is_billed_only_when_it_is_paid(paid: int, amount: int) -> None:
     """An unpaid crossing is refused, not owed."""
     memory = delivering(Service.TOLL)
     memory.state, memory.paid = State.SETTLED, paid
@@ -93,8 +95,7 @@ def test_a_toll_is_billed_when_it_is_paid(paid: int, amount: int) -> None:
         (State.SETTLED, True),
     ],
 )
-def test_an_offer_is_no_agreement(state: State, is_agreed: bool) -> None:
-    """The terms stand in the summary when both have signed them."""
+def test_terms_are_recorded_as_agreed_only_after_acceptance(state: State, is_agreed: bool) -> None:
     memory = delivering()
     memory.state = state
     agreed = SessionSummary(opened_at_us=1).entry(memory, 2).agreed
@@ -102,8 +103,7 @@ def test_an_offer_is_no_agreement(state: State, is_agreed: bool) -> None:
     assert not agreed or (agreed["place"], agreed["slice_amount"]) == ("left", 200)
 
 
-def test_an_entry_is_ready_for_the_journal() -> None:
-    """Whatever a partner has said, it fits into the tables."""
+def test_huge_meter_value_is_clamped_to_fit_the_journal() -> None:
     memory = delivering()
     huge = Chunk(start=FIRST, end=Reading(at_us=2, energy_wh=2**64 - 1), cost=0)
     memory.bill = Bill(chunks=(huge,))
@@ -113,8 +113,7 @@ def test_an_entry_is_ready_for_the_journal() -> None:
     assert DialogueState.decode(with_bill(entry.snapshot, memory.bill)) == memory
 
 
-def test_only_news_are_kept() -> None:
-    """The time alone is none, nor is a repeated message."""
+def test_elapsed_time_or_a_resend_does_not_count_as_a_change_to_save() -> None:
     summary, memory = SessionSummary(opened_at_us=1), delivering()
     summary.saved = summary.progress(memory, summary.entry(memory, 2))
     memory.repeats, memory.resend_at_us = 1, 5
@@ -123,8 +122,8 @@ def test_only_news_are_kept() -> None:
     assert summary.progress(memory, summary.entry(memory, 4)) != summary.saved
 
 
-def test_each_chunk_and_voucher_is_handed_over_until_it_is_saved() -> None:
-    """The best voucher comes with its own number and amount."""
+def test_chunks_and_vouchers_count_as_new_until_they_are_saved() -> None:
+    """The best voucher has its own index and amount."""
     summary, memory = SessionSummary(opened_at_us=1), delivering()
     pair = KeyPair.from_seed(bytes(32))
     memory.voucher = signed(settle, pair, hold_id=bytes(32), amount=200).tobytes()
@@ -138,8 +137,8 @@ def test_each_chunk_and_voucher_is_handed_over_until_it_is_saved() -> None:
     assert (summary.new_chunks(memory), summary.new_vouchers(memory)) == ((), ())
 
 
-async def test_a_bill_with_a_missing_chunk_is_not_read_as_a_smaller_one() -> None:
-    """Nobody is asked for less, or pays less, because a journal is damaged."""
+async def test_saved_bill_with_a_missing_chunk_is_reported_as_damaged() -> None:
+    """A damaged journal must not lower a bill."""
     summary, memory, journal = SessionSummary(opened_at_us=1), delivering(), MemoryJournal()
     entry = summary.entry(memory, 2)
     await journal.save(entry, chunks=summary.new_chunks(memory)[1:])
@@ -151,8 +150,7 @@ async def test_a_bill_with_a_missing_chunk_is_not_read_as_a_smaller_one() -> Non
     assert DialogueState.decode(whole.snapshot) == memory
 
 
-def test_the_first_time_counts() -> None:
-    """A latency is measured once, from its first beginning."""
+def test_latency_is_measured_from_the_first_begin_to_the_first_finish() -> None:
     summary = SessionSummary(opened_at_us=1)
     summary.finish("toll", 5)
     summary.begin("toll", 10)
@@ -162,8 +160,7 @@ def test_the_first_time_counts() -> None:
     assert summary.latency_us == {"toll": 25}
 
 
-def test_books_go_on_after_a_restart() -> None:
-    """When a dialogue began, and what was measured, is not forgotten."""
+def test_session_summary_restores_start_time_and_latencies_after_a_restart() -> None:
     memory = delivering()
     entry = SessionSummary(opened_at_us=7, latency_us={"toll": 3}).entry(memory, 9)
     whole = msgspec.structs.replace(entry, snapshot=memory.encode())
@@ -172,8 +169,7 @@ def test_books_go_on_after_a_restart() -> None:
     assert summary.new_chunks(memory) == (), "the journal has them"
 
 
-def test_news_say_how_much_is_vouched_for() -> None:
-    """What a watcher is told is ready for JSON."""
+def test_session_telemetry_has_the_billed_vouched_and_paid_amounts() -> None:
     news = SessionSummary(opened_at_us=1).news(delivering())
     assert (news["billed"], news["vouched"], news["paid"], news["place"]) == (360, 200, 0, "left")
     assert msgspec.json.encode(news)

@@ -28,8 +28,10 @@ def settings_of(journal: Path) -> AgentSettings:
     )
 
 
-async def test_the_second_agent_ends_before_it_touches_anything(tmp_path: Path) -> None:
-    """It names the process that runs. Readers and buyers may use the journal of a seller."""
+async def test_second_seller_on_the_same_journal_is_refused_without_changing_it(
+    tmp_path: Path,
+) -> None:
+    """The error names the running process. Readers and buyers may share the journal."""
     journal, link = tmp_path / "journal.db", tmp_path / "link.db"
     link.symlink_to(journal)
     write_key(tmp_path / "site.key", KeyPair.generate())
@@ -50,7 +52,7 @@ async def test_the_second_agent_ends_before_it_touches_anything(tmp_path: Path) 
         ] == boot + 2
 
 
-async def test_a_buyer_is_told_that_it_shares_the_journal_of_a_seller(tmp_path: Path) -> None:
+async def test_buyer_that_shares_a_sellers_journal_gets_a_warning(tmp_path: Path) -> None:
     journal = tmp_path / "journal.db"
     async with AsyncExitStack() as stack:
         with capture_logs() as reported:
@@ -61,8 +63,8 @@ async def test_a_buyer_is_told_that_it_shares_the_journal_of_a_seller(tmp_path: 
     assert f"seller on this machine (process {os.getpid()}) uses {journal}" in warning["message"]
 
 
-async def test_a_missing_folder_is_named(tmp_path: Path) -> None:
-    """It is not made by accident."""
+async def test_journal_in_a_missing_folder_raises_an_error(tmp_path: Path) -> None:
+    """The folder is not created by accident."""
     async with AsyncExitStack() as stack:
         with pytest.raises(JournalUnavailableError, match="No such file or directory"):
             await _open_journal_and_count_start(

@@ -8,7 +8,7 @@ from tangleway.runtime import JournalNotes
 from tangleway.runtime.journal.sql_journal import SqlJournal
 
 
-async def test_a_short_key_reads_no_other_entries(
+async def test_get_matches_the_exact_key_without_a_prefix_scan(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Anybody can ask a kiosk for `/sale/a`: the time must not reveal which numbers start so."""

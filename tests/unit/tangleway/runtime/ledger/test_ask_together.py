@@ -9,7 +9,7 @@ from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.ledger import ask_together
 
 
-async def test_both_are_asked_before_either_is_answered():
+async def test_both_ledger_queries_run_concurrently():
     both = asyncio.Barrier(2)
 
     async def ask(answer):
@@ -23,14 +23,14 @@ async def fail():
     raise UnavailableError("the node is offline")
 
 
-async def test_a_failure_of_the_first_cancels_the_second():
+async def test_failure_of_the_first_query_cancels_the_second():
     unanswered = asyncio.get_running_loop().create_future()
     with pytest.raises(UnavailableError, match="offline"):
         await ask_together(fail(), unanswered)
     assert unanswered.cancelled()
 
 
-async def test_the_first_is_finished_although_the_second_fails():
+async def test_first_query_completes_although_the_second_fails():
     """Before a refund, the first one notes in the journal that credit notes are missing."""
     notes = []
 

@@ -93,8 +93,7 @@ async def pair() -> Pair:
     return Pair(town)
 
 
-async def test_an_open_hold_is_found(pair: Pair) -> None:
-    """With all that the terms are checked against, also after an outage."""
+async def test_open_hold_is_found_with_amount_and_digest_after_an_outage(pair: Pair) -> None:
     hold = await pair.hold()
     pair.town.ledger.offline = 20
     found = await pair.town.play(pair.sells.open_hold(hold, pair.in_s(60)))
@@ -102,8 +101,7 @@ async def test_an_open_hold_is_found(pair: Pair) -> None:
     assert (found.amount, found.digest) == (1_000, DIGEST)
 
 
-async def test_a_hold_may_come_a_little_later(pair: Pair) -> None:
-    """What the node does not know at once may still be on its way."""
+async def test_hold_that_reaches_the_ledger_slightly_late_is_still_found(pair: Pair) -> None:
     record = await pair.sign_hold()
     looking = asyncio.create_task(pair.sells.open_hold(id_of(record), pair.in_s(60)))
     await pair.town.clock.advance(UNSEEN_S / 2)
@@ -112,8 +110,8 @@ async def test_a_hold_may_come_a_little_later(pair: Pair) -> None:
     assert found is not None
 
 
-async def test_a_hold_that_nobody_knows_or_that_is_closed_is_none(pair: Pair) -> None:
-    """The first is waited for a little, the second not at all, an expired one neither."""
+async def test_unknown_closed_or_expired_hold_is_not_returned_as_open(pair: Pair) -> None:
+    """Only an unknown hold is waited for briefly."""
     began_us = pair.town.clock.now_us()
     assert await pair.town.play(pair.sells.open_hold(bytes(32), pair.in_s(60))) is None
     assert pair.town.clock.now_us() - began_us >= UNSEEN_S * 1_000_000
@@ -123,8 +121,7 @@ async def test_a_hold_that_nobody_knows_or_that_is_closed_is_none(pair: Pair) ->
     assert await pair.sells.open_hold(await pair.hold(), pair.in_s(0)) is None
 
 
-async def test_collecting_goes_on_until_the_ledger_has_judged(pair: Pair) -> None:
-    """However long it takes; the outcome is the same when the answer was lost before."""
+async def test_collecting_a_voucher_retries_through_an_outage_and_a_lost_reply(pair: Pair) -> None:
     hold = await pair.hold()
     voucher = await pair.buyer.voucher(
         hold_id=hold, amount=300, number=0, digest=bytes(32), valid_for_s=60
@@ -136,8 +133,7 @@ async def test_collecting_goes_on_until_the_ledger_has_judged(pair: Pair) -> Non
     assert pair.town.balance("mill") == GRANT + 300
 
 
-async def test_a_refused_payment_says_why(pair: Pair) -> None:
-    """The verdict stands in the reason, and nothing has moved."""
+async def test_refused_payment_reports_the_verdict_and_moves_no_money(pair: Pair) -> None:
     transfer = await pair.sign_transfer(amount=GRANT + 1)
     outcome = await pair.sells.collect(transfer.tobytes())
     assert outcome.position is None
@@ -145,8 +141,9 @@ async def test_a_refused_payment_says_why(pair: Pair) -> None:
     assert pair.town.balance("mill") == GRANT
 
 
-async def test_a_hold_is_given_back_once(pair: Pair) -> None:
-    """In spite of an outage; a second time says that it is closed."""
+async def test_hold_is_released_despite_an_outage_and_a_second_release_is_refused(
+    pair: Pair,
+) -> None:
     hold = await pair.hold()
     pair.town.ledger.offline = 150
     outcome = await pair.town.play(pair.sells.give_back(hold))
@@ -159,8 +156,8 @@ async def test_a_hold_is_given_back_once(pair: Pair) -> None:
     assert pair.town.balance("anna") == GRANT
 
 
-async def test_a_hold_is_given_back_once_the_clock_is_right(pair: Pair) -> None:
-    """A seller whose clock was wrong keeps nobody's money until the hold ends by itself."""
+async def test_release_of_a_hold_is_retried_until_the_clock_is_correct(pair: Pair) -> None:
+    """A seller's wrong clock must not lock the money until the hold expires."""
     hold, release = await pair.hold(), pair.sells.wallet.release
     wrong = [SimpleNamespace(verdict=each) for each in (Verdict.NOT_YET_VALID, Verdict.EXPIRED)]
 
@@ -173,8 +170,7 @@ async def test_a_hold_is_given_back_once_the_clock_is_right(pair: Pair) -> None:
     assert pair.town.balance("anna") == GRANT
 
 
-async def test_a_clock_that_stays_wrong_ends_a_session_all_the_same(pair: Pair) -> None:
-    """The seller says why the hold was not given back, and asks the node no more."""
+async def test_release_gives_up_with_the_reason_if_the_clock_stays_wrong(pair: Pair) -> None:
     wrong = (SimpleNamespace(verdict=Verdict.NOT_YET_VALID), b"")
     with patch.object(type(pair.sells.wallet), "release", return_value=wrong) as released:
         outcome = await pair.town.play(pair.sells.give_back(bytes(32)))
@@ -182,8 +178,7 @@ async def test_a_clock_that_stays_wrong_ends_a_session_all_the_same(pair: Pair) 
     assert 2 < released.call_count <= WRONG_CLOCK_S / UNSEEN_S + 1
 
 
-async def test_the_fate_of_a_hold_is_what_closed_it(pair: Pair) -> None:
-    """Settled with its amount, or released."""
+async def test_hold_outcome_is_settled_with_its_amount_or_released(pair: Pair) -> None:
     record = await pair.open_hold()
     hold = id_of(record)
     fate = asyncio.create_task(pair.asks.fate_of_hold(record.tobytes()))
@@ -208,8 +203,7 @@ async def test_an_expired_hold_is_reclaimed(pair: Pair) -> None:
     assert pair.town.balance("anna") == GRANT
 
 
-async def test_a_hold_that_never_came_is_unpaid(pair: Pair) -> None:
-    """After the node has not known it for a while, and not before."""
+async def test_hold_that_never_reached_the_ledger_counts_as_unpaid_after_a_wait(pair: Pair) -> None:
     record = await pair.sign_hold()
     began_us = pair.town.clock.now_us()
     fate = await pair.town.play(pair.asks.fate_of_hold(record.tobytes()))
@@ -218,8 +212,10 @@ async def test_a_hold_that_never_came_is_unpaid(pair: Pair) -> None:
 
 
 @pytest.mark.parametrize("way", ["paid", "expired", "overtaken"])
-async def test_the_fate_of_a_transfer(pair: Pair, way: str) -> None:
-    """It was accepted, its time is over, or another record has its number."""
+async def test_transfer_is_settled_if_accepted_and_unpaid_if_expired_or_superseded(
+    pair: Pair, way: str
+) -> None:
+    """It is superseded if another transaction has its sequence number."""
     record = await pair.sign_transfer()
     asking = asyncio.create_task(pair.asks.fate_of_transfer(record.tobytes()))
     began_us = pair.town.clock.now_us()
@@ -235,15 +231,14 @@ async def test_the_fate_of_a_transfer(pair: Pair, way: str) -> None:
     assert (waited_s >= 30) is (way == "expired")
 
 
-async def test_a_busy_door_is_no_refusal(pair: Pair) -> None:
-    """A record that is turned away comes back until it is judged."""
+async def test_payment_is_resubmitted_while_the_node_replies_busy(pair: Pair) -> None:
     record = await pair.sign_transfer()
     pair.town.ledger.endpoint = [Answer(Verdict.BUSY, None, retry_after_s=1.0)] * 3
     outcome = await pair.town.play(pair.sells.collect(record.tobytes()))
     assert outcome.position is not None
 
 
-async def test_a_voucher_waits_for_a_node_whose_clock_is_behind(pair: Pair) -> None:
+async def test_voucher_is_resubmitted_while_the_nodes_clock_is_behind(pair: Pair) -> None:
     """After a power cut a machine may show the time at which that began."""
     hold = await pair.hold()
     voucher = await pair.buyer.voucher(
@@ -263,8 +258,8 @@ class TestKnownParents:
         )
         return record.tobytes()
 
-    async def test_what_was_seen_is_not_asked_again(self, pair: Pair) -> None:
-        """So a delivery goes on while the node is away."""
+    async def test_known_voucher_parents_are_cached_for_node_outages(self, pair: Pair) -> None:
+        """Delivery can then continue while the node is offline."""
         known, voucher = KnownParents(pair.town.ledger), await self.voucher(pair)
         assert await known.are_known(voucher)
         pair.town.ledger.offline = 1_000
@@ -272,14 +267,14 @@ class TestKnownParents:
         with pytest.raises(UnavailableError):
             await KnownParents(pair.town.ledger).are_known(voucher)
 
-    async def test_unknown_ones_are_found_out(self, pair: Pair) -> None:
-        """Both are looked up."""
+    async def test_voucher_with_an_unknown_second_parent_is_detected(self, pair: Pair) -> None:
         voucher = bytearray(await self.voucher(pair))
         voucher[40:72] = bytes(32)
         assert not await KnownParents(pair.town.ledger).are_known(bytes(voucher))
 
-    async def test_an_unknown_first_one_is_no_outage(self, pair: Pair, monkeypatch) -> None:
-        """Both are asked for at once, and the node fails before it has answered for the second."""
+    async def test_unknown_first_parent_is_reported_although_the_second_lookup_fails(
+        self, pair: Pair, monkeypatch
+    ) -> None:
         known, both_are_asked = KnownParents(pair.town.ledger), asyncio.Barrier(2)
         voucher = bytearray(await self.voucher(pair))
         voucher[8:40] = bytes(32)
@@ -293,20 +288,19 @@ class TestKnownParents:
         monkeypatch.setattr(known, "_is_known", is_known)
         assert not await known.are_known(bytes(voucher))
 
-    async def test_what_is_no_record_has_no_parents(self, pair: Pair) -> None:
-        """A record cut short is the buyer's mistake."""
+    async def test_parent_check_of_a_truncated_record_raises_input_error(self, pair: Pair) -> None:
         with pytest.raises(InputError):
             await KnownParents(pair.town.ledger).are_known(b"short")
 
-    async def test_pruned_ones_are_no_parents(self, pair: Pair) -> None:
-        """A node that has pruned a parent would not take a record that names it."""
+    async def test_pruned_voucher_parents_count_as_unknown(self, pair: Pair) -> None:
+        """The node would not accept a record that refers to them."""
         voucher = await self.voucher(pair)
         pair.town.ledger.pruned = set(pair.town.ledger.records)
         assert not await KnownParents(pair.town.ledger).are_known(voucher)
 
 
-async def test_a_transfer_that_was_pruned_is_not_asked_for_for_ever(pair: Pair) -> None:
-    """Once it can not come to the ledger any more, the dialogue ends."""
+async def test_unaccepted_transfer_reported_as_pruned_ends_as_unpaid(pair: Pair) -> None:
+    """The session ends once the ledger can no longer accept the transfer."""
     record = await pair.sign_transfer()
     pair.town.ledger.pruned = {record_ids(record)[0].tobytes()}
     asking = asyncio.create_task(pair.asks.fate_of_transfer(record.tobytes()))
@@ -314,7 +308,7 @@ async def test_a_transfer_that_was_pruned_is_not_asked_for_for_ever(pair: Pair) 
     assert fate.fact is ExternalEvent.UNPAID
 
 
-async def test_a_transfer_that_was_paid_and_pruned_is_paid(pair: Pair) -> None:
+async def test_transfer_accepted_and_later_pruned_counts_as_paid(pair: Pair) -> None:
     """A car that was off for long does not buy again what it has paid."""
     record = await pair.sign_transfer()
     assert (await pair.buyer.submit(record)).verdict is Verdict.ACCEPTED
@@ -325,8 +319,10 @@ async def test_a_transfer_that_was_paid_and_pruned_is_paid(pair: Pair) -> None:
 
 
 @pytest.mark.parametrize("vouched", [300, 0])
-async def test_a_hold_that_was_pruned_counts_as_paid(pair: Pair, vouched: int) -> None:
-    """A car that was off for long has paid what it has signed for: unknown is not unpaid."""
+async def test_pruned_hold_counts_as_settled_for_the_amount_of_the_last_voucher(
+    pair: Pair, vouched: int
+) -> None:
+    """Without a voucher, it counts as released."""
     record = await pair.open_hold()
     ledger = pair.town.ledger
     await pair.seller.release(id_of(record))
@@ -338,8 +334,10 @@ async def test_a_hold_that_was_pruned_counts_as_paid(pair: Pair, vouched: int) -
     assert (fate.fact, fate.amount) == (fact, vouched)
 
 
-async def test_a_hold_whose_closing_was_pruned_is_asked_for_again(pair: Pair) -> None:
-    """The node may restore it; nothing false is written into the books meanwhile."""
+async def test_hold_outcome_is_polled_until_its_pruned_settlement_is_available_again(
+    pair: Pair,
+) -> None:
+    """The node may restore it, so no wrong outcome is recorded meanwhile."""
     record = await pair.open_hold()
     voucher = await pair.buyer.voucher(
         hold_id=id_of(record), amount=300, number=0, digest=bytes(32), valid_for_s=60
@@ -355,10 +353,10 @@ async def test_a_hold_whose_closing_was_pruned_is_asked_for_again(pair: Pair) ->
     assert (settled.fact, settled.amount) == (ExternalEvent.SETTLED, 300)
 
 
-async def test_a_hold_that_its_payer_has_closed_is_seen(pair: Pair) -> None:
-    """The seller learns by which SETTLE; while the hold is open, or after a release, there is none.
+async def test_seller_detects_a_hold_that_the_payer_has_settled(pair: Pair) -> None:
+    """An open or released hold has no SETTLE.
 
-    A node that is away shows nothing, so a restart of it ends no delivery.
+    While the node is offline, a hold counts as open, so a restart of the node ends no delivery.
     """
     hold = await pair.hold()
     assert not await pair.sells.is_closed(hold)
@@ -444,8 +442,10 @@ async def world() -> World:
 @pytest.mark.parametrize(
     ("kind", "fact"), [(Kind.HOLD, ExternalEvent.RECLAIMED), (Kind.TRANSFER, ExternalEvent.SETTLED)]
 )
-async def test_a_lie_is_outlasted(world: World, kind: Kind, fact: ExternalEvent) -> None:
-    """However long the node denies what it has accepted: books and money are right at last."""
+async def test_outcome_stays_open_while_the_node_denies_an_accepted_payment(
+    world: World, kind: Kind, fact: ExternalEvent
+) -> None:
+    """In the end, the outcome and the balance are correct."""
     record = await world.signed(kind)
     assert (await world.buyer.submit(record)).verdict is Verdict.ACCEPTED
     world.ledger.denied = frozenset({record.tobytes()})
@@ -457,8 +457,7 @@ async def test_a_lie_is_outlasted(world: World, kind: Kind, fact: ExternalEvent)
     assert world.town.balance("anna") == GRANT - (100 if kind is Kind.TRANSFER else 0)
 
 
-async def test_what_never_came_never_will(world: World) -> None:
-    """Its number is given away, so that nobody can bring it to the ledger later."""
+async def test_unsubmitted_hold_is_voided_so_it_cannot_be_accepted_later(world: World) -> None:
     record = await world.signed(Kind.HOLD)
     began_us = world.clock.now_us()
     fate = await world.town.play(asyncio.wait_for(world.fate(record), None))
@@ -467,34 +466,39 @@ async def test_what_never_came_never_will(world: World) -> None:
     assert (await world.buyer.submit(record)).verdict is Verdict.SEQUENCE_USED
 
 
-async def test_a_later_record_shows_that_one_is_out(world: World) -> None:
-    """An account gives a number to one record alone."""
+async def test_record_can_never_be_accepted_once_another_has_its_sequence_number(
+    world: World,
+) -> None:
     record = await world.signed(Kind.HOLD)
     assert not await can_never_be_accepted(record, world.ledger, world.clock)
     await world.buyer.submit(await world.signed(Kind.TRANSFER))
     assert await can_never_be_accepted(record, world.ledger, world.clock)
 
 
-async def test_a_number_that_an_old_copy_called_free_is_out(world: World) -> None:
-    """What has the number came before the parents of the record that was signed later."""
+async def test_record_that_reuses_an_old_sequence_number_can_never_be_accepted(
+    world: World,
+) -> None:
+    """The transaction with that number is older than the record's parents."""
     await world.buyer.submit(await world.signed(Kind.HOLD))
     record = await world.signed(Kind.TRANSFER)
     record["sequence"] -= 1
     assert await can_never_be_accepted(record, world.ledger, world.clock)
 
 
-async def test_a_record_is_out_whose_parents_were_lost(world: World) -> None:
-    """A disk took them: what has its number is looked for in all that the account has done."""
+async def test_used_sequence_number_is_detected_even_if_the_records_parents_are_lost(
+    world: World,
+) -> None:
+    """The account's whole history is searched."""
     record = await world.signed(Kind.TRANSFER)
     await world.buyer.submit(await world.signed(Kind.TRANSFER))
     record["parent_a"] = 1
     assert await can_never_be_accepted(record, world.ledger, world.clock)
 
 
-async def test_pruned_records_are_believed_once_the_time_is_over(
+async def test_pruned_history_rules_out_a_record_only_after_it_has_expired(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Before, the node has no reason to have pruned them."""
+    """Before that, the node has no reason to have pruned it."""
 
     async def pruned(*_: object, **__: object) -> None:
         raise RefusedError("the node has pruned these transactions")

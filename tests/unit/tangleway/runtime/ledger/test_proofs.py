@@ -66,18 +66,16 @@ async def world() -> World:
     return world
 
 
-async def test_a_receipt_is_verified(world: World) -> None:
-    """It is the one that was asked for, and the policy's log has signed it."""
+async def test_receipt_is_accepted_only_if_signed_by_the_trusted_log(world: World) -> None:
     receipt = await world.proofs().receipt(world.payment)
     assert receipt.position == 1
     with pytest.raises(NoteSignatureError):
         await world.proofs(FOREIGN).receipt(world.payment)
 
 
-async def test_a_receipt_of_something_else_is_none(
+async def test_receipt_for_another_transaction_is_rejected(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A node that shows another transaction has shown nothing."""
     other = await world.ledger.receipt(next(iter(world.ledger.records)))
 
     async def answer(_: bytes) -> Receipt | None:
@@ -88,8 +86,9 @@ async def test_a_receipt_of_something_else_is_none(
         await world.proofs().receipt(world.payment)
 
 
-async def test_what_can_not_be_had(world: World) -> None:
-    """Not yet, not any more, and never seen are told apart."""
+async def test_unknown_not_yet_final_and_pruned_payments_raise_distinct_errors(
+    world: World,
+) -> None:
     with pytest.raises(UnavailableError, match="the node does not have this transaction"):
         await world.proofs().receipt(bytes(32))
     world.ledger.final_size = 1
@@ -104,8 +103,10 @@ async def test_what_can_not_be_had(world: World) -> None:
     ("final_from", "amount", "waits"),
     [(None, 10**15, False), (0, 0, True), (5, 4, False), (5, 5, True)],
 )
-def test_large_amounts_wait(final_from: int | None, amount: int, *, waits: bool) -> None:
-    """From the limit on (inclusive); without one, never."""
+def test_amounts_at_or_above_the_threshold_wait_for_finality(
+    final_from: int | None, amount: int, *, waits: bool
+) -> None:
+    """Without a threshold, no amount waits."""
     assert World().proofs(final_from=final_from).waits_for_final(amount) is waits
 
 
@@ -121,8 +122,7 @@ async def ended(world: World, waiting: Awaitable[str], limit_s: float) -> str:
     return task.result()
 
 
-async def test_waiting_ends_when_it_is_final(world: World) -> None:
-    """However the node's absence and the quorum's silence fall together."""
+async def test_wait_for_finality_succeeds_after_an_outage_and_a_late_quorum(world: World) -> None:
     world.ledger.final_size, world.ledger.offline = 1, 3
     waiting = asyncio.ensure_future(world.proofs().until_final(world.payment))
     await settle()
@@ -159,21 +159,21 @@ def lying(_: World) -> Policy:
         (lying, "is not signed with the trusted key of the log"),
     ],
 )
-async def test_waiting_ends_in_any_case(world: World, trouble: Trouble, words: str) -> None:
-    """After its time the reason is returned."""
+async def test_wait_for_finality_times_out_with_the_reason(
+    world: World, trouble: Trouble, words: str
+) -> None:
     policy = trouble(world)
     reason = await ended(world, world.proofs(policy).until_final(world.payment), FINAL_S + 1)
     assert words in reason
 
 
-async def test_nobody_waits_for_what_is_gone(world: World) -> None:
-    """A node that has pruned it will never show it."""
+async def test_wait_for_finality_ends_at_once_for_a_pruned_payment(world: World) -> None:
     world.ledger.pruned = {world.payment}
     assert "pruned" in await ended(world, world.proofs().until_final(world.payment), 0.1)
 
 
-async def test_a_receipt_is_a_file_of_its_owner(tmp_path: Path) -> None:
-    """The folder is made when it is needed, and nothing else stands in it."""
+async def test_receipt_file_and_folder_are_readable_only_by_their_owner(tmp_path: Path) -> None:
+    """The folder is created when needed, and no temporary file remains."""
     folder = tmp_path / "deep" / "receipts"
     await ReceiptFolder(folder).keep("a.json", b"one")
     await ReceiptFolder(folder).keep("a.json", b"two")
@@ -183,8 +183,7 @@ async def test_a_receipt_is_a_file_of_its_owner(tmp_path: Path) -> None:
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
 
 
-async def test_a_folder_that_can_not_be_written(tmp_path: Path) -> None:
-    """The error says which folder, and is one that goes away."""
+async def test_unwritable_receipt_folder_raises_an_error_with_its_path(tmp_path: Path) -> None:
     (tmp_path / "receipts").write_bytes(b"a file")
     with pytest.raises(ReceiptUnwritableError, match=r"cannot write a receipt to .*receipts"):
         await ReceiptFolder(tmp_path / "receipts").keep("a.json", b"one")

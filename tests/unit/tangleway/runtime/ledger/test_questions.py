@@ -37,7 +37,7 @@ def failing(error: Exception) -> LedgerQuestions:
     "error",
     [RequestRefusedError("TOO_MANY_QUESTIONS", "ask later"), BusyRefusalError("ask later")],
 )
-async def test_a_busy_node_gives_no_answer(error: Exception) -> None:
+async def test_busy_node_raises_unavailable_instead_of_refused(error: Exception) -> None:
     ask = failing(error)
     for question in (
         ask.tips(),
@@ -53,14 +53,14 @@ async def test_a_busy_node_gives_no_answer(error: Exception) -> None:
         assert not isinstance(raised.value, RefusedError)
 
 
-async def test_only_pruning_is_forgetting() -> None:
+async def test_pruned_reply_is_returned_as_forgotten_but_a_version_mismatch_raises() -> None:
     assert await failing(PrunedError(first=7)).transaction(ID) == Forgotten(7)
     assert await failing(RefusedError("a port of a program")).history(ID, after=0) == Forgotten()
     with pytest.raises(UnavailableError, match="another version"):
         await failing(RequestRefusedError("FOREIGN_VERSION", "another version")).transaction(ID)
 
 
-async def test_a_node_says_among_how_many_records_something_is_absent(tmp_path: Path) -> None:
+async def test_absent_reply_includes_the_size_of_the_ledger(tmp_path: Path) -> None:
     records = payments(2)
     async with serving(tmp_path) as served, served.client() as client:
         ask = LedgerQuestions(client)
@@ -71,10 +71,10 @@ async def test_a_node_says_among_how_many_records_something_is_absent(tmp_path: 
     assert answer.value.position == 2
 
 
-async def test_a_strangers_long_history_is_not_read_to_its_end(
+async def test_search_of_a_payers_history_stops_at_the_page_limit(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The stranger signs with a number that its first record has used."""
+    """The payer signs with a sequence number that its first record has used."""
     monkeypatch.setattr(questions, "PAGE", 1)
     town, pages = Town(), []
     for _ in range(3 * payment_fate.PAGES_MAX):

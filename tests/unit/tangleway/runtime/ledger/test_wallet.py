@@ -70,8 +70,7 @@ async def world() -> World:
     return World()
 
 
-async def test_pays(world: World) -> None:
-    """A payment moves the money once, and each has the account's next number."""
+async def test_each_payment_is_accepted_and_moves_its_amount_once(world: World) -> None:
     for _ in range(3):
         answer = await world.buyer.pay(
             SELLER.public_key, 100, digest=DIGEST, deadline_us=world.in_s(10)
@@ -81,8 +80,8 @@ async def test_pays(world: World) -> None:
     assert await world.seller.balance() == 300
 
 
-async def test_payments_side_by_side_wait_for_each_other(world: World) -> None:
-    """However many pay at once, each gets a number of its own and all are accepted."""
+async def test_concurrent_payments_are_all_accepted(world: World) -> None:
+    """Each gets its own sequence number."""
     payments = [
         world.buyer.pay(SELLER.public_key, 1, digest=DIGEST, deadline_us=world.in_s(10))
         for _ in range(20)
@@ -92,8 +91,7 @@ async def test_payments_side_by_side_wait_for_each_other(world: World) -> None:
     assert await world.seller.balance() == 20
 
 
-async def test_a_lost_answer_pays_once(world: World) -> None:
-    """When the answer is lost, the same bytes are sent again, and the money has moved once."""
+async def test_payment_resubmitted_after_lost_replies_is_paid_once(world: World) -> None:
     world.node.lost_answers = 3
     paying = world.buyer.pay(SELLER.public_key, 100, digest=DIGEST, deadline_us=world.in_s(10))
     answer = await world.patiently(paying)
@@ -104,16 +102,16 @@ async def test_a_lost_answer_pays_once(world: World) -> None:
     assert await world.seller.balance() == 100
 
 
-async def test_an_outage_is_waited_for(world: World) -> None:
-    """A node that comes back within the time judges the record."""
+async def test_submit_retries_through_a_short_node_outage(world: World) -> None:
     record = await world.transfer()
     world.node.offline = 12
     answer = await world.patiently(world.buyer.submit(record, deadline_us=world.in_s(10)))
     assert answer.verdict is Verdict.ACCEPTED
 
 
-async def test_a_long_outage_ends_in_an_error_that_keeps_the_record(world: World) -> None:
-    """After the deadline the record is handed back; sending it later tells what became of it."""
+async def test_outage_past_the_deadline_raises_an_error_with_the_record_to_resubmit(
+    world: World,
+) -> None:
     record = await world.transfer()
     world.node.lost_answers, world.node.offline = 1, 1_000_000
     deadline_us = world.in_s(10)
@@ -130,8 +128,7 @@ async def test_a_long_outage_ends_in_an_error_that_keeps_the_record(world: World
     assert await world.seller.balance() == 100
 
 
-async def test_the_door_is_obeyed(world: World) -> None:
-    """A record that is turned away comes back when it was told to, not before."""
+async def test_submit_honours_retry_after_when_rate_limited_or_busy(world: World) -> None:
     record = await world.transfer()
     world.node.endpoint = [
         Answer(Verdict.RATE_LIMITED, None, retry_after_s=3.0),
@@ -147,8 +144,7 @@ async def test_the_door_is_obeyed(world: World) -> None:
     assert (await submitting).verdict is Verdict.ACCEPTED
 
 
-async def test_the_door_may_stay_shut(world: World) -> None:
-    """A record that is turned away beyond its deadline ends in an error that says so."""
+async def test_retry_after_beyond_the_deadline_raises_ledger_unavailable(world: World) -> None:
     record = await world.transfer()
     world.node.endpoint = [Answer(Verdict.BUSY, None, retry_after_s=30.0)]
     with pytest.raises(LedgerUnavailableError, match="BUSY"):
@@ -156,8 +152,7 @@ async def test_the_door_may_stay_shut(world: World) -> None:
     assert await world.seller.balance() == 0
 
 
-async def test_a_refusal_is_an_answer(world: World) -> None:
-    """A wallet without funds is told so by the ledger, at once, and nothing has changed."""
+async def test_insufficient_funds_is_returned_as_a_verdict_and_moves_no_money(world: World) -> None:
     await world.buyer.pay(SELLER.public_key, 5, digest=DIGEST, deadline_us=world.in_s(10))
     answer = await world.seller.pay(
         TREASURY.public_key, 6, digest=DIGEST, deadline_us=world.in_s(10)
@@ -167,8 +162,7 @@ async def test_a_refusal_is_an_answer(world: World) -> None:
     assert await world.buyer.balance() == SUPPLY - 5
 
 
-async def test_signing_waits_for_a_node_that_is_away(world: World) -> None:
-    """Numbers and parents are asked for again during a short outage; a long one signs nothing."""
+async def test_signing_waits_through_a_short_outage_and_fails_in_a_long_one(world: World) -> None:
     world.node.offline = 10
     record = await world.patiently(world.transfer())
     assert int(record["sequence"]) == 0
@@ -181,8 +175,9 @@ async def test_signing_waits_for_a_node_that_is_away(world: World) -> None:
     assert fresh.node.submitted == []
 
 
-async def test_the_number_comes_from_the_ledger(world: World) -> None:
-    """A new start, or a second program on the key, goes on with the number that comes next."""
+async def test_two_wallets_on_one_key_get_their_sequence_numbers_from_the_ledger(
+    world: World,
+) -> None:
     await world.buyer.pay(SELLER.public_key, 1, digest=DIGEST, deadline_us=world.in_s(10))
     other = world.wallet(TREASURY)
     await other.pay(SELLER.public_key, 1, digest=DIGEST, deadline_us=world.in_s(10))
@@ -191,16 +186,18 @@ async def test_the_number_comes_from_the_ledger(world: World) -> None:
     assert await world.seller.balance() == 3
 
 
-async def test_numbers_are_given_in_a_turn_only(world: World) -> None:
-    """Signing a numbered record outside a turn is a programmer's mistake."""
+async def test_signing_a_transfer_without_the_wallets_lock_is_an_assertion_error(
+    world: World,
+) -> None:
+    """The lock is `Wallet.turn()`."""
     with pytest.raises(AssertionError, match="only within"):
         await world.buyer.sign_transfer(
             target=SELLER.public_key, amount=1, digest=DIGEST, valid_for_s=60
         )
 
 
-async def test_vouchers_settle_a_hold(world: World) -> None:
-    """A voucher is worth its amount to the payee, the rest returns, and it is not sent itself."""
+async def test_voucher_pays_its_amount_and_returns_the_rest_of_the_hold(world: World) -> None:
+    """Signing a voucher sends nothing to the node."""
     hold = await world.hold(1_000)
     sent = len(world.node.submitted)
     voucher = await world.buyer.voucher(
@@ -214,8 +211,8 @@ async def test_vouchers_settle_a_hold(world: World) -> None:
     assert await world.buyer.balance() == SUPPLY - 400
 
 
-async def test_vouchers_go_on_while_the_node_is_away(world: World) -> None:
-    """With parents known from before, vouchers need no node, so delivery need not stop."""
+async def test_vouchers_can_be_signed_while_the_node_is_offline(world: World) -> None:
+    """They use parents known from before, so delivery need not stop."""
     hold = await world.hold()
     world.node.offline = 1_000_000
     vouchers = [
@@ -230,8 +227,8 @@ async def test_vouchers_go_on_while_the_node_is_away(world: World) -> None:
     assert await world.seller.balance() == 3
 
 
-async def test_vouchers_over_a_hold_name_parents_that_the_payee_knows(world: World) -> None:
-    """Others that come to the ledger meanwhile change nothing; after ten minutes they are named."""
+async def test_vouchers_reuse_their_parents_for_ten_minutes(world: World) -> None:
+    """The payee already knows those parents. They are kept while the node is offline."""
     hold = await world.hold()
 
     async def parents() -> tuple[bytes, bytes]:
@@ -271,8 +268,10 @@ class SilentNode(MemoryLedger):
 
 
 @pytest.mark.parametrize(("trouble", "waits_s"), [("the connection broke off", 0), ("", LOOK_S)])
-async def test_a_delivery_does_not_wait_for_a_dead_node(trouble: str, waits_s: float) -> None:
-    """Neither who signs nor who looks at the hold does; for one that only hangs, a moment."""
+async def test_signing_vouchers_and_checking_the_hold_do_not_block_on_a_dead_node(
+    trouble: str, waits_s: float
+) -> None:
+    """A node that only hangs is waited for briefly."""
     clock = ManualClock()
     node = SilentNode(clock)
     wallet = Wallet(TREASURY, node, clock=clock, network_number=NETWORK)
@@ -293,8 +292,9 @@ async def test_a_delivery_does_not_wait_for_a_dead_node(trouble: str, waits_s: f
     await delivery
 
 
-async def test_releases_and_reclaims(world: World) -> None:
-    """The payee may give a hold back at once; the payer only takes it back when it has expired."""
+async def test_payee_can_release_a_hold_at_once_but_payer_reclaims_only_after_expiry(
+    world: World,
+) -> None:
     await world.buyer.pay(SELLER.public_key, 1, digest=DIGEST, deadline_us=world.in_s(10))
     answer, transaction = await world.seller.release(await world.hold(500))
     assert answer.verdict is Verdict.ACCEPTED
@@ -306,8 +306,10 @@ async def test_releases_and_reclaims(world: World) -> None:
     assert await world.buyer.balance() == SUPPLY - 1
 
 
-async def test_a_number_is_voided(world: World) -> None:
-    """A record that was signed by a clock far ahead never applies, also when its time has come."""
+async def test_voiding_a_sequence_number_invalidates_the_record_signed_with_it(
+    world: World,
+) -> None:
+    """A record that was signed with a clock far ahead must not apply later."""
     record = await world.transfer()
     await world.buyer.void(int(record["sequence"]))
     answer = await world.buyer.submit(record, deadline_us=world.in_s(10))
@@ -317,8 +319,7 @@ async def test_a_number_is_voided(world: World) -> None:
         assert await world.buyer._next_sequence() == int(record["sequence"]) + 1
 
 
-async def test_a_number_that_is_used_is_not_voided(world: World) -> None:
-    """Where the account has gone on, or has not come so far, nothing is submitted."""
+async def test_voiding_a_used_or_future_sequence_number_submits_nothing(world: World) -> None:
     record = await world.transfer()
     await world.buyer.submit(record, deadline_us=world.in_s(10))
     submitted = len(world.node.submitted)
@@ -327,8 +328,7 @@ async def test_a_number_that_is_used_is_not_voided(world: World) -> None:
     assert len(world.node.submitted) == submitted
 
 
-async def test_voiding_outlasts_a_node_that_is_away(world: World) -> None:
-    """It is asked again; an answer that is lost voids the number once."""
+async def test_voiding_survives_an_outage_and_a_lost_reply_with_one_record(world: World) -> None:
     record = await world.transfer()
     sequence = int(record["sequence"])
     world.node.offline, world.node.lost_answers = 3, 1
@@ -337,8 +337,7 @@ async def test_voiding_outlasts_a_node_that_is_away(world: World) -> None:
     assert len({bytes(each) for each in world.node.submitted}) == 1
 
 
-async def test_voiding_gives_up_on_a_node_that_stays_away(world: World) -> None:
-    """Then nothing was voided, and the error says so."""
+async def test_voiding_raises_an_error_if_the_node_stays_offline(world: World) -> None:
     record = await world.transfer()
     world.node.offline = 10_000
     with pytest.raises(LedgerUnavailableError):

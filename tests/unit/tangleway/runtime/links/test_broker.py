@@ -5,8 +5,8 @@ import asyncio
 from tangleway.runtime.links.broker import _SteadyDict, pass_over_slow_clients
 
 
-def test_subscriptions_may_change_while_somebody_walks_over_them() -> None:
-    """Whoever walks over keys or items sees those of the beginning, and ends in peace."""
+def test_subscriptions_can_be_modified_during_iteration() -> None:
+    """An iteration sees the entries that existed when it began."""
     subscriptions = _SteadyDict({"a": [], "b": []})
     seen = []
     for topic in subscriptions:
@@ -19,8 +19,7 @@ def test_subscriptions_may_change_while_somebody_walks_over_them() -> None:
     assert not subscriptions
 
 
-async def test_a_slow_client_is_no_news(caplog) -> None:
-    """A message that was not acknowledged in time fills no terminal; other failures are told."""
+async def test_slow_client_timeout_is_not_logged_but_other_errors_are(caplog) -> None:
     loop = asyncio.get_running_loop()
     for error in (TimeoutError("no PUBACK"), ValueError("a mistake")):
         pass_over_slow_clients(loop, {"message": str(error), "exception": error})

@@ -32,8 +32,7 @@ async def ask(path: Path, question: bytes) -> bytes:
     return await asyncio.to_thread(ask_agent, path, question, within_s=PATIENCE_S)
 
 
-async def test_answers_its_owner(tmp_path: Path) -> None:
-    """One question after the other; nobody else can open the socket, and it goes with the agent."""
+async def test_socket_answers_its_owner_has_mode_600_and_is_removed_on_exit(tmp_path: Path) -> None:
     path = tmp_path / "square.sock"
     async with serve_operator_socket(path, echo, clock=CLOCK, log=LOG):
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
@@ -43,7 +42,7 @@ async def test_answers_its_owner(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
-async def test_another_user_is_refused_even_in_an_open_folder() -> None:
+async def test_another_unix_user_is_refused_even_in_a_world_readable_folder() -> None:
     with tempfile.TemporaryDirectory() as folder:
         Path(folder).chmod(0o755)
         async with serve_operator_socket(Path(folder, "mill.sock"), echo, clock=CLOCK, log=LOG):
@@ -55,8 +54,7 @@ async def test_another_user_is_refused_even_in_an_open_folder() -> None:
                 os.seteuid(0)
 
 
-async def test_a_full_car_park_fits_into_an_answer(tmp_path: Path) -> None:
-    """Whoever asks a large site how it stands is told each bay."""
+async def test_reply_listing_10_000_bays_arrives_complete(tmp_path: Path) -> None:
     inside = b'{"bay":"bay-10000","session":"%032x","since_us":1790000000000000,"owed":6000000},'
 
     async def answer(question: bytes, user: int) -> bytes:
@@ -67,16 +65,14 @@ async def test_a_full_car_park_fits_into_an_answer(tmp_path: Path) -> None:
         assert (await ask(path, b"show")).count(b"bay-10000") == 10_000
 
 
-async def test_a_path_may_be_long(tmp_path: Path) -> None:
-    """Longer than the system takes for a socket."""
+async def test_socket_path_may_exceed_the_systems_length_limit(tmp_path: Path) -> None:
     folder = tmp_path / ("deep" * 20) / ("deeper" * 20)
     folder.mkdir(parents=True)
     async with serve_operator_socket(folder / "square.sock", echo, clock=CLOCK, log=LOG):
         assert (await ask(folder / "square.sock", b"one")).endswith(b" one\n")
 
 
-async def test_replaces_what_a_dead_agent_has_left(tmp_path: Path) -> None:
-    """After a kill the socket is still there, and nobody behind it."""
+async def test_stale_socket_of_a_killed_agent_is_replaced(tmp_path: Path) -> None:
     path = tmp_path / "square.sock"
     program = f"import socket; socket.socket(socket.AF_UNIX).bind({str(path)!r})"
     dead = await asyncio.create_subprocess_exec("python3", "-c", program)
@@ -88,8 +84,8 @@ async def test_replaces_what_a_dead_agent_has_left(tmp_path: Path) -> None:
         assert (await ask(path, b"one")).endswith(b" one\n")
 
 
-async def test_two_agents_share_no_door(tmp_path: Path) -> None:
-    """The second one is refused, and the first goes on."""
+async def test_second_agent_on_the_same_socket_is_refused(tmp_path: Path) -> None:
+    """The first one keeps serving."""
     path = tmp_path / "square.sock"
     async with serve_operator_socket(path, echo, clock=CLOCK, log=LOG):
         with pytest.raises(EndpointInUseError, match="another agent uses"):
@@ -102,8 +98,9 @@ async def _open(path: Path) -> None:
         pass
 
 
-async def test_removes_nothing_but_sockets(tmp_path: Path) -> None:
-    """A file that has the socket's name is somebody's."""
+async def test_regular_file_at_the_socket_path_is_an_error_and_is_not_deleted(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "square.sock"
     path.write_text("notes")
     with pytest.raises(EndpointError, match="is not a socket: move it away"):
@@ -112,14 +109,14 @@ async def test_removes_nothing_but_sockets(tmp_path: Path) -> None:
     assert path.read_text() == "notes"
 
 
-async def test_needs_a_folder(tmp_path: Path) -> None:
-    """What can not be made is told with its place."""
+async def test_socket_in_a_missing_folder_raises_endpoint_error(tmp_path: Path) -> None:
     with pytest.raises(EndpointError, match="cannot create a socket at"):
         await _open(tmp_path / "missing" / "square.sock")
 
 
-async def test_a_mistake_does_no_harm(tmp_path: Path) -> None:
-    """Neither a question without end nor an answer that fails ends the door."""
+async def test_socket_keeps_serving_after_a_handler_error_or_an_oversized_request(
+    tmp_path: Path,
+) -> None:
 
     async def answer(question: bytes, user: int) -> bytes:
         return b"%d" % (1 // int(question))

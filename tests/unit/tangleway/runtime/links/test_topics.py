@@ -12,8 +12,7 @@ ADDRESS = Address("test", "charger", "north-1")
 
 
 @pytest.mark.parametrize("kind", TopicKind)
-def test_topics_are_read_back(kind: TopicKind) -> None:
-    """A topic says whose it is and what is said there, and its subscription has it in it."""
+def test_topic_parses_back_and_matches_only_its_own_subscriptions(kind: TopicKind) -> None:
     topic = ADDRESS.topic(kind)
     assert topic == f"tangleway/1/test/charger/north-1/{kind}"
     assert parse_topic(topic) == (ADDRESS, kind)
@@ -34,13 +33,12 @@ def test_topics_are_read_back(kind: TopicKind) -> None:
         "tangleway/1/test/charger/north-1/command",
     ],
 )
-def test_foreign_topics_are_left_alone(topic: str) -> None:
-    """What is not in the table, or of another version, is nobody's."""
+def test_malformed_or_foreign_topic_parses_to_none(topic: str) -> None:
     assert parse_topic(topic) is None
 
 
-def test_nothing_retained_commands_anybody() -> None:
-    """Only facts are retained; there is no topic for commands."""
+def test_only_adverts_states_and_findings_are_retained() -> None:
+    """There is no topic for commands."""
     retained = {kind for kind, manner in PUBLISH_OPTIONS.items() if manner.retained}
     assert retained == {TopicKind.ADVERT, TopicKind.STATE, TopicKind.FINDINGS}
     assert set(PUBLISH_OPTIONS) == set(TopicKind)

@@ -20,8 +20,8 @@ def ear(link: ZmqSubscriber, topics: str) -> list[tuple[str, bytes]]:
     return received
 
 
-async def test_what_is_kept_is_told_to_who_comes() -> None:
-    """Whoever comes hears it, and nobody else has to hear it again."""
+async def test_new_subscriber_receives_the_latest_retained_message() -> None:
+    """Earlier subscribers do not receive it again."""
     async with ZmqPublisher(ANY, SENSOR) as speaker:
         speaker.retain("a/one/keys", b"old")
         speaker.retain("a/one/keys", b"new")
@@ -43,8 +43,7 @@ async def test_what_is_kept_is_told_to_who_comes() -> None:
         assert set(late) == set(early)
 
 
-async def test_it_is_found_again() -> None:
-    """A speaker that comes back at its place is heard, with what it keeps."""
+async def test_subscriber_reconnects_to_a_restarted_publisher() -> None:
     async with ZmqPublisher(ANY, SENSOR) as speaker:
         endpoint = speaker.endpoint
         hearer = ZmqSubscriber(endpoint, SENSOR.public_key)
@@ -61,8 +60,7 @@ async def test_it_is_found_again() -> None:
         await hearer.__aexit__()
 
 
-async def test_nobody_passes_for_another() -> None:
-    """Who has another key is not heard."""
+async def test_subscriber_receives_nothing_from_a_publisher_with_the_wrong_key() -> None:
     async with ZmqPublisher(ANY, OTHER) as impostor, ZmqPublisher(ANY, SENSOR) as genuine:
         impostor.retain("topic", b"false")
         genuine.retain("topic", b"true")
@@ -76,8 +74,8 @@ async def test_nobody_passes_for_another() -> None:
     assert (received, nothing) == ([("topic", b"true")], [])
 
 
-async def test_a_flood_arrives_in_order() -> None:
-    """Others get their turns meanwhile, and the last words go out on leaving."""
+async def test_burst_of_1000_messages_arrives_in_order() -> None:
+    """The last ones are still sent when the publisher closes."""
     async with ZmqPublisher(ANY, SENSOR) as speaker:
         speaker.retain("topic", b"first")
         hearer = ZmqSubscriber(speaker.endpoint, SENSOR.public_key)
@@ -95,8 +93,7 @@ async def test_a_flood_arrives_in_order() -> None:
         await hearer.__aexit__()
 
 
-async def test_a_place_that_can_not_be() -> None:
-    """What is no endpoint, or is in use, is named at once."""
+async def test_invalid_or_occupied_endpoint_raises_an_error() -> None:
     with pytest.raises(EndpointError):
         ZmqPublisher("ipc://nowhere", SENSOR)
     with pytest.raises(EndpointError):

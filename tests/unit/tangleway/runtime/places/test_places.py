@@ -15,8 +15,10 @@ SECOND_US = 1_000_000
 
 @pytest.mark.parametrize("speed", [1.0, 60.0])
 @pytest.mark.parametrize(("arrives_in_s", "waits_s"), [(-50, 0), (0, 0), (120, 120)])
-def test_a_place_is_kept_after_the_arrival(speed: float, arrives_in_s: int, waits_s: int) -> None:
-    """Simulated seconds pass faster, delays of programs do not; an arrival gone by is now."""
+def test_reservation_deadline_is_arrival_plus_holding_time_plus_slack(
+    speed: float, arrives_in_s: int, waits_s: int
+) -> None:
+    """Simulated time is scaled, the slack is not. An arrival in the past counts as now."""
     clock = ManualClock(speed=speed)
     arrival_us = clock.now_us() + round(arrives_in_s / speed * SECOND_US)
     deadlines = Deadlines.of(clock, arrival_us=arrival_us, kept_s=600)
@@ -26,16 +28,16 @@ def test_a_place_is_kept_after_the_arrival(speed: float, arrives_in_s: int, wait
     assert deadlines.arrives_in_s == pytest.approx(waits_s, abs=0.01)
 
 
-def test_a_hold_lives_through_the_service_and_the_payment() -> None:
-    """From the last possible start to the last voucher, and a node's restart."""
+def test_hold_lasts_from_the_latest_start_through_service_and_settlement() -> None:
+    """The settlement time allows for a restart of the node."""
     deadlines = Deadlines.of(ManualClock(speed=60), arrival_us=0, kept_s=0)
     hold_s = (deadlines.hold_until_us(1_200) - deadlines.start_by_us) / SECOND_US
     assert hold_s == pytest.approx(20 + CLOSE_S)
 
 
 @pytest.mark.parametrize(("outage_s", "longer_s"), [(0, 0), (172_800, 172_800)])
-def test_a_hold_outlives_an_outage(outage_s: int, longer_s: int) -> None:
-    """However long the ledger may be away, the last voucher is still worth its money."""
+def test_hold_is_extended_by_the_tolerated_ledger_outage(outage_s: int, longer_s: int) -> None:
+    """The last voucher can then still be settled."""
     clock = ManualClock()
     short = Deadlines.of(clock, arrival_us=0, kept_s=0)
     long = Deadlines.of(clock, arrival_us=0, kept_s=0, outage_s=outage_s)
@@ -43,8 +45,8 @@ def test_a_hold_outlives_an_outage(outage_s: int, longer_s: int) -> None:
 
 
 @pytest.mark.parametrize("service_s", [86_400, 8 * 86_400])
-def test_no_outage_locks_money_for_longer_than_buyers_accept(service_s: int) -> None:
-    """A long service leaves less time for one; it is not made shorter itself."""
+def test_outage_allowance_never_extends_a_hold_beyond_seven_days(service_s: int) -> None:
+    """Buyers accept no longer hold. The time for the service itself is never shortened."""
     clock = ManualClock()
     six_days = Deadlines.of(clock, arrival_us=0, kept_s=0, outage_s=6 * 86_400)
     least_us = Deadlines.of(clock, arrival_us=0, kept_s=0).hold_until_us(service_s)
@@ -52,8 +54,7 @@ def test_no_outage_locks_money_for_longer_than_buyers_accept(service_s: int) -> 
     assert until_us == max(least_us, clock.now_us() + (7 * 86_400 - 3_600) * SECOND_US)
 
 
-def test_terms_carry_their_dialogue_and_deadlines() -> None:
-    """Both parties, the network and the place stand in them."""
+def test_terms_contain_the_session_id_buyer_and_deadlines() -> None:
     clock = ManualClock(speed=60)
     memory = memory_of(Service.CHARGE, Needs(energy_wh=1))
     deadlines = Deadlines.of(clock, arrival_us=0, kept_s=600)
@@ -75,8 +76,7 @@ def test_terms_carry_their_dialogue_and_deadlines() -> None:
     assert until_s == pytest.approx(deadlines.kept_s + LATE_S * 60)
 
 
-async def test_a_promise_that_is_over_is_kept_no_longer() -> None:
-    """A clock past the deadline gives the present, not the past."""
+async def test_expired_reservation_ends_now_and_not_in_the_past() -> None:
     clock = ManualClock()
     deadlines = Deadlines.of(clock, arrival_us=0, kept_s=0)
     terms = terms_for(
@@ -96,8 +96,8 @@ async def test_a_promise_that_is_over_is_kept_no_longer() -> None:
 PLACES = ("best", "good", "poor")
 
 
-async def test_each_caller_is_offered_another_place() -> None:
-    """The best first; when all are on offer, the one that was offered the longest ago."""
+async def test_consecutive_buyers_are_offered_different_places_in_rotation() -> None:
+    """The best comes first. When all are on offer, the one offered longest ago is next."""
     clock = ManualClock()
     offers = RecentOffers(clock)
     chosen = []
@@ -107,8 +107,7 @@ async def test_each_caller_is_offered_another_place() -> None:
     assert chosen == ["best", "good", "poor", "best", "good"]
 
 
-async def test_an_offer_that_has_expired_counts_no_more() -> None:
-    """Then the best is the best again."""
+async def test_best_place_is_offered_again_once_its_offer_has_expired() -> None:
     clock = ManualClock()
     offers = RecentOffers(clock)
     assert offers.choose(PLACES) == "best"
@@ -116,14 +115,12 @@ async def test_an_offer_that_has_expired_counts_no_more() -> None:
     assert offers.choose(PLACES) == "best"
 
 
-async def test_a_buyer_that_bargains_stays_with_its_place() -> None:
-    """As long as that is free."""
+async def test_negotiating_buyer_keeps_its_offered_place_while_that_is_free() -> None:
     offers = RecentOffers(ManualClock())
     assert offers.choose(PLACES) == "best"
     assert offers.choose(PLACES, favourite="best") == "best"
     assert offers.choose(PLACES[1:], favourite="best") == "good"
 
 
-async def test_no_place_is_none() -> None:
-    """A full house has nothing to offer."""
+async def test_nothing_is_offered_without_a_free_place() -> None:
     assert RecentOffers(ManualClock()).choose(()) is None

@@ -26,15 +26,14 @@ async def cancelled(town: Town, anna: Shopper, shop: Shop, service: Service) -> 
     return purchase
 
 
-async def test_nobody_to_call_is_no_offer(town: Town) -> None:
-    """Without sellers there are no offers, at once."""
+async def test_call_for_offers_without_sellers_returns_nothing_at_once(town: Town) -> None:
     async with town.playing(limit_s=1), shopper(town) as anna:
         assert await anna.desk.call(Service.CHARGE, CHARGE, []) == []
         assert await anna.desk.resume() == []
 
 
 async def test_a_car_that_has_lost_its_journal_gets_offers(town: Town) -> None:
-    """A live car never repeats the id of a dialogue; a seller would ignore it."""
+    """A live car never repeats a session id, which a seller would ignore."""
     settings = AgentSettings(name="anna", network="town", key_file="unused", ledger=LEDGER)
 
     async with town.playing(), open_shop(town, charger()):
@@ -47,10 +46,9 @@ async def test_a_car_that_has_lost_its_journal_gets_offers(town: Town) -> None:
                     await session.withdraw("it was only a question")
 
 
-async def test_an_offer_that_comes_late_is_rejected(
+async def test_late_offer_is_rejected_without_delaying_the_others(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Those that came in time are not kept waiting, and the late seller is told."""
     late: list[object] = []
 
     def carry(deliver: Callable[[], None], *, source: str, target: str) -> None:
@@ -82,8 +80,7 @@ async def test_an_offer_that_comes_late_is_rejected(
     }
 
 
-async def test_a_seller_that_can_not_be_dialled_is_left_out(town: Town) -> None:
-    """Its advert names no endpoint; the others are called."""
+async def test_seller_with_an_invalid_endpoint_is_skipped(town: Town) -> None:
     async with town.playing(), open_shop(town, charger("mill")), shopper(town) as anna:
         adverts = await anna.runtime.discovery.find("charger", within_s=5)
         nowhere = msgspec.structs.replace(adverts[0], endpoint="nowhere")
@@ -91,8 +88,7 @@ async def test_a_seller_that_can_not_be_dialled_is_left_out(town: Town) -> None:
         assert [advert.endpoint for advert, _ in offers] == [adverts[0].endpoint]
 
 
-async def test_not_everybody_is_asked(town: Town) -> None:
-    """A need is put to so many sellers at most."""
+async def test_number_of_sellers_asked_for_an_offer_is_capped(town: Town) -> None:
     async with town.playing(), open_shop(town, charger("mill")), shopper(town) as anna:
         (advert,) = await anna.runtime.discovery.find("charger", within_s=5)
         await anna.desk.call(Service.CHARGE, CHARGE, [advert] * (SELLERS_ASKED_MAX + 5))
@@ -100,8 +96,7 @@ async def test_not_everybody_is_asked(town: Town) -> None:
     assert len(await town.entries("anna")) == SELLERS_ASKED_MAX
 
 
-async def test_dialogues_have_ids_of_their_own_at_each_start(town: Town) -> None:
-    """A restarted buyer does not begin with the ids of its last life."""
+async def test_restarted_buyer_does_not_reuse_session_ids(town: Town) -> None:
     async with town.playing():
         for _ in range(2):
             async with open_shop(town, charger("mill")), shopper(town) as anna:
@@ -111,8 +106,7 @@ async def test_dialogues_have_ids_of_their_own_at_each_start(town: Town) -> None
     assert len(await town.entries("anna")) == 2
 
 
-async def test_a_session_that_was_cancelled_puts_nothing_on_hold(town: Town) -> None:
-    """Whoever comes to begin finds that out, and the ledger sees no record."""
+async def test_beginning_a_cancelled_session_opens_no_hold(town: Town) -> None:
     async with town.playing(), open_shop(town, charger("mill")) as shop, shopper(town) as anna:
         session = await cancelled(town, anna, shop, Service.CHARGE)
         assert not await session.begin(22_000)
@@ -124,8 +118,9 @@ async def test_a_session_that_was_cancelled_puts_nothing_on_hold(town: Town) -> 
 
 
 @pytest.mark.parametrize("move", ["accept", "counter", "reject", "withdraw", "stop", "result"])
-async def test_every_move_ends_when_the_dialogue_has(town: Town, move: str) -> None:
-    """Too late is no error, and nobody waits."""
+async def test_every_buyer_action_on_a_cancelled_session_returns_without_error(
+    town: Town, move: str
+) -> None:
     async with town.playing(limit_s=10), open_shop(town, car_park()) as shop, shopper(town) as anna:
         session = await cancelled(town, anna, shop, Service.PARK)
         match move:
@@ -153,8 +148,10 @@ async def test_every_move_ends_when_the_dialogue_has(town: Town, move: str) -> N
         ("delivery", State.SETTLED),
     ],
 )
-async def test_withdrawing_is_possible_at_any_time(town: Town, after: str, state: State) -> None:
-    """An offer is rejected, a promise cancelled, a hold given back, a delivery stopped and paid."""
+async def test_buyer_can_withdraw_at_every_stage_of_a_session(
+    town: Town, after: str, state: State
+) -> None:
+    """An offer is rejected, an agreement cancelled, a hold released, a delivery paid."""
     async with town.playing(), open_shop(town, charger("mill")) as shop, shopper(town) as anna:
         (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
         if after != "offer":
@@ -177,8 +174,7 @@ async def _never(*_: object) -> None:
 
 
 @pytest.mark.heavy
-async def test_progress_ends_with_the_last_word(town: Town) -> None:
-    """Whoever follows a session sees its end, however busy it was meanwhile."""
+async def test_slow_consumer_of_progress_still_sees_the_final_state(town: Town) -> None:
     async with town.playing(), open_shop(town, charger("mill")), shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         assert await session.begin(22_000)
@@ -192,7 +188,7 @@ async def test_progress_ends_with_the_last_word(town: Town) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_seller_that_returns_after_minutes_is_found(town: Town) -> None:
+async def test_resumed_session_finds_a_seller_that_restarts_minutes_later(town: Town) -> None:
     """After a power cut, a car continues its session however late the charger starts."""
     town.clock._speed = 1.0  # So that the hold outlasts the outage.
 
@@ -217,8 +213,8 @@ async def test_a_seller_that_returns_after_minutes_is_found(town: Town) -> None:
                 await session.result()
 
 
-async def test_a_charge_whose_records_were_pruned_is_paid(town: Town) -> None:
-    """A car that was off for so long has paid what it had signed for."""
+async def test_resumed_charge_whose_records_were_pruned_counts_as_paid(town: Town) -> None:
+    """It has paid the amount of its last voucher."""
     async with town.playing(), open_shop(town, charger()) as shop:
         async with shopper(town) as anna:
             session = await anna.agree(Service.CHARGE, CHARGE)

@@ -27,7 +27,9 @@ def local(clock):
         ("10-31 12:00", "today", "10-31 00:30", True),
     ],
 )
-def test_a_toll_counts_if_it_was_crossed_in_the_same_span(crossing, seconds, paid, counts):
+def test_toll_history_is_windowed_around_the_crossing_time_not_the_payment_time(
+    crossing, seconds, paid, counts
+):
     at = local(crossing)
     now = at + dt.timedelta(hours=20)
     history = SaleHistory(ManualClock(now_us=round(now.timestamp()) * 10**6))

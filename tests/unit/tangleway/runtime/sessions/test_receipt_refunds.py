@@ -34,7 +34,9 @@ async def ids(town: Town) -> list[str]:
     ],
     ids=["all", "the rounded total", "two sessions", "one session", "without an old debt"],
 )
-async def test_each_session_is_refunded_before_the_next(town, ids, *, typed, total, shares, cents):
+async def test_refund_is_allocated_to_a_receipts_sessions_in_order_and_only_once(
+    town, ids, *, typed, total, shares, cents
+):
     refunded, paid = cents
     async with refunds_of(town, gate(), currency=EURO) as refunds:
         text, done = await refund_receipt(refunds, ids, typed, total=total)
@@ -56,7 +58,7 @@ async def test_a_receipt_has_the_number_of_its_last_session(town):
     assert ids[2].startswith(done["receipt"])
 
 
-async def test_an_impossible_refund_moves_no_money(town, ids):
+async def test_invalid_or_excessive_refund_is_refused_and_moves_no_money(town, ids):
     async with refunds_of(town, gate(), currency=EURO) as refunds:
         for typed in ("0", "0.015"):
             with pytest.raises(InputError, match="write an amount like"):
@@ -79,7 +81,7 @@ async def test_repeating_an_interrupted_command_refunds_the_rest(town, ids):
     assert town.balance("anna") == GRANT
 
 
-async def test_staff_wait_only_once_for_an_offline_node(town, ids):
+async def test_refund_of_several_sessions_waits_only_one_timeout_for_an_offline_node(town, ids):
     town.ledger.offline, began_us = 10**6, town.clock.now_us()
     async with refunds_of(town, gate(), currency=EURO) as refunds:
         with pytest.raises(LedgerUnavailableError, match="the refund is saved"):
@@ -93,7 +95,7 @@ async def test_staff_wait_only_once_for_an_offline_node(town, ids):
     assert town.balance("anna") == GRANT
 
 
-async def test_a_journal_tells_accepted_refunds_from_refused_ones(town, ids):
+async def test_only_a_refused_refunds_message_is_classified_as_refused(town, ids):
     async with refunds_of(town, gate(), currency=EURO) as refunds:
         paid, _ = await refund_receipt(refunds, ids[:1], "")
         with pytest.raises(RefusedError) as second:
@@ -106,7 +108,7 @@ async def test_a_journal_tells_accepted_refunds_from_refused_ones(town, ids):
     assert [was_refused(str(each)) for each in outcomes] == [False, False, False, True]
 
 
-async def test_a_returned_advance_is_neither_cost_nor_refund(town):
+async def test_returned_prepayment_counts_as_neither_cost_nor_refund(town):
     entry, energy_wh = await short_charge(town)
     ids, cost = [entry.dialogue], 2 * energy_wh
     assert entry.paid > cost == GRANT - town.balance("anna")

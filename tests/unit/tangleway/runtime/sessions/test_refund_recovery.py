@@ -78,7 +78,7 @@ async def test_a_refund_is_owed_until_it_is_final_and_is_reported_once(town, tol
     assert [each["amount"] for each in lines if each["event"] == "a payment was refunded"] == [100]
 
 
-async def test_a_lost_refund_is_signed_again_and_keeps_its_date(town, toll):
+async def test_refund_lost_by_the_node_is_signed_again_and_keeps_its_date(town, toll):
     town.ledger.final_size = len(town.ledger.records)
     async with refunds_of(town, gate()) as refunds:
         await refunds.give_back(toll, 100, within_s=5)
@@ -92,7 +92,7 @@ async def test_a_lost_refund_is_signed_again_and_keeps_its_date(town, toll):
     assert town.balance("anna") == GRANT - TOLL + 100
 
 
-async def test_a_closed_refund_is_owed_again_if_the_node_loses_it(town, toll):
+async def test_completed_refund_is_paid_again_if_the_node_loses_it(town, toll):
     async with refunds_of(town, gate()) as refunds:
         await refunds.give_back(toll, 100, within_s=5)
         assert await still_owed(refunds) == []
@@ -118,7 +118,7 @@ async def test_a_payment_that_the_ledger_lacks_is_not_refunded(town, toll, is_ot
     assert town.balance("anna") == before
 
 
-async def test_a_refund_that_is_lost_with_its_payment_waits_for_that(town, toll):
+async def test_refund_is_deferred_while_the_node_has_lost_the_original_payment(town, toll):
     town.ledger.final_size = size = len(town.ledger.records)
     async with refunds_of(town, gate()) as refunds:
         await refunds.give_back(toll, 100, within_s=5)
@@ -130,7 +130,7 @@ async def test_a_refund_that_is_lost_with_its_payment_waits_for_that(town, toll)
     assert town.balance("anna") == GRANT
 
 
-async def test_only_a_hopeless_refund_is_withdrawn(town, toll):
+async def test_permanently_rejected_refund_is_dropped_but_an_expired_one_is_retried(town, toll):
     async with refunds_of(town, gate()) as refunds:
         town.ledger.endpoint = [Answer(Verdict.INVALID_TARGET, None)]
         with pytest.raises(PaymentRefusedError, match="INVALID_TARGET"):
@@ -140,7 +140,7 @@ async def test_only_a_hopeless_refund_is_withdrawn(town, toll):
     assert town.balance("anna") == GRANT - TOLL + 100
 
 
-async def test_a_closed_desk_pays_nothing_until_it_resumes(town, toll):
+async def test_stopped_refund_service_pays_nothing_until_it_resumes(town, toll):
     town.ledger.offline = 10**6
     async with refunds_of(town, gate()) as refunds:
         with pytest.raises(LedgerUnavailableError):
@@ -153,7 +153,7 @@ async def test_a_closed_desk_pays_nothing_until_it_resumes(town, toll):
     assert town.balance("anna") == GRANT
 
 
-async def test_an_open_session_gets_its_refund_but_writes_its_own_entry(town, toll):
+async def test_saved_refund_of_an_open_session_is_paid_but_booked_only_once_it_ends(town, toll):
     async with refunds_of(town, gate()) as refunds:
         runtime = refunds.runtime
         for unpaid in (replace(toll, paid=0), replace(toll, ended=False)):
@@ -171,7 +171,7 @@ async def test_an_open_session_gets_its_refund_but_writes_its_own_entry(town, to
         assert (await still_owed(refunds), (await memory_of(refunds, toll)).credited) == ([], TOLL)
 
 
-async def test_a_refund_of_an_earlier_release_is_paid_even_without_its_session(town, toll):
+async def test_refund_saved_by_an_older_release_is_paid_even_without_its_session(town, toll):
     saved = replace(full_refund(toll), dialogue="0" * 32)
     await town.journals["gate"].note(f"refund/{saved.dialogue}", msgspec.msgpack.encode(saved))
     async with refunds_of(town, gate()) as refunds, beside(keep_paying_refunds(refunds.runtime)):
@@ -179,7 +179,7 @@ async def test_a_refund_of_an_earlier_release_is_paid_even_without_its_session(t
     assert town.balance("anna") == GRANT
 
 
-async def test_a_damaged_debt_is_logged(town, toll):
+async def test_damaged_saved_refund_is_logged_and_stays_owed(town, toll):
     async with refunds_of(town, gate()) as refunds:
         await refunds.runtime.debts.save(replace(full_refund(toll).as_debt(), details=b"?"))
         with capture_logs() as lines:
@@ -188,7 +188,7 @@ async def test_a_damaged_debt_is_logged(town, toll):
     assert [each["event"] for each in lines] == ["a payment was not refunded"]
 
 
-async def test_a_refund_after_an_advance_waits_for_the_receipt(town):
+async def test_refund_after_a_returned_prepayment_waits_for_the_receipt(town):
     entry, energy_wh = await short_charge(town)
     journal, name = town.journals["mill"], RECEIPT_NOTE + entry.dialogue
     written = (await journal.notes(name))[name]
@@ -203,7 +203,7 @@ async def test_a_refund_after_an_advance_waits_for_the_receipt(town):
     assert town.balance("anna") == GRANT - 2 * energy_wh + 100
 
 
-async def test_a_session_is_found_by_any_unique_beginning(town, toll):
+async def test_session_is_found_by_any_unique_prefix_of_its_id(town, toll):
     async with refunds_of(town, gate()) as refunds:
         for beginning in (toll.dialogue[:4], public_id(toll.dialogue)):
             assert await refunds.find(beginning) == toll
@@ -214,7 +214,7 @@ async def test_a_session_is_found_by_any_unique_beginning(town, toll):
             await refunds.find(twin[:4])
 
 
-async def test_a_refund_without_session_and_payment_is_not_paid(town, toll):
+async def test_saved_refund_is_not_paid_if_its_session_and_payment_are_unknown(town, toll):
     unknown = replace(full_refund(toll), dialogue="0" * 32, paid_by=b"x" * 32)
     async with refunds_of(town, gate()) as refunds:
         await refunds.runtime.debts.save(unknown.as_debt())

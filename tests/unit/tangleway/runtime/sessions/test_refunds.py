@@ -82,8 +82,7 @@ async def credited(town: Town) -> int:
     return session.credited
 
 
-async def test_gives_all_back_once(town: Town) -> None:
-    """The car has its money again, the session its credit, and a second try is refused."""
+async def test_full_refund_restores_the_balance_and_a_second_is_refused(town: Town) -> None:
 
     async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         found = await refunds.find(entry.dialogue[:6].upper())
@@ -111,8 +110,8 @@ async def test_an_unknown_session_gets_no_refund(town: Town) -> None:
     assert town.balance("anna") == before
 
 
-async def test_two_hands_at_once_give_back_once(town: Town) -> None:
-    """Whoever comes second is refused, though nothing is on the ledger yet."""
+async def test_two_concurrent_refunds_of_a_session_pay_once(town: Town) -> None:
+    """The second is refused, although nothing is on the ledger yet."""
 
     async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         both = [refunds.give_back(entry, 10, within_s=WITHIN_S) for _ in range(2)]
@@ -138,8 +137,7 @@ async def gives_back(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
 
 
 @pytest.mark.parametrize("amount", [0, -1, 10**9])
-async def test_never_more_than_was_paid(town: Town, amount: int) -> None:
-    """Nor nothing, nor less than that; no token moves."""
+async def test_zero_negative_or_excessive_refund_is_refused(town: Town, amount: int) -> None:
     before = town.balance("anna")
 
     async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
@@ -151,8 +149,8 @@ async def test_never_more_than_was_paid(town: Town, amount: int) -> None:
     assert town.balance("anna") == before
 
 
-async def test_a_node_that_is_away_gets_it_later(town: Town) -> None:
-    """The operator is told so at once; a restart meanwhile makes neither two of it nor none."""
+async def test_refund_during_a_node_outage_is_paid_once_after_a_restart(town: Town) -> None:
+    """The operator gets the error at once."""
     town.ledger.offline = 10_000
 
     async def asks(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
@@ -171,8 +169,7 @@ async def test_a_node_that_is_away_gets_it_later(town: Town) -> None:
     assert await credited(town) == 10
 
 
-async def test_a_lost_answer_pays_once(town: Town) -> None:
-    """The same record is handed in again, also after a restart."""
+async def test_refund_with_a_lost_reply_is_paid_once_across_a_restart(town: Town) -> None:
     town.ledger.lost_answers = 3
 
     async def asks(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
@@ -188,8 +185,8 @@ async def test_a_lost_answer_pays_once(town: Town) -> None:
     assert (await credited(town), town.balance("anna")) == (10, GRANT - entry.paid + 10)
 
 
-async def test_a_journal_from_a_backup_gives_back_once(town: Town) -> None:
-    """The ledger shows the first refund, and the books have it again."""
+async def test_journal_restored_from_a_backup_does_not_refund_twice(town: Town) -> None:
+    """The first refund is found on the ledger and recorded again."""
 
     async def attempts(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         with pytest.raises(RefusedError, match="which is possible only once"):
@@ -204,10 +201,10 @@ async def test_a_journal_from_a_backup_gives_back_once(town: Town) -> None:
 
 
 @pytest.mark.parametrize("is_old_copy", [True, False])
-async def test_a_pruned_payment_is_given_back_by_the_latest_journal(
+async def test_pruned_payment_is_refunded_only_if_the_journal_is_up_to_date(
     town: Town, *, is_old_copy: bool
 ) -> None:
-    """An old copy of the journal cannot tell whether the money went back, and the node neither."""
+    """Neither an old journal nor the node can show whether it was refunded before."""
 
     async def restarts(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         while not await runtime.journal.notes(ACCOUNT_NOTE):
@@ -229,8 +226,10 @@ async def test_a_pruned_payment_is_given_back_by_the_latest_journal(
     assert town.balance("anna") == GRANT - entry.paid + 10
 
 
-async def test_numbers_of_other_records_are_noted_while_the_site_runs(town: Town) -> None:
-    """Else a site that signs for data could not refund a pruned payment after its next start."""
+async def test_pruned_payment_stays_refundable_after_the_site_signed_other_records(
+    town: Town,
+) -> None:
+    """The site records their sequence numbers while it runs, such as when it buys data."""
 
     async def runs(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         await runtime.clock.sleep(1)
@@ -247,7 +246,7 @@ async def test_numbers_of_other_records_are_noted_while_the_site_runs(town: Town
     assert await credited(town) == 10
 
 
-async def test_another_refund_does_not_hide_what_an_old_journal_lacks(town: Town) -> None:
+async def test_outdated_journal_is_still_detected_after_another_refund(town: Town) -> None:
     """The site has refunded a second session since; the first one's refund stays unknown."""
 
     async def refunds_another(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
@@ -270,8 +269,8 @@ async def test_another_refund_does_not_hide_what_an_old_journal_lacks(town: Town
     await refunding(town, attempts)
 
 
-async def test_a_refund_that_the_node_has_forgotten_is_not_repeated(town: Town) -> None:
-    """The site was off for so long that the node calls the refund expired."""
+async def test_refund_that_the_node_has_pruned_is_not_repeated(town: Town) -> None:
+    """The site was off for so long that the node reports the refund as expired."""
     town.ledger.lost_answers = 1
 
     async def asks(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
@@ -287,8 +286,7 @@ async def test_a_refund_that_the_node_has_forgotten_is_not_repeated(town: Town) 
     assert (await credited(town), town.balance("anna")) == (10, GRANT - entry.paid + 10)
 
 
-async def test_an_empty_account_gives_nothing_back(town: Town) -> None:
-    """The ledger's word is told, and another try is open when there is money again."""
+async def test_refund_without_funds_fails_and_can_be_retried_after_a_top_up(town: Town) -> None:
     square = Wallet(key_of("square"), town.ledger, clock=town.clock, network_number=NETWORK)
     until_us, all_of_it = town.clock.now_us() + 10_000_000, town.balance("square")
     answer = await square.pay(
@@ -310,8 +308,10 @@ async def test_an_empty_account_gives_nothing_back(town: Town) -> None:
 @pytest.mark.parametrize(
     ("beginning", "why"), [("ab", "at least 4 digits"), ("zzzz", "no session")]
 )
-async def test_finds_one_session_or_says_why(town: Town, beginning: str, why: str) -> None:
-    """A slip of the finger pays nobody."""
+async def test_too_short_or_unknown_session_id_prefix_is_refused(
+    town: Town, beginning: str, why: str
+) -> None:
+    """A typing error must not refund another session."""
 
     async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         with pytest.raises(InputError, match=why):

@@ -39,8 +39,7 @@ def status_of(reported: list[dict[str, Any]], **settings: object) -> SellerStatu
     return SellerStatus(runtime, seller, SalesBook(MemoryJournal(), clock))
 
 
-async def test_what_keeps_customers_away_is_told_with_the_faults() -> None:
-    """A site that sells nothing never says nothing."""
+async def test_status_lists_outlet_clock_name_and_ledger_faults() -> None:
     reported: list[dict[str, Any]] = []
     reporting = asyncio.create_task(status_of(reported).report())
     await asyncio.sleep(0)
@@ -49,8 +48,7 @@ async def test_what_keeps_customers_away_is_told_with_the_faults() -> None:
     assert "nothing listens there" in reported[0]["faults"]["ledger"]
 
 
-async def test_prometheus_finds_the_same() -> None:
-    """Where the settings say so, with each cause as a label."""
+async def test_prometheus_metrics_list_each_fault_with_its_reason() -> None:
     with capture_logs() as logs:
         reporting = asyncio.create_task(status_of([], prometheus="127.0.0.1:*").report())
         await asyncio.sleep(0)

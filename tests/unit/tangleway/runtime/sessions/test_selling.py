@@ -77,8 +77,7 @@ async def answers(town: Town, connection: Connection) -> list[str]:
         return received
 
 
-async def test_garbage_and_strangers_change_nothing(town: Town) -> None:
-    """What is no frame, what begins no dialogue, and who is not in it, is not answered."""
+async def test_malformed_frames_and_messages_from_third_parties_are_ignored(town: Town) -> None:
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         connection = dial(anna, shop)
         await connection.send(b"garbage")
@@ -100,8 +99,7 @@ async def test_garbage_and_strangers_change_nothing(town: Town) -> None:
     assert len(await town.entries("mill")) == 1
 
 
-async def test_a_call_that_comes_late_is_not_answered(town: Town) -> None:
-    """Nobody waits for it any more."""
+async def test_expired_call_for_offers_is_not_answered(town: Town) -> None:
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         connection = dial(anna, shop)
         await connection.send(called(town, key_of("anna"), in_s=-61))
@@ -119,8 +117,9 @@ async def agreed(town: Town, connection: Connection, pair: KeyPair, dialogue: in
     return await answers(town, connection)
 
 
-async def test_an_old_call_does_not_overwrite_the_books(town: Town) -> None:
-    """A dialogue that the journal knows is not agreed again, also after a restart."""
+async def test_replayed_session_id_does_not_overwrite_the_journal_after_a_restart(
+    town: Town,
+) -> None:
     async with town.playing(), shopper(town) as anna:
         async with open_shop(town, charger()) as shop:
             assert await agreed(town, dial(anna, shop), key_of("anna")) == ["confirm"]
@@ -131,8 +130,8 @@ async def test_an_old_call_does_not_overwrite_the_books(town: Town) -> None:
             assert await town.entries("mill") == [before]
 
 
-async def test_one_buyer_can_not_fill_the_desk(town: Town) -> None:
-    """Beyond some agreements it gets no further one; others do."""
+async def test_open_agreements_are_limited_per_buyer(town: Town) -> None:
+    """Other buyers are still served."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         connection = dial(anna, shop)
         with mock.patch.object(place_reservation, "NEWCOMER_CHECK_PAUSES_S", (10_000.0,)):
@@ -146,10 +145,10 @@ async def test_one_buyer_can_not_fill_the_desk(town: Town) -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("calls_each", [20, 2, 1])
-async def test_a_flood_of_calls_silences_nobody(
+async def test_flood_of_calls_from_new_keys_does_not_block_an_honest_buyer(
     town: Town, monkeypatch: pytest.MonkeyPatch, calls_each: int
 ) -> None:
-    """Ever new keys lose their own offers first, and an honest buyer has time to answer."""
+    """The flood's own offers are evicted first."""
     pool = offers.OFFERS_TO_RELEASED_BUYERS._replace(most=(room := 40))
     monkeypatch.setattr(offers, "OFFERS_TO_RELEASED_BUYERS", pool)
     numbers = itertools.count(1)
@@ -173,10 +172,10 @@ async def test_a_flood_of_calls_silences_nobody(
         assert (await session.result()).state is State.SETTLED
 
 
-async def test_accepted_tolls_do_not_close_a_gate(
+async def test_flood_of_unpaid_toll_agreements_does_not_block_the_gate(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """They cost nothing before the car comes; a car with an agreement still passes."""
+    """Agreements cost nothing before the car arrives."""
     monkeypatch.setattr(crowds, "DIALOGUES_MAX", room := 10)
     crossing = Cfp(service=Service.TOLL, needs=Needs(vehicle_class="car"))
 
@@ -206,8 +205,7 @@ async def test_accepted_tolls_do_not_close_a_gate(
         assert (await car.result()).state is State.SETTLED
 
 
-async def test_nonsense_is_refused(town: Town) -> None:
-    """A call for all the energy of the world ends its dialogue, and nothing else."""
+async def test_absurd_energy_request_is_refused_and_the_seller_keeps_serving(town: Town) -> None:
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
         assert await anna.offers(Service.CHARGE, Needs(energy_wh=2**63)) == {}
         assert set(await anna.offers(Service.CHARGE, CHARGE)) == {"mill"}
@@ -216,10 +214,10 @@ async def test_nonsense_is_refused(town: Town) -> None:
     assert {entry.state for entry in entries} == {"refused", "expired"}
 
 
-async def test_a_stop_does_not_overtake_a_voucher(
+async def test_stop_is_not_processed_before_an_earlier_voucher(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """While a voucher's parents are looked up, what was sent after it waits for its turn."""
+    """The stop waits while the voucher's parents are looked up."""
     looking = town.ledger.transaction
     slow = asyncio.Event()
     slow.set()
@@ -282,10 +280,9 @@ async def _strangers(_hold: bytes) -> tuple[bytes, bytes]:
     "error",
     [OutletTakenError("outlet 'left' is taken"), DriverFaultedError("ground failure")],
 )
-async def test_a_car_that_can_not_be_served_gets_its_money_back_at_once(
+async def test_hold_is_released_at_once_if_the_outlet_is_taken_or_faulted(
     town: Town, error: Exception
 ) -> None:
-    """The seller withdraws and releases the hold, although nothing was ever delivered."""
 
     async def arrived(_: object) -> None:
         raise error
@@ -302,8 +299,7 @@ async def test_a_car_that_can_not_be_served_gets_its_money_back_at_once(
     await town.check_books("anna", "mill")
 
 
-async def test_a_device_that_does_not_start_costs_nothing(town: Town) -> None:
-    """The delivery ends before anything was given, and the hold goes back."""
+async def test_hold_is_released_if_the_device_does_not_start(town: Town) -> None:
 
     async def deliver(_: Terms, demand_w: int) -> None:
         raise DriverSilentError("the outlet does not answer")
@@ -327,10 +323,10 @@ async def test_a_device_that_does_not_start_costs_nothing(town: Town) -> None:
         (READ_FAILURES_MAX + 50, "the device does not answer"),
     ],
 )
-async def test_a_meter_that_fails_for_a_moment_is_read_again(
+async def test_brief_meter_failure_is_retried_and_a_lasting_one_ends_the_session(
     town: Town, failures: int, reason: str
 ) -> None:
-    """Only one that stays silent ends the delivery; what was read before is paid."""
+    """The energy that was read before is paid."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         assert await session.begin(22_000)
@@ -353,8 +349,7 @@ async def test_a_meter_that_fails_for_a_moment_is_read_again(
     await town.check_books("anna", "mill")
 
 
-async def test_a_place_is_free_even_if_its_device_fails(town: Town) -> None:
-    """The dialogue has ended; the failure is logged, and the next car is served."""
+async def test_seller_serves_the_next_car_after_freeing_an_outlet_has_failed(town: Town) -> None:
 
     async def free(_: Terms, state: State) -> None:
         raise DriverFaultedError("the barrier does not move")
@@ -372,8 +367,7 @@ async def test_a_place_is_free_even_if_its_device_fails(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_lost_receipt_is_said_again(town: Town) -> None:
-    """An ended dialogue still answers who asks."""
+async def test_ended_session_accepts_a_repeated_message_without_error(town: Town) -> None:
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         purchase = await anna.agree(Service.CHARGE, CHARGE)
         await purchase.withdraw("it was only a test")
@@ -386,8 +380,9 @@ async def test_a_lost_receipt_is_said_again(town: Town) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_buyer_may_sign_late(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
-    """While a voucher is missing, nothing more is delivered than a slice; then it goes on."""
+async def test_late_voucher_pauses_delivery_at_one_unpaid_slice(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
     signing = BuyerSession._sign_voucher
 
     async def sign_slowly(purchase: BuyerSession, command: SignVoucher) -> None:
@@ -415,8 +410,8 @@ MALLORY, ANNA = b"M" * 32, b"A" * 32
 DIALOGUE = bytes(16)
 
 
-async def test_a_bar_outlives_a_restart() -> None:
-    """Who is barred is told what it owes, also by the next process; others are not."""
+async def test_blocklist_entry_survives_a_restart() -> None:
+    """The reason names the amount that the buyer owes."""
     journal = MemoryJournal()
     await Blocklist(journal).add(MALLORY, dialogue=DIALOGUE, amount=1_500_000)
     again = Blocklist(journal)
@@ -426,24 +421,25 @@ async def test_a_bar_outlives_a_restart() -> None:
     assert again.why(ANNA) == ""
 
 
-async def test_a_damaged_note_is_named() -> None:
-    """A journal that is not what was written does not let anybody in by mistake."""
+async def test_damaged_blocklist_entry_raises_journal_damaged_error() -> None:
+    """A damaged journal must not unblock a buyer."""
     journal = MemoryJournal()
     await journal.note(BLOCKED_NOTE + MALLORY.hex(), b"\xff")
     with pytest.raises(JournalDamagedError, match="restore the journal"):
         await Blocklist(journal).load()
 
 
-async def test_the_first_debt_counts() -> None:
-    """Hearing of a shortfall again, as after a crash, changes nothing."""
+async def test_blocklist_keeps_the_first_debt_if_a_buyer_is_added_twice() -> None:
+    """That happens after a crash."""
     known = Blocklist(MemoryJournal())
     await known.add(MALLORY, dialogue=DIALOGUE, amount=1_500_000)
     await known.add(MALLORY, dialogue=DIALOGUE, amount=7)
     assert "you owe 1.5 tokens" in known.why(MALLORY)
 
 
-async def test_bars_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keys beyond the bound are not remembered, and no error keeps the seller from going on."""
+async def test_full_blocklist_ignores_further_keys_without_error(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("tangleway.runtime.sessions.customers.BLOCKED_MAX", 1)
     known = Blocklist(MemoryJournal())
     await known.add(MALLORY, dialogue=DIALOGUE, amount=1)
@@ -467,7 +463,7 @@ async def numbers(arrivals: Arrivals, count: int) -> list[int]:
     return found
 
 
-async def test_first_in_first_out() -> None:
+async def test_incoming_messages_are_queued_first_in_first_out() -> None:
     """The oldest stays until it is dropped."""
     arrivals = Arrivals()
     for number in (5, 6, 4):
@@ -476,8 +472,7 @@ async def test_first_in_first_out() -> None:
     assert await numbers(arrivals, 3) == [5, 6, 4]
 
 
-async def test_a_repetition_waits_for_nothing() -> None:
-    """A number that waits already, or is just being looked at, is not taken again."""
+async def test_message_number_already_in_the_queue_is_not_queued_again() -> None:
     arrivals = Arrivals()
     for number in (5, 5, 6, 5):
         arrivals.put(message(number), b"")
@@ -486,16 +481,14 @@ async def test_a_repetition_waits_for_nothing() -> None:
     assert await numbers(arrivals, 1) == [5]
 
 
-async def test_a_flood_is_not_kept() -> None:
-    """Beyond the limit, messages are lost, as on a bad link."""
+async def test_full_message_queue_drops_further_messages() -> None:
     arrivals = Arrivals()
     for number in range(2 * ARRIVALS_MAX):
         arrivals.put(message(number), b"")
     assert await numbers(arrivals, ARRIVALS_MAX) == list(range(ARRIVALS_MAX))
 
 
-async def test_waits_for_the_first() -> None:
-    """Who looks before anything has come gets it when it comes."""
+async def test_reading_an_empty_queue_waits_for_the_first_message() -> None:
     arrivals = Arrivals()
     waiting = asyncio.create_task(arrivals.first())
     await asyncio.sleep(0)
@@ -504,8 +497,8 @@ async def test_waits_for_the_first() -> None:
     assert (await waiting)[1] == b"frame"
 
 
-def test_a_newer_message_decides() -> None:
-    """Only the buyer can say something new: it is answered there alone."""
+def test_replies_go_to_the_connection_of_the_buyers_newest_message() -> None:
+    """Only the buyer can sign a new message."""
     memory = memory_of(Service.CHARGE, Needs(energy_wh=1))
     peers = Peers(memory)
     peers.note(0, b"first")
@@ -516,8 +509,7 @@ def test_a_newer_message_decides() -> None:
     assert memory.peer == b"second"
 
 
-def test_a_repetition_is_answered_there_too() -> None:
-    """Whoever repeats the latest message does not take the buyer's answers away."""
+def test_replayed_message_adds_a_reply_connection_without_removing_the_buyers() -> None:
     memory = memory_of(Service.CHARGE, Needs(energy_wh=1))
     peers = Peers(memory)
     peers.note(3, b"buyer")
@@ -532,8 +524,7 @@ def test_a_repetition_is_answered_there_too() -> None:
     assert list(peers) == [b"buyer"]
 
 
-def test_an_old_message_changes_nothing() -> None:
-    """What was said before the latest message tells nothing about where the buyer is."""
+def test_old_message_does_not_change_the_reply_connection() -> None:
     memory = memory_of(Service.CHARGE, Needs(energy_wh=1))
     peers = Peers(memory)
     assert list(peers) == []
@@ -562,13 +553,13 @@ def terms(price: Tariff, *, slice_amount: int, power_w_max: int = 0) -> Terms:
 
 
 @pytest.mark.parametrize("speed", [60.0, 240.0])
-def test_a_slice_of_energy_is_read_several_times(speed: float) -> None:
+def test_meter_is_polled_several_times_per_slice(speed: float) -> None:
     """500 Wh at 20 kW take 90 s."""
     price = terms(tariff(energy=400), slice_amount=200, power_w_max=20_000)
     assert poll_s(price, speed=speed) == pytest.approx(90 / speed / READINGS_PER_SLICE)
 
 
-def test_the_dearer_time_counts() -> None:
+def test_poll_interval_follows_the_higher_of_the_time_prices() -> None:
     """Booked time at 600 an hour, overstay at twice as much: 10 are 30 s."""
     price = terms(tariff(time=600, parking_time=1_200), slice_amount=10)
     assert poll_s(price, speed=60) == pytest.approx(30 / 60 / READINGS_PER_SLICE)
@@ -582,13 +573,14 @@ def test_the_dearer_time_counts() -> None:
         (tariff(flat=400), 60, POLL_MAX_S),
     ],
 )
-def test_neither_too_often_nor_too_rarely(price: Tariff, speed: float, seconds: float) -> None:
-    """A slow scenario is still polled, a fast one leaves the device time, a flat fee has none."""
+def test_poll_interval_is_clamped_to_its_minimum_and_maximum(
+    price: Tariff, speed: float, seconds: float
+) -> None:
+    """A flat fee is polled at the longest interval."""
     assert poll_s(terms(price, slice_amount=200, power_w_max=22_000), speed=speed) == seconds
 
 
-async def test_a_flow_lasts_when_nothing_interrupts_it() -> None:
-    """Each wait takes its time, counted from when it began."""
+async def test_wait_for_steady_flow_ends_after_its_interval() -> None:
     clock = ManualClock()
     flow = Flow(clock)
     flow.begin()
@@ -601,8 +593,7 @@ async def test_a_flow_lasts_when_nothing_interrupts_it() -> None:
     assert waiting.done()
 
 
-async def test_a_pause_begins_the_wait_anew() -> None:
-    """However long it takes, and wherever in the interval it falls."""
+async def test_pause_restarts_the_wait_for_steady_flow() -> None:
     clock = ManualClock()
     flow = Flow(clock)
     flow.begin()

@@ -112,10 +112,8 @@ async def serves(town: Town, anna: Shopper, shop: Shop) -> None:
         ),
     ),
 )
-async def test_a_device_that_fails_ends_its_own_session_alone(
-    town: Town, call: str, fault: str
-) -> None:
-    """Both cars come to their ends and pay what their meters have shown; the seller goes on."""
+async def test_device_failure_ends_only_its_own_session(town: Town, call: str, fault: str) -> None:
+    """Both cars pay what their meters have shown, and the seller keeps running."""
     async with (
         town.playing(),
         open_shop(town, charger(outlets=TWO)) as shop,
@@ -153,7 +151,7 @@ async def test_a_device_that_fails_ends_its_own_session_alone(
         ),
     ),
 )
-async def test_a_driver_that_fails_ends_its_own_session_alone(
+async def test_device_driver_exception_ends_only_its_own_session(
     town: Town, call: str, fault: str
 ) -> None:
     """What was delivered until then is paid, the outlet is free or out of service for a reason."""
@@ -186,8 +184,10 @@ async def test_a_driver_that_fails_ends_its_own_session_alone(
         Reading(at_us=1, energy_wh=-1),
     ],
 )
-async def test_registers_that_are_no_numbers_are_not_believed(town: Town, answer: object) -> None:
-    """No journal could keep them; the reading before them is billed."""
+async def test_invalid_meter_reading_ends_the_session_and_is_not_billed(
+    town: Town, answer: object
+) -> None:
+    """The journal could not store it. The reading before it is billed."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await begin(anna)
         shop.backend.read = shop.backend.end = answering(answer)
@@ -200,8 +200,8 @@ async def test_registers_that_are_no_numbers_are_not_believed(town: Town, answer
 
 
 @pytest.mark.heavy
-async def test_a_driver_that_ignores_its_cancellation_is_left_behind(town: Town) -> None:
-    """It holds up its own session for as long as a device may take, and no longer."""
+async def test_session_settles_although_the_device_driver_ignores_cancellation(town: Town) -> None:
+    """The session is delayed only by the device's timeout."""
     ended = asyncio.Event()
 
     async def stuck(*_: object) -> None:
@@ -227,10 +227,10 @@ async def test_a_driver_that_ignores_its_cancellation_is_left_behind(town: Town)
 
 
 @pytest.mark.parametrize("times", [1, 2])
-async def test_a_mistake_in_the_program_interrupts_one_session(
+async def test_bug_in_the_seller_ends_one_session_which_is_still_settled(
     town: Town, monkeypatch: pytest.MonkeyPatch, times: int
 ) -> None:
-    """It is taken up from the journal: what was delivered is paid, and the reason is told."""
+    """The session is resumed from the journal, and its reason names the bug."""
     left, metered = [times], SellerDialogue.metered
 
     def sometimes(dialogue: SellerDialogue, *rest: Any, **named: Any) -> Any:
@@ -250,10 +250,10 @@ async def test_a_mistake_in_the_program_interrupts_one_session(
     await town.check_books("anna", "mill")
 
 
-async def test_a_mistake_that_never_goes_away_still_brings_the_money(
+async def test_session_is_paid_even_if_a_bug_recurs_at_every_resume(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The best voucher is handed in, the place is free, and the next start has the books."""
+    """The best voucher is submitted, the outlet is freed, and the next start records it."""
     metered = SellerDialogue.metered
     failures = []
 
@@ -281,10 +281,10 @@ async def test_a_mistake_that_never_goes_away_still_brings_the_money(
 
 
 @pytest.mark.heavy
-async def test_a_receipt_that_fails_keeps_no_other_from_being_kept(
+async def test_failure_to_fetch_one_receipt_does_not_block_the_next(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Nor does it end the seller."""
+    """Nor does it stop the seller."""
     failed: list[bytes] = []
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
@@ -307,8 +307,8 @@ async def test_a_receipt_that_fails_keeps_no_other_from_being_kept(
     assert len(town.receipts["mill"].kept) == 1
 
 
-async def test_a_journal_that_is_damaged_ends_the_seller(town: Town) -> None:
-    """Nothing is sold that can not be written down."""
+async def test_damaged_journal_stops_the_seller(town: Town) -> None:
+    """Nothing is sold that cannot be recorded."""
 
     class Damaged(MemoryJournal):
         async def save(self, *arguments: object, **named: object) -> None:
@@ -328,8 +328,9 @@ async def test_a_journal_that_is_damaged_ends_the_seller(town: Town) -> None:
     ("call", "fault"),
     each_with_some(["arrived", "deliver", "read", "end", "free"], "an end of its own"),
 )
-async def test_a_barrier_that_fails_ends_no_car_park(town: Town, call: str, fault: str) -> None:
-    """The next car is served."""
+async def test_car_park_serves_the_next_car_after_a_barrier_failure(
+    town: Town, call: str, fault: str
+) -> None:
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town) as anna:
         working = getattr(shop.backend, call)
         setattr(shop.backend, call, FAULTS[fault])
@@ -348,7 +349,7 @@ async def test_a_barrier_that_fails_ends_no_car_park(town: Town, call: str, faul
 
 
 @pytest.mark.parametrize("fault", ["an end of its own", "a nameless assertion", "a lost link"])
-async def test_a_gate_that_fails_gives_the_toll_back(town: Town, fault: str) -> None:
+async def test_toll_is_refunded_if_the_gate_fails_to_open(town: Town, fault: str) -> None:
     """Whatever its driver raises."""
     async with town.playing(), open_shop(town, gate()) as shop, shopper(town) as anna:
         shop.backend.deliver = FAULTS[fault]
@@ -360,8 +361,9 @@ async def test_a_gate_that_fails_gives_the_toll_back(town: Town, fault: str) -> 
 
 
 @pytest.mark.parametrize("trouble", ["journal from a backup", "forgotten by the node"])
-async def test_a_toll_is_given_back_once(town: Town, trouble: str) -> None:
-    """Whatever the gate's journal or the node no longer knows."""
+async def test_toll_is_refunded_once_despite_a_restored_journal_or_a_pruned_ledger(
+    town: Town, trouble: str
+) -> None:
     is_forgotten = trouble == "forgotten by the node"
     backup: list[MemoryJournal] = []
 
@@ -400,7 +402,9 @@ async def test_a_toll_is_given_back_once(town: Town, trouble: str) -> None:
     )
 
 
-async def test_a_pruned_payment_makes_nobody_a_debtor(town: Town) -> None:
+async def test_session_whose_payment_was_pruned_counts_as_paid_after_a_journal_restore(
+    town: Town,
+) -> None:
     """The site's journal is from before the car has paid, the node's records are from after it."""
 
     async def parks() -> None:
@@ -427,7 +431,7 @@ async def test_a_pruned_payment_makes_nobody_a_debtor(town: Town) -> None:
     assert (entry.state, entry.paid > 0) == (State.SETTLED, True)
 
 
-async def test_a_payment_that_nobody_can_judge_holds_up_no_other(
+async def test_undecidable_offline_payment_does_not_block_other_payments(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A car has passed on trust with a used number, of which the node has pruned the records."""
@@ -472,8 +476,9 @@ async def test_a_payment_that_nobody_can_judge_holds_up_no_other(
         assert states[anna.runtime.key_pair.public_key.hex()] == State.SETTLED
 
 
-async def test_decisions_that_fail_are_careful_ones(town: Town) -> None:
-    """No offer, no promise, and no end of the seller."""
+async def test_exception_in_quote_or_reserve_refuses_the_buyer_and_the_seller_survives(
+    town: Town,
+) -> None:
 
     def fail(*_: object) -> None:
         raise ZeroDivisionError("division by zero")

@@ -83,8 +83,8 @@ def refusal(session: Recorder, number: int = 0) -> tuple[Envelope, bytes]:
     return envelope, seal(SELLER, envelope)
 
 
-async def test_a_word_is_written_down_before_it_is_said(town: Town, session: Recorder) -> None:
-    """When the frame leaves, the journal has it; what was heard is evidence, too."""
+async def test_message_is_journalled_before_it_is_sent(town: Town, session: Recorder) -> None:
+    """Received messages are stored as evidence too."""
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
     assert [unseal(frame).body.performative for frame in session.frames] == ["cfp"]
@@ -98,7 +98,9 @@ async def test_a_word_is_written_down_before_it_is_said(town: Town, session: Rec
     ]  # fmt: skip
 
 
-async def test_time_alone_is_not_kept(town: Town, session: Recorder) -> None:
+async def test_reading_that_only_advances_the_time_is_not_journalled(
+    town: Town, session: Recorder
+) -> None:
     """A parked car writes with each message, not each second."""
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
@@ -119,8 +121,10 @@ async def test_time_alone_is_not_kept(town: Town, session: Recorder) -> None:
     running.cancel()
 
 
-async def test_counted_messages_are_kept_once_a_second(town: Town, session: Recorder) -> None:
-    """A disk is not synced for each reading; whatever else happens keeps them as well."""
+async def test_message_count_readings_are_journalled_at_most_once_a_second(
+    town: Town, session: Recorder
+) -> None:
+    """The disk is not synced for each reading. Any other step saves them too."""
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
 
@@ -148,10 +152,10 @@ async def test_counted_messages_are_kept_once_a_second(town: Town, session: Reco
     assert await kept() == 4
 
 
-async def test_readings_alone_are_told_now_and_then(
+async def test_telemetry_for_meter_readings_is_throttled(
     town: Town, session: Recorder, runtime: Runtime, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A meter is read more often than somebody looks; what follows a reading is told at once."""
+    """Any other step is published at once."""
     reported: list[object] = []
 
     def publish(kind: str, /, **news: object) -> None:
@@ -183,8 +187,7 @@ async def test_readings_alone_are_told_now_and_then(
     assert reported[-1] == 4
 
 
-async def test_a_repetition_is_sent_but_not_kept_again(town: Town, session: Recorder) -> None:
-    """Until an answer comes, the call is repeated; the journal has it once."""
+async def test_resent_message_is_journalled_only_once(town: Town, session: Recorder) -> None:
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
     await town.clock.advance(1.6)
@@ -196,10 +199,9 @@ async def test_a_repetition_is_sent_but_not_kept_again(town: Town, session: Reco
     assert session.memory.state is State.EXPIRED
 
 
-async def test_a_deadline_is_not_put_off_by_a_partner_that_talks(
+async def test_deadline_expires_despite_a_constant_stream_of_events(
     town: Town, session: Recorder
 ) -> None:
-    """However much arrives, the time of a state is over when it is over."""
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
     for _ in range(30):
@@ -210,8 +212,9 @@ async def test_a_deadline_is_not_put_off_by_a_partner_that_talks(
     assert session.memory.state is State.EXPIRED
 
 
-async def test_a_move_that_is_not_allowed_changes_nothing(session: Recorder) -> None:
-    """Who asked for it is told so, and the dialogue goes on."""
+async def test_action_in_the_wrong_state_returns_false_and_changes_nothing(
+    session: Recorder,
+) -> None:
     running = asyncio.create_task(session.run())
     assert isinstance(session._dialogue, BuyerDialogue)
     assert not await session.do(session._dialogue.accept)
@@ -223,7 +226,7 @@ async def test_a_move_that_is_not_allowed_changes_nothing(session: Recorder) -> 
 
 
 async def test_a_step_that_fails_ends_the_session_with_that_error(session: Recorder) -> None:
-    """And nobody waits for it for ever."""
+    """No caller is left waiting."""
     running = asyncio.create_task(session.run())
 
     def fail(now: Instant) -> list[Command]:
@@ -236,7 +239,7 @@ async def test_a_step_that_fails_ends_the_session_with_that_error(session: Recor
 
 
 async def test_a_task_that_fails_ends_the_session_with_that_error(session: Recorder) -> None:
-    """Its failure is not swallowed, and the dialogue does not wait for its result."""
+    """The session does not wait for the task's result."""
 
     async def fail() -> None:
         raise KeyError("a mistake")
@@ -254,8 +257,7 @@ class DamagedJournal(MemoryJournal):
         raise JournalDamagedError("journal.db: the journal is damaged")
 
 
-async def test_nothing_is_said_that_can_not_be_written_down(runtime: Runtime, town: Town) -> None:
-    """A journal that fails ends the session before the first word."""
+async def test_no_message_is_sent_if_the_journal_write_fails(runtime: Runtime, town: Town) -> None:
     town.journals["berta"] = DamagedJournal()
     settings = AgentSettings(name="berta", network="town", key_file="unused", ledger=LEDGER)
     async with town.runtime(settings, "vehicle") as broken:
@@ -272,8 +274,7 @@ async def test_nothing_is_said_that_can_not_be_written_down(runtime: Runtime, to
         assert session.frames == []
 
 
-async def test_endless_tasks_end_with_the_dialogue(session: Recorder) -> None:
-    """Others are waited for."""
+async def test_session_end_cancels_endless_tasks_and_awaits_the_others(session: Recorder) -> None:
     done = []
 
     async def work() -> None:
@@ -293,17 +294,14 @@ async def test_endless_tasks_end_with_the_dialogue(session: Recorder) -> None:
 
 
 @pytest.mark.parametrize("number", [-1, MESSAGES_MAX, 2**64 - 1])
-async def test_numbers_that_nobody_counts_to_are_not_listened_to(
-    session: Recorder, number: int
-) -> None:
-    """The journal could not keep them."""
+async def test_message_number_out_of_range_is_dropped(session: Recorder, number: int) -> None:
+    """The journal could not store it."""
     envelope, frame = refusal(session)
     session.receive(msgspec.structs.replace(envelope, number=number), frame)
     assert session._inbox.empty()
 
 
-async def test_a_flood_is_not_listened_to(session: Recorder) -> None:
-    """The partner's messages are dropped, our own steps are not."""
+async def test_full_inbox_drops_peer_messages_but_not_own_steps(session: Recorder) -> None:
     for _ in range(INBOX_LENGTH_MAX + 10):
         session.receive(*refusal(session))
     assert session._inbox.qsize() == INBOX_LENGTH_MAX
@@ -311,8 +309,7 @@ async def test_a_flood_is_not_listened_to(session: Recorder) -> None:
     assert session._inbox.qsize() == INBOX_LENGTH_MAX + 1
 
 
-async def test_commands_are_carried_out_in_order(town: Town, session: Recorder) -> None:
-    """An offer reaches the policy."""
+async def test_received_proposal_produces_an_offered_command(town: Town, session: Recorder) -> None:
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
     offer = memory_of(Service.CHARGE, Needs(energy_wh=1_000))
@@ -335,8 +332,9 @@ async def test_commands_are_carried_out_in_order(town: Town, session: Recorder) 
     await asyncio.gather(running, return_exceptions=True)
 
 
-async def test_open_dialogues_are_those_of_the_role(runtime: Runtime, session: Recorder) -> None:
-    """A dialogue that has not ended is found again, with its summary."""
+async def test_unfinished_sessions_are_loaded_from_the_journal_by_role(
+    runtime: Runtime, session: Recorder
+) -> None:
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
     running.cancel()
@@ -346,8 +344,9 @@ async def test_open_dialogues_are_those_of_the_role(runtime: Runtime, session: R
     assert await open_dialogues(runtime.journal, runtime.clock, Role.SELLER) == []
 
 
-async def test_a_damaged_memory_is_not_gone_on_with(runtime: Runtime, session: Recorder) -> None:
-    """It is an error that says what to do."""
+async def test_damaged_session_state_raises_an_error_instead_of_resuming(
+    runtime: Runtime, session: Recorder
+) -> None:
     entry = session.summary.entry(session.memory, 1)
     await runtime.journal.save(msgspec.structs.replace(entry, snapshot=b"\xc1"))
     with pytest.raises(DamagedMemoryError):

@@ -7,8 +7,7 @@ import pytest
 from tangleway.runtime.sessions.session import unwrapped_task_group
 
 
-async def test_the_block_ends_when_all_are_done() -> None:
-    """Nobody is left behind."""
+async def test_task_group_waits_for_all_tasks() -> None:
     done = []
 
     async def work(name: str) -> None:
@@ -21,8 +20,8 @@ async def test_the_block_ends_when_all_are_done() -> None:
     assert sorted(done) == ["a", "b"]
 
 
-async def test_the_first_failure_is_raised_as_it_is() -> None:
-    """Not wrapped, not even from a group within a group; and the others are cancelled."""
+async def test_first_task_failure_is_raised_unwrapped_and_cancels_the_others() -> None:
+    """This holds for nested groups too."""
     ended = []
 
     async def fail() -> None:
@@ -45,8 +44,7 @@ async def test_the_first_failure_is_raised_as_it_is() -> None:
     assert ended == ["waiting"]
 
 
-async def test_an_error_of_the_block_ends_the_tasks() -> None:
-    """It is raised as it is, too."""
+async def test_error_in_the_with_block_cancels_the_tasks_and_is_raised_unwrapped() -> None:
     tasks = []
 
     async def run() -> None:
@@ -59,8 +57,7 @@ async def test_an_error_of_the_block_ends_the_tasks() -> None:
     assert [task.cancelled() for task in tasks] == [True]
 
 
-async def test_cancelling_stays_cancelling() -> None:
-    """Who is told to stop stops, and takes its tasks along."""
+async def test_cancelling_a_task_group_raises_cancelled_error() -> None:
 
     async def run() -> None:
         async with unwrapped_task_group() as group:

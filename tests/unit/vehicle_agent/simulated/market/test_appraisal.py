@@ -100,10 +100,9 @@ class WantsAReservation(SellsNothing):
     "kind",
     [SellsNothing, SellsOneWattHour, ClaimsAGigawatt, WantsAMinimum, WantsAReservation],
 )
-async def test_a_charge_is_bought_where_it_is_cheap(
+async def test_car_buys_from_the_honest_charger_not_from_one_that_only_looks_cheap(
     kind: type[ScriptedSeller], policy: str
 ) -> None:
-    """The honest charger gets its price, and whoever only looks cheap gets nothing."""
     step = Charge(budget=BUDGET, energy_wh=ENERGY_WH)
     paid, earned = await bought_beside(kind, (step,), policy)
     assert earned == []
@@ -118,7 +117,7 @@ class BooksAMoment(SellsNothing):
     time_s_max, power_w_max = 1, 0
 
 
-async def test_a_stay_is_compared_by_the_time_that_the_car_needs() -> None:
+async def test_parking_offers_are_compared_for_the_whole_time_that_the_car_needs() -> None:
     """The time beyond what a car park sells costs its overstay price."""
     paid, earned = await bought_beside(BooksAMoment, (Park(budget=5_000, duration_s=3_600),))
     assert earned == []
@@ -154,8 +153,8 @@ class HasALateFee(EndsLate):
         return self.terms(buyer, self.tariff, amount_max=15_000, energy_wh_max=ENERGY_WH)
 
 
-async def test_a_fee_that_begins_late_is_not_paid() -> None:
-    """A charger cannot wait for it: the car signs for no more than the offer made it expect."""
+async def test_charger_with_a_hidden_late_fee_earns_nothing() -> None:
+    """The car signs for no more than the offer made it expect."""
     paid, earned = await bought_beside(HasALateFee, (Charge(budget=BUDGET, energy_wh=ENERGY_WH),))
     assert sum(earned) == 0
     assert 0 < paid <= HONEST_COST * 1.05
@@ -189,7 +188,9 @@ class OpensLate(CountsOverstay):
 
 
 @pytest.mark.parametrize("kind", [CountsOverstay, CallsAllOverstay, OpensLate])
-async def test_a_stay_is_compared_as_if_the_car_left_late(kind: type[ScriptedSeller]) -> None:
+async def test_parking_offers_are_compared_as_if_the_car_left_late(
+    kind: type[ScriptedSeller],
+) -> None:
     """Nobody leaves on the second, and the car park decides when its barrier opens."""
     steps = (Park(budget=5_000, duration_s=3_600),)
     paid, earned = await bought_beside(kind, steps, "cheapest")
@@ -197,7 +198,7 @@ async def test_a_stay_is_compared_as_if_the_car_left_late(kind: type[ScriptedSel
     assert 0 < paid <= 660
 
 
-async def test_a_counter_offer_does_not_tell_the_budget() -> None:
+async def test_counter_offer_does_not_reveal_the_budget() -> None:
     """A seller learns no more than what its own offer may cost."""
     reported = []
 
@@ -213,8 +214,7 @@ async def test_a_counter_offer_does_not_tell_the_budget() -> None:
     assert max(reported) <= 3_300
 
 
-async def test_a_car_stays_while_its_battery_fills_slowly() -> None:
-    """A charger that sells minutes is not slow because the last tenth takes a while."""
+async def test_car_does_not_abandon_a_per_minute_charger_when_its_battery_tapers() -> None:
     town = await Town.of("anna", "mill", speed=60)
     minutes = charger(
         "mill",

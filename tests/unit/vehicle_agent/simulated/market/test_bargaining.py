@@ -91,13 +91,12 @@ async def taken(
     return await town.play(among(*shops))
 
 
-async def test_the_cheapest_takes_the_lower_price(town: Town) -> None:
-    """Money alone counts: the farther charger wins."""
+async def test_cheapest_policy_takes_the_lower_price_despite_the_distance(town: Town) -> None:
     shops = (expensive("mill", 500, MILL), expensive("port", 400, FAR))
     assert await taken(town, CHARGE, CHEAPEST, *shops) == "port"
 
 
-async def test_a_detour_counts(town: Town) -> None:
+async def test_detour_is_counted_when_comparing_chargers(town: Town) -> None:
     """On the way to the square, a charger beyond it is a detour, and one before it is none."""
     shops = (expensive("mill", 500, MILL), expensive("port", 400, FAR))
     assert await taken(town, CHARGE, WALKS, *shops) == "mill"
@@ -105,14 +104,12 @@ async def test_a_detour_counts(town: Town) -> None:
     assert await taken(town, onward, WALKS, *shops) == "port"
 
 
-async def test_a_walk_counts(town: Town) -> None:
-    """A car park that is farther from where the driver wants to be is a longer way."""
+async def test_walking_distance_is_counted_when_comparing_car_parks(town: Town) -> None:
     shops = (car_park("mill", position_m=SQUARE), car_park("port", position_m=MILL))
     assert await taken(town, PARK, WALKS, *shops) == "port"
 
 
-async def test_a_dead_seller_delays_nobody(town: Town) -> None:
-    """An offer that does not come is not waited for until the others have expired."""
+async def test_unresponsive_seller_does_not_delay_the_agreement_with_another(town: Town) -> None:
 
     async def scenario() -> str:
         async with (
@@ -131,8 +128,7 @@ async def test_a_dead_seller_delays_nobody(town: Town) -> None:
     assert await town.play(scenario()) == "port"
 
 
-async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
-    """As long as there is another one; where there is none, it gets its second chance."""
+async def test_seller_that_failed_before_is_chosen_only_if_there_is_no_other(town: Town) -> None:
 
     async def scenario() -> tuple[str, str]:
         async with (
@@ -154,8 +150,10 @@ async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
 @pytest.mark.parametrize(
     ("within_m", "budget"), [(500, 10_000), (10_000, 10)], ids=["too far", "too dear"]
 )
-async def test_goes_without_after_its_rounds(town: Town, within_m: float, budget: int) -> None:
-    """Nobody is taken who is out of reach or above the budget, and nothing stays promised."""
+async def test_car_gives_up_if_every_seller_is_too_far_or_over_budget(
+    town: Town, within_m: float, budget: int
+) -> None:
+    """No agreement stays open."""
     task = replace(CHARGE, within_m=within_m, conditions=OfferConditions(budget=budget))
     assert await taken(town, task, CHEAPEST, charger("mill", position_m=MILL)) is None
     entries = await town.entries("anna")
@@ -165,7 +163,9 @@ async def test_goes_without_after_its_rounds(town: Town, within_m: float, budget
 
 
 @pytest.mark.heavy
-async def test_waits_for_its_charger_though_a_dearer_one_is_online(town: Town) -> None:
+async def test_car_waits_for_its_offline_charger_although_a_costlier_one_is_online(
+    town: Town,
+) -> None:
     """The site at which it charged comes back after the quick rounds."""
     task = replace(CHARGE, waits_until_s=math.inf)
 
@@ -188,8 +188,7 @@ async def test_waits_for_its_charger_though_a_dearer_one_is_online(town: Town) -
             await bargain.session.withdraw("it was only a test")
 
 
-async def test_what_the_battery_does_not_reach_is_not_asked(town: Town) -> None:
-    """A seller beyond the range gets no call."""
+async def test_seller_beyond_the_batterys_range_is_not_asked(town: Town) -> None:
     async with (
         town.playing(),
         open_shop(town, charger("mill", position_m=MILL)),
@@ -200,7 +199,7 @@ async def test_what_the_battery_does_not_reach_is_not_asked(town: Town) -> None:
     assert await town.entries("anna") == []
 
 
-async def test_haggles_once_with_the_favourite(town: Town) -> None:
+async def test_car_makes_one_counter_offer_to_the_best_seller(town: Town) -> None:
     """The agreed price is lower than the one that was offered first."""
     async with (
         town.playing(),
@@ -216,8 +215,7 @@ async def test_haggles_once_with_the_favourite(town: Town) -> None:
         await bargain.session.withdraw("it was only a test")
 
 
-async def test_a_promise_that_falls_through_leads_to_the_next(town: Town) -> None:
-    """The seller of the best offer has just promised its place to somebody else."""
+async def test_car_takes_the_next_offer_if_the_best_seller_cannot_reserve(town: Town) -> None:
     await town.grant("other")
 
     async with (
@@ -234,14 +232,13 @@ async def test_a_promise_that_falls_through_leads_to_the_next(town: Town) -> Non
         await bargain.session.withdraw("it was only a test")
 
 
-async def test_others_are_not_asked(town: Town) -> None:
-    """Who sells something else gets no call."""
+async def test_sellers_of_other_services_are_not_asked(town: Town) -> None:
     assert await taken(town, CHARGE, CHEAPEST, gate("port")) is None
     assert await town.entries("port") == []
 
 
 @pytest.mark.heavy
-async def test_sellers_that_do_not_answer_are_asked_ever_more_rarely(town: Town) -> None:
+async def test_unresponsive_sellers_are_retried_with_backoff(town: Town) -> None:
     """Otherwise the requests of many cars would keep overloaded sellers overloaded."""
     async with (
         town.playing(),

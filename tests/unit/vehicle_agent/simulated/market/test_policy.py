@@ -42,8 +42,10 @@ RICH = OfferConditions(budget=10 * TOKEN)
     ],
     ids=lambda value: value.name if isinstance(value, BuyingPolicy) else "",
 )
-def test_each_policy_has_its_own_order(policy: BuyingPolicy, order: list[str]) -> None:
-    """Cheapest looks at money, fastest at time, balanced at money, time and way."""
+def test_each_policy_ranks_offers_by_its_own_criteria(
+    policy: BuyingPolicy, order: list[str]
+) -> None:
+    """Cheapest uses money, fastest time, and balanced money, time and distance."""
     offers = [SLOW, QUICK, MIDDLE, FAR]
     assert [offer.seller for offer in ranked(offers, policy, RICH)] == order
 
@@ -55,8 +57,7 @@ def test_the_order_of_offers_does_not_matter(policy: BuyingPolicy) -> None:
     assert len(chosen) == 1
 
 
-def test_ties_fall_to_the_name() -> None:
-    """Two offers alike in all else are told apart by the seller's name."""
+def test_tied_offers_are_ordered_by_seller_name() -> None:
     twins = [
         Offer(seller=name, price=5, amount_max=5, duration_s=60) for name in ("zoe", "ada", "mia")
     ]
@@ -74,14 +75,14 @@ def test_the_budget_is_never_exceeded() -> None:
 
 
 @pytest.mark.parametrize("policy", POLICIES.values(), ids=lambda policy: str(policy.name))
-def test_late_offers_come_last(policy: BuyingPolicy) -> None:
+def test_offers_that_miss_the_deadline_rank_last(policy: BuyingPolicy) -> None:
     """An offer in time beats any that is late; among late ones the policy decides."""
     charge_request = OfferConditions(budget=10 * TOKEN, time_left_s=2_000)
     assert choose([SLOW, MIDDLE, QUICK], policy, charge_request) == QUICK
     assert choose([SLOW, MIDDLE], policy, charge_request) is not None
 
 
-def test_hurry_makes_time_dearer() -> None:
+def test_tight_deadline_makes_the_quicker_offer_win() -> None:
     """When little time is left after it, an offer's own time counts twice."""
     cheap = Offer(seller="cheap", price=0, amount_max=1, duration_s=3_000)
     quick = Offer(seller="quick", price=4 * TOKEN, amount_max=4 * TOKEN, duration_s=600)
@@ -99,8 +100,8 @@ ENERGY = Element(kind=ElementKind.ENERGY, price=400_001)
 FEE = Element(kind=ElementKind.FLAT, price=100)
 
 
-def test_a_counter_offer_asks_for_less() -> None:
-    """All prices fall by the discount, rounded up, and the budget caps the whole."""
+def test_counter_offer_discounts_all_prices_and_caps_the_total_at_the_budget() -> None:
+    """Prices are rounded up."""
     tariff = Tariff(elements=(ENERGY, FEE), minimum=1_000)
     asked = counter_offer(tariff, CHEAPEST, OfferConditions(budget=5 * TOKEN), counters_made=0)
     assert asked is not None
@@ -108,8 +109,7 @@ def test_a_counter_offer_asks_for_less() -> None:
     assert (asked.minimum, asked.maximum) == (850, 5 * TOKEN)
 
 
-def test_a_cap_is_kept() -> None:
-    """The lower of budget and the seller's own cap stands."""
+def test_counter_offer_maximum_is_the_lower_of_budget_and_sellers_cap() -> None:
     tariff = Tariff(elements=(ENERGY,), minimum=90, maximum=200)
     for budget, bounds in ((1_000, (83, 200)), (150, (83, 150)), (50, (50, 50))):
         asked = counter_offer(tariff, BALANCED, OfferConditions(budget=budget), counters_made=0)
@@ -117,21 +117,18 @@ def test_a_cap_is_kept() -> None:
         assert (asked.minimum, asked.maximum) == bounds
 
 
-def test_one_counter_offer_is_enough() -> None:
-    """Nobody haggles twice in a dialogue, and the fastest not once."""
+def test_at_most_one_counter_offer_is_made_and_none_by_the_fastest_policy() -> None:
     tariff = Tariff(elements=(ENERGY,))
     assert counter_offer(tariff, CHEAPEST, RICH, counters_made=1) is None
     assert counter_offer(tariff, FASTEST, RICH, counters_made=0) is None
 
 
-def test_what_costs_nothing_is_not_haggled_for() -> None:
-    """A free service within the budget needs no counter-offer."""
+def test_free_service_gets_no_counter_offer() -> None:
     free = Tariff(elements=(Element(kind=ElementKind.FLAT, price=0),), maximum=RICH.budget)
     assert counter_offer(free, CHEAPEST, RICH, counters_made=0) is None
 
 
-def test_policies_are_loaded_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The three by name, a pilot's own by module and name."""
+def test_built_in_and_custom_policies_are_loaded_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
     assert [load_policy(name) for name in POLICIES] == [CHEAPEST, FASTEST, BALANCED]
     module = ModuleType("pilot")
     mine = BuyingPolicy(name="mine", km_value=1)
@@ -144,8 +141,7 @@ def test_policies_are_loaded_by_name(monkeypatch: pytest.MonkeyPatch) -> None:
     "name",
     ["greedy", "", ":", "no.such:POLICY", "vehicle_agent.simulated.market.policy:NONE", "math:pi"],
 )
-def test_unknown_policies_are_named(name: str) -> None:
-    """What is no policy is refused with the names there are."""
+def test_unknown_policy_name_is_refused(name: str) -> None:
     with pytest.raises(UnknownPolicyError, match=r"choose one of cheapest|cannot be loaded"):
         load_policy(name)
 
@@ -153,7 +149,6 @@ def test_unknown_policies_are_named(name: str) -> None:
 @pytest.mark.parametrize(
     "change", [{"price_weight": -1}, {"hour_value": -1}, {"discount_percent": 100}]
 )
-def test_a_policy_is_reasonable(change: dict[str, int]) -> None:
-    """Negative weights and a demand for gifts are refused."""
+def test_policy_with_negative_weights_or_a_full_discount_is_refused(change: dict[str, int]) -> None:
     with pytest.raises(ValueError, match=f"{next(iter(change))}.* must"):
         vehicle_agent.BuyingPolicy(name="odd", **change)

@@ -49,7 +49,7 @@ def journey() -> Journey:
         (1_150, (1_000, 1_000), 2_000, "b", 72),
     ],
 )
-def test_where_the_car_is(
+def test_position_distance_and_speed_follow_the_route_over_time(
     journey: Journey,
     *,
     at_s: float,
@@ -58,27 +58,24 @@ def test_where_the_car_is(
     place: str,
     speed_kmh: int,
 ) -> None:
-    """Position, distance, last place and speed follow the route."""
     expected = Whereabouts(position_m, driven_m, place, speed_kmh, arrived=False)
     assert journey.whereabouts(at_s) == expected
 
 
-def test_arrival(journey: Journey) -> None:
-    """At its end, and ever after, the car stands at its destination."""
+def test_car_stays_at_its_destination_from_the_arrival_time_on(journey: Journey) -> None:
     assert journey.arrival_s == 1_200
     for at_s in (1_200, 9_999):
         assert journey.whereabouts(at_s) == Whereabouts((1_000, 2_000), 3_000, "c", 0, arrived=True)
 
 
-def test_energy_follows_the_way(journey: Journey) -> None:
-    """What was used grows with the metres, is rounded up, and ends with the way."""
+def test_energy_used_grows_with_the_distance_driven(journey: Journey) -> None:
+    """It is rounded up."""
     used_wh = [journey.energy_wh(at_s) for at_s in (0, 1_000, 1_001, 1_100, 1_200, 9_999)]
     assert used_wh == [0, 0, 1, 100, 300, 300]
     assert journey.energy_wh_total == 300
 
 
-def test_a_wait_delays_all_that_follows(journey: Journey) -> None:
-    """A car that stands at a gate is there, uses nothing, and arrives later."""
+def test_wait_at_a_gate_delays_the_arrival_and_uses_no_energy(journey: Journey) -> None:
     (gate,) = journey.route.passages
     assert journey.reaches_s(gate) == 1_150
     waiting = journey.with_wait(at_m=gate.at_m, duration_s=60)
@@ -89,8 +86,7 @@ def test_a_wait_delays_all_that_follows(journey: Journey) -> None:
     assert waiting.whereabouts(1_235) == journey.whereabouts(1_175)
 
 
-def test_waits_at_the_ends(journey: Journey) -> None:
-    """A car may also wait before it sets off, at a place, and before it arrives."""
+def test_car_can_wait_at_the_start_on_the_route_and_just_before_arrival(journey: Journey) -> None:
     waiting = journey
     for at_m in (3_000, 0, 1_000):
         waiting = waiting.with_wait(at_m=at_m, duration_s=10)
@@ -100,15 +96,13 @@ def test_waits_at_the_ends(journey: Journey) -> None:
     assert waiting.whereabouts(1_230).arrived
 
 
-def test_a_journey_to_where_one_is() -> None:
-    """It ends as it begins."""
+def test_journey_to_the_current_place_takes_no_time_or_energy() -> None:
     journey = Journey(route=ROADS.route("b", "b"), departed_s=5, consumption=EVEN)
     assert journey.whereabouts(5) == Whereabouts((1_000, 0), 0, "b", 0, arrived=True)
     assert (journey.arrival_s, journey.energy_wh_total) == (5, 0)
 
 
-def test_reach_is_checked(journey: Journey) -> None:
-    """A battery that ends on the way is noticed before the drive; one that just lasts is not."""
+def test_route_that_needs_more_energy_than_the_battery_has_is_refused(journey: Journey) -> None:
     model = BatteryModel()
     check_reach(journey, Battery(model, energy_wh=300))
     with pytest.raises(
@@ -118,8 +112,7 @@ def test_reach_is_checked(journey: Journey) -> None:
         check_reach(journey, Battery(model, energy_wh=299))
 
 
-def test_consumption_is_that_of_a_car() -> None:
-    """The stated figures come out, and speed costs energy."""
+def test_default_consumption_rises_with_speed_as_documented() -> None:
     car = Consumption()
     figures = [round(car.wh_per_km(speed_kmh)) for speed_kmh in (50, 100, 130)]
     assert figures == [120, 168, 216]

@@ -42,16 +42,14 @@ def network() -> RoadNetwork:
     return RoadNetwork(TOWN)
 
 
-def test_the_fastest_way_wins(network: RoadNetwork) -> None:
-    """Time decides, not length."""
+def test_route_is_the_fastest_not_the_shortest(network: RoadNetwork) -> None:
     route = network.route("home", "work")
     assert route.places == ("home", "mall", "work")
     assert (route.length_m, route.duration_s) == (3_000, 150)
     assert route.destination == "work"
 
 
-def test_gates_come_in_order(network: RoadNetwork) -> None:
-    """Crossings tell where and when each gate is met."""
+def test_route_lists_its_toll_gates_in_order_with_distance_and_time(network: RoadNetwork) -> None:
     assert network.route("home", "work").passages == (
         RouteCrossing("tunnel", 750, 37.5),
         RouteCrossing("soon", 2_000, 100.0),
@@ -59,8 +57,7 @@ def test_gates_come_in_order(network: RoadNetwork) -> None:
     )
 
 
-def test_gates_turn_with_the_way(network: RoadNetwork) -> None:
-    """On the way back the same gates are met in the other order."""
+def test_return_route_lists_the_gates_in_reverse_order(network: RoadNetwork) -> None:
     crossings = network.route("work", "mall").passages
     assert [(crossing.gate, crossing.at_m) for crossing in crossings] == [
         ("late", 500),
@@ -68,41 +65,35 @@ def test_gates_turn_with_the_way(network: RoadNetwork) -> None:
     ]
 
 
-def test_one_way_roads_are_kept(network: RoadNetwork) -> None:
-    """Nobody drives home from the mall against the arrow."""
+def test_one_way_roads_are_respected(network: RoadNetwork) -> None:
     assert network.route("mall", "home").places == ("mall", "work", "centre", "home")
 
 
-def test_gates_can_be_avoided(network: RoadNetwork) -> None:
-    """A refused car takes the slower way without the gate."""
+def test_route_can_avoid_a_toll_gate(network: RoadNetwork) -> None:
     route = network.route("home", "work", avoid=frozenset({"tunnel"}))
     assert (route.places, route.passages) == (("home", "centre", "work"), ())
     assert network.route("home", "work").length_m == 3_000
 
 
-def test_no_way_is_an_answer(network: RoadNetwork) -> None:
-    """An island and a blocked way are named as such."""
+def test_unreachable_destination_raises_no_route_error(network: RoadNetwork) -> None:
     with pytest.raises(NoRouteError, match="from 'home' to 'island': add one"):
         network.route("home", "island")
     with pytest.raises(NoRouteError, match="around soon, tunnel"):
         network.route("mall", "work", avoid=frozenset({"tunnel", "soon"}))
 
 
-def test_unknown_places_are_named(network: RoadNetwork) -> None:
-    """A slip of the pen shows the places there are."""
+def test_unknown_place_raises_an_error_that_lists_the_known_ones(network: RoadNetwork) -> None:
     for origin, destination in (("hmoe", "work"), ("work", "hmoe")):
         with pytest.raises(UnknownPlaceError, match="no place 'hmoe': choose one of home, centre"):
             network.route(origin, destination)
 
 
-def test_staying_is_a_route(network: RoadNetwork) -> None:
-    """From a place to itself nothing is driven."""
+def test_route_from_a_place_to_itself_has_zero_length(network: RoadNetwork) -> None:
     route = network.route("home", "home")
     assert (route.length_m, route.duration_s, route.destination) == (0, 0, "home")
 
 
-def test_a_detour_is_what_is_added(network: RoadNetwork) -> None:
-    """A place on the way costs nothing, one beside it the difference."""
+def test_detour_is_the_extra_distance_and_time_over_the_direct_route(network: RoadNetwork) -> None:
     assert network.detour("home", "mall", "work") == (0, 0)
     assert network.detour("home", "centre", "work") == (0, 50)
     assert network.detour("work", "mall", "work") == (3_000, 150)
@@ -115,7 +106,6 @@ def test_the_nearest_place_is_found(network: RoadNetwork) -> None:
     assert network.position_m("mall") == (1_000, 1_000)
 
 
-def test_the_same_question_has_the_same_answer(network: RoadNetwork) -> None:
-    """Two networks of one map agree, asked once or twice."""
+def test_routing_is_deterministic(network: RoadNetwork) -> None:
     assert network.route("home", "work") == network.route("home", "work")
     assert RoadNetwork(TOWN).route("home", "work") == network.route("home", "work")

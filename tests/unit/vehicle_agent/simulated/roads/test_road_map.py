@@ -18,8 +18,7 @@ def read(**changes: Any) -> RoadMap:
     return msgspec.convert(table | changes, RoadMap)
 
 
-def test_a_map_is_read() -> None:
-    """Places, roads and gates come out as they were written."""
+def test_places_roads_and_gates_are_read_from_a_map() -> None:
     road_map = read()
     assert [place.name for place in road_map.places] == ["home", "work"]
     assert road_map.roads[0].speed_limit_kmh == 50
@@ -43,8 +42,7 @@ def test_a_map_is_read() -> None:
         ({"roads": [ROAD | {"lanes": 2}]}, "unknown field `lanes`"),
     ],
 )
-def test_a_wrong_map_is_refused(changes: dict[str, Any], sentence: str) -> None:
-    """Each mistake is named in one sentence."""
+def test_invalid_map_is_refused_with_the_reason(changes: dict[str, Any], sentence: str) -> None:
     with pytest.raises(msgspec.ValidationError, match=sentence):
         read(**changes)
 

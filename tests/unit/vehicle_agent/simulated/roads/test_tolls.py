@@ -38,8 +38,7 @@ def need(budget: int = 10_000, vehicle_class: str = "car") -> Pass:
     return Pass(gate="gate", budget=budget, vehicle_class=vehicle_class)
 
 
-async def test_a_gate_opens_while_the_car_hardly_waits(town: Town) -> None:
-    """The price is agreed on the way, so that only the payment takes time at the gate."""
+async def test_toll_agreed_in_advance_lets_the_car_pass_almost_without_waiting(town: Town) -> None:
     async with town.playing(), open_shop(town, gate()), driving(town) as (tolls, anna, crossing):
         assert anna.journey is not None
         reaches_s = anna.journey.reaches_s(crossing)
@@ -52,8 +51,8 @@ async def test_a_gate_opens_while_the_car_hardly_waits(town: Town) -> None:
     await town.check_books("anna", "gate")
 
 
-async def test_a_waiting_car_is_shown_at_the_gate(town: Town) -> None:
-    """As long as the ledger is away, the car stands; then it goes on, later by the wait."""
+async def test_car_stands_at_the_gate_while_the_ledger_is_offline(town: Town) -> None:
+    """It arrives later by that wait."""
     async with town.playing(), open_shop(town, gate()), driving(town) as (tolls, anna, crossing):
         assert anna.journey is not None
         reaches_s = anna.journey.reaches_s(crossing)
@@ -71,8 +70,9 @@ async def test_a_waiting_car_is_shown_at_the_gate(town: Town) -> None:
 
 
 @pytest.mark.parametrize("charge_request", [need(budget=TOLL - 1), need(vehicle_class="tank")])
-async def test_what_can_not_be_agreed_is_not_paid(town: Town, charge_request: Pass) -> None:
-    """Too dear, or a class that can not pass: the car stands there, and nothing has moved."""
+async def test_toll_over_budget_or_for_an_unknown_vehicle_class_is_not_paid(
+    town: Town, charge_request: Pass
+) -> None:
     async with (
         town.playing(),
         open_shop(town, gate()) as shop,
@@ -85,14 +85,13 @@ async def test_what_can_not_be_agreed_is_not_paid(town: Town, charge_request: Pa
     assert town.ledger.kinds() == []
 
 
-async def test_a_gate_that_is_not_there_is_not_waited_for_for_ever(town: Town) -> None:
-    """After some tries the car gives up."""
+async def test_car_gives_up_on_a_gate_that_is_offline(town: Town) -> None:
     async with town.playing(limit_s=60), driving(town) as (tolls, _, crossing):
         assert not await tolls.pass_gate(need(), crossing, reaches_s=REACHES_S)
 
 
-async def test_a_toll_is_not_paid_twice_for_one_refusal(town: Town) -> None:
-    """A car without funds is refused; while its payment may still move, it offers no other."""
+async def test_car_without_funds_makes_no_second_payment_after_a_refusal(town: Town) -> None:
+    """Its first payment may still be accepted."""
     await town.grant("poor", 10)
 
     async with (
