@@ -10,9 +10,9 @@ EXCEPTIONS = {
         "test_killed_nodes_are_replaced_quickly",
         "test_payments_become_final_during_a_flood",
         "test_rate_and_memory_stay_flat",
-        "test_sales_take_time_in_proportion_to_their_number",
+        "test_reading_the_sales_history_takes_time_linear_in_the_number_of_sales_returned",
         "test_the_nodes_memory_is_level_from_the_fifth_minute_of_a_flood",
-        "test_they_stay_the_same_however_often",
+        "test_fast_validators_match_the_reference_rules_over_many_more_examples",
     ),
     "They saturate the processor, and would disturb tests in real time": (
         "test_a_ledger_grows",

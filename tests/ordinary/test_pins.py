@@ -9,14 +9,14 @@ from tests.ordinary.sites.failed_seeds import CHECKED, OTHERS
 
 
 @pytest.mark.parametrize("generator", pins.GENERATORS)
-def test_a_stored_plan_equals_the_generated_one(generator):
+def test_generated_test_plan_round_trips_through_its_stored_json(generator):
     plan = pins.GENERATORS[generator](7)
     stored = pins.decoded(json.loads(json.dumps(pins.encoded(plan))))
     assert repr(vars(stored)) == repr(vars(plan))
 
 
 @pytest.mark.parametrize("generator", pins.GENERATORS)
-def test_only_a_seed_that_is_not_pinned_follows_its_generator(generator, monkeypatch):
+def test_pinned_seed_keeps_its_plan_when_the_generator_changes(generator, monkeypatch):
     monkeypatch.setitem(pins.GENERATORS, generator, lambda seed: "another plan")
     assert pins.plan_of(generator, -1) == "another plan"
     assert "another plan" not in [
@@ -24,5 +24,5 @@ def test_only_a_seed_that_is_not_pinned_follows_its_generator(generator, monkeyp
     ]
 
 
-def test_every_site_that_has_failed_is_pinned():
+def test_every_site_seed_that_once_failed_is_pinned():
     assert {*CHECKED, *OTHERS} <= pins.pinned_lines("sites").keys()

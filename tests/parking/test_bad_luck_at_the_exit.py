@@ -31,7 +31,9 @@ async def tap_twice(park: RealPark, car: Car) -> None:
 # --- the sensor
 
 
-async def test_a_car_that_the_sensor_has_missed_can_say_that_it_has_left(start: Start) -> None:
+async def test_driver_can_report_having_left_if_the_exit_sensor_missed_the_car(
+    start: Start,
+) -> None:
     park = await start("relay")
     car = await park.enter("car")
     await tap_twice(park, car)
@@ -43,7 +45,7 @@ async def test_a_car_that_the_sensor_has_missed_can_say_that_it_has_left(start: 
     assert fee(await park.ask(car, INSIDE)) > S_PER_DAY
 
 
-async def test_a_car_that_the_sensor_misses_gets_out_on_a_promise(start: Start) -> None:
+async def test_car_missed_by_the_exit_sensor_can_leave_on_a_promise_to_pay(start: Start) -> None:
     park = await start("relay")
     car, park.is_node_online = await debtor(park, owes_s=60), False
     await park.pay_to_leave(car)
@@ -52,8 +54,10 @@ async def test_a_car_that_the_sensor_misses_gets_out_on_a_promise(start: Start) 
     assert park.exit.is_open
 
 
-async def test_cars_that_got_the_sensor_ignored_can_still_pay_and_leave(start: Start) -> None:
-    """Their drivers have tapped twice in their bays, and then stayed."""
+async def test_cars_can_still_get_a_price_after_their_unused_openings_disabled_the_exit_sensor(
+    start: Start,
+) -> None:
+    """Their drivers requested the exit twice from their bays, and then stayed."""
     park = await start("relay")
     cars = [await park.enter(f"car {number}") for number in range(MISSED_MAX)]
     for car in cars:
@@ -62,7 +66,9 @@ async def test_cars_that_got_the_sensor_ignored_can_still_pay_and_leave(start: S
     assert fee(await park.ask(cars[0], INSIDE)) > 2 * PASS_S
 
 
-async def test_a_driver_gets_out_without_a_sensor_and_a_plate(start: Start) -> None:
+async def test_driver_can_leave_although_exit_sensor_is_silent_and_plate_is_unknown(
+    start: Start,
+) -> None:
     """The sensor is silent, the restart has deleted the waiting car's plate, and another owes."""
     park = await start("cameras")
     _, car = await debtor(park), await park.enter("KA-NN 100")
@@ -74,8 +80,10 @@ async def test_a_driver_gets_out_without_a_sensor_and_a_plate(start: Start) -> N
     assert not car.is_inside
 
 
-async def test_a_recognised_car_that_has_tapped_too_early_puts_none_in_doubt(start: Start) -> None:
-    """The sensor was silent, so its stay has ended on its driver's word."""
+async def test_recognised_car_that_requested_the_exit_too_early_makes_no_other_car_uncertain(
+    start: Start,
+) -> None:
+    """The sensor was silent, so its session ended on its driver's claim alone."""
     park = await start("cameras")
     car, _ = await park.enter("KA-NN 100"), await park.enter("HH-XY 4711")
     park.exit.is_sensor_silent = True
@@ -87,7 +95,9 @@ async def test_a_recognised_car_that_has_tapped_too_early_puts_none_in_doubt(sta
     assert (car.is_inside, len(park.backend.cars), park.backend.faults) == (False, 1, {})
 
 
-async def test_a_car_that_books_more_time_waits_for_no_exit(start: Start) -> None:
+async def test_car_that_extends_its_parking_drops_its_pending_exit_and_is_billed_on(
+    start: Start,
+) -> None:
     """It has paid while the exit was open for another car."""
     park = await start("no sensor")
     first, car = await park.enter("first"), await park.enter("car")
@@ -98,7 +108,9 @@ async def test_a_car_that_books_more_time_waits_for_no_exit(start: Start) -> Non
     assert fee(await park.ask(car, Needs())) >= 5 * PASS_S
 
 
-async def test_a_leave_step_finds_its_stay_after_a_long_wait_at_the_exit(start: Start) -> None:
+async def test_paid_car_leaves_for_free_without_a_session_id_after_waiting_at_a_broken_exit(
+    start: Start,
+) -> None:
     """Its pass has expired at the broken exit. It has paid, so it needs no lost ticket."""
     park = await start("relay")
     car, park.exit.is_broken = await park.enter("car"), True
@@ -111,7 +123,9 @@ async def test_a_leave_step_finds_its_stay_after_a_long_wait_at_the_exit(start: 
 # --- doubts
 
 
-async def test_a_car_that_staff_let_out_explains_no_earlier_exit(start: Start) -> None:
+async def test_car_let_out_by_staff_is_not_matched_to_an_earlier_unidentified_exit(
+    start: Start,
+) -> None:
     """Otherwise, the car that has left then would owe for all of the time until another exit."""
     park = await start("relay")
     gone, helped = await park.enter("gone"), await park.enter("helped")
@@ -126,7 +140,9 @@ async def test_a_car_that_staff_let_out_explains_no_earlier_exit(start: Start) -
 
 
 @pytest.mark.parametrize("is_alone", [True, False])
-async def test_a_second_entry_ends_a_doubt(start: Start, *, is_alone: bool) -> None:
+async def test_second_entry_confirms_that_a_car_with_uncertain_presence_is_inside(
+    start: Start, *, is_alone: bool
+) -> None:
     """A car has taken the driver's opening, and an unknown one has left since."""
     park, first, second = await start("relay"), Car(name="in front"), Car(name="behind")
     other = None if is_alone else await park.enter("other")
@@ -161,7 +177,9 @@ async def slip_out(park: RealPark, car: Car) -> None:
     assert not car.is_inside
 
 
-async def test_two_unrecognised_cars_each_pay_until_one_exit(start: Start) -> None:
+async def test_two_cars_that_left_unrecognised_each_owe_only_until_their_own_exit(
+    start: Start,
+) -> None:
     park = await start("relay")
     early, late = await park.enter("early", time_s=60), await park.enter("late", time_s=60)
     for car in (early, late):
@@ -178,8 +196,8 @@ async def test_two_unrecognised_cars_each_pay_until_one_exit(start: Start) -> No
 # --- crashes
 
 
-def test_a_crash_at_the_end_of_a_dialogue_loses_no_payment(monkeypatch) -> None:
-    """The journal has the dialogue's end, but the stay does not have its payment yet."""
+def test_crash_at_the_end_of_a_parking_session_loses_no_payment(monkeypatch) -> None:
+    """The journal has the session's end, but the parked car's record lacks the payment."""
     owed = []
 
     async def scenario(park: bench.Bench) -> None:
@@ -202,7 +220,7 @@ def test_a_crash_at_the_end_of_a_dialogue_loses_no_payment(monkeypatch) -> None:
     assert (len(park.exits), len(park.bills)) == (1, 1)
 
 
-async def test_a_car_that_left_on_a_parked_cars_pass_pays_only_until_the_last_opening(
+async def test_car_that_left_on_another_cars_exit_pass_pays_only_until_the_last_opening(
     start: Start,
 ) -> None:
     """The count at the exit is right, so nothing shows that the wrong stay has ended."""

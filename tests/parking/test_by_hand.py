@@ -61,8 +61,8 @@ async def dead(bench, name, after_s=15):
     await bench.sleep(60)
 
 
-def test_one_whose_agent_is_dead_is_let_out():
-    """The way out opens once, the bay is free, and it has paid what it had vouched for."""
+def test_staff_can_let_out_a_car_whose_agent_has_crashed():
+    """The exit opens once, the bay is freed, and the car pays only its signed vouchers."""
 
     async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
@@ -82,8 +82,7 @@ def test_one_whose_agent_is_dead_is_let_out():
     assert min(bench.bills) < HOUR * 30 // 3_600
 
 
-def test_who_has_left_is_asked_where_it_can_not_be_known():
-    """The barrier opens at once; the bay is taken until somebody says whose it was."""
+def test_manual_exit_keeps_the_bay_taken_until_staff_name_the_car_that_left():
 
     async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
@@ -101,8 +100,8 @@ def test_who_has_left_is_asked_where_it_can_not_be_known():
     assert len(bench.bills) == 2
 
 
-def test_one_without_an_agent_comes_in_and_goes_out():
-    """It takes a bay and owes for its time, also after a restart; nobody else gets that bay."""
+def test_staff_can_let_a_car_without_an_agent_in_and_out():
+    """The car keeps its bay and owes for its time, also after a restart."""
 
     async def scenario(bench):
         assert "the car has bay-1" in await order(bench, Verb.OPEN, "entry")
@@ -142,8 +141,8 @@ def test_a_closed_site_lets_nobody_in_and_everybody_out():
     assert bench.backend.turned_away == ""
 
 
-def test_a_fire_opens_everything_while_a_dialogue_hangs():
-    """Nobody asks the node, nor waits for a stay to end; afterwards the books are put right."""
+def test_emergency_opens_all_barriers_although_the_node_is_offline():
+    """Staff can mark all cars as gone afterwards."""
 
     async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
@@ -169,8 +168,7 @@ def test_a_fire_opens_everything_while_a_dialogue_hangs():
     assert len(bench.bills) == 2
 
 
-def test_an_exit_without_power_is_the_alert():
-    """A car that has paid stands before it: the car park says so until it has left."""
+def test_exit_without_power_raises_an_alert_until_the_paid_car_has_left():
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
@@ -187,8 +185,8 @@ def test_an_exit_without_power_is_the_alert():
     bench.check()
 
 
-def test_a_stay_is_paid_back_once():
-    """The operator's order moves the money; the books have the credit beside the payment."""
+def test_staff_can_refund_a_parking_session_only_once():
+    """The journal records the credit next to the payment."""
 
     async def scenario(bench):
         await bench.until(lambda: bench.exits)
@@ -209,7 +207,7 @@ def test_a_stay_is_paid_back_once():
     play(car("anna", 30), script=scenario)
 
 
-def test_a_receipt_with_two_sessions_is_paid_back_once():
+def test_staff_can_refund_a_receipt_with_two_sessions_only_once():
     async def scenario(bench):
         await bench.until(lambda: len(bench.exits) == 2)
         runtime, hand = bench.runtime, hand_of(bench)
@@ -230,8 +228,7 @@ def test_a_receipt_with_two_sessions_is_paid_back_once():
 
 
 @pytest.mark.parametrize("who", ["bay-9", "zz"])
-def test_nothing_moves_for_a_car_that_is_not_there(who):
-    """A slip of the finger opens no barrier."""
+def test_staff_command_for_an_unknown_car_opens_no_barrier(who):
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)

@@ -15,8 +15,8 @@ class Loop(Relay):
         return not self.pulses.get(self._name)
 
 
-def test_whoever_is_inside_does_not_come_in_once_more(monkeypatch):
-    """Its agent is switched off, and another account asks to come in: no barrier moves for that."""
+def test_car_already_inside_cannot_open_the_entry_with_another_account(monkeypatch):
+    """The entry sensor detects no car, so the barrier stays closed."""
     monkeypatch.setattr(parking, "Loop", Loop, raising=False)
 
     async def scenario(bench):

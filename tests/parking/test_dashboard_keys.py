@@ -33,7 +33,7 @@ async def gate_show(config, capsys):
     return json.loads(capsys.readouterr().out.splitlines()[-1])
 
 
-async def test_staff_let_a_waiting_car_out_and_clear_one_that_has_left(tmp_path, capsys):
+async def test_staff_can_let_out_a_waiting_car_and_mark_another_as_gone(tmp_path, capsys):
     config = written(tmp_path, CAR_PARK)
     async with running(config) as seller:
         cars = [await seller.note_entered() for _ in range(3)]
@@ -84,7 +84,7 @@ async def test_opening_all_barriers_needs_a_confirmation_and_names_those_that_st
             assert not seller.turned_away
 
 
-async def test_a_barrier_that_does_not_open_keeps_the_question_and_says_why(tmp_path):
+async def test_barrier_that_does_not_open_keeps_the_dialog_open_and_shows_why(tmp_path):
     config = written(tmp_path, CAR_PARK)
     async with running(config) as seller:
         app = dashboard_of(config, start="parking")
@@ -96,7 +96,7 @@ async def test_a_barrier_that_does_not_open_keeps_the_question_and_says_why(tmp_
         assert not seller.cars
 
 
-async def test_a_toll_gate_shows_its_prices_and_has_no_keys_for_parked_cars(tmp_path):
+async def test_toll_gate_dashboard_shows_prices_and_has_no_shortcuts_for_parked_cars(tmp_path):
     config = written(tmp_path, TOLL_GATE)
     async with running(config) as seller:
         app = dashboard_of(config)
@@ -112,7 +112,7 @@ async def test_a_toll_gate_shows_its_prices_and_has_no_keys_for_parked_cars(tmp_
         assert seller.turned_away
 
 
-async def test_a_stopped_seller_keeps_its_last_values_and_their_time(tmp_path):
+async def test_dashboard_keeps_the_last_values_of_a_stopped_seller_and_shows_their_time(tmp_path):
     config = written(tmp_path, CAR_PARK)
     app = dashboard_of(config, start="parking")
     async with app.run_test(size=SIZE):
@@ -123,7 +123,7 @@ async def test_a_stopped_seller_keeps_its_last_values_and_their_time(tmp_path):
         await sees(app, "bay-1", "values from", "no running site listens")
 
 
-async def test_the_day_s_occupancy_survives_a_restart(tmp_path, capsys):
+async def test_days_occupancy_history_survives_a_restart(tmp_path, capsys):
     config = written(tmp_path, CAR_PARK)
 
     async def most_cars():
@@ -143,7 +143,7 @@ async def test_the_day_s_occupancy_survives_a_restart(tmp_path, capsys):
         assert not seller.cars
 
 
-def test_the_viewer_of_a_town_has_no_screen_with_barriers(tmp_path):
+def test_network_wide_dashboard_has_no_screen_for_operating_barriers(tmp_path):
     town = tmp_path / "town"
     town.mkdir()
     (invitation := town / "invitation.toml").write_text('network = "pilot"\noperators = []\n')

@@ -21,8 +21,7 @@ def about(seconds):
     return pytest.approx(HOUR * seconds / 3_600, abs=HOUR * SOON_S / 3_600)
 
 
-def test_in_and_out():
-    """One car in, one out, and it has paid for its time once."""
+def test_car_enters_leaves_and_pays_once_for_its_time():
     bench = play(car("anna", 60))
     bench.check()
     assert (len(bench.entries), len(bench.exits), bench.taken) == (1, 1, [])
@@ -31,8 +30,8 @@ def test_in_and_out():
 
 
 @pytest.mark.parametrize("offline_s", [40, 150])
-def test_the_node_is_away_when_a_car_wants_out(offline_s):
-    """It has signed for all: the way out opens at once, the money follows with the node."""
+def test_car_leaves_at_once_while_the_node_is_offline_and_is_billed_later(offline_s):
+    """Its vouchers cover the whole bill."""
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
@@ -74,8 +73,8 @@ def test_a_car_that_restarts_while_the_node_is_offline_gets_out(parked_s, off_s,
 
 
 @pytest.mark.parametrize("is_node_online", [True, False])
-def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_online):
-    """It pays the rest anew; only without the node does the car park lose its last slice."""
+def test_car_whose_last_voucher_arrives_too_late_gets_out(monkeypatch, is_node_online):
+    """It pays the rest separately. The car park loses a slice only if the node is offline."""
     receive, delayed = SellerSession.receive_from_peer, []
 
     async def delay_last_voucher(sale, envelope, frame, *, peer):
@@ -106,8 +105,10 @@ def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_o
 
 
 @pytest.mark.parametrize("parked_s", [26, 30], ids=["alone", "behind another voucher"])
-def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch, parked_s):
-    """It names parents that only the car has seen: it counts all the same, and is paid later."""
+def test_exit_opens_for_a_last_voucher_that_the_car_park_cannot_verify_offline(
+    monkeypatch, parked_s
+):
+    """The voucher names parents that only the car has seen. It is settled later."""
     monkeypatch.setattr("tangleway.runtime.ledger.wallet.VOUCHER_PARENTS_S", 0.0)
 
     async def scenario(bench):
@@ -125,8 +126,8 @@ def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch, parked_s):
     assert len(bench.bills) == len(bench.entries) == 2, "the next car parks when the node is back"
 
 
-def test_a_last_voucher_that_is_worth_nothing_costs_a_slice(monkeypatch):
-    """The ledger refuses it once it can be asked; the one before is paid."""
+def test_invalid_last_voucher_costs_the_car_park_at_most_one_slice(monkeypatch):
+    """The ledger refuses it once it is reachable, and the previous voucher is settled."""
     name_parents = Wallet._voucher_parents
     is_false = False
 
@@ -151,8 +152,8 @@ def test_a_last_voucher_that_is_worth_nothing_costs_a_slice(monkeypatch):
 
 
 @pytest.mark.parametrize("tariff", [None, BY_THE_HOUR])
-def test_a_car_whose_agent_is_dead_keeps_its_bay(tariff):
-    """Nothing opens for nobody; the agent that comes back goes on with the stay and pays once."""
+def test_car_whose_agent_has_crashed_keeps_its_bay(tariff):
+    """The exit stays closed. The restarted agent continues the session and pays once."""
 
     async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=90)
@@ -179,8 +180,7 @@ def test_a_restart_of_the_cars_agent_costs_no_second_entry_fee():
     assert sum(bench.bills) - HOUR // 10 == about(100)
 
 
-def test_an_agent_that_comes_back_late_pays_its_debt():
-    """The booked time is over; the rest is overstay, and then the way out opens."""
+def test_agent_that_restarts_after_its_booked_time_pays_the_overstay_and_leaves():
 
     async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=180)
@@ -194,8 +194,8 @@ def test_an_agent_that_comes_back_late_pays_its_debt():
     assert sum(bench.bills) == about(100 + 2 * (stood_s - 100))
 
 
-def test_whoever_overstays_beyond_its_hold_gets_out():
-    """The hold covers a minute of overstay; what comes after is agreed on anew, on the same bay."""
+def test_car_that_overstays_beyond_its_hold_pays_the_rest_and_leaves():
+    """The hold covers a minute of overstay. The rest needs a new agreement for the same bay."""
     bench = play(car("anna", 30, overstay_s=200))
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (1, 1)
@@ -206,8 +206,8 @@ def test_whoever_overstays_beyond_its_hold_gets_out():
 
 @pytest.mark.parametrize("tariff", [None, BY_THE_HOUR])
 @pytest.mark.parametrize("offline_s", [3, 60])
-def test_the_car_park_restarts_with_cars_inside(tariff, offline_s):
-    """Both stays go on: no barrier moves, no hour is billed twice, no time is free."""
+def test_parking_sessions_continue_after_the_car_park_restarts(tariff, offline_s):
+    """No barrier moves, no hour is billed twice, and no time is free."""
 
     async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
@@ -226,8 +226,8 @@ def test_the_car_park_restarts_with_cars_inside(tariff, offline_s):
     assert sorted(bench.bills) == whole
 
 
-def test_the_car_park_restarts_while_the_node_is_away():
-    """It knows which vouchers count without asking: the way out opens, the money follows."""
+def test_car_leaves_and_pays_although_car_park_restarts_while_the_node_is_offline():
+    """The car park knows from its journal which vouchers are valid."""
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
@@ -246,8 +246,7 @@ def test_the_car_park_restarts_while_the_node_is_away():
     assert sum(bench.bills) == about(bench.exits[0] - bench.entries[0])
 
 
-def test_the_car_park_is_away_when_a_car_wants_out():
-    """It is let out as soon as the agent is back, and pays for what it has booked."""
+def test_car_waiting_for_an_offline_car_park_leaves_later_and_pays_only_its_booking():
 
     async def scenario(bench):
         await bench.lose_agent("square", after_s=15, for_s=75)
@@ -260,8 +259,8 @@ def test_the_car_park_is_away_when_a_car_wants_out():
 
 
 @pytest.mark.parametrize("restarts", [0, 1, 2])
-def test_a_relay_that_comes_back_owes_a_pulse(restarts):
-    """The car has paid before a barrier without power: it opens when that is back, also later."""
+def test_exit_opens_for_a_paid_car_when_its_relay_is_back_online(restarts):
+    """This also holds if the car park restarts in the meantime."""
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
@@ -281,8 +280,7 @@ def test_a_relay_that_comes_back_owes_a_pulse(restarts):
     assert (len(bench.exits), bench.taken) == (1, [])
 
 
-def test_a_way_in_without_power_locks_nobody_in():
-    """The car park starts again while its entry is away: who is inside pays and leaves."""
+def test_cars_can_leave_after_a_restart_while_the_entry_barrier_is_offline():
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
@@ -297,8 +295,8 @@ def test_a_way_in_without_power_locks_nobody_in():
     assert bench.bills == [about(30)]
 
 
-def test_the_broker_is_away_when_a_car_wants_out():
-    """Car and car park know each other."""
+def test_car_can_leave_while_the_mqtt_broker_is_offline():
+    """The car and the car park already have a direct connection."""
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
@@ -312,32 +310,29 @@ def test_the_broker_is_away_when_a_car_wants_out():
     play(car("anna", 30), script=scenario).check()
 
 
-def test_whoever_came_in_without_a_stay_pays_for_its_time():
-    """It books a second when it leaves: no way in opens, and it pays since the books begin."""
+def test_car_inside_without_a_session_pays_from_the_car_parks_start():
+    """It books one second in order to leave, and the entry stays closed."""
     bench = play(car("anna", 1, after_s=100))
     bench.check()
     assert (bench.entries, len(bench.exits)) == ([], 1)
     assert sum(bench.bills) == about(bench.exits[0])
 
 
-def test_a_step_of_its_own_buys_the_way_out():
-    """Whoever knows of no stay says that it wants to leave."""
+def test_car_without_a_session_pays_and_exits_with_a_leave_step():
     bench = play(car("anna", 0, steps=[{"step": "leave", "budget": 9_000_000}]))
     bench.check()
     assert (bench.entries, len(bench.exits)) == ([], 1)
     assert sum(bench.bills) > 0
 
 
-def test_a_car_that_has_just_paid_is_no_stranger():
-    """It asks once more to leave while the exit is open: nothing more is due."""
+def test_car_that_has_just_paid_is_not_billed_again_for_a_second_exit_request():
     park = {"step": "park", "duration_s": 20, "budget": 9_000_000}
     bench = play(car("anna", 0, steps=[park, {"step": "leave", "budget": 9_000_000}]))
     bench.check()
     assert (len(bench.exits), bench.bills) == (1, [about(20)])
 
 
-def test_two_cars_never_have_one_bay():
-    """The bay of a car that is dead is sold to nobody, whatever else is taken."""
+def test_bay_of_a_car_whose_agent_has_crashed_is_not_sold_to_another_car():
 
     async def scenario(bench):
         await bench.lose_agent("anna", after_s=5, for_s=60)
@@ -350,8 +345,8 @@ def test_two_cars_never_have_one_bay():
 
 
 @pytest.mark.parametrize("passback", ["soft", "hard"])
-def test_a_trip_account_of_its_own_does_not_lock_in(passback):
-    """A car that pays from a fresh account each time is known by its stay, whatever the rule."""
+def test_car_with_a_fresh_account_for_each_purchase_can_leave_despite_anti_passback(passback):
+    """The car park recognises it by its session ID."""
 
     async def scenario(bench):
         await bench.lose_agent("anna", after_s=10, for_s=50)
@@ -363,8 +358,8 @@ def test_a_trip_account_of_its_own_does_not_lock_in(passback):
     assert set(bench.backend.inside.report.values()) == {0}
 
 
-def test_a_free_stay_ends_without_a_node():
-    """The agent was dead, the node is away: nothing is due, so nothing has to be put on hold."""
+def test_free_parking_session_ends_while_the_node_is_offline():
+    """Nothing is due, so no hold is needed."""
 
     async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=60)
@@ -380,8 +375,8 @@ def test_a_free_stay_ends_without_a_node():
 
 
 @pytest.mark.parametrize("restarts", [(), ("square",), ("square", "anna")])
-def test_who_signs_for_a_debt_leaves_without_a_node(restarts):
-    """Its agreement has ended, so it owes: it promises that in writing, leaves, and pays later."""
+def test_car_that_signs_a_promise_to_pay_leaves_while_the_node_is_offline(restarts):
+    """Its agreement has ended, so it has a debt, which it pays when the node is back."""
 
     def debt(bench):
         """What it owes: it had paid 14 seconds of twenty, and overstay is twice as dear."""
@@ -412,8 +407,7 @@ def test_who_signs_for_a_debt_leaves_without_a_node(restarts):
     assert bench.bills == [about(14), debt(bench)]
 
 
-def test_the_bay_of_a_car_that_pays_later_is_free():
-    """Another one parks there before the first has kept its promise; nobody has a bay twice."""
+def test_bay_is_freed_before_its_car_has_made_its_deferred_payment():
 
     async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=60)
@@ -432,8 +426,7 @@ def test_the_bay_of_a_car_that_pays_later_is_free():
     assert (len(bench.entries), len(bench.exits)) == (2, 2)
 
 
-def test_the_operator_lets_a_car_out():
-    """Its agreement ends by itself, and it has paid for what it was."""
+def test_car_let_out_by_staff_pays_only_for_the_time_it_parked():
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)

@@ -16,8 +16,7 @@ SCENARIO = Path(__file__).with_name("trouble.toml")
 
 
 @pytest.mark.seeds(*slow_after(1, (2, 5, 11)))
-def test_parking_in_trouble(seed):
-    """All invariants hold, and every car has got out."""
+def test_invariants_hold_and_all_cars_leave_despite_random_failures(seed):
     outcome = simulate(load_scenario(SCENARIO), seed)
     assert [each for each in outcome.findings if not each.ok] == []
     assert outcome.unfinished == ()
@@ -34,7 +33,6 @@ def test_parking_in_trouble(seed):
         ],
     ),
 )
-def test_a_broken_promise_is_found(mistake, invariant):
-    """A car park that makes the mistake breaks what it is about."""
+def test_injected_car_park_bug_violates_the_matching_invariant(mistake, invariant):
     outcome = simulate(load_scenario(SCENARIO), 2, plant=Plant(**{mistake: True}))
     assert invariant in {each.name for each in outcome.findings if not each.ok}

@@ -47,7 +47,9 @@ async def car_at_entry(park: RealPark) -> Car:
 # --- one car for one payment
 
 
-async def test_a_car_that_comes_in_the_last_second_leaves_as_usual(start: Start) -> None:
+async def test_car_that_reaches_the_exit_just_before_its_pass_expires_leaves_normally(
+    start: Start,
+) -> None:
     park = await start("relay")
     car, _ = await park.enter("late"), await park.enter("other")
     await park.pay_to_leave(car)
@@ -59,7 +61,9 @@ async def test_a_car_that_comes_in_the_last_second_leaves_as_usual(start: Start)
     assert (car.is_inside, len(park.backend.cars), park.backend.faults) == (False, 1, {})
 
 
-async def test_a_voucher_gives_no_second_pass_when_the_ledger_returns(start: Start) -> None:
+async def test_settling_a_voucher_after_a_ledger_outage_grants_no_second_exit_pass(
+    start: Start,
+) -> None:
     park = await start("relay")
     car = await park.enter("car")
     sale = await pay_without_ledger(park, car)
@@ -71,8 +75,10 @@ async def test_a_voucher_gives_no_second_pass_when_the_ledger_returns(start: Sta
 # --- no time is free, and none is paid twice
 
 
-async def test_a_second_offer_for_a_late_payment_deletes_no_debt(start: Start) -> None:
-    """The driver lies, keeps two offers for the time before, and takes the lie back."""
+async def test_paying_a_second_offer_for_the_same_past_time_does_not_erase_the_later_debt(
+    start: Start,
+) -> None:
+    """The driver falsely claims to have left, keeps two offers, and retracts the claim."""
     park = await start("relay")
     car = await debtor(park, owes_s=600)
     await unknown_exit(park)
@@ -85,7 +91,9 @@ async def test_a_second_offer_for_a_late_payment_deletes_no_debt(start: Start) -
 
 
 @pytest.mark.parametrize("is_node_online", [True, False])
-async def test_two_offers_pay_one_debt_once(start: Start, *, is_node_online: bool) -> None:
+async def test_accepting_two_offers_for_one_debt_pays_it_only_once(
+    start: Start, *, is_node_online: bool
+) -> None:
     park = await start("relay")
     car = await debtor(park)
     first, second = await park.ask(car, Needs()), await park.ask(car, Needs())
@@ -96,7 +104,9 @@ async def test_two_offers_pay_one_debt_once(start: Start, *, is_node_online: boo
 
 
 @pytest.mark.parametrize("restarts", [True, False])
-async def test_a_payment_counts_although_its_car_has_left(start: Start, *, restarts: bool) -> None:
+async def test_payment_settled_after_the_car_is_presumed_gone_is_still_credited(
+    start: Start, *, restarts: bool
+) -> None:
     """The ledger is slow, and the driver has tapped too early."""
     park = await start("no sensor")
     car = await park.enter("car")
@@ -108,7 +118,9 @@ async def test_a_payment_counts_although_its_car_has_left(start: Start, *, resta
     assert fee(await park.ask(car, INSIDE)) < 10
 
 
-async def test_a_driver_who_has_left_owes_no_promise_for_later_time(start: Start) -> None:
+async def test_promise_to_pay_does_not_cover_time_after_the_driver_reports_having_left(
+    start: Start,
+) -> None:
     park = await start("relay")
     car = await debtor(park, owes_s=1)
     await unknown_exit(park)
@@ -118,7 +130,9 @@ async def test_a_driver_who_has_left_owes_no_promise_for_later_time(start: Start
     assert fee(await park.ask(car, LEFT)) < PASS_S
 
 
-async def test_pauses_do_not_add_up_over_short_agreements(start: Start) -> None:
+async def test_billing_pauses_in_repeated_short_agreements_do_not_add_up_to_free_parking(
+    start: Start,
+) -> None:
     park = await start("relay")
     car = await debtor(park, owes_s=1)
     for _ in range(10):
@@ -131,7 +145,9 @@ async def test_pauses_do_not_add_up_over_short_agreements(start: Start) -> None:
     assert car.paid + park.backend.status["owed"] >= park.now_s - car.entered_s - 10
 
 
-async def test_the_wait_at_a_broken_exit_stays_free_if_the_car_backs_off(start: Start) -> None:
+async def test_waiting_at_a_broken_exit_is_not_billed_even_if_the_car_backs_off(
+    start: Start,
+) -> None:
     park = await start("relay")
     car, park.exit.is_broken = await park.enter("car"), True
     await park.drive_to_exit(car)
@@ -145,15 +161,17 @@ async def test_the_wait_at_a_broken_exit_stays_free_if_the_car_backs_off(start: 
 # --- nobody is locked in, and no bay is blocked
 
 
-async def test_no_stay_takes_the_id_that_names_none(start: Start) -> None:
-    """Otherwise, all requests for a second opening would be answered for this stay."""
+async def test_new_session_cannot_use_the_id_reserved_for_unknown_sessions(start: Start) -> None:
+    """Otherwise, all requests for a second opening would be answered for this session."""
     park = await start("relay")
     car = await car_at_entry(park)
     offer = await park.ask(car, Needs(time_s=60), stay=None, dialogue=UNKNOWN_STAY)
     assert not await park.accept(car, offer)
 
 
-async def test_a_late_payment_takes_no_second_opening_away(start: Start) -> None:
+async def test_deferred_payment_does_not_cancel_the_right_to_a_second_exit_opening(
+    start: Start,
+) -> None:
     """The first car has left on the promise, which the kiosk pays while the second drives up."""
     park = await start("relay")
     second, first = await debtor(park, owes_s=60), await park.enter("first")
@@ -169,7 +187,9 @@ async def test_a_late_payment_takes_no_second_opening_away(start: Start) -> None
     assert not second.is_inside
 
 
-async def test_a_second_opening_needs_no_sensor_after_a_change_of_mind(start: Start) -> None:
+async def test_exit_without_sensor_opens_again_after_driver_claims_to_be_inside_then_gone(
+    start: Start,
+) -> None:
     park = await start("no sensor")
     car = await pay_far_from_exit(park)
     for needs in (INSIDE, LEFT):
@@ -179,7 +199,9 @@ async def test_a_second_opening_needs_no_sensor_after_a_change_of_mind(start: St
     assert not car.is_inside
 
 
-async def test_an_unseen_second_opening_can_be_taken_back(start: Start) -> None:
+async def test_car_still_inside_after_an_unobserved_second_opening_owes_for_all_its_time(
+    start: Start,
+) -> None:
     park = await start("no sensor")
     car = await pay_far_from_exit(park)
     await park.ask(car, INSIDE)
@@ -188,7 +210,7 @@ async def test_an_unseen_second_opening_can_be_taken_back(start: Start) -> None:
     assert fee(await park.ask(car, INSIDE)) > S_PER_DAY
 
 
-async def test_an_entry_that_hangs_blocks_no_bay(
+async def test_hanging_entry_barrier_does_not_leave_a_bay_occupied(
     start: Start, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     park = await start("relay")
@@ -206,7 +228,9 @@ async def test_an_entry_that_hangs_blocks_no_bay(
 # --- restarts
 
 
-async def test_a_restart_opens_no_exit_for_a_car_that_stays(start: Start) -> None:
+async def test_restart_does_not_open_the_exit_for_a_car_that_has_extended_its_parking(
+    start: Start,
+) -> None:
     """The exit was broken, so the driver has booked more time."""
     park = await start("no sensor")
     car, park.exit.is_broken = await park.enter("car"), True
@@ -217,7 +241,9 @@ async def test_a_restart_opens_no_exit_for_a_car_that_stays(start: Start) -> Non
     assert (park.exit.is_open, len(park.backend.cars)) == (False, 1)
 
 
-async def test_a_restart_keeps_a_voucher_that_has_closed_its_agreement(start: Start) -> None:
+async def test_payment_by_the_last_voucher_of_an_agreement_is_still_credited_after_a_restart(
+    start: Start,
+) -> None:
     park = await start("relay")
     car = await park.enter("car")
     await park.skip(S_PER_HOUR)
@@ -228,7 +254,9 @@ async def test_a_restart_keeps_a_voucher_that_has_closed_its_agreement(start: St
     assert park.backend.status["owed"] < 10
 
 
-async def test_a_restart_under_the_barrier_counts_the_car(start: Start) -> None:
+async def test_car_under_the_exit_barrier_during_a_restart_is_recorded_as_gone(
+    start: Start,
+) -> None:
     park = await start("relay")
     car = await park.enter("car")
     await park.drive_to_exit(car)

@@ -22,7 +22,9 @@ from tests.support.parking.loop_gate import LOOP_GATE, RELAY_GATE
 PROMISE = Needs(time_s=60, place=PAID_LATER)
 
 
-async def test_a_promise_is_due_while_its_car_is_under_the_barrier(start: Start) -> None:
+async def test_promised_payment_is_still_due_while_the_car_is_under_the_exit_barrier(
+    start: Start,
+) -> None:
     park = await start("relay")
     car, park.is_node_online = await debtor(park, owes_s=600), False
     await park.drive_to_exit(car)
@@ -31,7 +33,7 @@ async def test_a_promise_is_due_while_its_car_is_under_the_barrier(start: Start)
 
 
 @pytest.mark.parametrize("is_node_back", [True, False])
-async def test_a_promise_does_not_grow_at_a_broken_exit(
+async def test_promised_payment_does_not_grow_while_the_car_waits_at_a_broken_exit(
     start: Start, *, is_node_back: bool
 ) -> None:
     park = await start("relay")
@@ -48,7 +50,7 @@ async def test_a_promise_does_not_grow_at_a_broken_exit(
     assert (car.is_inside, car.paid + park.backend.status["promised"]) == (False, due)
 
 
-async def test_a_leave_step_opens_the_exit_for_a_promise_that_the_sensor_misses(
+async def test_leave_step_opens_the_exit_for_a_car_with_a_promise_to_pay_that_the_sensor_missed(
     start: Start,
 ) -> None:
     park = await start("relay")
@@ -59,7 +61,7 @@ async def test_a_leave_step_opens_the_exit_for_a_promise_that_the_sensor_misses(
     assert park.exit.is_open
 
 
-async def test_a_car_that_knows_no_stay_can_keep_its_promise(start: Start) -> None:
+async def test_car_without_a_session_id_can_make_its_promised_payment(start: Start) -> None:
     """It has left with a `leave` step."""
     park = await start("relay")
     car, park.is_node_online = await debtor(park, owes_s=600), False
@@ -71,7 +73,9 @@ async def test_a_car_that_knows_no_stay_can_keep_its_promise(start: Start) -> No
     assert (car.paid > 600, park.backend.status["promised"]) == (True, 0)
 
 
-async def test_an_open_promise_takes_no_second_opening_from_a_leave_step(start: Start) -> None:
+async def test_unpaid_promise_does_not_deny_a_leave_step_its_second_exit_opening(
+    start: Start,
+) -> None:
     park = await start("relay")
     second, first = await debtor(park, owes_s=60), await park.enter("first")
     await park.drive_to_exit(first)
@@ -83,7 +87,9 @@ async def test_an_open_promise_takes_no_second_opening_from_a_leave_step(start: 
     assert not second.is_inside
 
 
-async def test_a_driver_who_knows_no_stay_can_pay_after_reading_the_price(start: Start) -> None:
+async def test_driver_without_a_session_id_gets_the_same_price_when_asking_twice(
+    start: Start,
+) -> None:
     """`tangleway buy --left` asks twice."""
     park = await start("relay")
     car = await debtor(park, owes_s=600)
@@ -103,7 +109,9 @@ async def promise_unseen(park: RealPark) -> tuple[Car, int]:
     return car, promised
 
 
-async def test_a_promise_outlasts_its_pass_if_the_car_may_have_left(start: Start) -> None:
+async def test_promised_payment_stays_due_after_the_exit_pass_expires_if_the_car_may_have_left(
+    start: Start,
+) -> None:
     park = await start("relay")
     car, promised = await promise_unseen(park)
     await park.restart()
@@ -116,7 +124,7 @@ async def test_a_promise_outlasts_its_pass_if_the_car_may_have_left(start: Start
 
 
 @pytest.mark.parametrize("pays_promise", [True, False])
-async def test_a_car_that_stays_after_its_promise_pays_its_time_once(
+async def test_car_that_stays_after_promising_to_pay_is_billed_once_for_its_time(
     start: Start, *, pays_promise: bool
 ) -> None:
     park = await start("relay")
@@ -130,7 +138,7 @@ async def test_a_car_that_stays_after_its_promise_pays_its_time_once(
 
 
 @pytest.mark.parametrize("restarts", [True, False])
-async def test_a_car_gets_out_while_its_promise_waits_for_the_node(
+async def test_car_can_leave_while_its_promised_payment_waits_for_the_node(
     start: Start, *, restarts: bool
 ) -> None:
     park = await start("relay")
@@ -155,7 +163,7 @@ async def test_a_car_gets_out_while_its_promise_waits_for_the_node(
     assert (car.paid, park.backend.status["promised"]) == (pytest.approx(stayed_s, abs=5), 0)
 
 
-async def test_a_restart_loses_no_payment_of_a_promise_that_names_no_stay(start: Start) -> None:
+async def test_promised_payment_made_without_a_session_id_survives_a_restart(start: Start) -> None:
     park = await start("relay")
     car, promised = await promise_unseen(park)
     sale, paid_before = await park.ask(car, PROMISE, stay=b""), car.paid
@@ -167,8 +175,10 @@ async def test_a_restart_loses_no_payment_of_a_promise_that_names_no_stay(start:
 
 
 @pytest.mark.parametrize("is_node_online", [True, False])
-async def test_paying_a_promise_never_opens_the_exit(start: Start, *, is_node_online: bool) -> None:
-    """Without a time and a stay, it would otherwise look like a `leave` step."""
+async def test_making_a_promised_payment_never_opens_the_exit(
+    start: Start, *, is_node_online: bool
+) -> None:
+    """Without a duration and a session ID, it would otherwise look like a `leave` step."""
     park, keeps_promise = await start("relay"), Needs(place=PAID_LATER)
     car, park.is_node_online = await debtor(park, owes_s=60), False
     await park.pay_to_leave(car)
@@ -185,7 +195,9 @@ async def test_paying_a_promise_never_opens_the_exit(start: Start, *, is_node_on
 
 
 @pytest.mark.parametrize("node_is_first", [True, False])
-def test_a_car_pays_its_promise_although_the_exit_was_slow(*, node_is_first: bool) -> None:
+def test_car_makes_its_promised_payment_although_the_exit_opened_late(
+    *, node_is_first: bool
+) -> None:
     async def scenario(park: bench.Bench) -> None:
         await park.lose_agent("anna", after_s=10, for_s=150)
         await park.world.ledger.crash()
@@ -212,7 +224,7 @@ async def promise_of_anna(park: bench.Bench) -> None:
     await park.until(lambda: park.backend.status["promised"])
 
 
-def test_a_car_in_doubt_pays_only_its_promise_and_gets_no_pass() -> None:
+def test_car_that_may_have_left_pays_only_the_promised_amount_and_gets_no_exit_pass() -> None:
     """The barrier has stayed open above the slow car, which a relay cannot tell."""
     seen = []
 
@@ -233,7 +245,7 @@ def test_a_car_in_doubt_pays_only_its_promise_and_gets_no_pass() -> None:
     assert seen == [(True, 0, 0)]
 
 
-def test_a_car_that_was_too_slow_for_its_promise_gets_another_pass() -> None:
+def test_car_that_promised_to_pay_but_missed_its_exit_pass_gets_another() -> None:
     """It has waited in a queue, and its started hour still costs no more than it has promised."""
 
     async def scenario(park: bench.Bench) -> None:
@@ -252,10 +264,10 @@ def test_a_car_that_was_too_slow_for_its_promise_gets_another_pass() -> None:
     assert (park.cars_done, park.backend.cars, park.backend.status["promised"]) == (True, (), 0)
 
 
-def test_a_car_pays_its_promise_at_a_car_park_that_ignores_the_place(
+def test_car_makes_its_promised_payment_if_the_car_park_ignores_the_place_field(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Earlier releases do that for a car that names its stay."""
+    """Earlier releases do that for a car that names its parking session."""
     quote = ParkingSeller.quote
 
     def quote_without_place(seller: ParkingSeller, memory: DialogueState, call: Cfp, counter: None):

@@ -19,7 +19,7 @@ NOTICED_S = 60.0
 
 
 @pytest.mark.parametrize(("kind", "option"), [("shelly", "prefix"), ("tasmota", "topic")])
-def test_four_places_name_the_same_cause(kind, option):
+def test_screen_status_metrics_and_refusal_name_the_same_cause_for_an_offline_barrier(kind, option):
     """No bay is offered behind the barrier, and one alert says what to do about it."""
     found = {}
 

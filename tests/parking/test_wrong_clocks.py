@@ -11,8 +11,9 @@ SOON_S = 15.0
 @pytest.mark.parametrize("name", ["square", "anna"])
 @pytest.mark.parametrize("ahead_s", [-600, 7_200])
 @pytest.mark.parametrize("wrong_from_s", [10, 29])
-def test_a_clock_that_is_set_wrong_keeps_nobody_inside(name, ahead_s, wrong_from_s):
-    """The car gets out while the clock is wrong, and pays for its time alone."""
+def test_car_leaves_and_pays_correctly_if_a_clock_is_set_wrong_while_it_parks(
+    name, ahead_s, wrong_from_s
+):
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
@@ -28,8 +29,8 @@ def test_a_clock_that_is_set_wrong_keeps_nobody_inside(name, ahead_s, wrong_from
 
 
 @pytest.mark.parametrize("ahead_s", [-3_600, 3_600])
-def test_a_car_park_that_starts_with_a_wrong_clock_keeps_nobody_inside(ahead_s):
-    """After a power cut a small computer may not know the time: cars get out all the same."""
+def test_car_can_leave_if_the_car_park_restarts_with_a_wrong_clock(ahead_s):
+    """After a power cut, a small computer may not know the time."""
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)

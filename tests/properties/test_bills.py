@@ -111,7 +111,7 @@ def billed(terms: Terms, readings: list[Reading]) -> Bill:
 
 
 @given(terms=agreements, readings=meters(), data=st.data())
-def test_how_a_bill_is_cut_does_not_matter(
+def test_bill_total_does_not_depend_on_how_it_is_split_into_chunks(
     terms: Terms, readings: list[Reading], data: st.DataObject
 ) -> None:
     """Any choice of readings in between gives the same total, which is the cost of the whole."""
@@ -124,8 +124,9 @@ def test_how_a_bill_is_cut_does_not_matter(
 
 
 @given(terms=agreements, readings=meters())
-def test_a_bill_only_grows(terms: Terms, readings: list[Reading]) -> None:
-    """No chunk has a negative cost, and no bill exceeds what was agreed."""
+def test_bill_total_never_falls_and_never_exceeds_the_agreed_maximum(
+    terms: Terms, readings: list[Reading]
+) -> None:
     bill = billed(terms, readings)
     totals = [bill.until(count).total for count in range(len(bill.chunks) + 1)]
     assert totals == sorted(totals)
@@ -134,10 +135,9 @@ def test_a_bill_only_grows(terms: Terms, readings: list[Reading]) -> None:
 
 
 @given(terms=agreements, readings=meters(), data=st.data())
-def test_both_sides_know_one_bill(
+def test_buyer_rebuilds_the_sellers_bill_from_overlapping_chunk_messages(
     terms: Terms, readings: list[Reading], data: st.DataObject
 ) -> None:
-    """A buyer that hears any overlapping parts, in order, ends with the seller's bill."""
     bill, known = billed(terms, readings), Bill()
     while known != bill:
         index = data.draw(st.integers(0, len(known.chunks)))
@@ -147,10 +147,9 @@ def test_both_sides_know_one_bill(
 
 
 @given(terms=agreements, readings=meters(), data=st.data())
-def test_a_known_chunk_never_changes(
+def test_bill_with_a_changed_or_missing_chunk_is_rejected(
     terms: Terms, readings: list[Reading], data: st.DataObject
 ) -> None:
-    """A seller that tells a known chunk otherwise, or leaves it out, is not believed."""
     bill = billed(terms, readings)
     index = data.draw(st.integers(0, len(bill.chunks) - 1))
     old = bill.chunks[index]
@@ -165,8 +164,9 @@ def test_a_known_chunk_never_changes(
 
 
 @given(terms=agreements, readings=meters(), data=st.data())
-def test_a_wrong_cost_is_found(terms: Terms, readings: list[Reading], data: st.DataObject) -> None:
-    """One base unit more or less than the tariff says is not the bill."""
+def test_chunk_whose_cost_differs_from_the_tariff_is_rejected(
+    terms: Terms, readings: list[Reading], data: st.DataObject
+) -> None:
     bill = billed(terms, readings)
     last = bill.chunks[-1]
     wrong = data.draw(st.integers(-(10**6), 10**6).filter(bool))
@@ -176,7 +176,7 @@ def test_a_wrong_cost_is_found(terms: Terms, readings: list[Reading], data: st.D
 
 
 @given(tariff=tariffs(), usage=usages, more=usages)
-def test_more_never_costs_less(tariff: Tariff, usage: Usage, more: Usage) -> None:
+def test_more_usage_never_costs_less(tariff: Tariff, usage: Usage, more: Usage) -> None:
     """A tariff is monotone in every quantity, and stays between its minimum and maximum."""
     total = Usage(
         energy_wh=usage.energy_wh + more.energy_wh,
@@ -192,8 +192,9 @@ def test_more_never_costs_less(tariff: Tariff, usage: Usage, more: Usage) -> Non
 
 
 @given(element=elements, usage=usages)
-def test_rounding_is_as_stated(element: Element, usage: Usage) -> None:
-    """Quantities go up to whole steps, money goes down to whole base units: never further."""
+def test_quantities_round_up_to_steps_and_money_rounds_down_to_base_units(
+    element: Element, usage: Usage
+) -> None:
     assume(element.kind is not ElementKind.FLAT)
     quantity, unit = {
         ElementKind.ENERGY: (usage.energy_wh, 1_000),
@@ -211,16 +212,18 @@ def test_rounding_is_as_stated(element: Element, usage: Usage) -> None:
 
 
 @given(readings=meters())
-def test_a_real_meter_is_always_believed(readings: list[Reading]) -> None:
-    """Whatever flows within the rated power passes, over any stretch of the meter."""
+def test_meter_readings_within_the_rated_power_always_pass_the_plausibility_check(
+    readings: list[Reading],
+) -> None:
     for start in range(len(readings)):
         for end in range(start, len(readings)):
             check_step(readings[start], readings[end], power_w_max=POWER_W)
 
 
 @given(terms=agreements, readings=meters())
-def test_both_ends_cost_alike(terms: Terms, readings: list[Reading]) -> None:
-    """The cost at a reading does not depend on who computes it when."""
+def test_cost_at_a_reading_never_falls_and_ends_at_the_bill_total(
+    terms: Terms, readings: list[Reading]
+) -> None:
     costs = [cost_at(terms, readings[0], reading) for reading in readings]
     assert costs == sorted(costs)
     assert billed(terms, readings).total == costs[-1]

@@ -325,10 +325,10 @@ PLANTED: list[tuple[object, str, object, str]] = [
 
 
 @pytest.mark.parametrize(("where", "what", "spoilt", "words"), slow_after(1, PLANTED))
-def test_a_planted_fault_is_found(
+def test_state_machine_test_detects_an_injected_seller_bug(
     monkeypatch: pytest.MonkeyPatch, where: object, what: str, spoilt: object, words: str
 ) -> None:
-    """A seller that delivers on, waits for ever, or forgets its money does not get through."""
+    """The seller keeps delivering, waits forever, or never collects its money."""
     monkeypatch.setattr(where, what, spoilt)
     only = settings(
         stateful_step_count=40, max_examples=100, phases=[Phase.generate], database=None

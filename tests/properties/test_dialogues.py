@@ -106,8 +106,10 @@ seeds = st.integers(0, 2**32 - 1)
 
 
 @given(seed=seeds, faults=faults, terms=st.one_of(charges, charges, tolls))
-def test_money_is_safe(seed: int, faults: Faults, terms: Terms) -> None:
-    """All invariants but the slice hold in any world, with any tariff."""
+def test_payment_invariants_hold_under_any_faults_and_tariff(
+    seed: int, faults: Faults, terms: Terms
+) -> None:
+    """The next test checks the slice limit."""
     world = World(seed, faults, terms)
     world.run()
     check(world)
@@ -140,8 +142,8 @@ pausable = st.builds(
         amount_max=5_000_000,
     ),
 )
-def test_a_slice_is_all_that_is_risked(seed: int, faults: Faults, terms: Terms) -> None:
-    """What a device can pause is never delivered beyond a slice (a fee aside), vouchers or not."""
+def test_unpaid_delivery_never_exceeds_one_slice(seed: int, faults: Faults, terms: Terms) -> None:
+    """This applies to everything that a device can pause, so not to a fee."""
     assert terms.tariff.price(ElementKind.ENERGY) * INTERVAL_WH_MAX // 1000 <= terms.slice_amount
     world = World(seed, faults, terms)
     world.run()
@@ -229,17 +231,17 @@ def _said_nothing(self: BuyerDialogue, fact: ExternalEvent, **_: object) -> list
         ],
     ),
 )
-def test_a_planted_fault_is_found(
+def test_invariant_checks_detect_each_injected_bug(
     plant: Plant, faults: Faults, words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each fault, planted alone, is found within some seeds: the checks can say no."""
     plant(monkeypatch)
     found = {message for seed in range(SEEDS_TO_FIND) if (message := complaint(seed, faults))}
     assert any(words in message for message in found), found
 
 
-def test_a_deposit_that_is_not_written_down_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where cars do not come, books differ that say nothing of it."""
+def test_invariant_checks_detect_a_deposit_that_the_seller_does_not_record(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     forget_the_deposit(monkeypatch)
     found = {complaint(seed, SMOOTH, KEPT) for seed in range(SEEDS_TO_FIND)}
     assert "the seller's books differ from the ledger" in found
@@ -258,8 +260,7 @@ def complaint(seed: int, faults: Faults, terms: Terms = ORDINARY) -> str:
 
 
 @pytest.mark.parametrize("seed", slow_after(5, range(20)))
-def test_a_seed_decides_everything(seed: int) -> None:
-    """The same seed gives the same frames, and without a planted fault no complaint."""
+def test_same_seed_gives_the_same_messages_and_no_violation(seed: int) -> None:
     worlds = World(seed, ROUGH, ORDINARY), World(seed, ROUGH, ORDINARY)
     for world in worlds:
         world.run()

@@ -99,8 +99,10 @@ bodies: st.SearchStrategy[Body] = st.one_of(
 
 @settings(max_examples=300)
 @given(make=st.sampled_from(SCENES), said=st.lists(bodies, min_size=1, max_size=4))
-def test_a_partner_can_say_anything(make: Callable[[], Transcript], said: list[Body]) -> None:
-    """Only an illegal move leaves, and then nothing has changed; money moves as it should."""
+def test_arbitrary_signed_messages_from_a_peer_never_corrupt_state_or_payments(
+    make: Callable[[], Transcript], said: list[Body]
+) -> None:
+    """The only exception raised is `IllegalMoveError`, and then nothing has changed."""
     play = make().play
     for body in said:
         before = play.dialogue.memory.encode()
@@ -132,8 +134,7 @@ def _check_money(command: object, play: Play) -> None:
 
 
 @given(terms=st.fixed_dictionaries({"slice_amount": wild, "start_by_us": wild, "place": text}))
-def test_terms_are_checked_when_they_are_made(terms: dict[str, object]) -> None:
-    """Terms that make no sense can not be made, so they can not be agreed on."""
+def test_invalid_terms_are_rejected_when_they_are_decoded(terms: dict[str, object]) -> None:
     reported = msgspec.to_builtins(TERMS, builtin_types=(bytes,))
     try:
         made = msgspec.convert({**reported, **terms}, Terms)

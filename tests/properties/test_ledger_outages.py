@@ -193,15 +193,17 @@ async def judged(node: Node) -> list[Verdict]:
 
 
 @pytest.mark.seeds(*slow_after(2, range(5)))
-async def test_whoever_delivered_is_paid_after_an_outage(tmp_path: Path, seed: int) -> None:
+async def test_every_seller_that_delivered_is_paid_after_a_ledger_outage(
+    tmp_path: Path, seed: int
+) -> None:
     """In any order, also when the hold has ended meanwhile."""
     await Town(tmp_path / "data", seed).play()
 
 
-async def test_an_old_signature_that_counts_is_found(
+async def test_checks_detect_a_node_that_treats_an_old_cosignature_as_fresh(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The other faults that may be planted here are found by the scenario `dark_ledger`."""
+    """The scenario `dark_ledger` detects the other bugs that can be injected here."""
     monkeypatch.setattr("tangleway.node.cosigning.notary.cosigned_at_s", lambda _: 1 << 40)
     with pytest.raises(AssertionError, match="no sign of life"):
         await Town(tmp_path / "data", 0).play()

@@ -88,7 +88,7 @@ async def check(folder: Path, seed: int, *, window: int, prunes: bool) -> None:
 @pytest.mark.parametrize(
     "window", slow_after(1, [BATCH_MAX, BATCH_MAX + 1, 2 * BATCH_MAX, 1_000_000])
 )
-async def test_no_window_changes_a_verdict(
+async def test_size_of_the_nodes_in_memory_window_never_changes_a_transaction_result(
     tmp_path: Path, window: int, seed: int, *, prunes: bool
 ) -> None:
     await check(tmp_path, seed, window=window, prunes=prunes)

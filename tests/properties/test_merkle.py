@@ -68,7 +68,7 @@ def proof_of(m: int, leaves: list[bytes], *, known: bool = True) -> list[bytes]:
 
 
 @given(st.lists(st.integers(0, 90), max_size=8))
-def test_root_is_that_of_the_specification(batches: list[int]) -> None:
+def test_root_hash_matches_rfc_6962(batches: list[int]) -> None:
     """However the leaves are cut into batches, the root is MTH, also after a restart."""
     leaves, tree = numbered(sum(batches)), Frontier()
     at = 0
@@ -80,7 +80,7 @@ def test_root_is_that_of_the_specification(batches: list[int]) -> None:
 
 
 @given(sizes, st.data())
-def test_inclusion_is_that_of_the_specification(size: int, data: st.DataObject) -> None:
+def test_inclusion_proof_matches_rfc_6962(size: int, data: st.DataObject) -> None:
     """Each proof is PATH, and is accepted."""
     index = data.draw(st.integers(0, size - 1))
     path = inclusion_proof(index, size, TREE.read)
@@ -90,7 +90,7 @@ def test_inclusion_is_that_of_the_specification(size: int, data: st.DataObject) 
 
 
 @given(sizes, st.data())
-def test_consistency_is_that_of_the_specification(new: int, data: st.DataObject) -> None:
+def test_consistency_proof_matches_rfc_6962(new: int, data: st.DataObject) -> None:
     """Each proof is PROOF, and is accepted."""
     old = data.draw(st.integers(1, new))
     path = consistency_proof(old, new, TREE.read)
@@ -100,7 +100,9 @@ def test_consistency_is_that_of_the_specification(new: int, data: st.DataObject)
 
 
 @given(sizes, st.data())
-def test_inclusion_proves_one_place_only(size: int, data: st.DataObject) -> None:
+def test_inclusion_proof_fails_for_any_other_leaf_index_or_path(
+    size: int, data: st.DataObject
+) -> None:
     """No other leaf, place or path passes in a tree whose size and root are signed."""
     index = data.draw(st.integers(0, size - 1))
     good = (LEAVES[index], index, tuple(inclusion_proof(index, size, TREE.read)))
@@ -119,8 +121,7 @@ def test_inclusion_proves_one_place_only(size: int, data: st.DataObject) -> None
 
 
 @given(sizes, st.data())
-def test_a_rewritten_history_is_noticed(new: int, data: st.DataObject) -> None:
-    """Whatever was signed earlier, a tree with another past can not continue it."""
+def test_consistency_proof_fails_for_a_rewritten_history(new: int, data: st.DataObject) -> None:
     old = data.draw(st.integers(1, new))
     changed = data.draw(st.integers(0, old - 1))
     leaves = [*LEAVES[:changed], sha256(b"another").digest(), *LEAVES[changed + 1 : new]]
@@ -142,10 +143,9 @@ def test_a_rewritten_history_is_noticed(new: int, data: st.DataObject) -> None:
     st.integers(-2, 2**63),
     st.tuples(hashes, hashes),
 )
-def test_verifiers_answer_whatever_comes(
+def test_verifiers_reject_arbitrary_input_with_check_failed_error(
     path: list[bytes], first: int, second: int, roots: tuple[bytes, bytes]
 ) -> None:
-    """Arbitrary input gets a named refusal, never another error and never a yes."""
     assume(first not in (0, second))
     with pytest.raises(CheckFailedError):
         verify_inclusion(roots[0], index=first, size=second, path=path, root=roots[1])
@@ -156,8 +156,9 @@ def test_verifiers_answer_whatever_comes(
 
 
 @given(st.lists(st.integers(1, 300), min_size=1, max_size=4), st.data())
-def test_published_tiles_are_enough(batches: list[int], data: st.DataObject) -> None:
-    """From the tiles that each growth writes, any hash of the tree can be read."""
+def test_root_and_proofs_can_be_computed_from_the_published_tiles_alone(
+    batches: list[int], data: st.DataObject
+) -> None:
     tree, files = StoredTree(), dict[str, bytes]()
     for count in batches:
         before = tree.size

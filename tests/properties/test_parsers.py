@@ -76,8 +76,8 @@ NUMBERS = st.builds(
 @QUICK
 @given(NUMBERS)
 @example("1e999999999")
-def test_any_number_of_a_station_is_answered(number):
-    """As a number or in a text: the call is read, or refused with a reason for the station."""
+def test_ocpp_frame_with_any_number_is_parsed_or_refused_quickly(number):
+    """The number may also be inside a string."""
     for value in (number, json.dumps(number)):
         frame = f'[2,"1","BootNotification",{{"a":{value}}}]'
         with frugal():
@@ -91,8 +91,7 @@ def test_any_number_of_a_station_is_answered(number):
 @QUICK
 @given(NUMBERS, st.integers(-(10**9), 10**9))
 @example("0", 5_000)
-def test_any_meter_value_is_a_number_or_none(number, multiplier):
-    """Nothing that a meter shows takes time, or ends the work for its station."""
+def test_any_meter_value_is_parsed_quickly_to_a_bounded_number_or_none(number, multiplier):
     value = SampledValue(number, "Power.Active.Import", multiplier=multiplier)
     with frugal():
         shown = total([value], value.measurand), power([value])
@@ -111,8 +110,7 @@ def test_any_meter_value_is_a_number_or_none(number, multiplier):
     ],
     ids=["key", "table", "inline", "word", "quotes", "brackets"],
 )
-def test_small_settings_are_no_large_bill(text, tmp_path):
-    """A file of some kilobytes is refused at once, in one sentence."""
+def test_pathological_settings_file_is_refused_quickly_with_little_memory(text, tmp_path):
     file = tmp_path / "settings.toml"
     file.write_text(text)
     for limit in (in_a_moment, in_little_memory):
@@ -123,8 +121,8 @@ def test_small_settings_are_no_large_bill(text, tmp_path):
 
 @QUICK
 @given(st.lists(st.sampled_from(["a", "b-1", '"c d"']), min_size=1, max_size=KEY_PARTS_MAX))
-def test_keys_of_usual_depth_are_read(tmp_path_factory, parts):
-    """Also beside texts in which many dots stand."""
+def test_dotted_toml_keys_of_usual_depth_are_parsed(tmp_path_factory, parts):
+    """Strings and comments with many dots do not count towards the depth."""
     file = tmp_path_factory.mktemp("settings") / "settings.toml"
     dots = ".".join("a" * 100)
     file.write_text(f'{".".join(parts)} = 1 # {dots}\nz = \'{dots}\'\ny = """\n{dots} = """\n')
@@ -138,7 +136,7 @@ def test_keys_of_usual_depth_are_read(tmp_path_factory, parts):
 @QUICK
 @given(st.text("0123456789eE+-.,_' kWh", max_size=40) | NUMBERS)
 @example("9" * 100_000)
-def test_quantities_are_read_or_refused(text):
+def test_any_quantity_text_is_parsed_or_refused_quickly(text):
     """Energy, power, time and money, as people write them."""
     for unit in UNITS.values():
         with frugal(), suppress(ValueError):
@@ -147,16 +145,16 @@ def test_quantities_are_read_or_refused(text):
 
 @QUICK
 @given(NUMBERS)
-def test_amounts_are_read_or_refused(text):
-    """What somebody types behind `wallet send`."""
+def test_any_amount_text_is_parsed_or_refused_quickly(text):
+    """Users type these amounts after `wallet send`."""
     with frugal(), suppress(InputError):
         assert parse_amount(text) >= 0
 
 
 @QUICK
 @given(st.text("tangleway/1+#\x00 ", max_size=60) | st.just("tangleway/1/" + "a/" * 30_000))
-def test_topics_are_read_or_left_alone(topic):
-    """Whoever shares the broker may publish at any address."""
+def test_any_mqtt_topic_is_parsed_or_ignored_quickly(topic):
+    """Any client of the broker can publish on any topic."""
     with frugal():
         address = parse_topic(topic)
     assert address is None or topic.startswith("tangleway/1/")
@@ -173,8 +171,7 @@ def stretched(sample, random, size):
     return sample[:first] + part * (size // max(1, len(part))) + sample[first:]
 
 
-def test_what_goes_on_and_on_is_read_or_refused(tmp_path):
-    """A part of a good input, again and again, costs no parser more than a moment."""
+def test_every_parser_handles_long_repetitive_input_quickly_with_little_memory(tmp_path):
     for parser in all_targets(tmp_path):
         random = Random(parser.name)
         tried(parser, parser.samples[0])  # Its first call may import or compile something.

@@ -61,8 +61,10 @@ def lines(separator: str, rows: list[list[str]]) -> str:
     st.sampled_from(["kWh", "Wh", ""]),
     st.booleans(),
 )
-def test_sessions_are_never_read_wrongly(sessions, dates, names, separator, mark, unit, title):
-    """Whatever separates cells, days and decimals, and in whatever language."""
+def test_session_file_in_any_format_is_read_correctly_or_refused_as_ambiguous(
+    sessions, dates, names, separator, mark, unit, title
+):
+    """Separators, date formats, decimal marks and languages vary."""
     rows = [["Report", "", "", "", ""], []] if title else []
     start, end, outlet, energy, paid = names
     rows.append([start, end, outlet, f"{energy} ({unit})" if unit else energy, f"{paid} (EUR)"])
@@ -92,7 +94,9 @@ def test_sessions_are_never_read_wrongly(sessions, dates, names, separator, mark
     st.sampled_from([("EUR/MWh", 1, "EUR"), ("ct/kWh", 10, "EUR"), ("SEK/kWh", 1000, "SEK")]),
     st.booleans(),
 )
-def test_prices_keep_their_quarter_hours(day, step_min, dates, unit, descending):
+def test_price_file_in_any_format_maps_each_price_to_the_right_utc_time(
+    day, step_min, dates, unit, descending
+):
     """Also on days on which clocks change, whichever way the file is sorted."""
     place = ZoneInfo("Europe/Amsterdam")
     begins = datetime(2026, 1, 1, tzinfo=place) + timedelta(days=day)

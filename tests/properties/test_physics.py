@@ -77,10 +77,10 @@ async def carry_out(driver: SimulatedCharger, clock: BenchClock, move: tuple[str
 
 
 @given(moves=moves, seed=st.integers(0, 99), rating_w=st.integers(1, 400_000))
-def test_a_chargers_register_is_plausible(
+def test_charger_register_never_falls_or_rises_faster_than_rated_power(
     moves: list[tuple[str, object]], seed: int, rating_w: int
 ) -> None:
-    """P1, P2: the register never falls, nor rises faster than rated power x time."""
+    """P1, P2."""
 
     async def play() -> None:
         clock = BenchClock()
@@ -110,7 +110,7 @@ def test_a_chargers_register_is_plausible(
     began_s=seconds,
     power_w=watts,
 )
-def test_a_charging_stay_satisfies_the_payer(
+def test_charging_session_readings_pass_the_buyers_plausibility_check(
     steps: list[tuple[float, bool]], began_s: float, power_w: int
 ) -> None:
     """P1, P8: its readings pass the payer's own check, and each second counts once."""
@@ -129,8 +129,10 @@ def test_a_charging_stay_satisfies_the_payer(
 
 
 @given(steps=st.lists(seconds, max_size=30), booked_s=st.floats(1, 20_000))
-def test_a_parking_stay_counts_seconds_once(steps: list[float], booked_s: float) -> None:
-    """P1, P8: time and overstay add up to the stay, and overstay begins after what was booked."""
+def test_parking_session_counts_each_second_once_as_booked_time_or_overstay(
+    steps: list[float], booked_s: float
+) -> None:
+    """P1, P8: overstay begins after the booked time."""
     stay = ParkingStay(started_s=10, booked_s=booked_s)
     now_s, before = 10.0, stay.opening(at_us=0)
     for step_s in steps:
@@ -147,10 +149,10 @@ def test_a_parking_stay_counts_seconds_once(steps: list[float], booked_s: float)
     amounts=st.lists(st.tuples(st.booleans(), st.integers(0, 50_000)), max_size=40),
     share=st.floats(0, 1),
 )
-def test_a_battery_holds_what_fits(
+def test_battery_conserves_energy_and_stays_between_empty_and_full(
     model: BatteryModel, amounts: list[tuple[bool, int]], share: float
 ) -> None:
-    """P3: between empty and full, and what went in less what came out is what is there."""
+    """P3."""
     battery = Battery(model, energy_wh=int(model.capacity_wh * share))
     expected_wh = battery.energy_wh
     for charges, energy_wh in amounts:
@@ -164,7 +166,7 @@ def test_a_battery_holds_what_fits(
 
 
 @given(model=models(), limit_w=st.integers(1, 400_000), cuts=st.tuples(*[st.floats(0, 1)] * 3))
-def test_charging_times_add_up(
+def test_charging_times_of_two_intervals_add_up_to_that_of_the_whole(
     model: BatteryModel, limit_w: int, cuts: tuple[float, float, float]
 ) -> None:
     """P2: two parts take as long as the whole, and no part is faster than its powers allow."""
@@ -185,8 +187,10 @@ def test_charging_times_add_up(
     demands_w=st.dictionaries(st.text("abcdefgh", min_size=1, max_size=2), watts, max_size=12),
     limit_w=st.integers(0, 2_000_000),
 )
-def test_a_site_shares_all_it_has(demands_w: dict[str, int], limit_w: int) -> None:
-    """P4: nobody above its demand, all within the limit, nothing kept back, and fair."""
+def test_site_shares_all_its_power_fairly_within_demands_and_limit(
+    demands_w: dict[str, int], limit_w: int
+) -> None:
+    """P4."""
     shares_w = share_power(demands_w, limit_w=limit_w)
     assert shares_w.keys() == demands_w.keys()
     assert all(0 <= shares_w[name] <= demands_w[name] for name in demands_w)
@@ -212,8 +216,10 @@ def test_charging_prices_stay_above_their_floor(
 
 
 @given(time=prices, more=st.integers(0, 10**9), occupancy=st.floats(-1, 3), at_s=st.floats(0, 1e7))
-def test_overstay_stays_dearer(time: int, more: int, occupancy: float, at_s: float) -> None:
-    """P5: whatever occupancy and hour, an overstayed hour costs no less than a booked one."""
+def test_overstay_never_costs_less_than_booked_time(
+    time: int, more: int, occupancy: float, at_s: float
+) -> None:
+    """P5: this holds for any occupancy and hour."""
     elements = (
         Element(kind=ElementKind.TIME, price=time),
         Element(kind=ElementKind.PARKING_TIME, price=time + more),
@@ -243,10 +249,10 @@ charge_requests = st.builds(
     name=st.sampled_from(sorted(POLICIES)),
     shuffle=st.randoms(use_true_random=False),
 )
-def test_a_choice_is_a_function_of_the_offers(
+def test_chosen_offer_is_independent_of_offer_order_and_within_budget(
     several: list[Offer], charge_request: OfferConditions, name: str, shuffle: random.Random
 ) -> None:
-    """P6: the order of offers does not matter, and no choice may exceed the budget."""
+    """P6."""
     policy = load_policy(name)
     chosen = choose(several, policy, charge_request)
     mixed = several.copy()
@@ -262,7 +268,7 @@ def test_a_choice_is_a_function_of_the_offers(
     charge_request=charge_requests,
     cap=st.none() | prices,
 )
-def test_counter_offers_ask_for_less(
+def test_counter_offer_never_exceeds_the_offered_price_or_the_budget(
     energy: int, minimum: int, charge_request: OfferConditions, cap: int | None
 ) -> None:
     """P5, P6: a counter-offer is a tariff that is nowhere higher and stays within the budget."""

@@ -23,13 +23,15 @@ NAMES = st.text("a-0129\n٣", max_size=4) | st.text("019", min_size=8, max_size=
 
 
 @given(st.lists(NAMES, max_size=30), NAMES)
-def test_ranges_contain_their_names_and_no_other(names: list[str], other: str) -> None:
+def test_ranges_contain_exactly_the_place_names_they_were_built_from(
+    names: list[str], other: str
+) -> None:
     ranges = msgspec.json.decode(json.dumps(place_ranges(names)), type=list[PlaceRange])
     assert all(is_in_ranges(each, ranges) for each in names)
     assert is_in_ranges(other, ranges) is (other in names)
 
 
-def test_an_advert_has_names_or_ranges_or_neither() -> None:
+def test_advert_lists_few_places_by_name_many_as_ranges_and_else_none() -> None:
     numbers = range(1, ADVERT_PLACES_MAX + 2)
     few = {"places": ["left"], "bays": 1}
     assert _with_short_places(few) == few
@@ -40,7 +42,7 @@ def test_an_advert_has_names_or_ranges_or_neither() -> None:
     assert _with_short_places({"places": [f"{each}a" for each in range(257)]}) == {}
 
 
-def test_the_largest_sites_name_their_places() -> None:
+def test_advert_of_the_largest_allowed_site_still_lists_all_its_places() -> None:
     """Otherwise a kiosk could not tell their places from invented ones."""
     outlets = [f"{each}a".rjust(64, "x") for each in range(OUTLETS_MAX)]
     for names in (outlets, [f"bay-{each + 1}" for each in range(BAYS_MAX)]):
@@ -49,7 +51,9 @@ def test_the_largest_sites_name_their_places() -> None:
 
 
 @given(st.lists(st.tuples(st.sampled_from("ab"), st.integers(0, 12)), min_size=1), st.data())
-def test_the_names_around_one_are_its_neighbours(numbered: list[tuple[str, int]], data) -> None:
+def test_names_around_returns_the_neighbours_of_a_place_within_reach(
+    numbered: list[tuple[str, int]], data
+) -> None:
     names = [*(f"{start}{number}" for start, number in sorted(set(numbered))), "yard", "roof"]
     index, reach = data.draw(st.integers(0, len(names) - 1)), data.draw(st.integers(0, 4))
     around = names_around(names[index], place_ranges(names), reach=reach)
@@ -64,7 +68,7 @@ def advert_with(ranges: object) -> Advert:
 @pytest.mark.parametrize(
     "ranges", [None, [], "a1", [1], [["a", 1]], [["a", "1", 2]], [["a", 1, 2.5]], [["a", 1, 2], {}]]
 )
-def test_malformed_ranges_name_no_places(ranges: object) -> None:
+def test_malformed_ranges_in_an_advert_match_no_place(ranges: object) -> None:
     assert advert_with(ranges).has_place("a1") is None
     assert advert_with(ranges).places_near("a1") == []
 
@@ -74,7 +78,9 @@ RANGES = st.tuples(st.sampled_from(["", "a", "a1"]), st.integers(), st.integers(
 
 
 @given(st.lists(RANGES | NAMES) | st.recursive(PARTS, st.lists), NAMES)
-def test_any_ranges_give_few_places(ranges: object, name: str) -> None:
+def test_arbitrary_ranges_yield_a_bounded_number_of_nearby_places(
+    ranges: object, name: str
+) -> None:
     """Another program's ranges can be huge, overlap, or run backwards."""
     advert = advert_with(ranges)
     near = advert.places_near(name)

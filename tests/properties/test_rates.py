@@ -36,7 +36,7 @@ def days(draw: st.DrawFn, *, has_steps: bool = False) -> list[Rate]:
 
 
 @given(rates=days(), begins=arrivals, minutes=st.integers(0, 3_000))
-def test_each_minute_costs_what_its_hour_says(
+def test_each_minute_is_billed_at_the_rate_for_its_local_time(
     rates: list[Rate], begins: dt.datetime, minutes: int
 ) -> None:
     """Also over midnight, and on nights that are longer or shorter than others."""
@@ -50,8 +50,10 @@ def test_each_minute_costs_what_its_hour_says(
 
 
 @given(rates=days(has_steps=True), begins=arrivals, hours=st.integers(1, 100))
-def test_a_longer_stay_never_costs_less(rates: list[Rate], begins: dt.datetime, hours: int) -> None:
-    """Whatever the caps and steps; and what is laid further ahead changes nothing before."""
+def test_longer_parking_never_costs_less(
+    rates: list[Rate], begins: dt.datetime, hours: int
+) -> None:
+    """This holds for any caps and steps, and a longer horizon changes no earlier price."""
     tariff = laid_along(USUAL, rates, begins=begins, stay_s=hours * 3_600)
     further = laid_along(USUAL, rates, begins=begins, stay_s=hours * 3_600 + 100_000)
     lengths = range(0, hours * 3_600 + 1, 700)

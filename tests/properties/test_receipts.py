@@ -20,8 +20,7 @@ receipts = st.sampled_from(GOOD)
 
 
 @given(receipts, st.data())
-def test_no_bit_can_be_flipped(receipt: Receipt, data: st.DataObject) -> None:
-    """A receipt with one flipped bit is refused."""
+def test_receipt_with_any_flipped_bit_is_rejected(receipt: Receipt, data: st.DataObject) -> None:
     good = receipt.encode()
     bit = data.draw(st.integers(0, 8 * len(good) - 1))
     bad = bytearray(good)
@@ -31,8 +30,9 @@ def test_no_bit_can_be_flipped(receipt: Receipt, data: st.DataObject) -> None:
 
 
 @given(receipts, st.data())
-def test_no_piece_can_be_replaced(receipt: Receipt, data: st.DataObject) -> None:
-    """A receipt with some bytes replaced by others is refused."""
+def test_receipt_with_any_replaced_byte_range_is_rejected(
+    receipt: Receipt, data: st.DataObject
+) -> None:
     good = receipt.encode()
     start = data.draw(st.integers(0, len(good)))
     stop = data.draw(st.integers(start, len(good)))
@@ -43,10 +43,9 @@ def test_no_piece_can_be_replaced(receipt: Receipt, data: st.DataObject) -> None
 
 
 @given(st.tuples(receipts, receipts), st.sets(st.sampled_from([f.name for f in fields(Receipt)])))
-def test_parts_of_others_prove_nothing_false(
+def test_receipt_mixed_from_two_valid_ones_never_proves_anything_false(
     pair: tuple[Receipt, Receipt], names: set[str]
 ) -> None:
-    """A forger who mixes good receipts, and seals the mixture, proves at most what is true."""
     one, other = pair
     mixed = replace(one, **{name: getattr(other, name) for name in names})
     try:
@@ -60,8 +59,7 @@ def test_parts_of_others_prove_nothing_false(
 
 
 @given(st.binary(max_size=400))
-def test_noise_is_refused(data: bytes) -> None:
-    """Arbitrary bytes get a named refusal and never another error."""
+def test_random_bytes_are_rejected_with_check_failed_error(data: bytes) -> None:
     for bad in (data, GOOD[0].encode()[:200] + data, b"c2sp.org/tlog-proof@v1\nindex 0\n\n" + data):
         with pytest.raises(CheckFailedError):
             verify_receipt(bad, POLICY)

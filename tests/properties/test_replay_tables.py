@@ -61,7 +61,7 @@ def least_laxity(car):
 
 @pytest.mark.parametrize("times", ["hours", "local", "zoned"])
 @pytest.mark.parametrize("seed", slow_after(1, range(130_000, 130_003)))
-def test_each_form_of_sessions_gives_the_same_result(seed, times, tmp_path):
+def test_sessions_as_file_rows_or_dataframe_give_the_same_replay(seed, times, tmp_path):
     rows = generated_sessions(Random(seed), times=times)
     # Workbooks cannot store time zones.
     forms = forms_of(rows, tmp_path / "sessions", with_workbook=times != "zoned")
@@ -83,7 +83,9 @@ def test_each_form_of_sessions_gives_the_same_result(seed, times, tmp_path):
     ("argument", "heading", "factor"),
     [("prices", "Price (ct/kWh)", 100), ("building_kw", "Load (W)", 1_000)],
 )
-def test_each_form_of_prices_and_loads_gives_the_same_result(argument, heading, factor, tmp_path):
+def test_prices_and_loads_in_any_table_format_give_the_same_replay(
+    argument, heading, factor, tmp_path
+):
     dice = Random(130_000)
     sessions = generated_sessions(dice, times="local")
     values = {hour: dice.randrange(1, 9) / 2 for hour in HOURS}

@@ -90,8 +90,10 @@ BATCHES = st.lists(
 
 @settings(max_examples=EXAMPLES)
 @given(batches=BATCHES, cuts=st.sets(st.integers(0, 50)))
-def test_both_give_the_same_bytes(batches: list[tuple[int, list[Step]]], cuts: set[int]) -> None:
-    """Whatever the batches were and whoever judged them, the state has one spelling."""
+def test_all_ledger_implementations_produce_identical_snapshot_bytes(
+    batches: list[tuple[int, list[Step]]], cuts: set[int]
+) -> None:
+    """The size of the batches does not matter either."""
     history, at = History(closed_holds=1_000), START_US
     history.submit(PRELUDE, at)
     for seconds, steps in batches:
@@ -113,14 +115,13 @@ def test_both_give_the_same_bytes(batches: list[tuple[int, list[Step]]], cuts: s
     closed_holds=st.sampled_from([1, 2, 1_000]),
     has_archive=st.booleans(),
 )
-def test_whoever_goes_on_from_it_goes_on_the_same(
+def test_ledger_restored_from_a_snapshot_gives_the_same_results_as_the_original(
     before: list[tuple[int, list[Step]]],
     after: list[tuple[int, list[Step]]],
     window: int,
     closed_holds: int,
     has_archive: bool,
 ) -> None:
-    """The original and all restored twins give every later record the same verdict."""
     history, at = History(closed_holds), START_US
     history.submit(PRELUDE, at)
     for seconds, steps in before:

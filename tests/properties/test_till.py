@@ -215,7 +215,7 @@ class World:
 
 
 @pytest.mark.seeds(0, 1, 2, 46)
-async def test_tokens_paid_out_were_paid_for(seed: int) -> None:
+async def test_till_never_pays_out_more_ecash_than_was_bought(seed: int) -> None:
     """No thief gains, and no honest car loses a purchase."""
     world = World(seed)
     await world.run()

@@ -127,7 +127,7 @@ CASES = {
 
 
 @given(**CASES)
-def test_same_verdicts_and_same_state(**case):
+def test_fast_validators_give_the_same_verdicts_and_state_as_the_reference_rules(**case):
     """Whatever batches come, verdicts, accounts, holds, positions and supply are the same."""
     check_same(**case)
 
@@ -136,8 +136,7 @@ def test_same_verdicts_and_same_state(**case):
 @pytest.mark.timeout(600 + EXAMPLES // 10)
 @settings(max_examples=EXAMPLES)
 @given(**CASES)
-def test_they_stay_the_same_however_often(**case):
-    """The same with more batches."""
+def test_fast_validators_match_the_reference_rules_over_many_more_examples(**case):
     check_same(**case)
 
 

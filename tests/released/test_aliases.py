@@ -37,6 +37,6 @@ RENAMED = {
 
 
 @pytest.mark.parametrize("package", RENAMED)
-def test_an_old_name_is_its_new_name(package):
+def test_old_name_is_the_same_object_as_its_new_name(package):
     for old, new in (pair.split(":") for pair in RENAMED[package].split()):
         assert find(package, old) is find(package, new), old

@@ -47,7 +47,7 @@ def test_all_sales_are_restored(shop: Shop) -> None:
     assert sold(shop) == [FACTS["cards"]["spent"]]
 
 
-def test_the_card_charges_again(shop: Shop) -> None:
+def test_prepaid_card_can_pay_for_a_charge_after_the_restore(shop: Shop) -> None:
     shop.do("tangleway ledger confirm-clock")  # The last payment is more than a day old.
     shop.start(START_SITE)
     shop.start(START_KIOSK)

@@ -100,7 +100,9 @@ async def stop_and_check(street: Street, visitor: Visitor, sale: str) -> None:
 
 
 @stages("page open", "authorised")
-async def test_a_payment_begins_its_charge(upgraded: tuple[Street, Visitor, str]) -> None:
+async def test_unfinished_bank_payment_starts_its_charge_after_an_upgrade(
+    upgraded: tuple[Street, Visitor, str],
+) -> None:
     street, visitor, sale = upgraded
     (page,) = street.stripe.sessions.values()
     if not page.intent:
@@ -112,12 +114,16 @@ async def test_a_payment_begins_its_charge(upgraded: tuple[Street, Visitor, str]
 
 
 @stages("charging", "not captured")
-async def test_what_was_delivered_is_captured(upgraded: tuple[Street, Visitor, str]) -> None:
+async def test_amount_for_the_delivered_energy_is_captured_after_an_upgrade(
+    upgraded: tuple[Street, Visitor, str],
+) -> None:
     await stop_and_check(*upgraded)
 
 
 @stages("ended")
-async def test_an_ended_sale_keeps_its_receipt(upgraded: tuple[Street, Visitor, str]) -> None:
+async def test_ended_sale_keeps_its_receipt_after_an_upgrade(
+    upgraded: tuple[Street, Visitor, str],
+) -> None:
     street, visitor, sale = upgraded
     await stop_and_check(street, visitor, sale)
     (page,) = street.stripe.sessions.values()

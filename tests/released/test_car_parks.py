@@ -48,7 +48,7 @@ async def asks_for_the_exit(square: Square) -> None:
 
 
 @pytest.mark.parametrize("name", LEFT)
-async def test_the_car_can_leave(name: str) -> None:
+async def test_car_parked_under_an_old_release_can_leave_after_an_upgrade(name: str) -> None:
     town = await town_of(LEFT[name], Town(speed=1.0), outage_s=5)
     async with town.playing(step_s=0.1), open_square(town, has_cameras="cameras" in name) as square:
         square.cards = LEFT[name]["cards"]

@@ -46,13 +46,13 @@ MOVED_AWAY = {
 
 
 @pytest.mark.parametrize("name", NAMES | MOVED_AWAY)
-def test_a_module_has_its_released_names(name):
+def test_charger_module_still_exports_all_released_names(name):
     module = importlib.import_module(f"charger_agent.{name}")
     names = (NAMES | MOVED_AWAY)[name].split()
     assert [each for each in names if not hasattr(module, each)] == []
 
 
-async def test_the_seller_has_its_released_members():
+async def test_charging_seller_still_has_all_released_attributes():
     ports = DevicePorts(clock=ManualClock(), random=random.Random(1))
     seller = ChargingTrade(charger(), ports, account=bytes(32))
     assert [each for each in TRADE_MEMBERS.split() if not hasattr(seller, each)] == []
@@ -66,7 +66,7 @@ async def test_the_seller_has_its_released_members():
     await seller.close()
 
 
-async def test_the_agent_calls_the_overrides_of_a_subclass():
+async def test_charger_agent_calls_the_overrides_of_a_seller_subclass():
     calls = set()
 
     class OwnSeller(ChargingTrade):
@@ -89,7 +89,7 @@ async def test_the_agent_calls_the_overrides_of_a_subclass():
     assert calls == {"cars", "defer_charging"}
 
 
-async def test_a_futile_replug_is_remembered_for_a_while():
+async def test_replug_that_did_not_help_is_remembered_for_three_minutes():
     clock = ManualClock()
     seller = ChargingTrade(
         charger(), DevicePorts(clock=clock, random=random.Random(1)), account=bytes(32)

@@ -34,7 +34,7 @@ async def has_notes(town: Town, agent: str, released_prefix: str) -> bool:
 
 @OUTAGES
 @scenario_list("refund")
-async def test_an_ordered_refund_is_paid_once(name: str, outage_s: float) -> None:
+async def test_refund_ordered_before_an_upgrade_is_paid_once(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     assert await has_notes(town, "gate", "refund/")
     async with town.playing(), open_shop(town, gate()):
@@ -57,7 +57,9 @@ async def test_a_gate_that_stayed_closed_refunds_its_toll(name: str, outage_s: f
 
 @OUTAGES
 @scenario_list("token sale")
-async def test_a_purchase_of_tokens_is_completed(name: str, outage_s: float) -> None:
+async def test_ecash_purchase_begun_before_an_upgrade_is_completed(
+    name: str, outage_s: float
+) -> None:
     """The car asks again before its next purchase."""
     town = await town_after(name, outage_s)
     assert await has_notes(town, "till", "till/asked/")
@@ -72,7 +74,9 @@ async def test_a_purchase_of_tokens_is_completed(name: str, outage_s: float) -> 
 
 @OUTAGES
 @scenario_list("payout")
-async def test_a_tills_payout_is_paid_once(name: str, outage_s: float) -> None:
+async def test_ecash_payout_requested_before_an_upgrade_is_paid_once(
+    name: str, outage_s: float
+) -> None:
     town = await town_after(name, outage_s)
     assert await has_notes(town, "till", "till/asked/")
     async with town.playing(), open_till(town) as till:
@@ -111,7 +115,7 @@ async def test_a_kiosk_pays_its_deferred_parking_fee(name: str, outage_s: float)
 
 
 @scenario_list("visitor's refund")
-async def test_a_refund_reaches_its_visitor(name: str) -> None:
+async def test_refund_due_before_an_upgrade_reaches_the_visitors_card(name: str) -> None:
     town = await town_after(name)
     assert await has_notes(town, "kiosk", "kiosk refund due/")
     (note,) = await town.journals["kiosk"].notes("kiosk sale/")
@@ -125,7 +129,9 @@ async def test_a_refund_reaches_its_visitor(name: str) -> None:
 
 
 @scenario_list("unbilled energy")
-async def test_unbilled_energy_is_paid_with_the_next_charge(name: str) -> None:
+async def test_energy_left_unbilled_by_an_old_release_is_paid_with_the_next_charge(
+    name: str,
+) -> None:
     """The kiosk pays it, and its visitor does not. Only d4799dc2 leaves such a debt."""
     town = await town_after(name)
     async with town.playing(), open_shop(town, MILL), town_kiosk(town, "mill") as at:

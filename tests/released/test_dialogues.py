@@ -33,7 +33,7 @@ BETTER = {
 
 
 @pytest.mark.parametrize(("name", "snapshot", "at_us", "follows", "state"), LEFT.values(), ids=LEFT)
-def test_a_dialogue_resumes(name, snapshot, at_us, follows, state):
+def test_negotiation_saved_by_an_old_release_resumes(name, snapshot, at_us, follows, state):
     """No saved field is lost, and the next commands are the same as in the release."""
     written = base64.b64decode(snapshot)
     memory = Memory.decode(written)

@@ -21,7 +21,7 @@ async def bill_of(journal, dialogue):
 
 
 @pytest.mark.parametrize("name", LEFT)
-async def test_a_bill_is_continued(name, tmp_path):
+async def test_bill_saved_by_an_old_release_can_be_continued(name, tmp_path):
     """All billed and paid amounts are kept, also after a further chunk is written."""
     put_back(LEFT[name], tmp_path / "journal.db")
     journal, town = await SqlJournal.open(tmp_path / "journal.db"), Town()

@@ -26,7 +26,9 @@ def show_logs(home):
 
 
 @pytest.mark.parametrize("release", slow_after(1, ["24a4a97c", "53238072", "105a37eb", "db993cd4"]))
-def test_all_keep_their_money_and_trade_again(release, server_program, monkeypatch):
+def test_three_machine_cluster_keeps_balances_and_sells_again_after_an_upgrade(
+    release, server_program, monkeypatch
+):
     *_, postgres = map(server_program, ("mosquitto", "etcd", "patroni", "postgres"))
     with (
         tempfile.TemporaryDirectory() as name,  # PostgreSQL's user cannot enter `tmp_path`.

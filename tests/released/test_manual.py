@@ -31,7 +31,7 @@ def test_copies_of_the_serial_charger_example_still_import(package, names):
         "scenarios.lying_validator",
     ],
 )
-def test_processes_start_by_their_old_names(module, tmp_path):
+def test_processes_still_start_by_their_old_module_names(module, tmp_path):
     """`python -m` runs them, wherever their modules are now."""
     done = subprocess.run(
         [sys.executable, "-m", module, "--help"],
@@ -43,7 +43,7 @@ def test_processes_start_by_their_old_names(module, tmp_path):
     assert "--config" in done.stdout
 
 
-def test_starting_python_runs_none_of_our_code():
+def test_pth_file_for_old_names_only_adds_a_folder_and_runs_no_code():
     """The .pth file only adds the folder of old names, and contains no code."""
     (folder,) = (ROOT / "tangleway/old_names/tangleway_old_names.pth").read_text("utf-8").split()
     assert (ROOT / folder / "wallet.py").is_file()

@@ -26,7 +26,7 @@ def cases(prefix):
 
 
 @cases("running")
-def test_a_running_sale_ends_with_its_gap(name):
+def test_running_sale_keeps_its_recorded_outage_gap_after_an_upgrade(name):
     async def stop_after_the_upgrade():
         version = name.removeprefix("running, ").rpartition(" at ")[0]
         court = Forecourt(f"{version}, any profile")
@@ -45,7 +45,7 @@ def test_a_running_sale_ends_with_its_gap(name):
 
 
 @cases("ended")
-def test_an_ended_sale_is_listed_with_what_to_refund(name, tmp_path):
+def test_ended_sale_is_listed_with_the_refundable_energy_and_amount_of_its_outage(name, tmp_path):
     put_back(LEFT[name], tmp_path / "journal.db")
     settings = tmp_path / "seller.toml"
     settings.write_text(SETTINGS)
@@ -56,7 +56,7 @@ def test_an_ended_sale_is_listed_with_what_to_refund(name, tmp_path):
 
 
 @cases("quirks")
-async def test_a_station_keeps_its_learned_quirks(name):
+async def test_station_keeps_its_learned_quirks_after_an_upgrade(name):
     notes = MemoryNotes()
     for key, value in LEFT[name].items():
         await notes.note(key, bytes.fromhex(value))

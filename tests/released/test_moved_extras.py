@@ -27,7 +27,7 @@ MOVED = {
 
 
 @pytest.mark.parametrize(("old", "new"), MOVED.items())
-def test_both_paths_name_one_module(old, new):
+def test_old_and_new_import_path_give_the_same_module_object(old, new):
     """A second copy would have other classes, so `except` and `isinstance` would miss."""
     module = import_module(old)
     assert module is import_module(new)
@@ -40,7 +40,7 @@ def test_modules_that_moved_to_the_core_still_import():
     assert quarters is import_module("tangleway.capacity.quarters")
 
 
-def test_the_error_of_a_replay_is_caught_by_its_old_path():
+def test_past_file_error_can_be_caught_by_its_old_import_path():
     from tangleway.records.errors import PastFileError
     from tangleway.table_readers import read_sessions
 
@@ -56,6 +56,6 @@ def test_a_module_that_never_existed_is_not_found():
 @pytest.mark.parametrize(
     ("module", "role"), [("tangleway.till", "till"), ("tangleway.grid", "feeder")]
 )
-def test_programs_start_by_their_old_names(module, role):
+def test_moved_programs_still_start_by_their_old_module_names(module, role):
     command = [sys.executable, "-W", "error", "-m", module, "--help"]
     assert f"Run a {role}" in subprocess.check_output(command, text=True)

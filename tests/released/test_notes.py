@@ -56,7 +56,7 @@ def keeps(before, now):
 
 
 @pytest.mark.parametrize(("name", "text"), KEPT, ids=[name for name, _ in KEPT])
-def test_a_stored_value_keeps_all_its_fields(name, text):
+def test_value_stored_by_an_old_release_keeps_all_its_fields_when_reencoded(name, text):
     """Reading and writing a value loses no field, so none has been renamed."""
     value = base64.b64decode(text)
     (kind,) = (kind for beginning, kind in KINDS.items() if name.startswith(beginning))

@@ -53,16 +53,14 @@ def broken(package, name, before):
 
 
 @pytest.mark.parametrize(("commit", "package"), NAMES)
-def test_programs_keep_working(commit, package):
-    """Each name is in its released package, with the same members and parameters."""
+def test_released_public_names_keep_their_members_and_parameters(commit, package):
     found = [line for _, name, had in NAMES[commit, package] for line in broken(package, name, had)]
     if found:
         pytest.fail("\n".join(found), pytrace=False)
 
 
 @pytest.mark.parametrize("commit", VERBS)
-def test_commands_keep_working(commit):
-    """Each command still has every argument and every option, in every spelling."""
+def test_released_cli_commands_keep_all_their_arguments_and_options(commit):
     now = dict(verbs(get_command(app)))
     found = [
         f"tangleway {verb}: {one} is gone"

@@ -14,7 +14,7 @@ def car():
     return ParkedCar(stay=b"s", car=b"c", bay="1", tariff=tariff, is_in=True, **times)
 
 
-def test_events_are_recorded(car):
+def test_note_methods_set_the_entry_and_exit_flags(car):
     car.note_seen_entering()
     car.note_pass_missed()
     car.note_opening_used()
@@ -24,14 +24,14 @@ def test_events_are_recorded(car):
     assert car.unrecognised_exit_us == 5
 
 
-def test_a_car_that_follows_another_is_presumed_gone(car):
+def test_car_that_follows_another_through_the_exit_is_presumed_gone(car):
     car.note_followed_out(now_us=6)
 
     assert (car.is_presumed_gone, car.is_out, car.departure) == (True, True, "counted")
     assert car.owes_until_us(100) == 6
 
 
-def test_a_counted_car_owes_until_it_is_seen_again(car):
+def test_debt_of_a_car_counted_as_gone_stops_growing_until_it_is_seen_in_its_bay(car):
     car.note_doubt(6)
     car.note_counted(first_us=10, unclear_us=3, slack_us=1)
     car.note_delay(excused_us=20, pass_us=0)
@@ -42,7 +42,7 @@ def test_a_counted_car_owes_until_it_is_seen_again(car):
 
 
 @pytest.mark.parametrize("resumes", [False, True])
-def test_a_car_that_was_let_out_is_seen_in_its_bay(car, resumes):
+def test_car_seen_in_its_bay_after_being_let_out_may_still_be_inside(car, resumes):
     car.note_exit_opened(7, is_recognised=False)
     car.note_passed()
 
@@ -52,7 +52,7 @@ def test_a_car_that_was_let_out_is_seen_in_its_bay(car, resumes):
     assert car.is_presumed_gone is resumes
 
 
-def test_a_copy_moves_to_the_cars_earlier_bay(car):
+def test_moved_to_returns_a_copy_with_the_earlier_location_and_keeps_the_original(car):
     inside = car.place
     car.note_followed_out(now_us=6)
     assert (car.place.at_us, car.place.departure) == (6, "counted")
@@ -63,7 +63,7 @@ def test_a_copy_moves_to_the_cars_earlier_bay(car):
     assert msgspec.to_builtins(car)["place"] is None
 
 
-def test_a_second_entry_ends_the_uncertainty(car):
+def test_second_entry_clears_the_presumed_departure(car):
     car.note_followed_out(now_us=6)
     car.note_second_entry()
 

@@ -21,7 +21,7 @@ async def upgraded(name):
 
 
 @pytest.mark.parametrize("name", [name for name in LEFT if "waits" in name])
-def test_a_waiting_purchase_charges_the_car_that_comes(name):
+def test_purchase_waiting_for_a_plug_in_charges_after_an_upgrade(name):
     async def plug_in_after_the_upgrade():
         court = await upgraded(name)
         town, station = court.town, court.left
@@ -42,7 +42,7 @@ def test_a_waiting_purchase_charges_the_car_that_comes(name):
 
 
 @pytest.mark.parametrize("name", [name for name in LEFT if "suspected" in name])
-def test_a_station_that_has_ignored_its_limits_stays_off(name):
+def test_station_that_ignored_its_limits_stays_off_after_an_upgrade(name):
     async def wait_after_the_upgrade():
         court = await upgraded(name)
         before_wh = court.left.plug.delivered_wh

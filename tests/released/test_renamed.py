@@ -105,7 +105,7 @@ class OfProtocol(Duck, Link):
 @pytest.mark.parametrize(
     "kind", [Mixed, Grandchild, WithOwnMembers, WithHelper, Duck, Wrapper, OfProtocol]
 )
-async def test_an_agent_publishes_through_a_programs_link(kind):
+async def test_agent_publishes_through_a_custom_broker_link_with_old_method_names(kind):
     broker, payloads = MemoryBroker(), []
     link = kind(broker)
     link.find_again()
@@ -122,7 +122,7 @@ async def test_an_agent_publishes_through_a_programs_link(kind):
 
 
 @pytest.mark.parametrize("bases", [(), (PublishLink,)])
-async def test_a_channel_publishes_through_a_programs_link(bases):
+async def test_data_channel_publishes_through_a_custom_broker_link_with_old_method_names(bases):
     flushes, contents = [], []
 
     class Own(*bases):
@@ -157,7 +157,7 @@ async def test_a_channel_publishes_through_a_programs_link(bases):
     assert flushes
 
 
-async def test_a_method_that_is_assigned_to_a_link_is_called_until_it_is_removed():
+async def test_method_patched_onto_a_link_by_its_old_name_is_called_until_removed():
     class Own(MemoryLink):
         def hear(self, topic, payload):
             super().hear(topic, payload.upper())
@@ -176,7 +176,7 @@ async def test_a_method_that_is_assigned_to_a_link_is_called_until_it_is_removed
     assert callback.mock_calls == [mock.call("a", b"ONE"), mock.call("a", b"TWO")]
 
 
-async def test_a_link_with_own_members_leaves_its_broker():
+async def test_link_subclass_with_its_own_attributes_unsubscribes_when_closed():
     broker, callback = MemoryBroker(), mock.Mock()
     async with WithOwnMembers(broker) as link:
         link.listen("a", callback)
@@ -184,7 +184,7 @@ async def test_a_link_with_own_members_leaves_its_broker():
     callback.assert_not_called()
 
 
-def test_a_mock_of_a_link_takes_the_old_calls():
+def test_autospec_mock_of_a_link_accepts_the_old_method_names():
     link = mock.create_autospec(MemoryLink, instance=True)
     link.listen("a", hear=print)
     link.tell("a", b"one")
@@ -196,7 +196,7 @@ class DoublingMeter(SimulatedMeter):
         await super().run(hear=lambda power_w: hear(2 * power_w))
 
 
-async def test_a_programs_meter_limits_the_outlets():
+async def test_meter_subclass_overriding_an_old_method_name_still_limits_the_outlets():
     class WithMargin(BuildingMeter):
         def hear(self, power_w):
             super().hear(power_w + 5_000)
@@ -214,7 +214,7 @@ async def test_a_programs_meter_limits_the_outlets():
     assert capacity.power_w() == 75_000
 
 
-async def test_a_programs_session_and_dialogue_buy_a_charge():
+async def test_session_subclasses_overriding_old_method_names_can_buy_a_charge():
     queued, processed, tasks = [], [], []
 
     class OwnDialogue(BuyerDialogue):
@@ -276,6 +276,6 @@ async def test_a_programs_session_and_dialogue_buy_a_charge():
         ("tangleway.runtime.sessions.sale", "Sale"),
     ],
 )
-def test_classes_are_found_in_their_modules(module, name):
+def test_old_class_names_can_still_be_found_in_their_modules(module, name):
     """Pickles look for them there."""
     assert isinstance(find(module, name), type)

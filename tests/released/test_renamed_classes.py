@@ -24,7 +24,7 @@ def present_classes():
     }
 
 
-def test_old_names_import_from_the_modules_that_still_exist():
+def test_renamed_classes_still_import_by_their_old_names_from_each_remaining_module():
     """If this fails, add the module to `tangleway/basics/old_names/renamed_classes.py`."""
     present, missing = present_classes() | REMOVED, []
     roots = {package.partition(".")[0] for package in PACKAGES}
@@ -39,7 +39,7 @@ def test_old_names_import_from_the_modules_that_still_exist():
     assert not missing, "\n".join(sorted(set(missing)))
 
 
-def test_an_old_name_is_the_class_that_its_module_uses():
+def test_old_class_name_resolves_to_the_renamed_class_of_its_own_module():
     from charger_agent.agent import ChargingSeller, ChargingTrade
     from tangleway.buying.trip_accounts import AccountGroup, Purse
     from vehicle_agent import settings

@@ -76,7 +76,9 @@ async def refusal_of_request(anna):
 
 
 @pytest.mark.parametrize("seller", [WithoutBase, OnBaseSeller, WithMixin, Grandchild])
-async def test_sentences_refuse_and_an_empty_text_reserves(monkeypatch, seller):
+async def test_legacy_seller_refuses_by_returning_text_and_reserves_by_an_empty_string(
+    monkeypatch, seller
+):
     monkeypatch.setattr(shops, "ChargingSeller", seller)
     town = await Town.of("anna", "mill")
     async with (
@@ -96,7 +98,7 @@ async def test_sentences_refuse_and_an_empty_text_reserves(monkeypatch, seller):
         await town.until_idle(shop.desk)
 
 
-async def test_a_replaced_method_is_called(monkeypatch):
+async def test_legacy_quote_and_reserve_methods_are_called_when_monkeypatched(monkeypatch):
     monkeypatch.setattr(ChargingTrade, "quote", lambda *_: "from the class")
     town = await Town.of("anna", "mill")
     async with (
@@ -112,7 +114,7 @@ async def test_a_replaced_method_is_called(monkeypatch):
         assert session.memory.reason == "from the instance"
 
 
-def test_a_restart_calls_the_override():
+def test_restoring_a_sale_calls_the_overridden_legacy_reserve_method():
     answers = []
 
     class Channel(DataTrade):
@@ -128,12 +130,12 @@ def test_a_restart_calls_the_override():
     assert answers == [""]
 
 
-def test_a_seller_must_still_define_how_it_offers():
+def test_seller_subclass_without_a_quote_method_cannot_be_instantiated():
     with pytest.raises(TypeError, match="abstract"):
         type("Mute", (BaseSeller,), {"deliver": None, "read": None})()
 
 
-def test_callers_of_a_seller_get_sentences():
+def test_legacy_seller_methods_still_return_refusals_as_strings():
     ports = DevicePorts(clock=ManualClock(), random=random.Random(0))
     gate, memory = (
         TollGateSeller(shops.gate(), ports, account=bytes(32)),
@@ -146,7 +148,7 @@ def test_callers_of_a_seller_get_sentences():
     assert BaseSeller.trust(SimpleNamespace(), memory) == "this gate trusts nobody"
 
 
-def test_callers_of_places_get_sentences():
+def test_legacy_place_methods_still_return_refusals_as_strings():
     clock, bay = ManualClock(), Bay("a")
     access = PlaceAccess(RefusalTexts("served", "left"), clock=clock)
     assert access.choices(b"anna", "a", [bay]) == ([bay],)

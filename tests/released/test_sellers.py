@@ -28,7 +28,7 @@ USUAL = ("open", "quote", "reserve", "arrived", "deliver", "pause", "read", "end
 
 
 @pytest.mark.parametrize("bases", [(), (Trade,), (SellerBackend, protocols.ShowingTrade)])
-async def test_a_released_seller_sells(monkeypatch, bases):
+async def test_seller_written_for_an_old_release_still_sells(monkeypatch, bases):
     """Its optional methods are called; members that only share a name with a hook are not."""
     usual, shown = shops.seller_of, []
 
@@ -63,7 +63,7 @@ async def test_a_released_seller_sells(monkeypatch, bases):
     assert shown
 
 
-def test_a_protocol_counts_only_with_all_its_members():
+def test_legacy_optional_protocol_is_used_only_if_the_seller_has_all_its_members():
     """Methods that were merged into one result keep their meaning."""
     seller = as_base_seller(
         SimpleNamespace(
@@ -83,7 +83,7 @@ def test_a_protocol_counts_only_with_all_its_members():
     assert isinstance(seller, BaseSeller)
 
 
-def test_released_protocols_are_found_and_checked():
+def test_released_seller_protocols_still_exist_and_support_isinstance():
     """Their oldest names work too."""
 
     class Gate(protocols.TrustingTrade):
@@ -100,7 +100,7 @@ def test_released_protocols_are_found_and_checked():
     assert not hasattr(protocols, "SupportsAnything")
 
 
-def test_a_method_added_to_a_public_seller_is_called():
+def test_legacy_optional_method_added_by_a_seller_subclass_is_called():
     class Showing(DataTrade):
         async def show(self, memory):
             pass
@@ -113,7 +113,7 @@ def test_a_method_added_to_a_public_seller_is_called():
     assert as_base_seller(seller).delivery_state(None) == DeliveryState(obstacle="too hot")
 
 
-async def test_a_charging_site_calls_the_methods_of_its_subclass(monkeypatch):
+async def test_legacy_overrides_in_a_charging_seller_subclass_are_called(monkeypatch):
     held_back = []
 
     class Site(ChargingTrade):
@@ -139,7 +139,7 @@ async def test_a_charging_site_calls_the_methods_of_its_subclass(monkeypatch):
     assert False in held_back
 
 
-async def test_a_car_park_calls_the_methods_of_its_subclass(monkeypatch):
+async def test_legacy_overrides_in_a_parking_seller_subclass_are_called(monkeypatch):
     class CarPark(ParkingTrade):
         def plugged_in_s(self, terms):
             return super().plugged_in_s(terms) or super().may_have_left_s(terms) or 7
@@ -152,7 +152,7 @@ async def test_a_car_park_calls_the_methods_of_its_subclass(monkeypatch):
         assert session.memory.plugged_in_s == 7
 
 
-def test_our_own_sellers_need_no_adapter():
+def test_built_in_seller_is_not_wrapped_in_the_legacy_adapter():
     ports = DevicePorts(clock=ManualClock(), random=random.Random(0))
     seller = as_base_seller(ChargingTrade(shops.charger(), ports, account=bytes(32)))
     assert not vars(seller).keys() & {"seen_car", "delivery_state", "offer_or_refuse"}
@@ -162,7 +162,9 @@ def test_our_own_sellers_need_no_adapter():
     ("sentence", "refusal", "deferral"),
     [("", None, None), ("later", Refusal("later"), Deferral("later"))],
 )
-def test_a_sentence_refuses_trust_but_grants_a_deferral(sentence, refusal, deferral):
+def test_legacy_text_result_means_refusal_from_trust_but_approval_from_defer(
+    sentence, refusal, deferral
+):
     members = {"trust": lambda *_: sentence, "defer": lambda *_: sentence, "closed": print}
     subclass = type("Own", (DataTrade,), members)(price=1, clock=ManualClock(), account=bytes(32))
     for seller in map(as_base_seller, (subclass, SimpleNamespace(patience_s=2.0, **members))):
@@ -170,7 +172,7 @@ def test_a_sentence_refuses_trust_but_grants_a_deferral(sentence, refusal, defer
         assert (seller.trust_or_refuse(None), seller.grant_deferral(None)) == (refusal, deferral)
 
 
-def test_a_new_subclass_builds_on_a_released_one():
+def test_new_style_seller_subclass_can_extend_a_legacy_subclass():
     class Released(DataTrade):
         def trust(self, memory):
             return super().trust(memory) + " today"

@@ -45,11 +45,11 @@ async def upgrade(name):
 
 
 @pytest.mark.parametrize("name", LEFT)
-def test_the_charge_continues_and_the_stations_are_still_known(name):
+def test_running_charge_and_saved_station_state_survive_an_upgrade(name):
     in_virtual_time(upgrade(name))
 
 
-def test_a_limit_without_a_date_still_ends_in_time_after_a_restart():
+def test_relative_charging_profile_still_expires_in_time_after_a_restart():
     """Such a limit counts from the transaction's start, which today's version saves."""
     case = "1.6, only relative"
     left = json.loads(json.dumps(in_virtual_time(charging(case))))

@@ -42,7 +42,9 @@ async def opened_twice(value: bytes) -> ParkedCar:
 
 
 @pytest.mark.parametrize("text", [text for text, _ in WITH_WARNINGS], ids=range(len(WITH_WARNINGS)))
-async def test_an_uncertain_parking_session_stays_uncertain(text: str) -> None:
+async def test_old_parking_session_whose_car_may_have_left_loads_with_its_fields_unchanged(
+    text: str,
+) -> None:
     saved = msgspec.msgpack.decode(value := base64.b64decode(text))
     parked = await opened_twice(value)
     del saved["excused_in_doubt"], saved["departure"]
@@ -60,7 +62,9 @@ async def test_an_uncertain_parking_session_stays_uncertain(text: str) -> None:
         {"is_in": True, "is_out": True, "out_since_us": 5, "left_us": 6},
     ],
 )
-async def test_a_released_parking_session_keeps_its_bay(flags: dict[str, int]) -> None:
+async def test_parking_session_saved_by_an_old_release_keeps_its_bay_and_flags(
+    flags: dict[str, int],
+) -> None:
     parked = await opened_twice(msgspec.msgpack.encode(RELEASED | flags))
     assert parked.has_left is flags["is_out"]
     assert {name: getattr(parked, name) for name in RELEASED | flags} == RELEASED | flags

@@ -17,7 +17,9 @@ def run(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_the_ledger_passes_its_audit(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_first_releases_ledger_still_passes_verification(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     """Every transaction is checked, and every signature against the policy of that time."""
     assert run_command(["ledger", "verify", str(run), "--policy", str(run / "policy.toml")]) == 0
     said = capsys.readouterr().out
@@ -25,7 +27,7 @@ def test_the_ledger_passes_its_audit(run: Path, capsys: pytest.CaptureFixture[st
     assert "checkpoint 6 (final) signed by tangleway/one-charge" in said
 
 
-def test_the_ledger_is_backed_up_and_restored(run: Path) -> None:
+def test_first_releases_ledger_can_be_backed_up_and_restored(run: Path) -> None:
     """A backup before an upgrade restores the same ledger."""
     kept, back = str(run / "kept"), str(run / "back")
     assert run_command(["ledger", "backup", str(run), "-o", kept]) == 0
@@ -42,8 +44,10 @@ def test_receipts_still_verify(run: Path, capsys: pytest.CaptureFixture[str]) ->
         assert run_command(verify) == 0, capsys.readouterr().out
 
 
-async def test_journals_open(run: Path) -> None:
-    """Each dialogue is read completely, and the count of starts continues."""
+async def test_first_releases_journals_still_open_and_their_sessions_are_readable(
+    run: Path,
+) -> None:
+    """The boot counter continues too."""
     journals = sorted(run.glob("*/journal.db"))
     assert journals
     for file in journals:

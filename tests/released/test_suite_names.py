@@ -40,7 +40,7 @@ class TestMixin(Skips, GateDriverSuite):
 """
 
 
-def test_an_override_replaces_the_test_under_either_name(tmp_path):
+def test_subclass_overrides_a_driver_suite_test_by_its_old_or_new_name(tmp_path):
     (tmp_path / "test_own.py").write_text(OWN_TESTS, "utf-8")
     selected = "a_fault_is_told or (a_fault and not TestPlain)"
     options = ["-v", "--tb=no", "--asyncio-mode=auto", "-k", selected]

@@ -60,7 +60,9 @@ def put_town_back(release, folder):
         ],
     ),
 )
-def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release, gantries):
+def test_network_keeps_balances_and_sales_and_sells_again_after_an_upgrade(
+    town, tmp_path, release, gantries
+):
     before = put_town_back(release, tmp_path)
     of_the_shop = {
         proof
@@ -96,7 +98,7 @@ def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release,
     ("release", "cars_wh"),
     slow_after(1, [("53238072", 27), ("105a37eb", 24), ("38c4e5b8", 26), ("db993cd4", 26)]),
 )
-def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path, release, cars_wh):
+def test_shop_stock_and_site_power_history_survive_an_upgrade(town, tmp_path, release, cars_wh):
     put_town_back(release, tmp_path)
     an_hour_ago_us = (time.time_ns() // 1000 // QUARTER_US - 4) * QUARTER_US  # Old ones expire.
     with closing(sqlite3.connect("mill/data/journal.db")) as journal, journal:
@@ -115,7 +117,7 @@ def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path, r
     assert (quarter.start_us, quarter.cars_wh, quarter.limit_w) == (an_hour_ago_us, cars_wh, 22_000)
 
 
-def test_an_outlet_keeps_its_energy_account(town, tmp_path):
+def test_outlets_unsold_energy_balance_survives_an_upgrade(town, tmp_path):
     put_town_back("53238072", tmp_path)
     with closing(sqlite3.connect("mill/data/journal.db")) as journal, journal:
         journal.execute("UPDATE site_energy_account SET balance_wh = 500 WHERE outlet = '1'")

@@ -25,7 +25,9 @@ from tests.support.town.town import GRANT, Town
         "24a4a97c",
     ],
 )
-async def test_a_charge_continues_after_the_upgrade_with_its_proof_and_limit(release, monkeypatch):
+async def test_home_charge_continues_after_an_upgrade_and_keeps_its_spending_limit(
+    release, monkeypatch
+):
     night = msgspec.json.decode(record_file("wishes", release).read_bytes(), type=Night)
     town = await Town.of("anna", speed=1)
     car = HomeCar(town, monkeypatch, is_there=False)  # It sleeps, so it could give no new proof.

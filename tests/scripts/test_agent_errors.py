@@ -16,7 +16,7 @@ from ledger_core import CheckFailedError
         ),
     ],
 )
-def test_the_exception_comes_first(function, monkeypatch):
+def test_agent_exception_is_reported_before_the_checks_that_it_makes_fail(function, monkeypatch):
     monkeypatch.setattr(function, lambda *_: 1 / 0)
     cause = r"^no_agent_failed: \S+ raised ZeroDivisionError.* \(test_agent_errors.py:\d+\); "
     with pytest.raises(CheckFailedError, match=cause):

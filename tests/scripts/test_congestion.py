@@ -64,7 +64,7 @@ def test_cars_pass_one_at_a_time_in_the_order_of_their_arrival(gate, paid):
 
 
 @pytest.mark.parametrize("starts_s", [[0, 600, 1_200], [0, 0, 0]], ids=["foreseen", "unforeseen"])
-def test_a_queue_of_hours_on_the_way_to_a_charger_loses_no_car(starts_s):
+def test_every_car_still_charges_after_queuing_for_hours_at_a_toll_gate(starts_s):
     charge = {"step": "charge", "energy_wh": "2 kWh", "within_m": 9_000}
     town = bridge(starts_s, service_s=3_600, car={"itinerary": [charge]})
     town["charger"] = [{"place": "east", "outlets": 3, "price": "0.40"}]
@@ -76,7 +76,7 @@ def test_a_queue_of_hours_on_the_way_to_a_charger_loses_no_car(starts_s):
     assert not run.skipped
 
 
-def test_a_car_that_is_refused_takes_no_capacity():
+def test_car_that_declines_the_toll_does_not_delay_the_gates_queue():
     town = bridge([0, 1], service_s=60)
     town["vehicle"][0]["purse"] = {"toll_max": "0.50"}
 
@@ -87,7 +87,7 @@ def test_a_car_that_is_refused_takes_no_capacity():
 
 
 @pytest.mark.parametrize("victim", ["bridge", "car-2"])
-def test_a_crash_during_the_queue_charges_nobody_twice_and_adds_no_capacity(victim):
+def test_crash_while_cars_queue_bills_nobody_twice_and_keeps_the_gates_throughput(victim):
     town = bridge([0, 1, 900], service_s=900)
     town["fault"] = [{"kill": victim, "at_s": 500, "away_s": 60}]
 
@@ -98,7 +98,7 @@ def test_a_crash_during_the_queue_charges_nobody_twice_and_adds_no_capacity(vict
     assert all(later - earlier > 898 for earlier, later in itertools.pairwise(ends_s))
 
 
-def test_the_wait_settles_at_the_extra_time_of_the_detour():
+def test_queue_wait_converges_to_the_extra_travel_time_of_the_detour():
     run = tw.simulate(bridge(range(0, 750, 15), service_s=45, has_ring=True, price="0"))
 
     settled = [step for step in run.steps[20:] if step["km"] < 6]
@@ -108,13 +108,13 @@ def test_the_wait_settles_at_the_extra_time_of_the_detour():
 
 
 @pytest.mark.parametrize("policy", ["fastest", "balanced"])
-def test_policies_count_a_queue_as_travel_time(policy):
+def test_routing_policies_count_a_gate_queue_as_travel_time(policy):
     town = bridge([0] * 8 + [200], service_s=300, has_ring=True, price="0", car={"policy": policy})
 
     assert [round(step["km"]) for step in tw.simulate(town).steps] == [5] * 8 + [10]
 
 
-def test_a_price_function_sees_the_wait():
+def test_price_function_receives_the_current_queue_wait():
     pricing = {"hook": lambda request: 1 + request.wait_s / 100}
 
     run = tw.simulate(bridge([0, 20, 40], service_s=100, pricing=pricing))
@@ -126,13 +126,13 @@ def test_a_price_function_sees_the_wait():
     ("gate", "sentence"),
     [({"service_s": -1}, "service_s"), ({"behaviour": "denies_payment"}, "delete service_s")],
 )
-def test_an_impossible_queue_is_refused(gate, sentence):
+def test_invalid_gate_queue_settings_are_refused(gate, sentence):
     with pytest.raises(InputError, match=sentence):
         tw.simulate(bridge([0], **{"service_s": 12} | gate))
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_turns_follow_arrivals_in_whatever_order_they_are_announced(seed):
+def test_gate_serves_cars_by_arrival_time_in_whatever_order_they_join_the_queue(seed):
     dice = random.Random(seed)
     arrivals_s = sorted(dice.uniform(100, 400) for _ in range(30))
     events = [(at_s - dice.uniform(0, 100), at_s) for at_s in arrivals_s]

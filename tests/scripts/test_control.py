@@ -32,7 +32,7 @@ def test_the_example_costs_the_same_in_replay_and_simulation(tmp_path, monkeypat
     assert (tmp_path / "cheap_hours.png").exists()
 
 
-def test_no_rule_of_the_example_beats_the_optimum(tmp_path, monkeypatch, capsys):
+def test_no_charging_strategy_in_the_example_beats_the_optimum(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("MPLBACKEND", "agg")
     table = runpy.run_path(str(ROOT / "examples/scenarios/compare_strategies.py"))["table"].round(2)
@@ -43,7 +43,7 @@ def test_no_rule_of_the_example_beats_the_optimum(tmp_path, monkeypatch, capsys)
     assert (tmp_path / "compare_strategies.png").exists()
 
 
-def test_the_manuals_function_flattens_the_load_in_both(tmp_path, capsys):
+def test_manuals_control_function_flattens_the_load_in_replay_and_simulation(tmp_path, capsys):
     page = (ROOT / "docs/start/strategies.md").read_text()
     (tmp_path / "first.py").write_text(re.search("```python\n(.*?)```", page, re.DOTALL)[1])
     function = runpy.run_path(str(tmp_path / "first.py"))["just_in_time"]
@@ -53,7 +53,7 @@ def test_the_manuals_function_flattens_the_load_in_both(tmp_path, capsys):
     assert run.steps[0]["kwh"] == pytest.approx(12, abs=0.01)
 
 
-def test_the_function_is_called_at_its_interval_with_the_present_energy():
+def test_control_function_is_called_at_its_interval_with_the_current_missing_energy():
     seen = []
     tw.simulate(yard(lambda site: seen.append(site) or {"1": 5_000}, control_every_s="1 h"))
     assert [int(site.hour) for site in seen] == [8, 9, 10]
@@ -65,36 +65,36 @@ def test_the_function_is_called_at_its_interval_with_the_present_energy():
 @pytest.mark.parametrize(
     ("control", "error"), [(lambda _: None, TypeError), (lambda _: next(iter(())), StopIteration)]
 )
-def test_a_failure_stops_the_simulation(control, error):
+def test_failing_control_function_stops_the_simulation(control, error):
     with pytest.raises(error):
         tw.simulate(yard(control))
 
 
-def test_kilowatts_give_a_warning():
+def test_control_function_that_returns_kilowatts_gives_a_warning():
     with pytest.warns(UserWarning, match="control"):
         run = tw.simulate(yard(lambda _: {"1": 7.4}, leaves="09:00"))
     assert any("return watts, not kilowatts" in each for each in run.warnings)
 
 
-def test_a_car_that_a_pause_leaves_short_names_the_function():
+def test_warning_names_the_control_function_if_its_pause_leaves_a_car_undercharged():
     with pytest.warns(UserWarning, match="control function of site had paused it"):
         tw.simulate(yard(lambda _: {"1": 0}, leaves="10:00"))
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
-def test_an_endless_pause_names_the_function():
+def test_error_names_the_control_function_if_it_pauses_a_car_forever():
     with pytest.raises(CheckFailedError, match="control function of site"):
         tw.simulate(yard(lambda _: {"1": 0}, leaves=None))
 
 
-def test_control_with_booking_is_refused():
+def test_control_function_combined_with_capacity_booking_is_refused():
     scenario = tw.read_story("short_feeder")
     next(each for each in scenario["charger"] if "booking" in each)["control"] = lambda _: {}
     with pytest.raises(InputError, match="control and booking both decide"):
         tw.simulate(scenario)
 
 
-def test_a_function_sees_the_same_surplus_in_a_replay_and_at_a_site():
+def test_control_function_sees_the_same_solar_surplus_in_replay_and_simulation():
     seen_w = set()
 
     def look(site):

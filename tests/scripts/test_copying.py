@@ -9,7 +9,7 @@ from tangleway.scripting.copying import pickled_with_code
 
 
 @pytest.mark.parametrize("is_global", [True, False])
-def test_a_function_with_a_cache_is_copied(is_global):
+def test_function_with_an_lru_cache_can_be_pickled_with_its_code(is_global):
     @functools.lru_cache(maxsize=7)
     def price(hour):
         return price(hour - 1) + 1 if hour else 40

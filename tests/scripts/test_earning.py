@@ -55,7 +55,7 @@ def run_guide(words):
 @pytest.mark.parametrize(
     "fault", slow_after(1, [[{"kill": "depot", "at_s": 5_000, "away_s": 60}], []])
 )
-def test_a_charger_sees_running_and_recent_sales(fault):
+def test_price_function_of_a_charger_sees_running_and_recent_sales(fault):
     seen = {}
 
     def price(request):
@@ -79,7 +79,7 @@ def test_a_charger_sees_running_and_recent_sales(fault):
 
 
 @pytest.mark.heavy
-def test_a_full_car_park_looks_full():
+def test_occupancy_computed_from_recent_sales_matches_the_parked_time():
     seen, parked = {}, run_guide("def parked")["parked"]
 
     def price(request):
@@ -111,7 +111,7 @@ def once_a_day(request):
     ],
     ids=["once a day", "the guide's cap, across a restart"],
 )
-def test_a_gate_caps_what_each_account_pays_in_a_day(hook, fault, tolls):
+def test_price_function_can_cap_each_accounts_daily_tolls(hook, fault, tolls):
     places = {"west": [0, 0], "ring": [2_500, 9_000], "east": [5_000, 0]}
     trips = [
         {"step": "drive", "to": ("east", "west")[number % 2], "depart_s": at}
@@ -132,7 +132,7 @@ def test_a_gate_caps_what_each_account_pays_in_a_day(hook, fault, tolls):
     assert [round(step["paid"], 2) for step in run.steps] == tolls * 2
 
 
-def test_a_shop_rewards_only_the_buyer_who_has_come_before():
+def test_shop_can_give_a_discount_only_to_returning_buyers():
     class Loyal(tw.Seller):
         item = "wash"
 
@@ -150,7 +150,7 @@ def test_a_shop_rewards_only_the_buyer_who_has_come_before():
 
 
 @pytest.mark.heavy
-def test_a_kiosks_sales_match_no_buyer():
+def test_sales_through_a_kiosk_are_listed_without_a_buyer_address():
     seen = []
 
     def price(request):
@@ -173,7 +173,7 @@ def test_a_kiosks_sales_match_no_buyer():
 
 
 @pytest.mark.parametrize("seconds", [-1, 1e9, float("nan"), "1 h", dt.timedelta(hours=1)])
-def test_sales_need_seconds(seconds):
+def test_sales_history_refuses_a_period_that_is_not_a_valid_number_of_seconds(seconds):
     with pytest.raises(ValueError, match="give seconds, from 0 to 691200"):
         tw.simulate(depot(pricing=pricing(hook=lambda request: request.sales(seconds) and None)))
 
@@ -203,7 +203,7 @@ def shop_with_past(monkeypatch, count, ask):
 
 
 @pytest.mark.slow
-def test_sales_take_time_in_proportion_to_their_number(monkeypatch):
+def test_reading_the_sales_history_takes_time_linear_in_the_number_of_sales_returned(monkeypatch):
     def measure(request):
         times_s = {}
         for seconds in (50, 5_000, 600_000):
@@ -226,14 +226,14 @@ def test_sales_can_be_read_from_threads(monkeypatch):
     assert shop_with_past(monkeypatch, 100, in_threads) == {100}
 
 
-def test_deleted_sales_are_not_silently_left_out(monkeypatch):
+def test_sales_history_raises_an_error_if_the_period_includes_pruned_sales(monkeypatch):
     monkeypatch.setattr(sale_history, "KEPT_MAX", 100)
     with pytest.raises(ValueError, match="only the latest 100 sales are kept"):
         shop_with_past(monkeypatch, 2_000, lambda request: request.sales(86_400))
 
 
 @pytest.mark.heavy
-def test_the_toll_of_the_example_counts_the_last_ten_minutes(capsys):
+def test_example_toll_rises_with_the_number_of_crossings_in_the_last_ten_minutes(capsys):
     run, printed = printed_by("traffic_toll", capsys)
     assert "ring road" in printed
     for sale in run.sales:
@@ -243,15 +243,15 @@ def test_the_toll_of_the_example_counts_the_last_ten_minutes(capsys):
         assert least <= round((sale["paid"] - 0.20) / 0.10) <= most
 
 
-def test_the_winner_of_the_auction_pays_the_second_bid(capsys):
+def test_winner_of_the_example_auction_pays_the_second_highest_bid(capsys):
     assert printed_by("auction", capsys)[1] == "bids-9 wins, and pays 6.00\n"
 
 
 # car.balance and owner
 
 
-def test_an_itinerary_function_gives_the_rows_of_its_list():
-    """So looking at the balance takes no time."""
+def test_itinerary_function_that_reads_the_balance_gives_the_same_steps_as_a_list():
+    """Reading the balance takes no simulated time."""
     steps = [BUY, {"step": "drive", "to": "mill"}, BUY]
     balances = []
 
@@ -283,13 +283,13 @@ def test_the_balance_is_the_last_known_one_while_the_node_is_offline():
 
 
 @pytest.mark.heavy
-def test_a_fleet_pays_its_charges_from_reports(capsys):
+def test_example_fleet_pays_for_charging_with_income_from_selling_reports(capsys):
     printed = printed_by("reporting_fleet", capsys)[1]
     assert "car-1 ends with 1.60 and 89 %" in printed
     assert "car-1 earned 17.50, paid 16.00" in printed
 
 
-def test_a_van_and_a_taxi_earn_in_the_included_scenario(tmp_path):
+def test_van_and_taxi_earn_money_in_the_included_scenario(tmp_path):
     run = tw.simulate("earning")
     run.save_page(tmp_path / "page.html")
 
@@ -299,7 +299,7 @@ def test_a_van_and_a_taxi_earn_in_the_included_scenario(tmp_path):
     assert "<td>fares (taxi)</td>" in (tmp_path / "page.html").read_text()
 
 
-def test_the_taxi_of_the_guide_drives_for_each_fare(capsys):
+def test_taxi_example_of_the_guide_makes_one_trip_for_each_fare(capsys):
     run = run_guide("def taxi")["run"]
     assert capsys.readouterr().out == "3 9.0\n"
     assert sum(step["km"] for step in run.steps) == 3 * 8
@@ -321,14 +321,14 @@ def test_a_car_does_not_buy_at_its_own_shop():
         ([shop(name, owner="car-1") for name in "ab"], "'car-1' can own only one shop"),
     ],
 )
-def test_a_wrong_owner_is_refused(shops, message):
+def test_shop_with_an_unknown_or_duplicate_owner_is_refused(shops, message):
     with pytest.raises(tw.TanglewayError, match=message):
         tw.simulate(town({"name": "car", "count": 2, "itinerary": [BUY]}, shop=shops))
 
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("kind", slow_after(1, ["buy", "drive"]))
-def test_refunds_of_its_shop_fail_no_purchase_of_a_car(kind):
+def test_refunds_by_a_cars_own_shop_do_not_make_the_cars_purchases_fail(kind):
     class Broken(tw.Seller):
         item, price, capacity = "junk", 0.1, 20
 
@@ -359,7 +359,7 @@ def test_refunds_of_its_shop_fail_no_purchase_of_a_car(kind):
 
 
 @pytest.mark.heavy
-def test_a_refund_whose_money_the_owner_has_spent_is_explained():
+def test_error_explains_a_refund_that_fails_because_the_shop_owner_spent_the_money():
     class Late(tw.Seller):
         item, price = "ride", 3
 
@@ -379,6 +379,6 @@ def test_a_refund_whose_money_the_owner_has_spent_is_explained():
         tw.simulate(town(*cars, shop=[shop(), shop("fares", seller=Late, owner="taxi")]))
 
 
-def test_a_car_without_funds_is_told_the_least_amount():
+def test_zero_funds_are_refused_with_an_example_of_a_valid_amount():
     with pytest.raises(tw.TanglewayError, match=r'funds: must be more than 0, such as "0\.01"'):
         tw.simulate(town({"name": "taxi", "funds": "0", "itinerary": [BUY]}))

@@ -46,7 +46,7 @@ def test_a_table_has_the_same_columns_and_types_with_and_without_rows(run, empty
     assert empty.to_pandas(table).empty or table in ("steps", "ledger")
 
 
-def test_power_covers_one_period_for_all_sites_but_the_list_keeps_its_rows(run):
+def test_power_dataframe_is_padded_to_one_period_for_all_sites_but_the_list_is_not(run):
     power = run.to_pandas("power").pivot(index="hour", columns="seller", values="kw")
     assert list(power.index) == [8, 8.25, 8.5, 8.75, 9]
     assert not power.isna().to_numpy().any()
@@ -56,7 +56,7 @@ def test_power_covers_one_period_for_all_sites_but_the_list_keeps_its_rows(run):
     assert [(row["seller"], row["hour"]) for row in run.power] == [("early", 8), ("late", 9)]
 
 
-def test_a_plot_shows_each_site_to_the_end_of_the_last_quarter_hour(run, empty):
+def test_power_plot_shows_each_site_until_the_end_of_the_last_quarter_hour(run, empty):
     ax = run.plot(Figure().subplots())
     assert [line.get_label() for line in ax.lines] == ["early", "late", "unused"]
     assert list(ax.lines[1].get_xdata()) == [8, 8.25, 8.5, 8.75, 9, 9.25]
@@ -64,7 +64,7 @@ def test_a_plot_shows_each_site_to_the_end_of_the_last_quarter_hour(run, empty):
     assert not empty.plot(Figure().subplots()).lines
 
 
-def test_a_sweep_has_its_columns_without_rows_and_one_period_for_all_cases():
+def test_sweep_dataframe_has_columns_when_empty_and_pads_all_cases_to_one_period():
     def study(kw):  # The name of a column, too.
         return town(car("a", "early", starts={11: "08:00", 22: "08:30"}[kw]))
 
@@ -80,7 +80,7 @@ def test_a_sweep_has_its_columns_without_rows_and_one_period_for_all_cases():
     assert len(rows) == 2
 
 
-def test_the_state_of_a_site_has_a_short_display():
+def test_site_state_has_an_abbreviated_repr():
     seen = []
     sessions = [{"arrival": 8, "departure": 17, "kwh": 12}] * 20
     tw.replay(sessions, prices=0.3, control=lambda site: seen.append(site) or {})
@@ -90,7 +90,7 @@ def test_the_state_of_a_site_has_a_short_display():
     assert [line.split("(")[0].strip() for line in cars] == [*["ChargingCar"] * 3, "... 17 more))"]
 
 
-def test_an_unknown_table_and_a_missing_package_are_explained(run, monkeypatch):
+def test_unknown_table_name_and_missing_optional_package_raise_helpful_errors(run, monkeypatch):
     with pytest.raises(InputError, match="no table 'sale': choose 'sales' or 'power'"):
         run.to_pandas("sale")
     monkeypatch.setitem(sys.modules, "pandas", None)

@@ -44,7 +44,7 @@ def calls(step, rounds):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("service", slow_after(2, STEPS))
-def test_a_late_sale_costs_as_much_as_an_early_one(service):
+def test_work_per_sale_does_not_grow_with_the_number_of_earlier_sales(service):
     tw.simulate(town([STEPS[service]]))  # Imports and caches.
 
     first, early, late = (calls(STEPS[service], rounds) for rounds in (1, 5, 21))
@@ -65,7 +65,7 @@ def test_a_late_sale_costs_as_much_as_an_early_one(service):
     ),
     ids=["parked", "waits for a price", "idle", "charges steadily"],
 )
-def test_rare_signs_of_life_save_messages_and_change_no_result(step, site, monkeypatch):
+def test_less_frequent_heartbeats_save_messages_and_change_no_result(step, site, monkeypatch):
     scenario = town([step] if "step" in step else van(step=step)["itinerary"], **site)
 
     def simulate():

@@ -128,7 +128,7 @@ floor_percent = {floor}
 """
 
 
-def test_these_are_all_functions_that_owners_can_supply():
+def test_every_kind_of_user_supplied_function_is_covered_by_a_hang_test():
     """A new one must be called through an `OwnCaller`, and hang in one of the tests below."""
     assert {*SITE_FUNCTIONS, *CAR_FUNCTIONS, "seller"} == OWN_CODE_KEYS
     assert SHOP_FUNCTIONS == METHODS
@@ -226,7 +226,9 @@ def stack(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("function", slow_after(1, SITE_FUNCTIONS))
-def test_a_site_follows_its_limit_uses_its_default_and_exits(stack, tmp_path, function):
+def test_site_with_a_hanging_user_function_obeys_its_limit_uses_defaults_and_exits(
+    stack, tmp_path, function
+):
     (tmp_path / "hang").touch()
     site = Site(stack, tmp_path, function)
     buyer = site.start(sys.executable, "-c", BUYER, site.card("anna"))
@@ -240,7 +242,7 @@ def test_a_site_follows_its_limit_uses_its_default_and_exits(stack, tmp_path, fu
     buyer.kill()
 
 
-def test_a_site_exits_while_its_own_driver_hangs(stack, tmp_path):
+def test_site_can_shut_down_while_a_custom_driver_hangs(stack, tmp_path):
     site = Site(stack, tmp_path)
     (tmp_path / "hang reading").touch()
     wait_for((tmp_path / "hung").exists)
@@ -261,7 +263,7 @@ def test_a_shop_sells_nothing_while_its_quote_hangs_then_recovers_and_exits(stac
     interrupt(shop)
 
 
-def test_a_plain_shop_needs_no_deliver_and_exits_while_one_hangs(stack, tmp_path):
+def test_plain_shop_works_without_a_deliver_function_and_exits_while_one_hangs(stack, tmp_path):
     site = Site(stack, tmp_path)
     sell = "import own, sys, tangleway as tw; tw.sell('map', price=1, card=sys.argv[1], {})"
     site.start(sys.executable, "-c", sell.format("name='maps'"), site.card("maps"))
@@ -278,7 +280,7 @@ def test_a_plain_shop_needs_no_deliver_and_exits_while_one_hangs(stack, tmp_path
     buyer.kill()
 
 
-def test_live_cars_give_up_or_ask_again_if_their_functions_hang(tmp_path, capfd):
+def test_cars_in_a_live_run_give_up_or_retry_if_their_user_functions_hang(tmp_path, capfd):
     calls = []
 
     def hangs_once(car):

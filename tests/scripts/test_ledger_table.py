@@ -30,7 +30,7 @@ def simulated_scenarios():
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.parametrize("name", list(simulated_scenarios()))
-def test_the_table_explains_each_final_balance(name, monkeypatch):
+def test_ledger_table_rows_add_up_to_each_final_balance(name, monkeypatch):
     balances = Counter()
 
     def read_balances(world, *rest):
@@ -53,7 +53,7 @@ def test_the_table_explains_each_final_balance(name, monkeypatch):
     assert {agent: explained[agent] for agent in balances} == balances
 
 
-def test_a_charge_is_a_hold_and_its_settlement():
+def test_charge_appears_in_the_ledger_table_as_a_hold_and_its_settlement():
     scenario = depot(van("van", step={"energy_wh": "2 kWh", "leaves_s": "09:00"}))
     run = tw.simulate(scenario)
     assert "ledger" not in vars(run)
@@ -72,7 +72,9 @@ def test_a_charge_is_a_hold_and_its_settlement():
 
 
 @pytest.mark.heavy
-def test_the_example_draws_a_tangle_and_finds_the_tips_of_the_paper(tmp_path, monkeypatch, capsys):
+def test_example_draws_the_tangle_and_its_tip_counts_match_the_whitepaper(
+    tmp_path, monkeypatch, capsys
+):
     monkeypatch.chdir(tmp_path)
     names = runpy.run_path(str(ROOT / "examples/scenarios/tangle_graph.py"))
 

@@ -54,19 +54,19 @@ TOO_LARGE = {
 
 
 @pytest.mark.parametrize("message", TOO_LARGE)
-def test_a_refusal_names_its_limit(message):
+def test_error_for_oversized_input_names_the_size_limit(message):
     with pytest.raises(InputError, match=message):
         TOO_LARGE[message]()
 
 
-def test_the_stated_nesting_works():
+def test_input_nested_to_the_documented_maximum_depth_is_accepted():
     with pytest.warns(UserWarning, match="ignoring column .more a a"):  # It ends in a number.
         assert len(tw.replay([ROW | {"more": nested(200)}]).sessions) == 1
 
 
 @pytest.mark.parametrize("pack", [bytes, gzip.compress])
 @pytest.mark.parametrize("form", ["csv", "json"])
-def test_the_rows_of_a_file_are_counted(pack, form, tmp_path, monkeypatch):
+def test_file_with_more_rows_than_the_limit_is_refused(pack, form, tmp_path, monkeypatch):
     def replay(count):
         csv = b"arrival,departure,kwh\n" + b"8,17,12\n" * count
         json = msgspec.json.format(msgspec.json.encode([ROW] * count))
@@ -80,7 +80,7 @@ def test_the_rows_of_a_file_are_counted(pack, form, tmp_path, monkeypatch):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it limits the address space")
-def test_a_small_file_with_a_gigabyte_of_rows_is_refused_within_three_gigabytes(tmp_path):
+def test_gzip_bomb_with_a_gigabyte_of_rows_is_refused_within_3_gb_of_memory(tmp_path):
     megabyte = gzip.compress(b"8,17,12\n" * 125_000)
     (tmp_path / "s.gz").write_bytes(gzip.compress(b"arrival,departure,kwh\n") + megabyte * 1_000)
     script = (
@@ -102,7 +102,7 @@ def shopping(itinerary, **shop):
 WASH = {"step": "buy", "item": "wash", "budget": "1"}
 
 
-def test_a_repeated_refusal_is_slowed_down_and_named_first():
+def test_repeatedly_refused_step_is_retried_with_backoff_and_named_first_in_the_error():
     hours = []
 
     def insists(car):
@@ -119,7 +119,7 @@ def test_a_repeated_refusal_is_slowed_down_and_named_first():
     assert hours[-1] - hours[-2] == pytest.approx(3, abs=0.02)
 
 
-def test_a_function_that_repeats_an_unaffordable_parking_step_is_told_that_reason():
+def test_error_names_the_budget_if_a_function_repeats_an_unaffordable_parking_step():
     park = {"step": "park", "duration_s": "1 h", "budget": "0.50"}
     hourly = {"tariff": {"elements": [{"kind": "time", "price": "2"}]}}
     kerb = {"name": "kerb", "place": "yard", "bays": 1, "pricing": hourly}
@@ -143,7 +143,7 @@ def test_a_car_can_wait_for_a_lower_price():
     assert 10 <= sale["start_h"] < 10.25
 
 
-def test_a_simulation_that_waits_for_a_paused_one_says_so(monkeypatch):
+def test_simulation_blocked_by_another_paused_simulation_gives_a_warning(monkeypatch):
     is_paused, may_go_on = threading.Event(), threading.Event()
 
     def pause(_request):
@@ -168,7 +168,7 @@ def test_a_simulation_that_waits_for_a_paused_one_says_so(monkeypatch):
     assert file == __file__
 
 
-def test_a_files_seed_is_a_plain_number(tmp_path):
+def test_seed_read_from_a_scenario_file_is_a_plain_int(tmp_path):
     (tmp_path / "town.toml").write_text("seed = 7")
     assert type(tw.read_scenario(tmp_path / "town.toml")["seed"]) is int
 

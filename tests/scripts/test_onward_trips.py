@@ -51,7 +51,7 @@ def test_a_car_on_a_motorway_never_turns_back_to_charge():
 
 
 @pytest.mark.parametrize("fault", [[], [{"kill": "car", "at_s": 5_000, "away_s": 60}]])
-def test_a_returned_list_is_taken_like_a_written_one_even_across_a_crash(fault):
+def test_step_list_returned_by_a_function_runs_like_a_static_itinerary_despite_a_crash(fault):
     steps = [drive(5, depart_s="09:00"), drive(10, depart_s="10:00"), drive(5, depart_s="05:00")]
     asked = []
 
@@ -68,7 +68,7 @@ def test_a_returned_list_is_taken_like_a_written_one_even_across_a_crash(fault):
     assert asked == [0, 3]
 
 
-def test_a_function_learns_of_a_skipped_step_within_its_list():
+def test_itinerary_function_receives_the_reason_for_a_skipped_step_of_its_list():
     reasons = []
 
     def itinerary(car):
@@ -89,7 +89,7 @@ def test_a_function_learns_of_a_skipped_step_within_its_list():
         ([drive(5)] * 1_001, tw.TanglewayError, "at most 1,000 at a time"),
     ],
 )
-def test_a_wrong_list_ends_the_simulation(answer, error, words):
+def test_invalid_step_list_from_an_itinerary_function_ends_the_simulation(answer, error, words):
     with pytest.raises(error, match=words):
         tw.simulate(road(10, 5, {"itinerary": lambda _: answer}))
 
@@ -106,7 +106,9 @@ class Slipstream(tw.Seller):
         ({"item": "slipstream", "price": "0.10", "place": "km0"}, 30),
     ],
 )
-def test_a_follower_pays_a_leader_without_a_place_on_the_way(goods, follower_km, tmp_path):
+def test_car_buys_from_a_shop_without_a_location_without_making_a_detour(
+    goods, follower_km, tmp_path
+):
     buy = BUY if "place" in goods else BUY | {"within_m": 100}
     leader = {"name": "leader", "itinerary": [drive(10)]}
     follower = {"itinerary": [drive(5), buy, drive(10), buy]}
@@ -135,7 +137,7 @@ STAY = {"step": "park", "duration_s": 600, "budget": "2", "within_m": 5_000}
         ([TOP_UP, STAY | {"near": "km2"}], 0, 2),
     ],
 )
-def test_a_detour_has_only_the_distance_that_the_car_drives(steps, detour_m, km):
+def test_offers_detour_counts_only_the_extra_distance_that_the_car_drives(steps, detour_m, km):
     offers = []
 
     def policy(offer, _conditions):

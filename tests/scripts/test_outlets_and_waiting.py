@@ -25,13 +25,13 @@ def behind_circuit(kw, *ratings_kw, **keys):
         (AMERICAN | {"site_voltage_v": 120, "site_power_w": "1.2 kW"}, 1.2),
     ],
 )
-def test_a_single_phase_supply_has_single_phase_outlets(site, kw):
+def test_outlets_on_a_single_phase_supply_give_a_one_phase_car_their_full_power(site, kw):
     [step] = tw.simulate(depot(van(phases=1, step={"leaves_s": "09:00"}), **site)).steps
 
     assert step["kwh"] == pytest.approx(kw, rel=0.01)
 
 
-def test_a_car_expects_the_whole_power_of_a_single_phase_site():
+def test_one_phase_car_expects_full_power_when_comparing_single_phase_sites():
     town = depot(van(phases=1, policy="fastest"), **AMERICAN)
     town["charger"] += depot(name="slower", **AMERICAN | {"outlets": outlets(7.68)})["charger"]
 
@@ -57,7 +57,7 @@ def test_a_car_expects_the_whole_power_of_a_single_phase_site():
         ),
     ],
 )
-def test_a_car_gets_the_slowest_outlet_that_is_in_time(vans, site, ratings_kw):
+def test_car_gets_the_slowest_outlet_that_meets_its_departure_time(vans, site, ratings_kw):
     mixed = {"outlets": site.get("outlets", outlets(11)) + outlets(50), "site_power_w": "72 kW"}
 
     sales = tw.simulate(depot(*vans, **site | mixed)).sales
@@ -66,7 +66,7 @@ def test_a_car_gets_the_slowest_outlet_that_is_in_time(vans, site, ratings_kw):
     assert [int(sale["place"].split("/")[1]) for sale in sales] == ratings_kw
 
 
-def test_a_declined_offer_does_not_keep_the_fast_outlet_from_the_next_car():
+def test_fast_outlet_is_available_to_the_next_car_after_a_declined_offer():
     first = van(policy="cheapest", step={"leaves_s": None})
     taxi = van("taxi", starts_s="08:05", step={"leaves_s": None})
     town = depot(first, taxi, outlets=outlets(11, 50))
@@ -76,7 +76,7 @@ def test_a_declined_offer_does_not_keep_the_fast_outlet_from_the_next_car():
 
 
 @pytest.mark.parametrize("energy", ["22 kWh", "2 kWh"])
-def test_a_default_limit_that_stops_a_charge_is_named(energy):
+def test_warning_names_the_default_spending_limit_that_stops_a_charge(energy):
     kroner = pricing({"kind": "flat", "price": "25"}, kwh="5")
 
     with pytest.warns(UserWarning, match="purse.daily_loss_max"):
@@ -85,7 +85,7 @@ def test_a_default_limit_that_stops_a_charge_is_named(energy):
     assert not tw.simulate(depot(raised, pricing=kroner)).skipped
 
 
-def test_a_default_limit_on_the_way_to_a_charger_is_named():
+def test_warning_names_the_default_toll_limit_that_blocks_the_route_to_a_charger():
     town = depot(van(place="farm")) | {"road": [{"ends": ["farm", "yard"]}]}
     town["place"].append({"name": "farm", "position_m": [2_000, 0]})
     gate = {"name": "gate", "road": ["farm", "yard"], "at_m": 500}
@@ -111,7 +111,7 @@ def order(at, limit):
         ),
     ],
 )
-def test_a_car_that_waited_and_is_short_names_what_took_the_power(vans, site, cause):
+def test_warning_names_what_took_the_power_if_a_deferred_charge_ends_short(vans, site, cause):
     with pytest.warns(UserWarning, match=f"^van: .* waiting and then {cause} took the power"):
         tw.simulate(depot(*vans, pricing=pricing(**CHEAP_LATE), **site))
 
@@ -120,7 +120,7 @@ def test_a_car_that_waited_and_is_short_names_what_took_the_power(vans, site, ca
     ("prices", "leaves", "kwh"),
     [({}, "15:00", 22), (CHEAP_LATE, "09:00", 11), (CHEAP_LATE, "19:00", 22)],
 )
-def test_a_car_that_is_full_or_did_not_wait_gives_no_warning(prices, leaves, kwh):
+def test_no_warning_if_a_car_is_fully_charged_or_its_charge_was_not_deferred(prices, leaves, kwh):
     town = depot(van(step={"leaves_s": leaves}), pricing=pricing(**prices), **WAKING_BUILDING)
 
     run = tw.simulate(town)
@@ -147,7 +147,9 @@ def test_a_car_that_has_queued_does_not_wait_for_the_sun_beyond_its_departure():
         ({}, {"leaves_s": "38 h"}, 8.8 + 36),
     ],
 )
-def test_the_idle_fee_of_a_long_stay_runs_from_ready_by_to_the_departure(prices, times, paid):
+def test_idle_fee_of_a_multi_day_session_runs_from_the_ready_by_time_to_departure(
+    prices, times, paid
+):
     [step] = tw.simulate(depot(van(step=times), pricing=pricing(IDLE_FEE, **prices))).steps
 
     assert step["paid"] == pytest.approx(paid, abs=0.05)

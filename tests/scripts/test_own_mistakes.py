@@ -61,7 +61,9 @@ def shop(deliver):
         ("charger", {"messages": 2}, "energy"),
     ],
 )
-def test_a_price_of_the_wrong_kind_gives_the_list_price(kind, prices, remedy):
+def test_price_function_returning_the_wrong_price_kind_falls_back_to_the_list_price(
+    kind, prices, remedy
+):
     with pytest.warns(UserWarning, match=rf"seller: the list price holds.*priced\({remedy}="):
         assert paid(kind, lambda _: tw.priced(**prices)) == LIST_PRICES[kind]
 
@@ -76,18 +78,18 @@ def test_a_price_of_the_wrong_kind_gives_the_list_price(kind, prices, remedy):
         ("toll_gate", 0, 0),
     ],
 )
-def test_a_number_replaces_the_unit_price(kind, price, cost):
+def test_number_returned_by_a_price_function_replaces_the_unit_price(kind, price, cost):
     assert paid(kind, lambda _: price) == cost
 
 
 @pytest.mark.parametrize("kind", LIST_PRICES)
-def test_a_price_function_can_refuse(kind):
+def test_price_function_can_refuse_a_sale(kind):
     run = tw.simulate(town(kind, lambda _: tw.Refusal("members only")))
     assert (run.sales, "members only" in run.skipped[0]["reason"]) == ([], True)
 
 
 @pytest.mark.parametrize("answer", [True, float("nan"), "cheap", [1]], ids=str)
-def test_any_other_answer_stops_a_simulation(answer):
+def test_invalid_return_value_of_a_price_function_stops_the_simulation(answer):
     with pytest.raises((InputError, TypeError, ValueError), match="it returned"):
         tw.simulate(town("toll_gate", lambda _: answer))
 
@@ -109,18 +111,18 @@ async def async_generator(self, sale):
         (lambda self, sale: setattr(self, "log", bytes(2_000_000)), "state is over 1 MB", 5),
     ],
 )
-def test_a_mistake_in_deliver_is_a_warning(deliver, warning, cost):
+def test_mistake_in_a_sellers_deliver_method_gives_a_warning(deliver, warning, cost):
     with pytest.warns(UserWarning, match=warning):
         assert paid("shop", shop(deliver)) == cost
 
 
-def test_a_time_of_day_is_state():
+def test_time_of_day_values_can_be_saved_in_a_sellers_state():
     times = [dt.time(7, 30), dt.time(7, 30, 1, 5, dt.UTC)]
     assert unpack(pack(times)) == times
     assert paid("shop", shop(lambda self, sale: setattr(self, "opens", times))) == 5
 
 
-def test_a_live_run_shows_a_single_failure_and_no_false_warning(tmp_path, capfd):
+def test_live_run_warns_exactly_once_about_a_price_function_that_failed_once(tmp_path, capfd):
     calls = []
 
     def fails_once(request):

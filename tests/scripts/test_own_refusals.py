@@ -35,7 +35,7 @@ def simulate(seller):
     )
 
 
-def test_a_refused_offer_is_quoted_in_tables_and_summary():
+def test_reason_for_a_refused_offer_appears_in_tables_and_summary():
     run = simulate(Refusing)
 
     assert {row["reason"] for row in run.negotiations} == {WHY}
@@ -44,12 +44,12 @@ def test_a_refused_offer_is_quoted_in_tables_and_summary():
     assert WHY in line
 
 
-def test_a_refused_delivery_is_quoted_in_its_sale():
+def test_reason_for_a_refused_delivery_appears_in_its_sale_row():
     [sale] = simulate(Refunding).sales
     assert sale["reason"].endswith(f": {WHY}")
 
 
 @pytest.mark.parametrize("seller", [Refusing, Refunding])
-def test_the_report_quotes_a_refusal(seller, tmp_path):
+def test_reason_for_a_refusal_appears_in_the_html_report(seller, tmp_path):
     simulate(seller).save_page(tmp_path / "page.html")
     assert WHY in (tmp_path / "page.html").read_text("utf-8")

@@ -52,7 +52,7 @@ def numeric_keys(annotation, path=""):
             yield from numeric_keys(inner, path)
 
 
-def test_each_numeric_key_warns_about_another_unit_or_is_exempt():
+def test_each_numeric_key_warns_about_a_probably_wrong_unit_or_is_exempt():
     shapes = Scenario | SimulatedChargerOptions | SimulatedMeterOptions | SimulatedOperatorOptions
     exempt = tuple(f".{key}" for key, least in PLAUSIBLE_FROM.items() if not least)
     keys = set(numeric_keys(shapes))
@@ -116,7 +116,7 @@ def with_road(length_m, *, east_m=9_000, toll=None):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_probable_mistake_gives_one_warning(table, words):
+def test_probable_unit_or_time_series_mistake_gives_exactly_one_warning(table, words):
     [warning] = read(table).settings_warnings
 
     assert re.search(words, warning)
@@ -141,13 +141,13 @@ def test_plausible_data_gives_no_warning(table):
     assert read(table).settings_warnings == ()
 
 
-def test_a_load_in_quarter_hours_limits_the_charge():
+def test_building_load_given_in_quarter_hours_limits_the_charge():
     [step] = tw.simulate(depot(meter=meter(QUARTERS_W, step_s="15 min"))).steps
 
     assert step["kwh"] == pytest.approx(8, abs=0.05)
 
 
-def test_the_steps_of_a_function_are_checked_too():
+def test_steps_returned_by_an_itinerary_function_get_unit_warnings_too():
     charge = {"step": "charge", "energy_wh": 13.5, "budget": "9"}
 
     with pytest.warns(UserWarning, match='energy_wh: .* "13.5 kWh"'):
@@ -172,7 +172,7 @@ def test_the_steps_of_a_function_are_checked_too():
     ],
     ids=repr,
 )
-def test_a_moment_has_many_forms(starts):
+def test_start_time_is_accepted_in_many_string_datetime_and_numpy_formats(starts):
     [car] = read(depot(van(starts_s=starts), begins_at="2026-06-03T08:00:00+02:00")).story.vehicle
 
     assert (car.starts_s, car.steps[0].leaves_s) == (6341, 4 * 3600)
@@ -187,17 +187,19 @@ def test_a_moment_has_many_forms(starts):
         (pd.Timestamp("2026-06-03 06:30:05", tz="Europe/Oslo"), "2026-06-03 06:30:05", 10),
     ],
 )
-def test_the_first_car_completes_the_beginning(begins_at, meant, starts_s):
+def test_missing_parts_of_begins_at_are_taken_from_the_first_cars_start_time(
+    begins_at, meant, starts_s
+):
     scenario = read(depot(van(starts_s="2026-06-03 06:30:15"), begins_at=begins_at)).story
 
     assert (scenario.begins_at, scenario.vehicle[0].starts_s) == (meant, starts_s)
 
 
-def test_the_minute_of_the_beginning_is_not_tomorrow():
+def test_start_time_in_the_same_minute_as_begins_at_does_not_mean_the_next_day():
     assert read(depot(van(starts_s="08:00"), begins_at="08:00:30")).story.vehicle[0].starts_s == 0
 
 
-def test_a_price_file_is_read_in_the_zone_of_the_beginning(tmp_path):
+def test_price_file_is_read_in_the_time_zone_of_begins_at(tmp_path):
     rows = (f"2026-06-03T{hour:02}:00Z,{100 if hour < 8 else 300}\n" for hour in range(24))
     (file := tmp_path / "prices.csv").write_text("Time,Price (EUR/MWh)\n" + "".join(rows))
     car = van(step={"leaves_s": None, "energy_wh": "10 kWh"})
@@ -223,6 +225,6 @@ def test_a_price_file_is_read_in_the_zone_of_the_beginning(tmp_path):
         ),
     ],
 )
-def test_an_error_names_the_time_that_is_wrong(table, key):
+def test_error_for_an_invalid_time_names_its_key(table, key):
     with pytest.raises(InputError, match=re.escape(f": {key}")):
         read(table)

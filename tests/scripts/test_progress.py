@@ -29,7 +29,7 @@ except KeyboardInterrupt:
     ("call", "bar"),
     [("simulate(town)", b"/900 steps"), ("sweep(town, seeds=4, processes=2)", b"/4 cases")],
 )
-def test_a_terminal_shows_only_the_bar_until_ctrl_c_ends_all_processes(call, bar):
+def test_terminal_shows_only_the_progress_bar_and_ctrl_c_ends_all_processes(call, bar):
     screen, terminal = pty.openpty()
     with subprocess.Popen(
         [sys.executable, "-c", LONG_STUDY.format(call=call)],

@@ -108,7 +108,7 @@ def staff(*accounts):
         (SUN_LATER | {"step.by_s": "09:00", "step.leaves_s": "11:00"}, "charged_h", 8.5),
     ],
 )
-def test_a_key_acts(changes, key, expected):
+def test_each_scenario_key_has_its_expected_effect_on_the_result(changes, key, expected):
     [step] = tw.simulate(scenario(changes)).steps
 
     assert (step[key], step["reason"]) == (pytest.approx(expected, abs=0.02), "")
@@ -130,7 +130,7 @@ def test_a_key_acts(changes, key, expected):
         (grid_order(29_700), "at_s counts from begins_at"),
     ],
 )
-def test_a_key_warns_in_python_and_on_the_page(changes, words):
+def test_suspicious_setting_warns_in_python_and_in_the_html_report(changes, words):
     with pytest.warns(UserWarning, match=words) as caught:
         run = tw.simulate(scenario(changes))
 
@@ -166,7 +166,7 @@ def test_a_key_without_effect_warns(changes, words):
 @pytest.mark.parametrize(
     ("rotations", "kwh"), [(["RST"] * 3, 22 / 3), (["RST", "STR", "TRS"], 22), ([""] * 3, 22 / 3)]
 )
-def test_single_phase_cars_share_the_wire_of_their_wallboxes(rotations, kwh):
+def test_single_phase_cars_share_power_only_with_wallboxes_on_the_same_phase(rotations, kwh):
     wallboxes = [
         {"name": str(number), "power_w_max": "7.4 kW", "phase_rotation": rotation}
         for number, rotation in enumerate(rotations)
@@ -179,7 +179,9 @@ def test_single_phase_cars_share_the_wire_of_their_wallboxes(rotations, kwh):
 
 
 @pytest.mark.parametrize(("site_kw", "kwh", "is_warned"), [(22, 12, True), (44, 22, False)])
-def test_a_study_warns_if_the_reserve_on_other_wires_limits_cars(site_kw, kwh, is_warned, recwarn):
+def test_study_warns_if_capacity_reserved_on_other_phases_limits_cars(
+    site_kw, kwh, is_warned, recwarn
+):
     rotated = [
         {"name": each, "power_w_max": "22 kW", "phase_rotation": each}
         for each in ("RST", "STR", "TRS")
@@ -193,7 +195,7 @@ def test_a_study_warns_if_the_reserve_on_other_wires_limits_cars(site_kw, kwh, i
     assert ["on the other wires" in str(each.message) for each in recwarn] == [True] * is_warned
 
 
-def test_the_command_shows_doubts_and_alerts(tmp_path):
+def test_simulate_command_shows_warnings_and_alerts(tmp_path):
     file = tmp_path / "story.toml"
     file.write_text(dump(scenario({"top.title": "A town", "car.funds": 100})))
 
@@ -214,7 +216,7 @@ def test_the_command_shows_doubts_and_alerts(tmp_path):
         ({"car.place": "farm", "top.road": []}, "no road leads"),
     ],
 )
-def test_a_reason_names_the_limit_that_applied(changes, words):
+def test_reason_for_a_skipped_step_names_the_limit_that_applied(changes, words):
     assert words in tw.simulate(scenario(changes)).skipped[0]["reason"]
 
 
@@ -227,7 +229,7 @@ def test_a_reason_names_the_limit_that_applied(changes, words):
         (staff("nobody"), "pricing.groups"),
     ],
 )
-def test_a_mistake_has_a_short_traceback(changes, words):
+def test_scenario_error_has_a_short_traceback(changes, words):
     with pytest.raises(InputError, match=words) as caught:
         tw.simulate(scenario(changes))
 
@@ -238,7 +240,7 @@ def test_a_mistake_has_a_short_traceback(changes, words):
     ("changes", "seller"),
     [({}, "mill"), ({"step.seller": "rival"}, "rival"), ({"step.leaves_s": "09:00"}, "rival")],
 )
-def test_the_cheapest_site_depends_on_the_stay_unless_one_is_named(changes, seller):
+def test_car_picks_the_cheapest_site_including_idle_fees_unless_a_seller_is_named(changes, seller):
     town = scenario(IDLE_FEE | {"car.policy": "cheapest"} | changes)
     rival = scenario({"site.name": "rival", "tariff.elements": [ENERGY | {"price": 0.5}]})
     town["charger"] += rival["charger"]
@@ -246,7 +248,7 @@ def test_the_cheapest_site_depends_on_the_stay_unless_one_is_named(changes, sell
     assert tw.simulate(town).steps[0]["seller"] == seller
 
 
-def test_neither_an_idle_fee_nor_a_daily_limit_stops_a_car_two_days_later():
+def test_car_can_charge_again_two_days_later_despite_idle_fee_and_daily_spending_limit():
     town = scenario(IDLE_FEE | {"step.leaves_s": "11:00", "car.purse.daily_spend_max": "30"})
     steps = town["vehicle"][0]["itinerary"]
     steps += [{"step": "drive", "to": "town", "depart_s": "48 h"}, steps[0] | {"leaves_s": "51 h"}]
@@ -263,7 +265,7 @@ def test_neither_an_idle_fee_nor_a_daily_limit_stops_a_car_two_days_later():
         ({"kind": "flat", "price": "3", "from_s": "20 min"}, 3),
     ],
 )
-def test_a_stay_passes_the_checks_with_any_tariff(element, paid, slice_s):
+def test_parking_is_billed_correctly_with_linear_stepped_and_flat_tariffs(element, paid, slice_s):
     pricing = {"published": True, "tariff": {"elements": [element]}}
     garage = {"name": "garage", "place": "town", "bays": 1, "pricing": pricing, "slice_s": slice_s}
     park = {"step": "park", "duration_s": "35 min", "overstay_s": "10 min", "budget": "20"}
@@ -273,7 +275,7 @@ def test_a_stay_passes_the_checks_with_any_tariff(element, paid, slice_s):
     assert step["paid"] == pytest.approx(paid, abs=0.01)
 
 
-def test_a_table_with_a_function_plays_live(tmp_path, capfd):
+def test_scenario_dict_with_a_price_function_runs_with_real_processes(tmp_path, capfd):
     price = 0.77
     changes = {"pricing.hook": lambda _: tw.priced(energy=price), "step.energy_wh": "1 kWh"}
 
@@ -286,7 +288,7 @@ def test_a_table_with_a_function_plays_live(tmp_path, capfd):
 
 
 @pytest.mark.parametrize("timing", [{"step.leaves_s": "11:00"}, {"top.begins_at": "08:50"}])
-def test_a_battery_follows_its_curve_despite_a_start_fee_and_a_change_of_price(timing):
+def test_battery_follows_its_charging_curve_despite_a_start_fee_and_a_price_change(timing):
     site = {"site.site_power_w": "150 kW", "outlet.power_w_max": "150 kW"}
     site["tariff.elements"] = [ENERGY, {"kind": "flat", "price": "1.50"}]
     car = {"car.battery.capacity_wh": "40 kWh", "car.charge_percent": 80, "step.energy_wh": "8 kWh"}

@@ -58,7 +58,7 @@ def evening():
     return tw.simulate(town(car={"itinerary": watched(balances)})), balances
 
 
-def test_tables_show_both_directions_without_netting(evening):
+def test_tables_show_bought_and_sold_energy_without_netting(evening):
     run, balances = evening
     for row in (*run.steps, *run.sales):
         assert (row["sold_kwh"], row["earned"]) == (10, 5.2)
@@ -84,14 +84,14 @@ def test_the_report_shows_the_cars_income(evening, tmp_path):
 
 
 @pytest.mark.heavy
-def test_the_example_prints_its_figures(capsys):
+def test_evening_peak_example_prints_its_expected_figures(capsys):
     runpy.run_path(str(examples_folder() / "scenarios" / "evening_peak.py"))
     waiting, selling = capsys.readouterr().out.splitlines()
     assert "sells 0.00 kWh, spends 3.60 in all, and leaves with 80.7 %" in waiting
     assert "sells 10.00 kWh, spends 1.93 in all, and leaves with 80.7 %" in selling
 
 
-def test_a_car_keeps_its_reserve():
+def test_car_stops_selling_at_its_battery_reserve():
     [step] = tw.simulate(town(charge({"keeps_percent": 50}))).steps
     assert step["sold_kwh"] == pytest.approx(5.8 * 0.85, abs=0.002)
 
@@ -124,7 +124,7 @@ def test_a_full_car_sells_and_is_filled_again():
     ids=["outlet", "one phase", "single-phase site", "DC", "car_phases", "connection", "circuit"],
 )
 @pytest.mark.filterwarnings("ignore:.*lacked energy")
-def test_sold_power_keeps_all_limits(car, site, kw):
+def test_sold_power_stays_within_outlet_phase_circuit_and_site_limits(car, site, kw):
     scenario = town(charge(leaves_s="18:20"), car=car, control=lambda it: peak(it, -50_000), **site)
     assert tw.simulate(scenario).power[0]["kw"] == pytest.approx(-kw, rel=0.01)
 
@@ -146,7 +146,9 @@ def test_sold_power_keeps_all_limits(car, site, kw):
     ids=["roof", "after sunset", "no room", "between calls", "one wire", "three wires"],
 )
 @pytest.mark.filterwarnings("ignore:.*lacked energy")
-def test_cars_share_the_connection_with_a_roof_and_keep_each_wire(car, site, kw):
+def test_selling_cars_share_the_export_limit_with_a_solar_roof_and_respect_each_phase(
+    car, site, kw
+):
     scenario = town(charge(leaves_s="18:20"), car=car, control=lambda it: peak(it, -11_000), **site)
     sold_kw = -sum(row["kw"] for row in tw.simulate(scenario).power if row["hour"] == 18)
     assert sold_kw == pytest.approx(kw, rel=0.01)
@@ -196,7 +198,9 @@ def buffered(visitor_w, battery_w, **site):
     ],
     ids=["both are cut", "charging is cut", "not named", "a building takes it", "beside a roof"],
 )
-def test_an_answer_that_fits_only_as_a_net_flow_is_cut_and_warns(visitor_w, battery_w, site, kwh):
+def test_control_setpoints_that_fit_only_as_a_net_flow_are_reduced_with_a_warning(
+    visitor_w, battery_w, site, kwh
+):
     with pytest.warns(UserWarning, match="its net flow fits|visitor: it lacked") as caught:
         run = buffered(visitor_w, battery_w, **site)
 
@@ -205,11 +209,13 @@ def test_an_answer_that_fits_only_as_a_net_flow_is_cut_and_warns(visitor_w, batt
 
 
 @pytest.mark.parametrize(("visitor_w", "battery_w"), [(20_000, -20_000), (50_000, -10_000)])
-def test_an_answer_that_is_obeyed_or_too_high_anyway_has_no_warning(visitor_w, battery_w):
+def test_no_net_flow_warning_if_setpoints_fit_or_exceed_the_limit_even_when_netted(
+    visitor_w, battery_w
+):
     assert buffered(visitor_w, battery_w).warnings == ()
 
 
-def test_a_site_pays_each_kwh_before_it_takes_the_next(monkeypatch):
+def test_site_pays_the_car_for_each_kwh_before_it_takes_the_next(monkeypatch):
     unpaid_wh, usual = [], BuyBack.pay
 
     async def pay_slowly(self, debt):
@@ -224,7 +230,7 @@ def test_a_site_pays_each_kwh_before_it_takes_the_next(monkeypatch):
     assert unpaid_wh == [1_000] * 10
 
 
-def test_the_journal_forgets_energy_of_ended_sales(monkeypatch):
+def test_journal_deletes_the_sold_energy_records_of_ended_sales(monkeypatch):
     sites, usual = [], BuyBack.close
 
     async def close(self):
@@ -256,7 +262,7 @@ def test_the_journal_forgets_energy_of_ended_sales(monkeypatch):
     ],
     ids=["funds", "price", "kW", "kWh", "reserve", "leaves early", "no control"],
 )
-def test_a_mistake_gets_a_warning(scenario, warning, sold_kwh):
+def test_probable_mistake_in_the_selling_settings_gives_a_warning(scenario, warning, sold_kwh):
     with pytest.warns(UserWarning, match=warning):
         [step] = tw.simulate(scenario).steps
 
@@ -275,17 +281,17 @@ def test_a_car_that_reaches_no_charger_is_not_warned_of_a_missing_buyer():
     assert run.warnings == ()
 
 
-def test_selling_needs_a_departure():
+def test_selling_without_a_departure_time_is_refused():
     with pytest.raises(tw.TanglewayError, match="a charge with sells needs leaves_s"):
         tw.simulate(town({key: it for key, it in charge().items() if key != "leaves_s"}))
 
 
-def test_a_budget_without_room_for_the_replacement_is_named():
+def test_reason_names_a_budget_too_small_to_buy_back_the_sold_energy():
     [skipped] = tw.simulate(town(charge(budget="5"))).skipped
     assert "with the energy that replaces sells.energy_wh" in skipped["reason"]
 
 
-def test_negative_watts_need_a_car_that_sells():
+def test_negative_watts_are_refused_for_a_car_that_does_not_sell():
     def always(site):
         return {car.outlet: -7_000 for car in site.cars}
 
@@ -309,7 +315,7 @@ FAULTS = [
     ("victim", "at_s"),
     slow_after(3, FAULTS),
 )
-def test_a_fault_changes_no_balance_and_costs_at_most_one_kwh(victim, at_s):
+def test_crash_while_selling_changes_no_balance_and_leaves_at_most_one_kwh_unpaid(victim, at_s):
     balances = []
     scenario = town(car={"itinerary": watched(balances)})
     scenario["fault"] = [{"kill": victim, "at_s": at_s, "away_s": 300}]
@@ -334,7 +340,7 @@ def test_a_fault_changes_no_balance_and_costs_at_most_one_kwh(victim, at_s):
     ],
     ids=["keeps sold energy", "gains too much", "drives for free"],
 )
-def test_the_energy_check_notices_a_planted_error(monkeypatch, owner, method, bug):
+def test_energy_conservation_check_detects_an_injected_bug(monkeypatch, owner, method, bug):
     monkeypatch.setattr(owner, method, bug(getattr(owner, method)))
     scenario = town(car={"itinerary": [{"step": "drive", "to": "yard"}, charge()]})
 
@@ -342,7 +348,7 @@ def test_the_energy_check_notices_a_planted_error(monkeypatch, owner, method, bu
         tw.simulate(scenario)
 
 
-def test_the_books_notice_a_slice_that_is_not_paid(monkeypatch):
+def test_accounting_check_detects_sold_energy_that_is_not_paid_for(monkeypatch):
     async def forget(self, debt):
         await self.runtime.debts.close(debt)
 

@@ -25,7 +25,7 @@ def cells(run, *keys):
     return [tuple(row[key] for key in keys) for row in run.sessions]
 
 
-def test_the_guides_car_earns_what_arithmetic_says(capsys):
+def test_selling_example_of_the_guide_earns_the_calculated_amount(capsys):
     page = (ROOT / "docs/start/selling.md").read_text("utf-8")
     code = re.findall(r"```python\n(.*?)```", page, re.DOTALL)[0]
     names = {}
@@ -37,7 +37,7 @@ def test_the_guides_car_earns_what_arithmetic_says(capsys):
     assert len(code.splitlines()) < 30
 
 
-def test_each_car_agrees_with_ev2gym():
+def test_each_cars_energy_flows_match_the_ev2gym_simulator():
     """`test_selling_against_ev2gym.py` describes these days."""
     for line in Path(__file__).with_name("ev2gym_days.jsonl").read_text().splitlines():
         day = json.loads(line)
@@ -75,7 +75,7 @@ def random_study(draw, count):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize(("seed", "count", "step_s"), [(200_000, 1_000, 900), (200_001, 100, 300)])
-def test_random_actions_keep_all_bounds_and_add_up(seed, count, step_s):
+def test_random_setpoints_respect_all_limits_and_energy_and_money_add_up(seed, count, step_s):
     draw = Random(seed)
     rows, arguments = random_study(draw, count)
     site, steps = tw.ReplaySite(rows, step_s=step_s, **arguments), []
@@ -127,7 +127,7 @@ def assert_money_adds_up(steps, arguments, step_s):
             assert step["cost"] == pytest.approx(cost, abs=1e-6)
 
 
-def test_stepping_with_a_rule_gives_the_tables_of_a_replay():
+def test_stepping_with_a_control_function_gives_the_same_tables_as_a_replay():
     rows, arguments = random_study(Random(1), 30)
     rule = {"control": lambda site: sell(site) if site.hour % 3 < 1 else {}, "step_s": 900}
     site = tw.ReplaySite(rows, **arguments, **rule)
@@ -141,7 +141,7 @@ def test_stepping_with_a_rule_gives_the_tables_of_a_replay():
 
 
 @pytest.mark.parametrize("step_s", [None, 900])
-def test_spare_energy_changes_nothing_until_a_car_sells(step_s):
+def test_spare_kwh_column_changes_no_result_unless_a_car_sells(step_s):
     rows, arguments = random_study(Random(2), 30)
     del arguments["selling_prices"], arguments["round_trip_percent"]
 
@@ -161,7 +161,7 @@ def test_a_selling_car_frees_power_for_another_until_its_battery_is_drawn_down()
     assert "18.0 kWh sold" in repr(run)
 
 
-def test_an_export_is_cut_as_soon_as_the_car_that_took_it_is_full():
+def test_export_is_cut_to_the_site_limit_once_the_car_that_absorbed_it_is_full():
     site = tw.ReplaySite([CAR | {"kwh": 2}, STORE], limit_kw=10)
 
     row = site.step({"car": 20_000, "store": -30_000})
@@ -169,7 +169,7 @@ def test_an_export_is_cut_as_soon_as_the_car_that_took_it_is_full():
     assert (row["grid_kw"], row["sold_kwh"]) == (-10, 2 + 2.5)
 
 
-def test_a_function_sees_what_a_car_can_still_sell_after_losses():
+def test_control_function_sees_how_much_a_car_can_still_sell_after_losses():
     site = tw.ReplaySite([STORE], round_trip_percent=80)
     site.step({"store": -16_000})
 
@@ -197,7 +197,7 @@ def test_negative_watts_are_valid_at_an_empty_outlet_but_not_for_a_car_that_does
     ids=["number", "list", "dict", "table"],
 )
 @pytest.mark.parametrize("time_zone", ["", "Europe/Oslo"])
-def test_selling_prices_have_the_forms_of_prices(selling_prices, time_zone):
+def test_selling_prices_can_be_a_number_list_dict_or_table(selling_prices, time_zone):
     store = STORE | {"arrival": "2027-01-04 09:00", "departure": "2027-01-04 10:00"}
 
     run = tw.replay([store], selling_prices=selling_prices, control=sell, time_zone=time_zone)
@@ -205,7 +205,7 @@ def test_selling_prices_have_the_forms_of_prices(selling_prices, time_zone):
     assert cells(run, "cost") == [(-3.6,)]
 
 
-def test_an_export_may_have_spare_energy_with_decimal_commas(tmp_path):
+def test_csv_column_for_spare_energy_is_read_with_decimal_commas(tmp_path):
     rows = "Start;End;kWh;Max kW;Spare (kWh)\n04.01.2027 09:00;04.01.2027 10:00;1,5;11;2,5"
     (tmp_path / "sessions.csv").write_text(rows)
 
@@ -225,12 +225,12 @@ def test_an_export_may_have_spare_energy_with_decimal_commas(tmp_path):
         ({"spare_kwh": 5}, {"selling_prices": 30}, "selling_prices are around 30"),
     ],
 )
-def test_a_probable_mistake_warns(row, arguments, words):
+def test_probable_mistake_in_the_selling_arguments_gives_a_warning(row, arguments, words):
     with pytest.warns(UserWarning, match=words):
         tw.replay([CAR | row], **arguments)
 
 
 @pytest.mark.parametrize("percent", [0.9, 101, "most"])
-def test_losses_need_a_percentage(percent):
+def test_invalid_round_trip_percent_is_refused(percent):
     with pytest.raises(InputError, match="round_trip_percent must be"):
         tw.replay([STORE], round_trip_percent=percent)

@@ -51,7 +51,9 @@ def table(buying="", selling="", *, buying_by=1, selling_by=1, time="time"):
         ("A", "B", {"price": "A", "selling_price": "B", "unit": "EUR/kWh"}),
     ],
 )
-def test_one_file_holds_both_prices(tmp_path, buying, selling, columns):
+def test_one_file_can_hold_buying_and_selling_prices_in_two_columns(
+    tmp_path, buying, selling, columns
+):
     table(buying, selling).to_csv(file := tmp_path / "prices.csv", index=False)
 
     assert replayed(prices=file, selling_prices=str(file), columns=columns) == (-1, ())
@@ -63,7 +65,7 @@ def test_one_file_holds_both_prices(tmp_path, buying, selling, columns):
     "headings",
     [("import EUR/kWh", "export EUR/kWh"), ("price (EUR/kWh)", "Einspeisevergütung €/kWh")],
 )
-def test_an_empty_column_of_prices_is_named(tmp_path, headings, empty, cell):
+def test_warning_names_an_empty_price_column(tmp_path, headings, empty, cell):
     prices = table(*headings).assign(**{headings[empty]: cell})
     prices.to_csv(file := tmp_path / "prices.csv", index=False)
 
@@ -72,7 +74,7 @@ def test_an_empty_column_of_prices_is_named(tmp_path, headings, empty, cell):
     assert len([each for each in found if f"{headings[empty]!r} has no prices" in each]) == 1
 
 
-def test_one_file_holds_both_series():
+def test_one_table_can_hold_buying_and_selling_prices_as_two_series():
     frame = pd.concat(
         [table("EUR/kWh").assign(channel="general"), table("", "EUR/kWh").assign(channel="feedIn")]
     )
@@ -83,7 +85,7 @@ def test_one_file_holds_both_series():
     assert 'add columns={"selling_series"' in warning
 
 
-def test_the_buying_column_is_not_taken_for_selling_in_silence():
+def test_ambiguous_selling_price_column_gives_a_warning_or_an_error():
     frame = table("A EUR/kWh", "B EUR/kWh")
 
     _, [warning] = replayed(prices=frame, selling_prices=frame, columns={"price": "A EUR/kWh"})
@@ -95,7 +97,7 @@ def test_the_buying_column_is_not_taken_for_selling_in_silence():
 
 
 @pytest.mark.parametrize("heading", ["compensation", "buyback", "payout"])
-def test_an_unknown_heading_beside_the_buying_prices_is_named(heading):
+def test_warning_names_an_unrecognised_column_next_to_the_buying_prices(heading):
     frame = table("price EUR/kWh", heading)
     both = {"prices": frame, "selling_prices": frame}
 
@@ -106,13 +108,13 @@ def test_an_unknown_heading_beside_the_buying_prices_is_named(heading):
     assert replayed(**both, columns={"selling_price": heading})[0] == -1
 
 
-def test_a_table_with_one_price_may_serve_both_sides():
+def test_table_with_one_price_column_may_serve_for_buying_and_selling():
     frame = table("price EUR/kWh", "volume MWh")
 
     assert replayed(prices=frame, selling_prices=frame) == (-4, ())
 
 
-def test_each_table_has_its_own_unit_and_headings():
+def test_buying_and_selling_price_tables_can_have_different_units_and_headings():
     prices, columns = table("price", buying_by=1_000, time="t"), {"unit": "EUR/MWh", "time": "t"}
     named, in_cents = table("", "price EUR/kWh"), table("", "price", selling_by=100)
 
@@ -124,7 +126,7 @@ def test_each_table_has_its_own_unit_and_headings():
     assert replayed(prices=prices, selling_prices=in_cents, columns=columns) == (-1, ())
 
 
-def test_options_without_the_prefix_still_serve_the_selling_table():
+def test_column_options_without_the_selling_prefix_also_apply_to_the_selling_table():
     selling = table("price", "B", selling_by=100)
     columns = {"price": "B", "unit": "ct/kWh"}
 
@@ -151,13 +153,13 @@ def test_options_without_the_prefix_still_serve_the_selling_table():
         ({"selling_prices": 0.15, "columns": {"selling_unit": "ct/kWh"}}, "has no effect"),
     ],
 )
-def test_reversed_signs_and_cents_get_one_warning(arguments, words):
+def test_prices_with_reversed_signs_or_in_cents_give_one_warning(arguments, words):
     [warning] = replayed(**arguments)[1]
 
     assert words in warning
 
 
-def test_plausible_prices_are_silent():
+def test_plausible_prices_give_no_warning():
     assert replayed(selling_prices=[0.15] * 18 + [-0.05] * 3 + [0.15] * 3) == (3, ())
     assert replayed(selling_prices=0) == (2, ())
     assert replayed(

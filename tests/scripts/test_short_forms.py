@@ -37,7 +37,7 @@ def paid(**table):
     return [round(step["paid"], 2) for step in run.steps]
 
 
-def test_the_short_form_gives_the_rows_of_the_long_form():
+def test_short_scenario_form_gives_the_same_results_as_the_long_form():
     def pricing(kind, price):
         return {"published": True, "tariff": {"elements": [{"kind": kind, "price": price}]}}
 
@@ -63,7 +63,7 @@ def test_the_short_form_gives_the_rows_of_the_long_form():
     assert [round(step["paid"], 2) for step in run.steps[:2]] == [4, 3]
 
 
-def test_the_first_scripts_of_the_manual_print_what_it_says(capsys):
+def test_first_scripts_of_the_manual_print_the_documented_output(capsys):
     page = (ROOT / "docs/start/scripts.md").read_text("utf-8")
     for code in re.findall(r"```python\n(.*?)```", page, re.DOTALL)[:2]:
         exec(code, {})
@@ -74,7 +74,7 @@ def test_the_first_scripts_of_the_manual_print_what_it_says(capsys):
     assert capsys.readouterr().out.splitlines() == [*waits, "16.5"]
 
 
-def test_a_gate_asks_its_price_of_every_class():
+def test_single_toll_price_applies_to_every_vehicle_class():
     drive = {"place": "a", "itinerary": [{"step": "drive", "to": "b"}]}
     gate = {"road": ["a", "b"], "at_m": 500, "price": "2.50"}
 
@@ -84,14 +84,14 @@ def test_a_gate_asks_its_price_of_every_class():
     )
 
 
-def test_a_function_may_leave_out_the_budget_and_the_only_place():
+def test_steps_from_a_function_may_omit_the_budget_and_the_only_place():
     steps = [{"step": "drive", "depart_s": "09:00"}, CHARGE, {"step": "buy", "item": "wash"}]
     car = {"itinerary": lambda car: None if car.step else steps}
 
     assert paid(charger=[SITE], shop=[{"item": "wash", "price": "8"}], vehicle=[car]) == [0, 4, 8]
 
 
-def test_trips_with_their_own_accounts_need_no_budget():
+def test_car_with_a_fresh_account_for_each_trip_needs_no_budget():
     car = {"fresh_account": True, "itinerary": [CHARGE, {"step": "drive"}, CHARGE]}
 
     assert paid(charger=[SITE], vehicle=[car]) == [4, 0, 4]
@@ -102,7 +102,7 @@ def test_a_car_with_a_till_needs_a_budget_for_its_trip_tokens():
         loaded(till=[{}], vehicle=[{"fresh_account": True, "till": "till", "itinerary": [CHARGE]}])
 
 
-def test_only_cars_without_a_budget_get_more_money():
+def test_only_cars_without_a_budget_get_large_default_funds():
     cars = [[CHARGE], [CHARGE | {"budget": "9"}], [{"step": "drive"}]]
     scenario = loaded(
         vehicle=[*({"itinerary": it} for it in cars), {"itinerary": cars[0], "funds": "3"}]
@@ -111,7 +111,7 @@ def test_only_cars_without_a_budget_get_more_money():
     assert [each.funds // TOKEN for each in scenario.vehicle] == [400_000, 1, 1, 3]
 
 
-def test_a_scenario_in_the_long_form_is_unchanged():
+def test_applying_defaults_leaves_a_long_form_scenario_unchanged():
     car = {"name": "car", "place": "a", "itinerary": [{"step": "drive", "to": "b"}]}
     gate = {"name": "gate", "road": ["a", "b"], "at_m": 5, "pricing": {"classes": {"car": "2"}}}
     cars = [car, car | {"name": "taxi", "itinerary": "rules:next_step"}]
@@ -120,11 +120,11 @@ def test_a_scenario_in_the_long_form_is_unchanged():
     assert with_defaults(long) == long
 
 
-def test_the_largest_town_has_enough_money():
+def test_default_token_supply_is_enough_for_2000_cars():
     assert loaded(vehicle=[{"count": 1_000, "itinerary": [CHARGE]}] * 2).network.supply == 10**15
 
 
-def test_a_real_car_still_needs_a_budget():
+def test_charge_step_outside_a_scenario_still_requires_a_budget():
     with pytest.raises(msgspec.ValidationError, match="budget"):
         msgspec.convert({"step": "charge", "energy_wh": 5_000}, Charge)
 
@@ -139,7 +139,7 @@ def test_default_names_are_unique():
     assert loaded(vehicle=[{"count": 20}]).vehicle[0].names[::19] == ["car-01", "car-20"]
 
 
-def test_without_a_map_the_place_may_have_any_name():
+def test_scenario_without_a_map_accepts_any_name_for_its_single_place():
     scenario = loaded(charger=[SITE], vehicle=[{"place": "depot"}])
 
     assert scenario.charger[0].place == scenario.place[0].name == "depot"
@@ -156,7 +156,7 @@ def test_without_a_map_the_place_may_have_any_name():
         {"outlets": 3, "meter": {"driver": "simulated", "options": {"building_w": [90_000]}}},
     ],
 )
-def test_a_site_without_a_limit_carries_all_its_outlets(site):
+def test_site_without_a_power_limit_supplies_all_its_outlets_at_full_power(site):
     def hours(**limit):
         cars = {"count": 3, "phases": 1, "itinerary": [CHARGE]}
         run = tw.simulate({"charger": [SITE | site | limit], "vehicle": [cars]})
@@ -165,7 +165,7 @@ def test_a_site_without_a_limit_carries_all_its_outlets(site):
     assert hours() == pytest.approx(hours(site_power_w="1000 kW"), abs=0.01)
 
 
-def test_the_largest_connection_is_that_of_the_settings():
+def test_site_power_above_the_maximum_of_the_settings_is_refused():
     assert loaded(charger=[SITE | {"site_power_w": SITE_POWER_W_MAX}])
     with pytest.raises(InputError, match="site_power_w"):
         loaded(charger=[SITE | {"site_power_w": SITE_POWER_W_MAX + 1}])
@@ -181,7 +181,7 @@ def test_the_largest_connection_is_that_of_the_settings():
         ({"load_percent": 30}, (100, 30)),
     ],
 )
-def test_a_price_changes_only_in_the_ways_that_are_written(pricing, moves):
+def test_short_price_has_no_discount_or_load_surcharge_unless_configured(pricing, moves):
     found = loaded(charger=[SITE | {"pricing": pricing}]).charger[0].pricing
 
     assert (found.floor_percent, found.load_percent) == moves
@@ -195,7 +195,7 @@ def test_a_price_changes_only_in_the_ways_that_are_written(pricing, moves):
         ("toll_gate", {"road": ["a", "b"], "at_m": 500}),
     ],
 )
-def test_mistakes_in_a_price_name_its_key(kind, seller):
+def test_errors_and_warnings_about_a_price_name_its_key(kind, seller):
     table = ROAD | {kind: [seller | {"price": 2}]}
     [warning] = scenario_warnings(loaded(**table), table)
 
@@ -210,19 +210,19 @@ def test_mistakes_in_a_price_name_its_key(kind, seller):
 
 
 @pytest.mark.parametrize(("kind", "size"), [("charger", "outlets"), ("car_park", "bays")])
-def test_a_function_as_price_is_referred_to_the_hook(kind, size):
+def test_function_given_as_price_is_refused_with_a_hint_to_use_pricing_hook(kind, size):
     with pytest.raises(InputError, match=rf"{kind}\[0\]\.price: .*pricing\.hook"):
         tw.simulate({kind: [{size: 1, "price": lambda _: 0.3}], "vehicle": []})
 
 
-def test_a_short_scenario_survives_the_file_for_real_processes(tmp_path):
+def test_short_scenario_round_trips_through_a_toml_file(tmp_path):
     scenario = loaded(charger=[SITE], vehicle=[{"itinerary": [CHARGE]}])
     (file := tmp_path / "town.toml").write_text(dump(scenario), "utf-8")
 
     assert scenario_from(read_table(file), file) == scenario
 
 
-def test_junk_is_left_to_the_checks_of_the_format():
+def test_junk_values_raise_only_one_line_input_errors():
     chance = random.Random(1)
     junk = [0, -1, True, 0.5, "", "x", [], [[]], ["x", 1], {}, {"a": 1}, [{"step": []}]]
     keys = ("name", "place", "price", "pricing", "count", "itinerary", "outlets", "process")
@@ -241,7 +241,7 @@ def stay_warnings(stays_s):
     return scenario_warnings(loaded(**table), table)
 
 
-def test_drawn_stays_and_energies_give_no_warning():
+def test_random_durations_and_energies_give_no_false_unit_warning():
     for seed in range(10):
         draw = random.Random(seed)
         hours = [draw.expovariate(1) for _ in range(20)]
@@ -255,7 +255,7 @@ def test_drawn_stays_and_energies_give_no_warning():
         assert scenario_warnings(loaded(**table), table) == ()
 
 
-def test_stays_in_hours_still_give_a_warning():
+def test_durations_given_in_hours_instead_of_seconds_give_a_warning():
     draw = random.Random(1)
     hours = [1 + draw.expovariate(1) for _ in range(20)]
 
@@ -265,7 +265,7 @@ def test_stays_in_hours_still_give_a_warning():
 
 
 @pytest.mark.parametrize(("unit_s", "is_warned"), [(3_600, False), (1, True)])
-def test_a_function_may_draw_short_stays(unit_s, is_warned):
+def test_short_durations_from_a_function_warn_only_if_they_look_like_hours(unit_s, is_warned):
     def park_once(car):
         hours = 0.0287567 if car.name == "car-1" else 0.5 + car.random.random()
         return None if car.step else PARK | {"duration_s": unit_s * hours}
@@ -279,7 +279,7 @@ def test_a_function_may_draw_short_stays(unit_s, is_warned):
         assert bool(tw.simulate(town).warnings) is is_warned
 
 
-def test_an_endless_itinerary_is_stopped_in_simulated_time():
+def test_endless_itinerary_is_stopped_by_a_limit_on_simulated_time():
     car = {"itinerary": lambda car: {"step": "drive", "depart_s": car.time_s + 86_400}}
 
     with pytest.raises(CheckFailedError, match=r"after 8\.4 days of simulated time.*return None"):

@@ -34,7 +34,7 @@ def town(*steps, hook=None, outlets=1, **car):
 
 
 @pytest.mark.parametrize("speed", [1, 10, 60, 600])
-def test_a_queue_is_served_at_every_speed(speed):
+def test_all_queued_cars_are_charged_at_every_simulation_speed(speed):
     run = tw.simulate(town(count=3) | {"speed": speed})
     assert [(sale["kwh"], sale["paid"]) for sale in run.sales] == [(2, 0.8)] * 3
     assert run.skipped == []
@@ -42,7 +42,7 @@ def test_a_queue_is_served_at_every_speed(speed):
 
 
 @pytest.mark.parametrize("speed", [10, 300])
-def test_a_driver_waits_as_long_at_every_speed(speed):
+def test_driver_gives_up_after_the_same_simulated_time_at_every_speed(speed):
     long = CHARGE | {"energy_wh": "11 kWh"}
     run = tw.simulate(town(long, count=2, patience_s="30 min") | {"speed": speed})
     [skipped] = run.skipped
@@ -50,14 +50,14 @@ def test_a_driver_waits_as_long_at_every_speed(speed):
     assert "all outlets are taken" in skipped["reason"]
 
 
-def test_a_car_waits_for_its_turn_in_real_time_too():
+def test_cars_taking_turns_on_a_weak_connection_all_finish_at_real_time_speed():
     scenario = town(CHARGE | {"energy_wh": "1.5 kWh"}, count=3) | {"speed": 1}
     outlets = [{"name": name, "power_w_max": 5_000, "power_w_min": 4_200} for name in "abc"]
     scenario["charger"][0] |= {"outlets": outlets, "site_power_w": "5 kW", "slice_wh": 500}
     assert [sale["kwh"] for sale in tw.simulate(scenario).sales] == [1.5] * 3
 
 
-def test_a_poor_car_says_at_once_why_it_bought_nothing(tmp_path):
+def test_car_with_too_small_a_budget_gives_up_at_once_and_reports_why(tmp_path):
     run = tw.simulate(town(CHARGE | {"budget": "0.01"}))
     [skipped] = run.skipped
     assert (run.sales, skipped["vehicle"], skipped["kind"]) == ([], "car", "charge")
@@ -67,7 +67,7 @@ def test_a_poor_car_says_at_once_why_it_bought_nothing(tmp_path):
     assert "car gave up step 1 (charge) at 08:0" in (tmp_path / "page.html").read_text()
 
 
-def test_an_unmet_must_is_an_error_with_its_reason():
+def test_unmet_required_sales_count_raises_an_error_with_the_reason():
     with pytest.raises(CheckFailedError, match=r"0 settled, 1 expected.*the budget is 0\.01"):
         tw.simulate(town(CHARGE | {"budget": "0.01"}) | {"must": {"charge": 1}})
 
@@ -88,7 +88,7 @@ itinerary = [
 """
 
 
-def test_the_command_has_the_same_rows(tmp_path):
+def test_simulate_command_returns_the_same_rows_as_the_python_api(tmp_path):
     (file := tmp_path / "poor.toml").write_text(POOR)
     done = run_here("simulate", file, "--json", "-")
     run, document = tw.simulate(file), json.loads(done.stdout)
@@ -99,7 +99,7 @@ def test_the_command_has_the_same_rows(tmp_path):
     assert "but eva gave up step 1 (buy)" in done.stderr
 
 
-def test_a_live_run_tells_the_same(tmp_path):
+def test_live_run_also_reports_skipped_steps_and_their_reasons(tmp_path):
     (file := tmp_path / "poor.toml").write_text(POOR)
     page = tmp_path / "page.html"
     done = run_here("run", file, "--headless", "--data", tmp_path / "run", "--report", page)
@@ -110,19 +110,19 @@ def test_a_live_run_tells_the_same(tmp_path):
     assert "eva gave up step 1 (buy)" in page.read_text()
 
 
-def test_a_car_buys_only_its_item():
+def test_buy_step_is_skipped_if_no_seller_has_the_requested_item():
     [skipped] = tw.simulate(town({"step": "buy", "item": "tyres", "budget": "9"})).skipped
     assert "no seller of 'tyres' is online" in skipped["reason"]
 
 
-def test_a_delay_holds_for_a_first_charge_and_energies_vary():
+def test_vary_randomises_the_delay_and_energy_of_the_first_charge():
     vary = {"delay_s": ["2 h", "3 h"], "energy_wh": ["1 kWh", "3 kWh"]}
     run = tw.simulate(town({"step": "charge", "budget": "6"}, count=2, outlets=2, vary=vary))
     assert all(10 <= sale["start_h"] <= 11.1 and 1 <= sale["kwh"] <= 3 for sale in run.sales)
     assert len({sale["kwh"] for sale in run.sales}) == 2
 
 
-def test_times_of_day_follow_each_other():
+def test_times_of_day_in_an_itinerary_roll_over_to_the_next_day():
     drives = [{"step": "drive", "to": "mill", "depart_s": at} for at in ("7:30", "22:00", "06:00")]
     scenario = scenario_from(town(*drives), Path("story"))
     assert scenario.begins_at == "07:30"
@@ -130,7 +130,7 @@ def test_times_of_day_follow_each_other():
     assert scenario.time_limit_s * scenario.speed > 24 * 3600
 
 
-def test_a_price_function_knows_hour_occupancy_and_needs():
+def test_price_function_receives_hour_occupancy_and_requested_energy():
     seen = []
 
     def price(request):
@@ -157,12 +157,12 @@ def test_a_price_function_knows_hour_occupancy_and_needs():
         (town(policy=lambda offer, charge_request: None), TypeError),
     ],
 )
-def test_an_own_function_ends_the_simulation_with_its_error(scenario, error):
+def test_error_in_a_user_function_ends_the_simulation_with_that_error(scenario, error):
     with pytest.raises(error):
         tw.simulate(scenario)
 
 
-def test_own_modules_are_found_beside_the_scenario(tmp_path, monkeypatch):
+def test_user_modules_are_imported_from_the_scenarios_folder(tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path])
     monkeypatch.setenv("PYTHONPATH", "")
     (tmp_path / "bids_beside.py").write_text("def mine(offer, wish):\n    return offer.cost\n")
@@ -175,7 +175,7 @@ def test_own_modules_are_found_beside_the_scenario(tmp_path, monkeypatch):
         tw.simulate(town(hook="nowhere:price"))
 
 
-async def test_it_works_inside_an_event_loop_and_prints_nothing(capfd):
+async def test_simulate_works_inside_an_event_loop_and_prints_nothing(capfd):
     assert len(tw.simulate(town()).sales) == 1
     await asyncio.sleep(0)
     assert capfd.readouterr() == ("", "")
@@ -189,7 +189,7 @@ async def test_it_works_inside_an_event_loop_and_prints_nothing(capfd):
         ("grid_town", "16 sales, 0 steps given up"),
     ],
 )
-def test_examples(name, printed, tmp_path, monkeypatch, capsys):
+def test_example_scripts_print_their_expected_output(name, printed, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     runpy.run_path(str(EXAMPLES / f"{name}.py"), run_name="__main__")
     assert printed in capsys.readouterr().out
@@ -206,7 +206,7 @@ def test_examples_are_short():
         assert len(file.read_text().splitlines()) < limits.get(file.stem, 40), file
 
 
-def test_a_car_that_restarts_without_the_node_meets_the_deadline_of_its_last_stay():
+def test_parking_is_still_settled_if_the_car_restarts_during_a_long_node_outage():
     stay = {"step": "park", "duration_s": 600, "budget": "9"}
     scenario = town(stay, {"step": "drive", "to": "mill", "depart_s": "2 h"})
     prices = {"tariff": {"elements": [{"kind": "time", "price": "2", "whole_stay": True}]}}

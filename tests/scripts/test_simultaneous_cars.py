@@ -56,12 +56,14 @@ def steps(service, policies):
         ("outlet", ["fastest", "cheapest"]),
     ],
 )
-def test_two_cars_ask_for_the_last_cheap_place(service, policies):
+def test_cars_asking_at_the_same_time_each_get_the_seller_that_their_policy_prefers(
+    service, policies
+):
     wanted = [{"fastest": "near", "cheapest": "cheap"}[each] for each in policies]
     assert [step["seller"] for step in steps(service, policies)] == wanted
 
 
-def test_a_car_takes_another_offer_at_once_if_the_place_is_accepted():
+def test_car_takes_another_offer_at_once_if_another_car_got_the_last_place():
     first, second = steps("bay", ["cheapest", "cheapest"])
     assert {first["seller"], second["seller"]} == {"cheap", "near"}
     assert max(first["wait_h"], second["wait_h"]) < 1 / 60

@@ -46,19 +46,19 @@ def play(*sites, begins="18:00", cars=1, phases=0, faults=(), **charge):
 
 
 @pytest.mark.parametrize(("pricing", "paid"), [(HOURS, 8.80), (NIGHT, 6.60)])
-def test_the_price_of_a_running_charge_changes_only_with_follows_clock(pricing, paid):
+def test_running_charge_changes_price_by_the_hour_only_if_follows_clock_is_set(pricing, paid):
     (sale,) = play(site("mill", pricing), begins="21:00").sales
     assert sale["paid"] == pytest.approx(paid, abs=0.04)
     assert sale["price"] == pytest.approx(sale["paid"] / 22, abs=0.001)
 
 
 @pytest.mark.parametrize("budget", ["6", "9"])
-def test_a_car_judges_offers_by_what_its_night_will_cost(budget):
+def test_car_compares_offers_by_the_cost_of_its_deferred_overnight_charge(budget):
     run = play(site("mill", NIGHT), site("flat", {}, price="0.35"), by_s="07:00", budget=budget)
     assert [(each["seller"], round(each["paid"], 2)) for each in run.sales] == [("mill", 4.40)]
 
 
-def test_waiting_costs_no_fee_and_outlasts_a_restart_of_the_site():
+def test_deferred_charge_pays_no_time_fee_while_waiting_and_survives_a_site_restart():
     mill = site("mill", NIGHT, fees=[{"kind": "time", "price": "1"}])
     (sale,) = play(
         mill, by_s="07:00", faults=[{"kill": "mill", "at_s": "2 h", "away_s": 600}]
@@ -73,7 +73,7 @@ def test_five_cars_that_share_11_kw_are_ready_an_hour_early():
     assert sum(each["paid"] for each in sales) < 29  # Charging at once costs 30.80.
 
 
-def test_a_car_takes_the_cheapest_unbroken_stretch_of_a_price_file(tmp_path):
+def test_car_charges_in_the_cheapest_contiguous_window_of_a_price_file(tmp_path):
     market = Random(1).choices(range(-200, 200), k=192)
     rows = (
         f"2024-01-0{1 + at // 96} {at % 96 // 4:02}:{at % 4 * 15:02},{price}\n"
@@ -89,7 +89,7 @@ def test_a_car_takes_the_cheapest_unbroken_stretch_of_a_price_file(tmp_path):
 
 
 @pytest.mark.parametrize(("phases", "start_h", "paid"), [(3, 10, 4.40), (1, 8, 8.80)])
-def test_a_car_with_one_phase_neither_waits_too_long_for_the_sun_nor_pays_less(
+def test_one_phase_car_too_slow_to_wait_for_the_sun_starts_at_once_without_discount(
     phases, start_h, paid
 ):
     """On one phase, the charge takes six of its seven hours."""

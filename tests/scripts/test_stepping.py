@@ -86,7 +86,7 @@ def assert_rows_add_up(rows, run):
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.seeds(0, 1, 2, 3)
-def test_stepping_gives_the_tables_of_a_replay(seed):
+def test_stepping_gives_the_same_tables_as_a_replay(seed):
     draw = random.Random(seed)
     sessions, arguments = generated_study(draw)
     rule = draw.choice([just_in_time, cheap_hours, first_come])
@@ -102,7 +102,7 @@ def test_stepping_gives_the_tables_of_a_replay(seed):
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.seeds(0, 1)
-def test_steps_with_a_load_of_their_own_add_up_over_whole_days(seed):
+def test_step_rows_with_an_extra_load_add_up_to_the_totals_over_whole_days(seed):
     draw = random.Random(seed)
     sessions, arguments = generated_study(draw)
     step_h, limit_kw = arguments["step_s"] / 3_600, arguments["limit_kw"] or 1e9
@@ -118,7 +118,7 @@ def test_steps_with_a_load_of_their_own_add_up_over_whole_days(seed):
     assert max(row["grid_kw"] for row in rows) <= limit_kw + 1e-6
 
 
-def test_a_step_tells_its_power_cost_and_missing_energy():
+def test_step_returns_its_power_cost_and_missing_energy():
     site = tw.ReplaySite([CAR], limit_kw=60, prices=0.4, building_kw=-4, step_s=1_800)
     assert (site.building_kw, site.state.limit_w, site.state.next_call_s) == (-4, 64_000, 1_800)
 
@@ -139,7 +139,7 @@ def test_a_step_tells_its_power_cost_and_missing_energy():
     assert site.state is None
 
 
-def test_a_buffer_battery_adds_to_the_connection():
+def test_buffer_battery_lets_cars_charge_above_the_grid_limit():
     site = tw.ReplaySite([CAR], limit_kw=20)
 
     rows = finish(site, other_kw=lambda: -30)
@@ -158,7 +158,7 @@ def test_a_buffer_battery_adds_to_the_connection():
         ("2026-10-25 09:00", "2026-10-25 10:00", range(25)),
     ],
 )
-def test_whole_days_include_the_hours_without_cars(arrival, departure, hours):
+def test_whole_days_option_also_steps_through_the_hours_without_cars(arrival, departure, hours):
     zone = "Europe/Oslo" if isinstance(arrival, str) else ""
     car = CAR | {"arrival": arrival, "departure": departure}
     site = tw.ReplaySite([car], whole_days=True, step_s=3_600, prices=1, time_zone=zone)
@@ -176,7 +176,7 @@ def test_whole_days_include_the_hours_without_cars(arrival, departure, hours):
     [tw.ReplaySite.copy, copy.copy, copy.deepcopy, lambda site: pickle.loads(pickle.dumps(site))],
 )
 @pytest.mark.filterwarnings("ignore::UserWarning")
-def test_a_copy_goes_its_own_way(copied):
+def test_copy_of_a_replay_site_is_independent_of_the_original(copied):
     sessions, arguments = generated_study(random.Random(5))
     arguments |= {"step_s": 3_600, "limit_kw": 20}
 
@@ -195,7 +195,7 @@ def test_a_copy_goes_its_own_way(copied):
     assert outcome(site, cheap_hours, 0) == outcome(half_played(), cheap_hours, 0)
 
 
-def test_outlets_without_watts_follow_the_control_function():
+def test_outlets_omitted_from_a_step_follow_the_control_function():
     cars = [CAR, CAR | {"outlet": "b"}]
     site = tw.ReplaySite(cars, control=lambda _: {"a": 4_000, "b": 8_000})
 
@@ -203,7 +203,7 @@ def test_outlets_without_watts_follow_the_control_function():
     assert [row["kwh"] for row in site.result().sessions] == [3.25, 8]
 
 
-def test_an_early_result_warns_and_leaves_the_site_as_it_is():
+def test_reading_the_result_before_the_end_warns_and_leaves_the_site_unchanged():
     site = tw.ReplaySite([CAR])
     site.step({"a": 0})
 
@@ -225,7 +225,9 @@ def test_an_early_result_warns_and_leaves_the_site_as_it_is():
     ],
 )
 @pytest.mark.parametrize("whole_days", [False, True])
-def test_a_wrong_step_changes_nothing(arguments, error, words, whole_days):
+def test_step_with_invalid_arguments_raises_and_changes_nothing(
+    arguments, error, words, whole_days
+):
     site = tw.ReplaySite([CAR], whole_days=whole_days)
 
     with pytest.raises(error, match=words):
@@ -244,7 +246,7 @@ def test_a_wrong_step_changes_nothing(arguments, error, words, whole_days):
         ({"whole_days": True, "prices": {8: 0.3}}, "no value for the first midnight"),
     ],
 )
-def test_wrong_arguments_are_refused(arguments, words):
+def test_invalid_replay_site_arguments_are_refused(arguments, words):
     with pytest.raises(InputError, match=words):
         tw.ReplaySite([CAR], **arguments)
 
@@ -260,7 +262,7 @@ def test_wrong_arguments_are_refused(arguments, words):
         ({"limit_kw": 20}, {"other_kw": -30_000}, "connection to -29950 kW"),
     ],
 )
-def test_a_probable_mistake_warns_once_at_the_scripts_line(arguments, step, words):
+def test_probable_mistake_warns_once_and_points_to_the_callers_file(arguments, step, words):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         site = tw.ReplaySite([CAR], **arguments)

@@ -29,17 +29,17 @@ def printed_numbers(capsys):
 
 
 @pytest.mark.parametrize("words", ['"left"', "stored_kwh"])
-def test_the_guide_prints_what_it_says(words, capsys):
+def test_guide_code_prints_the_documented_output(words, capsys):
     _, comment = run_guide(words)
     assert capsys.readouterr().out == comment
 
 
-def test_both_environments_pass_the_check_of_gymnasium():
+def test_both_example_environments_pass_gymnasiums_check_env():
     for names in run_guide("gym.Env")[0], runpy.run_path(str(EXAMPLES / "learning.py")):
         check_env(names["Charging"](), skip_render_check=True)
 
 
-def test_the_function_for_a_delta_network_keeps_its_lines_within_their_limit():
+def test_guides_control_function_keeps_a_delta_networks_line_currents_within_limits():
     names, _ = run_guide("def line_amps")
     assert names["line_amps"](dict.fromkeys("012", 2_080)) == pytest.approx(10 * 3**0.5)
 
@@ -52,7 +52,7 @@ def test_the_function_for_a_delta_network_keeps_its_lines_within_their_limit():
 
 
 @pytest.mark.heavy
-def test_the_environment_runs_in_several_processes():
+def test_gymnasium_environment_gives_the_same_rewards_in_subprocesses():
     charging = runpy.run_path(str(EXAMPLES / "learning.py"))["Charging"]
 
     def rewards(envs):

@@ -38,7 +38,7 @@ def street(
         (street(maxspeed="3", speed_kph=math.nan), "speed_limit_kmh", 5),
     ],
 )
-def test_an_edge_becomes_a_road(graph, key, expected):
+def test_graph_edge_becomes_a_road_with_its_direction_length_and_speed_limit(graph, key, expected):
     assert tw.streets(graph)["road"][0][key] == expected
 
 
@@ -57,7 +57,7 @@ def test_unknown_speed_limits_give_one_warning():
     [("EPSG:3857", 2000, 1000), ("EPSG:3857", 2000, None), ("EPSG:2263", 3281, 1000)],
     ids=["Mercator at 60 degrees north", "Mercator without lengths", "feet"],
 )
-def test_a_projection_stretches_neither_roads_nor_positions(crs, span, length):
+def test_map_projection_does_not_distort_road_lengths_or_positions(crs, span, length):
     ends = [{"x": 0, "y": 8_399_738}, {"x": span, "y": 8_399_738}]
 
     town = tw.streets(street(ends=ends, crs=crs, length=length))
@@ -67,7 +67,7 @@ def test_a_projection_stretches_neither_roads_nor_positions(crs, span, length):
 
 
 @pytest.mark.parametrize("crs", ["epsg:4326", None])
-def test_degrees_become_metres(crs):
+def test_coordinates_in_degrees_are_converted_to_metres(crs):
     graph = street(ends=[{"x": 10, "y": 60}, {"x": 10.02, "y": 60.01}], crs=crs)
 
     assert tw.streets(graph)["place"][1]["position_m"] == pytest.approx([1112, 1112], abs=1)
@@ -77,6 +77,6 @@ def test_degrees_become_metres(crs):
     ("graph", "words"),
     [("town.net.xml", "readNet"), (nx.Graph(), "no streets"), (nx.path_graph(2), "no position")],
 )
-def test_what_is_no_street_graph_is_refused(graph, words):
+def test_input_that_is_not_a_street_graph_is_refused(graph, words):
     with pytest.raises(InputError, match=words):
         tw.streets(graph)

@@ -66,7 +66,7 @@ def random_visits(count):
 
 
 @pytest.mark.parametrize(("speed", "slice_wh"), [(10, 0), (60, 1_000), (600, 20_000)])
-def test_a_workplace_shares_its_connection_equally(speed, slice_wh):
+def test_cars_at_a_workplace_share_the_grid_connection_equally(speed, slice_wh):
     stays = [(0.1, 2, 20), (0.5, 0.5, 30), (0.6, 3, 4), (1, 1.5, 9)]
     expected = [0.0] * len(stays)
     for tick in range(4 * 360):
@@ -102,7 +102,7 @@ def test_outlets_go_to_cars_in_the_order_of_arrival(changes):
     assert column(run, "wait_h") == hours(*waits_in_order(visits, 2))
 
 
-def test_a_car_that_crashes_in_the_queue_keeps_its_place():
+def test_car_whose_agent_crashes_in_the_queue_keeps_its_place():
     cars = [car(at_h, charge(5.5)) for at_h in (0, 0.02, 0.04)]
     crash = {"kill": "car-01", "at_s": 400, "away_s": 60}
     run = tw.simulate(town(*cars, charger=[site(slice_wh=2_000)], fault=[crash]))
@@ -122,7 +122,7 @@ def test_bays_go_to_cars_in_the_order_of_arrival():
 
 @pytest.mark.parametrize("key", ["leaves_s", "stays_s"])
 @pytest.mark.parametrize("fee", [0, 2])
-def test_a_full_car_keeps_its_outlet_and_pays_for_blocking(key, fee):
+def test_full_car_keeps_its_outlet_until_departure_and_pays_the_idle_fee(key, fee):
     fees = [{"kind": "parking_time", "price": str(fee)}] if fee else []
     cars = car(0, charge(11, **{key: "2 h"})), car(0.2, charge(11))
     run = tw.simulate(town(*cars, charger=[site(pricing=priced(ENERGY, *fees))]))
@@ -140,12 +140,12 @@ def test_a_slow_charge_keeps_its_outlet_until_it_is_complete(agreed_s):
     assert len(run.sales) == (4 if agreed_s else 2)
 
 
-def test_a_car_that_comes_after_its_departure_says_so():
+def test_charge_that_begins_after_its_departure_time_reports_that_reason():
     run = tw.simulate(town(car(0, charge(5), charge(5, leaves_s=60))))
     assert "came after its departure" in run.steps[1]["reason"]
 
 
-def test_the_page_begins_with_what_the_drivers_got(tmp_path):
+def test_report_begins_with_peak_power_waits_missing_energy_and_late_charges(tmp_path):
     late, unserved = charge(22, by_s="00:30"), charge(5, leaves_s="20 min")
     run = tw.simulate(town(car(0, late), car(0.1, unserved), car(0.5, charge(2, by_s="2 h"))))
     assert column(run, "late") == [True, False, False]
@@ -161,7 +161,7 @@ def test_the_page_begins_with_what_the_drivers_got(tmp_path):
 
 
 @pytest.mark.parametrize("slice_wh", [0, 1_000, 20_000])
-def test_a_battery_tapers_whatever_the_slice_is(slice_wh):
+def test_battery_taper_does_not_depend_on_the_slice_size(slice_wh):
     curve = [{"percent": 0, "power_w": 100_000}, {"percent": 100, "power_w": 10_000}]
     battery = {"capacity_wh": 60_000, "curve": curve}
     fast = site([{"name": "1", "power_w_max": 150_000}], 150, slice_wh=slice_wh)
@@ -169,7 +169,7 @@ def test_a_battery_tapers_whatever_the_slice_is(slice_wh):
     assert column(run, "charged_h") == hours(60 / 90 * np.log(91 / 10))
 
 
-def test_a_function_chooses_each_step_once_even_across_a_crash():
+def test_itinerary_function_is_called_once_per_step_even_across_a_crash():
     seen = []
 
     def next_step(state):
@@ -191,7 +191,7 @@ def test_a_function_chooses_each_step_once_even_across_a_crash():
         ({"step": "drive", "to": "mill"}, InputError, "steps that take no time"),
     ],
 )
-def test_a_wrong_step_ends_the_simulation(answer, error, words):
+def test_invalid_step_from_an_itinerary_function_ends_the_simulation(answer, error, words):
     with pytest.raises(error, match=words):
         tw.simulate(town({"itinerary": lambda _: answer}))
 
@@ -204,19 +204,19 @@ def test_a_wrong_step_ends_the_simulation(answer, error, words):
         (lambda car: 0, (1.5, 2)),
     ],
 )
-def test_a_function_ranks_the_cars_within_the_limit(rule, charged_h):
+def test_sharing_function_sets_the_cars_priority_within_the_site_limit(rule, charged_h):
     cars = car(0, charge(11, leaves_s="5 h")), car(0.5, charge(11, leaves_s="2 h"))
     run = tw.simulate(town(*cars, charger=[site(2, 11, sharing=rule)]))
     assert column(run, "charged_h") == hours(*charged_h)
     assert max(row["kw"] for row in run.power) == pytest.approx(11, abs=0.02)
 
 
-def test_a_wrong_rank_ends_the_simulation():
+def test_non_numeric_rank_from_a_sharing_function_ends_the_simulation():
     with pytest.raises(TypeError, match="a rank must be a number"):
         tw.simulate(town(car(0, charge(1)), charger=[site(kw=11, sharing=lambda car: None)]))
 
 
-def test_computed_numbers_and_street_graphs_are_accepted(tmp_path):
+def test_numpy_numbers_and_graph_style_maps_are_accepted_in_a_scenario(tmp_path):
     places = [{"name": n, "position_m": np.array([x, 0.0])} for n, x in enumerate([0, 0, 12_000])]
     roads = [
         {"ends": (0, 1)},
@@ -230,7 +230,7 @@ def test_computed_numbers_and_street_graphs_are_accepted(tmp_path):
     run.save_page(tmp_path / "page.html")
 
 
-def test_the_smallest_connection_is_found_and_plotted(tmp_path, monkeypatch):
+def test_example_finds_and_plots_the_smallest_sufficient_grid_connection(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     found = runpy.run_path(str(EXAMPLES / "smallest_connection.py"))
     *too_small, enough = found["missing"].values()
@@ -238,21 +238,23 @@ def test_the_smallest_connection_is_found_and_plotted(tmp_path, monkeypatch):
     assert f"{too_small[0]:.0f} kWh missing" in (tmp_path / "connection.svg").read_text()
 
 
-def test_robotaxis_charge_when_they_are_low():
+def test_example_robotaxis_charge_when_their_battery_is_low():
     run = runpy.run_path(str(EXAMPLES / "robotaxis.py"))["run"]
     assert len({sale["buyer"] for sale in run.sales}) == 4
     assert 15 < min(column(run, "charge_percent")) < 20
     assert run.skipped == []
 
 
-def test_a_toll_moves_the_drivers_to_whom_six_minutes_are_worth_less(tmp_path, monkeypatch):
+def test_higher_toll_diverts_more_drivers_to_the_slower_free_road(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     moved = runpy.run_path(str(EXAMPLES / "toll_road.py"))["moved"]
     assert moved == {0: 0, 0.5: 1, 1: 4, 1.5: 7, 2: 8, 3: 9}
     assert "7 of 10" in (tmp_path / "toll.svg").read_text()
 
 
-def test_a_solar_roof_fills_the_vans_that_a_building_leaves_short(tmp_path, monkeypatch):
+def test_solar_roof_lets_vans_charge_fully_that_the_building_load_would_limit(
+    tmp_path, monkeypatch
+):
     monkeypatch.chdir(tmp_path)
     without, with_roof = runpy.run_path(str(EXAMPLES / "solar_depot.py"))["runs"].values()
     assert column(without, "kwh") == pytest.approx([24, 24, 40, 40], abs=0.1)

@@ -8,7 +8,7 @@ from tangleway.cli.example import examples_folder
 
 
 @pytest.mark.parametrize("scenario", ["commute", examples_folder() / "scenarios" / "town.toml"])
-def test_deferred_writes_and_direct_device_calls_change_neither_rows_nor_page(
+def test_skipping_writes_and_calling_devices_directly_changes_neither_rows_nor_report(
     scenario, monkeypatch
 ):
     quick = tw.simulate(scenario)

@@ -36,7 +36,7 @@ def office(building_w, **more):
     }
 
 
-def test_a_car_waits_for_the_surplus_whatever_the_interval():
+def test_car_waits_for_solar_surplus_even_with_a_long_control_interval():
     run = replay(CAR, control_every_s=86_400)
     assert (first_hour(run), run.solar_percent) == (11, 100)
     assert "100 % solar" in repr(run)
@@ -49,7 +49,7 @@ def test_the_most_urgent_car_gets_the_surplus_first():
     assert relaxed["charged_h"] == pytest.approx(13, abs=0.2)
 
 
-def test_on_a_busy_connection_no_power_stays_unused():
+def test_cars_do_not_wait_for_solar_surplus_if_the_connection_is_congested():
     run = replay(*[CAR | {"kwh": 7}] * 3, CAR | {"kwh": 30}, limit_kw=14)
     assert run.power[0]["kw"] == pytest.approx(11, abs=0.01)
 
@@ -64,7 +64,7 @@ def test_without_a_surplus_a_car_is_ready_an_hour_early_and_studies_warn():
     assert (step["kwh"], step["charged_h"]) == pytest.approx((14, 15), abs=0.3)
 
 
-def test_a_simulated_car_charges_when_its_meter_fails():
+def test_simulated_car_stops_waiting_for_surplus_when_the_building_meter_fails():
     town = office([1_000 * kw for kw in NOON_KW])
     meter = town["charger"][0]["meter"]
     meter["options"]["silent_at_s"], meter["silent_w"] = 9 * 3_600, 11_000
@@ -72,7 +72,7 @@ def test_a_simulated_car_charges_when_its_meter_fails():
         assert first_hour(tw.simulate(town)) == 9
 
 
-def test_the_setting_needs_a_meter_and_warns_if_its_failure_stops_all_cars():
+def test_surplus_control_needs_a_meter_and_warns_if_its_failure_would_stop_all_cars():
     with pytest.raises(InputError, match="needs the building's meter: add the table meter"):
         tw.simulate(office([0], meter=None))
 
@@ -88,7 +88,7 @@ def test_the_example_prints_what_the_manual_shows(capsys):
     assert capsys.readouterr().out in (ROOT / "docs/charging/solar.md").read_text()
 
 
-def test_the_site_buys_no_energy_so_a_car_that_would_sell_orders_only_its_own():
+def test_car_willing_to_sell_only_charges_at_a_site_with_surplus_control():
     town = office([1_000 * kw for kw in NOON_KW], funds="50")
     town["vehicle"][0]["itinerary"][0]["sells"] = {"price": "0.52", "energy_wh": "10 kWh"}
     with pytest.warns(UserWarning, match="so it only charges"):

@@ -50,7 +50,7 @@ def test_each_worker_gets_each_table_once(monkeypatch):
     assert max(each.pickled for each in (common, *tables.values())) <= 3
 
 
-def test_each_case_still_has_its_own_copy_in_which_arguments_share_objects():
+def test_each_case_gets_its_own_copy_of_a_table_shared_by_function_and_arguments():
     table = [0, "x" * LARGE]
 
     def change(same, read, _):
@@ -62,7 +62,7 @@ def test_each_case_still_has_its_own_copy_in_which_arguments_share_objects():
 
 
 @pytest.mark.parametrize("forgets", slow_after(1, [False, True]))
-def test_an_executors_process_that_lacks_a_table_gets_it_again(forgets, monkeypatch):
+def test_table_is_resent_to_an_executor_process_that_has_lost_it(forgets, monkeypatch):
     sent = []
 
     class Elsewhere:

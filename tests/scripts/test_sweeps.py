@@ -57,7 +57,7 @@ assert not fuse.exists()
 """
 
 
-def test_one_process_two_and_a_dask_cluster_that_loses_a_worker_agree(tmp_path):
+def test_sweep_gives_same_rows_on_one_or_two_processes_and_on_dask_with_a_lost_worker(tmp_path):
     environment = os.environ | {"FUSE": str(tmp_path / "fuse"), "TMPDIR": str(tmp_path)}
     folder = examples_folder() / "scenarios"
     subprocess.run([sys.executable, "-c", ON_DASK], cwd=folder, env=environment, check=True)
@@ -72,7 +72,7 @@ def test_the_example_needs_no_main_guard_and_is_silent_when_redirected():
     assert done.stderr == ""
 
 
-def test_rows_name_their_case():
+def test_each_row_contains_the_parameters_and_seed_of_its_case():
     rows = tw.sweep(
         lambda rule, size, site, seed: SimpleNamespace(sales=[{"size": rule(size) + seed}]),
         {"rule": [lambda x: x, lambda x: -x], "size": {"large": 100}, "site": "mill"},
@@ -85,7 +85,7 @@ def test_rows_name_their_case():
     ]
 
 
-def test_a_case_does_not_see_what_another_has_changed():
+def test_sweep_case_does_not_see_state_changed_by_another_case():
     seen = []
     rows = tw.sweep(
         lambda: seen.append(1) or len(seen), seeds=2, rows=lambda n: {"n": n}, processes=1
@@ -109,7 +109,7 @@ def test_warnings_and_errors_reach_the_caller_with_their_case():
     assert (caught[0].category, caught[0].filename) == (RuntimeWarning, __file__)
 
 
-def test_a_case_that_kills_every_process_loses_no_other():
+def test_case_that_kills_its_worker_process_does_not_lose_the_other_cases():
     with (
         ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool,
         pytest.warns(UserWarning, match="executor broke|process died"),
@@ -201,7 +201,7 @@ def test_memory_does_not_grow_with_the_cases_that_share_a_table(on_threads):
 @pytest.mark.parametrize(
     "rows", ["sale", lambda run: run.sale, lambda run: {"kwh": run.sales[0]["kWh"]}, len]
 )
-def test_wrong_rows_end_the_sweep_early(rows, tmp_path):
+def test_sweep_ends_early_if_the_rows_argument_fails_for_every_case(rows, tmp_path):
     def study(x):
         (tmp_path / str(x)).touch()
         return SimpleNamespace(sales=[{"kwh": x}])
@@ -211,7 +211,7 @@ def test_wrong_rows_end_the_sweep_early(rows, tmp_path):
     assert len(list(tmp_path.iterdir())) == 4
 
 
-def test_rows_that_fail_only_for_the_first_cases_do_not_end_the_sweep():
+def test_sweep_continues_if_the_rows_function_fails_only_for_the_first_cases():
     with pytest.warns(UserWarning, match="a case failed"):
         rows = tw.sweep(
             lambda x: SimpleNamespace(y=x) if x > 9 else 0,
@@ -222,7 +222,7 @@ def test_rows_that_fail_only_for_the_first_cases_do_not_end_the_sweep():
     assert [row["y"] for row in rows] == [10, 11]
 
 
-def test_a_sweep_works_inside_a_pool():
+def test_sweep_works_inside_a_multiprocessing_pool():
     script = """
 import multiprocessing, tangleway as tw
 def inner(x):
@@ -245,7 +245,7 @@ SESSIONS = [{"outlet": "a", "kwh": 1}, {"outlet": "a", "kwh": 2}, {"outlet": "b"
         (lambda table: table[table.kwh > 2], {"outlet": "b", "kwh": 4}),
     ],
 )
-def test_rows_keep_an_index_that_has_a_meaning(frame, first):
+def test_meaningful_dataframe_index_becomes_a_column_of_the_rows(frame, first):
     rows = tw.sweep(lambda: pd.DataFrame(SESSIONS), rows=frame, processes=1)
     assert rows[0] == {"seed": 1, **first}
 
@@ -292,7 +292,7 @@ def test_a_notebook_shows_a_few_rows_and_the_failures_but_print_shows_all():
         ({"rows": lambda run: 3}, CheckFailedError, "return a dict"),
     ],
 )
-def test_a_mistake_is_explained(mistake, error, words):
+def test_invalid_sweep_arguments_raise_an_error_that_explains_the_mistake(mistake, error, words):
     sound = {"scenario": lambda x: SimpleNamespace(sales=[]), "parameters": {"x": 1}}
     with pytest.raises(error, match=words):
         tw.sweep(**sound | {"processes": 1} | mistake)

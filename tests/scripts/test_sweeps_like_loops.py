@@ -290,7 +290,7 @@ def warned(result, words):
     return value
 
 
-def test_the_seed_of_a_case_reaches_each_simulation_without_its_own(seeds):
+def test_case_seed_is_used_by_each_simulation_that_sets_no_seed_itself(seeds):
     loop = seeds["loop"][0]
     assert len(set(loop)) == 3
     assert seeds["simulates"] == [loop, []]
@@ -299,35 +299,35 @@ def test_the_seed_of_a_case_reaches_each_simulation_without_its_own(seeds):
     assert warned(seeds["seed_in_a_table"], "sets its own `seed`") == [loop[2]] * 2
 
 
-def test_global_generators_are_seeded_and_restored(seeds):
+def test_global_random_generators_are_seeded_per_case_and_restored_afterwards(seeds):
     assert seeds["global_generators"] == [[True, True], []]
     assert seeds["callers_generators"] == [True, []]
 
 
-def test_the_first_case_of_a_loop_keeps_its_random_numbers(seeds):
+def test_sweep_leaves_the_random_numbers_of_a_plain_loops_first_case_unchanged(seeds):
     assert seeds["first_use"] == [True, []]
 
 
-def test_a_generator_that_ignores_the_seed_gives_a_warning(seeds):
+def test_random_generator_that_ignores_the_cases_seed_gives_a_warning(seeds):
     assert warned(seeds["copied_generator"], "a copy of your random generator") == 1
     assert seeds["generator_from_seed"] == [3, []]
     warned(seeds["generator_in_a_module"], "each worker has its own noise.RNG")
 
 
-def test_each_case_has_its_own_classes_and_returns_the_callers(copies):
+def test_each_case_gets_copied_classes_but_returns_instances_of_the_callers_classes(copies):
     assert copies["class_after_a_sweep"] == [[7, 8], []]
     assert copies["classes_in_cases"] == [[True, 0], []]
 
 
-def test_function_and_arguments_share_their_variables(copies):
+def test_swept_function_and_its_function_arguments_share_global_variables(copies):
     assert copies["rule_as_parameter"] == [[9, 18, 27], []]
 
 
-def test_an_object_imported_from_a_module_stays_one_object(copies):
+def test_object_imported_from_a_module_keeps_its_identity_in_a_case(copies):
     assert copies["shared_with_a_module"] == [[[[10, 20], [10, 20]], 0], []]
 
 
-def test_a_hook_object_is_called_itself_and_its_old_state_gives_a_warning(copies):
+def test_hook_object_is_not_copied_and_state_left_from_an_earlier_run_gives_a_warning(copies):
     words = "the Rising object keeps the state of an earlier run (price)"
     assert copies["hook_once"] == [[0.35, 0.35], []]
     assert warned(copies["hook_again"], words) == 0.4
@@ -336,13 +336,13 @@ def test_a_hook_object_is_called_itself_and_its_old_state_gives_a_warning(copies
     assert copies["hook_reset"] == [[0.35, 0.35], []]
 
 
-def test_workers_are_used_again_unless_they_would_differ_from_new_ones(copies):
+def test_workers_are_reused_unless_their_modules_or_environment_have_changed(copies):
     assert copies["unchanged_module"] == [[50, [50, 50], [50, 50], True], []]
     assert copies["edited_module"] == [[206, 206], []]
     assert copies["module_changed_by_cases"] == [[16, 16], []]
     assert copies["changed_surroundings"] == [[["north", "inner"]], []]
 
 
-def test_another_state_of_a_module_gives_a_warning(copies):
+def test_module_state_that_differs_between_caller_and_workers_gives_a_warning(copies):
     assert warned(copies["changed_variable"], "another config.LIMIT_KW, config.Site ") == [50, 50]
     assert warned(copies["edited_without_reload"], "another config.limit ") == [207, 207]

@@ -32,7 +32,7 @@ def depot(seed):
 
 
 @pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.slow)])
-def test_shares_follow_a_fresh_allocation_without_polling(seed, monkeypatch):
+def test_power_allocation_stays_current_for_queued_cars_without_frequent_polling(seed, monkeypatch):
     allocations = []
     outdated_s = [0]
     queues = []

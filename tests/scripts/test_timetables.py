@@ -47,7 +47,9 @@ def times(run):
     ],
     ids=["local", "time_zone", "offset", "named zone"],
 )
-def test_a_late_bus_with_dates_leaves_at_once_and_shows_its_delay(back, keys, as_function):
+def test_bus_that_missed_a_dated_departure_leaves_at_once_and_reports_its_delay(
+    back, keys, as_function
+):
     run = tw.simulate(
         line("09:00", back, None, "2026-06-01 12:00", as_function=as_function, **keys)
     )
@@ -55,14 +57,14 @@ def test_a_late_bus_with_dates_leaves_at_once_and_shows_its_delay(back, keys, as
     assert times(run) == [(9, 0), (10, 0.25), (11, 0), (12, 0)]
 
 
-def test_a_function_that_misses_a_time_of_day_waits_a_day_and_warns():
+def test_missed_time_of_day_from_an_itinerary_function_means_the_next_day_and_warns():
     with pytest.warns(UserWarning, match="bus: .*depart_s = 09:55 .* means the next day"):
         run = tw.simulate(line("09:00", "09:55", as_function=True))
 
     assert run.steps[1]["start_h"] == pytest.approx(33.917, abs=0.001)
 
 
-def test_a_time_of_day_that_passed_long_ago_is_tomorrows_without_a_warning():
+def test_time_of_day_that_passed_long_ago_means_tomorrow_without_a_warning():
     assert times(tw.simulate(line("09:00", "08:00", as_function=True)))[1] == (32, 0)
 
 
@@ -84,7 +86,7 @@ def test_a_time_of_day_that_passed_long_ago_is_tomorrows_without_a_warning():
         ),
     ],
 )
-def test_a_list_warns_of_a_time_that_has_just_passed(town, key):
+def test_itinerary_time_just_before_the_previous_one_warns_that_it_means_the_next_day(town, key):
     [warning] = read(town).settings_warnings
 
     assert key in warning
@@ -92,29 +94,29 @@ def test_a_list_warns_of_a_time_that_has_just_passed(town, key):
 
 
 @pytest.mark.parametrize("town", [line("06:00"), line("09:00", "09:00"), line("2026-06-02 07:55")])
-def test_other_times_in_a_list_have_no_warning(town):
+def test_unambiguous_itinerary_times_give_no_next_day_warning(town):
     assert read(town).settings_warnings == ()
 
 
 @pytest.mark.parametrize("as_function", [False, True], ids=["list", "function"])
-def test_the_end_of_the_first_day_has_no_warning(as_function):
+def test_departure_at_23_59_on_the_first_day_gives_no_warning(as_function):
     run = tw.simulate(line("23:59", as_function=as_function, begins_at="00:00"))
 
     assert (run.steps[0]["start_h"], run.warnings) == (pytest.approx(24 - 1 / 60, abs=0.001), ())
 
 
-def test_an_error_in_a_table_names_the_scenario():
+def test_error_in_a_scenario_dict_is_prefixed_with_the_word_scenario():
     with pytest.raises(InputError, match=r"^scenario: "):
         read(line("25:00"))
 
 
 @pytest.mark.parametrize("begins_at", ["08:00", "2026-06-02 08:00"])
-def test_a_functions_date_must_be_within_the_scenario(begins_at):
+def test_date_from_an_itinerary_function_is_refused_unless_begins_at_has_an_earlier_one(begins_at):
     with pytest.raises(InputError, match="give begins_at a date"):
         tw.simulate(line("2026-06-01 09:00", as_function=True, begins_at=begins_at))
 
 
-def test_an_unknown_zone_is_refused():
+def test_unknown_time_zone_is_refused():
     with pytest.raises(InputError, match="unknown time zone 'Berlin'"):
         read(line("09:00", time_zone="Berlin"))
 
@@ -129,20 +131,20 @@ def test_an_unknown_zone_is_refused():
     ],
     ids=["ready too late", "leaves short", "in time", "came after its departure"],
 )
-def test_a_charge_shows_its_delay(step, car, delay_h):
+def test_charge_row_reports_how_late_the_car_was_ready(step, car, delay_h):
     [row] = tw.simulate(depot(van(step=step, **car))).steps
 
     assert row["delay_h"] == pytest.approx(delay_h, abs=0.01)
 
 
-def test_a_functions_step_warns_of_a_key_without_effect():
+def test_step_from_an_itinerary_function_warns_about_a_key_without_effect():
     [step] = van(step={"stays_s": "1 h", "leaves_s": "08:10"})["itinerary"]
 
     with pytest.warns(UserWarning, match="van: stays_s has no effect"):
         tw.simulate(depot(van(itinerary=lambda car: None if car.step else step)))
 
 
-def test_cars_that_leave_when_full_pass_on_their_outlet_and_keep_their_departure():
+def test_leaves_when_full_frees_the_outlet_early_and_still_respects_the_departure_time():
     def car(name, kwh, leaves, starts):
         step = {"energy_wh": 1_000 * kwh, "leaves_s": leaves, "leaves_when_full": True}
         return van(name, step=step, starts_s=starts)

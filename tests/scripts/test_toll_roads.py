@@ -34,7 +34,9 @@ def crossing(toll, *steps, policy="cheapest", has_ring=True, **pricing):
         ("2", lambda offer, _: offer.price + 100_000 * offer.duration_s, 2, BRIDGE_MIN),
     ],
 )
-def test_the_policy_chooses_the_way_before_the_car_leaves(toll, policy, paid, minutes):
+def test_policy_chooses_between_toll_road_and_detour_before_the_car_leaves(
+    toll, policy, paid, minutes
+):
     [drive] = tw.simulate(crossing(toll, policy=policy)).steps
 
     assert drive["paid"] == paid
@@ -50,7 +52,7 @@ def test_the_policy_chooses_the_way_before_the_car_leaves(toll, policy, paid, mi
         ("08:58", {"hook": lambda request: tw.priced(flat=request.hour / 10)}, 0.9),
     ],
 )
-def test_a_toll_has_the_price_of_the_crossing(departs, pricing, paid):
+def test_toll_is_priced_at_the_time_of_crossing_not_of_departure(departs, pricing, paid):
     scenario = crossing("1", DRIVE | {"depart_s": departs}, has_ring=False, **pricing)
 
     [drive] = tw.simulate(scenario).steps
@@ -68,7 +70,7 @@ def test_a_toll_has_the_price_of_the_crossing(departs, pricing, paid):
         ("6", [], "west"),
     ],
 )
-def test_tolls_count_against_a_charger_that_saves_one_token(toll, onward, seller):
+def test_car_includes_tolls_when_comparing_charger_prices(toll, onward, seller):
     charge = {"step": "charge", "energy_wh": "10 kWh", "budget": "6"}
     scenario = crossing(toll, charge, *(DRIVE | {"to": to} for to in onward), has_ring=False)
     scenario["charger"] = [
@@ -87,7 +89,7 @@ def test_tolls_count_against_a_charger_that_saves_one_token(toll, onward, seller
     assert (step["seller"], step["kwh"]) == (seller, 10)
 
 
-def test_a_gate_that_no_vehicle_can_pass_warns():
+def test_gate_without_a_price_for_any_vehicle_class_in_the_scenario_warns():
     with pytest.warns(UserWarning, match="bridge: .* add a price for 'car'"):
         tw.simulate(crossing("1", classes={"cars": "1"}))
 
@@ -96,7 +98,7 @@ def test_a_gate_that_no_vehicle_can_pass_warns():
     ("policy", "suffix", "activity"),
     [("cheapest", ", round a toll", "avoiding_toll"), ("fastest", "", "driving")],
 )
-def test_a_car_tells_the_map_that_it_saves_a_toll(monkeypatch, policy, suffix, activity):
+def test_car_status_shows_that_it_is_avoiding_a_toll(monkeypatch, policy, suffix, activity):
     reported, arrive = [], Car.arrive
     monkeypatch.setattr(
         Car, "arrive", lambda car, at_s: reported.append(car.status(at_s)) or arrive(car, at_s)

@@ -88,7 +88,9 @@ def balance(card):
     return json.loads(run_here("wallet", "show", "--card", card, "--json").stdout)["balance"] / 1e6
 
 
-def test_a_price_function_asks_the_same_at_a_real_charger(street, stack, monkeypatch):
+def test_price_function_gives_the_same_price_at_a_real_charger_as_in_a_simulation(
+    street, stack, monkeypatch
+):
     monkeypatch.syspath_prepend(EXAMPLES)
     town = tw.read_story(EXAMPLES / "town.toml")
     town["charger"][0]["pricing"] = {"hook": "busy_price:price_for"}
@@ -110,7 +112,7 @@ def test_a_price_function_asks_the_same_at_a_real_charger(street, stack, monkeyp
     assert "the list price holds, because pricing.hook failed" in str(alerts["alerts"])
 
 
-def test_the_car_wash_sells_and_refunds(street, stack):
+def test_car_wash_example_sells_a_wash_and_refunds_a_failed_one(street, stack):
     start(stack, sys.executable, EXAMPLES / "car_wash.py")
     done = subprocess.run(
         [sys.executable, EXAMPLES / "buy_wash.py"], capture_output=True, text=True
@@ -145,7 +147,7 @@ tw.sell("swap", name="depot", price="8", card="foam.toml", deliver=deliver)
 BUYER = "import tangleway as tw; print(tw.buy('depot', at_most='20', card='anna.toml').paid)"
 
 
-def test_a_crash_of_both_sides_costs_one_price_and_delivers(stack):
+def test_item_is_delivered_and_paid_once_after_buyer_and_seller_both_crash(stack):
     seller = start(stack, sys.executable, "-c", SELLER)
     buyer = start(stack, sys.executable, "-c", BUYER)
     interrupted = read_until(seller, "deliver")
@@ -199,7 +201,7 @@ def test_a_sellers_state_changes_once_for_each_sale_despite_a_crash(stack):
     assert balance("anna.toml") == 19
 
 
-async def test_one_event_loop_sells_and_buys(stack):
+async def test_async_seller_and_buyer_can_share_one_event_loop(stack):
     sales = []
 
     async def deliver(sale):
@@ -221,7 +223,7 @@ async def test_one_event_loop_sells_and_buys(stack):
 @pytest.mark.parametrize(
     ("wrong", "reported"), [({"name": "my wash"}, "name"), ({"price": "0"}, "the price is 0")]
 )
-def test_a_wrong_argument_is_named(stack, wrong, reported):
+def test_error_from_sell_names_the_invalid_argument(stack, wrong, reported):
     with pytest.raises(InputError, match=reported):
         tw.sell(
             "wash", **{"name": "a", "price": "8", "card": "foam.toml", "deliver": print} | wrong

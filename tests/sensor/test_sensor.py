@@ -33,7 +33,7 @@ def telegram(*lines):
     return body + f"{crc16(body):04X}\r\n".encode()
 
 
-def test_sha512_agrees_at_every_border_of_its_blocks():
+def test_sha512_matches_hashlib_at_every_block_boundary():
     chance = random.Random(1)
     messages = [
         chance.randbytes(size) for size in (0, 1, 111, 112, 113, 127, 128, 129, 239, 240, 600)
@@ -42,7 +42,7 @@ def test_sha512_agrees_at_every_border_of_its_blocks():
     assert found == [hashlib.sha512(each).digest() for each in messages]
 
 
-def test_keys_and_signatures_are_those_of_libsodium():
+def test_keys_and_signatures_match_libsodium():
     chance = random.Random(2)
     seeds = [bytes(32), b"\xff" * 32, *(chance.randbytes(32) for _ in range(8))]
     cases = [(seed, chance.randbytes(size * 37)) for size, seed in enumerate(seeds)]
@@ -55,7 +55,7 @@ def test_keys_and_signatures_are_those_of_libsodium():
     ]
 
 
-def test_encryption_is_that_of_libsodium():
+def test_encryption_matches_libsodium():
     chance = random.Random(3)
     cases = [
         tuple(map(chance.randbytes, (size, chance.choice((0, 16, 27)), 24, 32)))
@@ -67,7 +67,7 @@ def test_encryption_is_that_of_libsodium():
     ]
 
 
-def test_only_intact_telegrams_are_read():
+def test_only_p1_meter_telegrams_with_a_valid_checksum_are_read():
     assert crc16(b"123456789") == 0xBB3D
     swedish = telegram("1-0:1.8.0(00016777.217*kWh)", "1-0:2.8.0(00000001.5*kWh)")
     dutch = telegram("1-0:1.8.1(000100.001*kWh)", "1-0:1.8.2(000200.002*kWh)", "1-0:1.7.0(01.2*kW)")
@@ -97,7 +97,7 @@ def test_only_intact_telegrams_are_read():
         ("1-1:1.8.0*255({kwh:.3f}4567*KWH)\r\n1-0:1.8.1(1*kWh)\r\n1-0:3.8.0(7*varh)", "{:04x}\n"),
     ],
 )
-def test_telegrams_are_read_as_meters_write_and_end_them(line, ending):
+def test_telegrams_are_parsed_with_varying_units_and_checksum_endings(line, ending):
     counts, inputs = range(4_200_000, 4_200_200), []
     for wh in counts:
         body = telegram(line.format(kwh=wh / 1000, wh=wh))[:-6]
@@ -114,14 +114,14 @@ def sensor_output(pieces, **settings):
     )
 
 
-def test_only_an_old_meter_may_send_no_checksum():
+def test_telegram_without_a_checksum_is_accepted_only_from_a_dsmr_3_meter():
     unchecked = [telegram("1-0:1.8.1(00001.001*kWh)")[:-6] + b"\r\n"] * 310
     assert "/advert" in sensor_output(unchecked[:1], dsmr=3)
     assert "no intact telegram" not in sensor_output(unchecked[:2], dsmr=3)
     assert "no intact telegram: check dsmr" in sensor_output(unchecked)
 
 
-def test_without_internet_the_sensor_names_the_setting_that_helps():
+def test_sensor_without_internet_time_advises_setting_time_server():
     pieces = [telegram("1-0:1.8.0(1.5*kWh)")] * 3
     refused = sensor_output(pieces, servers=("router",))
     assert "set time_server in sensor.json" in refused
@@ -132,7 +132,7 @@ def test_without_internet_the_sensor_names_the_setting_that_helps():
     assert (output.count("publishing on"), "time server" in output) == (2, False)
 
 
-def test_readings_are_verified_by_the_command_although_the_broker_fails(tmp_path, capsys):
+def test_data_verify_accepts_the_sensors_readings_although_the_broker_failed_once(tmp_path, capsys):
     """The second reading is lost with the connection; the sensor keeps its key and goes on."""
     telegrams = [telegram(f"1-0:1.8.0(00000100.{number:03}*kWh)") for number in range(4)]
     pieces = [piece for each in telegrams for piece in (each[:30], each[30:-3], each[-3:])]
@@ -160,6 +160,6 @@ def test_readings_are_verified_by_the_command_although_the_broker_fails(tmp_path
     assert "valid: 3 genuine messages" in capsys.readouterr().out
 
 
-def test_the_sensor_fits_into_a_small_chip():
+def test_sensor_keeps_less_than_40_kb_of_memory():
     kept, _, _ = measure()
     assert 0 < kept < 40_000

@@ -61,7 +61,7 @@ def sell_with_a_dead_exit(owner, broker):
     owner.until_sales(2)
 
 
-async def test_a_site_opens_with_a_dead_relay_and_lets_a_paid_car_out_when_it_is_back(tmp_path):
+async def test_site_starts_with_an_offline_relay_and_lets_a_paid_car_out_when_it_is_back(tmp_path):
     async with relay_bench() as bench:
         relay = await bench.relay("shelly", "exit", initial_state="on")
         await do(relay, "off")
@@ -108,7 +108,7 @@ def doctor(owner, answers, *words):
     )
 
 
-def test_the_pages_barrier_passes_the_doctor_sells_a_toll_and_reports_its_outage(tmp_path):
+def test_barrier_driver_from_the_docs_passes_doctor_sells_a_toll_and_reports_outages(tmp_path):
     blocks = dict(FENCE.findall((ROOT / "docs/parking/own-barrier.md").read_text("utf-8")))
     assert len(blocks["python"].splitlines()) <= 15
     port = free_port()

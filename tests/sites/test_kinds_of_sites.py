@@ -128,7 +128,9 @@ SLOW_KINDS = [pytest.param(each, marks=pytest.mark.slow) for each in ("park", "c
 
 
 @pytest.mark.parametrize("kind", ["toll", *SLOW_KINDS])
-def test_a_site_offers_everything_whatever_it_sells(kind, tmp_path, monkeypatch):
+def test_each_kind_of_site_supports_phone_sales_receipts_alerts_and_backups(
+    kind, tmp_path, monkeypatch
+):
     services = set(kind.split())
     with (
         owners_in(tmp_path, monkeypatch) as town,

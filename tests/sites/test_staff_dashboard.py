@@ -15,7 +15,9 @@ def alerts_in(status):
     return sorted((each["subject"], each["about"]) for each in status["alerts"])
 
 
-def test_the_screens_agree_with_gate_show_and_status_and_their_keys_help(tmp_path, monkeypatch):
+def test_dashboard_matches_the_cli_output_and_its_shortcuts_resolve_the_alerts(
+    tmp_path, monkeypatch
+):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     with owner_in(tmp_path) as owner:
         cause_troubles(owner)

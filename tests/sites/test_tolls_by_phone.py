@@ -42,7 +42,9 @@ async def bridge():
         yield opened
 
 
-async def test_a_visitor_chooses_the_class_and_pays_once(bridge, tmp_path):
+async def test_visitor_chooses_the_vehicle_class_and_pays_once_despite_a_repeated_form(
+    bridge, tmp_path
+):
     town, _ = bridge
     async with town_kiosk(town, "gate") as at, at.phones(tmp_path) as settings:
         code = await at.cards.issue(5 * TOKEN)
@@ -62,7 +64,7 @@ async def test_a_visitor_chooses_the_class_and_pays_once(bridge, tmp_path):
         assert await at.cards.balance(await at.cards.find(code)) == 2 * TOKEN
 
 
-async def test_visitors_never_see_the_reason_that_staff_have_given(bridge, tmp_path):
+async def test_visitors_never_see_the_closure_reason_that_staff_entered(bridge, tmp_path):
     town, shop = bridge
     shop.backend.turned_away = closure_of(SiteStanding.CLOSED, "flood")
     async with (
@@ -101,7 +103,7 @@ async def test_a_bank_card_pays_a_toll(localstripe, tmp_path):
         assert ((await street.sale()).paid, street.earned()) == (TOKEN, 100)
 
 
-async def test_a_free_class_opens_the_barrier_only_for_a_visitor_who_chooses_it(
+async def test_toll_free_vehicle_class_opens_the_barrier_only_when_the_visitor_selects_it(
     tmp_path, monkeypatch
 ):
     async with (

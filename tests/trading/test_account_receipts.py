@@ -110,7 +110,7 @@ async def parking(folder, monkeypatch, *, speed=SPEED, **changes):
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-async def test_a_cars_stay_with_two_payments_has_one_receipt(tmp_path, monkeypatch, restarts):
+async def test_parking_session_with_two_payments_has_one_receipt(tmp_path, monkeypatch, restarts):
     async with parking(tmp_path, monkeypatch) as stay:
         await stay.enter(pays_s=300)
         if restarts:
@@ -141,8 +141,8 @@ async def test_a_receipt_begins_with_the_entry_if_the_first_agreement_was_free(
     stay.check_times(last)
 
 
-async def test_time_that_was_paid_in_advance_counts_once(tmp_path, monkeypatch):
-    """Each started ten minutes are paid whole, so the bills do not meet."""
+async def test_parking_time_paid_in_advance_counts_once_on_the_receipt(tmp_path, monkeypatch):
+    """Each started ten minutes are paid in full, so the bills are not contiguous."""
     time = Element(kind=ElementKind.TIME, price=shops.HOUR_PRICE, step=600, whole_stay=True)
     pricing = ParkingPricing(tariff=Tariff(elements=(time,)))
     async with parking(tmp_path, monkeypatch, pricing=pricing) as stay:

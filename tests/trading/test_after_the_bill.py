@@ -79,7 +79,7 @@ async def debt_of(buyer: Shopper) -> int:
     return session.memory.owed
 
 
-async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
+async def test_idle_fee_runs_until_the_car_is_unplugged(town: Town) -> None:
     async with (
         site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
@@ -101,7 +101,7 @@ async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
 
 
 @pytest.mark.parametrize("stays_s", [UNPLUG_S - 10, UNPLUG_S + 400])
-async def test_blocking_after_the_bill_becomes_a_debt(town: Town, stays_s: float) -> None:
+async def test_idle_time_after_the_final_bill_becomes_a_debt(town: Town, stays_s: float) -> None:
     """A buyer that ends its agreement, or is of an earlier release, does not avoid the fee."""
     async with (
         site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
@@ -114,7 +114,7 @@ async def test_blocking_after_the_bill_becomes_a_debt(town: Town, stays_s: float
         assert await debt_of(anna) == pytest.approx(max(0, stays_s - UNPLUG_S), abs=5)
 
 
-async def test_a_full_car_cannot_avoid_the_fee_by_asking_for_power(town: Town) -> None:
+async def test_full_car_cannot_avoid_the_idle_fee_by_asking_for_power(town: Town) -> None:
     async with (
         site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
@@ -134,7 +134,7 @@ async def test_a_full_car_cannot_avoid_the_fee_by_asking_for_power(town: Town) -
         assert not shop.backend.site.outlets["left"].fault
 
 
-async def test_an_empty_order_does_not_end_the_blocking_fee(town: Town) -> None:
+async def test_new_order_that_draws_no_power_does_not_end_the_idle_fee(town: Town) -> None:
     async with (
         site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
@@ -154,7 +154,9 @@ async def test_an_empty_order_does_not_end_the_blocking_fee(town: Town) -> None:
 
 
 @pytest.mark.parametrize("replugs", [False, True])
-async def test_tiny_orders_bring_no_free_energy(town: Town, replugs: bool) -> None:
+async def test_repeated_tiny_orders_give_the_buyer_no_free_energy(
+    town: Town, replugs: bool
+) -> None:
     """What flows until the device has stopped is on the next bill, or else becomes a debt."""
     wh_price = 10  # So high that rounding does not matter.
     async with (
@@ -182,7 +184,7 @@ async def test_tiny_orders_bring_no_free_energy(town: Town, replugs: bool) -> No
     assert abs(flowed_wh - paid_wh) <= last_order_wh
 
 
-async def test_the_next_car_pays_nothing_for_the_last_one(town: Town) -> None:
+async def test_next_car_is_not_billed_for_the_previous_cars_energy(town: Town) -> None:
     async with (
         site_with_car(town) as (shop, outlet),
         shopper(town) as anna,
@@ -197,7 +199,7 @@ async def test_the_next_car_pays_nothing_for_the_last_one(town: Town) -> None:
         assert (await outlet.meter()).energy_wh - before_wh >= 100
 
 
-async def test_a_kiosks_visitor_pays_nothing_for_the_last_one(town: Town) -> None:
+async def test_kiosk_visitor_is_not_billed_for_the_previous_visitors_energy(town: Town) -> None:
     """All visitors buy with the kiosk's account."""
     address = encode_address(key_of("anna").public_key, network="town")
     async with site_with_car(town, kiosks=(address,)) as (shop, outlet), shopper(town) as kiosk:
@@ -215,7 +217,7 @@ async def test_a_kiosks_visitor_pays_nothing_for_the_last_one(town: Town) -> Non
         assert (await outlet.meter()).energy_wh - before_wh >= 100
 
 
-async def test_nobody_pays_for_blocking_by_a_car_that_came_unseen(
+async def test_no_idle_fee_accrues_after_an_outage_in_which_cars_could_have_swapped(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Half a minute is enough for one car to leave and another to come."""
@@ -235,7 +237,7 @@ async def test_nobody_pays_for_blocking_by_a_car_that_came_unseen(
         assert await debt_of(anna) == 0
 
 
-async def test_a_car_cannot_avoid_the_fee_by_asking_for_one_watt(
+async def test_car_cannot_avoid_the_idle_fee_by_asking_for_one_watt(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tangleway.runtime.sessions.stalls.STALL_FREE_S", 30)

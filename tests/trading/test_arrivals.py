@@ -37,7 +37,9 @@ SITES: dict[Service, Callable[[DevicePorts], Any]] = {
 
 
 @pytest.mark.parametrize("service", SITES)
-async def test_the_price_of_a_later_hour_is_not_for_a_car_that_comes_now(service: Service) -> None:
+async def test_car_that_arrives_early_cannot_use_the_price_agreed_for_a_later_hour(
+    service: Service,
+) -> None:
     """It has to ask again; a few minutes early, or at the same price, it is served."""
     clock = ManualClock()
     seller = SITES[service](DevicePorts(clock=clock, random=random.Random(1)))
@@ -55,7 +57,7 @@ async def test_the_price_of_a_later_hour_is_not_for_a_car_that_comes_now(service
 
 
 @pytest.mark.parametrize("service", SITES)
-async def test_a_car_that_is_early_for_the_same_price_is_served(service: Service) -> None:
+async def test_car_that_arrives_early_is_served_if_the_price_is_the_same(service: Service) -> None:
     """Nothing is gained by sending it away."""
     clock = ManualClock()
     seller = SITES[service](DevicePorts(clock=clock, random=random.Random(1)))
@@ -72,8 +74,8 @@ async def test_a_car_that_is_early_for_the_same_price_is_served(service: Service
     await seller.close()
 
 
-async def test_a_toll_is_agreed_for_the_same_day_only() -> None:
-    """Else a car names the cheapest hour of the week."""
+async def test_toll_price_is_agreed_at_most_12_hours_ahead() -> None:
+    """Otherwise, a car could name the cheapest hour of the week."""
     clock = ManualClock()
     seller = SITES[Service.TOLL](DevicePorts(clock=clock, random=random.Random(1)))
     memory = memory_of(Service.TOLL, Needs(arrival_us=clock.now_us() + 13 * 60 * MINUTE_US))

@@ -31,7 +31,7 @@ async def ask_for_less(session: BuyerSession, kind: ElementKind) -> int:
     ids=["charger", "car park"],
 )
 @pytest.mark.parametrize("restarts_after", [None, 2], ids=["", "restarts"])
-async def test_discounts_do_not_add_up(
+async def test_repeated_counter_offers_never_push_the_price_below_the_floor(
     settings: Settings,
     service: Service,
     needs: Needs,

@@ -59,15 +59,17 @@ async def usual_day() -> Sequence[int]:
     return earned
 
 
-async def test_a_refused_question_changes_no_day() -> None:
-    """Where it once ended the car's program, or cost the car its charge, place or road."""
+async def test_car_recovers_from_one_busy_node_refusal_at_each_point_that_once_failed() -> None:
+    """These refusals used to crash the car, or cost it its charge, bay or toll crossing."""
     usual = await usual_day()
     for place in PLACES:
         assert await check_day(place, usual)
 
 
 @pytest.mark.parametrize("step", slow_after(1, [26, 1]))
-async def test_any_question_of_a_day_may_be_refused(step: int) -> None:
+async def test_cars_day_has_the_same_outcome_whichever_single_request_the_node_refuses(
+    step: int,
+) -> None:
     usual = await usual_day()
     for place in range(step, QUESTIONS_MAX, step):
         if not await check_day(place, usual):

@@ -59,8 +59,8 @@ async def town() -> Town:
     return town
 
 
-async def test_lost_connections(town: Town) -> None:
-    """The power pauses, and nothing else happens."""
+async def test_charge_survives_lost_connections_and_is_paid_in_full(town: Town) -> None:
+    """The power only pauses."""
     async with (
         town.playing(limit_s=7_200, step_s=0.25),
         open_shop(town, MILL) as shop,
@@ -76,8 +76,7 @@ async def test_lost_connections(town: Town) -> None:
     await check_paid(town)
 
 
-async def test_a_seller_that_restarts(town: Town) -> None:
-    """It finds the car and the bill where it had left them."""
+async def test_charge_survives_seller_restarts_and_is_paid_in_full(town: Town) -> None:
     async with town.playing(limit_s=7_200, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL):
             session = await begin(anna)
@@ -91,7 +90,7 @@ async def test_a_seller_that_restarts(town: Town) -> None:
     await check_paid(town)
 
 
-async def test_a_paused_charge_is_read_as_rarely_after_a_restart(town: Town) -> None:
+async def test_paused_charge_is_still_polled_rarely_after_a_restart(town: Town) -> None:
     """Many devices cannot be asked often, and a pause may last for days."""
     async with town.playing(limit_s=7_200, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL) as shop:
@@ -106,8 +105,7 @@ async def test_a_paused_charge_is_read_as_rarely_after_a_restart(town: Town) -> 
             assert (await session.result()).state is State.SETTLED
 
 
-async def test_a_buyer_that_restarts(town: Town) -> None:
-    """It pays on."""
+async def test_charge_survives_a_buyer_restart_and_is_paid_in_full(town: Town) -> None:
     async with town.playing(limit_s=7_200, step_s=0.25), open_shop(town, MILL):
         stack = AsyncExitStack()
         anna = await stack.enter_async_context(shopper(town))
@@ -149,7 +147,7 @@ async def test_a_restarted_car_stops_all_its_old_charges(town: Town, silent: str
 
 
 @pytest.mark.parametrize("by_s", [0.2, 3, 3_600, -3_600])
-async def test_a_clock_that_is_set(town: Town, by_s: float) -> None:
+async def test_charge_survives_a_jump_of_the_sellers_clock(town: Town, by_s: float) -> None:
     """No register falls, the time of day included."""
     right, clock = town.clock, CorrectedClock(town.clock)
     async with town.playing(limit_s=7_200, step_s=0.25):
@@ -163,8 +161,9 @@ async def test_a_clock_that_is_set(town: Town, by_s: float) -> None:
     await check_paid(town)
 
 
-async def test_a_buyer_of_an_earlier_version(town: Town) -> None:
-    """It does not say that it goes on: its charge ends as before."""
+async def test_lost_connection_ends_the_charge_of_an_older_buyer_that_cannot_resume(
+    town: Town,
+) -> None:
     async with (
         town.playing(limit_s=7_200, step_s=0.25),
         open_shop(town, MILL) as shop,
@@ -177,8 +176,9 @@ async def test_a_buyer_of_an_earlier_version(town: Town) -> None:
             assert (await session.result()).bill.usage.energy_wh < WANTED.energy_wh
 
 
-async def test_a_car_that_leaves_unheard(town: Town) -> None:
-    """Its outlet is free at once, and its last voucher comes when it is back."""
+async def test_car_unplugged_while_disconnected_frees_the_outlet_and_pays_on_reconnecting(
+    town: Town,
+) -> None:
     pulled = OutletSettings(name="left", options={"pulled_at_s": 250.0})
     mill = charger(pricing=MILL.pricing, outlets=(pulled,))
     async with (
@@ -197,8 +197,8 @@ async def test_a_car_that_leaves_unheard(town: Town) -> None:
         assert shop.backend.delivered_wh == memory.bill.usage.energy_wh
 
 
-async def test_a_buyer_that_never_pays_keeps_no_outlet(town: Town) -> None:
-    """Its silence only pauses a charge for which it has paid something."""
+async def test_buyer_that_never_pays_loses_its_outlet(town: Town) -> None:
+    """Missing vouchers only pause a charge if something has been paid before."""
     async with (
         town.playing(limit_s=7_200, step_s=0.25),
         open_shop(town, MILL) as shop,
@@ -251,7 +251,7 @@ async def test_nothing_is_paid_for_a_charge_that_never_began(town: Town) -> None
         assert not session.memory.vouched
 
 
-async def test_no_energy_is_paid_that_flowed_after_the_end(town: Town) -> None:
+async def test_buyer_does_not_pay_for_energy_billed_after_its_stop(town: Town) -> None:
     """The car has left, and the site bills another one's energy."""
     async with town.playing(limit_s=7_200, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL) as shop:
@@ -264,7 +264,9 @@ async def test_no_energy_is_paid_that_flowed_after_the_end(town: Town) -> None:
         assert session.memory.vouched_amount == signed
 
 
-async def test_a_site_that_missed_the_end_is_paid_for_its_slice(town: Town) -> None:
+async def test_site_that_missed_the_stop_message_is_paid_for_the_slice_it_delivered(
+    town: Town,
+) -> None:
     """It could not know that the car wanted no more."""
     async with (
         town.playing(limit_s=7_200, step_s=0.25),
@@ -280,7 +282,9 @@ async def test_a_site_that_missed_the_end_is_paid_for_its_slice(town: Town) -> N
         assert shop.backend.delivered_wh == memory.bill.usage.energy_wh
 
 
-async def test_a_charge_that_ends_before_its_device_is_back_stays_ended(town: Town) -> None:
+async def test_charge_stopped_while_its_charger_is_offline_does_not_resume_when_it_is_back(
+    town: Town,
+) -> None:
     """After a restart of the site, its charger connects too late."""
     async with town.playing(limit_s=7_200, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL):
@@ -298,7 +302,9 @@ async def test_a_charge_that_ends_before_its_device_is_back_stays_ended(town: To
             assert not (await driver.status()).enabled
 
 
-async def test_an_ended_charge_takes_no_outlet_from_the_next_car(town: Town) -> None:
+async def test_ended_charge_does_not_reclaim_the_next_cars_outlet_after_a_restart(
+    town: Town,
+) -> None:
     """Its last voucher is missing when the site restarts, and the ledger is offline."""
     await town.grant("ben")
     pulled = OutletSettings(name="left", options={"pulled_at_s": 250.0})
@@ -323,7 +329,7 @@ async def test_an_ended_charge_takes_no_outlet_from_the_next_car(town: Town) -> 
             await town.until_idle(shop.desk)
 
 
-async def test_a_final_bill_that_is_refused_ends_the_sale_at_once(town: Town) -> None:
+async def test_sale_settles_at_once_if_the_buyer_rejects_the_final_bill(town: Town) -> None:
     """The seller takes the last voucher, and does not wait as for a car without reception."""
     async with (
         town.playing(limit_s=300, step_s=0.25),
@@ -336,7 +342,7 @@ async def test_a_final_bill_that_is_refused_ends_the_sale_at_once(town: Town) ->
     assert (memory.state, memory.paid) == (State.SETTLED, memory.bill.total)
 
 
-async def test_errors_of_the_sellers_program_end_no_charge(town: Town) -> None:
+async def test_exceptions_in_the_sellers_code_do_not_end_a_charge(town: Town) -> None:
     """Twice, three of them come without a voucher in between."""
     async with (
         town.playing(limit_s=7_200, step_s=0.25),
@@ -354,7 +360,9 @@ async def test_errors_of_the_sellers_program_end_no_charge(town: Town) -> None:
     await check_paid(town)
 
 
-async def test_another_account_of_a_buyer_has_the_same_limits(town: Town) -> None:
+async def test_buyers_fee_and_prepayment_limits_also_apply_to_its_other_accounts(
+    town: Town,
+) -> None:
     async with town.playing(), shopper(town) as anna:
         anna.desk.start_percent, anna.desk.fee_max = 10, 700
         other = anna.desk.paying_from(anna.runtime.wallet)

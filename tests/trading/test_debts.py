@@ -81,7 +81,9 @@ async def sell_a_toll(town: Town) -> None:
         await paid(anna)
 
 
-async def test_a_toll_is_refunded_after_a_refusal_and_shown_until_then(town: Town) -> None:
+async def test_toll_refund_refused_by_the_node_is_shown_as_a_debt_until_it_is_paid(
+    town: Town,
+) -> None:
     """The gate jams, and the node does not admit the gate's records for some minutes."""
     judge, model = town.ledger.submit, await watching(town)
 
@@ -122,7 +124,7 @@ async def test_a_toll_is_refunded_after_a_refusal_and_shown_until_then(town: Tow
     assert not [each for each in model.alerts.open if each.about == "debts"]
 
 
-async def test_a_voucher_is_shown_while_the_node_is_offline(town: Town) -> None:
+async def test_unsettled_voucher_is_shown_as_a_debt_while_the_node_is_offline(town: Town) -> None:
     model = await watching(town)
     async with town.playing(limit_s=900), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
@@ -141,7 +143,7 @@ async def test_a_voucher_is_shown_while_the_node_is_offline(town: Town) -> None:
         assert not await debts_of(town, "mill")
 
 
-def test_debts_that_are_no_longer_reported_are_forgotten() -> None:
+def test_status_drops_debts_that_an_agent_no_longer_reports() -> None:
     odd = [{"kind": "refund", "amount": "much", "obstacle": "\x1b[31m"}, 7]
     model = model_of(news(0, "mill", "debts", debts=odd, count=3))
     (debt,) = status_of(model).debts
@@ -151,7 +153,9 @@ def test_debts_that_are_no_longer_reported_are_forgotten() -> None:
     assert not status_of(model).debts
 
 
-async def test_a_refund_that_was_promised_outlasts_an_empty_account(town: Town) -> None:
+async def test_promised_refund_waits_while_the_account_is_empty_and_is_paid_later(
+    town: Town,
+) -> None:
     """The operator was told not to repeat the command; the gate signs nothing in vain."""
     await sell_a_toll(town)
     async with town.playing(limit_s=2_000), town.runtime(gate(), "toll") as runtime:
@@ -175,7 +179,7 @@ async def test_a_refund_that_was_promised_outlasts_an_empty_account(town: Town) 
 
 
 @pytest.mark.parametrize("state", ["unsigned", "signed", "accepted"])
-async def test_a_released_refund_is_paid_once(town: Town, state: str) -> None:
+async def test_refund_saved_by_an_old_release_is_paid_once(town: Town, state: str) -> None:
     await sell_a_toll(town)
     (entry,) = await town.entries("gate")
     anna, paid_by = key_of("anna").public_key, bytes.fromhex(entry.transactions[0])
@@ -196,7 +200,9 @@ async def test_a_released_refund_is_paid_once(town: Town, state: str) -> None:
 
 
 @pytest.mark.parametrize("offline_s", [1, 1_000], ids=["valid", "expired"])
-async def test_a_released_tills_requests_are_completed(town: Town, offline_s: int) -> None:
+async def test_till_requests_saved_by_an_old_release_are_completed(
+    town: Town, offline_s: int
+) -> None:
     """It has stopped after signing a payout, and before submitting a car's payment."""
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 2)
@@ -242,7 +248,7 @@ async def test_a_till_pays_what_it_owes_if_the_car_never_asks_again(town: Town) 
 
 
 @pytest.mark.parametrize("is_pruned_first", [False, True])
-async def test_a_sale_that_an_old_journal_lacks_is_not_lost(
+async def test_token_sale_missing_from_a_restored_till_journal_is_not_lost(
     town: Town, *, is_pruned_first: bool
 ) -> None:
     """The till finds it on the ledger in time, or else waits for its latest journal."""
@@ -276,7 +282,9 @@ async def test_a_sale_that_an_old_journal_lacks_is_not_lost(
     assert await town.play(buy()) == bought
 
 
-async def test_one_payment_does_not_cover_a_backdated_twin(town: Town) -> None:
+async def test_one_payment_does_not_also_pay_for_a_backdated_one_with_its_sequence_number(
+    town: Town,
+) -> None:
     """Eve dates a payment before the node's oldest record, and uses its number for another one."""
     submit, transaction, first_us = town.ledger.submit, town.ledger.transaction, town.clock.now_us()
     (_, one), (_, other) = bare_token(), bare_token()
@@ -303,7 +311,9 @@ async def test_one_payment_does_not_cover_a_backdated_twin(town: Town) -> None:
 
 
 @pytest.mark.parametrize("name", ["receipt/aa", "refund/aa", f"{DEBT_NOTE}refund/aa"])
-async def test_a_damaged_entry_is_named(town: Town, name: str) -> None:
+async def test_damaged_journal_entry_raises_an_error_that_advises_a_restore(
+    town: Town, name: str
+) -> None:
     async with town.runtime(gate(), "toll") as runtime:
         await runtime.journal.note(name, b"\xff{")
         with pytest.raises(JournalDamagedError, match="cannot be read: restore the journal"):

@@ -50,7 +50,7 @@ async def reserve(anna: Shopper) -> BuyerSession:
     return session
 
 
-async def test_the_large_hold_is_opened_at_the_place(town: Town) -> None:
+async def test_only_the_deposit_is_held_until_the_car_starts_charging(town: Town) -> None:
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
         session = await reserve(anna)
         (small,) = open_holds(town)
@@ -78,7 +78,7 @@ async def test_a_car_that_does_not_come_pays_the_deposit(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_start_that_is_lost_costs_the_deposit_alone(town: Town) -> None:
+async def test_lost_start_message_costs_the_buyer_only_the_deposit(town: Town) -> None:
     """The seller learns of the large hold from the buyer's repeated cancellation."""
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
         session = await reserve(anna)
@@ -91,7 +91,7 @@ async def test_a_start_that_is_lost_costs_the_deposit_alone(town: Town) -> None:
     assert GRANT - town.balance("anna") == memory.paid == memory.deposit.cost
 
 
-async def test_a_site_that_was_off_takes_no_deposit(town: Town) -> None:
+async def test_site_that_was_offline_when_the_car_arrived_takes_no_deposit(town: Town) -> None:
     async with town.playing(limit_s=2_000, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL):
             session = await reserve(anna)
@@ -122,7 +122,9 @@ async def test_a_car_that_restarts_on_its_way_keeps_its_reservation(town: Town) 
     await town.check_books("anna", "mill")
 
 
-async def test_a_seller_that_answers_each_repetition_keeps_no_buyer_busy(town: Town) -> None:
+async def test_buyer_rate_limits_replies_to_a_seller_that_answers_every_retransmission(
+    town: Town,
+) -> None:
     """Its last message asks for an answer, and the buyer's answer is a repetition, too."""
 
     class Deaf(Locker):
@@ -160,7 +162,7 @@ class Locker(ScriptedSeller):
         pass
 
 
-async def test_false_sellers_lock_one_large_hold_at_most(town: Town) -> None:
+async def test_fraudulent_sellers_can_lock_at_most_one_full_price_hold(town: Town) -> None:
     """An honest site still sells meanwhile, although it asks for a deposit, too."""
     async with (
         town.playing(limit_s=2_000, step_s=0.25),
@@ -177,7 +179,9 @@ async def test_false_sellers_lock_one_large_hold_at_most(town: Town) -> None:
 
 
 @pytest.mark.parametrize("trick", ["failure", "unknown hold", "small hold"])
-async def test_words_alone_do_not_void_a_deposit(town: Town, trick: str) -> None:
+async def test_buyer_cannot_avoid_the_deposit_by_claiming_a_failure_or_an_invalid_hold(
+    town: Town, trick: str
+) -> None:
     """Otherwise, a buyer could keep a place for nothing, again and again."""
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
         session = await reserve(anna)
@@ -196,7 +200,7 @@ async def test_words_alone_do_not_void_a_deposit(town: Town, trick: str) -> None
 
 @pytest.mark.parametrize("goes_on", [False, True])
 @pytest.mark.parametrize("then", ["cancels", "stops", "waits"])
-async def test_a_start_without_a_car_does_not_void_a_deposit(
+async def test_buyer_cannot_avoid_the_deposit_by_starting_without_plugging_in(
     town: Town, then: str, goes_on: bool
 ) -> None:
     """The hold is real, but it is sent from far away."""
@@ -225,7 +229,9 @@ async def test_a_start_without_a_car_does_not_void_a_deposit(
 
 
 @pytest.mark.parametrize("fails", [False, True])
-async def test_a_car_that_comes_after_its_drive_owes_no_deposit(town: Town, fails: bool) -> None:
+async def test_car_that_arrives_for_its_reservation_owes_no_deposit(
+    town: Town, fails: bool
+) -> None:
     """It pays for its charge, or nothing if the device does not start."""
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
         session = await reserve(anna)
@@ -241,7 +247,7 @@ async def test_a_car_that_comes_after_its_drive_owes_no_deposit(town: Town, fail
     await town.check_books("anna", "mill")
 
 
-async def test_a_reservation_outlasts_an_update_of_its_site(town: Town) -> None:
+async def test_reservation_survives_a_graceful_restart_of_the_site(town: Town) -> None:
     async with town.playing(step_s=0.25), shopper(town) as anna:
         anna.desk.goes_on = True
         async with open_shop(town, MILL) as shop:

@@ -52,10 +52,10 @@ async def buy(anna: Shopper, needs: Needs = CHARGE) -> DialogueState:
     return await session.result()
 
 
-async def test_a_buyer_that_signs_nothing_gets_nothing(
+async def test_buyer_that_signs_no_voucher_gets_no_energy(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Again and again: its charger never begins, and it pays and owes nothing."""
+    """However often it tries, the charger never starts, and the buyer pays and owes nothing."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         began: list[bool] = []
 
@@ -76,7 +76,7 @@ async def test_a_buyer_that_signs_nothing_gets_nothing(
     await town.check_books("anna", "mill")
 
 
-async def test_a_bill_left_unpaid_is_due_with_the_next(
+async def test_unpaid_amount_is_added_once_to_the_buyers_next_purchase(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """What was taken without a voucher is a fee at the start, also after the site's restart."""
@@ -111,7 +111,7 @@ async def test_a_bill_left_unpaid_is_due_with_the_next(
     await town.check_books("anna", "mill")
 
 
-async def test_a_bill_left_unpaid_outlives_a_crash_at_the_end(
+async def test_unpaid_amount_is_remembered_despite_a_crash_at_the_end_of_the_sale(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Freeing the device may take long; the debt is saved before that."""
@@ -134,7 +134,7 @@ async def test_a_bill_left_unpaid_outlives_a_crash_at_the_end(
             await town.until_idle(shop.desk)
 
 
-async def test_a_buyer_that_has_paid_for_ten_slices_is_known(town: Town) -> None:
+async def test_buyer_that_has_paid_for_ten_slices_no_longer_has_to_prepay(town: Town) -> None:
     """It is delivered one slice ahead, but only in one session at a time."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         paid = 0
@@ -174,7 +174,9 @@ async def end_after(
 
 
 @pytest.mark.parametrize("why", [StopReason.FAULT, StopReason.LOCAL])
-async def test_the_unused_part_of_a_first_slice_comes_back(town: Town, why: StopReason) -> None:
+async def test_unused_part_of_a_prepaid_first_slice_is_refunded(
+    town: Town, why: StopReason
+) -> None:
     """What has flowed is paid and no more, whoever has ended the charge."""
     async with (
         town.playing(),
@@ -194,7 +196,9 @@ async def test_the_unused_part_of_a_first_slice_comes_back(town: Town, why: Stop
 
 
 @pytest.mark.parametrize("energy_wh", [500, 3_000])
-async def test_a_start_fee_is_earned_with_the_first_kwh(town: Town, energy_wh: int) -> None:
+async def test_start_fee_is_prorated_if_a_fault_ends_the_charge_within_the_first_kwh(
+    town: Town, energy_wh: int
+) -> None:
     energy = Element(kind=ElementKind.ENERGY, price=ENERGY_PRICE)
     fee = Element(kind=ElementKind.FLAT, price=50)
     mill = charger(pricing=Pricing(tariff=Tariff(elements=(energy, fee))), slice_wh=1_000)
@@ -227,7 +231,7 @@ async def test_a_car_that_is_not_plugged_in_pays_no_fee(
 
 
 @pytest.mark.parametrize("asks", ["a flat fee", "a minimum"])
-async def test_a_device_that_never_starts_takes_no_fee(
+async def test_buyer_pays_no_fee_if_the_charger_never_starts(
     town: Town, monkeypatch: pytest.MonkeyPatch, asks: str
 ) -> None:
     """Nothing delivered, nothing due, however small the fee, and however often the car tries."""
@@ -255,7 +259,7 @@ async def test_a_device_that_never_starts_takes_no_fee(
     await town.check_books("anna", "mill")
 
 
-async def test_a_site_that_submits_an_earlier_voucher_blocks_nobody(
+async def test_falling_back_to_an_earlier_voucher_leaves_a_debt_but_does_not_block_the_buyer(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A restored node lacks a parent of the last voucher: the rest is a debt, not a fraud."""
@@ -276,7 +280,7 @@ async def test_a_site_that_submits_an_earlier_voucher_blocks_nobody(
         await session.withdraw("it was only a question")
 
 
-async def test_a_site_that_crashes_after_an_earlier_voucher_blocks_nobody(
+async def test_crash_after_falling_back_to_an_earlier_voucher_does_not_block_the_buyer(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     collect, refused, is_collected = LedgerChecks.collect, [], asyncio.Event()
@@ -306,7 +310,7 @@ async def test_a_site_that_crashes_after_an_earlier_voucher_blocks_nobody(
             await session.withdraw("it was only a question")
 
 
-async def test_a_payment_that_is_refunded_pays_no_debt(
+async def test_refunded_payment_does_not_reduce_the_buyers_debt(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The buyer submits its first voucher itself, takes nothing, and gets all of it back."""
@@ -326,7 +330,7 @@ async def test_a_payment_that_is_refunded_pays_no_debt(
     assert known[key].owed == 100
 
 
-async def test_a_new_buyer_can_have_a_debt_before_its_sale_has_ended(town: Town) -> None:
+async def test_debt_can_be_recorded_for_a_buyer_without_any_completed_sale(town: Town) -> None:
     """An idle fee begins while the site still waits for the last voucher."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         await shop.desk._customers.add_debt(key_of("anna").public_key, 100)

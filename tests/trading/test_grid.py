@@ -24,7 +24,7 @@ from tests.support.town.town import GRANT, LEDGER, Town, key_of
 from tests.trading.feeder import PRICE, SPEED, book, feeder, open_feeder
 
 
-async def test_a_site_pays_for_what_is_kept() -> None:
+async def test_site_pays_for_booked_capacity_whether_or_not_it_is_used() -> None:
     """Half an hour of 40 kW costs 20 kW for an hour, used or not."""
     town = await Town.of("north", speed=SPEED)
 
@@ -44,7 +44,7 @@ async def test_a_site_pays_for_what_is_kept() -> None:
 
 
 @pytest.mark.parametrize("back_s", slow_after(2, [3_600, -3_600, 2]))
-async def test_a_clock_that_is_set_ends_no_booking(
+async def test_jump_of_the_feeders_clock_does_not_end_a_booking(
     back_s: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The site keeps its power, and pays for what it has booked: the ledger knows the time."""
@@ -72,7 +72,7 @@ async def test_a_clock_that_is_set_ends_no_booking(
 
 
 async def test_capacity_is_not_sold_twice() -> None:
-    """Who comes second gets what is left, and the third hears that there is nothing."""
+    """The second buyer gets what is left, and the third is refused."""
     town = await Town.of("north", "south", speed=SPEED)
 
     async with (
@@ -89,7 +89,9 @@ async def test_capacity_is_not_sold_twice() -> None:
         assert await book(south, agent, 40_000) == "no capacity is left in these quarter hours"
 
 
-async def test_a_site_draws_what_it_is_granted() -> None:
+async def test_site_limit_follows_the_granted_capacity_and_drops_when_the_feeder_goes_offline() -> (
+    None
+):
     """It falls to its minimum when the feeder vanishes, and never has more than was granted."""
     town = await Town.of("north", speed=SPEED)
     settings = AgentSettings(
@@ -125,8 +127,8 @@ async def test_a_site_draws_what_it_is_granted() -> None:
         await asyncio.gather(buying, return_exceptions=True)
 
 
-async def test_what_is_given_up_waits_until_nobody_believes_in_it() -> None:
-    """Who gives capacity up may have died: another gets it once the last word on it has."""
+async def test_released_capacity_is_granted_again_only_after_its_last_lease_has_expired() -> None:
+    """The previous buyer may have crashed and still be drawing power."""
     town = await Town.of("north", "south", speed=SPEED)
 
     async with (
@@ -150,8 +152,8 @@ async def test_what_is_given_up_waits_until_nobody_believes_in_it() -> None:
         assert town.clock.story_s() >= believed_s
 
 
-async def test_who_does_not_pay_has_no_capacity() -> None:
-    """Without vouchers nothing is granted any more, and no more than a slice was."""
+async def test_buyer_that_stops_paying_loses_its_capacity() -> None:
+    """It gets at most one unpaid slice."""
     town = await Town.of("north", speed=SPEED)
 
     async with (
@@ -169,8 +171,10 @@ async def test_who_does_not_pay_has_no_capacity() -> None:
         assert entry.quantity <= 50_000 * feeder().slice_s / 3600
 
 
-async def test_an_operators_limit_is_obeyed() -> None:
-    """Interruptible capacity goes first, what is not given is not billed, silence lowers it too."""
+async def test_feeder_obeys_the_grid_operators_limit_and_cuts_interruptible_capacity_first() -> (
+    None
+):
+    """If the operator goes silent, the failsafe limit applies."""
     town = await Town.of("north", "south", speed=SPEED)
     settings = feeder(limit_topic="grid/limit", failsafe_w=60_000, silent_s=300)
     said_w = 100_000
@@ -208,8 +212,8 @@ async def test_an_operators_limit_is_obeyed() -> None:
         assert granted(firm.memory)[0] == 10_000
 
 
-async def test_a_feeder_may_fall_to_nothing_in_silence() -> None:
-    """A failsafe of 0 W is a limit, and not none."""
+async def test_feeder_with_a_failsafe_of_0_w_drops_to_0_w_when_the_operator_goes_silent() -> None:
+    """A failsafe of 0 W is a limit, not the absence of one."""
     town = Town(speed=SPEED)
     settings = feeder(limit_topic="grid/limit", failsafe_w=0, silent_s=60)
 
@@ -226,8 +230,8 @@ async def test_a_feeder_may_fall_to_nothing_in_silence() -> None:
         assert capacity.power_w() == 0
 
 
-async def test_a_site_gives_up_what_it_does_not_need() -> None:
-    """When its cars have left, it pays for no capacity any more."""
+async def test_site_releases_capacity_that_it_no_longer_needs() -> None:
+    """After its cars have left, it no longer pays for capacity."""
     town = await Town.of("north", speed=SPEED)
     clock = ClockSettings(speed=SPEED)
     settings = AgentSettings(
@@ -258,7 +262,7 @@ async def test_a_site_gives_up_what_it_does_not_need() -> None:
     assert entry.paid == GRANT - town.balance("north")
 
 
-async def test_a_site_takes_back_what_a_lost_journal_had_on_hold() -> None:
+async def test_site_reclaims_an_expired_hold_that_its_lost_journal_no_longer_knows() -> None:
     """Its feeder has never closed that hold."""
     town = await Town.of("north", speed=SPEED)
     settings = AgentSettings(name="north", network="town", key_file="unused", ledger=LEDGER)
@@ -283,8 +287,7 @@ async def test_a_site_takes_back_what_a_lost_journal_had_on_hold() -> None:
                 await town.clock.sleep(1)
 
 
-async def test_a_feeder_hears_its_operator_as_sites_do() -> None:
-    """The drivers for a grid operator's word serve a feeder, too."""
+async def test_feeder_obeys_limits_from_the_same_grid_operator_drivers_as_sites() -> None:
     town = Town(speed=SPEED)
     orders = {"orders": [{"at_s": 600, "limit_w": 70_000}]}
     operator = OperatorSettings(driver="simulated", options=orders, failsafe_w=60_000)
@@ -296,8 +299,8 @@ async def test_a_feeder_hears_its_operator_as_sites_do() -> None:
         assert agent.trade.limit_w == 70_000
 
 
-async def test_what_was_guaranteed_and_not_given_is_credited() -> None:
-    """It costs nothing, and as much again of what is given later; both sides' bill says so."""
+async def test_guaranteed_capacity_that_was_withheld_is_credited_on_the_bill() -> None:
+    """It is not billed, and the same amount of later capacity is free too."""
     town = await Town.of("north", speed=SPEED)
     settings = feeder(limit_topic="grid/limit")
 

@@ -63,7 +63,9 @@ async def offered(buyer, seller="mill", **order):
         ("carla", "nobody", 500),
     ],
 )
-async def test_only_members_pay_less(town, name, group, price):
+async def test_group_discount_needs_membership_or_a_claim_by_the_sites_own_kiosk(
+    town, name, group, price
+):
     async with town.playing(), open_shop(town, mill()), card_of(town, name) as buyer:
         prices = await offered(buyer, group=group)
     assert prices.price(ElementKind.ENERGY) == price
@@ -79,7 +81,7 @@ async def test_a_member_pays_the_lower_price(town):
     assert result.paid == result.energy_wh * 400 // 1_000
 
 
-async def test_a_kiosk_names_the_group_of_a_parked_cars_own_account(town):
+async def test_kiosk_can_claim_a_group_discount_for_a_parked_cars_own_account(town):
     pricing = ParkingPricing(tariff=tariff(time=600, parking_time=600), published=True, **CUSTOMERS)
     async with (
         town.playing(),
@@ -90,13 +92,13 @@ async def test_a_kiosk_names_the_group_of_a_parked_cars_own_account(town):
         assert (await offered(car, "square", group="club")).price(ElementKind.TIME) == 480
 
 
-async def test_tolls_have_groups(town):
+async def test_group_discount_applies_to_tolls(town):
     toll = gate(pricing=TollPricing(classes={"car": 250}, **CUSTOMERS))
     async with town.playing(), open_shop(town, toll), card_of(town, "anna") as anna:
         assert await offered(anna, "gate") == tariff(flat=200)
 
 
-async def test_the_customers_file_counts_without_a_restart(town, tmp_path):
+async def test_changes_to_the_customers_file_apply_without_a_restart(town, tmp_path):
     file = tmp_path / "customers.txt"
     async with (
         town.playing(),
@@ -124,13 +126,15 @@ def in_euros_by_mistake(request):
 
 
 @pytest.mark.parametrize(("name", "price"), [("anna", 200), ("ben", 500)])
-async def test_the_sites_own_function_decides(town, name, price):
+async def test_custom_price_function_can_set_member_prices(town, name, price):
     site = mill(hook=f"{__name__}:half_for_members_at_left")
     async with town.playing(), open_shop(town, site), card_of(town, name) as buyer:
         assert (await offered(buyer)).price(ElementKind.ENERGY) == price
 
 
-async def test_a_strategy_that_hangs_gives_no_discount_and_blocks_nothing(town, monkeypatch):
+async def test_hanging_negotiate_function_gives_no_discount_and_does_not_block_the_seller(
+    town, monkeypatch
+):
     monkeypatch.setattr("tangleway.basics.own_calls.ANSWER_TIMEOUT_S", 0.01)
     released = threading.Event()
     with lent_name(lambda _: released.wait()) as name, capture_logs() as lines:
@@ -144,7 +148,7 @@ async def test_a_strategy_that_hangs_gives_no_discount_and_blocks_nothing(town, 
     assert sum("pricing.negotiate failed" in line["event"] for line in lines) == 1
 
 
-async def test_a_faulty_function_stops_no_sale(town):
+async def test_faulty_price_function_falls_back_to_the_group_price_and_is_logged(town):
     site = mill(hook=f"{__name__}:in_euros_by_mistake")
     with capture_logs() as lines:
         async with town.playing(), open_shop(town, site), card_of(town, "anna") as anna:
@@ -152,13 +156,15 @@ async def test_a_faulty_function_stops_no_sale(town):
     assert any("pricing.hook failed" in line["event"] for line in lines)
 
 
-async def test_a_missing_function_stops_the_start(town):
+async def test_price_function_that_cannot_be_imported_prevents_startup(town):
     with pytest.raises(SettingsError, match="add its folder to PYTHONPATH"):
         async with town.playing(), open_shop(town, mill(hook="no_such_module:price")):
             pass
 
 
-async def test_a_mistake_in_the_functions_module_is_named(town, tmp_path, monkeypatch):
+async def test_syntax_error_in_the_price_functions_module_is_reported_at_startup(
+    town, tmp_path, monkeypatch
+):
     (tmp_path / "broken_prices.py").write_text("def price(:\n")
     monkeypatch.syspath_prepend(tmp_path)
     with pytest.raises(SettingsError, match=r"SyntaxError.*correct its module"):
@@ -166,7 +172,7 @@ async def test_a_mistake_in_the_functions_module_is_named(town, tmp_path, monkey
             pass
 
 
-async def test_a_group_can_charge_for_free(town):
+async def test_group_with_a_100_percent_discount_charges_for_free(town):
     site = mill(groups=(msgspec.structs.replace(CLUB, discount_percent=100),))
     async with town.playing(), open_shop(town, site) as shop, card_of(town, "anna") as anna:
         purchase = await anna.buy(await anna.ask(PurchaseOrder(seller="mill", energy_wh=5_000)))
@@ -175,7 +181,7 @@ async def test_a_group_can_charge_for_free(town):
     assert (result.energy_wh >= 5_000, result.paid) == (True, 0)
 
 
-def test_mistyped_customers_are_refused():
+def test_mistyped_address_or_duplicate_group_name_is_refused():
     with pytest.raises(ValueError, match=r"an address in pricing\.groups"):
         mill(kiosks=(address("carla")[:-1],))
     with pytest.raises(ValueError, match="its own name"):

@@ -56,7 +56,7 @@ def bill_parts(memory: DialogueState, count: int) -> None:
 
 
 @pytest.mark.parametrize("billed", [6, CHUNKS_MAX - MESSAGES])
-async def test_a_message_writes_as_much_after_a_minute_as_at_the_end(
+async def test_journal_write_size_per_message_does_not_grow_with_the_bill(
     billed: int, tmp_path: Path
 ) -> None:
     """The longest bill has ten thousand parts: more than a day of one every ten seconds."""
@@ -106,8 +106,8 @@ async def counted(town: Town, folder: Path) -> AsyncIterator[list[CountingJourna
         await journal.close()
 
 
-async def test_repeating_a_message_writes_nothing(tmp_path: Path) -> None:
-    """Neither where it is sent again, nor where it arrives again."""
+async def test_retransmitted_message_causes_no_journal_write(tmp_path: Path) -> None:
+    """This holds for the sender and the receiver."""
     town = await Town.of("anna", "mill", speed=1)
     async with (
         counted(town, tmp_path) as journals,

@@ -23,7 +23,9 @@ def with_outage(settings, hours, **pricing):
     ("outage_h", "idle_h", "is_refused"),
     [(48, 1, False), (70, 1, False), (72, 0, True), (144, 0, True), (48, 24, True)],
 )
-async def test_a_charger_warns_of_what_buyers_refuse(outage_h, idle_h, is_refused):
+async def test_charger_warns_at_startup_exactly_if_buyers_would_refuse_its_hold_duration(
+    outage_h, idle_h, is_refused
+):
     town = await town_of("anna", speed=1)
     mill = with_outage(charger(), outage_h, idle_grace_s=idle_h * HOUR)
     assert any("outage_s" in each for each in settings_warnings(mill)) is is_refused
@@ -33,6 +35,6 @@ async def test_a_charger_warns_of_what_buyers_refuse(outage_h, idle_h, is_refuse
             await buyer.ask_for(buyer.new_visit(replace(ORDER, energy_wh=20)))
 
 
-def test_a_car_park_names_a_value_that_works():
+def test_car_parks_warning_about_long_holds_suggests_a_value_that_works():
     assert '"71 h" or less' in "".join(settings_warnings(with_outage(car_park(), 72)))
     assert "outage_s" not in "".join(settings_warnings(with_outage(car_park(), 71)))

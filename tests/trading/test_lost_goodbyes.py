@@ -75,7 +75,9 @@ def check_paid(town: Town, paid: int, *, stayed_s: float) -> None:
     assert (stayed_s - 120) * HOUR_PRICE < paid * 3_600 < (stayed_s + 10) * HOUR_PRICE
 
 
-async def test_a_visitor_of_a_kiosk_leaves_within_a_minute(town: Town, tmp_path: Path) -> None:
+async def test_kiosk_visitor_can_leave_within_a_minute_after_a_lost_stop_and_a_restart(
+    town: Town, tmp_path: Path
+) -> None:
     """The page names the price of the time since, and its button opens the exit."""
     async with (
         town.playing(limit_s=7_200, step_s=0.25),
@@ -108,7 +110,9 @@ async def test_a_visitor_of_a_kiosk_leaves_within_a_minute(town: Town, tmp_path:
     check_paid(town, GRANT - left, stayed_s=stayed_s)
 
 
-async def test_a_car_with_its_own_agent_leaves_within_a_minute(town: Town) -> None:
+async def test_car_agent_can_leave_within_a_minute_after_a_lost_stop_and_a_restart(
+    town: Town,
+) -> None:
     """It asks for the price of the time since, and pays that."""
     mine = car(place="square", ledger=LONG, itinerary=(Park(duration_s=600, budget=GRANT),))
     async with town.playing(limit_s=7_200, step_s=0.25), AsyncExitStack() as square:
@@ -126,7 +130,7 @@ async def test_a_car_with_its_own_agent_leaves_within_a_minute(town: Town) -> No
     check_paid(town, GRANT - town.balance("anna"), stayed_s=town.clock.story_s() - began_s)
 
 
-async def test_a_charge_that_was_stopped_unheard_ends_when_the_connection_is_back(
+async def test_charge_stopped_while_disconnected_ends_when_the_connection_is_back(
     town: Town,
 ) -> None:
     """The site does not know the new connection of a buyer that has restarted."""

@@ -36,7 +36,7 @@ async def block(shop: Shop, name: str) -> None:
     await shop.desk._blocklist.add(key_of(name).public_key, dialogue=bytes(16), amount=5_000)
 
 
-async def test_nobody_keeps_outlets_without_money() -> None:
+async def test_buyer_without_funds_cannot_reserve_outlets_by_inventing_a_session_id() -> None:
     """An honest car finds them free."""
     town = await Town.of("anna", speed=1)
     site = charger(outlets=tuple(OutletSettings(name=each) for each in "123"))
@@ -57,7 +57,7 @@ async def test_nobody_keeps_outlets_without_money() -> None:
     [(charger(), Service.CHARGE, CHARGE), (car_park(), Service.PARK, PARK)],
     ids=["charger", "car park"],
 )
-async def test_a_blocked_buyer_stays_blocked(
+async def test_blocked_buyer_cannot_bypass_the_block_by_inventing_a_session_id(
     settings: Settings, service: Service, needs: Needs
 ) -> None:
     """A car park that has not let its car in sells it no time either."""
@@ -80,7 +80,9 @@ async def test_a_sites_own_kiosk_is_never_blocked(monkeypatch: pytest.MonkeyPatc
         await session.withdraw("it was only a question")
 
 
-async def test_a_feeder_reserves_nothing_without_money() -> None:
+async def test_buyer_without_funds_cannot_reserve_feeder_capacity_by_inventing_a_session_id() -> (
+    None
+):
     """Its capacity stays for sale."""
     town = Town(speed=60)
 
@@ -91,7 +93,7 @@ async def test_a_feeder_reserves_nothing_without_money() -> None:
         assert not agent.trade.feeder.bookings
 
 
-async def test_a_blocked_buyer_may_pay_for_its_car_inside() -> None:
+async def test_blocked_buyer_can_still_extend_or_end_parking_for_a_car_that_is_inside() -> None:
     """It may stay longer or leave; a car that the car park has forgotten may still leave."""
     town = await Town.of("ben", speed=60)
 

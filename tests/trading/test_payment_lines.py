@@ -12,8 +12,8 @@ from tests.support.town.shops import ENERGY_PRICE, charger, open_shop
 from tests.support.town.town import GRANT, Town
 
 
-async def test_both_sides_say_the_sum() -> None:
-    """The same sum for the same energy; the buyer also says to whom."""
+async def test_buyer_and_seller_log_the_same_amount_paid() -> None:
+    """The buyer's line also names the seller."""
     town = await Town.of("anna", "mill")
     with capture_logs() as log:
         async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
@@ -40,7 +40,7 @@ def test_small_sums_are_not_rounded_away(paid: int, reported: str) -> None:
     assert payment_line(memory, "gate") == f"paid {reported} tokens for 1 passage at gate"
 
 
-async def test_a_short_charge_shows_its_bill_and_not_the_advance() -> None:
+async def test_short_charge_shows_its_actual_cost_and_not_the_prepayment() -> None:
     town = await Town.of("anna", "mill", speed=1)
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)

@@ -30,7 +30,7 @@ async def presume_gone(shop: Shop, *, ending: Visit | None = None) -> None:
         await ending.end_booking()
 
 
-async def test_a_car_continues_its_stay() -> None:
+async def test_car_wrongly_presumed_gone_continues_its_parking_session_and_pays_in_full() -> None:
     town = await town_of("square")
     day = (Park(budget=5_000, duration_s=3_600, within_m=5_000),)
     async with town.playing(step_s=0.1), open_shop(town, car_park(position_m=SQUARE)) as shop:
@@ -43,7 +43,7 @@ async def test_a_car_continues_its_stay() -> None:
     assert GRANT - town.balance("anna") == pytest.approx(HOUR_PRICE, rel=0.1)
 
 
-async def test_the_same_order_lets_a_car_out() -> None:
+async def test_repeating_the_order_lets_a_car_that_was_presumed_gone_pay_and_leave() -> None:
     """That is what `tangleway buy` does when it is run again."""
     town = await town_of("square")
     order = PurchaseOrder(seller="square", time_s=7_200)
@@ -64,7 +64,9 @@ async def test_the_same_order_lets_a_car_out() -> None:
     assert GRANT - town.balance("anna") == pytest.approx(HOUR_PRICE, rel=0.1)
 
 
-async def test_a_driver_at_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_interactive_buy_command_asks_whether_a_car_presumed_gone_has_left(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     async def answer(question: str, *, usual: bool) -> bool:
         assert question.startswith("Have you left at ")
         return True
@@ -85,7 +87,7 @@ async def test_a_driver_at_a_terminal_is_asked(monkeypatch: pytest.MonkeyPatch) 
     assert HOUR_PRICE / 6 <= GRANT - town.balance("anna") < HOUR_PRICE / 3
 
 
-async def test_a_driver_without_a_terminal_says_that_the_car_has_left() -> None:
+async def test_non_interactive_buy_command_needs_the_left_option_to_confirm_the_departure() -> None:
     town = await town_of("square")
     order = PurchaseOrder(seller="square", time_s=7_200)
     async with town.playing(step_s=0.1), open_shop(town, car_park()) as shop, anna(town) as buyer:
@@ -101,7 +103,7 @@ async def test_a_driver_without_a_terminal_says_that_the_car_has_left() -> None:
         assert (shop.backend.presumed_gone, await buyer.interrupted_visit()) == ((), None)
 
 
-async def test_a_driver_takes_back_that_the_car_has_left() -> None:
+async def test_driver_can_retract_the_report_that_the_car_has_left_and_pays_in_full() -> None:
     town = await town_of("square")
     order = PurchaseOrder(seller="square", time_s=7_200)
     async with town.playing(step_s=0.1), open_shop(town, car_park()) as shop, anna(town) as buyer:

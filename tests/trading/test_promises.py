@@ -123,8 +123,7 @@ test_nobody_comes_with_a_hold_that_is_not_there = play(_false_start)
 test_one_balance_backs_one_place = play(_greedy)
 
 
-async def test_a_restart_makes_no_key_richer():
-    """Who could not pay before still can not, and its place is free again soon."""
+async def test_unfunded_buyers_reservation_still_expires_early_after_a_restart():
     town = await Town.of("anna")
 
     async with town.playing(), AsyncExitStack() as stack:
@@ -136,8 +135,8 @@ async def test_a_restart_makes_no_key_richer():
             assert reserved(shop) == 1
 
 
-async def test_the_busiest_connection_makes_room():
-    """Whoever comes alone is waited for while others bring one key after the other."""
+async def test_full_list_of_unfunded_reservations_evicts_from_the_busiest_connection():
+    """A lone buyer keeps its reservation while another connection brings many keys."""
     town, given_up = Town(), []
     offer = TERMS
     promises = ReservationBook(town.ledger, town.clock)

@@ -118,7 +118,9 @@ async def test_a_site_that_is_killed_at_any_write_refunds_once(
     assert deadly >= 6
 
 
-async def test_a_restored_journal_refunds_no_second_time(town: Town) -> None:
+async def test_repeating_a_refund_after_restoring_a_journal_backup_pays_no_second_time(
+    town: Town,
+) -> None:
     """The ledger has two credit notes for the payment, and the first is the advance."""
     async with town.playing(limit_s=10_000):
         card, entries = await charge(town, "a"), await sales(town)
@@ -131,7 +133,7 @@ async def test_a_restored_journal_refunds_no_second_time(town: Town) -> None:
         assert await card_balance(town, card) == before + 100
 
 
-async def test_a_refund_as_large_as_the_advance_is_not_taken_for_it(town: Town) -> None:
+async def test_refund_equal_to_the_returned_prepayment_is_not_mistaken_for_it(town: Town) -> None:
     async with town.playing(limit_s=10_000):
         card, (entry,) = await charge(town, "a", energy_wh=250), await sales(town)
         before, advance = (
@@ -143,7 +145,9 @@ async def test_a_refund_as_large_as_the_advance_is_not_taken_for_it(town: Town) 
         assert town.balance("kiosk") == await card_balance(town, card) == before + advance
 
 
-async def test_a_kiosk_issues_documents_that_nobody_asks_for(town: Town, tmp_path: Path) -> None:
+async def test_kiosk_issues_receipts_and_credit_notes_without_being_asked(
+    town: Town, tmp_path: Path
+) -> None:
     """Its seller's data has a rate that was meant as 19 %."""
     seller = RecordSettings(
         operator="Mill", address="Weir", taxes=(TaxSettings(percentage="0.19"),)
@@ -175,7 +179,7 @@ async def test_a_kiosk_issues_documents_that_nobody_asks_for(town: Town, tmp_pat
         ("all of it", InputError, "amount"),
     ],
 )
-async def test_a_wrong_amount_moves_nothing(
+async def test_invalid_refund_amount_is_refused_and_moves_no_money(
     town: Town, amount: str, error: type, words: str
 ) -> None:
     async with town.playing(limit_s=10_000):
@@ -188,7 +192,7 @@ async def test_a_wrong_amount_moves_nothing(
     assert town.balance("mill") == before > 0
 
 
-async def test_two_commands_at_once_refund_once(town: Town) -> None:
+async def test_two_concurrent_refund_commands_refund_only_once(town: Town) -> None:
     async with town.playing(limit_s=10_000):
         await charge(town, "a")
         before, entries = town.balance("mill"), await sales(town)
@@ -200,7 +204,7 @@ async def test_two_commands_at_once_refund_once(town: Town) -> None:
     assert town.balance("mill") == before - 100
 
 
-async def test_a_free_charge_is_a_sale_without_a_refund(town: Town) -> None:
+async def test_free_charge_is_recorded_as_a_sale_and_cannot_be_refunded(town: Town) -> None:
     free = charger(pricing=Pricing(tariff=tariff(energy=0), load_percent=0))
     async with (
         town.playing(limit_s=10_000),

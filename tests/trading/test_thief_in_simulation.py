@@ -18,8 +18,9 @@ TILL, SITE, DATA = (
     "scenario", slow_after(2, [TILL, SITE, DATA]), ids=lambda scenario: scenario.stem
 )
 @pytest.mark.seeds(*slow_after(1, [1, 87838406, 87838407]))
-def test_thieves_gain_nothing(scenario: Path, seed: int) -> None:
-    """All that must hold does, in each seed."""
+def test_thieves_get_nothing_unpaid_despite_crashes_and_restored_backups(
+    scenario: Path, seed: int
+) -> None:
     outcome = simulate(load_scenario(scenario), seed)
     assert [each for each in outcome.findings if not each.ok] == []
 
@@ -39,8 +40,9 @@ def test_thieves_gain_nothing(scenario: Path, seed: int) -> None:
         ],
     ),
 )
-def test_a_mistake_that_helps_thieves_is_found(scenario: Path, mistake: str, broken: str) -> None:
-    """Some seed finds each mistake."""
+def test_invariants_detect_each_injected_bug_that_would_allow_theft(
+    scenario: Path, mistake: str, broken: str
+) -> None:
     for seed in range(1, 10):
         outcome = simulate(load_scenario(scenario), seed, plant=Plant(**{mistake: True}))
         if broken in {each.name for each in outcome.findings if not each.ok}:

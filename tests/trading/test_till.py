@@ -35,8 +35,7 @@ from vehicle_agent import Drive
 from vehicle_agent.simulated.agent import VehicleAgent
 
 
-async def test_a_trip_is_paid_by_nobody(town: Town) -> None:
-    """Money becomes tokens, tokens become money of another account, and the till is even."""
+async def test_anonymous_tokens_bought_by_a_car_are_redeemed_to_a_trip_account(town: Town) -> None:
     async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 10)
         assert (await tokens.count(), till.sold) == (10, 10)
@@ -48,8 +47,10 @@ async def test_a_trip_is_paid_by_nobody(town: Town) -> None:
     assert town.balance("trip 1") == 4 * VALUE
 
 
-async def test_anybody_sees_whether_the_till_can_pay(town: Town) -> None:
-    """The ledger tells what is out, and an owner who spends what he has sold tokens for."""
+async def test_ledger_shows_whether_the_tills_reserves_cover_its_outstanding_tokens(
+    town: Town,
+) -> None:
+    """It also shows an owner who spends the reserves."""
     async with town.playing():
         async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 10)
@@ -64,8 +65,8 @@ async def test_anybody_sees_whether_the_till_can_pay(town: Town) -> None:
     assert (spent.out, spent.spent, spent.is_enough) == (6 * VALUE, VALUE, False)
 
 
-async def test_a_token_is_paid_out_once(town: Town) -> None:
-    """Who hands it in again, for somebody else, gets nothing for it, and forgets it."""
+async def test_token_is_paid_out_only_once(town: Town) -> None:
+    """A second redemption for another account pays nothing, and the car drops the token."""
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 1)
         kept = await anna.journal.notes(HELD_NOTE)
@@ -80,8 +81,9 @@ async def test_a_token_is_paid_out_once(town: Town) -> None:
 
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("who", ["anna", "till"])
-async def test_nothing_is_lost_wherever_one_crashes(who: str, town: Town, *, after: bool) -> None:
-    """At each step of a purchase and a payment, car or till dies once, and goes on."""
+async def test_no_money_is_lost_if_car_or_till_crashes_at_any_step(
+    who: str, town: Town, *, after: bool
+) -> None:
     for count in range(1, 40):
         die_at(town, who, count, after=after)
         try:
@@ -102,8 +104,9 @@ async def test_nothing_is_lost_wherever_one_crashes(who: str, town: Town, *, aft
     await check_all_is_there(town, count)
 
 
-async def test_a_purchase_whose_time_is_over_costs_nothing(town: Town) -> None:
-    """The till was away for longer than the payment was valid: the car goes on with its money."""
+async def test_token_purchase_that_expires_while_the_till_is_offline_costs_nothing(
+    town: Town,
+) -> None:
 
     async def ask_nobody() -> None:
         async with token_store(town) as (tokens, anna):
@@ -128,8 +131,7 @@ async def impostor(town: Town) -> AsyncIterator[None]:
         yield
 
 
-async def test_nobody_takes_the_name_of_a_till(town: Town) -> None:
-    """A car goes on with the till that it knows, also while another one bears its name."""
+async def test_car_ignores_an_impostor_that_uses_the_name_of_its_known_till(town: Town) -> None:
     async with town.playing():
         async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 2)
@@ -144,8 +146,7 @@ async def test_nobody_takes_the_name_of_a_till(town: Town) -> None:
     assert town.balance("eve") == GRANT
 
 
-async def test_a_till_named_by_its_key(town: Town) -> None:
-    """Whoever has another key is none, however early he is heard."""
+async def test_till_pinned_by_its_public_key_is_used_only_if_the_key_matches(town: Town) -> None:
     async with town.playing(), open_till(town), town.runtime(car("anna"), "vehicle") as runtime:
         stranger = TokenStore(runtime, "till", till_key="ab" * 32)
         with pytest.raises(UnavailableError, match="no till 'till' is online"):
@@ -154,8 +155,9 @@ async def test_a_till_named_by_its_key(town: Town) -> None:
         assert await named.value() == VALUE
 
 
-async def test_tokens_of_another_till_are_not_forgotten(town: Town) -> None:
-    """Who changes the till while he has tokens is told what to do before."""
+async def test_switching_tills_is_refused_while_the_car_holds_tokens_of_the_old_one(
+    town: Town,
+) -> None:
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 2)
         with pytest.raises(InputError, match=r"has 2 trip tokens of till 'till', worth 0\.002"):
@@ -165,7 +167,9 @@ async def test_tokens_of_another_till_are_not_forgotten(town: Town) -> None:
             await TokenStore(anna, "other").value()
 
 
-async def test_change_of_another_till_is_not_forgotten(town: Town) -> None:
+async def test_switching_tills_is_refused_while_the_car_holds_change_of_the_old_one(
+    town: Town,
+) -> None:
     """It is less than one token. Once it is money again, the car may change its till."""
     await town.grant("trip", VALUE // 2)
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
@@ -178,7 +182,7 @@ async def test_change_of_another_till_is_not_forgotten(town: Town) -> None:
             await TokenStore(anna, "other").value()
 
 
-async def test_a_car_buys_nothing_at_the_till_that_it_has_left(town: Town) -> None:
+async def test_car_does_not_fall_back_to_its_old_till_if_the_new_one_is_offline(town: Town) -> None:
     """Its new till is offline, also at the second attempt."""
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.value()
@@ -190,8 +194,7 @@ async def test_a_car_buys_nothing_at_the_till_that_it_has_left(town: Town) -> No
     assert town.balance("anna") == GRANT
 
 
-async def test_all_becomes_money_again(town: Town) -> None:
-    """The owner of a car gets back what its tokens and its last trip have left."""
+async def test_cash_in_returns_all_tokens_and_trip_balances_to_the_cars_account(town: Town) -> None:
     async with town.playing(), open_till(town), town.runtime(car("anna"), "vehicle") as runtime:
         accounts = TripAccounts(runtime, till="till")
         await accounts.load()
@@ -206,7 +209,7 @@ async def test_all_becomes_money_again(town: Town) -> None:
 
 
 @pytest.mark.parametrize("is_lost", [False, True], ids=["old", "lost"])
-async def test_a_car_without_its_latest_journal_gets_new_tokens(
+async def test_car_with_an_outdated_or_lost_journal_buys_fresh_tokens_not_spent_ones(
     town: Town, *, is_lost: bool
 ) -> None:
     """It pays for none that it has spent before, though its journal begins at old numbers."""
@@ -227,7 +230,7 @@ async def test_a_car_without_its_latest_journal_gets_new_tokens(
     assert (town.balance("trip 1"), town.balance("trip 2")) == (5 * VALUE, 5 * VALUE)
 
 
-async def test_two_cars_with_one_key_have_their_own_tokens(town: Town) -> None:
+async def test_two_cars_with_the_same_key_get_distinct_tokens(town: Town) -> None:
     """Each gets what it has paid for, though both begin at the same number."""
 
     async def run(name: str, account: int) -> None:
@@ -244,8 +247,8 @@ async def test_two_cars_with_one_key_have_their_own_tokens(town: Town) -> None:
     assert (town.balance("trip 1"), town.balance("trip 2")) == (3 * VALUE, 3 * VALUE)
 
 
-async def test_an_account_is_emptied_whatever_it_has(town: Town) -> None:
-    """Also where that is a little less than the most tokens that a payment buys."""
+async def test_take_back_converts_a_trip_accounts_whole_balance_into_tokens(town: Town) -> None:
+    """The balance is a little below the most that one payment can buy."""
     await town.grant("trip", 190 * VALUE)
 
     async def empty() -> None:
@@ -256,8 +259,7 @@ async def test_an_account_is_emptied_whatever_it_has(town: Town) -> None:
     assert town.balance("trip") == 0
 
 
-async def test_tokens_keep_their_value(town: Town) -> None:
-    """A till does not begin whose setting would change what others hold."""
+async def test_till_refuses_to_start_with_a_changed_token_value(town: Town) -> None:
 
     async def begin(value: int) -> None:
         settings = msgspec.structs.replace(TILL, value=value)
@@ -301,7 +303,9 @@ def paid_by(town: Town) -> dict[str, set[str]]:
     return pairs
 
 
-async def test_the_ledger_links_no_trip_to_the_car(town: Town) -> None:
+async def test_ledger_shows_no_payment_between_a_cars_account_and_its_trip_accounts(
+    town: Town,
+) -> None:
     """A car lives its day: its own account pays the till alone, and the till pays its trips."""
     mine = car("anna", itinerary=(CHARGE, PARK, Drive(to="far")), fresh_account=True, till="till")
 

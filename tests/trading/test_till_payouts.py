@@ -38,8 +38,8 @@ def first_payments_of(town: Town, tokens: int) -> Iterator[None]:
     town.ledger.submit = judge
 
 
-async def test_a_payment_that_the_node_does_not_admit_costs_no_token(town: Town) -> None:
-    """The car is told to return more at once, and its tokens are as good as before."""
+async def test_payout_that_the_node_refuses_costs_the_car_no_token(town: Town) -> None:
+    """The car is advised to redeem more at once, and its tokens stay valid."""
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 8)
         with first_payments_of(town, 5):
@@ -56,10 +56,10 @@ async def test_a_payment_that_the_node_does_not_admit_costs_no_token(town: Town)
 
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("who", ["anna", "till"])
-async def test_a_crash_while_a_payment_is_refused_costs_no_token(
+async def test_crash_during_a_refused_payout_costs_the_car_no_token(
     who: str, town: Town, *, after: bool
 ) -> None:
-    """Car or till dies at each step of it, and goes on."""
+    """The car or the till crashes at each step, and restarts."""
 
     async def buy() -> None:
         async with open_till(town), token_store(town) as (tokens, anna):
@@ -86,7 +86,7 @@ async def test_a_crash_while_a_payment_is_refused_costs_no_token(
     assert (town.balance("trip 2"), town.balance("till")) == (5 * VALUE, 0)
 
 
-async def test_a_late_payment_that_takes_the_number_delays_nobody(town: Town) -> None:
+async def test_payout_is_retried_if_a_delayed_payment_takes_its_sequence_number(town: Town) -> None:
     """The till had sent it before an outage; the next car's payment gets another number."""
     judge, till = town.ledger.submit, key_of("till")
 
@@ -118,7 +118,9 @@ async def test_a_late_payment_that_takes_the_number_delays_nobody(town: Town) ->
 
 
 @pytest.mark.parametrize("place", range(1, 5))
-async def test_a_busy_node_makes_no_journal_old(town: Town, place: int) -> None:
+async def test_busy_node_at_startup_does_not_make_the_till_treat_its_journal_as_outdated(
+    town: Town, place: int
+) -> None:
     """A till that starts then asks again, instead of paying nothing until its next start."""
 
     async def buy() -> None:

@@ -49,8 +49,7 @@ from tests.support.town.town import GRANT, Town, key_of
 
 
 @pytest.mark.parametrize("is_near", [False, True], ids=["within", "at its end"])
-async def test_one_payment_buys_tokens_of_one_epoch(town: Town, *, is_near: bool) -> None:
-    """Who asks for those of other epochs with the same payment gets none."""
+async def test_one_payment_buys_tokens_of_only_one_epoch(town: Town, *, is_near: bool) -> None:
 
     async def steal() -> None:
         async with open_till(town) as till, token_store(town) as (tokens, anna):
@@ -71,7 +70,9 @@ async def test_one_payment_buys_tokens_of_one_epoch(town: Town, *, is_near: bool
     assert town.balance("till") == 10 * VALUE
 
 
-async def test_a_payment_that_an_old_journal_lacks_buys_the_same_again(town: Town) -> None:
+async def test_payment_replayed_after_a_journal_restore_yields_only_the_same_tokens(
+    town: Town,
+) -> None:
     """The till cannot tell it from a new one, so it buys tokens of its own epoch alone."""
 
     async def start() -> None:
@@ -94,7 +95,7 @@ async def test_a_payment_that_an_old_journal_lacks_buys_the_same_again(town: Tow
     assert await town.play(buy(payment, number, now)) == bought
 
 
-async def test_a_token_counts_once_however_its_epoch_is_spelled(town: Town) -> None:
+async def test_token_cannot_be_redeemed_twice_under_an_alias_of_its_epoch(town: Town) -> None:
     """Epoch 0 is another name for the first one."""
 
     async def steal() -> tuple[Answer | str, Answer | str]:
@@ -113,7 +114,9 @@ async def test_a_token_counts_once_however_its_epoch_is_spelled(town: Town) -> N
     assert town.balance("trip 1") == VALUE
 
 
-async def test_what_the_ledger_has_pruned_is_not_paid_again(town: Town) -> None:
+async def test_redemption_is_not_paid_again_after_the_ledger_has_pruned_its_payout(
+    town: Town,
+) -> None:
     """The till answers from its journal, also after a restart."""
 
     async def hand_in() -> bytes:
@@ -136,8 +139,10 @@ async def test_what_the_ledger_has_pruned_is_not_paid_again(town: Town) -> None:
     assert town.balance("trip 1") == 2 * VALUE
 
 
-async def test_a_purchase_outlives_the_ledgers_memory(town: Town) -> None:
-    """A car that has missed the answer gets its tokens when it comes back, long after."""
+async def test_car_still_gets_its_tokens_after_the_ledger_has_pruned_its_payment(
+    town: Town,
+) -> None:
+    """The car missed the till's answer, and asks again much later."""
 
     async def lose_the_answer() -> None:
         async with token_store(town) as (tokens, anna), open_till(town) as till:
@@ -164,8 +169,9 @@ async def test_a_purchase_outlives_the_ledgers_memory(town: Town) -> None:
     assert await town.play(come_back()) == 5
 
 
-async def test_no_question_ends_the_till(town: Town) -> None:
-    """A short account is refused, and the next car is served."""
+async def test_redemption_to_an_invalid_account_is_refused_and_the_till_keeps_running(
+    town: Town,
+) -> None:
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 2)
         noted, _ = (await anna.journal.notes(HELD_NOTE)).values()
@@ -181,10 +187,9 @@ async def test_no_question_ends_the_till(town: Town) -> None:
     assert town.balance("trip 1") == 2 * VALUE
 
 
-async def test_no_mistake_of_the_program_ends_the_till(
+async def test_till_survives_an_internal_error_and_the_retried_request_succeeds(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The question has no answer, and is asked again."""
     sell, errors = TillAgent._sell, [InputError("your settings are wrong")]
 
     async def fails_once(till: TillAgent, *asked: Any) -> tuple[bytes, ...]:
@@ -199,8 +204,8 @@ async def test_no_mistake_of_the_program_ends_the_till(
     assert not errors
 
 
-async def test_an_unsigned_payment_does_not_reach_the_node(town: Town) -> None:
-    """Else a stranger could let the till's own connection count as one that sends forgeries."""
+async def test_payment_with_a_bad_signature_is_not_forwarded_to_the_node(town: Town) -> None:
+    """Otherwise, an attacker could get the till's connection penalised for forgeries."""
 
     async def scenario() -> Answer | str:
         async with open_till(town) as till, token_store(town) as (tokens, _):
@@ -216,8 +221,10 @@ async def test_an_unsigned_payment_does_not_reach_the_node(town: Town) -> None:
     assert town.ledger.submitted == []
 
 
-async def test_a_number_that_was_used_long_ago_keeps_nobody_waiting(town: Town) -> None:
-    """Else each such question would stay in the till's journal for as long as it says."""
+async def test_payment_with_a_used_and_pruned_sequence_number_is_refused_at_once(
+    town: Town,
+) -> None:
+    """Otherwise, it would stay in the till's journal for its whole validity."""
 
     async def scenario() -> Answer | str:
         async with open_till(town) as till, token_store(town) as (tokens, _):
@@ -245,8 +252,8 @@ async def test_a_number_that_was_used_long_ago_keeps_nobody_waiting(town: Town) 
     assert await town.play(scenario()) == refusal
 
 
-async def test_a_connection_cannot_fill_the_queue(town: Town) -> None:
-    """While one stranger asks a thousand things, a car gets its tokens."""
+async def test_one_connection_cannot_fill_the_tills_request_queue(town: Town) -> None:
+    """A car gets its tokens while another client floods the till."""
 
     async def scenario() -> int:
         async with open_till(town) as till, token_store(town) as (tokens, anna):
@@ -265,8 +272,9 @@ async def test_a_connection_cannot_fill_the_queue(town: Town) -> None:
     assert await town.play(scenario()) == QUESTIONS_PER_CONNECTION
 
 
-async def test_a_purchase_is_signed_once(town: Town) -> None:
-    """Further fields make other requests of it, and the till restarts in between."""
+async def test_repeated_purchase_is_signed_only_once_despite_extra_fields_and_a_restart(
+    town: Town,
+) -> None:
     _, number = bare_token()
     sign = mock.patch.object(SecretKey, "sign", autospec=True, side_effect=SecretKey.sign)
     answers = set()
@@ -288,7 +296,9 @@ async def test_a_purchase_is_signed_once(town: Town) -> None:
 
 
 @pytest.mark.parametrize("keys", [1, 1_000])
-async def test_a_car_overtakes_purchases_that_cannot_be_paid(town: Town, keys: int) -> None:
+async def test_valid_purchase_overtakes_a_flood_of_unfunded_purchases(
+    town: Town, keys: int
+) -> None:
     """A thousand of them arrive first, while the till is busy."""
     _, number = bare_token()
     fields = {"network": NETWORK, "amount": VALUE, "digest": digest_of((number,)), "valid_for": 300}
@@ -321,7 +331,9 @@ async def test_a_car_overtakes_purchases_that_cannot_be_paid(town: Town, keys: i
 
 
 @pytest.mark.parametrize("has_sold", [False, True], ids=["at once", "after it has sold"])
-async def test_a_till_with_an_old_journal_pays_nothing_out(town: Town, *, has_sold: bool) -> None:
+async def test_till_with_an_outdated_journal_pays_nothing_out(
+    town: Town, *, has_sold: bool
+) -> None:
     """It does not know what was spent since the backup; with the latest journal it pays again."""
 
     async def day() -> dict[str, bytes]:
@@ -354,7 +366,7 @@ async def test_a_till_with_an_old_journal_pays_nothing_out(town: Town, *, has_so
     assert town.balance("trip 2") == VALUE
 
 
-async def test_a_till_whose_owner_has_taken_money_out_goes_on(town: Town) -> None:
+async def test_till_keeps_working_after_its_owner_withdraws_money(town: Town) -> None:
     """Also after its next start, when the node has pruned that payment."""
 
     async def start(count: int) -> None:

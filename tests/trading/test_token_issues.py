@@ -17,8 +17,9 @@ async def let_issues_pass(town: Town, count: int) -> None:
     await town.clock.advance(count * DAYS * 86_400)
 
 
-async def test_a_token_that_has_ended_stays_refused(town: Town) -> None:
-    """Whoever kept one that he has handed in gets nothing for it when the till has forgotten it."""
+async def test_expired_token_is_refused_after_the_till_has_pruned_its_spent_list(
+    town: Town,
+) -> None:
 
     async def spend() -> dict[str, bytes]:
         async with open_till(town), token_store(town) as (tokens, anna):
@@ -64,8 +65,10 @@ async def test_a_car_renews_its_tokens_in_time(town: Town) -> None:
     assert await town.play(cash_in()) == GRANT
 
 
-async def test_what_earlier_versions_stored_is_good(town: Town) -> None:
-    """Till and car knew of no issues: old tokens are paid out once, and new ones sold."""
+async def test_tokens_stored_by_earlier_versions_are_still_redeemed_exactly_once(
+    town: Town,
+) -> None:
+    """Those versions had no epochs."""
     secret = SecretKey.derive(key_of("till").seed)
     draft = Draft.derive(secret.public, bytes(32), text=TEXT)
     old = draft.message, draft.finish(secret.sign(draft.blind()))
@@ -91,7 +94,7 @@ async def test_what_earlier_versions_stored_is_good(town: Town) -> None:
     assert town.balance("trip 2") == 0
 
 
-async def test_a_purchase_of_an_earlier_version_is_finished(town: Town) -> None:
+async def test_token_purchase_begun_by_an_earlier_version_is_completed(town: Town) -> None:
     """Its tokens derive from their numbers alone, and its note has no field for anything else."""
 
     async def scenario() -> int:

@@ -14,10 +14,10 @@ FOREVER = 10**9
 
 
 @pytest.mark.parametrize(("signs", "leaves"), [(True, True), (False, True), (True, False)])
-async def test_an_outage_opens_the_exit_only_for_a_signature(
+async def test_exit_opens_during_a_ledger_outage_only_if_the_last_voucher_is_signed(
     monkeypatch: pytest.MonkeyPatch, *, signs: bool, leaves: bool
 ) -> None:
-    """The vouchers so far pay for a part of the stay alone. Who only ends its agreement stays."""
+    """Earlier vouchers cover only part of the time. A car that only ends its agreement stays."""
     town = await Town.of("ben", speed=60)
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town, "ben") as ben:
         session = await ben.agree(Service.PARK, PARK)

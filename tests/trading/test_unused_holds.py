@@ -16,10 +16,10 @@ SITE = charger(ledger=msgspec.structs.replace(LEDGER, outage_s=2 * 86_400))
 
 @pytest.mark.parametrize("is_restarted", [False, True])
 @pytest.mark.parametrize("broken_s", [20, 40, 200])
-async def test_a_purchase_that_never_began_returns_its_money(
+async def test_hold_is_released_if_the_start_message_never_reached_the_seller(
     town: Town, monkeypatch: pytest.MonkeyPatch, broken_s: int, *, is_restarted: bool
 ) -> None:
-    """The seller has waited in vain, and never heard of the hold; it may also have restarted."""
+    """The seller never learns of the hold in time, and may also have restarted."""
     async with town.playing(), shopper(town) as anna, AsyncExitStack() as shops:
         site = await shops.enter_async_context(AsyncExitStack())
         await site.enter_async_context(open_shop(town, SITE))
@@ -38,7 +38,7 @@ async def test_a_purchase_that_never_began_returns_its_money(
         assert town.balance("anna") == GRANT - memory.paid
 
 
-async def test_a_cancellation_releases_no_other_hold(town: Town) -> None:
+async def test_cancel_message_cannot_release_the_hold_of_a_running_charge(town: Town) -> None:
     """A buyer names the hold of its running charge in a purchase that it has cancelled."""
     async with town.playing(), open_shop(town, SITE) as shop, shopper(town) as anna:
         cancelled = await anna.agree(Service.CHARGE, CHARGE)
@@ -61,7 +61,9 @@ async def test_a_cancellation_releases_no_other_hold(town: Town) -> None:
         assert memory.paid == memory.bill.total > 0
 
 
-async def test_a_late_start_costs_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_charge_begins_normally_if_its_start_message_is_delayed(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """The connection breaks for eight seconds, in which the seller keeps the place."""
     town = await Town.of("anna", speed=1.0)
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:

@@ -31,8 +31,8 @@ class WrongClock:
 
 
 @pytest.mark.parametrize("ahead_s", [-50, -15, 15, 55])
-async def test_a_wrong_clock_does_not_end_all_buying(ahead_s: int) -> None:
-    """Answers count from when they were heard, on both sides."""
+async def test_buyer_whose_clock_is_off_by_under_a_minute_can_still_buy(ahead_s: int) -> None:
+    """Both sides count reply deadlines from the arrival of a message."""
     town = await Town.of(
         "anna", "mill", speed=6.0
     )  # An outlet is kept for longer than clocks may be wrong.
@@ -53,10 +53,10 @@ async def test_a_wrong_clock_does_not_end_all_buying(ahead_s: int) -> None:
 
 
 @pytest.mark.parametrize(("ahead_s", "way"), [(-600, "behind"), (600, "ahead of"), (30, "")])
-async def test_a_site_with_a_wrong_clock_says_so(
+async def test_site_with_a_wrong_clock_reports_it_until_it_is_corrected(
     ahead_s: int, way: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Buyers do not find it: its log and status name the reason until the clock is right."""
+    """Buyers cannot find the site, so its log and status give the reason."""
     reported: list[Any] = []
     monkeypatch.setattr(
         Telemetry,

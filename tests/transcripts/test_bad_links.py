@@ -76,8 +76,9 @@ ALL = [*BUYERS.values(), *SELLERS.values(), settled_seller]
 
 
 @pytest.mark.parametrize("make", ALL)
-def test_a_stranger_is_not_heard(make: Callable[[], Transcript]) -> None:
-    """A message of somebody else, or of another dialogue, changes nothing in any state."""
+def test_message_from_another_sender_or_negotiation_is_rejected_in_every_state(
+    make: Callable[[], Transcript],
+) -> None:
     scene = make()
     for changes in ({"sender": STRANGER.public_key}, {"dialogue": bytes(16)}):
         message = Receives(Cancel(reason="go away"), changes=changes)
@@ -89,8 +90,7 @@ def test_a_stranger_is_not_heard(make: Callable[[], Transcript]) -> None:
 
 
 @pytest.mark.parametrize("make", [*BUYERS.values(), *SELLERS.values()])
-def test_a_late_message_is_not_heard(make: Callable[[], Transcript]) -> None:
-    """A message that arrives after its time changes nothing in any state."""
+def test_expired_message_is_rejected_in_every_state(make: Callable[[], Transcript]) -> None:
     scene = make()
     late = Receives(Stop(reason="long ago"), age_s=71)
     assert (
@@ -105,24 +105,23 @@ def test_a_late_message_is_not_heard(make: Callable[[], Transcript]) -> None:
 
 
 @pytest.mark.parametrize("behind_s", [-50, 15, 50])
-def test_a_clock_may_be_as_wrong_as_the_ledger_allows(behind_s: int) -> None:
-    """Time for an answer counts from when a message was heard, not by the clock of its sender."""
+def test_messages_are_accepted_with_a_clock_skew_that_the_ledger_allows(behind_s: int) -> None:
+    """Reply deadlines count from a message's arrival, not by its sender's clock."""
     call, offer = Receives(CALL, age_s=behind_s), Receives(Propose(terms=TERMS), age_s=behind_s)
     seller_waits = Transcript(seller()) >> call << Quote >> Waits(9) << State.CALLED
     assert seller_waits >> Does("quoted", TERMS) << Says(Propose)
     assert called_buyer() >> offer << Offered >> Waits(9) >> Does("accept") << Says(Accept)
 
 
-def test_the_last_voucher_is_never_late() -> None:
-    """It pays all, whatever the clock says of who has signed it: nobody is kept for a wrong one."""
+def test_last_voucher_is_accepted_however_old_its_timestamp() -> None:
+    """It pays the whole bill, so a wrong clock must not lock a car in."""
     scene = final_seller()
     paid = Receives(pays(200_000, 1), age_s=3_600)
     assert (scene >> paid).played().memory.state is State.CLOSING
 
 
 @pytest.mark.parametrize("make", [make for make in ALL if make is not called_buyer])
-def test_what_was_heard_before_changes_nothing(make: Callable[[], Transcript]) -> None:
-    """Any old message that comes again leaves the memory as it is, whatever is answered."""
+def test_duplicate_message_changes_no_state(make: Callable[[], Transcript]) -> None:
     scene = make()
     before = scene.memory.encode()
     (scene >> ReceivesAgain() >> ReceivesAgain()).played()
@@ -130,8 +129,8 @@ def test_what_was_heard_before_changes_nothing(make: Callable[[], Transcript]) -
 
 
 @pytest.mark.parametrize("version", [0, 2, 2**63])
-def test_a_foreign_version_is_dropped(version: int) -> None:
-    """A newer or older protocol is recognised by its number alone, whatever else it says."""
+def test_frame_with_another_protocol_version_is_rejected(version: int) -> None:
+    """The version number alone decides, whatever else the frame contains."""
     payload = msgspec.msgpack.encode({"version": version, "greeting": "hello"})
     frame = BUYER.sign(payload) + payload
     with pytest.raises(ForeignVersionError, match=f"has version {version}, not 1"):
@@ -147,8 +146,8 @@ def test_a_forged_frame_is_dropped() -> None:
         unseal(forged)
 
 
-def test_an_unknown_field_is_ignored() -> None:
-    """A newer partner may say more than we understand."""
+def test_unknown_message_field_is_ignored() -> None:
+    """A newer peer may send more fields."""
     reported = msgspec.to_builtins(_envelope(SELLER), builtin_types=(bytes,))
     reported["mood"] = "sunny"
     reported["body"]["mood"] = "sunny"
@@ -156,8 +155,8 @@ def test_an_unknown_field_is_ignored() -> None:
     assert unseal(SELLER.sign(payload) + payload) == _envelope(SELLER)
 
 
-def test_an_unknown_term_is_refused() -> None:
-    """Nobody signs terms of which it understands only a part."""
+def test_offer_with_an_unknown_field_in_its_terms_is_refused() -> None:
+    """An agent must not sign terms that it understands only in part."""
     envelope = msgspec.structs.replace(_envelope(SELLER), body=Propose(terms=TERMS))
     reported = msgspec.to_builtins(envelope, builtin_types=(bytes,))
     reported["body"]["terms"]["surcharge"] = 1
@@ -176,8 +175,7 @@ def _envelope(key_pair: KeyPair) -> Envelope:
     )
 
 
-def test_every_question_is_answered_again() -> None:
-    """A lost answer comes again with the question; the seller does nothing twice."""
+def test_seller_resends_its_reply_to_a_repeated_request_without_acting_twice() -> None:
     assert offered_seller() >> ReceivesAgain() << Repeats(Propose)
     assert confirmed_seller() >> ReceivesAgain() << Repeats(Confirm)
     assert accepted_seller() >> ReceivesAgain() << State.ACCEPTED
@@ -189,14 +187,12 @@ def test_every_question_is_answered_again() -> None:
     )
 
 
-def test_an_older_question_is_not_answered_again() -> None:
-    """What came before the latest message has been answered by all that followed."""
+def test_seller_does_not_reply_to_a_repeat_of_a_superseded_request() -> None:
     assert confirmed_seller() >> ReceivesAgain(back=2) << State.CONFIRMED
     assert delivering_seller() >> ReceivesAgain(back=2) << State.DELIVERING
 
 
-def test_an_ended_dialogue_repeats_its_last_word() -> None:
-    """Whoever has missed the end hears it again; what needs no answer gets none."""
+def test_settled_seller_resends_its_receipt_only_to_messages_that_need_a_reply() -> None:
     assert (
         settled_seller()
         >> Receives(Stop(reason="are you there?"))
@@ -207,8 +203,8 @@ def test_an_ended_dialogue_repeats_its_last_word() -> None:
     )
 
 
-def test_two_ended_dialogues_are_silent() -> None:
-    """A closing word is never answered by another one, so nobody talks for ever."""
+def test_ended_seller_does_not_answer_a_closing_message_with_another() -> None:
+    """Otherwise, both sides would exchange closing messages forever."""
     refused = (called_seller() >> Does("declined", "full")).played()
     assert refused >> ReceivesAgain() << Repeats(Refuse)
     assert refused >> Receives(Cancel(reason="never mind")) << State.REFUSED
@@ -219,8 +215,8 @@ def test_two_ended_dialogues_are_silent() -> None:
     assert expired >> Receives(CALL) << State.EXPIRED
 
 
-def test_messages_that_overtake_each_other() -> None:
-    """A newer message makes an older one superfluous: what it brought comes with the next."""
+def test_older_message_that_arrives_after_a_newer_one_is_ignored() -> None:
+    """The next message carries its content again."""
     assert (
         (delivering_seller() >> Does("metered", B)).played()
         >> Receives(Stop(reason="enough"), number=4)
@@ -239,8 +235,7 @@ def test_messages_that_overtake_each_other() -> None:
     )
 
 
-def test_a_missed_message_leaves_a_gap() -> None:
-    """Numbers that were lost on the way are not waited for."""
+def test_gap_in_the_message_numbers_does_not_block_later_messages() -> None:
     assert (
         confirmed_seller()
         >> Receives(Start(hold=HOLD_ID), number=9)
@@ -250,8 +245,7 @@ def test_a_missed_message_leaves_a_gap() -> None:
     )
 
 
-def test_a_message_out_of_place_is_not_remembered() -> None:
-    """A message that the state does not allow yet is heard when it comes again in time."""
+def test_message_refused_as_premature_is_accepted_when_it_is_resent_later() -> None:
     stop = Receives(Stop(reason="enough"), number=3)
     assert (
         started_seller()

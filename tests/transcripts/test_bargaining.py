@@ -57,8 +57,7 @@ def changed(**changes: object) -> Terms:
     return msgspec.structs.replace(TERMS, **changes)
 
 
-def test_a_refusal_ends_the_dialogue() -> None:
-    """A seller without an offer says why, and both sides end."""
+def test_sellers_refusal_ends_the_negotiation_on_both_sides_with_its_reason() -> None:
     assert (
         called_seller()
         >> Does("declined", "all outlets are taken")
@@ -74,8 +73,7 @@ def test_a_refusal_ends_the_dialogue() -> None:
     )
 
 
-def test_a_rejection_ends_the_dialogue() -> None:
-    """A buyer with a better offer says so, and both sides end."""
+def test_buyers_rejection_ends_the_negotiation_on_both_sides_with_its_reason() -> None:
     assert (
         offered_buyer()
         >> Does("reject", "another offer is better")
@@ -91,8 +89,7 @@ def test_a_rejection_ends_the_dialogue() -> None:
     )
 
 
-def test_a_counter_offer_is_taken() -> None:
-    """The seller comes down, and the new terms are what is accepted, confirmed and signed."""
+def test_accepted_counter_offer_replaces_the_original_terms() -> None:
     assert (
         offered_buyer()
         >> Does("counter", CHEAPER)
@@ -117,8 +114,8 @@ def test_a_counter_offer_is_taken() -> None:
     )
 
 
-def test_a_counter_offer_is_refused() -> None:
-    """A seller that can not come down ends the dialogue; the old offer is gone."""
+def test_refusing_a_counter_offer_ends_the_negotiation() -> None:
+    """The earlier offer is no longer valid."""
     assert (
         offered_seller()
         >> Receives(Counter(tariff=CHEAPER))
@@ -130,8 +127,8 @@ def test_a_counter_offer_is_refused() -> None:
     )
 
 
-def test_bargaining_has_an_end() -> None:
-    """After the last counter-offer a buyer may not make another, and a seller refuses one."""
+def test_negotiation_allows_at_most_five_counter_offers() -> None:
+    """The buyer cannot make another, and the seller refuses one."""
     buying, selling = offered_buyer(), offered_seller()
     for _ in range(COUNTERS_MAX):
         buying = (buying >> Does("counter", CHEAPER) >> Receives(Propose(terms=TERMS))).played()
@@ -161,16 +158,16 @@ def test_bargaining_has_an_end() -> None:
         (changed(hold_until_us=TERMS.hold_until_us + 7 * 86_400_000_000), "more than 7 days"),
     ],
 )
-def test_an_offer_to_somebody_else_is_never_shown(terms: Terms, words: str) -> None:
-    """An offer that is not for this buyer, seller, service or network is rejected at once."""
+def test_offer_for_another_buyer_seller_service_or_network_is_rejected_at_once(
+    terms: Terms, words: str
+) -> None:
     transcript = called_buyer() >> Receives(Propose(terms=terms)) << Says(Reject) << Ended
     assert transcript << State.REJECTED
     assert words in transcript.memory.reason
     assert transcript.memory.terms is None
 
 
-def test_other_terms_are_not_confirmed() -> None:
-    """Each side cancels when the other names the digest of other terms."""
+def test_each_side_cancels_if_the_other_names_a_different_terms_digest() -> None:
     assert (
         offered_seller()
         >> Receives(Accept(terms_digest=bytes(32)))
@@ -187,8 +184,7 @@ def test_other_terms_are_not_confirmed() -> None:
     )
 
 
-def test_a_place_that_has_just_gone_is_not_promised() -> None:
-    """A seller that can not keep the place after all cancels, and both sides end."""
+def test_seller_cancels_an_accepted_offer_if_the_outlet_has_just_been_taken() -> None:
     assert (
         accepted_seller()
         >> Does("declined", "the outlet has just been taken")
@@ -204,8 +200,7 @@ def test_a_place_that_has_just_gone_is_not_promised() -> None:
     )
 
 
-def test_a_call_without_an_answer_expires() -> None:
-    """A buyer repeats its call every half second, and gives up after ten seconds."""
+def test_unanswered_call_for_proposals_is_repeated_and_expires_after_ten_seconds() -> None:
     transcript = called_buyer()
     for _ in range(19):
         assert transcript >> Waits(0.5) << Repeats(Cfp) << State.CALLED
@@ -222,14 +217,13 @@ def test_a_call_without_an_answer_expires() -> None:
         (offered_seller() >> Receives(Counter(tariff=CHEAPER))).played(),
     ],
 )
-def test_a_bargain_left_alone_expires(scene: Transcript) -> None:
-    """Wherever a bargain stands, ten seconds of silence end it, and nothing was at stake."""
+def test_negotiation_expires_after_ten_seconds_without_a_message(scene: Transcript) -> None:
     scene = (scene >> Waits(9.9)).played()
     assert not scene.memory.ended
     assert scene >> Waits(0.1) << Ended << State.EXPIRED
 
 
-def test_an_offer_counts_from_when_it_was_heard() -> None:
+def test_offers_reply_deadline_counts_from_its_arrival() -> None:
     """The seller's clock does not shorten the time for an answer."""
     assert (
         called_buyer()
@@ -243,8 +237,7 @@ def test_an_offer_counts_from_when_it_was_heard() -> None:
     )
 
 
-def test_a_promise_that_does_not_come_is_cancelled() -> None:
-    """A buyer withdraws when no confirmation comes; a seller when its place can not be kept."""
+def test_accepted_offer_is_cancelled_if_it_is_not_confirmed_within_ten_seconds() -> None:
     assert (
         accepted_buyer()
         >> Waits(10)
@@ -261,8 +254,8 @@ def test_a_promise_that_does_not_come_is_cancelled() -> None:
     )
 
 
-def test_a_buyer_that_never_comes_is_a_no_show() -> None:
-    """The place is kept a little longer than promised, then it is free and the buyer is told."""
+def test_buyer_that_never_arrives_ends_as_a_no_show() -> None:
+    """The place is kept a little longer than promised. Then the buyer is notified."""
     transcript = (
         confirmed_seller()
         >> Waits(69.9)
@@ -275,13 +268,12 @@ def test_a_buyer_that_never_comes_is_a_no_show() -> None:
     assert transcript
 
 
-def test_a_call_from_the_past_opens_nothing() -> None:
-    """A call that nobody waits for any more ends the seller's dialogue at once."""
+def test_expired_call_for_proposals_ends_the_negotiation_at_once() -> None:
     assert Transcript(seller()) >> Receives(CALL, age_s=71) << Ended << State.EXPIRED
 
 
-def test_a_repeated_call_gets_the_same_offer() -> None:
-    """A call that comes again is answered by the very same frame; before an offer, by nothing."""
+def test_repeated_call_for_proposals_gets_the_same_offer() -> None:
+    """The identical frame is resent. Before there is an offer, nothing is."""
     assert (
         called_seller()
         >> ReceivesAgain()
@@ -293,8 +285,7 @@ def test_a_repeated_call_gets_the_same_offer() -> None:
     )
 
 
-def test_needs_travel_unchanged() -> None:
-    """What the call says is what the policy is asked about."""
+def test_buyers_requirements_reach_the_sellers_quote_unchanged() -> None:
     call = Cfp(service=Service.CHARGE, needs=Needs(energy_wh=5, vehicle_class="truck"))
     transcript = Transcript(seller()) >> Receives(call) << Quote(call=call)
     assert transcript

@@ -40,8 +40,7 @@ from tests.support.dialogues.transcript import Does, Receives, Says, Transcript,
 A, B, C = reading(0, 0), reading(500, 150), reading(1_000, 300)
 
 
-def test_the_buyers_whole_charge() -> None:
-    """A buyer calls, accepts, holds, starts, vouches for each chunk, stops and hears the ledger."""
+def test_buyer_goes_through_a_complete_charge_from_request_to_settlement() -> None:
     transcript = (
         Transcript(buyer())
         >> Does("call", NEEDS)
@@ -93,8 +92,7 @@ def test_the_buyers_whole_charge() -> None:
     assert transcript.memory.transactions == [HOLD_ID, b"T" * 32]
 
 
-def test_the_sellers_whole_charge() -> None:
-    """A seller offers, reserves, sees the hold, meters against vouchers and submits the last."""
+def test_seller_goes_through_a_complete_charge_from_offer_to_settlement() -> None:
     transcript = (
         Transcript(seller())
         >> Receives(CALL)

@@ -55,13 +55,13 @@ def answer(scene: Transcript, happening: Happening, *, reads_codes: bool = True)
         ("outlet '1' is faulted: its socket is occupied by a wasp", "other"),
     ],
 )
-def test_a_refusal_has_a_code(scene, reason, ending):
+def test_refusal_carries_a_reason_code_only_for_buyers_that_support_codes(scene, reason, ending):
     sent = answer(scene(), Does("declined", reason))
     assert (sent["reason"], sent["ending"]) == (reason, ending)
     assert "ending" not in answer(scene(), Does("declined", reason), reads_codes=False)
 
 
-def test_other_ends_have_a_code():
+def test_crash_missing_hold_and_stop_messages_also_carry_a_reason_code():
     assert answer(called_seller(), Crashes())["ending"] == "car_gone"
     assert answer(started_seller(), Does("hold_seen", None))["ending"] == "other"
     assert answer(delivering_seller(), Does("stop", "out", why=StopReason.CABLE))["why"] == "cable"
@@ -80,7 +80,9 @@ def test_other_ends_have_a_code():
         (OCCUPIED, msgspec.UNSET, Ending.PLACE_TAKEN),
     ],
 )
-def test_a_sentence_counts_only_without_a_code(scene, kind, reason, code, ending):
+def test_buyer_interprets_the_reason_text_only_if_the_message_has_no_code(
+    scene, kind, reason, code, ending
+):
     played = (scene() >> Receives(kind(reason=reason, ending=code))).played()
     assert played.memory.ending is ending
 
@@ -89,7 +91,7 @@ def test_a_sentence_counts_only_without_a_code(scene, kind, reason, code, ending
     ("scene", "does"),
     [(called_seller, "declined"), (accepted_seller, "declined"), (delivering_seller, "stop")],
 )
-def test_a_cause_is_sent_beside_its_sentence_to_buyers_that_read_codes(scene, does):
+def test_cause_code_is_sent_with_the_reason_text_only_to_buyers_that_support_codes(scene, does):
     happening = Does(does, CodedReason("all bays are taken", Cause.FULL))
     sent = answer(scene(), happening)
     assert (sent["reason"], sent["cause"]) == ("all bays are taken", "full")
@@ -99,13 +101,13 @@ def test_a_cause_is_sent_beside_its_sentence_to_buyers_that_read_codes(scene, do
 @pytest.mark.parametrize(
     ("code", "cause"), [("full", Cause.FULL), ("of a later version", None), (msgspec.UNSET, None)]
 )
-def test_a_buyer_saves_a_cause_that_it_knows(code, cause):
+def test_buyer_stores_a_known_cause_code_and_ignores_an_unknown_one(code, cause):
     played = (called_buyer() >> Receives(Refuse(reason="no", cause=code))).played()
     assert DialogueState.decode(played.memory.encode()).cause is cause
 
 
 @pytest.mark.parametrize("detail", ReasonDetail)
-def test_a_detail_reaches_the_buyer_in_any_wording(detail):
+def test_detail_code_reaches_the_buyer_whatever_the_reason_text(detail):
     happening = Does("declined", CodedReason("nein", Cause.IN_USE, detail))
     sent = msgspec.convert(answer(called_seller(), happening), Refuse)
     memory = (called_buyer() >> Receives(sent)).played().memory
@@ -125,7 +127,9 @@ def test_a_detail_reaches_the_buyer_in_any_wording(detail):
         ("no", "of a later version", None),
     ],
 )
-def test_a_buyer_reads_the_details_of_other_versions(reason, code, detail):
+def test_buyer_infers_details_from_old_sellers_text_and_ignores_unknown_detail_codes(
+    reason, code, detail
+):
     played = (called_buyer() >> Receives(Refuse(reason=reason, detail=code))).played()
     assert played.memory.detail is detail
 
@@ -141,7 +145,7 @@ def test_a_buyer_reads_the_details_of_other_versions(reason, code, detail):
         ("the card has only 1 token: top up the card", Cause.NO_MONEY, None),
     ],
 )
-def test_a_seller_learns_why_its_offer_is_rejected(reason, cause, detail):
+def test_seller_receives_the_cause_and_detail_of_a_rejected_offer(reason, cause, detail):
     sent = unseal((offered_buyer() >> Does("reject", reason)).played().memory.last_frame).body
     memory = (offered_seller() >> Receives(sent)).played().memory
     assert (memory.cause, memory.detail) == (cause, detail)

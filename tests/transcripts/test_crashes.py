@@ -93,25 +93,25 @@ BUYER_BACK = "the buyer has restarted"
 SELLER_BACK = "the seller has restarted"
 
 
-def test_a_buyer_that_has_called_waits_on() -> None:
-    """The call is repeated as before; nothing was promised yet."""
+def test_restarted_buyer_keeps_repeating_its_call_for_proposals() -> None:
     assert called_buyer() >> Crashes(after_s=1) << State.CALLED >> Waits(0) << Repeats(Cfp)
 
 
-def test_a_buyer_with_an_offer_rejects_it() -> None:
-    """A policy that has forgotten the other offers does not choose."""
+def test_restarted_buyer_rejects_its_pending_offer() -> None:
+    """It has lost the other offers, so it cannot compare them."""
     assert offered_buyer() >> Crashes() << Says(Reject(reason=BUYER_BACK)) << Ended
 
 
 @pytest.mark.parametrize("scene", [accepted_buyer(), confirmed_buyer()])
-def test_a_buyer_with_a_promise_withdraws(scene: Transcript) -> None:
-    """The place is free for others, and no money was at stake."""
+def test_restarted_buyer_cancels_an_accepted_offer_that_has_no_hold_yet(scene: Transcript) -> None:
     assert scene >> Crashes() << Says(Cancel(reason=BUYER_BACK)) << Ended << State.CANCELLED
 
 
 @pytest.mark.parametrize("scene", [holding_buyer(), held_buyer()])
-def test_a_buyer_with_a_hold_asks_it_back(scene: Transcript) -> None:
-    """Whether the HOLD ever came to the ledger or not: the seller and the ledger are asked."""
+def test_restarted_buyer_with_a_hold_cancels_and_asks_the_ledger_about_it(
+    scene: Transcript,
+) -> None:
+    """The hold may or may not have reached the ledger."""
     assert (
         scene
         >> Crashes()
@@ -121,8 +121,8 @@ def test_a_buyer_with_a_hold_asks_it_back(scene: Transcript) -> None:
     )
 
 
-def test_a_scenario_that_begins_again_makes_no_bill_implausible() -> None:
-    """Without a common epoch a program's scenario begins with it: then real time tells how long."""
+def test_buyer_accepts_the_bill_although_its_simulated_clock_was_reset_by_a_restart() -> None:
+    """Without a common epoch, simulated time restarts with the process, so real time counts."""
     scene = (delivering_buyer() >> Waits(5)).played()
     play = scene.play
     again = BuyerDialogue(BUYER, DialogueState.decode(play.dialogue.memory.encode()))
@@ -139,8 +139,9 @@ def test_a_scenario_that_begins_again_makes_no_bill_implausible() -> None:
 
 
 @pytest.mark.parametrize("scene", [started_buyer(), delivering_buyer()])
-def test_a_buyer_under_delivery_stops(scene: Transcript) -> None:
-    """Nobody watches the car any more: the delivery ends, and the last voucher is still given."""
+def test_buyer_restarted_during_delivery_stops_and_still_pays_the_final_bill(
+    scene: Transcript,
+) -> None:
     assert (
         scene
         >> Crashes()
@@ -153,8 +154,7 @@ def test_a_buyer_under_delivery_stops(scene: Transcript) -> None:
     )
 
 
-def test_a_buyer_that_stops_goes_on_stopping() -> None:
-    """The stop is repeated; a final chunk that is not vouched for yet is."""
+def test_buyer_restarted_while_stopping_repeats_its_stop_and_signs_the_last_voucher() -> None:
     assert stopping_buyer() >> Crashes(after_s=1) >> Waits(0) << Repeats(Stop)
     scene = (stopping_buyer() >> Receives(meter(A, A, B, index=1, final=True))).played()
     assert scene >> Crashes() << asks_for(1, 200_000) << State.STOPPING
@@ -167,7 +167,7 @@ def test_a_buyer_that_stops_goes_on_stopping() -> None:
     )
 
 
-def test_a_leaving_car_repeats_its_last_voucher() -> None:
+def test_restarted_car_at_the_exit_repeats_its_last_voucher() -> None:
     """Until it does, the car park writes to the old connection, and keeps the exit shut."""
     scene = (stopping_buyer() >> Receives(meter(A, A, B, index=1, final=True))).played()
     scene.memory.service, scene.memory.leaves = Service.PARK, True
@@ -184,8 +184,7 @@ def test_a_leaving_car_repeats_its_last_voucher() -> None:
     )
 
 
-def test_a_buyer_that_waits_for_the_ledger_asks_again() -> None:
-    """The question is repeated as often as it takes."""
+def test_restarted_buyer_repeats_its_pending_ledger_query() -> None:
     assert (
         closing_buyer()
         >> Crashes(after_s=3600)
@@ -199,13 +198,11 @@ def test_a_buyer_that_waits_for_the_ledger_asks_again() -> None:
 @pytest.mark.parametrize(
     "scene", [called_seller(), (offered_seller() >> Receives(Counter(tariff=ENERGY))).played()]
 )
-def test_a_seller_that_is_asked_refuses(scene: Transcript) -> None:
-    """A policy that has forgotten its place makes no offer."""
+def test_seller_restarted_before_it_has_quoted_refuses_the_request(scene: Transcript) -> None:
     assert scene >> Crashes() << Says(Refuse(reason=SELLER_BACK)) << Ended << State.REFUSED
 
 
-def test_a_seller_keeps_its_word() -> None:
-    """Offers and promises bind across a restart, until their time is over."""
+def test_sellers_offers_and_reservations_stay_valid_across_a_restart() -> None:
     assert offered_seller() >> Crashes() << State.OFFERED >> Waits(10) << Ended << State.EXPIRED
     assert accepted_seller() >> Crashes() << Reserve(terms=TERMS) << State.ACCEPTED
     assert (
@@ -217,12 +214,11 @@ def test_a_seller_keeps_its_word() -> None:
     )
 
 
-def test_a_seller_looks_for_the_hold_again() -> None:
-    """Nothing was delivered, so the start goes on where it was."""
+def test_seller_restarted_before_delivery_looks_up_the_hold_again() -> None:
     assert started_seller() >> Crashes() << LookUpHold(hold=HOLD_ID) << State.STARTED
 
 
-def test_a_seller_under_delivery_ends_it() -> None:
+def test_seller_restarted_during_delivery_ends_it_and_bills_the_final_reading() -> None:
     """The device is stopped and read once more: what it delivered meanwhile is billed, once."""
     assert (
         delivering_seller()
@@ -240,8 +236,7 @@ def test_a_seller_under_delivery_ends_it() -> None:
     )
 
 
-def test_a_stay_that_goes_on_pauses_again() -> None:
-    """A slice was open before the crash: the first reading shows it, and nothing is added."""
+def test_parking_resumed_after_a_restart_pauses_again_if_a_slice_is_unpaid() -> None:
     scene = (delivering_seller() >> Does("metered", reading(600, 180))).played()
     assert scene.memory.paused
     scene.memory.service = Service.PARK
@@ -255,7 +250,7 @@ def test_a_stay_that_goes_on_pauses_again() -> None:
     )
 
 
-def test_a_late_voucher_does_not_end_the_repetition_of_a_newer_chunk() -> None:
+def test_seller_keeps_resending_a_newer_chunk_after_a_voucher_for_an_older_one() -> None:
     """After a restart two chunks are unpaid; if the second one is lost, both sides would wait."""
     scene = (delivering_seller() >> Does("metered", B)).played()
     scene.memory.service = Service.PARK
@@ -267,8 +262,8 @@ def test_a_late_voucher_does_not_end_the_repetition_of_a_newer_chunk() -> None:
     assert scene >> Waits(0.5) << Repeats(Meter)
 
 
-def test_a_stay_counts_no_more_than_a_slice_before_a_crash() -> None:
-    """It was about to pause when it died: what came later is time that nobody looked at."""
+def test_parking_time_during_a_sellers_crash_does_not_count_against_the_slice_limit() -> None:
+    """The seller was about to pause when it crashed, so it could not prevent the rest."""
     scene = (delivering_seller() >> Does("metered", reading(600, 180))).played()
     memory = scene.memory
     assert memory.terms is not None
@@ -282,8 +277,8 @@ def test_a_stay_counts_no_more_than_a_slice_before_a_crash() -> None:
     assert memory.unpaid_max == slice_amount
 
 
-def test_a_seller_that_crashes_before_its_first_reading() -> None:
-    """A delivery of which nothing is known is billed from where its registers are found."""
+def test_seller_that_crashes_before_its_first_reading_bills_no_energy() -> None:
+    """The bill starts at the first register value that it reads afterwards."""
     assert (
         (started_seller() >> Does("hold_seen", HOLD)).played()
         >> Crashes()
@@ -294,15 +289,14 @@ def test_a_seller_that_crashes_before_its_first_reading() -> None:
     )
 
 
-def test_a_seller_fetches_its_money_again() -> None:
+def test_restarted_seller_resubmits_its_settlement_or_release() -> None:
     """The same bytes are submitted again, which changes nothing if they were accepted."""
     assert closing_seller() >> Crashes() << Submit(record=voucher(200_000, 1)) << State.CLOSING
     unpaid = (final_seller() >> Waits(30)).played()
     assert unpaid >> Crashes() << Release(hold=HOLD_ID) << State.CLOSING
 
 
-def test_a_seller_looks_again_whose_hold_it_should_release() -> None:
-    """A crash between a cancel and the look-up does not release an unseen hold."""
+def test_restarted_seller_looks_up_a_cancelled_hold_again_before_releasing_it() -> None:
     assert (
         (confirmed_seller() >> Receives(Cancel(reason="late", hold=HOLD_ID))).played()
         >> Crashes()
@@ -311,14 +305,12 @@ def test_a_seller_looks_again_whose_hold_it_should_release() -> None:
     )
 
 
-def test_a_seller_waits_on_for_the_last_voucher() -> None:
-    """Whoever was stopping goes on stopping."""
+def test_seller_restarted_while_stopping_still_waits_for_the_last_voucher() -> None:
     assert stopping_seller() >> Crashes() << EndDelivery() << State.STOPPING
     assert final_seller() >> Crashes() >> Receives(pays(200_000, 1)) << Submit << State.CLOSING
 
 
-def test_an_end_stays_an_end() -> None:
-    """A dialogue that has ended asks for nothing after a restart, and is woken by nothing."""
+def test_ended_session_stays_ended_and_sends_nothing_after_a_restart() -> None:
     assert settled_seller() >> Crashes(after_s=60) >> Waits(60) << State.SETTLED
     rejected = (offered_buyer() >> Does("reject", "")).played()
     assert rejected >> Crashes() >> Waits(60) << State.REJECTED
@@ -326,8 +318,9 @@ def test_an_end_stays_an_end() -> None:
 
 
 @pytest.mark.parametrize("make", [*BUYERS.values(), *SELLERS.values()])
-def test_every_scene_is_a_state(make: Callable[[], Transcript]) -> None:
-    """A crash in any state leaves a dialogue in a state of the table, with nothing forgotten."""
+def test_every_state_round_trips_through_its_snapshot_and_resumes_in_a_valid_state(
+    make: Callable[[], Transcript],
+) -> None:
     scene = make()
     before = scene.memory.encode()
     assert DialogueState.decode(before).encode() == before
@@ -339,8 +332,9 @@ def test_every_scene_is_a_state(make: Callable[[], Transcript]) -> None:
 @pytest.mark.parametrize(
     "snapshot", [b"", b"\x80", b"not a memory", buyer().memory.encode()[:-1], b"\xa3\xff\xff\xff"]
 )
-def test_a_damaged_memory_is_recognised(snapshot: bytes) -> None:
-    """What is no memory is refused by name, with what to do."""
+def test_corrupt_snapshot_raises_an_error_that_advises_restoring_the_journal(
+    snapshot: bytes,
+) -> None:
     with pytest.raises(DamagedMemoryError, match="restore the journal"):
         DialogueState.decode(snapshot)
 
@@ -354,8 +348,7 @@ def test_a_damaged_memory_is_recognised(snapshot: bytes) -> None:
         (final_seller, Release),
     ],
 )
-def test_a_clock_that_is_set_back_meanwhile_puts_no_deadline_off(
+def test_clock_set_back_during_a_restart_does_not_postpone_deadlines(
     scene: Callable[[], Transcript], follows: type[Command]
 ) -> None:
-    """Whoever was an hour ahead, crashed, and knows the time again, waits no hour."""
     assert scene() >> Crashes(after_s=-3_600) >> Waits(WORK_S) << follows

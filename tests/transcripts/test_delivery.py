@@ -61,8 +61,8 @@ HALF = reading(600, 180)
 """More than half a slice."""
 
 
-def test_a_chunk_is_due_at_half_a_slice() -> None:
-    """Readings are silent until half a slice is unpaid; while a chunk is out none follows."""
+def test_seller_sends_a_bill_chunk_when_half_a_slice_is_unpaid() -> None:
+    """No further chunk is sent until that one is paid."""
     assert (
         delivering_seller()
         >> Does("metered", reading(200, 60))
@@ -74,8 +74,8 @@ def test_a_chunk_is_due_at_half_a_slice() -> None:
     )
 
 
-def test_a_chunk_is_due_after_a_silence() -> None:
-    """A chunk that costs nothing is sent all the same: the buyer wants to know that all is well."""
+def test_seller_sends_a_bill_chunk_after_ten_seconds_even_if_it_costs_nothing() -> None:
+    """It serves the buyer as a heartbeat."""
     idle = reading(0, 0, idle_s=600)
     assert (
         delivering_seller()
@@ -121,8 +121,7 @@ def test_delivery_stays_paused_while_too_much_is_unpaid() -> None:
     assert transcript.memory.unpaid_max == 240_000 <= TERMS.slice_amount
 
 
-def test_a_fee_beyond_the_slice_is_vouched_for_first() -> None:
-    """Nothing else is delivered until the fee that comes with the start is covered."""
+def test_delivery_waits_for_a_voucher_if_the_start_fee_exceeds_the_slice() -> None:
     tariff = msgspec.structs.replace(TERMS.tariff, minimum=500_000)
     terms = msgspec.structs.replace(TERMS, tariff=tariff)
     start = Start(hold=HOLD_ID, demand_w=11_000)
@@ -178,8 +177,8 @@ def test_a_fee_beyond_the_slice_is_vouched_for_first() -> None:
         (toll_transfer(), "the transaction is not a SETTLE of this network"),
     ],
 )
-def test_a_bad_voucher_ends_the_delivery(record: bytes, words: str) -> None:
-    """A voucher that the ledger would refuse is worth nothing: the seller stops and says why."""
+def test_invalid_voucher_ends_the_delivery(record: bytes, words: str) -> None:
+    """The ledger would refuse it, so the seller stops and gives the reason."""
     transcript = (
         (delivering_seller() >> Waits(2) >> Does("metered", B)).played()
         >> Receives(Voucher(index=1, record=record))
@@ -192,22 +191,19 @@ def test_a_bad_voucher_ends_the_delivery(record: bytes, words: str) -> None:
     assert transcript.memory.vouched == 1
 
 
-def test_a_voucher_for_a_chunk_that_was_never_sent() -> None:
-    """A buyer can not pay for what it has not seen."""
+def test_voucher_for_a_chunk_that_was_never_sent_ends_the_delivery() -> None:
     transcript = delivering_seller() >> Receives(pays(0, 1)) << Says(Stop) << EndDelivery()
     assert transcript
     assert transcript.memory.reason == "the voucher is for a chunk that was never sent"
 
 
-def test_an_old_voucher_changes_nothing() -> None:
-    """A voucher that comes once more under a new number is no news."""
+def test_old_voucher_resent_under_a_new_message_number_is_ignored() -> None:
     scene = delivering_seller()
     assert scene >> Receives(pays(0, 0, demand_w=1)) << State.DELIVERING
     assert scene.memory.demand_w == 11_000
 
 
-def test_power_that_is_asked_for_has_bounds() -> None:
-    """No partner can ask for less than nothing, or for more than was agreed."""
+def test_requested_power_is_clamped_between_zero_and_the_agreed_maximum() -> None:
     scene = (delivering_seller() >> Waits(10) >> Does("metered", A)).played()
     assert scene >> Receives(pays(0, 1, demand_w=-5, over=bill(A, A, A))) << Deliver(demand_w=0)
     scene = (delivering_seller() >> Waits(10) >> Does("metered", A)).played()
@@ -218,8 +214,8 @@ def test_power_that_is_asked_for_has_bounds() -> None:
     )
 
 
-def test_no_voucher_in_time() -> None:
-    """A seller repeats its chunk for ten seconds, ends the delivery, and takes what it has."""
+def test_seller_ends_the_delivery_if_no_voucher_arrives_within_ten_seconds() -> None:
+    """It repeats its chunk until then."""
     scene = (delivering_seller() >> Does("metered", B)).played()
     for _ in range(19):
         assert scene >> Waits(0.5) << Repeats(Meter)
@@ -238,8 +234,8 @@ def test_no_voucher_in_time() -> None:
     assert scene.memory.unpaid_max <= TERMS.slice_amount
 
 
-def test_the_best_voucher_is_taken_when_the_last_one_never_comes() -> None:
-    """What was vouched for is paid, the rest is the seller's risk: at most a slice."""
+def test_seller_settles_the_latest_voucher_if_the_final_one_never_arrives() -> None:
+    """The seller loses the rest, which is at most a slice."""
     scene = delivering_seller() >> Does("metered", B) >> Receives(pays(200_000, 1))
     assert (
         (scene >> Does("stop", "the site closes") >> Does("metered", C, final=True)).played()
@@ -253,8 +249,7 @@ def test_the_best_voucher_is_taken_when_the_last_one_never_comes() -> None:
     )
 
 
-def test_no_meter_in_time() -> None:
-    """A buyer that hears nothing for thirty seconds stops, then leaves the rest to the ledger."""
+def test_buyer_stops_and_asks_the_ledger_if_no_meter_message_arrives_for_30_s() -> None:
     assert (
         delivering_buyer()
         >> Waits(29.9)
@@ -270,8 +265,7 @@ def test_no_meter_in_time() -> None:
     )
 
 
-def test_a_voucher_that_can_not_be_signed_in_time() -> None:
-    """A buyer whose wallet does not answer ends the delivery rather than owe."""
+def test_buyer_stops_the_delivery_if_its_wallet_does_not_sign_in_time() -> None:
     assert (
         delivering_buyer()
         >> Receives(meter(A, A, B, index=1))
@@ -281,8 +275,8 @@ def test_a_voucher_that_can_not_be_signed_in_time() -> None:
     )
 
 
-def test_a_lost_voucher_is_sent_again() -> None:
-    """A chunk that comes again is answered by the same voucher; before there is one, by nothing."""
+def test_buyer_resends_the_same_voucher_when_a_chunk_is_repeated() -> None:
+    """Before the voucher is signed, it sends nothing."""
     assert (
         (delivering_buyer() >> Waits(2)).played()
         >> Receives(meter(A, A, B, index=1))
@@ -295,8 +289,7 @@ def test_a_lost_voucher_is_sent_again() -> None:
     )
 
 
-def test_a_lost_voucher_is_made_up_for_at_the_end() -> None:
-    """The final message brings all that is not vouched for; one voucher pays for all of it."""
+def test_final_voucher_also_covers_the_chunk_of_a_lost_voucher() -> None:
     assert (
         (delivering_seller() >> Waits(2) >> Does("metered", B)).played()
         >> Receives(Stop(reason="enough"))
@@ -317,8 +310,7 @@ def test_a_lost_voucher_is_made_up_for_at_the_end() -> None:
     )
 
 
-def test_a_voucher_that_crosses_the_final_chunk_counts() -> None:
-    """It is kept as the best one, while the one over everything is still waited for."""
+def test_earlier_voucher_arriving_after_the_final_chunk_is_kept_as_a_fallback() -> None:
     scene = (delivering_seller() >> Waits(2) >> Does("metered", B)).played()
     scene = (scene >> Does("stop", "") >> Does("metered", C, final=True)).played()
     assert scene >> Receives(pays(200_000, 1)) << State.STOPPING
@@ -326,8 +318,7 @@ def test_a_voucher_that_crosses_the_final_chunk_counts() -> None:
     assert scene >> Waits(30) << Submit(record=voucher(200_000, 1)) << State.CLOSING
 
 
-def test_a_bad_voucher_at_the_end_is_waited_out() -> None:
-    """There is nothing left to stop: a better voucher may still come."""
+def test_seller_ignores_an_invalid_final_voucher_and_accepts_a_later_valid_one() -> None:
     assert (
         final_seller()
         >> Receives(pays(1, 1))
@@ -346,14 +337,15 @@ def test_a_bad_voucher_at_the_end_is_waited_out() -> None:
         voucher(200_000, 1, digest=bytes(32)),
     ],
 )
-def test_a_voucher_that_nobody_needs_is_kept_back(record: bytes) -> None:
-    """A wallet that signs something else, or too late, does not make the dialogue say it."""
+def test_buyer_does_not_send_a_signed_voucher_that_differs_from_the_requested_one(
+    record: bytes,
+) -> None:
     scene = (delivering_buyer() >> Waits(2) >> Receives(meter(A, A, B, index=1))).played()
     assert scene >> Does("voucher_signed", record) << State.DELIVERING
     assert scene.memory.vouched == 1
 
 
-def test_a_voucher_signed_after_the_stop_is_kept_back() -> None:
+def test_buyer_does_not_send_a_voucher_that_was_signed_after_its_stop() -> None:
     """The final chunk is on its way, and a voucher in between would end the stop's repetition."""
     scene = (delivering_buyer() >> Waits(2) >> Receives(meter(A, A, B, index=1))).played()
     assert (
@@ -364,8 +356,7 @@ def test_a_voucher_signed_after_the_stop_is_kept_back() -> None:
     )
 
 
-def test_silence_ends_with_the_hold() -> None:
-    """A device that shows nothing any more does not keep a seller from fetching its money."""
+def test_seller_settles_before_the_hold_expires_even_if_its_meter_is_silent() -> None:
     scene = delivering_seller() >> Does("metered", B) >> Receives(pays(200_000, 1))
     assert (
         (scene >> Waits(560)).played()
@@ -379,8 +370,7 @@ def test_silence_ends_with_the_hold() -> None:
     assert scene.memory.reason == "the hold ends soon"
 
 
-def test_a_crash_keeps_what_was_delivered() -> None:
-    """After a restart the delivery ends, and the final chunk bills from the registers, once."""
+def test_energy_delivered_before_a_sellers_crash_is_billed_in_the_final_chunk() -> None:
     assert (
         (delivering_seller() >> Waits(2) >> Does("metered", B)).played()
         >> Crashes(after_s=3)

@@ -61,8 +61,7 @@ from tests.support.dialogues.transcript import (
 NOBODY = "the buyer did not come in time"
 
 
-def test_a_seller_asks_until_it_has_the_deposit() -> None:
-    """The confirmation brings the deposit, is repeated, and then waits for the car."""
+def test_seller_repeats_its_confirmation_until_the_deposit_arrives() -> None:
     assert (
         accepted_seller(TERMS_KEPT)
         >> Does("reserved", reserved_s=600)
@@ -81,8 +80,8 @@ def test_a_seller_asks_until_it_has_the_deposit() -> None:
     )
 
 
-def test_a_buyer_hands_it_over_before_it_sets_off() -> None:
-    """It is asked for a voucher once the money is on hold, and repeats it when asked again."""
+def test_buyer_sends_the_deposit_voucher_once_its_hold_is_on_the_ledger() -> None:
+    """It resends the voucher if the confirmation is repeated."""
     scene = accepted_buyer(TERMS_KEPT)
     scene.play.dialogue.speed = SPEED  # type: ignore[attr-defined]
     assert (
@@ -106,8 +105,7 @@ def test_a_buyer_hands_it_over_before_it_sets_off() -> None:
     )
 
 
-def test_a_deposit_that_can_not_be_is_not_paid() -> None:
-    """A buyer that is asked for more than the tariff says goes elsewhere; nothing is at stake."""
+def test_buyer_cancels_if_the_deposit_is_higher_than_the_tariff_allows() -> None:
     expensive = Confirm(
         terms_digest=TERMS_KEPT.digest(), deposit=msgspec.structs.replace(RESERVED, cost=60_001)
     )
@@ -116,8 +114,8 @@ def test_a_deposit_that_can_not_be_is_not_paid() -> None:
     assert "deposit" in scene.memory.reason
 
 
-def test_nobody_comes() -> None:
-    """The seller hands the deposit in; the place is free, and both books say the same."""
+def test_seller_collects_the_deposit_if_the_buyer_does_not_show_up() -> None:
+    """Both sides record the same bill."""
     scene = (secured_seller() >> Waits(70)).played()
     transcript = (
         secured_seller()
@@ -144,8 +142,8 @@ def test_nobody_comes() -> None:
     assert (buyer.memory.agreed_bill, buyer.memory.paid) == (BILL, 60_000)
 
 
-def test_a_buyer_that_cancels_has_bought_the_reservation() -> None:
-    """A cancel in the last moment would be free otherwise."""
+def test_buyer_that_cancels_its_reservation_forfeits_the_deposit() -> None:
+    """Otherwise, cancelling at the last moment would be free."""
     assert (
         secured_seller()
         >> Receives(Cancel(reason="the plans have changed", hold=HOLD_ID))
@@ -154,8 +152,7 @@ def test_a_buyer_that_cancels_has_bought_the_reservation() -> None:
     )
 
 
-def test_who_comes_pays_by_its_bill() -> None:
-    """A start voids the deposit: the hold is looked at anew, and nothing is vouched for."""
+def test_deposit_voucher_is_discarded_when_the_buyer_starts_the_session() -> None:
     transcript = (
         secured_seller()
         >> Receives(Start(hold=HOLD_ID, demand_w=11_000), reply_s=30)
@@ -170,8 +167,8 @@ def test_who_comes_pays_by_its_bill() -> None:
     assert memory.transactions == [HOLD_ID]
 
 
-def test_a_start_that_leads_to_nothing_gives_the_hold_back() -> None:
-    """The car was there and could not be served: the deposit is void all the same."""
+def test_deposit_is_not_collected_if_the_seller_fails_to_start_in_time() -> None:
+    """The car arrived and could not be served, so the hold is released."""
     assert (
         secured_seller()
         >> Receives(Start(hold=HOLD_ID), reply_s=30)
@@ -194,27 +191,26 @@ def test_a_start_that_leads_to_nothing_gives_the_hold_back() -> None:
         b"short",
     ],
 )
-def test_a_bad_deposit_frees_the_place(bad: bytes) -> None:
+def test_invalid_deposit_voucher_cancels_the_reservation(bad: bytes) -> None:
     """Forged, too little, of another number or bill, or not valid for long enough."""
     transcript = asked_seller() >> Receives(Voucher(index=0, record=bad), reply_s=60)
     assert transcript << Says(Cancel) << Ended << State.CANCELLED
 
 
 @pytest.mark.parametrize("hold", [None, HOLD, dataclasses.replace(KEPT_HOLD, amount=1)])
-def test_a_deposit_without_its_hold_frees_the_place(hold: Hold | None) -> None:
+def test_deposit_without_a_matching_hold_cancels_the_reservation(hold: Hold | None) -> None:
     """No hold, one of other terms, or over too little."""
     transcript = asked_seller() >> Receives(DEPOSIT, reply_s=60) << LookUpHold(hold=HOLD_ID)
     assert transcript >> Does("hold_seen", hold) << Says(Cancel) << Ended << State.CANCELLED
 
 
-def test_a_deposit_that_does_not_come_frees_the_place() -> None:
-    """A place is not kept for who only says that it will pay."""
+def test_reservation_is_cancelled_if_the_deposit_does_not_arrive_in_time() -> None:
     transcript = asked_seller() >> Waits(60) << Says(Cancel) << Ended << State.CANCELLED
     assert transcript
     assert transcript.memory.reason == "the deposit did not come in time"
 
 
-def test_a_deposit_survives_a_crash() -> None:
+def test_seller_can_still_collect_the_deposit_after_a_crash() -> None:
     """The seller looks for a hold that it has not seen yet; one that it has is remembered."""
     waiting = (asked_seller() >> Receives(DEPOSIT, reply_s=60)).played()
     assert waiting >> Crashes() << LookUpHold(hold=HOLD_ID)
@@ -237,8 +233,7 @@ def test_a_restarted_buyer_signs_the_deposit_on_one_hold_only(*, has_large_hold:
     assert restarted.memory.awaits_car
 
 
-def test_a_seller_can_not_take_it_from_who_has_paid_nothing() -> None:
-    """Of a confirmation without a deposit none comes."""
+def test_seller_ignores_a_deposit_that_its_confirmation_did_not_ask_for() -> None:
     scene = (accepted_seller(TERMS_KEPT) >> Does("reserved")).played()
     assert (
         scene

@@ -91,8 +91,10 @@ def chunk(start: Reading, end: Reading, cost: int) -> tuple[Chunk, ...]:
         (faulty(index=1, chunks=(), total=200_000), "a chunk of the bill has changed"),
     ],
 )
-def test_the_payer_stops_and_says_why(said: Meter, words: str) -> None:
-    """A message that breaks a rule is answered by a stop, and changes nothing of the bill."""
+def test_buyer_stops_and_gives_the_reason_if_a_meter_message_is_implausible(
+    said: Meter, words: str
+) -> None:
+    """The bill stays unchanged."""
     transcript = paid_for_one_chunk() >> Receives(said) << Says(Stop) << State.STOPPING
     assert transcript
     assert words in transcript.memory.reason
@@ -100,7 +102,7 @@ def test_the_payer_stops_and_says_why(said: Meter, words: str) -> None:
     assert transcript.memory.latest == B
 
 
-def test_energy_up_to_the_rated_power_is_believed() -> None:
+def test_buyer_accepts_energy_up_to_the_rated_power_plus_rounding() -> None:
     """A register counts whole units, so one more Wh and one more second are no jump."""
     edge = reading(500 + 538, 310)
     assert (
@@ -111,8 +113,8 @@ def test_energy_up_to_the_rated_power_is_believed() -> None:
 
 
 @pytest.mark.parametrize("waited_s", [0, 290])
-def test_allowances_do_not_add_up(waited_s: int) -> None:
-    """Small chunks in which no time passes are believed once, also after a time without power."""
+def test_rounding_tolerance_does_not_accumulate_over_many_small_chunks(waited_s: int) -> None:
+    """This also holds after a period without power."""
     waits = reading(0, waited_s)
     small = [reading(4 * count, waited_s) for count in range(1, 41)]
     scene = (delivering_buyer() >> Waits(5)).played()
@@ -126,8 +128,7 @@ def test_allowances_do_not_add_up(waited_s: int) -> None:
     assert scene.memory.vouched_amount == 0
 
 
-def test_losses_do_not_add_up_beyond_what_the_car_asked_for() -> None:
-    """A car that asks for 1 kW is not billed for the rated power, in whatever pieces."""
+def test_buyer_rejects_more_energy_than_its_requested_power_allows_even_in_small_chunks() -> None:
     asks = (delivering_buyer() >> Waits(5)).played()
     asks.memory.demand_w_max = 1_000
     small = [reading(2 * count, count) for count in range(1, 41)]
@@ -135,8 +136,8 @@ def test_losses_do_not_add_up_beyond_what_the_car_asked_for() -> None:
     assert "the car only asked for power that makes 16 Wh possible" in asks.memory.reason
 
 
-def test_time_that_outruns_the_buyers_clock() -> None:
-    """After five real seconds at speed 60 at most 300 and 300 simulated seconds are believed."""
+def test_buyer_rejects_a_bill_with_much_more_time_than_has_passed_on_its_clock() -> None:
+    """After five real seconds at speed 60, it accepts 300 s plus a tolerance of 300 s."""
     edge, beyond = reading(0, 600), reading(0, 601)
     scene = (delivering_buyer() >> Waits(5)).played()
     assert scene >> Receives(meter(A, A, edge, index=1)) << SignVoucher
@@ -148,8 +149,8 @@ def test_time_that_outruns_the_buyers_clock() -> None:
     )
 
 
-def test_a_car_that_asks_for_power_is_not_idle() -> None:
-    """Idle time may have any price, so it counts only since the seller was told of no demand."""
+def test_buyer_rejects_idle_time_billed_while_it_was_requesting_power() -> None:
+    """Idle time may have any price, so it counts only after the buyer has asked for 0 W."""
     idle = reading(0, 0, idle_s=301)
     scene = (delivering_buyer() >> Waits(5)).played()
     assert scene >> Receives(meter(A, A, idle, index=1)) << Says(Stop)
@@ -163,7 +164,7 @@ def test_a_car_that_asks_for_power_is_not_idle() -> None:
     assert scene.played() >> Receives(meter(A, A, B, full, index=2)) << SignVoucher
 
 
-def test_a_fee_for_data_that_begins_late() -> None:
+def test_data_buyer_rejects_a_flat_fee_that_is_triggered_by_elapsed_time() -> None:
     """A reader buys messages, however long they take."""
     fee = Element(kind=ElementKind.FLAT, price=5_000_000, from_s=60)
     elements = (Element(kind=ElementKind.MESSAGES, price=20_000_000), fee)
@@ -177,7 +178,7 @@ def test_a_fee_for_data_that_begins_late() -> None:
     assert "the bill is 5 tokens, but by the offer it should be" in late.memory.reason
 
 
-def test_a_stay_has_no_overstay_before_its_end() -> None:
+def test_buyer_rejects_overstay_billed_before_its_booked_time_has_ended() -> None:
     """A car park cannot charge the more expensive time from the first second on."""
     terms = msgspec.structs.replace(TERMS, service=Service.PARK)
     scene = Transcript(buyer(Service.PARK)) >> Does("call", Needs(time_s=20_000))
@@ -191,7 +192,7 @@ def test_a_stay_has_no_overstay_before_its_end() -> None:
     )
 
 
-def test_a_reservation_that_was_never_kept() -> None:
+def test_buyer_rejects_more_reservation_time_than_has_passed() -> None:
     """Reserved time has passed between the acceptance and the start, which may arrive 30 s late."""
     edge, beyond = reading(0, 0, reserved_s=330), reading(0, 0, reserved_s=331)
     assert started_buyer() >> Receives(meter(A, edge)) << SignVoucher
@@ -202,8 +203,7 @@ def test_a_reservation_that_was_never_kept() -> None:
     )
 
 
-def test_a_first_message_without_a_chunk() -> None:
-    """There is nothing to vouch for in an empty bill."""
+def test_buyer_stops_if_the_first_meter_message_has_no_chunk() -> None:
     assert (
         started_buyer()
         >> Receives(Meter(index=0, chunks=(), total=0))
@@ -211,15 +211,14 @@ def test_a_first_message_without_a_chunk() -> None:
     )
 
 
-def test_a_bill_does_not_grow_after_its_end() -> None:
-    """Whatever follows a final chunk is neither believed nor answered."""
+def test_buyer_ignores_chunks_after_the_final_one() -> None:
     scene = stopping_buyer() >> Receives(meter(A, A, B, index=1, final=True))
     assert scene.played() >> Receives(meter(A, A, B, C, index=1, final=True)) << State.STOPPING
     assert scene.memory.bill.total == 200_000
 
 
-def test_a_bad_end_is_not_paid() -> None:
-    """A final chunk that can not be is not vouched for; what was vouched for before counts."""
+def test_buyer_does_not_pay_an_implausible_final_chunk() -> None:
+    """Its earlier vouchers stay valid."""
     bad = meter(A, A, B, reading(9_000, 310), index=2, final=True)
     scene = (paid_for_one_chunk() >> Does("stop", "enough")).played()
     assert (
@@ -233,8 +232,8 @@ def test_a_bad_end_is_not_paid() -> None:
     assert scene.memory.vouched_amount == 200_000
 
 
-def test_a_bad_final_chunk_out_of_the_blue() -> None:
-    """The buyer says why it does not pay, and waits for a better one until its time is over."""
+def test_buyer_answers_an_unexpected_implausible_final_chunk_with_a_stop() -> None:
+    """It gives the reason, and waits for a valid chunk until its timeout."""
     bad = faulty(chunks=chunk(B, FALLEN, 0), total=200_000, final=True)
     assert (
         paid_for_one_chunk()
@@ -248,8 +247,9 @@ def test_a_bad_final_chunk_out_of_the_blue() -> None:
 @pytest.mark.parametrize(
     ("shown", "words"), [(FALLEN, "a meter register fell"), (reading(9_000, 160), "jumped by")]
 )
-def test_the_sellers_own_meter_goes_wrong(shown: Reading, words: str) -> None:
-    """A seller ends a delivery that its meter can not measure, and bills what it had believed."""
+def test_seller_ends_delivery_and_bills_the_last_good_reading_if_its_meter_is_implausible(
+    shown: Reading, words: str
+) -> None:
     scene = (delivering_seller() >> Does("metered", B) >> Receives(pays(200_000, 1))).played()
     assert (
         scene
@@ -265,8 +265,7 @@ def test_the_sellers_own_meter_goes_wrong(shown: Reading, words: str) -> None:
     assert scene.memory.bill.total == 200_000
 
 
-def test_a_meter_back_to_zero_at_the_end() -> None:
-    """The last believable reading is the final one."""
+def test_seller_bills_the_last_good_reading_if_its_meter_resets_at_the_end() -> None:
     transcript = (
         stopping_seller()
         >> Does("metered", B)

@@ -61,23 +61,23 @@ def other(**changes: object) -> Hold:
         (other(ends_at=TERMS.hold_until_us - 1), "the hold expires too early"),
     ],
 )
-def test_nothing_is_delivered_on_a_bad_hold(hold: Hold | None, words: str) -> None:
-    """A hold that is not exactly what the terms ask for ends the dialogue before the delivery."""
+def test_nothing_is_delivered_if_the_hold_does_not_match_the_terms(
+    hold: Hold | None, words: str
+) -> None:
     transcript = started_seller() >> Does("hold_seen", hold) << Says(Failure) << Ended
     assert transcript << State.FAILED
     assert words in transcript.memory.reason
 
 
-def test_a_larger_and_longer_hold_will_do() -> None:
-    """Terms say how much and how long at least."""
+def test_hold_that_is_larger_and_longer_than_agreed_is_accepted() -> None:
+    """The terms give the minimum amount and duration."""
     hold = other(amount=LIMITS.amount_max + 1, ends_at=TERMS.hold_until_us + 1)
     assert (
         started_seller() >> Does("hold_seen", hold) << Deliver(demand_w=11_000) << State.DELIVERING
     )
 
 
-def test_a_failed_start_is_followed_up() -> None:
-    """A buyer whose hold was not liked asks the ledger for it until it is back."""
+def test_buyer_tracks_its_hold_until_it_is_reclaimed_after_a_failed_start() -> None:
     assert (
         started_buyer()
         >> Receives(Failure(reason="the hold is for terms that differ from the agreed ones"))
@@ -90,8 +90,7 @@ def test_a_failed_start_is_followed_up() -> None:
     )
 
 
-def test_cancelled_before_the_hold() -> None:
-    """Without money at stake a cancel ends both sides at once."""
+def test_cancel_before_the_hold_ends_both_sides_at_once() -> None:
     assert (
         confirmed_buyer()
         >> Does("cancel", "the plans have changed")
@@ -108,8 +107,7 @@ def test_cancelled_before_the_hold() -> None:
         )
 
 
-def test_cancelled_after_the_hold() -> None:
-    """A buyer names its hold, the seller looks whether it is theirs, and gives it back."""
+def test_cancel_after_the_hold_makes_the_seller_verify_and_release_it() -> None:
     assert (
         held_buyer()
         >> Does("cancel", "the plans have changed")
@@ -149,8 +147,7 @@ def test_cancelled_after_the_hold() -> None:
         other(digest=bytes(32)),
     ],
 )
-def test_the_hold_of_another_dialogue_is_not_given_back(hold: Hold | None) -> None:
-    """A cancel that names a hold which pays for something else does not set it free."""
+def test_cancel_that_names_another_sessions_hold_does_not_release_it(hold: Hold | None) -> None:
     assert (
         confirmed_seller()
         >> Receives(WITHDRAWN)
@@ -161,8 +158,7 @@ def test_the_hold_of_another_dialogue_is_not_given_back(hold: Hold | None) -> No
     )
 
 
-def test_cancelled_while_the_seller_looks_for_the_hold() -> None:
-    """The look-up that is on its way is enough to give the hold back."""
+def test_cancel_during_the_hold_lookup_releases_the_hold_when_it_is_found() -> None:
     assert (
         started_seller()
         >> Receives(Cancel(reason="it takes too long", hold=b"?" * 32))
@@ -172,13 +168,12 @@ def test_cancelled_while_the_seller_looks_for_the_hold() -> None:
     )
 
 
-def test_a_delivery_is_stopped_not_cancelled() -> None:
-    """Once the meter runs, a cancel that would take the money back is not allowed."""
+def test_cancel_is_refused_once_delivery_has_begun() -> None:
+    """It would take the money back."""
     assert delivering_seller() >> Receives(WITHDRAWN) << Fails(IllegalMoveError, "hears cancel")
 
 
-def test_a_signed_hold_is_followed_up_whatever_is_said() -> None:
-    """From the signature on, no cancel and no failure ends the dialogue before the ledger does."""
+def test_buyer_always_checks_the_ledger_before_ending_once_it_has_signed_a_hold() -> None:
     for scene in (
         holding_buyer() >> Does("cancel", "late") << Says(Cancel(reason="late", hold=HOLD_ID)),
         holding_buyer() >> Does("fail", "the node is away") << Says(Failure),
@@ -188,8 +183,7 @@ def test_a_signed_hold_is_followed_up_whatever_is_said() -> None:
         assert scene << AskLedger(transaction=HOLD_ID) << State.CLOSING
 
 
-def test_a_hold_that_never_came_to_the_ledger() -> None:
-    """The ledger's word that there is no such hold ends the dialogue without a payment."""
+def test_session_fails_without_a_payment_if_the_hold_never_reached_the_ledger() -> None:
     transcript = (
         holding_buyer()
         >> Does("fail", "the ledger refused the hold")
@@ -203,8 +197,7 @@ def test_a_hold_that_never_came_to_the_ledger() -> None:
     assert transcript.memory.transactions == []
 
 
-def test_money_that_can_not_be_put_on_hold() -> None:
-    """Before anything was signed, a failure ends both sides."""
+def test_failure_to_place_the_hold_ends_the_negotiation_on_both_sides() -> None:
     assert (
         confirmed_buyer()
         >> Does("fail", "the wallet is empty")
@@ -221,8 +214,8 @@ def test_money_that_can_not_be_put_on_hold() -> None:
 
 
 @pytest.mark.parametrize("scene", [confirmed_buyer(), holding_buyer(), held_buyer()])
-def test_a_car_that_is_late_withdraws(scene: Transcript) -> None:
-    """A buyer that has not started in time cancels, so that its hold comes back early."""
+def test_buyer_cancels_if_its_car_does_not_arrive_in_time(scene: Transcript) -> None:
+    """Its hold is then released early."""
     assert (
         (scene >> Waits(59.9)).played()
         >> Waits(0.1)
@@ -231,7 +224,7 @@ def test_a_car_that_is_late_withdraws(scene: Transcript) -> None:
     )
 
 
-def test_a_cancel_sent_in_the_last_second_is_heard() -> None:
+def test_seller_still_handles_a_cancel_that_arrives_just_after_the_start_deadline() -> None:
     """The seller keeps the place a little longer than promised, to give the hold back."""
     assert (
         (confirmed_seller() >> Waits(65)).played()
@@ -241,8 +234,7 @@ def test_a_cancel_sent_in_the_last_second_is_heard() -> None:
     )
 
 
-def test_no_start_without_a_hold() -> None:
-    """A delivery that needs money on hold is not asked for before there is some."""
+def test_buyer_cannot_start_without_a_hold() -> None:
     assert (
         confirmed_buyer()
         >> Does("start", 11_000)
@@ -251,8 +243,7 @@ def test_no_start_without_a_hold() -> None:
     )
 
 
-def test_a_ledger_that_takes_too_long() -> None:
-    """When the buyer has stopped waiting, a hold that is found is given back, not delivered on."""
+def test_hold_found_after_the_lookup_timeout_is_released_without_delivery() -> None:
     transcript = (
         started_seller()
         >> Waits(30)
@@ -264,8 +255,7 @@ def test_a_ledger_that_takes_too_long() -> None:
     assert transcript.memory.reason == "the ledger did not show the hold in time"
 
 
-def test_a_look_up_that_comes_after_its_time() -> None:
-    """The same, when the answer comes before the dialogue is woken."""
+def test_late_hold_lookup_starts_no_delivery_even_if_the_timer_has_not_fired_yet() -> None:
     late = Sleeps(31)
     assert (
         started_seller()
@@ -278,8 +268,7 @@ def test_a_look_up_that_comes_after_its_time() -> None:
     assert started_seller() >> late >> Does("hold_seen", None) << Ended << State.CANCELLED
 
 
-def test_a_start_that_nobody_answers_is_withdrawn() -> None:
-    """A buyer whose delivery does not begin asks for its hold back, and follows it up."""
+def test_buyer_cancels_and_tracks_its_hold_if_its_start_is_never_answered() -> None:
     assert (
         started_buyer()
         >> Waits(0.5)
@@ -296,8 +285,8 @@ def test_a_start_that_nobody_answers_is_withdrawn() -> None:
     )
 
 
-def test_a_release_that_is_refused_ends_as_released() -> None:
-    """A hold that can not be released has gone back already, or will be reclaimed."""
+def test_session_ends_as_released_even_if_the_ledger_refuses_the_release() -> None:
+    """Such a hold is already closed, or the buyer will reclaim it."""
     assert (
         confirmed_seller()
         >> Receives(WITHDRAWN)
@@ -310,7 +299,6 @@ def test_a_release_that_is_refused_ends_as_released() -> None:
     )
 
 
-def test_an_answer_that_nobody_asked_for() -> None:
-    """A hold is looked at only when a start has named it."""
+def test_hold_lookup_result_or_meter_reading_before_the_start_is_illegal() -> None:
     assert confirmed_seller() >> Does("hold_seen", HOLD) << Fails(IllegalMoveError, "sees held")
     assert confirmed_seller() >> Does("metered", A) << Fails(IllegalMoveError, "sends meter")

@@ -18,8 +18,8 @@ from tests.support.dialogues.transcript import Does, Fails, Says, Transcript, Wa
 SHORT = "the buyer has closed the hold itself, and paid 0.2 tokens too little"
 
 
-def test_less_than_was_vouched_for() -> None:
-    """The session ends unpaid; what the ledger moved stands in the books."""
+def test_session_ends_unpaid_if_the_buyer_settles_a_smaller_voucher_itself() -> None:
+    """The seller records what the ledger moved."""
     small = voucher(0, 0)
     transcript = (
         closing_seller()
@@ -33,8 +33,7 @@ def test_less_than_was_vouched_for() -> None:
     assert transcript.memory.transactions[-1] == record_id(small)
 
 
-def test_all_that_was_vouched_for() -> None:
-    """A buyer that hands in its last voucher itself has paid."""
+def test_session_is_settled_if_the_buyer_submits_its_last_voucher_itself() -> None:
     whole = voucher(200_000, 1)
     receipt = ReceiptMessage(transaction=record_id(whole), position=7, amount=200_000)
     transcript = (
@@ -48,7 +47,7 @@ def test_all_that_was_vouched_for() -> None:
     assert transcript.memory.paid == transcript.memory.vouched_amount == 200_000
 
 
-def test_a_payment_for_a_made_up_bill_is_not_acknowledged() -> None:
+def test_seller_sends_no_receipt_if_the_buyer_settles_with_a_made_up_bill() -> None:
     """With a `receipt` message, the buyer could pack a valid receipt around its own readings."""
     made_up = voucher(200_000, 1, digest=bytes(range(32)))
     transcript = closing_seller() >> Does("overtaken", made_up, 7) << Ended << State.SETTLED
@@ -56,8 +55,7 @@ def test_a_payment_for_a_made_up_bill_is_not_acknowledged() -> None:
     assert transcript.memory.paid == 200_000
 
 
-def test_more_than_the_seller_has_heard_of() -> None:
-    """A last voucher that got lost on its way counts when the ledger has it."""
+def test_voucher_that_the_seller_never_received_counts_once_it_is_on_the_ledger() -> None:
     scene = (stopping_seller() >> Does("metered", B, final=True)).played()
     scene = (scene >> Waits(30)).played()
     assert scene.memory.vouched_amount == 0
@@ -67,6 +65,7 @@ def test_more_than_the_seller_has_heard_of() -> None:
 
 
 @pytest.mark.parametrize("scene", [confirmed_seller, delivering_seller, stopping_seller])
-def test_not_before_it_was_to_be_collected(scene: Callable[[], Transcript]) -> None:
-    """Until the money is asked for, nothing is decided by it."""
+def test_buyers_own_settlement_is_an_illegal_event_before_the_seller_collects(
+    scene: Callable[[], Transcript],
+) -> None:
     assert scene() >> Does("overtaken", voucher(0, 0), 7) << Fails(IllegalMoveError, "settled")

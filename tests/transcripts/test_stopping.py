@@ -75,7 +75,9 @@ def selling_under(**limits: int) -> Transcript:
         ({"amount_max": 599_999}, "the agreed amount is reached"),
     ],
 )
-def test_the_seller_stops_at_a_limit(limits: dict[str, int], reason: str) -> None:
+def test_seller_stops_at_the_agreed_energy_time_or_amount_limit(
+    limits: dict[str, int], reason: str
+) -> None:
     """The first limit that is met ends the delivery; the amount before it is exceeded."""
     assert (
         selling_under(**limits)
@@ -96,13 +98,14 @@ def test_the_seller_stops_at_a_limit(limits: dict[str, int], reason: str) -> Non
         {"amount_max": 600_000},
     ],
 )
-def test_a_limit_is_reached_not_approached(limits: dict[str, int]) -> None:
-    """Up to the limit the delivery goes on; none is set where it is zero."""
+def test_delivery_continues_just_below_a_limit_and_zero_means_unlimited(
+    limits: dict[str, int],
+) -> None:
     scene = selling_under(**limits)
     assert scene >> Does("metered", B) << Says(Meter) << Pause() << State.DELIVERING
 
 
-def test_an_amount_that_covers_the_agreed_energy_ends_nothing_before_it() -> None:
+def test_amount_limit_does_not_stop_delivery_early_if_it_covers_the_agreed_energy() -> None:
     """A small sale is one session, though the next reading may well show more than it."""
     scene = selling_under(energy_wh_max=600, amount_max=264_000)
     assert scene >> Does("metered", B) << Says(Meter) << Pause() << State.DELIVERING
@@ -123,8 +126,7 @@ def test_nothing_is_billed_beyond_the_agreed_amount() -> None:
     assert transcript.memory.unpaid_max == 400_000
 
 
-def test_the_hold_must_outlive_the_delivery() -> None:
-    """Half a minute before the hold ends, a reading is the last but one."""
+def test_seller_stops_delivery_30_s_before_the_hold_expires() -> None:
     late = reading(100, 30)
     assert (delivering_seller() >> Waits(569.9)).played() >> Does("metered", late) << Says(Meter)
     scene = delivering_seller()
@@ -137,8 +139,8 @@ def test_the_hold_must_outlive_the_delivery() -> None:
     )
 
 
-def test_the_buyer_hears_that_the_seller_stops() -> None:
-    """A stop is not answered by a word: the final chunk follows, and is vouched for."""
+def test_buyer_pays_the_final_chunk_after_the_seller_stops() -> None:
+    """The stop itself gets no reply."""
     assert (
         delivering_buyer()
         >> Receives(Stop(reason="the agreed energy is delivered"))
@@ -148,7 +150,7 @@ def test_the_buyer_hears_that_the_seller_stops() -> None:
     )
 
 
-def test_a_final_chunk_says_stop_as_well() -> None:
+def test_final_chunk_implies_a_stop() -> None:
     """When the stop got lost or the device ended by itself, the final chunk is enough."""
     assert (
         delivering_buyer()
@@ -167,8 +169,7 @@ def test_a_final_chunk_says_stop_as_well() -> None:
     )
 
 
-def test_stops_that_cross() -> None:
-    """When both stop at once, each goes on as if it had heard the other first."""
+def test_simultaneous_stops_from_both_sides_end_the_delivery_normally() -> None:
     assert (
         (delivering_seller() >> Does("stop", "the site closes")).played()
         >> Receives(Stop(reason="enough"))
@@ -190,8 +191,7 @@ def test_stops_that_cross() -> None:
     )
 
 
-def test_a_chunk_that_crosses_the_stop() -> None:
-    """It is not vouched for: the final message brings it once more."""
+def test_chunk_arriving_after_the_buyers_stop_is_paid_only_with_the_final_one() -> None:
     assert (
         stopping_buyer()
         >> Receives(meter(A, A, B, index=1))
@@ -203,8 +203,7 @@ def test_a_chunk_that_crosses_the_stop() -> None:
     )
 
 
-def test_a_sellers_stop_is_not_repeated() -> None:
-    """The final chunk is, until it is vouched for or the time is over."""
+def test_seller_repeats_its_final_chunk_but_not_its_stop() -> None:
     assert (
         (delivering_seller() >> Does("stop", "the site closes")).played()
         >> Waits(5)
@@ -215,7 +214,7 @@ def test_a_sellers_stop_is_not_repeated() -> None:
     )
 
 
-def test_readings_after_the_stop_are_only_noted() -> None:
+def test_reading_after_the_stop_is_stored_but_not_billed_yet() -> None:
     """A reading that was on its way is kept in case the last one never comes."""
     transcript = stopping_seller() >> Does("metered", B) << State.STOPPING
     assert transcript
@@ -230,8 +229,8 @@ def test_readings_after_the_final_one_change_nothing(scene: Transcript) -> None:
     assert scene.memory.encode() == before
 
 
-def test_a_start_without_a_chunk_can_be_stopped() -> None:
-    """A buyer that hears of no chunk after its stop asks for its hold back."""
+def test_session_can_be_stopped_before_its_first_chunk() -> None:
+    """A buyer that receives no chunk after its stop asks for its hold back."""
     assert (
         (started_buyer() >> Does("stop", "changed my mind")).played()
         >> Waits(30)
@@ -248,8 +247,7 @@ def test_a_start_without_a_chunk_can_be_stopped() -> None:
     )
 
 
-def test_nothing_delivered_is_nothing_paid() -> None:
-    """A bill of zero is vouched for, and the hold goes back."""
+def test_hold_is_released_if_nothing_was_delivered() -> None:
     transcript = (
         (stopping_seller() >> Does("metered", A, final=True)).played()
         >> Receives(pays(0, 1, over=bill(A, A, A)))
@@ -264,8 +262,7 @@ def test_nothing_delivered_is_nothing_paid() -> None:
     assert transcript.memory.paid == 0
 
 
-def test_a_settlement_that_is_refused() -> None:
-    """A payment that the ledger refuses for good is recorded, and the buyer hears of it."""
+def test_settlement_refused_by_the_ledger_ends_unpaid_and_the_buyer_is_notified() -> None:
     transcript = (
         closing_seller()
         >> Does("submitted", b"T" * 32, None, refusal="the ledger refused: HOLD_EXPIRED")
@@ -277,11 +274,8 @@ def test_a_settlement_that_is_refused() -> None:
     assert transcript.memory.paid == 0
 
 
-def test_a_receipt_is_only_a_hint() -> None:
-    """A buyer asks the ledger when it hears a receipt or a failure, once.
-
-    If nothing was billed, it also asks the seller for its hold.
-    """
+def test_buyer_verifies_a_receipt_or_failure_message_on_the_ledger() -> None:
+    """If nothing was billed, it also asks the seller for its hold."""
     receipt = ReceiptMessage(transaction=b"T" * 32, position=9, amount=10**9)
     failure = Failure(reason="the payment was refused")
     for word in (receipt, failure):
@@ -298,16 +292,14 @@ def test_a_receipt_is_only_a_hint() -> None:
             )
 
 
-def test_a_lost_receipt_is_no_complaint() -> None:
-    """A buyer that has paid everything asks the ledger by itself, and has no reason to give."""
+def test_buyer_checks_the_ledger_and_reports_no_error_if_the_receipt_is_lost() -> None:
     scene = delivering_buyer() >> Receives(meter(A, A, B, index=1, final=True))
     scene = (scene >> Does("voucher_signed", voucher(200_000, 1))).played()
     assert scene >> Waits(30) << AskLedger(transaction=HOLD_ID) << State.CLOSING
     assert scene.memory.reason == ""
 
 
-def test_a_voucher_that_was_not_asked_for_any_more() -> None:
-    """Once the ledger is asked, nothing more is handed over."""
+def test_no_voucher_is_sent_or_accepted_once_the_session_is_closing() -> None:
     assert closing_buyer() >> Does("voucher_signed", voucher(200_000, 1)) << State.CLOSING
     assert closing_buyer() >> Does("stop", "again") << Fails(IllegalMoveError, "sends stop")
     assert (
@@ -315,8 +307,7 @@ def test_a_voucher_that_was_not_asked_for_any_more() -> None:
     )
 
 
-def test_a_last_voucher_tells_of_a_stop_that_was_lost() -> None:
-    """A parked car that was cut off has said that it leaves: once it has paid, it wants out."""
+def test_last_voucher_carries_the_exit_request_if_the_stop_message_was_lost() -> None:
     last = msgspec.structs.replace(pays(200_000, 1), leaves=True)
     unpaid = Does("stop", "no voucher came in time", why=StopReason.UNPAID)
     scene = (delivering_seller() >> unpaid >> Does("metered", B, final=True)).played()

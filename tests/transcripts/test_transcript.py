@@ -30,7 +30,7 @@ from tests.support.dialogues.transcript import (
 )
 
 
-def test_what_is_true_passes() -> None:
+def test_transcript_that_matches_the_actual_messages_passes() -> None:
     """Values, classes, states, repeats and errors are all recognised."""
     assert (
         Transcript(buyer())
@@ -74,23 +74,20 @@ def test_what_is_true_passes() -> None:
         (called_buyer() >> Waits(0.1) << Repeats(Cfp), "- << Repeats(Cfp)"),
     ],
 )
-def test_what_is_not_true_is_shown(wrong: Transcript, shown: str) -> None:
-    """A mismatch is an AssertionError with both transcripts as a diff."""
+def test_mismatching_transcript_fails_with_a_diff(wrong: Transcript, shown: str) -> None:
     with pytest.raises(AssertionError, match="the transcript differs") as caught:
         bool(wrong)
     assert shown in str(caught.value)
 
 
-def test_a_difference_in_hidden_bytes_is_found() -> None:
-    """Values that look alike when shortened are not taken for equal."""
+def test_transcript_detects_a_difference_in_bytes_that_its_display_abbreviates() -> None:
     digest = TERMS.digest()[:8] + bytes(24)
     wrong = offered_buyer() >> Does("accept") << Says(Accept(terms_digest=digest))
     with pytest.raises(AssertionError, match="differs:"):
         bool(wrong)
 
 
-def test_a_refused_move_must_change_nothing() -> None:
-    """A method that changes the memory and then refuses is found."""
+def test_transcript_fails_if_a_refused_move_has_changed_the_state() -> None:
 
     class Careless:
         def happen(self, play: Play) -> list[Command]:
@@ -103,20 +100,17 @@ def test_a_refused_move_must_change_nothing() -> None:
         bool(wrong)
 
 
-def test_a_scene_must_be_possible() -> None:
-    """A scene that tells of an illegal move is found where it is made."""
+def test_playing_a_setup_with_an_illegal_move_fails_at_once() -> None:
     with pytest.raises(AssertionError, match="does not allow this"):
         (delivering_buyer() >> Does("accept")).played()
 
 
-def test_it_begins_with_what_happens() -> None:
-    """Nothing can follow before something has happened."""
+def test_transcript_must_begin_with_an_event_not_an_expectation() -> None:
     with pytest.raises(AssertionError, match="begins with what happens"):
         called_buyer() << State.CALLED
 
 
-def test_hearing_again_is_the_same_envelope() -> None:
-    """A repeated message carries its old number, so it changes nothing."""
+def test_receives_again_replays_the_same_envelope_and_changes_no_state() -> None:
     scene = delivering_buyer()
     before = scene.memory.encode()
     assert scene >> ReceivesAgain(back=2)

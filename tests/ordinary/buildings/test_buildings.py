@@ -21,14 +21,14 @@ pytestmark = pytest.mark.heavy
 
 
 @pytest.mark.seeds(*slow_after(2, [5, 8, 16, 200087, 200148, 200000, 200051, 200168, 98, 26]))
-def test_a_generated_building_meets_all_conditions(seed):
+def test_generated_building_has_no_overload_lost_energy_extra_pauses_or_false_alerts(seed):
     plan = plan_of("buildings", seed)
     verdict = Verdict(plan, play(plan))
     assert verdict.misses == [], verdict
 
 
 @pytest.mark.parametrize("seed", slow_after(1, [2233, 2194]))
-def test_a_single_phase_car_under_a_large_roof_loses_nothing_once_the_direction_is_known(seed):
+def test_one_phase_car_with_solar_roof_loses_no_energy_once_meter_direction_is_known(seed):
     plan, journal = plan_of("buildings", seed), MemoryJournal()
     play(plan, journal)
     verdict = Verdict(plan, play(plan, journal))
@@ -55,7 +55,7 @@ HOUSES = {
 
 
 @pytest.mark.parametrize("name", slow_after(2, HOUSES))
-def test_a_meter_works_as_its_owner_has_set_it_up_or_an_alert_names_the_mistake(name):
+def test_building_meter_setup_works_or_an_alert_names_the_configuration_mistake(name):
     plan = HOUSES[name]
     verdict = Verdict(plan, record := play(plan))
     assert verdict.misses == [], verdict
@@ -66,7 +66,7 @@ def test_a_meter_works_as_its_owner_has_set_it_up_or_an_alert_names_the_mistake(
             assert Verdict(plan, replace(record, alerts=alerts)).misses == [loss, "alert"]
 
 
-def test_the_judge_notices_each_planted_error():
+def test_checker_detects_injected_overload_pauses_lost_energy_and_false_alert():
     plan = generated_plan(1)
     record = play(plan)
 

@@ -47,7 +47,7 @@ def failed(**planted):
         ({"bills": [*BILLS, Bill("mill", 0.2, 1, 500)]}, ["paid for a stranger"]),
     ],
 )
-def test_a_planted_error_is_found(planted, faults):
+def test_checker_detects_injected_billing_charging_and_barrier_errors(planted, faults):
     assert [each.fault for each in failed(**planted)] == faults
 
 
@@ -55,14 +55,14 @@ def test_a_planted_error_is_found(planted, faults):
     ("line", "is_true"),
     [((600, "asleep"), True), ((100, "asleep"), False), ((600, "limit"), False)],
 )
-def test_a_true_line_names_the_cause_during_the_visit(line, is_true):
+def test_checker_accepts_empty_car_only_if_true_cause_was_logged_during_session(line, is_true):
     (visit,) = failed(percent=50, is_asleep=True, lines=[line])
     assert visit.outcome == ("empty" if is_true else "wrong and empty")
     assert visit.is_reported is is_true
 
 
 @pytest.mark.parametrize(("lasts_s", "outcome"), [(math.inf, "empty"), (3_600, "wrong and empty")])
-def test_only_a_source_that_stays_lost_explains_an_empty_car(lasts_s, outcome):
+def test_checker_excuses_uncharged_car_only_if_its_data_source_stays_offline(lasts_s, outcome):
     plan = CarPlan(gap=Gap("signed out", 0, lasts_s))
     (visit,) = failed(plan=plan, percent=50, lines=[(3_800, "no data about the car")])
     assert visit.outcome == outcome
@@ -72,7 +72,9 @@ def test_only_a_source_that_stays_lost_explains_an_empty_car(lasts_s, outcome):
     ("bought_wh", "is_accepted"),
     [({1: 7_000, 3: 400}, True), ({1: 7_001}, False), ({3: 500}, False), ({1: 9, 3: 500}, False)],
 )
-def test_a_swap_excuses_only_energy_at_the_other_cars_outlet(bought_wh, is_accepted):
+def test_checker_excuses_swapped_cables_only_for_energy_at_the_other_cars_outlet(
+    bought_wh, is_accepted
+):
     ben = replace(GOOD, plan=CarPlan(name="ben", outlet=1))
     bills = [Bill("mill", wh * 0.0004, outlet, wh) for outlet, wh in bought_wh.items()]
     anna = replace(GOOD, waits_s={}, bills=bills)
@@ -80,14 +82,14 @@ def test_a_swap_excuses_only_energy_at_the_other_cars_outlet(bought_wh, is_accep
     assert charge.is_loss_accepted is is_accepted
 
 
-def test_a_crash_fails_each_visit_without_an_excuse():
+def test_crash_of_the_simulated_day_counts_every_session_as_an_unexcused_failure():
     found = crashed_visits(Day(cars=[GOOD.plan]), KeyError())
     assert [each.service for each in found if each.fault] == ["toll", "park, cameras", "charge"]
     assert not any(each.is_reported or each.is_loss_accepted for each in found)
 
 
 @pytest.mark.parametrize("seed", slow_after(3, (1, 2, 4, 5, 16, 120010)))
-def test_all_visits_of_a_day_work(seed):
+def test_all_toll_parking_and_charging_sessions_of_a_generated_day_succeed(seed):
     day = generated_day(seed, has_gaps=False)
     assert [each for each in visits(day, play(day)) if each.fault] == []
 
@@ -95,18 +97,18 @@ def test_all_visits_of_a_day_work(seed):
 @pytest.mark.parametrize(
     "seed", slow_after(1, (87838413, 87838396, 87838409, 87838412, 87838408, 87838417))
 )
-def test_mixed_cables_and_missing_cameras_or_positions_make_no_visit_wrong(seed):
+def test_swapped_cables_or_missing_cameras_or_positions_cause_no_wrong_session(seed):
     day = generated_day(seed, has_gaps=False)
     assert [each for each in visits(day, play(day)) if "wrong" in each.outcome] == []
 
 
 @pytest.mark.seeds(*slow_after(1, (1006, 1000)))
-def test_each_visit_of_a_day_is_right_or_accepted(seed):
-    """In the fixed days, sources lose their cars."""
+def test_day_with_data_source_outages_has_only_correct_or_excused_sessions(seed):
+    """On the pinned days, data sources lose contact with their cars."""
     day = generated_day(seed)
     assert [each for each in visits(day, play(day)) if "wrong" in each.outcome] == []
 
 
-def test_three_agents_with_each_others_cables_all_reach_their_goal():
+def test_three_cars_with_swapped_cables_all_reach_their_target_charge():
     outcomes = play(generated_day(120034, has_gaps=False))
     assert [79 <= each.percent <= 85 for each in outcomes] == [True] * 3

@@ -31,7 +31,7 @@ def judged(aside_m=0, lines=(), **planted):
         (0, {"gate_paid": 2 * TOLL}, ["", "overpaid"]),
     ],
 )
-def test_gantry_and_gate_are_judged(aside_m, planted, faults):
+def test_checker_detects_injected_errors_at_toll_gantry_and_toll_gate(aside_m, planted, faults):
     assert [each.fault for each in judged(aside_m, **planted)] == faults
 
 
@@ -39,6 +39,8 @@ def test_gantry_and_gate_are_judged(aside_m, planted, faults):
     ("at_s", "seller", "is_reported"),
     [(950, "bridge", True), (700, "bridge", False), (950, "ring", False)],
 )
-def test_a_shut_gate_needs_a_line_about_that_crossing(at_s, seller, is_reported):
+def test_closed_gate_counts_as_reported_only_if_a_log_line_matches_that_crossing(
+    at_s, seller, is_reported
+):
     _, toll = judged(gate_wait_s=120, lines=[(at_s, f"{seller}: the agent was not running")])
     assert toll.is_reported is is_reported

@@ -64,7 +64,7 @@ def assert_shown(view, history, *rows):
             assert any(f" {outlet.station}/1 " in each and why in each for each in lines), lines
 
 
-def test_circuit_station_and_car():
+def test_staff_view_names_circuit_station_or_car_as_the_binding_limit():
     night = Night([car(1), car(2), car(3), car(4, amperes=14), car(5, phases=1)], site_a=100)
     view, history, _ = observed(
         night,
@@ -82,14 +82,14 @@ def test_circuit_station_and_car():
     )
 
 
-def test_the_site_limit_is_named_although_a_control_function_is_overruled():
+def test_staff_view_names_the_site_limit_if_the_control_function_asks_for_more():
     with lent_name(lambda site: {each.outlet: 8_000 for each in site.cars}) as name:
         view, history, _ = observed(Night([car(1), car(2), car(3)], site_a=30), control=name)
 
     assert_shown(view, history, *[("site", "6.9 of 11 kW: site limit shared by 3 cars")] * 3)
 
 
-def test_a_car_that_gets_a_third_of_its_share_is_explained():
+def test_staff_view_explains_that_a_one_phase_car_gets_a_third_of_the_power():
     view, history, _ = observed(Night([car(1, phases=1), car(2)], site_a=20))
 
     limit = "site limit shared by 2 cars"
@@ -101,7 +101,7 @@ def test_a_car_that_gets_a_third_of_its_share_is_explained():
     )
 
 
-def test_control_function():
+def test_staff_view_names_the_control_function_as_the_binding_limit():
     night = Night([car(1, ready=31, named_kwh=10, minimum_kwh=0)])
     with lent_name(lambda site: {each.outlet: 6_900 for each in site.cars}) as name:
         view, history, _ = observed(night, control=name)
@@ -109,7 +109,7 @@ def test_control_function():
     assert_shown(view, history, ("control", "6.9 of 11 kW: limited by your control function"))
 
 
-def test_phase(monkeypatch):
+def test_staff_view_names_a_shared_phase_as_the_binding_limit(monkeypatch):
     def with_one_phase(url, *, power_w, options, **more):
         return fake_setup(url, power_w=power_w // 3, options=options | {"phases": "1"}, **more)
 
@@ -130,7 +130,7 @@ def test_phase(monkeypatch):
     )
 
 
-def test_building():
+def test_staff_view_names_the_building_load_as_the_binding_limit():
     view, history, status = observed(Night([car(1), car(2)]), meter=meter(8_280))
 
     why = "6.9 of 11 kW: building leaves 13.8 kW, shared by 2 cars"
@@ -140,14 +140,14 @@ def test_building():
     assert "power     mill: 22.1 of 22.1 kW (cars 13.8, building 8.3)" in lines
 
 
-def test_silent_meter():
+def test_staff_view_names_a_silent_building_meter_as_the_binding_limit():
     silent = meter(3_000, silent_at_s=0) | {"silent_w": 6_900}
     view, history, _ = observed(Night([car(1)]), meter=silent)
 
     assert_shown(view, history, ("meter", "6.9 of 11 kW: building meter is silent, 6.9 kW"))
 
 
-def test_grid_operator_and_turns():
+def test_staff_view_names_the_grid_operators_limit_when_cars_take_turns():
     operator = {"driver": "simulated", "options": {"orders": [{"at_s": 0, "limit_w": 4_200}]}}
     view, history, _ = observed(
         Night([car(1), Stay(2, "member", 22.05, 31, 60)]), operator=operator
@@ -162,13 +162,13 @@ def test_grid_operator_and_turns():
     )
 
 
-def test_booked_capacity():
+def test_staff_view_names_the_booked_capacity_as_the_binding_limit():
     view, history, _ = observed(Night([car(1)]), booked_w=6_900)
 
     assert_shown(view, history, ("booked", "6.9 of 11 kW: booked capacity"))
 
 
-def test_a_station_that_ignores_its_limit(monkeypatch):
+def test_staff_view_shows_that_a_station_has_not_applied_its_limit(monkeypatch):
     def ignoring(url, *, options, **more):
         return fake_setup(url, options=options | {"ignores_limits": "true"}, **more)
 
@@ -182,7 +182,7 @@ def test_a_station_that_ignores_its_limit(monkeypatch):
     )
 
 
-def test_a_sharing_function_puts_others_first():
+def test_staff_view_shows_that_the_sharing_function_prioritises_other_cars():
     with lent_name(lambda each: int(each.outlet)) as name:
         view, history, _ = observed(Night([car(1), car(2)], site_a=24), sharing=name)
 
@@ -194,7 +194,7 @@ def test_a_sharing_function_puts_others_first():
     )
 
 
-def test_power_that_a_car_leaves_unused_is_not_free():
+def test_staff_view_shows_power_that_a_car_leaves_unused_as_reserved_not_free():
     view, history, _ = observed(Night([car(1, timer=23)], outlets=2, site_a=48))
 
     assert (view.power_w, view.outlets[1].reserved_w) == (0, 0)
@@ -205,7 +205,7 @@ def test_power_that_a_car_leaves_unused_is_not_free():
     assert "0.0 of 33.1 kW, 11 kW reserved" in site_lines(view)[0]
 
 
-def test_the_peak_outlasts_its_charge_and_a_restart_until_midnight():
+def test_daily_peak_power_survives_charge_end_and_restart_and_resets_at_midnight():
     night = Night([Stay(1, "member", 23.5, 23.56, 60)], (Outage(23.6, "restart", 1),))
 
     async def observe(garage):
@@ -229,7 +229,7 @@ def test_the_peak_outlasts_its_charge_and_a_restart_until_midnight():
     ],
     ids=["cable", "local"],
 )
-def test_the_history_explains_an_ending_and_has_no_outdated_state(act, ending):
+def test_event_history_records_why_a_session_ended_and_has_no_outdated_state(act, ending):
     async def observe(garage):
         await garage.until(22.05)
         act(garage.bays[1])

@@ -44,7 +44,7 @@ def controlled(night, function, *, is_flat=False, beside=None, **more):
         return play(night, beside=beside or read_notes), notes
 
 
-def test_a_car_gets_its_minimum_then_waits_and_is_ready_even_at_one_price():
+def test_paused_car_still_gets_its_minimum_charge_and_is_ready_in_time_at_a_flat_price():
     stay = member(minimum_kwh=2)
     outcomes, notes = controlled(Night([stay]), never, is_flat=True, control_every_s=86_400)
     assert notes == [
@@ -70,13 +70,15 @@ def test_a_car_gets_its_minimum_then_waits_and_is_ready_even_at_one_price():
     ],
     ids=["no time", "a restart", "an agent", "a car that needs 8 A"],
 )
-def test_every_car_is_full_at_a_fair_price(night, watts, note):
+def test_car_is_charged_and_billed_correctly_although_control_gives_too_little_power(
+    night, watts, note
+):
     outcomes, notes = controlled(night, lambda _: {"1": watts})
     assert failures(night, outcomes) == []
     assert note in " ".join(notes)
 
 
-def test_a_nearly_full_car_is_not_paused():
+def test_control_function_cannot_pause_a_nearly_full_car():
     night = Night([Stay(1, "member", 22, 22.5, 2.9, ready=31, named_kwh=3, minimum_kwh=0)])
     outcomes, notes = controlled(night, lambda site: never(site) if site.hour >= 22.25 else {})
     assert notes == ["control function overruled: the car is nearly full"]
@@ -91,7 +93,7 @@ def test_a_full_car_is_not_paused_after_a_restart_and_pays_its_idle_fee():
     assert PAUSED not in notes
 
 
-def test_staff_see_what_the_function_does():
+def test_staff_view_shows_whether_control_function_pauses_a_car_or_is_overruled():
     async def observe(garage):
         await garage.until(22.2)
         return [each.why for each in (await garage.ask()).outlets]
@@ -112,7 +114,7 @@ def test_a_car_that_sleeps_after_its_pause_raises_an_alert():
 
 
 @pytest.mark.parametrize("error", [KeyError, SystemExit])
-def test_a_failure_lifts_the_pause_and_raises_an_alert_until_it_ends(error):
+def test_failing_control_function_lifts_the_pause_and_raises_an_alert_until_it_recovers(error):
     def function(site):
         if 22.25 <= site.hour < 22.5:
             raise error
@@ -127,7 +129,7 @@ def test_a_failure_lifts_the_pause_and_raises_an_alert_until_it_ends(error):
     controlled(Night([member()]), function, beside=check)
 
 
-def test_negative_watts_raise_an_alert_and_the_car_charges():
+def test_negative_watts_from_the_control_function_raise_an_alert_and_the_car_charges():
     stay = member()
 
     async def check(garage):
@@ -138,7 +140,7 @@ def test_negative_watts_raise_an_alert_and_the_car_charges():
     assert outcomes[stay].kwh == pytest.approx(8)
 
 
-def test_cars_charge_while_the_function_hangs():
+def test_cars_charge_while_the_control_function_hangs():
     may_return, threads, stay = threading.Event(), set(), member()
 
     async def check(garage):
@@ -168,7 +170,9 @@ def test_cars_charge_while_the_function_hangs():
     ("phases", "watts", "has_currents"),
     [(1, 2_990, True), (1, 2_990, False), (2, 5_980, False), (3, 4_830, False)],
 )
-def test_a_member_gets_its_watts_on_any_number_of_phases(phases, watts, has_currents):
+def test_car_gets_the_power_set_by_the_control_function_on_any_number_of_phases(
+    phases, watts, has_currents
+):
     async def check(garage):
         await garage.until(22.25)
         assert bool(garage.seller.trade.site.draws["1"].value.current_a) == has_currents

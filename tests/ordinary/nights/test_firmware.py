@@ -14,7 +14,7 @@ pytestmark = pytest.mark.heavy
     ("driver", "stack"),
     slow_after(1, [("ocpp16", "everest"), ("ocpp201", "everest"), ("ocpp16", "microocpp")]),
 )
-def test_a_car_that_waits_for_cheap_hours_outlasts_a_restart(driver, stack):
+def test_charge_deferred_to_cheap_hours_survives_a_site_restart(driver, stack):
     stay = Stay(1, "visitor", 24.5, 30.1, 10, ready=30, named_kwh=10)
     night = Night([stay], [Outage(24.8, "restart", 2)], driver=driver, habits={1: (stack,)})
     outcomes = play(night)

@@ -13,20 +13,20 @@ from tests.support.shares import slow_after
 pytestmark = pytest.mark.heavy
 
 
-def test_an_outdated_status_hides_neither_a_cable_nor_a_full_car():
+def test_stale_station_status_does_not_prevent_detecting_a_plug_in_or_a_full_car():
     stay = Stay(1, "member", 10, 11.5, 3, has_own_outlet=True, taps_s=None)
     night = Night([stay], fee=0.5, habits={1: ("stale_status",)})
     assert failures(night, play(night)) == []
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "ocpp201"]))
-def test_a_card_charges_although_its_station_ends_the_held_transaction(driver):
+def test_rfid_session_charges_although_the_station_ends_its_transaction_at_0_a(driver):
     first, second = Stay(1, "member", 10, 11, 4), Stay(2, "member", 10.1, 11, 2)
     night = Night([first, second], site_a=16, driver=driver, habits={2: ("stops_at_zero",)})
     assert failures(night, play(night)) == []
 
 
-def test_a_card_charges_although_that_end_also_hides_its_cable():
+def test_rfid_session_charges_although_an_end_at_0_a_also_hides_the_cable_state():
     night = plan_of("nights", 160033)
     night.stays = [replace(it, kwh=2, leaves=19) for it in night.stays if it.outlet == 4]
     assert failures(night, play(night)) == []
@@ -48,13 +48,13 @@ def night_of(night_seed, is_whole, *, neighbour=None, **changes):
 
 
 @short_and_whole
-def test_a_restart_leaves_no_car_empty_at_a_station_without_limits(is_whole):
+def test_car_at_a_station_without_charging_profiles_is_charged_after_a_site_restart(is_whole):
     night = night_of(142002, is_whole, comes=24.4, kwh=4, named_kwh=4)
     assert failures(night, play(night)) == []
 
 
 @short_and_whole
-def test_a_pause_that_hides_the_cable_is_no_departure(is_whole):
+def test_pause_that_hides_the_cable_state_is_not_taken_for_a_departure(is_whole):
     neighbour = Stay(1, "member", 24.1, 24.9, 3)
     night = night_of(142049, is_whole, neighbour=neighbour, kwh=4, leaves=26, ready=26, heats=False)
     # A full car cannot preheat while that station has the whole connection.
@@ -63,7 +63,7 @@ def test_a_pause_that_hides_the_cable_is_no_departure(is_whole):
 
 
 @short_and_whole
-def test_an_outage_in_a_pause_without_a_transaction_ends_no_purchase(is_whole):
+def test_outage_during_a_pause_without_a_transaction_does_not_end_the_purchase(is_whole):
     night = night_of(
         142024, is_whole, neighbour=Stay(1, "member", 16.2, 18, 18), timer=18, leaves=19
     )

@@ -23,7 +23,9 @@ from tests.ordinary.nights.plan import Night, Outage, Stay
         ),
     ],
 )
-def test_only_a_car_that_the_lower_limit_has_stopped_pays_no_fee(stay, minutes, driver, idle_h):
+def test_idle_fee_is_waived_only_if_the_offline_fallback_limit_stopped_the_car(
+    stay, minutes, driver, idle_h
+):
     night = Night(
         [stay], (Outage(10.4, "network", minutes, (1,)),), fee=0.5, outlets=8, driver=driver
     )
@@ -33,7 +35,7 @@ def test_only_a_car_that_the_lower_limit_has_stopped_pays_no_fee(stay, minutes, 
 
 
 @pytest.mark.heavy
-def test_the_fee_ends_when_a_full_car_begins_to_preheat():
+def test_idle_fee_ends_when_a_full_car_begins_to_preheat():
     stay = Stay(1, "agent", 10, 11.1, 2, heats=True)
     night = Night([stay], fee=0.5, outlets=8)
     outcomes = play(night)

@@ -39,19 +39,23 @@ def outcome(kwh=11, amperes=16, then_offered_a=16, idle_h=1):
         (replace(outcome(kwh=1), is_refused=True), ["short battery"]),
     ],
 )
-def test_a_planted_error_is_found(planted, causes):
+def test_checker_detects_injected_overload_undercharging_billing_and_alert_errors(planted, causes):
     assert [each.cause for each in failures(NIGHT, {STAY: planted})] == causes
 
 
 @pytest.mark.parametrize(("site_a", "is_accepted"), [(16, True), (32, False)])
-def test_only_a_station_that_needs_the_whole_connection_excuses_an_idle_fee(site_a, is_accepted):
+def test_checker_excuses_missing_idle_fee_only_if_station_needs_the_whole_connection(
+    site_a, is_accepted
+):
     night = replace(NIGHT, site_a=site_a, habits={1: ("no_profiles",)})
     [found] = findings(night, {STAY: replace(outcome(idle_h=0), paid=11 * NIGHT.price(22))})
     assert (found.cause, isinstance(found, Accepted)) == ("missing fee", is_accepted)
 
 
 @pytest.mark.parametrize(("others_a", "is_accepted"), [(16, True), (10, False)])
-def test_no_preheating_is_accepted_only_while_others_have_the_power(others_a, is_accepted):
+def test_checker_excuses_missing_preheating_only_while_other_cars_use_all_power(
+    others_a, is_accepted
+):
     other = Outcome([CableValue(24, 0, others_a, 0), CableValue(26, 0, 0, 0)])
     outcomes = {STAY: replace(outcome(), has_preheated=True), Stay(2, "nobody", 24, 26, 1): other}
     [found] = findings(NIGHT, outcomes)
@@ -59,7 +63,7 @@ def test_no_preheating_is_accepted_only_while_others_have_the_power(others_a, is
 
 
 @pytest.mark.parametrize(("leaves", "is_accepted"), [(47, False), (48, True)])
-def test_no_preheating_is_accepted_after_a_day_without_energy(leaves, is_accepted):
+def test_checker_excuses_missing_preheating_after_a_day_without_energy(leaves, is_accepted):
     stay = replace(STAY, leaves=leaves)
     cable = [CableValue(22, 0, 16, 16), CableValue(23, 11, 16, 0), CableValue(leaves, 11, 0, 0)]
     planted = replace(outcome(), cable=cable, has_preheated=True)
@@ -68,14 +72,14 @@ def test_no_preheating_is_accepted_after_a_day_without_energy(leaves, is_accepte
     assert isinstance(preheating, Accepted) is is_accepted
 
 
-def test_a_car_whose_power_has_stayed_off_is_empty():
+def test_checker_counts_a_car_whose_power_stayed_off_as_left_uncharged():
     stay = replace(STAY, kwh=20, ready=25)
     cut_off = outcome(then_offered_a=0, idle_h=0.25)
     assert outcome_of(findings(Night([stay]), {stay: cut_off})) == "empty"
 
 
 @pytest.mark.parametrize(("kwh", "causes"), [(10, []), (8.9, ["short battery"])])
-def test_a_member_who_leaves_early_is_owed_the_minimum_charge(kwh, causes):
+def test_checker_requires_the_minimum_charge_for_a_member_who_leaves_early(kwh, causes):
     stay = replace(STAY, kwh=20, ready=31)
     found = failures(Night([stay]), {stay: outcome(kwh=kwh, idle_h=0.25)})
     assert [each.cause for each in found] == causes
@@ -85,7 +89,9 @@ def test_a_member_who_leaves_early_is_owed_the_minimum_charge(kwh, causes):
     ("habit", "seconds", "is_found"),
     [("full_after_pause", 110, False), ("full_after_pause", 130, True), ("no_stop", 1, True)],
 )
-def test_only_a_station_that_ignores_its_limit_may_overload_briefly(habit, seconds, is_found):
+def test_checker_allows_a_brief_overload_only_from_a_station_that_ignores_its_limit(
+    habit, seconds, is_found
+):
     planted = outcome(amperes=17)
     planted.cable.insert(1, CableValue(22 + seconds / 3600, 0.3, 16, 16))
     found = failures(replace(NIGHT, habits={1: (habit,)}), {STAY: planted})

@@ -12,7 +12,7 @@ from tests.visits.virtual_time import wait
 UNPAID = "waiting for a badge or payment"
 
 
-def test_a_day_with_restarts_is_stored_and_agrees_with_the_meters():
+def test_history_of_a_day_with_restarts_is_stored_and_agrees_with_the_meters():
     stays = [
         Stay(1, "member", 20, 23, 5),
         Stay(2, "member", 34, 36, 12),
@@ -43,7 +43,7 @@ def test_a_day_with_restarts_is_stored_and_agrees_with_the_meters():
     assert history.as_of_us // QUARTER_US + first == waiting.starts_at_us // QUARTER_US
 
 
-def test_each_reason_has_its_own_row_until_the_car_is_unplugged():
+def test_each_outlet_shows_why_it_is_not_charging_until_the_car_is_unplugged():
     stays = [Stay(outlet, "nobody", 20, 21, 30) for outlet in range(1, 8)]
 
     async def reasons(garage):

@@ -31,12 +31,12 @@ async def rows(garage):
     return (await garage.ask()).outlets
 
 
-def test_each_error_code_has_a_sentence():
+def test_each_ocpp_error_code_has_a_description():
     assert FAULTS.keys() == ERROR_CODES
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
-def test_a_state_outlasts_a_restart_until_a_report_a_boot_or_staff_end_it(driver):
+def test_fault_state_survives_a_restart_until_a_new_status_a_boot_or_staff_clear_it(driver):
     stays = [Stay(4, "nobody", 20, 22, 5)]
     habits = dict.fromkeys(range(1, 5), ("quiet_states",))
 
@@ -78,7 +78,7 @@ def test_a_fault_of_the_whole_station_raises_an_alert_until_it_ends():
     assert none == []
 
 
-def test_a_station_that_has_rebooted_with_the_site_is_not_called_offline(caplog):
+def test_station_that_rebooted_with_the_site_is_not_shown_as_offline(caplog):
     async def observe(garage):
         await garage.until(20.03)
         station = garage.bays[1].station
@@ -100,7 +100,7 @@ def test_a_station_that_has_rebooted_with_the_site_is_not_called_offline(caplog)
     assert "never retrieved" not in caplog.text
 
 
-def test_an_unchanged_transaction_proves_the_car_although_its_register_has_fallen():
+def test_same_transaction_continues_after_a_restart_although_its_register_has_fallen():
     async def observe(garage):
         await garage.until(20.2)
         connector = garage.bays[1].station.connectors[1]
@@ -115,7 +115,7 @@ def test_an_unchanged_transaction_proves_the_car_although_its_register_has_falle
     assert watch(Night([Stay(1, "member", 20, 23, 30)]), observe) == ("charging", True)
 
 
-def test_a_members_charge_gets_no_reservation_and_no_invalid_at_its_stop():
+def test_members_charge_gets_no_reserve_now_and_no_invalid_status_at_stop_transaction():
     async def observe(garage):
         station, answers = garage.bays[1].station, []
         requests, call = record_requests(station), station.link.call
@@ -138,7 +138,7 @@ def test_a_members_charge_gets_no_reservation_and_no_invalid_at_its_stop():
 
 @pytest.mark.parametrize("driver", DRIVERS)
 @pytest.mark.parametrize("comes", [22.31, 22.4], ids=["at once", "later"])
-def test_an_end_that_the_journal_lacks_does_not_block_the_next_car(driver, comes):
+def test_transaction_end_missing_from_the_journal_does_not_block_the_next_car(driver, comes):
     """As after a restore from a backup that was made during a charge."""
     stays = [Stay(1, "member", 22, 22.2, 60), Stay(1, "member", comes, 24, 60)]
     outages = Outage(22.1, "restart", 12), Outage(comes + 0.1, "network", 1, (1,))
@@ -166,7 +166,7 @@ def test_an_end_that_the_journal_lacks_does_not_block_the_next_car(driver, comes
     ],
     ids=["a start with the cable in", "a start during the request to stop", "unplugging"],
 )
-def test_what_shows_that_a_transaction_without_an_end_is_over(driver, later):
+def test_new_start_or_unplugging_closes_a_transaction_whose_end_was_lost(driver, later):
     async def observe(garage):
         await garage.until(22.5)
         return [(each.state, each.power_w) for each in (await garage.ask()).outlets]

@@ -29,13 +29,13 @@ FUSE_A = 25
 
 
 @pytest.mark.seeds(*slow_after(1, [0, 4, 5, 9, 18, 40, 122322968]))
-def test_a_generated_site_with_all_kinds_of_limits_recovers(seed):
+def test_generated_site_with_all_kinds_of_power_limits_recovers_from_its_faults(seed):
     plan = plan_of("sites_with_limits", seed)
     assert judged(plan, play(plan), failures) == []
 
 
 @pytest.mark.parametrize(("second", "overloaded"), [("STR", []), ("RST", ["L1"])])
-def test_the_judge_adds_currents_phase_by_phase(second, overloaded):
+def test_checker_adds_currents_phase_by_phase(second, overloaded):
     kinds, rotations = dict.fromkeys((1, 2), ONE_PHASE), {1: "RST", 2: second}
     supply = Supply(FUSE_A, building=Building(5), kinds=kinds, rotations=rotations)
     plan = supplied(Plan("ocpp16", 16, 20, {1: Device(), 2: Device()}), supply)
@@ -43,7 +43,7 @@ def test_the_judge_adds_currents_phase_by_phase(second, overloaded):
     assert [each.detail[:2] for each in _overloads_of_limits(plan, record)] == overloaded
 
 
-def test_the_judge_accepts_an_overload_behind_a_wrong_meter_only_with_its_alert():
+def test_checker_accepts_an_overload_from_a_misconfigured_meter_only_with_an_alert():
     supply = Supply(FUSE_A, building=Building(5, setup=MeterSetup(mistake=KILOWATTS)))
     plan = supplied(Plan("ocpp16", 16, 20, {1: Device()}), supply)
     record = Record(traces={1: Trace((0, 16 * AMPERE_W))})
@@ -99,7 +99,7 @@ HEALTHY = {
 
 
 @pytest.mark.parametrize("name", slow_after(3, HEALTHY))
-def test_cars_charge_calmly_with_what_the_building_leaves(name):
+def test_cars_use_the_buildings_spare_power_with_few_pauses_and_no_alerts(name):
     least_a, most_pauses, driver, cars, keys = HEALTHY[name]
     seen = Seen(driver, cars, **keys)
     assert seen.last_a >= least_a
@@ -117,7 +117,9 @@ def test_cars_charge_calmly_with_what_the_building_leaves(name):
     ],
     ids=["frozen", "reversed", "silent"],
 )
-def test_a_wrong_meter_is_harmless_and_named(driver, cars, building, words):
+def test_faulty_building_meter_raises_an_alert_and_causes_no_overload(
+    driver, cars, building, words
+):
     seen = Seen(driver, cars, building=building)
     assert seen.overloads_s == []
     [alert] = seen.alerts
@@ -125,7 +127,7 @@ def test_a_wrong_meter_is_harmless_and_named(driver, cars, building, words):
     assert words in alert
 
 
-def test_staff_learn_that_the_grid_operator_has_never_answered():
+def test_alert_is_raised_if_the_grid_operator_has_never_answered():
     operator = Operator(Period(0, 1), silence=Period(-1e6, 1e9))
     [alert] = Seen("ocpp16", 1, operator=operator, for_s=180, poll_s=5).alerts
     assert alert.startswith("grid operator: it does not answer, so the outlets get at most 4.14 kW")

@@ -52,7 +52,7 @@ def bend_total(monkeypatch, *, factor=1, more_wh=0, from_s=0, to_s=math.inf):
     ("driver", "factor", "until_s"),
     slow_after(1, [("alfen", 2, 300), ("ocpp16", 2, 300), ("own", 0.6, 720)]),
 )
-def test_a_register_that_disagrees_with_the_power_raises_an_alert(
+def test_alert_is_raised_if_the_energy_register_disagrees_with_the_measured_power(
     driver, factor, until_s, monkeypatch
 ):
     bend_total(monkeypatch, factor=factor)
@@ -77,7 +77,7 @@ def test_a_register_that_disagrees_with_the_power_raises_an_alert(
         ],
     ),
 )
-def test_a_total_that_is_wrong_for_some_seconds_is_skipped(driver, more_wh, monkeypatch):
+def test_meter_total_that_is_wrong_for_a_few_seconds_is_not_billed(driver, more_wh, monkeypatch):
     bend_total(monkeypatch, more_wh=more_wh, from_s=118, to_s=130)
     record = played_rightly(site(driver, stay := Stay(1, 0), until_s=180))
     assert all(record.traces[1].powers_w(110, 179))
@@ -85,13 +85,13 @@ def test_a_total_that_is_wrong_for_some_seconds_is_skipped(driver, more_wh, monk
     assert record.visits[stay].paid * 1_000 / PRICE == pytest.approx(flowed_wh, abs=40)
 
 
-def test_a_slow_meter_does_not_trip_the_energy_limit_of_a_go_e():
+def test_slow_meter_does_not_trip_the_energy_limit_of_a_go_e_wallbox():
     plan = site("goe", Stay(1, 0), Stay(2, 60), site_a=20, reads_s=30)
     record = played_rightly(plan)
     assert [restarts_s(record, each) for each in plan.stays] == [[], []]
 
 
-def test_stations_with_full_power_after_a_pause_do_not_switch_each_other_off_and_on():
+def test_stations_that_resume_at_full_power_do_not_cause_each_other_repeated_pauses():
     stays = Stay(1, 0), Stay(2, 60)
     habits = ("full after pause", "full events")  # The site sees each excess at once.
     plan = site("ocpp201", *stays, outlet_a=32, site_a=32, habits=habits)
@@ -102,7 +102,7 @@ def test_stations_with_full_power_after_a_pause_do_not_switch_each_other_off_and
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "own"]))
-def test_a_power_from_the_register_is_marked_as_an_estimate(driver):
+def test_power_derived_from_the_energy_register_is_marked_as_an_estimate(driver):
     plan = site(driver, stay := Stay(1, 0, more_a=-6), habits=("no power values",))
     record = played_rightly(plan)
     assert record.shown[240][1].is_estimate
@@ -118,7 +118,7 @@ def test_energy_that_flows_while_the_site_is_off_is_recorded(driver):
 
 
 @pytest.mark.parametrize("is_saved", [False, pytest.param(True, marks=pytest.mark.slow)])
-def test_a_restart_after_a_sale_makes_none_of_its_energy_unsold(is_saved, monkeypatch):
+def test_restart_after_a_sale_does_not_record_its_energy_as_unsold(is_saved, monkeypatch):
     async def save(accounts, usual=StoredAccounts.save):
         if is_saved or not 95 < cable.story_s() < 115:  # as if the site crashed at the sale's end
             await usual(accounts)

@@ -30,7 +30,7 @@ def plug_in_after(wait):
     return patch.object(Stage, "_arrive", arrive)
 
 
-def test_a_cable_that_comes_just_after_its_session_has_given_up(monkeypatch):
+def test_car_plugged_in_just_after_the_sessions_start_timeout_still_charges(monkeypatch):
     """The station waits for two minutes, and the session for one."""
     has_given_up = asyncio.Event()
 
@@ -45,14 +45,14 @@ def test_a_cable_that_comes_just_after_its_session_has_given_up(monkeypatch):
 
 
 @pytest.mark.parametrize("driver", slow_after(1, DRIVERS))
-def test_a_paid_car_that_is_plugged_in_while_the_site_restarts(driver):
+def test_paid_car_plugged_in_during_a_site_restart_charges(driver):
     with plug_in_after(partial(until, 35)):
         record = play(site(driver, Stay(1, 0), troubles=restart(25), for_s=130, habits=EVEREST))
     assert record.traces[1].power_w(170) == FULL_W
 
 
 @pytest.mark.parametrize("driver", slow_after(1, DRIVERS))
-def test_even_the_first_driver_can_stop_and_pay_again(driver):
+def test_first_driver_at_a_new_station_can_stop_pay_again_and_charge(driver):
     plan = site(driver, Stay(1, 0, plugs_first=True, stops_s=30), for_s=190, habits=EVEREST)
     with patch.object(Stage, "_stay", pay_again):
         record = play(plan)

@@ -53,7 +53,7 @@ async def cut_building(stage, for_s):
 
 
 @pytest.mark.parametrize("name", slow_after(5, DEVICES))
-def test_a_paid_car_charges_again_until_its_second_ground_fault(name):
+def test_paid_charge_resumes_after_faults_and_power_cuts_until_a_second_ground_fault(name):
     driver, habits, ground_fault, loses_count = DEVICES[name]
 
     async def steps(stage):
@@ -84,7 +84,7 @@ def test_a_paid_car_charges_again_until_its_second_ground_fault(name):
 
 
 @pytest.mark.parametrize("name", slow_after(1, ["OpenEVSE", "KEBA that forgets", "evcc"]))
-def test_a_count_that_falls_while_the_site_is_off_marks_the_sale(name):
+def test_sale_is_flagged_if_the_session_energy_counter_falls_while_the_site_is_off(name):
     async def steps(stage):
         await stage.start_charge()
         await wait(60)
@@ -120,7 +120,7 @@ def test_only_a_power_cut_of_over_twelve_hours_ends_a_purchase(name, off_s):
 
 @pytest.mark.parametrize("name", slow_after(1, ["EVerest, MQTT", "OpenEVSE", "KEBA that forgets"]))
 @pytest.mark.parametrize("kind", slow_after(1, ["link down", "reboot"]))
-def test_an_outlet_that_is_empty_after_an_outage_ends_the_purchase(name, kind):
+def test_purchase_ends_if_the_car_was_unplugged_during_an_outage(name, kind):
     async def steps(stage):
         await stage.start_charge()
         outage = asyncio.create_task(stage.trouble(kind, 40))
@@ -137,7 +137,7 @@ def test_an_outlet_that_is_empty_after_an_outage_ends_the_purchase(name, kind):
     play(steps, driver, habits=habits)
 
 
-def test_staff_see_an_openevses_first_ground_fault_and_its_next_car_charges():
+def test_openevse_ground_fault_raises_an_alert_and_the_next_car_can_still_charge():
     async def steps(stage):
         await stage.start_charge()
         await stage.trouble("fault", 60, code="ground fault")
@@ -153,7 +153,7 @@ def test_staff_see_an_openevses_first_ground_fault_and_its_next_car_charges():
     play(steps, "openevse")
 
 
-def test_a_keba_that_resets_its_count_late_charges_through_a_short_outage():
+def test_keba_that_resets_its_energy_counter_late_charges_through_a_short_outage():
     """It shows the previous car's energy until the next car takes some."""
 
     async def steps(stage):

@@ -45,7 +45,7 @@ def rows(record, outlet=1):
 
 
 @pytest.mark.parametrize("is_upgrade", [False, True])
-def test_both_charges_of_a_station_outlast_a_restart(is_upgrade, monkeypatch):
+def test_both_sessions_of_a_two_outlet_station_survive_a_site_restart(is_upgrade, monkeypatch):
     async def add_as_before(book, transaction, token, evse, add=OpenTransactions.add):
         """Up to 0.8.0, a site has saved no EVSE."""
         await add(book, transaction, token, evse * (story_s() > 70))
@@ -57,7 +57,7 @@ def test_both_charges_of_a_station_outlast_a_restart(is_upgrade, monkeypatch):
     assert [each.power_w(200) for each in record.traces.values()] == [FULL_W, FULL_W]
 
 
-def test_a_transaction_that_its_cable_has_started_is_sold_after_a_restart():
+def test_transaction_started_by_plugging_in_can_be_paid_for_after_a_site_restart():
     async def pay_late(stage, stay, pay=Stage._pay):
         await until(90)
         await pay(stage, stay)
@@ -70,20 +70,20 @@ def test_a_transaction_that_its_cable_has_started_is_sold_after_a_restart():
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "ocpp201"]))
-def test_a_car_that_waits_for_its_first_turn_outlasts_a_restart(driver):
+def test_car_queued_for_power_still_charges_after_a_site_restart(driver):
     stays = Stay(1, 0, leaves_s=240, plugs_first=True), Stay(2, 30, plugs_first=True)
     plan = site(driver, *stays, troubles=restart(90), site_a=10, for_s=260, habits=EVEREST)
     trace = play(plan).traces[2]
     assert (trace.energy_wh(110), trace.power_w(340)) == (0, 6_900)
 
 
-def test_a_charge_outlasts_a_restart_at_a_station_that_repeats_no_state():
+def test_charge_survives_a_site_restart_if_the_station_does_not_resend_its_status():
     stay = Stay(1, 0, plugs_first=True)
     plan = site("ocpp201", stay, troubles=restart(60), site_a=32, for_s=140, habits=MICRO_201)
     assert played_rightly(plan).traces[1].power_w(140) == FULL_W
 
 
-def test_a_paid_start_that_is_reported_before_its_sale_goes_on_is_not_refused(monkeypatch):
+def test_paid_start_reported_before_its_sale_resumes_after_a_restart_is_accepted(monkeypatch):
     """After a refusal, MicroOcpp would give power and never report it."""
 
     async def begin_late(charger, token, begin=OcppCharger.begin):
@@ -104,7 +104,7 @@ def test_an_outlet_gives_its_power_to_the_others_when_its_car_leaves():
     assert (record.shown[140][1].power_w, record.traces[2].power_w(140)) == (0, FULL_W)
 
 
-def test_a_queue_with_a_gap_raises_no_alert_about_the_meter():
+def test_gap_in_a_stations_offline_message_queue_raises_no_meter_alert():
     stay, outage = Stay(1, 0, plugs_first=True), Trouble("link down", 1, 60, 301, variant=True)
     plan = site("ocpp201", stay, troubles=[outage], site_a=32, for_s=200, habits=MICRO_201)
     assert not [each.alert for each in rows(played_rightly(plan)) if "bills" in each.alert]
@@ -114,7 +114,7 @@ def test_a_queue_with_a_gap_raises_no_alert_about_the_meter():
     ("kind", "is_silent", "habits"),
     [("link down", False, MICRO_201), ("link down", True, ()), ("site restart", True, MICRO_201)],
 )
-def test_an_outlet_is_free_after_its_car_has_left_in_an_outage(kind, is_silent, habits):
+def test_outlet_is_shown_as_free_if_its_car_left_during_an_outage(kind, is_silent, habits):
     """It leaves just after a meter value, which looks new by the date of the queued status."""
     stay = Stay(1, 0, leaves_s=122.5, plugs_first=True)
     outage = Trouble(kind, 1, 60, 120, variant=is_silent)
@@ -123,8 +123,8 @@ def test_an_outlet_is_free_after_its_car_has_left_in_an_outage(kind, is_silent, 
 
 
 @pytest.mark.parametrize(("driver", "habits"), [("ocpp16", ("microocpp",)), ("ocpp201", MICRO_201)])
-def test_a_station_whose_status_is_lost_reports_again(driver, habits):
-    """Its car leaves while the link is silent, and the station waits for that answer."""
+def test_station_stuck_on_a_lost_status_message_is_made_to_report_again(driver, habits):
+    """The car leaves during a silent outage, and the station keeps waiting for an answer."""
     stay, outage = Stay(1, 0, leaves_s=70, plugs_first=True), Trouble("link down", 1, 50, 60, True)
     plan = site(driver, stay, troubles=[outage], site_a=32, for_s=90, habits=habits)
     assert rows(played_rightly(plan))[-1].text.startswith("free")
@@ -142,15 +142,17 @@ def test_a_station_whose_status_is_lost_reports_again(driver, habits):
         ],
     ),
 )
-def test_a_paid_start_is_awaited_until_a_stuck_station_is_woken(driver, habits, for_s):
-    """The car comes while the link is silent, so the start waits behind the lost status."""
+def test_paid_start_is_kept_until_a_station_with_a_stuck_message_queue_recovers(
+    driver, habits, for_s
+):
+    """The car arrives during a silent outage, so the start is queued behind a lost status."""
     outage = Trouble("link down", 1, 13, for_s, variant=True)
     plan = site(driver, Stay(1, 0), troubles=[outage], site_a=32, for_s=60, habits=habits)
     record = played_rightly(plan)
     assert (record.traces[1].power_w(for_s + 60), record.unsold_wh[1]) == (FULL_W, 0)
 
 
-def test_a_start_that_a_power_cut_has_stripped_of_its_evse_is_sold(monkeypatch):
+def test_paid_start_charges_although_a_power_cut_removed_the_evse_from_its_event(monkeypatch):
     """MicroOcpp stores a start that waits for its cable, but not what it has yet to report."""
 
     def as_recorded(station, event, *more, leave_out=FakeOcpp201._leave_out_fields, **named):
@@ -167,7 +169,7 @@ def test_a_start_that_a_power_cut_has_stripped_of_its_evse_is_sold(monkeypatch):
     assert [trace.power_w(at_s) for at_s in (35, 45, 110)] == [FULL_W] * 3
 
 
-def test_the_page_of_a_full_car_never_says_that_it_charges():
+def test_drivers_page_never_shows_a_full_car_as_charging():
     pages = []
 
     async def stay_and_look(stage, stay, first=Stage._stay):
@@ -189,7 +191,9 @@ def test_the_page_of_a_full_car_never_says_that_it_charges():
     ("driver", "restarts_s"),
     slow_after(2, [("ocpp16", 350), ("ocpp201", 70), ("ocpp16", 70), ("ocpp201", 350)]),
 )
-def test_only_the_first_driver_who_pays_again_must_plug_in_again(driver, restarts_s):
+def test_site_learns_of_one_start_per_plug_in_so_only_the_first_driver_must_replug(
+    driver, restarts_s
+):
     first = Stay(1, 0, leaves_s=330, plugs_first=True, stops_s=60)
     second = Stay(1, 400, plugs_first=True, stops_s=460)
     restart = Trouble("site restart", 1, restarts_s, 10, variant=True)
@@ -205,7 +209,7 @@ def test_only_the_first_driver_who_pays_again_must_plug_in_again(driver, restart
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp201", "ocpp16"]))
-def test_a_station_that_has_refused_a_second_start_by_chance_still_sells(driver):
+def test_station_that_refused_a_second_start_once_still_gets_second_starts(driver):
     first = Stay(1, 0, leaves_s=330, plugs_first=True, stops_s=60)
     second = Stay(1, 400, plugs_first=True, stops_s=460)
     plan = site(driver, first, second, troubles=[Trouble("starts refused", 1, 70, 200)], for_s=220)
@@ -215,7 +219,7 @@ def test_a_station_that_has_refused_a_second_start_by_chance_still_sells(driver)
 
 
 @pytest.mark.parametrize(("at_s", "causes"), [(0, ["plugs in again"]), (60, [])])
-def test_only_a_fault_before_the_start_needs_a_replug(at_s, causes):
+def test_everest_needs_a_replug_only_if_a_fault_occurs_before_the_start(at_s, causes):
     stay, fault = Stay(1, 0, plugs_first=True), Trouble("fault", 1, at_s + 1, 3)
     plan = site("ocpp201", stay, troubles=[fault], habits=EVEREST)
     assert [each.cause for each in findings(plan, played_rightly(plan))] == causes
@@ -232,7 +236,9 @@ def test_only_a_fault_before_the_start_needs_a_replug(at_s, causes):
         ],
     ),
 )
-def test_refused_limits_end_no_transaction_at_such_a_station(driver, from_s, for_s, habits):
+def test_refused_limits_do_not_end_a_transaction_at_an_everest_station(
+    driver, from_s, for_s, habits
+):
     refusals = [Trouble("limits refused", 1, from_s, for_s)]
     plan = site(driver, Stay(1, 0), Stay(2, 80), troubles=refusals, for_s=300, habits=habits)
     assert findings(plan, play(plan)) == []
@@ -250,7 +256,7 @@ def test_refused_limits_end_no_transaction_at_such_a_station(driver, from_s, for
         ],
     ),
 )
-def test_such_a_station_charges_when_its_meter_works_again(driver, from_s, for_s, variant):
+def test_everest_station_charges_when_its_frozen_meter_works_again(driver, from_s, for_s, variant):
     frozen = Trouble("frozen meter", 1, from_s, for_s, variant=variant)
     plan = site(driver, Stay(1, 0), troubles=[frozen], for_s=600, habits=EVEREST)
     record = play(plan)
@@ -258,7 +264,7 @@ def test_such_a_station_charges_when_its_meter_works_again(driver, from_s, for_s
     assert record.traces[1].power_w(frozen.ends_s + 590) == FULL_W
 
 
-def test_such_a_station_charges_after_the_node_was_down_for_the_first_payment():
+def test_everest_station_charges_after_the_node_was_down_for_the_first_payment():
     outage = Trouble("node down", 1, 11, 60, variant=True)
     plan = site("ocpp16", Stay(1, 0), troubles=[outage], for_s=120, habits=KNOWN)
     record = play(plan)
@@ -266,7 +272,7 @@ def test_such_a_station_charges_after_the_node_was_down_for_the_first_payment():
     assert [record.traces[1].power_w(at_s) for at_s in (25, 60, 150)] == [FULL_W, 0, FULL_W]
 
 
-def test_such_a_station_is_still_stopped_if_it_overloads_the_site():
+def test_everest_station_that_refuses_limits_is_stopped_if_it_overloads_the_site():
     refusals = [Trouble("limits refused", 1, 60, 300)]
     plan = site("ocpp16", Stay(1, 0), troubles=refusals, for_s=30, habits=KNOWN)
     supply = Supply(32, operator=Operator(Period(100, 300, amperes=8)))
@@ -275,7 +281,7 @@ def test_such_a_station_is_still_stopped_if_it_overloads_the_site():
 
 
 @pytest.mark.parametrize(("for_s", "later_w"), [(200, [FULL_W / 2] * 2), (600, [FULL_W, 0])])
-def test_a_car_waits_as_long_as_its_neighbours_station_ignores_its_limits(for_s, later_w):
+def test_car_gets_no_power_while_a_neighbouring_station_ignores_its_limits(for_s, later_w):
     deaf, habits = Trouble("limits ignored", 1, 60, for_s), (*KNOWN, "full while ignoring")
     plan = site("ocpp16", Stay(1, 0), Stay(2, 80), troubles=[deaf], habits=habits)
     plan.story_s, plan.heals_s = 80, 440
@@ -289,13 +295,13 @@ def test_a_car_waits_as_long_as_its_neighbours_station_ignores_its_limits(for_s,
     ("kind", "for_s", "habits"),
     [("site restart", 18, ("boots on reconnect",)), ("link down", 90, ("holds queue",))],
 )
-def test_a_start_that_waits_in_the_queue_is_not_taken_for_a_lost_one(kind, for_s, habits):
+def test_start_delayed_in_the_stations_offline_queue_is_not_treated_as_lost(kind, for_s, habits):
     outage = Trouble(kind, 1, 13, for_s, variant=kind == "site restart")
     plan = site("ocpp16", Stay(1, 0), troubles=[outage], for_s=120, habits=habits)
     assert findings(plan, play(plan)) == []
 
 
-def test_the_judge_accepts_a_replug_without_a_fault_only_while_the_habit_is_unknown():
+def test_checker_excuses_a_needless_replug_only_while_the_station_quirk_is_unknown():
     outage = Trouble("node down", 1, 11, 60, variant=True)
     plan = site("ocpp16", Stay(1, 0), troubles=[outage], habits=UNKNOWN)
     record = play(plan)
@@ -304,7 +310,7 @@ def test_the_judge_accepts_a_replug_without_a_fault_only_while_the_habit_is_unkn
     assert outcome(findings(plan, record)) == "wrong and empty"
 
 
-def test_a_transaction_whose_first_event_was_lost_belongs_to_the_purchase_that_awaits_it():
+def test_transaction_whose_first_event_was_lost_is_matched_to_the_waiting_purchase():
     stays, outage = (Stay(1, 0, leaves_s=50), Stay(1, 100)), Trouble("messages lost", 1, 115, 100)
     plan = site("ocpp201", *stays, troubles=[outage], for_s=120, habits=EVEREST)
     assert findings(plan, play(plan)) == []

@@ -43,7 +43,9 @@ def least_final_a(plan, record):
         ],
     ),
 )
-def test_both_cars_charge_beside_a_frozen_meter_and_pay_when_it_catches_up(driver, from_s, for_s):
+def test_both_cars_charge_despite_a_frozen_meter_and_energy_is_billed_when_it_recovers(
+    driver, from_s, for_s
+):
     frozen, stays = Trouble("frozen meter", 1, from_s, for_s), (car(1, 5), car(2, 120))
     plan = site(driver, *stays, troubles=[frozen], site_a=20, for_s=120)
     record = played_rightly(plan)
@@ -56,7 +58,7 @@ def test_both_cars_charge_beside_a_frozen_meter_and_pay_when_it_catches_up(drive
 
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp201", "keba", "ocpp16"]))
 @pytest.mark.parametrize("counted_s", slow_after(1, [0, 60]))
-def test_the_page_names_a_dead_meter_and_nothing_is_billed_by_estimate(driver, counted_s):
+def test_drivers_page_reports_a_stuck_meter_and_nothing_is_billed_by_estimate(driver, counted_s):
     async def steps(stage):
         await stage.start_charge()
         await wait(counted_s)
@@ -88,7 +90,7 @@ def test_the_page_names_a_dead_meter_and_nothing_is_billed_by_estimate(driver, c
         ],
     ),
 )
-def test_neighbours_charge_beside_a_full_or_sleeping_car_that_is_reported_as_charging(
+def test_neighbours_still_get_power_if_a_full_or_sleeping_car_is_reported_as_charging(
     driver, habit, least_a
 ):
     """A meter that has never counted may also be dead, so its car keeps an equal share."""
@@ -104,7 +106,7 @@ def test_neighbours_charge_beside_a_full_or_sleeping_car_that_is_reported_as_cha
 
 
 @pytest.mark.parametrize("sample_s", slow_after(1, [60, 10]))
-def test_a_meter_that_is_read_every_55_s_is_not_dead(sample_s):
+def test_meter_that_updates_only_every_55_s_is_not_treated_as_stuck(sample_s):
     plan = site("ocpp16", car(1, 0), outlet_a=32, site_a=32, for_s=1_500, reads_s=55)
     plan.sample_s = sample_s
     record = played_rightly(plan)
@@ -115,14 +117,14 @@ def test_a_meter_that_is_read_every_55_s_is_not_dead(sample_s):
 # Refused and ignored limits.
 
 
-def test_a_station_that_refuses_limits_since_a_restart_keeps_its_only_transaction():
+def test_everest_station_that_refuses_limits_after_a_site_restart_still_charges_its_car():
     troubles = [Trouble("site restart", 1, 20, 30), Trouble("limits refused", 1, 30, 200)]
     stays = car(1, 120), car(2, 400)
     plan = site("ocpp201", *stays, troubles=troubles, site_a=22, for_s=240, habits=EVEREST)
     assert least_final_a(plan, play(plan)) >= 6
 
 
-def test_a_station_that_ignores_limits_within_the_fuse_is_not_barred():
+def test_station_that_ignores_limits_keeps_charging_if_the_site_fuse_allows_it():
     troubles, habits = [Trouble("limits ignored", 1, 100, 900)], ("full while ignoring",)
     stays = car(1, 0), car(2, 20)
     plan = site("ocpp16", *stays, troubles=troubles, site_a=20, for_s=600, habits=habits)
@@ -144,7 +146,7 @@ def test_a_station_that_ignores_limits_within_the_fuse_is_not_barred():
         ],
     ),
 )
-def test_a_wallbox_that_obeys_again_charges_again(driver, kind):
+def test_wallbox_that_obeys_its_limits_again_is_allowed_to_charge_again(driver, kind):
     stays = car(1, 0, leaves_s=150), car(2, 0), car(1, 200)
     plan = site(driver, *stays, troubles=[Trouble(kind, 1, 100, 400)], site_a=22, for_s=600)
     assert least_final_a(plan, play(plan)) >= 6

@@ -75,7 +75,7 @@ def add_to(visit, **euros):
         (lambda it: it.visits.update({Stay(2, 1_200): Visit(1_200, 1_300)}), ["cannot sell"]),
     ],
 )
-def test_a_planted_error_is_found(plant, found):
+def test_checker_detects_injected_errors_in_bills_power_alerts_and_messages(plant, found):
     plant(record := observed())
     assert causes(record) == found
 
@@ -89,23 +89,23 @@ def test_a_planted_error_is_found(plant, found):
         (140, "link down", []),
     ],
 )
-def test_an_overload_must_end_while_the_site_can_act(seconds, kind, found):
+def test_checker_reports_a_lasting_overload_unless_the_station_is_unreachable(seconds, kind, found):
     record = observed(((0, 13), (seconds, 10)))
     assert causes(record, Trouble(kind, 1, 0, 100)) == found
 
 
-def test_no_outage_excuses_energy():
+def test_checker_reports_unaccounted_energy_even_during_an_outage():
     add_to((record := observed()).visits[STAYS], paid=-0.1)
     assert causes(record, Trouble("link down", 1, 100, 300)) == ["unaccounted energy"]
 
 
 @pytest.mark.parametrize(("count", "found"), [(3, []), (4, ["interrupted"])])
-def test_a_car_that_is_switched_off_again_and_again_is_found(count, found):
+def test_checker_reports_a_car_that_is_switched_off_more_than_three_times(count, found):
     pauses = [step for n in range(count) for step in ((20 + 30 * n, 0), (25 + 30 * n, 10))]
     assert causes(observed(((0, 10), *pauses))) == found
 
 
-def test_a_paid_car_without_a_fair_share_is_found():
+def test_checker_reports_a_paid_car_that_gets_less_than_its_fair_share():
     assert causes(observed(((0, 8),))) == ["low power"]
     assert causes(observed(STOPS)) == ["no power"]
 
@@ -114,7 +114,9 @@ def test_a_paid_car_without_a_fair_share_is_found():
     ("off_s", "later_wh", "expected"),
     [(60, 30, "wrong and empty"), (44_000, 30, "empty"), (44_000, 0, "wrong and empty")],
 )
-def test_an_empty_car_is_counted_whatever_the_cause(off_s, later_wh, expected):
+def test_checker_counts_an_uncharged_car_even_if_a_long_outage_excuses_it(
+    off_s, later_wh, expected
+):
     record, outage = observed(STOPS), Trouble("link down", 1, 200, off_s)
     record.visits[STAYS].is_running, record.visits[STAYS].later_wh = False, later_wh
     assert outcome(findings(replace(PLAN, driver="own", troubles=[outage]), record)) == expected
@@ -146,7 +148,7 @@ def swapped(*, out_s, got_a, refunded):
         (Trouble("link down", 2, 0, 310), 90, 0, 0.4, "accepted"),
     ],
 )
-def test_a_swap_is_accepted_only_if_it_was_hidden_and_is_refunded(
+def test_checker_accepts_a_car_swap_only_if_it_was_undetectable_and_is_refunded(
     trouble, out_s, got_a, refunded, expected
 ):
     record, plan = swapped(out_s=out_s, got_a=got_a, refunded=refunded)
@@ -162,7 +164,9 @@ def test_a_swap_is_accepted_only_if_it_was_hidden_and_is_refunded(
         (MARK % "0.40", "", ["mark hidden from staff"]),
     ],
 )
-def test_a_swap_in_a_long_gap_must_be_marked(page, staff_text, found):
+def test_checker_requires_a_sale_to_be_flagged_if_cars_swap_during_a_long_outage(
+    page, staff_text, found
+):
     record, plan = swapped(out_s=60, got_a=10, refunded=0.4)
     record.visits[LEAVES].last_page, record.visits[LEAVES].staff_text = page, staff_text
     assert causes(record, Trouble("fault", 2, 290, 1_200), stays=plan.stays, site_a=32) == found
@@ -177,7 +181,7 @@ def test_a_swap_in_a_long_gap_must_be_marked(page, staff_text, found):
         ("limits ignored", (16, 0), []),
     ],
 )
-def test_cars_must_get_their_share_while_a_trouble_lasts(kind, amperes, starved):
+def test_checker_reports_cars_that_do_not_get_their_share_during_a_fault(kind, amperes, starved):
     stays, trouble = [Stay(1, 0), Stay(2, 0)], Trouble(kind, 1, 60, 1_800)
     plan = Plan("keba", 16, 20, {1: Device(), 2: Device()}, stays, [trouble])
     traces = {outlet: Trace((0, each * AMPERE_W)) for outlet, each in enumerate(amperes, 1)}
@@ -186,7 +190,7 @@ def test_cars_must_get_their_share_while_a_trouble_lasts(kind, amperes, starved)
     assert [outlet for _, outlet, _ in found] == starved
 
 
-def test_troubles_of_all_lengths_are_generated():
+def test_generator_produces_faults_from_seconds_to_hours_long():
     lengths_s = [each.for_s for plan in map(generated_plan, range(300)) for each in plan.troubles]
     for from_s in (10, 300, 900, 2_700):
         assert any(from_s < each < 2.6 * from_s for each in lengths_s)

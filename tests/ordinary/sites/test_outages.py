@@ -72,7 +72,7 @@ LATE_CABLES = [
 
 
 @pytest.mark.parametrize(("driver", "paid_s", "cable_s", "for_s"), slow_after(2, LATE_CABLES))
-def test_a_cable_that_comes_during_an_outage_gets_its_charge(driver, paid_s, cable_s, for_s):
+def test_paid_car_plugged_in_during_an_outage_is_charged(driver, paid_s, cable_s, for_s):
     """After a minute, the purchase has no agreement, so no start reaches the device."""
 
     async def steps(at):
@@ -100,7 +100,7 @@ def test_a_cable_that_comes_during_an_outage_gets_its_charge(driver, paid_s, cab
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "own"]))
-def test_a_purchase_whose_cable_never_comes_ends_after_its_outage(driver):
+def test_purchase_ends_after_an_outage_if_no_cable_was_ever_plugged_in(driver):
     async def steps(at):
         await at.pay()
         await wait(3)
@@ -123,7 +123,9 @@ def test_a_purchase_whose_cable_never_comes_ends_after_its_outage(driver):
         ],
     ),
 )
-def test_only_a_car_that_nothing_recognises_marks_its_sale(driver, kind, marked):
+def test_sale_is_flagged_after_an_outage_only_if_the_car_cannot_be_confirmed_as_the_same(
+    driver, kind, marked
+):
     plan = site(driver, Stay(1, 0), troubles=[Trouble(kind, 1, 100, 1_100)], for_s=150)
     assert marked_sales(played_rightly(plan)) == marked
 
@@ -134,13 +136,13 @@ def swap_in_an_outage(driver):
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["goe", "ocpp16"]))
-def test_a_swap_that_the_device_shows_ends_the_purchase(driver):
+def test_car_swap_during_an_outage_ends_the_purchase_if_the_device_reveals_it(driver):
     plan = swap_in_an_outage(driver)
     assert outcome(findings(plan, play_plan(plan))) == "right"
 
 
-def test_a_swap_at_a_wallbox_without_an_uptime_marks_the_sale():
-    """Its fallen count may as well come from a reboot."""
+def test_car_swap_at_a_wallbox_that_reports_no_uptime_flags_the_sale():
+    """The reset of its energy counter could also come from a reboot."""
     plan = swap_in_an_outage("keba")
     record = play_plan(plan)
     assert outcome(findings(plan, record)) == "accepted"
@@ -150,7 +152,7 @@ def test_a_swap_at_a_wallbox_without_an_uptime_marks_the_sale():
 @pytest.mark.parametrize(
     ("driver", "kind"), slow_after(1, [("own", "link down"), ("ocpp16", "reboot")])
 )
-def test_staff_can_refund_a_hidden_swap_and_the_next_driver_can_buy(driver, kind):
+def test_staff_can_refund_an_undetected_car_swap_and_the_next_driver_can_buy(driver, kind):
     async def steps(at):
         at.plug_in()
         await at.pay()
@@ -186,7 +188,7 @@ def test_staff_can_refund_a_hidden_swap_and_the_next_driver_can_buy(driver, kind
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["own", "ocpp201"]))
-def test_the_page_names_the_time_for_a_replug(driver):
+def test_drivers_page_shows_the_time_limit_for_plugging_in_again(driver):
     async def steps(at):
         at.plug_in()
         at.draw(0)
@@ -205,7 +207,7 @@ def test_the_page_names_the_time_for_a_replug(driver):
     play(steps, driver)
 
 
-def test_a_marked_sale_at_an_own_outlet_stays_stopped():
+def test_assigned_outlet_stays_stopped_after_staff_stop_a_sale_flagged_by_an_outage():
     async def steps(at):
         at.plug_in()
         await wait(60)
@@ -223,7 +225,9 @@ def test_a_marked_sale_at_an_own_outlet_stays_stopped():
     ("for_s", "is_site_off", "before_w"),
     slow_after(1, [(1_000, False, FULL_W), (120, True, FULL_W), (120, False, 0)]),
 )
-def test_a_goe_that_loses_its_count_in_a_power_cut_goes_on(for_s, is_site_off, before_w):
+def test_go_e_that_loses_its_energy_counter_in_a_power_cut_resumes_and_bills_correctly(
+    for_s, is_site_off, before_w
+):
     async def steps(at):
         at.plug_in()
         await at.pay()

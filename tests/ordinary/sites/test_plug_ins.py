@@ -35,7 +35,9 @@ def unserved(driver, trouble, *, plugs_first):
         ],
     ),
 )
-def test_a_visitor_who_gets_nothing_pays_for_no_other_car(driver, trouble, plugs_first):
+def test_visitor_whose_charge_never_starts_does_not_pay_for_the_next_car(
+    driver, trouble, plugs_first
+):
     plan = unserved(driver, trouble, plugs_first=plugs_first)
     record = play(plan)
     assert findings(plan, record) == []
@@ -43,7 +45,7 @@ def test_a_visitor_who_gets_nothing_pays_for_no_other_car(driver, trouble, plugs
 
 
 @pytest.mark.parametrize("driver", slow_after(2, ["alfen", "own", "keba", "goe"]))
-def test_a_minute_of_refused_commands_ends_no_purchase(driver):
+def test_a_minute_of_refused_wallbox_commands_does_not_end_a_purchase(driver):
     stays, refusals = (Stay(1, 0), Stay(2, 70)), Trouble("limits refused", 1, 60, 60)
     plan = site(driver, *stays, troubles=[refusals], for_s=300)
     record = played_rightly(plan)
@@ -51,33 +53,35 @@ def test_a_minute_of_refused_commands_ends_no_purchase(driver):
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["own", "alfen", "keba", "goe"]))
-def test_a_car_that_leaves_during_refused_commands_pays_for_no_next_one(driver):
+def test_driver_who_leaves_while_wallbox_refuses_commands_does_not_pay_for_the_next_car(driver):
     stays = Stay(1, 0, leaves_s=130), Stay(1, 175, plugs_first=True, pays=False)
     played_rightly(site(driver, *stays, troubles=[Trouble("limits refused", 1, 60, 180)]))
 
 
-def test_a_cable_that_came_and_went_during_an_outage_binds_the_purchase():
+def test_purchase_whose_car_came_and_left_during_an_outage_does_not_pay_for_the_next_car():
     first = Stay(1, 0, leaves_s=60, late_s=600)
     stays, outage = (first, Stay(1, 130, pays=False)), Trouble("link down", 1, 15, 60)
     plan = site("ocpp16", *stays, troubles=[outage], for_s=60)
     assert play(plan).visits[first].paid == 0
 
 
-def test_a_restart_during_a_pause_ends_no_purchase():
+def test_site_restart_during_a_pause_does_not_end_the_purchase():
     waiting, restart = Stay(2, 40), Trouble("site restart", 1, 120, 30)
     stays = Stay(1, 0, leaves_s=200), waiting
     plan = site("ocpp16", *stays, troubles=[restart], site_a=17, for_s=180, habits=("no limits",))
     assert played_rightly(plan).visits[waiting].is_running
 
 
-def test_staff_refund_a_swap_behind_a_fault():
+def test_car_swap_hidden_by_a_station_fault_is_refunded_by_staff():
     stays = Stay(1, 0, leaves_s=70), Stay(1, 115, plugs_first=True)
     plan = site("ocpp16", *stays, troubles=[Trouble("fault", 1, 60, 70)], for_s=60)
     assert outcome(findings(plan, play(plan))) == "accepted"
 
 
 @pytest.mark.parametrize(("out_s", "is_served"), [(15, True), (50, False)])
-def test_a_site_that_names_no_plug_ins_still_allows_only_a_replug(out_s, is_served, monkeypatch):
+def test_site_without_plug_in_ids_continues_a_purchase_only_after_a_quick_replug(
+    out_s, is_served, monkeypatch
+):
     monkeypatch.setattr(ChargingSeller, "plug_in_at", lambda *_: 0)
     monkeypatch.setattr(OutletDelivery, "named_plug_in", 0)
     first = Stay(1, 0, leaves_s=60, plugs_first=True, late_s=600)

@@ -52,7 +52,7 @@ async def follow_the_advice_to_replug(stage):
 
 
 @pytest.mark.parametrize("stays_paused", [True, False])
-def test_the_doctor_warns_if_power_does_not_return_after_a_pause(stays_paused):
+def test_doctor_command_warns_if_power_does_not_return_after_a_pause(stays_paused):
     found = []
 
     async def examine(site):
@@ -68,7 +68,7 @@ def test_the_doctor_warns_if_power_does_not_return_after_a_pause(stays_paused):
     assert ["request_zero_power_in_idle" in each for each in complaints] == [True] * stays_paused
 
 
-def test_a_station_that_refuses_requests_after_its_boot_is_still_known_as_everest():
+def test_station_that_refuses_requests_after_its_boot_is_still_recognised_as_everest():
     async def steps(stage):
         await stage.start_charge()
         await stage.trouble("reboot", 30)
@@ -82,7 +82,7 @@ def test_a_station_that_refuses_requests_after_its_boot_is_still_known_as_everes
 
 
 @pytest.mark.parametrize("after_s", slow_after(1, [90, 15, 500]))
-def test_a_driver_who_pays_first_has_ten_minutes_for_the_cable(after_s):
+def test_driver_who_pays_first_has_ten_minutes_to_plug_in(after_s):
     async def steps(stage):
         await let_a_car_come_and_go(stage)
         await stage.pay()
@@ -94,7 +94,7 @@ def test_a_driver_who_pays_first_has_ten_minutes_for_the_cable(after_s):
 
 
 @pytest.mark.parametrize("driver", slow_after(2, DRIVERS))
-def test_a_cable_that_comes_soon_after_a_stop_can_still_charge(driver):
+def test_car_plugged_in_soon_after_a_stopped_purchase_can_still_charge(driver):
     """Over OCPP, the stopped purchase has used the start, and nothing can withdraw it."""
 
     async def steps(stage):
@@ -115,7 +115,7 @@ def test_a_cable_that_comes_soon_after_a_stop_can_still_charge(driver):
 
 
 @pytest.mark.parametrize("driver", slow_after(2, DRIVERS))
-def test_after_a_fault_before_paying_page_and_alert_advise_a_replug(driver):
+def test_drivers_page_and_alert_advise_a_replug_after_a_fault_before_payment(driver):
     async def steps(stage):
         stage.plug_in()
         await wait(5)
@@ -128,7 +128,7 @@ def test_after_a_fault_before_paying_page_and_alert_advise_a_replug(driver):
 
 
 @pytest.mark.parametrize("driver", slow_after(1, DRIVERS))
-def test_after_a_stop_by_staff_page_and_alert_advise_a_replug(driver):
+def test_drivers_page_and_alert_advise_a_replug_after_a_stop_by_staff(driver):
     async def steps(stage):
         await stage.start_charge()
         await stage._command(verb="stop", target="1", reason="wrong outlet")
@@ -139,7 +139,7 @@ def test_after_a_stop_by_staff_page_and_alert_advise_a_replug(driver):
     play_at_everest(steps, driver)
 
 
-def test_a_reset_starts_the_paid_car_whose_start_a_fault_has_used():
+def test_station_reset_starts_a_paid_car_after_a_fault_used_up_its_only_start():
     async def steps(stage):
         stage.plug_in()
         await stage.trouble("fault", 6, code="UnderVoltage")
@@ -177,7 +177,7 @@ def test_only_a_second_electrical_fault_ends_the_charge(driver, code, for_s, goe
     play_at_everest(steps, driver)
 
 
-def test_a_fault_counts_even_if_its_code_follows_the_status():
+def test_ground_fault_counts_even_if_its_error_code_arrives_after_the_status():
     async def steps(stage):
         await stage.start_charge()
         station = stage.bay.station
@@ -194,7 +194,7 @@ def test_a_fault_counts_even_if_its_code_follows_the_status():
     play_at_everest(steps, "ocpp201")
 
 
-def test_a_fault_that_passes_during_an_outage_is_over_afterwards():
+def test_charge_resumes_if_a_fault_clears_during_a_connection_outage():
     async def steps(stage):
         await stage.start_charge()
         fault = asyncio.create_task(stage.trouble("fault", 30, code="UnderVoltage"))

@@ -47,7 +47,9 @@ def causes(outlet, row, troubles, *, at_s=400, site_alerts=(), driver="ocpp16"):
         (1, Row(0, "waiting, ", REPLUG), [RESTART], ["waiting car dropped"]),
     ],
 )
-def test_a_planted_row_is_found(outlet, row, troubles, found):
+def test_checker_detects_injected_errors_in_outlet_rows_of_the_staff_view(
+    outlet, row, troubles, found
+):
     assert causes(outlet, row, troubles) == found
 
 
@@ -55,21 +57,23 @@ def test_a_planted_row_is_found(outlet, row, troubles, found):
     ("trouble", "found"),
     [(FAULT, []), (Trouble("frozen meter", 1, 10, 200), ["false alert"])],
 )
-def test_a_lasting_request_to_replug_needs_a_trouble_that_ends_a_transaction(trouble, found):
+def test_checker_accepts_a_lasting_replug_alert_only_after_a_transaction_ending_fault(
+    trouble, found
+):
     assert causes(1, Row(0, "waiting, ", REPLUG), [trouble], at_s=900) == found
 
 
 @pytest.mark.parametrize(("for_s", "found"), [(400, []), (200, ["not free"])])
-def test_a_wallbox_is_faulted_only_while_it_refuses_commands(for_s, found):
+def test_checker_accepts_a_faulted_wallbox_row_only_while_it_refuses_commands(for_s, found):
     refusal = Trouble("limits refused", 2, 80, for_s)
     assert causes(2, Row(0, "faulted, "), [refusal], driver="keba") == found
 
 
-def test_a_passing_alert_about_a_station_needs_a_cause():
+def test_checker_reports_a_temporary_station_alert_that_has_no_cause():
     assert causes(2, Row(0, "free, "), [], site_alerts=["CP1: it is broken"]) == ["false alert"]
 
 
-def test_most_generated_stations_have_one_of_both_stacks():
+def test_most_generated_stations_behave_like_everest_or_microocpp():
     plans = [each for each in map(generated_plan, range(200)) if each.is_ocpp]
     of_sites = [it.habits for plan in plans for it in plan.devices.values() if not it.is_second]
     nights = map(generated_night, range(100))

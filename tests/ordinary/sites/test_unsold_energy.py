@@ -10,7 +10,7 @@ from tests.ordinary.sites.stage import play
 pytestmark = pytest.mark.heavy
 
 
-def test_what_a_frozen_meter_catches_up_is_billed_or_unsold():
+def test_energy_that_a_frozen_meter_reports_late_is_billed_or_recorded_as_unsold():
     """The car leaves before the bill has caught up."""
     troubles = [Trouble("frozen meter", 1, 0, 113)]
     stay = Stay(1, 0, leaves_s=395)
@@ -20,7 +20,7 @@ def test_what_a_frozen_meter_catches_up_is_billed_or_unsold():
     assert record.unsold_wh[1] > 0, "the rest of the frozen time is on no bill"
 
 
-def test_an_outlets_first_values_count_although_they_come_from_a_queue():
+def test_outlets_first_meter_values_are_counted_even_if_they_were_queued_offline():
     """Its first car ever comes and goes while the site is off, so all values arrive at once."""
     stay, restart = Stay(1, 0, leaves_s=100), Trouble("site restart", 1, 15, 100, variant=True)
     habits = ("microocpp", "no limits")

@@ -21,5 +21,5 @@ def lowest_limit_w(*, cars_follow_sun):
     return min(limits_w)
 
 
-def test_a_cloud_that_looks_like_a_reversed_meter_pauses_no_car():
+def test_cloud_does_not_trigger_a_pause_to_test_for_a_reversed_building_meter():
     assert lowest_limit_w(cars_follow_sun=False) < START_W <= lowest_limit_w(cars_follow_sun=True)

@@ -35,14 +35,14 @@ def power_w(record, hour):
 
 
 @pytest.mark.seeds(*slow_after(1, [1003, 1000, 1002, 1016]))
-def test_no_punctual_car_is_short_and_no_phase_is_overloaded(seed):
+def test_generated_solar_day_charges_each_punctual_car_and_overloads_no_phase(seed):
     day, record = played(seed)
     verdict = judge(day, record.cars_w, record.grid_w)
     assert verdict.misses == [], verdict
 
 
 @pytest.mark.seeds(*slow_after(1, [1003, 1000, 1002]))
-def test_a_study_leaves_no_car_short_and_reports_its_solar_share(seed):
+def test_solar_study_charges_every_car_fully_and_reports_the_correct_solar_share(seed):
     day = generated_day(seed)
     for study in (studies.replayed, studies.simulated):
         run = study(day, control="surplus")
@@ -50,7 +50,7 @@ def test_a_study_leaves_no_car_short_and_reports_its_solar_share(seed):
         assert run.reported_percent == pytest.approx(100 * run.solar_kwh / run.kwh, abs=0.1)
 
 
-def test_the_judge_notices_each_planted_error():
+def test_checker_detects_injected_undercharging_overload_pauses_and_low_solar_share():
     day, record = played(1003)
 
     def verdict(cars_w=record.cars_w, grid_w=record.grid_w):
@@ -68,7 +68,7 @@ def test_the_judge_notices_each_planted_error():
     assert total([verdict(cars_w=at_night)] * 2).misses_on_average == ["solar"]
 
 
-def test_the_guard_does_not_switch_cars_on_and_off_on_a_tight_connection():
+def test_overruling_a_control_function_does_not_toggle_cars_on_a_tight_connection():
     day = generated_day(1016)
     day.fuse_a, day.every_s = 50, 60
     for car in day.cars:
@@ -78,7 +78,7 @@ def test_the_guard_does_not_switch_cars_on_and_off_on_a_tight_connection():
     assert judge(day, record.cars_w, record.grid_w).pauses <= len(day.cars)
 
 
-def test_a_function_sees_the_export_of_all_phases_also_while_a_car_uses_it():
+def test_control_function_sees_the_surplus_of_all_phases_even_while_a_car_uses_it():
     seen_w = []
     with lent_name(lambda site: seen_w.append(site.surplus_w) or {}) as name:
         record = play(steady_day(12_000, until_h=8.3), control=name)
@@ -100,7 +100,7 @@ def test_a_home_battery_is_charged_first_and_not_emptied_into_the_car():
     assert [power_w(record, hour) for hour in (8.25, 8.65, 9.25)] == [0, 9_660, 4_140]
 
 
-def test_a_measurement_of_a_car_is_not_taken_for_a_surplus():
+def test_power_drawn_by_a_car_is_not_taken_for_a_solar_surplus_if_the_meter_lags():
     day = steady_day(0, until_h=8.4, trouble="battery", named_kwh=40, kwh=40)
     day.lag_s = 60
     record = play(day)
@@ -108,7 +108,7 @@ def test_a_measurement_of_a_car_is_not_taken_for_a_surplus():
     assert power_w(record, 8.35) == 0
 
 
-def test_nobody_waits_without_a_working_meter():
+def test_car_stops_waiting_for_solar_surplus_when_the_building_meter_fails():
     day = steady_day(0, until_h=8.5, trouble="dead")
     record = play(day)
     assert [power_w(record, hour) for hour in (8.15, 8.45)] == [0, 4_140]

@@ -95,7 +95,7 @@ def test_after_a_restart_a_started_car_keeps_charging_and_another_keeps_waiting(
     assert waiting.startswith("waiting for the sun, starts at")
 
 
-def test_staff_read_why_a_car_does_not_wait():
+def test_staff_view_shows_why_a_car_does_not_wait_for_solar_power():
     stays = [
         Stay(1, "member", 9, 10, 20),
         Stay(2, "member", 9, 10, 20, ready=17, named_kwh=20),
@@ -112,7 +112,7 @@ def test_staff_read_why_a_car_does_not_wait():
     ]
 
 
-def test_a_car_stops_waiting_if_the_meter_freezes_while_no_car_charges(monkeypatch):
+def test_car_stops_waiting_for_the_sun_if_the_building_meter_freezes(monkeypatch):
     stay = Stay(1, "member", 9, 10, 10, ready=17, named_kwh=10, minimum_kwh=0)
 
     async def observe(garage):

@@ -73,7 +73,7 @@ def rows_of(sign, words=ENGLISH):
     return [f"{row.length}: {row.total}" for row in shown.rows]
 
 
-def test_the_phone_shows_totals_and_the_cap():
+def test_tariff_page_shows_cumulative_prices_and_the_daily_cap():
     assert rows_of(MANUAL) == [
         "up to 20 min: free",
         "up to 1 h: 1.40 €",
@@ -86,12 +86,12 @@ def test_the_phone_shows_totals_and_the_cap():
     assert {"up to 4 h: 10.00 €", "up to 24 h: 35.00 €"} < set(rows_of(SEVEN_HILLS))
 
 
-def test_the_command_buy_shows_totals_too():
+def test_buy_command_shows_cumulative_parking_prices():
     lines = price_lines(entry_tariff(MANUAL))
     assert lines[:3] == ("0.00 up to 20 min", "1.40 up to 1 h", "2.80 up to 2 h")
 
 
-def test_bands_of_several_days_are_shown_to_their_end():
+def test_price_bands_spanning_several_days_are_all_shown():
     airport = Sign("UTC", Bands(((0, 2_000), (24 * 60, 3_500), (7 * 24 * 60, 9_000))))
     assert rows_of(airport) == [
         "up to 24 h: 20.00 €",
@@ -101,7 +101,7 @@ def test_bands_of_several_days_are_shown_to_their_end():
 
 
 @pytest.mark.parametrize("language", LANGUAGES)
-def test_33_bands_stay_short_in_each_language(language):
+def test_tariff_with_33_bands_is_shown_in_few_short_rows_in_each_language(language):
     rows = rows_of(AMIENS, Wording(Locale(language), Currency("EUR")))
     assert len(rows) <= ROWS_MAX
     assert max(map(len, rows)) < 30
@@ -112,18 +112,18 @@ def test_33_bands_stay_short_in_each_language(language):
     ("sign", "days", "due"),
     [(AMIENS, 4.9, 4_250), (SEVEN_HILLS, 19.9, 70_000), (AMIENS, 364.9, 365 * 850)],
 )
-async def test_a_long_stay_is_billed_in_full(sign, days, due):
+async def test_parking_for_many_days_is_billed_in_full(sign, days, due):
     counter = counter_of(sign)
     assert await counter.visit(counter.offer(HOUR, is_open_ended=True), round(days * DAY)) == due
 
 
-def test_an_agreement_with_too_many_elements_covers_less_time():
+def test_offer_covers_less_time_if_its_tariff_would_have_too_many_elements():
     terms = counter_of(AMIENS).offer(5 * DAY)
     assert len(terms.tariff.elements) <= BANDS_MAX
     assert DAY < terms.limits.time_s_max < 3 * DAY
 
 
-async def test_a_car_that_books_again_early_pays_each_band_once():
+async def test_car_that_extends_its_parking_early_pays_each_price_band_once():
     assert await counter_of(SEVEN_HILLS).book(5 * HOUR + MINUTE, part_s=100 * MINUTE) == 2_000
 
 
@@ -136,13 +136,15 @@ async def test_a_car_that_books_again_early_pays_each_band_once():
         (SCHWABACH, "06:35", 30, 0),
     ],
 )
-async def test_a_cap_for_24_hours_and_free_minutes_span_the_rates(sign, arrival, minutes, due):
+async def test_daily_cap_and_free_minutes_apply_across_time_of_day_rates(
+    sign, arrival, minutes, due
+):
     counter = counter_of(sign, dt.datetime.fromisoformat(f"2027-03-01 {arrival}Z"))
     assert await counter.visit(counter.offer(HOUR, is_open_ended=True), minutes * MINUTE) == due
 
 
 @pytest.mark.parametrize("days", [2, 3])
-async def test_a_surcharge_lifts_no_day_above_its_cap(days):
+async def test_occupancy_surcharge_never_lifts_a_day_above_its_cap(days):
     pricing = pricing_of(
         'tariff.elements = [{ kind = "time", price = "2", step = 3600, whole_stay = true }]\n'
         'day_maximum = "13"\noccupancy_percent = 100'
@@ -154,7 +156,7 @@ async def test_a_surcharge_lifts_no_day_above_its_cap(days):
     assert await counter.visit(terms, days * DAY) == days * 1_300
 
 
-def test_a_capped_price_has_not_risen_while_the_visitor_has_read_it():
+def test_capped_tariff_does_not_count_as_more_expensive_minutes_after_it_was_shown():
     by_minute = Sign(
         "UTC", Periods(7, 1), (SignRate(11 * 60, 8 * 60, price=Periods(3, 1)),), day_cap=2_000
     )
@@ -167,12 +169,12 @@ def test_a_capped_price_has_not_risen_while_the_visitor_has_read_it():
 
 
 @pytest.mark.parametrize(("days", "due"), [(1, 850), (30, 30 * 850)])
-def test_no_tariff_prevents_a_lost_ticket(days, due):
+def test_lost_ticket_is_priced_even_for_a_tariff_with_many_bands(days, due):
     counter = counter_of(AMIENS, owed_s_max=days * DAY)
     assert cents(counter.fee(stay=b"no ticket at all", has_no_ticket=True)) == due
 
 
-def test_a_lost_ticket_with_a_fixed_price_buys_no_free_parking():
+def test_fixed_lost_ticket_price_does_not_make_further_parking_free():
     counter = counter_of(Sign("UTC", Periods(200, 60), lost_ticket=2_500))
     tariff = counter.offer(3 * HOUR, stay=b"no ticket at all", has_no_ticket=True).tariff
     costs = [tariff.cost(Usage(time_s=minutes * MINUTE)) for minutes in (0, 10, 170)]
@@ -197,7 +199,7 @@ def test_a_driver_without_a_ticket_pays_and_leaves(more, euros):
     assert f"{euros} €" in at_car_park(f"{typed_in(AMIENS)}\n{more}", MONDAY, leave)
 
 
-def test_a_car_that_pays_for_started_hours_is_read_as_rarely_as_any_other():
+def test_hourly_billed_parking_is_not_polled_more_often_than_other_parking():
     readings = []
 
     async def counted(seller, terms, read=ParkingSeller.read):
@@ -222,13 +224,13 @@ def test_a_car_that_pays_for_started_hours_is_read_as_rarely_as_any_other():
         (("holiday",), "2027-03-08", None),
     ],
 )
-def test_holidays_without_an_effect_raise_an_alert(days, holiday, alert):
+def test_holiday_list_that_affects_no_rate_raises_an_alert(days, holiday, alert):
     holidays = (dt.date.fromisoformat(holiday),)
     sign = Sign("UTC", Periods(0, 60), (SignRate(days=days, price=Periods(200, 60)),), holidays)
     found = counter_of(sign).seller.faults.get("holidays")
     assert (found and found.rpartition(": ")[2]) == alert
 
 
-def test_a_toll_gates_holidays_without_an_effect_raise_an_alert():
+def test_toll_gates_holiday_list_that_affects_no_rate_raises_an_alert():
     pricing = pricing_of('classes = { car = "1" }\nholidays = [2027-03-08]', TollPricing)
     assert "has no effect" in pricing.alerts()["holidays"]

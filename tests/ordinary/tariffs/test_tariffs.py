@@ -16,23 +16,23 @@ ARRIVAL = drawn_case(0).arrival
 
 
 @pytest.mark.seeds(*range(15), 500569, 500729, 500738, 500739, 500876, 501076)
-async def test_prices_and_bills_are_those_of_the_sign(seed):
+async def test_prices_and_bills_match_the_generated_tariff_sign(seed):
     assert await stage.counter_faults(drawn_case(seed)) == []
 
 
 @pytest.mark.seeds(*slow_after(1, [12, 1, 2, 5, 10]))
-def test_a_visitor_sees_and_pays_the_prices_of_the_sign(seed):
+def test_visitor_sees_and_pays_the_prices_on_the_tariff_sign(seed):
     assert stage.visit_faults(drawn_case(seed, is_visit=True)) == []
 
 
-def test_the_judge_notices_an_increment_that_is_shown_as_a_total():
+def test_checker_detects_a_price_increment_that_is_shown_as_a_total():
     assert due(DAILY_BANDS, ARRIVAL, DAY + HOUR) == 400
     assert page_faults(DAILY_BANDS, ARRIVAL, "up to 1 h 1.00 € up to 24 h 3.00 €") == []
     assert page_faults(DAILY_BANDS, ARRIVAL, "up to 1 h 1.00 € up to 24 h 2.00 €")
     assert page_faults(DAILY_BANDS, ARRIVAL, "1.00 € to start 2.00 €, after 1 h")
 
 
-async def test_the_judge_notices_a_long_stay_that_becomes_free(monkeypatch):
+async def test_checker_detects_long_parking_that_wrongly_becomes_free(monkeypatch):
     def only_a_week(pricing, *, begins, stay_s, usual=stay_prices.long_stay_tariff):
         return usual(pricing, begins=begins, stay_s=min(stay_s, 7 * DAY))
 

@@ -11,7 +11,7 @@ from tests.support.shares import slow_after
 
 
 @pytest.mark.seeds(*slow_after(1, [0, 8, 174990662, 174990669]))
-def test_figures_are_those_of_the_ledger(seed):
+def test_dashboard_figures_match_the_ledger(seed):
     played = play(seed)
     assert faults(played) == []
     for view in VIEWS:
@@ -40,6 +40,6 @@ PLANTED = {
 
 
 @pytest.mark.parametrize("error", slow_after(2, PLANTED))
-def test_the_judge_notices_a_planted_error(error, monkeypatch):
+def test_checker_detects_an_injected_dashboard_error(error, monkeypatch):
     monkeypatch.setattr(*PLANTED[error])
     assert faults(play(8))

@@ -42,20 +42,19 @@ def note(text: str) -> Note:
 class CheckpointSuite:
     """The contract of `CheckpointStore`, as tests."""
 
-    def test_nothing_is_signed_at_first(self, bench: StoreBench) -> None:
-        """Nothing was signed yet."""
+    def test_new_store_has_no_checkpoints(self, bench: StoreBench) -> None:
         store = bench.checkpoints()
         assert store.read_all() == {}
         assert store.read(CheckpointRole.SIGNED) is None
 
-    def test_what_was_saved_is_there_when_opened_anew(self, bench: StoreBench) -> None:
-        """Each role has its note."""
+    def test_saved_checkpoints_are_read_back_after_reopening(self, bench: StoreBench) -> None:
         notes = {role: note(role.value) for role in CheckpointRole}
         bench.checkpoints().save(notes)
         assert bench.checkpoints().read_all() == notes
 
-    def test_a_note_takes_the_place_of_the_one_before(self, bench: StoreBench) -> None:
-        """Only that role changes."""
+    def test_saving_a_checkpoint_replaces_only_the_one_with_the_same_role(
+        self, bench: StoreBench
+    ) -> None:
         store = bench.checkpoints()
         store.save({CheckpointRole.SIGNED: note("one"), CheckpointRole.FINAL: note("old")})
         store.save({CheckpointRole.SIGNED: note("two")})
@@ -64,8 +63,8 @@ class CheckpointSuite:
             CheckpointRole.FINAL: note("old"),
         }
 
-    def test_what_can_not_be_written_leaves_what_was_there(self, bench: StoreBench) -> None:
-        """Of several notes all are there or none."""
+    def test_failed_write_leaves_the_stored_checkpoints_unchanged(self, bench: StoreBench) -> None:
+        """Several checkpoints are saved atomically."""
         store = bench.checkpoints()
         store.save({CheckpointRole.SIGNED: note("one")})
         bench.fill_up()
@@ -74,8 +73,9 @@ class CheckpointSuite:
         assert bench.checkpoints().read_all() == {CheckpointRole.SIGNED: note("one")}
 
     @pytest.mark.parametrize("change", ["note = digest", "digest = note", "role = 'king'"])
-    def test_an_altered_note_is_damage(self, bench: StoreBench, change: str) -> None:
-        """Whatever was changed, nobody takes it for a checkpoint."""
+    def test_altered_checkpoint_row_is_reported_as_damaged(
+        self, bench: StoreBench, change: str
+    ) -> None:
         bench.checkpoints().save({CheckpointRole.SIGNED: note("one")})
         bench.execute(f"UPDATE checkpoint SET {change}")
         with pytest.raises(CheckpointDamagedError, match="is damaged"):
@@ -103,14 +103,15 @@ def found(store: IndexStore, key: int, *, after: int = -1) -> list[int]:
 class IndexSuite:
     """The contract of `IndexStore`, as tests."""
 
-    def test_nothing_is_found_at_first(self, bench: StoreBench) -> None:
-        """No run is written, and nothing is found."""
+    def test_new_index_is_empty(self, bench: StoreBench) -> None:
         store = bench.index()
         assert store.extent() == (0, 0, b"")
         assert found(store, COMMON) == []
 
     @pytest.mark.parametrize("runs", [1, 3, FAN_OUT, FAN_OUT + 2])
-    def test_runs_are_found_when_opened_anew(self, bench: StoreBench, runs: int) -> None:
+    def test_indexed_positions_are_found_after_reopening(
+        self, bench: StoreBench, runs: int
+    ) -> None:
         """Whether they were merged or not, each key has its positions in rising order."""
         store = bench.index()
         for run in range(runs):
@@ -123,8 +124,7 @@ class IndexSuite:
         last = (runs - 1) * RUN_RECORDS
         assert found(store, COMMON, after=last) == [last + 9]
 
-    def test_runs_before_a_position_are_dropped(self, bench: StoreBench) -> None:
-        """What a pruned log no longer has is not found any more."""
+    def test_pruning_drops_index_runs_before_the_given_position(self, bench: StoreBench) -> None:
         store = bench.index()
         for run in range(3):
             store.write(draft(run))
@@ -134,7 +134,7 @@ class IndexSuite:
         assert found(store, 1_000) == []
         assert found(store, 1_001) == [RUN_RECORDS]
 
-    def test_a_missing_run_is_damage(self, bench: StoreBench) -> None:
+    def test_missing_index_run_is_reported_as_damage(self, bench: StoreBench) -> None:
         """Runs follow each other without a gap."""
         store = bench.index()
         for run in range(3):
@@ -143,15 +143,17 @@ class IndexSuite:
         with pytest.raises(IndexDamagedError, match=f"begins at {RUN_RECORDS} is missing"):
             bench.index().extent()
 
-    def test_an_altered_page_is_damage(self, bench: StoreBench) -> None:
-        """A checksum guards each page."""
+    def test_index_page_with_a_wrong_checksum_is_reported_as_damaged(
+        self, bench: StoreBench
+    ) -> None:
         bench.index().write(draft(0))
         bench.execute("UPDATE index_page SET checksum = 1")
         with pytest.raises(IndexDamagedError, match="is damaged"):
             found(bench.index(), COMMON)
 
-    def test_a_run_that_is_there_is_not_written_again(self, bench: StoreBench) -> None:
-        """A second writer of the same run changes nothing, and one of another run is noticed."""
+    def test_rewriting_the_same_index_run_is_a_no_op_and_a_conflicting_one_fails(
+        self, bench: StoreBench
+    ) -> None:
         store, other = bench.index(), replace(draft(0), last_id=bytes([9] * 32))
         store.write(draft(0))
         store.write(draft(0))

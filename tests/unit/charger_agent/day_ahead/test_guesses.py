@@ -66,7 +66,7 @@ def by_domain(areas):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("layout", [by_key, by_key_and_day, by_object, by_column, by_domain])
-def test_several_areas_are_an_alert_until_one_is_chosen(layout):
+def test_prices_for_several_areas_raise_an_alert_until_one_is_chosen(layout):
     assert "'ee' counts: set prices_series to one of ee, fi, lt" in read(layout(AREAS)).warning
 
     alone = layout({"lt": 0})
@@ -77,16 +77,16 @@ def test_several_areas_are_an_alert_until_one_is_chosen(layout):
         read(layout(AREAS), series="se")
 
 
-def test_an_area_may_also_be_named_as_the_column():
+def test_price_area_can_also_be_selected_with_the_column_setting():
     assert is_true(read(by_key(AREAS), column="lt"))
 
 
-def test_lists_that_overlap_are_one_series():
+def test_overlapping_price_lists_are_merged_into_one_series():
     delivery = read(json.dumps({"today": rows(0, TIMES[:50]), "later": rows(0, TIMES[46:])}))
     assert (is_true(delivery), delivery.warning) == (True, "")
 
 
-def test_two_prices_for_one_time_are_an_alert():
+def test_two_prices_for_the_same_time_raise_an_alert():
     assert "prices_series" in read(json.dumps(rows(0) + rows(5))).warning
 
 
@@ -103,19 +103,19 @@ def table(zone):
         ("Europe/Stockholm", "Europe/Helsinki", True),
     ],
 )
-def test_times_that_may_be_in_another_zone_are_an_alert(site, source, is_feed):
+def test_ambiguous_time_zone_raises_an_alert_until_it_is_configured(site, source, is_feed):
     assert "set prices_time_zone" in read(table(source), zone=site, is_feed=is_feed).warning
     settled = read(table(source), zone=site, is_feed=is_feed, time_zone=source)
     assert (is_true(settled), settled.warning) == (True, "")
 
 
-def test_times_that_name_their_zone_keep_it():
+def test_explicit_time_zone_in_the_file_overrides_the_setting():
     delivery = read(layouts.entsoe_csv(DAY), zone="Europe/Lisbon", is_feed=True, time_zone="UTC")
     assert (min(delivery.by_start_s), delivery.warning) == (TIMES[0], "")
 
 
 @pytest.mark.parametrize("parts", [{0: -30, 300: 0, 600: 30}, {0: -10, 450: 10}])
-def test_prices_of_less_than_a_quarter_hour_are_averaged(parts):
+def test_prices_for_intervals_under_15_minutes_are_averaged(parts):
     short = [
         {"timestamp": t + later_s, "price": layouts.eur_mwh(t) + more}
         for t in TIMES
@@ -124,7 +124,7 @@ def test_prices_of_less_than_a_quarter_hour_are_averaged(parts):
     assert is_true(read(json.dumps(short)))
 
 
-async def test_a_site_bills_the_series_and_zone_of_its_settings(tmp_path):
+async def test_site_uses_the_configured_price_series_and_time_zone(tmp_path):
     lines = table("UTC").splitlines()[1:]
     (file := tmp_path / "prices.csv").write_text(
         "Time,Price (EUR/MWh),Area\n" + "".join(f"{x[:16]},1,DE\n{x},DK1\n" for x in lines)
@@ -137,6 +137,6 @@ async def test_a_site_bills_the_series_and_zone_of_its_settings(tmp_path):
     assert not site.alert
 
 
-def test_an_unknown_zone_is_refused():
+def test_unknown_time_zone_is_refused():
     with pytest.raises(ValueError, match="prices_time_zone must be a zone"):
         PricedSite(prices_file="prices.csv", prices_time_zone="Madrid")

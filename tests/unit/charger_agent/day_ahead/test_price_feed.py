@@ -108,7 +108,9 @@ FAILURES = {
 
 
 @pytest.mark.parametrize("name", FAILURES)
-async def test_a_failure_keeps_the_prices_and_the_secret(server, monkeypatch, name):
+async def test_failed_fetch_keeps_the_known_prices_and_does_not_leak_the_api_key(
+    server, monkeypatch, name
+):
     good, (bad, cause) = server.usual, FAILURES[name]
     with structlog.testing.capture_logs() as log:
         async with FedSite(prices_url=server.url + PATH).running() as site:
@@ -127,7 +129,7 @@ async def test_a_failure_keeps_the_prices_and_the_secret(server, monkeypatch, na
             assert not site.alert
 
 
-async def test_a_feed_of_single_days_has_until_the_evening_for_tomorrow(server):
+async def test_per_day_feed_raises_no_alert_for_tomorrows_missing_prices_until_the_evening(server):
     server.usual = answer(status="404 Not Found")
     server.by_path["/2027-01-15"] = answer(layouts.plain(DAY, 1))
     async with FedSite(prices_url=server.url + "/{date}").running() as site:
@@ -143,7 +145,7 @@ async def test_a_feed_of_single_days_has_until_the_evening_for_tomorrow(server):
         assert not site.alert
 
 
-async def test_any_address_raises_an_alert_if_tomorrow_is_missing_in_the_evening(server):
+async def test_any_feed_raises_an_alert_if_tomorrows_prices_are_missing_in_the_evening(server):
     good, server.usual = server.usual, answer(layouts.plain(DAY, 1))
     async with FedSite(prices_url=server.url).running() as site:
         await site.next_fetch()
@@ -156,7 +158,7 @@ async def test_any_address_raises_an_alert_if_tomorrow_is_missing_in_the_evening
         assert not site.alert
 
 
-async def test_an_owner_may_ask_for_the_secondary_auction(server):
+async def test_url_that_requests_the_secondary_auction_gets_its_prices_without_an_alert(server):
     server.usual = answer(layouts.entsoe_xml(DAY, [("A01", 2)]))
     url = f"{server.url}/?classificationSequence_AttributeInstanceComponent.position=2"
     async with FedSite(prices_url=url).running() as site:
@@ -174,7 +176,7 @@ async def test_retry_after_is_respected(server, header, pause_s):
         assert site.pause_s == pause_s
 
 
-def test_any_error_page_gives_one_line():
+def test_any_error_page_is_reduced_to_one_printable_line():
     chance = Random(1)
     pieces = [*'{}[]<>":,\n\x1b\xff', '{"error":', '"a\\n"', "<text>", "&#27;", "null"]
     for _ in range(3000):
@@ -182,7 +184,9 @@ def test_any_error_page_gives_one_line():
         assert stated_error(content, has_failed=chance.random() < 0.5).isprintable()
 
 
-async def test_prices_survive_a_restart_but_no_change_of_their_unit(server, tmp_path):
+async def test_cached_prices_survive_a_restart_but_not_a_change_of_the_unit_setting(
+    server, tmp_path
+):
     for unit, true in (("", market()), ("", market()), ("ct/kWh", notified)):
         journal = await SqlJournal.open(tmp_path / "journal.db")
         site = FedSite(prices_url=server.url + PATH, prices_unit=unit, journal=journal)
@@ -202,7 +206,9 @@ async def test_prices_survive_a_restart_but_no_change_of_their_unit(server, tmp_
         ("hvakoster", layouts.swedish, "NOK", market(factor=13.75), "/2027/01-16_NO1.json"),
     ],
 )
-async def test_the_settings_of_the_manual(server, *, host, layout, currency, true, request_part):
+async def test_feed_settings_from_the_manual_give_the_right_prices(
+    server, *, host, layout, currency, true, request_part
+):
     page = (ROOT / "docs/charging/day-ahead-prices.md").read_text("utf-8")
     keys = tomllib.loads(re.search(rf"```toml\n([^`]*{host}[^`]*)```", page)[1])
     keys["prices_url"] = f"{server.url}/{keys['prices_url'].split('/', 3)[3]}"
@@ -215,13 +221,13 @@ async def test_the_settings_of_the_manual(server, *, host, layout, currency, tru
     assert request_part in server.requests[-1]
 
 
-def test_dates_are_those_of_the_site():
+def test_date_placeholders_in_the_url_use_the_sites_time_zone():
     address = FeedAddress("http://127.0.0.1/{today:%s}000/{after_tomorrow:%d%z}")
     now = dt.datetime(2027, 3, 27, 0, 30, tzinfo=layouts.ZONE)
     assert address.urls(now) == [f"http://127.0.0.1/{layouts.times(now.date())[0]}000/29%2B0200"]
 
 
-def test_no_quoted_token_is_shown_even_in_part():
+def test_api_token_quoted_in_an_error_is_masked_even_if_truncated_or_url_encoded():
     chance = Random(1)
     for _ in range(200):
         key = "".join(chance.choices("abcXYZ019-_+/=", k=chance.randint(8, 90)))
@@ -241,7 +247,7 @@ def test_no_quoted_token_is_shown_even_in_part():
         ({"prices_file": "p.csv", "prices_unit": "EUR"}, "prices_unit must be"),
     ],
 )
-async def test_a_wrong_setting_is_named(keys, words):
+async def test_invalid_feed_setting_is_explained_without_revealing_the_api_key(keys, words):
     with pytest.raises(ValueError, match=words) as refusal:
         PricedSite(**keys)
     assert KEY not in str(refusal.value)

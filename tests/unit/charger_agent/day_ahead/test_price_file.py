@@ -18,8 +18,10 @@ SCENARIO = ClockSettings(speed=60)
 AREAS = (("North", 50), ("South", 80))
 
 
-async def test_a_renewed_file_is_read(tmp_path: Path) -> None:
-    """What was known stays while the file is damaged; scenarios begin on 1 January 2024."""
+async def test_updated_price_file_is_reread_and_old_prices_stay_if_it_is_corrupt(
+    tmp_path: Path,
+) -> None:
+    """Scenarios begin on 1 January 2024."""
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     with structlog.testing.capture_logs() as reported:
         prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
@@ -34,8 +36,8 @@ async def test_a_renewed_file_is_read(tmp_path: Path) -> None:
     assert [each["event"] for each in reported] == ["cannot read the energy prices"] * 2
 
 
-async def test_a_file_of_western_windows_is_read_and_each_damage_told(tmp_path: Path) -> None:
-    """Spreadsheets save it so; a file that was renewed and is damaged again is told again."""
+async def test_cp1252_file_is_read_and_each_new_corruption_is_logged(tmp_path: Path) -> None:
+    """Spreadsheets save files in this encoding."""
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     good = "Time;Price €/kWh\n2024-01-01 00:00;0,3\n2024-01-01 01:00;0,2\n".encode("cp1252")
     path.write_bytes(good)
@@ -49,8 +51,9 @@ async def test_a_file_of_western_windows_is_read_and_each_damage_told(tmp_path: 
 
 
 @pytest.mark.heavy
-async def test_a_workbook_is_read_beside_the_sales(tmp_path: Path) -> None:
-    """The prices known before hold until the new ones are read."""
+async def test_excel_workbook_is_read_in_the_background_while_old_prices_apply(
+    tmp_path: Path,
+) -> None:
     book = openpyxl.Workbook()
     for row in (["Time", "EUR/kWh"], ["2024-01-01 00:00", 0.2], ["2024-01-01 01:00", 0.1]):
         book.active.append(row)
@@ -66,7 +69,9 @@ async def test_a_workbook_is_read_beside_the_sales(tmp_path: Path) -> None:
     assert prices.ahead()[0] == 0.2
 
 
-async def test_prices_by_the_clock_of_another_place(tmp_path: Path) -> None:
+async def test_time_zone_in_the_column_heading_is_converted_to_the_sites_time(
+    tmp_path: Path,
+) -> None:
     """A column that names Central European Time is an hour behind a site in Helsinki."""
     path = tmp_path / "prices.csv"
     clock = ManualClock(now_us=1_704_096_000_000_000)  # 10:00 there, 1 January 2024
@@ -78,8 +83,8 @@ async def test_prices_by_the_clock_of_another_place(tmp_path: Path) -> None:
         assert prices.ahead()[:4] == [price] * 4
 
 
-async def test_what_is_assumed_of_a_file_is_told_once(tmp_path: Path) -> None:
-    """Whoever renews it each day sees that only one area counts."""
+async def test_warning_about_the_assumed_price_area_is_logged_only_once(tmp_path: Path) -> None:
+    """The file may be renewed every day."""
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     areas = [f"2024-01-01 0{hour}:00;{area};{price}" for hour in (0, 1) for area, price in AREAS]
     path.write_text("\n".join(["Time;Area;EUR/MWh", *areas]))

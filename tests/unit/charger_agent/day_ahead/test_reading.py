@@ -38,25 +38,27 @@ def site_with(tmp_path):
 
 @pytest.mark.parametrize("day", [DAY, SPRING, AUTUMN, AMBIGUOUS], ids=str)
 @pytest.mark.parametrize("layout", ["plain", "cents", "entsoe_xml", "entsoe_csv", "energy_charts"])
-async def test_a_file_that_names_its_unit_needs_no_setting(site_with, layout, day):
+async def test_price_file_that_states_its_unit_is_read_without_further_settings(
+    site_with, layout, day
+):
     site = site_with(getattr(layouts, layout)(day), day=day)
     site.check()
     assert not site.alert
 
 
-async def test_an_hourly_price_lasts_four_quarters(site_with):
+async def test_hourly_price_applies_to_all_four_quarter_hours(site_with):
     site_with(layouts.awattar(DAY)).check(market(step_s=3600))
 
 
 @pytest.mark.parametrize("other", [("A01", 2), ("A07", 1)])
 @pytest.mark.parametrize("order", [1, -1])
-async def test_the_first_day_ahead_auction_wins(site_with, other, order):
+async def test_main_day_ahead_auction_is_preferred_over_other_auctions(site_with, other, order):
     site_with(layouts.entsoe_xml(DAY, [other, ("A01", 1)][::order])).check()
 
 
 @pytest.mark.parametrize("unit", ["", "EUR/kWh"])
 @pytest.mark.parametrize("peak", [0.99, 1.01, 4.2])
-async def test_a_spike_changes_no_unit(site_with, peak, unit):
+async def test_price_spike_does_not_change_the_detected_unit(site_with, peak, unit):
     site = site_with(layouts.tibber(DAY, peak), prices_unit=unit)
     site.check(market(plus=0.2))
     assert ("prices_unit" in site.alert) == (not unit)
@@ -71,7 +73,9 @@ async def test_a_spike_changes_no_unit(site_with, peak, unit):
         (lambda day: layouts.cents(day, "Preis"), {"prices_unit": "ct/kWh"}, 900),
     ],
 )
-async def test_a_doubt_is_not_billed_until_a_setting_settles_it(site_with, layout, keys, step_s):
+async def test_ambiguous_prices_are_not_billed_until_a_setting_resolves_the_ambiguity(
+    site_with, layout, keys, step_s
+):
     in_doubt = site_with(layout(DAY))
     in_doubt.check(notified)
     assert [*keys][-1] in in_doubt.alert
@@ -82,7 +86,7 @@ async def test_a_doubt_is_not_billed_until_a_setting_settles_it(site_with, layou
     assert not settled.alert
 
 
-async def test_a_column_is_found_in_any_list_and_a_wrong_one_is_an_alert(site_with):
+async def test_price_column_is_found_in_nested_lists_and_an_unknown_one_raises_an_alert(site_with):
     text = layouts.nord_pool(DAY)
     site_with(text, prices_column="entryPerArea NL", prices_unit="EUR/MWh").check(hours=8)
     alert = site_with(layouts.smard(DAY), prices_column="Germany").alert
@@ -101,7 +105,9 @@ async def test_a_column_is_found_in_any_list_and_a_wrong_one_is_an_alert(site_wi
         (layouts.plain, {}, 1, "exchange rate"),
     ],
 )
-async def test_a_site_in_crowns(site_with, layout, keys, factor, asks_for):
+async def test_site_billing_in_sek_uses_sek_prices_or_asks_for_an_exchange_rate(
+    site_with, layout, keys, factor, asks_for
+):
     site = site_with(layout(DAY), currency="SEK", **keys)
     site.check(market(factor=factor))
     assert asks_for in site.alert if asks_for else not site.alert
@@ -117,20 +123,22 @@ BAD_FILES = {
 
 
 @pytest.mark.parametrize("name", BAD_FILES)
-async def test_earlier_prices_outlast_a_bad_file(site_with, name):
+async def test_earlier_prices_are_kept_if_the_new_file_is_invalid(site_with, name):
     site = site_with(layouts.plain(DAY), BAD_FILES[name]())
     site.check()
     assert "its earlier prices hold" in site.alert
 
 
-async def test_new_prices_replace_only_their_times(site_with):
+async def test_new_prices_replace_only_the_periods_that_they_cover(site_with):
     whole = layouts.plain(DAY)
     site_with(whole, whole.partition("2027-01-15 19:00")[0]).check()
     site_with(layouts.awattar(DAY), layouts.plain(DAY, 1), layouts.plain(NEXT_DAY, 1)).check()
 
 
 @pytest.mark.parametrize("other", [("A01", 2), ("A07", 1)])
-async def test_a_secondary_auction_only_fills_gaps(site_with, other):
+async def test_secondary_auction_prices_are_used_only_where_the_main_auction_has_none(
+    site_with, other
+):
     main, secondary = layouts.entsoe_xml(DAY), layouts.entsoe_xml(DAY, [other])
     for versions in ((main, secondary), (secondary, main)):
         site = site_with(*versions)
@@ -171,7 +179,9 @@ async def test_a_day_with_only_the_secondary_auction_gets_its_prices(site_with, 
 
 @pytest.mark.parametrize("order", [1, -1])
 @pytest.mark.parametrize("other_since", ["2027-01-01T00:00:00Z", "2027-01-10T00:00:00Z"])
-async def test_of_two_payment_methods_direct_debit_counts(site_with, order, other_since):
+async def test_direct_debit_rate_is_the_default_if_the_feed_has_two_payment_methods(
+    site_with, order, other_since
+):
     rates = [(26.5, "2027-01-01T00:00:00Z", "DIRECT_DEBIT"), (28, other_since, "NON_DIRECT_DEBIT")]
     rows = [
         {"value_exc_vat": pence / 1.05, "value_inc_vat": pence, "valid_from": since}

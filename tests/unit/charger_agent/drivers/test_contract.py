@@ -13,8 +13,8 @@ class Undeclared(SimulatedCharger):
     capabilities = frozenset[Capability]()
 
 
-def test_only_a_declared_cable_counts() -> None:
-    """Calls that happen to have the right names are not used."""
+def test_cable_control_is_used_only_if_the_driver_declares_that_capability() -> None:
+    """Methods that merely have the right names are not used."""
     setup = driver_setup(power_w_max=1, clock=BenchClock())
     declared = SimulatedCharger(setup)
     assert cable_of(declared) is declared
@@ -27,8 +27,7 @@ class Rested(SimulatedCharger):
     budget = DeviceBudget(read_s=5.0)
 
 
-def test_a_limit_outlives_the_readings_that_renew_it() -> None:
-    """A device that is asked seldom needs limits that live longer."""
+def test_minimum_limit_lifetime_is_longer_for_a_rarely_polled_device() -> None:
     driver = Rested(driver_setup(power_w_max=1, clock=BenchClock()))
     assert shortest_limit_s(driver, speed=1.0) == 15.0
     assert shortest_limit_s(driver, speed=60.0) == 0.0

@@ -15,7 +15,7 @@ def counted_wh(values_wh, *, late_s=0.0):
 
 
 @pytest.mark.parametrize("late_s", [0, 65])
-def test_wrong_values_add_no_energy_and_lose_none(late_s):
+def test_temporarily_wrong_register_values_neither_add_nor_lose_energy(late_s):
     chance = random.Random(1)
     for _ in range(300):
         values_wh = [500_000 + WH_PER_VALUE * index for index in range(60)]
@@ -30,11 +30,11 @@ def test_a_register_that_restarts_for_each_car_is_added_up():
     assert counted_wh([0, 30, 60, 0, 30, 55, 0, 0, 25]) == 140
 
 
-def test_a_replaced_meter_adds_only_what_it_counts_itself():
+def test_jump_after_a_meter_replacement_is_not_counted_as_energy():
     assert counted_wh([900, 920, 70_000, 70_030]) == 50
 
 
-def test_the_queue_of_an_outage_may_arrive_at_once():
+def test_values_queued_during_an_outage_are_counted_although_they_arrive_at_once():
     register = FollowedRegister(power_w_max=11_000, late_s=65)
     register.rise_wh(0, at_s=0)
     assert sum(register.rise_wh(wh, at_s=3_600 + wh / 1_000) for wh in (3_000, 9_000)) == 9_000

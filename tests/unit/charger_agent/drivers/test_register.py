@@ -22,8 +22,8 @@ def register() -> PlausibleRegister:
 @pytest.mark.parametrize(
     "raw_wh", [4_999, 0, 5_000 + METERED_W * 10 // 3_600 + COARSE_WH + 1, 9_334_000]
 )
-def test_what_can_not_be_is_refused(raw_wh: int) -> None:
-    """A fall, and more in ten seconds than rated power makes; nothing is shown of it."""
+def test_falling_or_impossibly_high_register_value_is_refused(raw_wh: int) -> None:
+    """The reported energy does not change."""
     shown = register()
     with pytest.raises(DriverImplausibleError):
         shown.take(raw_wh, at_s=110.0)
@@ -32,8 +32,7 @@ def test_what_can_not_be_is_refused(raw_wh: int) -> None:
     assert shown.energy_wh == 10
 
 
-def test_a_coarse_meter_is_shown_in_steps() -> None:
-    """A hundred watt-hours that come at once are shown as fast as they can have flowed."""
+def test_jump_of_a_coarse_meter_is_reported_no_faster_than_rated_power() -> None:
     shown = register()
     seen = []
     for second in range(1, 41):
@@ -45,16 +44,15 @@ def test_a_coarse_meter_is_shown_in_steps() -> None:
     assert 100 < seen[-1] <= 200
 
 
-def test_a_device_that_is_heard_often_outruns_no_clock() -> None:
-    """A hundred values in a second show no more than one: buyers look at the sum."""
+def test_frequent_readings_cannot_raise_the_energy_faster_than_rated_power() -> None:
+    """Buyers check the sum."""
     shown = register()
     for hundredth in range(1, 101):
         shown.take(5_100, at_s=100.0 + hundredth / 100)
     assert shown.energy_wh <= METERED_W // 3_600 + 1
 
 
-def test_what_was_queued_comes_all_at_once() -> None:
-    """The station's own clock says how long it took."""
+def test_queued_readings_are_accepted_by_the_stations_own_elapsed_time() -> None:
     shown = register()
     shown.take(5_000, at_s=400.0)
     for _ in range(5):
@@ -69,8 +67,7 @@ def shown_raw(shown: PlausibleRegister) -> float:
     return shown._raw_wh
 
 
-def test_a_new_session_may_begin_at_zero() -> None:
-    """Some meters count sessions; what is shown goes on."""
+def test_total_continues_if_the_meter_starts_each_session_at_zero() -> None:
     shown = register()
     shown.take(5_100, at_s=200.0)
     shown.begin(0, at_s=300.0)
@@ -78,8 +75,7 @@ def test_a_new_session_may_begin_at_zero() -> None:
     assert shown.energy_wh == 150
 
 
-def test_it_counts_on_behind_a_known_restart() -> None:
-    """A meter that begins anew goes on from where it stood; a jump stays a jump."""
+def test_counting_continues_after_a_known_meter_reset_but_jumps_are_still_refused() -> None:
     shown = register()
     assert shown.take(5_100, at_s=200.0) == 100
     assert shown.take(30, at_s=260.0, has_restarted=True) == 130
@@ -88,15 +84,14 @@ def test_it_counts_on_behind_a_known_restart() -> None:
         shown.take(36_900, at_s=500.0, has_restarted=True)
 
 
-def test_parts_of_a_watt_hour_add_up() -> None:
+def test_fractions_of_a_watt_hour_add_up() -> None:
     """Some meters count finer than what is shown."""
     shown = register()
     seen = [shown.take(5_000 + 0.4 * second, at_s=100.0 + second) for second in range(1, 11)]
     assert seen == [0, 0, 1, 1, 2, 2, 2, 3, 3, 4]
 
 
-def test_what_flows_while_nothing_should_is_not_shown() -> None:
-    """It comes afterwards at most as fast as power can flow."""
+def test_energy_measured_while_switched_off_is_reported_only_later_at_rated_power() -> None:
     shown = register()
     shown.take(5_020, at_s=110.0, counts=False)
     assert shown.energy_wh == 0
@@ -104,8 +99,7 @@ def test_what_flows_while_nothing_should_is_not_shown() -> None:
     assert 0 < shown.energy_wh <= METERED_W // 3_600 + 1
 
 
-def test_a_pause_gives_no_time_to_catch_up() -> None:
-    """What a late value had kept back before a pause does not come at once behind it."""
+def test_paused_time_does_not_let_withheld_energy_be_reported_at_once() -> None:
     shown = register()
     shown.take(5_030, at_s=102.0)
     before_wh = shown.energy_wh
@@ -115,8 +109,8 @@ def test_a_pause_gives_no_time_to_catch_up() -> None:
     assert shown.energy_wh <= before_wh + METERED_W // 3_600 + 1
 
 
-def test_what_flowed_before_a_pause_is_shown_behind_it() -> None:
-    """Sixty pauses, each two seconds after the last value, cost nothing."""
+def test_energy_that_flowed_just_before_a_pause_is_reported_after_it() -> None:
+    """Sixty pauses, each two seconds after the last value, lose no energy."""
     shown, at_s, raw_wh = register(), 100.0, 5_000.0
     for _ in range(60):
         at_s, raw_wh = at_s + 10, raw_wh + METERED_W * 10 / 3_600
@@ -130,8 +124,9 @@ def test_what_flowed_before_a_pause_is_shown_behind_it() -> None:
 
 @pytest.mark.heavy
 @given(st.lists(st.tuples(st.floats(0, 200), st.floats(0.1, 60)), max_size=30))
-def test_it_never_falls_nor_outruns(steps: list[tuple[int, float]]) -> None:
-    """Whatever a meter does, what is shown is possible and never more than the meter shows."""
+def test_reported_energy_never_falls_or_exceeds_the_meter_or_rated_power(
+    steps: list[tuple[int, float]],
+) -> None:
     shown, raw_wh, at_s, before_wh = register(), 5_000.0, 100.0, 0
     for step_wh, wait_s in steps:
         at_s += wait_s

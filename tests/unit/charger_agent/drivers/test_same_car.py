@@ -13,7 +13,9 @@ from charger_agent.drivers.same_car import SameCar
     [(30, 60, 5_000), (-30, 60, None)],
     ids=["a reboot", "no reboot"],
 )
-async def test_a_count_that_has_fallen(booted_s, gap_s, device_wh):
+async def test_session_energy_continues_after_a_counter_reset_only_if_the_device_rebooted(
+    booted_s, gap_s, device_wh
+):
     now_us = seen_us = 1_800_000_000_000_000
     car = SameCar("1", MemoryNotes(), SimpleNamespace(now_us=lambda: now_us))
     await car.device_wh(5_000, total_wh=90_000, step_wh=1, is_on=True)

@@ -46,7 +46,9 @@ def box_with(clock=None, **members):
 
 
 @pytest.mark.parametrize(("limit_w", "amperes"), [(1_379, 0), (2_500, 10), (22_000, 32)])
-async def test_a_wallbox_that_restarts_with_its_own_current_is_corrected(limit_w, amperes):
+async def test_current_limit_is_resent_to_a_wallbox_that_restarted_with_its_default(
+    limit_w, amperes
+):
     box = box_with(clock := WireClock())
     await box.open()
     await box.set_limit(limit_w, valid_for_s=60)
@@ -59,7 +61,7 @@ async def test_a_wallbox_that_restarts_with_its_own_current_is_corrected(limit_w
     await box.close()
 
 
-async def test_a_missed_stop_is_repeated():
+async def test_stop_that_an_offline_wallbox_missed_is_repeated():
     box = box_with()
     await box.open()
     await box.set_limit(2_300, valid_for_s=60)
@@ -75,7 +77,7 @@ async def test_a_missed_stop_is_repeated():
 
 
 @pytest.mark.parametrize("error", [ConnectionRefusedError, RuntimeError])
-async def test_a_wallbox_that_takes_no_current_is_read_and_keeps_its_share(error):
+async def test_wallbox_that_refuses_a_new_current_is_still_read_and_keeps_its_power_reserved(error):
     async def refuse(_amperes):
         raise error
 
@@ -95,12 +97,12 @@ async def test_a_wallbox_that_takes_no_current_is_read_and_keeps_its_share(error
 
 
 @pytest.mark.parametrize("members", [{"phases": "3"}, {"meter_step_wh": 1_000}, {"read_s": 60}])
-def test_a_wrong_declaration_is_named(members):
+def test_error_names_an_invalid_class_attribute_of_the_driver(members):
     with pytest.raises(UnknownDriverError, match=next(iter(members))):
         box_with(**members)
 
 
-def test_a_missing_method_is_named():
+def test_error_names_the_methods_that_a_driver_lacks():
     with pytest.raises(UnknownDriverError, match="lacks read, set_current"):
         load_driver("charger_agent:SimpleCharger")
 
@@ -113,7 +115,7 @@ def test_a_missing_method_is_named():
         (lambda _: ChargerReading(has_car=True, power_w=0, energy_wh="7"), "must be a number"),
     ],
 )
-async def test_a_mistake_in_a_method_is_named(read, words):
+async def test_bug_in_a_drivers_read_method_raises_a_descriptive_driver_error(read, words):
     with pytest.raises(DriverError, match=words):
         await box_with(read=read).status()
 
@@ -127,7 +129,9 @@ async def test_a_mistake_in_a_method_is_named(read, words):
         (100, 2_300, CheckVerdict.SKIPPED, "takes too long"),
     ],
 )
-def test_the_doctor_respects_the_declared_step(step_wh, power_w, verdict, words):
+def test_doctors_meter_check_allows_for_the_declared_meter_resolution(
+    step_wh, power_w, verdict, words
+):
     with virtual_loop() as loop:
         clock = SimulatedClock(loop, began_us=0, began_simulated_s=0, speed=1)
         box = box_with(clock, meter_step_wh=step_wh)

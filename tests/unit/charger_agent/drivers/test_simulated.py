@@ -10,14 +10,14 @@ from tests.support.bench_clock import BenchClock
 from tests.support.drivers.setups import driver_setup
 
 
-def test_power_becomes_energy() -> None:
+def test_register_integrates_power_over_time() -> None:
     """Eleven kilowatts for half an hour are five and a half kilowatt-hours."""
     meter = EnergyRegister(started_s=10, energy_wh=7)
     meter.advance(11_000, until_s=1_810)
     assert (meter.energy_wh, meter.at_s) == (5_507, 1_810)
 
 
-def test_fractions_are_kept() -> None:
+def test_register_keeps_fractions_of_a_watt_hour_between_readings() -> None:
     """A thousand readings within one Wh add up to what one reading says."""
     often, once = EnergyRegister(started_s=0), EnergyRegister(started_s=0)
     for step in range(1, 1_001):
@@ -28,8 +28,7 @@ def test_fractions_are_kept() -> None:
     assert often.energy_wh == 4
 
 
-def test_a_clock_set_back_moves_no_meter() -> None:
-    """Time that was counted is not counted again."""
+def test_register_does_not_count_time_twice_if_the_clock_is_set_back() -> None:
     meter = EnergyRegister(started_s=0)
     meter.advance(3_600, until_s=10)
     meter.advance(3_600, until_s=5)
@@ -55,8 +54,7 @@ async def charging(clock: BenchClock, *, seed: int = 1, **options: object) -> Si
     return driver
 
 
-async def test_noise_comes_from_the_seed() -> None:
-    """The same seed gives the same power, another one another."""
+async def test_power_noise_is_determined_by_the_seed() -> None:
     powers = [
         (await (await charging(BenchClock(), seed=seed, ripple=0.05)).meter()).power_w
         for seed in (1, 1, 2)
@@ -64,8 +62,7 @@ async def test_noise_comes_from_the_seed() -> None:
     assert powers[0] == powers[1] != powers[2]
 
 
-async def test_reading_changes_nothing() -> None:
-    """A meter read often shows what one read once shows."""
+async def test_energy_does_not_depend_on_how_often_the_meter_is_read() -> None:
     energies = []
     for readings in (1, 1_000):
         clock = BenchClock()
@@ -77,7 +74,7 @@ async def test_reading_changes_nothing() -> None:
     assert energies[0] == pytest.approx(energies[1], abs=1)
 
 
-async def test_without_noise_it_is_exact() -> None:
+async def test_energy_is_exact_without_noise() -> None:
     """Eleven kilowatts for an hour."""
     clock = BenchClock(50)
     driver = await charging(clock, ripple=0, energy_wh=10)
@@ -87,8 +84,9 @@ async def test_without_noise_it_is_exact() -> None:
 
 
 @pytest.mark.parametrize("valid_for_s", [60, 20.454545454545453, 1 / 3])
-async def test_a_limit_dies_between_readings(valid_for_s: float) -> None:
-    """Power flows until its end, wherever that lies between the meter's microseconds."""
+async def test_power_stops_exactly_when_a_limit_expires_between_readings(
+    valid_for_s: float,
+) -> None:
     clock = BenchClock()
     driver = await charging(clock, ripple=0)
     await driver.set_limit(11_000, valid_for_s=valid_for_s)
@@ -97,8 +95,8 @@ async def test_a_limit_dies_between_readings(valid_for_s: float) -> None:
     assert energy_wh == pytest.approx(11_000 * valid_for_s / 3_600, abs=1)
 
 
-async def test_a_fault_strikes_between_readings() -> None:
-    """Power flows until the fault, not after it, even if nobody looks; repair does not restart."""
+async def test_power_stops_exactly_when_a_fault_occurs_between_readings() -> None:
+    """The end of the fault does not restart the charge."""
     clock = BenchClock()
     driver = await charging(clock, ripple=0, fault_at_s=3_600, fault_for_s=60, fault="wet")
     clock.advance(3_630)
@@ -114,8 +112,8 @@ async def test_a_fault_strikes_between_readings() -> None:
     assert (await driver.meter()).energy_wh == 22_000
 
 
-async def test_a_fault_that_nobody_saw_still_ends_the_session() -> None:
-    """A device that broke and recovered between two calls is switched off, as real ones are."""
+async def test_fault_that_clears_between_two_readings_still_switches_the_charger_off() -> None:
+    """Real devices behave the same way."""
     clock = BenchClock()
     driver = await charging(clock, ripple=0, fault_at_s=3_600, fault_for_s=60)
     clock.advance(7_200)
@@ -123,8 +121,7 @@ async def test_a_fault_that_nobody_saw_still_ends_the_session() -> None:
     assert not (await driver.status()).enabled
 
 
-async def test_a_clock_set_back_counts_nothing() -> None:
-    """The register waits until time has caught up."""
+async def test_charger_counts_no_energy_until_a_clock_that_was_set_back_has_caught_up() -> None:
     clock = BenchClock()
     driver = await charging(clock, ripple=0)
     clock.advance(3_600)
@@ -139,14 +136,12 @@ async def test_a_clock_set_back_counts_nothing() -> None:
     "options",
     [{"ripple": 0.5}, {"energy_wh": -1}, {"fault_for_s": 0}, {"noise": 1}, {"ripple": "loud"}],
 )
-def test_wrong_options_are_named(options: dict[str, object]) -> None:
-    """The driver checks its own table."""
+def test_invalid_driver_options_are_refused(options: dict[str, object]) -> None:
     with pytest.raises(UnknownDriverError, match=r"cannot load the driver 'simulated' .*options"):
         charger(BenchClock(), seed=1, **options)
 
 
-async def test_a_meter_may_begin_at_zero_again() -> None:
-    """After a reset it counts on from nothing, to the exact instant."""
+async def test_meter_counts_from_zero_after_a_configured_reset() -> None:
     clock = BenchClock()
     driver = await charging(clock, ripple=0.0, energy_wh=500, reset_at_s=clock.story_s() + 3_600)
     clock.advance(1_800)
@@ -155,8 +150,7 @@ async def test_a_meter_may_begin_at_zero_again() -> None:
     assert (await driver.meter()).energy_wh == 5_500
 
 
-async def test_a_cable_may_be_pulled() -> None:
-    """Power stops at once and stays off for this car; the next one that is plugged in charges."""
+async def test_pulled_cable_stops_the_power_until_the_next_car_is_plugged_in() -> None:
     clock = BenchClock()
     driver = await charging(clock, ripple=0.0, pulled_at_s=clock.story_s() + 3_600)
     clock.advance(7_200)

@@ -32,13 +32,13 @@ def amperes(site_a, cars, now_s=0):
 
 
 @pytest.mark.parametrize(("has_charged", "turn_s"), [(False, 900), (True, 3_600)])
-def test_a_turn_is_short_for_a_car_that_has_not_charged(has_charged, turn_s):
+def test_power_rotates_sooner_to_a_waiting_car_that_has_not_charged_yet(has_charged, turn_s):
     cars = [car(limit_w=10 * AMPERE_W), car(has_charged=has_charged)]
     assert amperes(10, cars, turn_s - 1) == [10, 0]
     assert amperes(10, cars, turn_s) == [0, 10]
 
 
-def test_with_enough_power_even_resting_and_slow_cars_keep_their_ratings():
+def test_with_enough_power_even_idle_and_slow_cars_get_their_full_rating():
     assert amperes(64, [car(is_resting=True), car(enough_w=AMPERE_W)]) == [32, 32]
 
 
@@ -57,7 +57,7 @@ def idle(limit_a=0, **known):
         (18, [idle(6, tried_s=3_600), idle(6), idle(6)], 3_900, [6, 10, 0]),
     ],
 )
-def test_a_try_has_10_a_where_that_fits_and_lasts_270_s(site_a, cars, now_s, expected):
+def test_idle_car_is_probed_with_up_to_10_a_for_270_s(site_a, cars, now_s, expected):
     assert amperes(site_a, cars, now_s) == expected
 
 
@@ -71,7 +71,7 @@ def test_a_car_gets_the_8_a_that_it_needs_if_the_site_has_them(site_a, expected)
     assert amperes(site_a, [car(needs_w=8 * AMPERE_W), car(), car()]) == expected
 
 
-def test_a_lower_rank_is_served_in_full_first():
+def test_car_with_a_lower_rank_number_is_served_in_full_first():
     assert amperes(46, [car(rank=1), car(), car(rank=1), car(rank=2)]) == [7, 32, 7, 0]
 
 
@@ -79,7 +79,7 @@ def test_a_lower_rank_is_served_in_full_first():
     ("site_w", "capacity_w", "total_a"),
     [(11_000, 11_000, 16), (22_000, 22_000, 32), (44_000, 44_000, 64), (22_000, 11_000, 15)],
 )
-def test_ratings_mean_whole_amperes_but_a_grid_operators_limit_is_exact(
+def test_site_rating_rounds_to_whole_amperes_but_a_grid_operators_limit_is_never_exceeded(
     site_w, capacity_w, total_a
 ):
     site = Site(tuple(Outlet(name, power_w_max=22_000) for name in "ab"), power_w_max=site_w)
@@ -91,7 +91,7 @@ def test_ratings_mean_whole_amperes_but_a_grid_operators_limit_is_exact(
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_no_wire_is_overloaded_and_no_share_is_useless(seed):
+def test_no_phase_is_overloaded_and_each_share_is_0_or_at_least_6_a(seed):
     chance = random.Random(seed)
     for _ in range(50):
         row = SharedLimit(power_w=chance.randrange(4_140, 22_080), outlets=tuple("def"))
@@ -129,7 +129,7 @@ def test_no_wire_is_overloaded_and_no_share_is_useless(seed):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("meter_s", slow_after(1, [10, 60]))
-def test_a_garage_at_32_a(meter_s):
+def test_week_in_a_32_a_garage_has_no_overload_and_delivers_97_percent_of_the_optimum(meter_s):
     """`STAYS=file.csv` plays a month of published stays instead of an invented week."""
     file = os.environ.get("STAYS")
     stays = list(published_stays(Path(file)) if file else invented_stays(7))

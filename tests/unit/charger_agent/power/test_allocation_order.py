@@ -68,7 +68,9 @@ CASES = {
 
 
 @pytest.mark.parametrize(("site_a", "cars", "expected"), CASES.values(), ids=CASES)
-def test_shares(site_a, cars, expected):
+def test_each_combination_of_cars_gets_the_expected_shares_of_the_site_limit(
+    site_a, cars, expected
+):
     assert amperes(site_a, cars) == expected
 
 
@@ -83,11 +85,11 @@ def test_shares(site_a, cars, expected):
         ({"fallbacks_w": {"a": 200}}, [20, 12]),
     ],
 )
-def test_two_cars_share_what_is_not_reserved_of_32_a(reserved, expected):
+def test_two_cars_share_the_current_that_fixed_and_fallback_limits_leave(reserved, expected):
     assert amperes(32, [car(), car()], **reserved) == expected
 
 
 @pytest.mark.parametrize(("is_idle", "usable_w"), [(True, [0, 4_140]), (False, [4_139, 4_140])])
-def test_where_any_power_is_possible_a_try_still_needs_4140_w(is_idle, usable_w):
+def test_probing_an_idle_car_needs_4140_w_even_at_an_outlet_without_a_minimum(is_idle, usable_w):
     claim = PowerClaim(most_w=50_000, is_resting=is_idle)
     assert [claim.usable_w(power_w) for power_w in (4_139, 4_140)] == usable_w

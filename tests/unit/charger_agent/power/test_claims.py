@@ -25,7 +25,9 @@ from charger_agent.visit import SitePause
         ({150: 8, 160: 10}, False, 13),
     ],
 )
-def test_the_wish_of_a_car_that_is_offered_16_a(amperes_by_second, is_idle, demand_a):
+def test_estimated_demand_and_idle_state_follow_what_a_car_draws_of_16_a(
+    amperes_by_second, is_idle, demand_a
+):
     claim = PowerClaim(most_w=32, least_w=6)
     claim.grant(16, 1_000)
     for second, amperes in amperes_by_second.items():
@@ -43,7 +45,9 @@ def test_the_wish_of_a_car_that_is_offered_16_a(amperes_by_second, is_idle, dema
         (6, 6, (0, 0, 0)),
     ],
 )
-def test_turns_and_tries_are_timed_by_the_share(before_a, after_a, switched_raised_tried):
+def test_changing_a_share_updates_the_switch_raise_and_probe_timestamps(
+    before_a, after_a, switched_raised_tried
+):
     claim = PowerClaim(most_w=32, least_w=6, limit_w=before_a)
     claim.grant(after_a, 5)
     assert (claim.switched_s, claim.raised_s, claim.tried_s) == switched_raised_tried
@@ -53,7 +57,9 @@ def test_turns_and_tries_are_timed_by_the_share(before_a, after_a, switched_rais
     ("limit_a", "drawn_a", "is_tried_soon", "least_a"),
     [(6, 6, True, 8), (9, 9, True, 10), (19, 16, True, 6), (16, 3, False, 6), (6, 0, False, 6)],
 )
-def test_a_car_that_stops_and_goes_on_in_a_try(limit_a, drawn_a, is_tried_soon, least_a):
+def test_car_that_stops_at_a_low_limit_is_probed_soon_and_gets_a_higher_minimum(
+    limit_a, drawn_a, is_tried_soon, least_a
+):
     claim = PowerClaim(most_w=32, least_w=6, limit_w=limit_a, has_charged=True)
     claim.observe(drawn_a, 0, ampere_w=1)
     claim.observe(0, 300, ampere_w=1)
@@ -67,7 +73,9 @@ def test_a_car_that_stops_and_goes_on_in_a_try(limit_a, drawn_a, is_tried_soon, 
 
 
 @pytest.mark.parametrize(("charges_s", "least_a"), [([269], 8), ([270], 6), ([270, 10], 8)])
-def test_a_pause_after_a_steady_charge_at_6_a_is_the_cars_own(charges_s, least_a):
+def test_stop_after_a_steady_charge_at_6_a_does_not_raise_the_cars_minimum_current(
+    charges_s, least_a
+):
     claim = PowerClaim(most_w=32, least_w=6, limit_w=10)
     for hour, charge_s in enumerate(charges_s, 1):
         began_s = hour * 3_600
@@ -82,7 +90,7 @@ def test_a_pause_after_a_steady_charge_at_6_a_is_the_cars_own(charges_s, least_a
 @pytest.mark.parametrize(
     ("limit_a", "drawn_a", "due_s"), [(7, 4, 1_170 + 6 * 3_600), (19, 16, 3_600), (6, 5, 3_600)]
 )
-def test_a_car_whose_charge_has_tapered_off_is_tried_rarely(limit_a, drawn_a, due_s):
+def test_car_whose_charge_has_tapered_off_is_probed_rarely(limit_a, drawn_a, due_s):
     claim = PowerClaim(most_w=32, least_w=6, limit_w=limit_a, has_charged=True)
     claim.observe(drawn_a, 0, ampere_w=1)
     claim.observe(0, 300, ampere_w=1)
@@ -92,7 +100,7 @@ def test_a_car_whose_charge_has_tapered_off_is_tried_rarely(limit_a, drawn_a, du
 
 
 @pytest.mark.parametrize(("drawn_a", "is_due"), [(16, True), (4, False)])
-def test_a_car_below_the_rating_of_an_outlet_without_limits_has_not_tapered_off(drawn_a, is_due):
+def test_car_below_the_rating_of_an_on_off_outlet_is_not_taken_for_tapering_off(drawn_a, is_due):
     claim = PowerClaim(most_w=32, least_w=32, limit_w=32, has_charged=True, is_switched_on=True)
     claim.observe(drawn_a, 0, ampere_w=1)
     claim.observe(0, 300, ampere_w=1)
@@ -111,7 +119,7 @@ def test_a_car_below_the_rating_of_an_outlet_without_limits_has_not_tapered_off(
         pytest.param("16+ 10-", False, id="full at 10 A"),
     ],
 )
-def test_a_pause_lasts_until_the_car_takes_power_again(readings, is_running):
+def test_site_caused_pause_lasts_until_the_car_takes_power_again(readings, is_running):
     """A reading comes every 10 s. It has the offered amperes, and a plus if the car takes power."""
     pause = SitePause()
     for number, reading in enumerate(readings.split()):
@@ -121,7 +129,7 @@ def test_a_pause_lasts_until_the_car_takes_power_again(readings, is_running):
 
 
 @pytest.mark.parametrize("is_blocked", [False, True])
-def test_a_probe_stays_due_if_slow_neighbours_have_left_it_no_room(is_blocked):
+def test_probe_of_an_idle_car_stays_due_if_slow_neighbours_blocked_its_power(is_blocked):
     claim = PowerClaim(most_w=32, least_w=6, is_resting=True)
     claim.grant(10, 900)
     claim.grant(0, 915, is_blocked=is_blocked)

@@ -24,12 +24,12 @@ def plan(cars, prices, *, site_w=110_000, left_s=900, **rooms):
     return plan_starts(cars, by_outlet, left_s=left_s, shares_w=sharing(site_w), **rooms)
 
 
-def test_needs_end_with_the_energy():
+def test_forecast_power_ends_when_the_requested_energy_is_delivered():
     cars = [CarLoad(11_000, 5_500, 0, "1"), CarLoad(22_000, 5_500, 0, "2"), CarLoad(0, 5_000)]
     assert plan(cars, NIGHT, left_s=600) == ({}, [33_000, 33_000, 11_000, *[0] * 93])
 
 
-def test_a_car_with_time_takes_the_cheapest_unbroken_stretch():
+def test_car_with_spare_time_is_scheduled_in_the_cheapest_contiguous_window():
     prices = [0.3, 0.0, *[0.3] * 6, *[0.1] * 4, *[0.2] * 4]
     hasty, patient = CarLoad(11_000, 2_750, HOUR / 3, "1"), CarLoad(11_000, 13_750, 6 * HOUR, "2")
     starts_s, powers_w = plan([patient, hasty], prices)
@@ -37,18 +37,18 @@ def test_a_car_with_time_takes_the_cheapest_unbroken_stretch():
     assert powers_w[:14] == [11_000, *[0] * 7, *[11_000] * 5, 0]
 
 
-def test_cars_that_share_a_connection_follow_each_other():
+def test_cars_that_share_a_connection_are_scheduled_one_after_the_other():
     cars = [CarLoad(11_000, 22_000, 13 * HOUR, name) for name in "12"]
     assert plan(cars, NIGHT, site_w=11_000).starts_s == {"1": 4 * HOUR, "2": 6 * HOUR}
 
 
-def test_no_stretch_spans_hours_without_room():
+def test_charging_window_never_spans_hours_without_free_capacity():
     rooms_w = [11_000] * 20 + [0] * 4 + [11_000] * 72
     car = CarLoad(11_000, 22_000, 13 * HOUR, "1")
     assert plan([car], NIGHT, rooms_w=rooms_w).starts_s == {"1": 6 * HOUR}
 
 
-def test_a_car_without_spare_time_charges_whatever_that_costs():
+def test_car_without_spare_time_starts_at_once_whatever_the_price():
     assert not plan([CarLoad(11_000, 11_000, HOUR + 800, "1")], [0.3, *[0.1] * 8]).starts_s
 
 
@@ -74,7 +74,7 @@ def late_cars(cars, prices):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("nights", [30, pytest.param(300, marks=pytest.mark.slow)])
-def test_five_cars_are_ready_whenever_charging_at_once_manages_that(nights):
+def test_scheduling_makes_no_car_late_that_immediate_charging_would_have_ready(nights):
     for seed in range(nights):
         random = Random(seed)
         prices = [random.random() + 1 - seed % 2 * quarter / 20 for quarter in range(192)]
@@ -91,7 +91,7 @@ def test_five_cars_are_ready_whenever_charging_at_once_manages_that(nights):
 
 
 @pytest.mark.parametrize(("other_wh", "ends_h"), [(0, 1), (5_500, 1.5), (22_000, 3), (44_000, 4)])
-def test_a_car_starts_early_enough_to_share_and_to_take_turns(other_wh, ends_h):
+def test_car_starts_early_enough_to_finish_despite_sharing_power_with_another(other_wh, ends_h):
     cars = [CarLoad(11_000, 11_000, 12 * HOUR, "1"), CarLoad(11_000, other_wh, 0, "2")]
     starts_s, _ = plan(cars, range(96, 0, -1), site_w=11_000)
     assert starts_s == {"1": pytest.approx((12 - 1.1 * ends_h) * HOUR - 600, abs=60)}
@@ -101,7 +101,9 @@ def test_a_car_starts_early_enough_to_share_and_to_take_turns(other_wh, ends_h):
     ("site_w", "stays_h", "waiting"),
     [(22_000, 1, "2"), (22_000, 0, "23"), (33_000, 1, "23"), (22_000, 20, "123")],
 )
-def test_no_power_stays_unused_while_a_car_is_short_of_time_and_power(site_w, stays_h, waiting):
+def test_flexible_cars_start_early_while_another_car_is_short_of_time_and_power(
+    site_w, stays_h, waiting
+):
     cars = [
         CarLoad(11_000, 22_000, stays_h * HOUR, "1"),
         CarLoad(11_000, 11_000, 20 * HOUR, "2"),
@@ -119,12 +121,14 @@ def test_no_power_stays_unused_while_a_car_is_short_of_time_and_power(site_w, st
         ([3, 2, 9, 1], 4.3, 3),
     ],
 )
-def test_a_stretch_has_known_prices_and_ends_in_time(hourly, stays_h, start_h):
+def test_charging_window_uses_only_known_prices_and_ends_before_the_departure(
+    hourly, stays_h, start_h
+):
     prices = [price for price in hourly for _ in range(4)]
     starts_s, _ = plan([CarLoad(11_000, 11_000, stays_h * HOUR, "1")], prices, left_s=870)
     assert starts_s == {"1": start_h * HOUR - 30}
 
 
-def test_a_charging_car_asks_for_its_whole_power_for_two_hours_ahead():
+def test_forecast_requests_a_charging_cars_full_power_for_the_next_two_hours():
     _, powers_w = plan([CarLoad(22_000, 90_000, 0, "1")], NIGHT, site_w=11_000)
     assert powers_w == [22_000] * 8 + [0] * 88

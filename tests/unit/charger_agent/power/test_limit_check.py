@@ -46,7 +46,9 @@ def findings(device, outlet, **site):
         ({"fail_safe": NEVER_EXPIRES}, 12_000, {"slice_wh": 100}, ""),
     ],
 )
-def test_each_outlet_gets_its_advice(device, rated_w, site, ending):
+def test_each_outlet_gets_advice_on_settings_that_do_not_fit_its_device(
+    device, rated_w, site, ending
+):
     found = findings(device, {"power_w_max": rated_w}, **site)
     assert [each.outlet for each in found] == (["a", "b"] if ending else [])
     assert all(each.text.endswith(ending) and not each.is_exceeded for each in found)
@@ -61,7 +63,9 @@ def test_each_outlet_gets_its_advice(device, rated_w, site, ending):
         (2_101, OPERATOR, "grid operator"),
     ],
 )
-def test_the_fallbacks_must_fit_together(fallback_w, operator, limit):
+def test_sum_of_fallback_limits_above_the_site_or_operator_limit_is_reported(
+    fallback_w, operator, limit
+):
     found = findings({}, {"fallback_w": fallback_w}, operator=operator)
     assert len(found) == (2 if limit else 0)
     assert all(limit in each.text and each.is_exceeded for each in found)

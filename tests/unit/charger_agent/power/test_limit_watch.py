@@ -65,8 +65,7 @@ async def test_a_charger_that_ignores_its_limit_causes_no_lasting_overload() -> 
     assert sum(site.backend.powers_w.values()) <= SITE_W // 2
 
 
-async def test_a_car_does_not_wait_for_power_that_the_site_never_has() -> None:
-    """Once its charger keeps no limits, it needs more than the connection carries."""
+async def test_charge_ends_if_a_charger_that_ignores_limits_needs_more_than_the_site_has() -> None:
     site = Site(outlets=(outlet("a", Overruled),), site_power_w=SITE_W // 2)
     await site.backend.open()
     car = await site.charge(1)
@@ -85,8 +84,8 @@ class SaysTooMuch(SimulatedCharger):
         return replace(value, power_w=value.power_w * 1_000)
 
 
-async def test_power_that_the_register_does_not_confirm_is_not_reserved() -> None:
-    """It is a wrong unit, and both cars charge."""
+async def test_reported_power_that_the_energy_register_does_not_confirm_is_not_reserved() -> None:
+    """The device uses a wrong unit, so both cars keep charging."""
     site = Site(outlets=(outlet("a", SaysTooMuch), outlet("b")), site_power_w=SITE_W)
     await site.backend.open()
     cars = [await site.charge(1), await site.charge(2)]
@@ -94,7 +93,7 @@ async def test_power_that_the_register_does_not_confirm_is_not_reserved() -> Non
     assert site.limits_w() == {"a": SITE_W // 2, "b": SITE_W // 2}
 
 
-async def test_a_charger_that_follows_its_limit_late_gets_limits_again() -> None:
+async def test_charger_that_obeys_its_limit_late_returns_to_normal_power_sharing() -> None:
     """It counts with its rated power for a moment, and is not taken for one without limits."""
     site = Site(outlets=(outlet("a", Overruled), outlet("b")), site_power_w=SITE_W)
     await site.backend.open()
@@ -110,8 +109,10 @@ async def test_a_charger_that_follows_its_limit_late_gets_limits_again() -> None
 
 
 @pytest.mark.parametrize("building_w", [None, 0])
-async def test_a_car_without_a_sale_is_counted_once(building_w: int | None) -> None:
-    """A meter at the connection shows that power already; else the driver need not tell it."""
+async def test_power_of_a_car_without_a_sale_is_counted_once_with_or_without_a_site_meter(
+    building_w: int | None,
+) -> None:
+    """A meter at the connection already includes that power."""
     meter = None
     if building_w is not None:
         meter = MeterSettings(driver="simulated", options={"building_w": [building_w]})
@@ -135,7 +136,7 @@ class Hosting(SimulatedCharger):
         self.room_w = room_w
 
 
-async def test_a_guest_host_gets_the_power_that_the_sales_leave() -> None:
+async def test_outlet_shared_with_another_back_end_gets_the_power_that_our_sales_leave() -> None:
     site = Site(outlets=(outlet("a"), outlet("b", Hosting)), site_power_w=SITE_W)
     await site.backend.open()
     await site.charge(1, 15_000)

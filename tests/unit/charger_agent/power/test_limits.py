@@ -14,14 +14,13 @@ STREET = SharedLimit(
 )
 
 
-def test_what_one_part_can_not_carry_goes_to_the_other() -> None:
-    """Whoever is held back further down leaves the rest to those who are not."""
+def test_power_that_one_branch_cannot_carry_goes_to_the_other() -> None:
     demands_w = dict.fromkeys("abcd", 22_000)
     assert fair_shares(demands_w, STREET) == {"a": 5_000, "b": 5_000, "c": 20_000, "d": 20_000}
 
 
-def test_what_was_booked_is_kept() -> None:
-    """The others share what it leaves; what is booked and not asked for is theirs as well."""
+def test_booked_power_is_served_first_and_the_rest_is_shared() -> None:
+    """Booked power that is not requested goes to the others too."""
     demands_w = {"a": 8_000, "b": 8_000, "c": 1_000}
     booked_w = {"a": 7_000, "c": 30_000}
     assert fair_shares(demands_w, STREET, booked_w=booked_w) == {"a": 8_000, "b": 2_000, "c": 1_000}
@@ -88,7 +87,7 @@ def fairest(demands_w: dict[str, int], limit: SharedLimit) -> dict[str, float]:
 @pytest.mark.heavy
 @settings(max_examples=40, deadline=None, derandomize=True)
 @given(st.data())
-def test_shares_are_those_of_a_linear_program(data) -> None:
+def test_fair_shares_match_the_solution_of_a_linear_program(data) -> None:
     """Over any tree; whole watts make a difference of one for each limit on the way."""
     names = list("abcdef"[: data.draw(st.integers(1, 6))])
     demands_w = {name: data.draw(st.integers(1, 22_000)) for name in names}
@@ -104,8 +103,7 @@ def test_shares_are_those_of_a_linear_program(data) -> None:
     assert all(abs(shares_w[name] - best_w[name]) <= 4 for name in names), (shares_w, best_w)
 
 
-def test_one_limit_is_shared_as_ever() -> None:
-    """A tree without branches is a site."""
+def test_tree_with_a_single_limit_gives_the_same_shares_as_share_power() -> None:
     demands_w = {"a": 3_700, "b": 11_000, "c": 22_000}
     limit = SharedLimit(power_w=20_001, outlets=("a", "b", "c"))
     assert fair_shares(demands_w, limit) == share_power(demands_w, limit_w=20_001)

@@ -26,7 +26,7 @@ AMPERE_W = 690
         ({15: 13}, 195, (0, 0, False)),
     ],
 )
-def test_a_car_has_time_to_go_from_16_to_10_a(
+def test_car_gets_a_grace_period_before_it_counts_as_exceeding_a_lowered_limit(
     monkeypatch, amperes_by_second, now_s, fading_exceeding_offending
 ):
     device = {"phases_of": 3, "voltage_of": 230, "whole_ampere_w": AMPERE_W, "cable_of": None}
@@ -56,7 +56,7 @@ def test_a_car_has_time_to_go_from_16_to_10_a(
         pytest.param(18, 0, 0, [], id="another car only has to wait"),
     ],
 )
-def test_an_outlet_above_its_half_of_20_kw_is_stopped_if_it_overloads_the_site(
+def test_outlet_above_its_share_is_stopped_only_if_it_overloads_the_site(
     *, a_kw, b_kw, b_share_kw, stopped
 ):
     outlets = tuple(Outlet(name, power_w_max=20_000, power_w_min=4_000) for name in "ab")

@@ -32,14 +32,16 @@ async def new_station(folder, ids):
         yield point
 
 
-async def test_a_good_card_is_accepted_once_the_station_holds_power_back(tmp_path):
+async def test_valid_card_is_accepted_only_after_the_stations_default_limit_is_set(tmp_path):
     async with new_station(tmp_path, []) as point:
         answer = await point.say("Authorize", idTag=CARD)
         assert answer["idTagInfo"]["status"] == "Accepted"
         assert "SetChargingProfile" in dict(point.asked)
 
 
-async def test_the_kiosk_gets_the_card_if_the_set_up_takes_too_long(tmp_path, monkeypatch):
+async def test_card_is_refused_and_passed_to_the_kiosk_if_station_setup_takes_too_long(
+    tmp_path, monkeypatch
+):
     """The station must not start by itself, so the kiosk buys and the agent starts it."""
     monkeypatch.setattr(card_starts, "SET_UP_S", 0.0)
     ids = []

@@ -64,10 +64,10 @@ ANSWERS: list[tuple[str, dict[str, Any], dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("action", "payload", "answer"), ANSWERS)
-async def test_what_is_answered(
+async def test_each_charge_point_request_gets_the_expected_response(
     point: Point, action: str, payload: dict[str, Any], answer: dict[str, Any]
 ) -> None:
-    """Everything that the specification lets a charge point ask."""
+    """This covers every request that the specification allows."""
     assert await point.say(action, **payload) == answer
 
 
@@ -88,10 +88,10 @@ TAKEN: list[tuple[str, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("action", "payload"), TAKEN)
-async def test_transactions_are_always_answered(
+async def test_transaction_messages_never_get_an_error_response(
     point: Point, action: str, payload: dict[str, Any]
 ) -> None:
-    """An error would bring them again, or never."""
+    """After an error, a station would either resend them forever or drop them."""
     answer = await point.say(action, **payload)
     assert isinstance(answer, dict)
     assert ("transactionId" in answer) == (action == "StartTransaction")
@@ -134,15 +134,16 @@ REFUSED: list[tuple[str, dict[str, Any], str]] = [
 
 
 @pytest.mark.parametrize(("action", "payload", "code"), REFUSED)
-async def test_what_is_refused(
+async def test_invalid_request_gets_the_specified_error_code_and_the_connection_stays_open(
     point: Point, action: str, payload: dict[str, Any], code: str
 ) -> None:
-    """With the code of the specification; the connection stays."""
     assert await point.say(action, **payload) == code
     assert "currentTime" in await point.say("Heartbeat")
 
 
-async def test_boot_and_heartbeat_carry_the_clock(charger: Ocpp16Charger, point: Point) -> None:
+async def test_boot_and_heartbeat_responses_carry_the_current_time(
+    charger: Ocpp16Charger, point: Point
+) -> None:
     """A charge point without a clock of its own takes ours."""
     boot = await point.say("BootNotification", chargePointVendor="M", chargePointModel="B")
     assert (boot["status"], boot["interval"]) == ("Accepted", 300)
@@ -153,10 +154,10 @@ async def test_boot_and_heartbeat_carry_the_clock(charger: Ocpp16Charger, point:
         assert abs(at_us - charger._clock.now_us()) < 5_000_000
 
 
-async def test_a_start_of_nobody_is_answered_and_ended(
+async def test_start_with_an_unknown_id_tag_is_answered_invalid_and_stopped_remotely(
     charger: Ocpp16Charger, point: Point, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It gets a transaction id, as the schema asks, and is told that nobody pays."""
+    """It still gets a transaction ID, as the schema requires."""
     monkeypatch.setattr(
         "charger_agent.drivers.ocpp.transactions.unsold_transactions.END_BY_ITSELF_S", 0.0
     )
@@ -167,10 +168,9 @@ async def test_a_start_of_nobody_is_answered_and_ended(
     assert charger._connector.transaction is None
 
 
-async def test_a_refused_transaction_may_end_by_itself(
+async def test_refused_transaction_is_stopped_remotely_only_if_the_station_does_not_end_it(
     charger: Ocpp16Charger, point: Point, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A station that obeys the refusal is not asked for the end, one that does not is."""
     is_over = asyncio.Event()
     monkeypatch.setattr(charger._station.clock, "sleep", lambda _: is_over.wait())
     ended, goes_on = [await point.start("STRANGER", meter=meter) for meter in (1, 2)]
@@ -181,10 +181,10 @@ async def test_a_refused_transaction_may_end_by_itself(
     assert stopped == {"transactionId": goes_on["transactionId"]}
 
 
-async def test_a_repeated_start_is_the_same_transaction(
+async def test_repeated_start_transaction_gets_the_same_transaction_id(
     charger: Ocpp16Charger, point: Point
 ) -> None:
-    """Connector, tag and register tell it while it runs; from another register it is another."""
+    """Connector, tag and start register identify a running transaction."""
     charger._connector.begin(TOKEN)
     first = await point.start()
     assert first["idTagInfo"] == {"status": "Accepted"}
@@ -195,8 +195,10 @@ async def test_a_repeated_start_is_the_same_transaction(
     assert later["transactionId"] > first["transactionId"]
 
 
-async def test_a_token_is_good_for_its_own_connector(charger: Ocpp16Charger, point: Point) -> None:
-    """Case does not matter; at another connector nobody has agreed on anything."""
+async def test_id_tag_is_valid_only_for_its_own_connector_and_session(
+    charger: Ocpp16Charger, point: Point
+) -> None:
+    """Case does not matter."""
     charger._connector.begin(TOKEN)
     assert await point.say("Authorize", idTag=TOKEN.lower()) == {
         "idTagInfo": {"status": "Accepted"}
@@ -209,10 +211,9 @@ async def test_a_token_is_good_for_its_own_connector(charger: Ocpp16Charger, poi
     assert await point.say("Authorize", idTag=TOKEN) == {"idTagInfo": {"status": "Invalid"}}
 
 
-async def test_nothing_late_or_strange_touches_a_session(
+async def test_values_and_stops_of_other_transactions_do_not_affect_the_session(
     charger: Ocpp16Charger, point: Point
 ) -> None:
-    """Values and stops of other transactions are answered, and that is all."""
     charger._connector.begin(TOKEN)
     charger._connector.session.is_enabled = True
     mine = (await point.start(meter=1_000))["transactionId"]
@@ -230,8 +231,10 @@ async def test_nothing_late_or_strange_touches_a_session(
 
 
 @pytest.mark.parametrize("value", ["999999", "500"])
-async def test_one_odd_value_is_left_out(charger: Ocpp16Charger, point: Point, value: str) -> None:
-    """The meter is read again, and what it shows then counts."""
+async def test_single_implausible_meter_value_is_ignored(
+    charger: Ocpp16Charger, point: Point, value: str
+) -> None:
+    """The next plausible value counts again."""
     charger._connector.begin(TOKEN)
     charger._connector.session.is_enabled = True
     mine = (await point.start(meter=20_000))["transactionId"]
@@ -242,10 +245,10 @@ async def test_one_odd_value_is_left_out(charger: Ocpp16Charger, point: Point, v
     assert charger._connector.meter.distrust_reason == ""
 
 
-async def test_a_meter_that_makes_no_sense_is_found_out(
+async def test_meter_that_keeps_sending_implausible_values_is_distrusted(
     charger: Ocpp16Charger, point: Point
 ) -> None:
-    """One odd value after the other ends the session, and never counts."""
+    """None of these values is counted."""
     charger._connector.begin(TOKEN)
     mine = (await point.start(meter=20_000))["transactionId"]
     for number in range(1, 7):
@@ -255,10 +258,10 @@ async def test_a_meter_that_makes_no_sense_is_found_out(
 
 
 @pytest.mark.parametrize("number", [0, -1, None])
-async def test_a_stop_without_an_id_is_that_of_the_only_transaction(
+async def test_stop_without_a_transaction_id_ends_the_only_running_transaction(
     charger: Ocpp16Charger, point: Point, number: int | None
 ) -> None:
-    """There is nothing else that it can mean, and its register is billed."""
+    """Its register is billed."""
     charger._connector.begin(TOKEN)
     charger._connector.session.is_enabled = True
     await point.start(meter=20_000)
@@ -268,10 +271,10 @@ async def test_a_stop_without_an_id_is_that_of_the_only_transaction(
     assert await charger._station.book.open_transactions() == []
 
 
-async def test_who_names_the_transaction_before_means_the_running_one(
+async def test_message_with_the_previous_transaction_id_applies_to_the_running_one(
     charger: Ocpp16Charger, point: Point
 ) -> None:
-    """Some take an id in late; only a stop that comes again is that of the one before."""
+    """Some stations adopt a new ID late. Only a repeated stop belongs to the previous one."""
     charger._connector.begin(TOKEN)
     charger._connector.session.is_enabled = True
     before = (await point.start(meter=20_000))["transactionId"]
@@ -291,8 +294,9 @@ async def test_who_names_the_transaction_before_means_the_running_one(
     assert await charger._station.book.open_transactions() == []
 
 
-async def test_another_tag_begins_what_was_asked_for(charger: Ocpp16Charger, point: Point) -> None:
-    """Only while a start is awaited there: at any other time it is nobody's."""
+async def test_start_with_another_id_tag_is_accepted_only_while_a_remote_start_is_pending(
+    charger: Ocpp16Charger, point: Point
+) -> None:
     charger._connector.begin(TOKEN)
     assert (await point.start("REMOTE"))["idTagInfo"] == {"status": "Invalid"}
     charger._connector.move(TransactionStep.REQUEST)
@@ -337,13 +341,15 @@ def energy_of(*values: dict[str, Any]) -> int | None:
         ([{"value": ""}], None),
     ],
 )
-def test_registers_as_meters_tell_them(values: list[dict[str, Any]], energy_wh: int | None) -> None:
-    """Bare, in kilowatt-hours, by phases; nonsense says nothing."""
+def test_energy_register_is_parsed_from_varied_units_phases_and_formats(
+    values: list[dict[str, Any]], energy_wh: int | None
+) -> None:
+    """Invalid values give None."""
     assert energy_of(*values) == energy_wh
 
 
-def test_power_charge_and_signatures() -> None:
-    """Each is found among the others; a signature is no register."""
+def test_power_state_of_charge_and_signed_values_are_extracted_from_one_sample() -> None:
+    """A signed value does not count as a register."""
     values = [
         {"value": "11.04", "measurand": "Power.Active.Import", "unit": "kW"},
         {"value": "61", "measurand": "SoC", "unit": "Percent"},
@@ -355,7 +361,7 @@ def test_power_charge_and_signatures() -> None:
     assert [each.format for each in sample.signed] == ["OCMF", "SignedData"]
 
 
-def test_a_signed_value_may_come_with_its_key() -> None:
+def test_signed_meter_value_may_include_its_public_key() -> None:
     """So the Open Charge Alliance has it for 1.6 ("Signed Meter Values in OCPP", v1.0)."""
     reported = {
         "signedMeterData": base64.b64encode(b"OCMF|{}|{}").decode(),
@@ -378,8 +384,10 @@ def test_a_signed_value_may_come_with_its_key() -> None:
         ([("Current.Offered", "16", "L1")], None),
     ],
 )
-def test_power_from_currents(values: list[tuple[str, str, str]], power_w: int | None) -> None:
-    """Where power is not told, currents tell it, if they say on which phases."""
+def test_power_is_computed_from_phase_currents_if_it_is_not_reported(
+    values: list[tuple[str, str, str]], power_w: int | None
+) -> None:
+    """Currents without a phase are not used."""
     reported = [
         {"measurand": name, "value": value} | ({"phase": phase} if phase else {})
         for name, value, phase in values
@@ -392,8 +400,9 @@ def test_power_from_currents(values: list[tuple[str, str, str]], power_w: int | 
     ("number", "unit", "step_wh"),
     [("1234", "kWh", 1_000), ("1234.5", "kWh", 100), ("1234567", "Wh", 1), ("12.345", "kWh", 1)],
 )
-def test_steps_of_registers(number: str, unit: str, step_wh: float) -> None:
-    """Digits and unit tell in what steps a register counts."""
+def test_register_resolution_is_derived_from_its_digits_and_unit(
+    number: str, unit: str, step_wh: float
+) -> None:
     (sample,) = samples_of([{"sampledValue": [{"value": number, "unit": unit}]}])
     assert sample.registers[0].step_wh == step_wh
 
@@ -409,12 +418,14 @@ def test_steps_of_registers(number: str, unit: str, step_wh: float) -> None:
         (68, "A", 3, 0.0),
     ],
 )
-def test_amperes_are_whole(power_w: int, unit: str, phases: int, reported: float) -> None:
+def test_power_limit_is_converted_to_whole_amperes(
+    power_w: int, unit: str, phases: int, reported: float
+) -> None:
     assert power_in_unit(power_w, unit=unit, voltage_v=230 * phases) == reported
 
 
-def test_a_limit_for_ever_has_one_period() -> None:
-    """And one that dies has two, whose second one never comes at once; it began a minute ago."""
+def test_permanent_limit_has_one_schedule_period_and_an_expiring_one_has_two() -> None:
+    """The schedule starts a minute in the past, and the second period never starts at once."""
     forever = written_profile(limit_profile(1, Allowance(0.0, math.inf, 6.0, "A")))
     now_us = parse_time(NOW)
     assert now_us is not None
@@ -444,16 +455,17 @@ def test_a_limit_for_ever_has_one_period() -> None:
         (None, "", PLAIN, "A"),
     ],
 )
-async def test_units_of_limits(units: str | None, wanted: str, quirks: Quirks, unit: str) -> None:
-    """What the station takes, unless settings or model say otherwise."""
+async def test_rate_unit_follows_the_station_unless_settings_or_model_override_it(
+    units: str | None, wanted: str, quirks: Quirks, unit: str
+) -> None:
     values = {} if units is None else {"ChargingScheduleAllowedChargingRateUnit": units}
     async with open_driver(rate_unit=wanted) as charger:
         charger._station.features = Configuration(values=values).features(quirks, outlets=1)
         assert charger._station.unit == unit
 
 
-async def test_direct_current_is_told_in_watts() -> None:
-    """Where both are taken: its amperes are those of the battery."""
+async def test_dc_station_gets_its_limits_in_watts() -> None:
+    """This applies if it accepts both units, because its amperes are those of the battery."""
     both = Configuration(values={"ChargingScheduleAllowedChargingRateUnit": "Current,Power"})
     async with open_driver() as charger:
         charger._station.features = both.features(PLAIN, outlets=1)
@@ -461,8 +473,8 @@ async def test_direct_current_is_told_in_watts() -> None:
         assert charger._station.unit == "W"
 
 
-def test_models_are_recognised() -> None:
-    """Whatever the case; an unknown one does as the specification says."""
+def test_quirks_are_looked_up_by_vendor_and_model() -> None:
+    """Case does not matter, and an unknown model has no quirks."""
     assert quirks_of("GO-E Technologies", "charger").no_reservation
     assert quirks_of("Alfen BV", "NG910").extra_fields
     assert quirks_of("Nobody", "") is PLAIN
@@ -481,8 +493,9 @@ def test_models_are_recognised() -> None:
         ("20260301", None),
     ],
 )
-def test_times(text: str, at_us: int | None) -> None:
-    """As stations write them, and what is none."""
+def test_station_timestamps_are_parsed_and_invalid_ones_give_none(
+    text: str, at_us: int | None
+) -> None:
     assert parse_time(text) == at_us
 
 

@@ -47,8 +47,8 @@ def periods(profile: Profile) -> list[tuple[int, float]]:
     return [(row["startPeriod"], row["limit"]) for row in rows]
 
 
-async def test_the_fallback_is_set_before_the_first_session() -> None:
-    """A charge point that forgets all else gives nothing. Its own maximum is not touched."""
+async def test_default_profile_of_0_a_is_set_before_the_first_session() -> None:
+    """A charge point that loses its other profiles gives no power. Its maximum is not touched."""
     async with open_driver() as charger, point_at(charger) as point:
         await charger.begin(TOKEN)
         await charger._station.provisioning.wait_until_done()
@@ -60,8 +60,8 @@ async def test_the_fallback_is_set_before_the_first_session() -> None:
         assert periods(default) == [(0, 0.0)]
 
 
-async def test_a_session_begins_with_a_limit_that_dies() -> None:
-    """The order carries it without an id, and it is told again with the id that we gave."""
+async def test_session_starts_with_a_tx_profile_that_expires_to_0_a() -> None:
+    """The remote start carries it without a transaction ID. It is then resent with the ID."""
     async with open_driver() as charger, point_at(charger) as point:
         await charger.begin(TOKEN)
         await charger._station.provisioning.wait_until_done()
@@ -86,8 +86,8 @@ async def test_a_session_begins_with_a_limit_that_dies() -> None:
         assert (await charger.status()).enabled
 
 
-async def test_a_pause_is_a_limit_of_nothing() -> None:
-    """The transaction goes on, and so does the session."""
+async def test_pause_is_sent_as_a_limit_of_0_a() -> None:
+    """The transaction and the session continue."""
     async with open_driver() as charger, point_at(charger) as point:
         await begun(charger, point)
         await profiles(point)
@@ -98,7 +98,7 @@ async def test_a_pause_is_a_limit_of_nothing() -> None:
         assert periods((await profiles(point))[0])[0] == (0, 16.0)
 
 
-async def test_power_that_is_wanted_during_the_stop_of_a_pause_gets_a_new_transaction(monkeypatch):
+async def test_resuming_while_a_pause_is_stopping_the_transaction_starts_a_new_one(monkeypatch):
     monkeypatch.setattr(transaction_control, "PAUSE_S", 0)
     async with open_driver(limits="none") as charger, point_at(charger) as point:
         transaction = await begun(charger, point, power_w=22_000)
@@ -116,8 +116,7 @@ async def test_power_that_is_wanted_during_the_stop_of_a_pause_gets_a_new_transa
         assert (await status).enabled
 
 
-async def test_the_end_has_the_last_register() -> None:
-    """What the stop says is what the meter shows."""
+async def test_final_energy_comes_from_the_stop_transaction_register() -> None:
     async with open_driver() as charger, point_at(charger) as point:
         transaction = await begun(charger, point)
         ending = asyncio.create_task(charger.finish(StopReason.CREDIT))
@@ -140,8 +139,9 @@ async def test_the_end_has_the_last_register() -> None:
         ("Local", StopReason.LOCAL),
     ],
 )
-async def test_what_ends_by_itself_says_why(reason: str, why: StopReason) -> None:
-    """The session learns it from the status."""
+async def test_stop_by_the_station_is_reported_with_its_reason_and_not_restarted(
+    reason: str, why: StopReason
+) -> None:
     async with open_driver() as charger, point_at(charger) as point:
         transaction = await begun(charger, point)
         await point.say(
@@ -158,8 +158,8 @@ async def test_what_ends_by_itself_says_why(reason: str, why: StopReason) -> Non
 
 
 @pytest.mark.heavy
-async def test_a_link_that_is_cut_for_a_moment_ends_nothing() -> None:
-    """A lower limit cannot be promised: the old one counts until the station has the new one."""
+async def test_brief_disconnection_does_not_end_the_transaction() -> None:
+    """The old limit counts until the station has confirmed the lower one."""
     async with open_driver() as charger:
         async with point_at(charger) as point:
             transaction = await begun(charger, point)
@@ -180,8 +180,8 @@ async def test_a_link_that_is_cut_for_a_moment_ends_nothing() -> None:
             assert (await back.start())["transactionId"] == transaction
 
 
-async def test_a_station_that_stays_away_is_missed() -> None:
-    """If the session ends meanwhile, its transaction is ended when the station is back."""
+async def test_session_ended_while_the_station_is_offline_is_stopped_when_it_reconnects() -> None:
+    """Until then, the driver's calls raise `DriverSilentError`."""
     async with open_driver() as charger:
         async with point_at(charger) as point:
             transaction = await begun(charger, point)
@@ -200,10 +200,10 @@ async def test_a_station_that_stays_away_is_missed() -> None:
             assert order == {"transactionId": transaction}
 
 
-async def test_a_restart_of_the_agent_forgets_no_transaction(
+async def test_open_transaction_is_remembered_after_an_agent_restart(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """A start that comes again has the same id; without a session it is ended."""
+    """A repeated start gets the same ID. Without a session, the transaction is stopped."""
     monkeypatch.setattr(
         "charger_agent.drivers.ocpp.transactions.unsold_transactions.END_BY_ITSELF_S", 0.0
     )
@@ -221,8 +221,7 @@ async def test_a_restart_of_the_agent_forgets_no_transaction(
         assert (await point.start(at="2026-03-01T10:10:00Z"))["transactionId"] > transaction
 
 
-async def test_a_refused_start_is_told() -> None:
-    """A station that says no is believed."""
+async def test_rejected_remote_start_raises_driver_refused_error() -> None:
     async with open_driver() as charger, point_at(charger) as point:
         point.says["RemoteStartTransaction"] = {"status": "Rejected"}
         await charger.begin(TOKEN)
@@ -232,15 +231,14 @@ async def test_a_refused_start_is_told() -> None:
             await charger.enable(True)
 
 
-async def test_nothing_is_enabled_without_a_session() -> None:
+async def test_enable_is_refused_without_a_session() -> None:
     """A token is needed first."""
     async with open_driver() as charger, point_at(charger):
         with pytest.raises(DriverRefusedError, match="begin one before"):
             await charger.enable(True)
 
 
-async def test_a_fault_has_a_name() -> None:
-    """And nothing is begun while it lasts."""
+async def test_station_fault_is_described_and_blocks_starts_until_it_clears() -> None:
     async with open_driver() as charger, point_at(charger) as point:
         await charger.begin(TOKEN)
         await point.state("Faulted", "GroundFailure")
@@ -254,8 +252,8 @@ async def test_a_fault_has_a_name() -> None:
         assert (await charger.status()).fault == ""
 
 
-async def test_reservations_are_kept_where_they_can_be() -> None:
-    """The token, the connector and the end; go-e keeps none, whatever it says."""
+async def test_reservation_is_sent_and_cancelled_only_at_stations_that_support_it() -> None:
+    """A go-e does not support reservations, whatever it reports."""
     async with open_driver() as charger, point_at(charger) as point:
         assert Capability.RESERVATION not in charger.capabilities
         await charger._station.provisioning.wait_until_done()
@@ -274,8 +272,8 @@ async def test_reservations_are_kept_where_they_can_be() -> None:
 
 
 @pytest.mark.heavy
-async def test_a_station_without_limits_is_switched() -> None:
-    """What can only be on or off is stopped for a pause, and begun anew after it."""
+async def test_station_without_smart_charging_is_paused_by_stopping_its_transaction() -> None:
+    """A new transaction starts after the pause."""
     async with open_driver() as charger, point_at(charger) as point:
         point.says["GetConfiguration"] = {
             "configurationKey": [
@@ -299,8 +297,7 @@ async def test_a_station_without_limits_is_switched() -> None:
         assert (await charger.status()).enabled
 
 
-async def test_signed_values_are_passed_on() -> None:
-    """As they came, from the transaction's data too."""
+async def test_signed_values_in_the_stop_transaction_are_passed_on_unchanged() -> None:
     ocmf = 'OCMF|{"FV":"1.0"}|{"SD":"00"}'
     async with open_driver() as charger, point_at(charger) as point:
         transaction = await begun(charger, point)
@@ -316,8 +313,7 @@ async def test_signed_values_are_passed_on() -> None:
         assert (signed.format, signed.data) == ("OCMF", ocmf)
 
 
-async def test_two_outlets_of_one_station() -> None:
-    """They share its connection; two that are one connector are a mistake."""
+async def test_two_outlets_share_one_station_connection_but_not_one_connector() -> None:
     shared = SharedParts()
     both = open_driver(shared=shared), open_driver(shared=shared, connector=2)
     async with both[0] as first, both[1] as second:
@@ -343,7 +339,6 @@ async def test_two_outlets_of_one_station() -> None:
         {"password_file": "/no/such/file"},
     ],
 )
-def test_wrong_options_are_named(options: dict[str, object]) -> None:
-    """In one sentence, at the start."""
+def test_invalid_driver_options_are_refused_at_startup(options: dict[str, object]) -> None:
     with pytest.raises(UnknownDriverError, match="correct this in the settings"):
         driver(**({"connector": 1} | options))  # type: ignore[arg-type]

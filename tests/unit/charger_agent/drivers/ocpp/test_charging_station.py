@@ -32,8 +32,8 @@ def event(number: int, **changes: Any) -> dict[str, Any]:
     } | changes
 
 
-def test_numbers_order_pieces() -> None:
-    """The newest says how things stand, late ones do not, repeated ones change nothing."""
+def test_transaction_events_are_ordered_by_sequence_number() -> None:
+    """The newest event sets the state. Late and repeated events do not."""
     state = TransactionProgress("T1")
     steps = [
         (event(0, info={"chargingState": "EVConnected"}), EventOrder.NEWEST),
@@ -46,8 +46,7 @@ def test_numbers_order_pieces() -> None:
     assert state.missing == []
 
 
-def test_missing_numbers_are_named() -> None:
-    """Not more than some of them."""
+def test_missing_sequence_numbers_are_listed_up_to_ten() -> None:
     state = TransactionProgress("T1")
     state.add_event(event(3))
     assert state.missing == [0, 1, 2]
@@ -55,8 +54,8 @@ def test_missing_numbers_are_named() -> None:
     assert state.missing == [0, 1, 2, 4, 5, 6, 7, 8, 9, 10]
 
 
-def test_an_end_counts_whenever_it_comes() -> None:
-    """Also before events that are older; who charged may be learned late."""
+def test_ended_event_counts_even_if_it_arrives_before_earlier_events() -> None:
+    """The token may arrive later."""
     state = TransactionProgress("T1")
     state.add_event(event(5, eventType="Ended", info={"stoppedReason": "EVDisconnected"}))
     assert (state.is_over, state.stop_reason) == (True, "EVDisconnected")
@@ -65,8 +64,8 @@ def test_an_end_counts_whenever_it_comes() -> None:
 
 
 @pytest.mark.parametrize("trigger", ["Deauthorized", "RemoteStop", "StopAuthorized"])
-def test_a_released_transaction_may_be_granted_again(trigger: str) -> None:
-    """Where it lasts as long as the cable: nobody may charge, until somebody else may."""
+def test_deauthorised_transaction_can_be_authorised_again_with_a_new_token(trigger: str) -> None:
+    """Some stations keep one transaction for as long as the cable is plugged in."""
     state = TransactionProgress("T1")
     state.add_event(event(0, idToken={"idToken": "TW1", "type": "Central"}))
     state.add_event(event(1, triggerReason=trigger))
@@ -93,16 +92,17 @@ def test_a_released_transaction_may_be_granted_again(trigger: str) -> None:
         ({"value": 1, "measurand": "Voltage"}, None),
     ],
 )
-def test_registers_are_read(sampled: dict[str, Any], energy_wh: int | None) -> None:
-    """In their units; what is not the outlet's whole register is none."""
+def test_energy_register_is_parsed_with_its_unit_and_multiplier(
+    sampled: dict[str, Any], energy_wh: int | None
+) -> None:
+    """Values that are not the outlet's energy register are ignored."""
     (sample,) = samples_of([{"timestamp": NOW, "sampledValue": [sampled]}])
     assert [int(each.energy_wh) for each in sample.registers] == (
         [] if energy_wh is None else [energy_wh]
     )
 
 
-def test_signed_values_are_passed_on() -> None:
-    """As text where they are text in Base64, as they came where not."""
+def test_signed_values_are_base64_decoded_if_possible_and_else_passed_on() -> None:
     signed = {"signingMethod": "m", "encodingMethod": "OCMF", "publicKey": "k"}
     data = (base64.b64encode(b"OCMF|{}|{}").decode(), "not base64!")
     sampled = [
@@ -113,8 +113,8 @@ def test_signed_values_are_passed_on() -> None:
     assert {(each.format, each.public_key) for each in sample.signed} == {("OCMF", "k")}
 
 
-def test_a_limit_dies_in_the_station() -> None:
-    """After its life the fallback is what its schedule says; it begins by the station's clock."""
+def test_charging_profile_drops_to_the_fallback_when_the_limit_expires() -> None:
+    """The schedule starts by the station's clock."""
     noon_us = 43_200_000_000
     allowance = Allowance(16.0, 90.7, 0.0, "A")
     profile = written_profile(limit_profile(1, allowance, transaction="T1", station_now_us=noon_us))
@@ -127,8 +127,8 @@ def test_a_limit_dies_in_the_station() -> None:
     assert (profile["transactionId"], profile["chargingProfileKind"]) == ("T1", "Absolute")
 
 
-def test_what_comes_with_a_start_counts_from_its_beginning() -> None:
-    """There is no transaction yet, so its time is relative; and it has no end if there is none."""
+def test_profile_in_a_start_request_is_relative_and_has_no_transaction_id() -> None:
+    """A limit that never expires has a single period."""
     limit = limit_profile(1, Allowance(7.0, math.inf, 0.0, "A"))
     order = start_request(1, token="TW1", number=2**31, profile=limit)
     profile = order["chargingProfile"]
@@ -138,8 +138,8 @@ def test_what_comes_with_a_start_counts_from_its_beginning() -> None:
     assert 0 < order["remoteStartId"] < 2**31
 
 
-def test_variables_know_no_case() -> None:
-    """What was not told is empty; both units leave the choice."""
+def test_station_variables_are_looked_up_case_insensitively() -> None:
+    """An unknown variable is empty. If the station accepts both units, none is fixed."""
     reported = {
         "component": {"name": "smartchargingctrlr"},
         "variable": {"name": "RATEUNIT"},
@@ -156,8 +156,8 @@ def test_variables_know_no_case() -> None:
     )
 
 
-async def test_several_sessions_can_be_without_credit() -> None:
-    """A token stays refused when another one loses its credit, until its session has ended."""
+async def test_each_token_gets_no_credit_until_its_own_session_has_ended() -> None:
+    """Another token that loses its credit does not change that."""
     shared = SharedParts()
     options = {"station": "CS1", "listen": "ws://127.0.0.1:0/ocpp"}
     chargers = [

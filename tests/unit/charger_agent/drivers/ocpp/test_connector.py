@@ -76,8 +76,8 @@ def test_repeated_and_late_values_do_not_update_the_register(again):
     )
 
 
-async def test_a_limit_counts_until_it_has_expired_even_after_a_restart():
-    """A lower one without an answer does not replace it."""
+async def test_earlier_limit_counts_as_possibly_active_until_it_expires_even_after_a_restart():
+    """An unconfirmed lower limit does not replace it."""
     clock, notes = HandClock(), MemoryNotes()
     before, after = (PossibleLimits("CP1/1", clock=clock, notes=notes) for _ in range(2))
     await before.restore()
@@ -127,7 +127,9 @@ def test_withdrawing_a_start_does_not_end_a_running_transaction():
 @pytest.mark.parametrize(
     ("reason", "stopped"), [(StopReason.SELLER, None), (StopReason.CABLE, StopReason.CABLE)]
 )
-def test_a_pause_ends_the_session_only_for_another_reason(reason, stopped):
+def test_transaction_end_during_a_pause_ends_the_session_only_if_we_did_not_request_it(
+    reason, stopped
+):
     connector = running_connector()
     connector.move(TransactionStep.PAUSE)
     connector.set_ended(reason)

@@ -92,8 +92,8 @@ async def their_back_end(port: int = 0) -> AsyncIterator[tuple[TheirBackEnd, str
         yield back_end, f"ws://127.0.0.1:{port}/csms"
 
 
-async def test_their_customers_charge_as_before() -> None:
-    """Their card is theirs to judge; while it charges, the outlet is not ours to sell."""
+async def test_upstream_csms_still_authorises_and_tracks_its_own_customers() -> None:
+    """While one of them charges, the outlet is not for sale."""
     async with (
         their_back_end() as (back_end, url),
         open_driver(forward=url) as charger,
@@ -124,8 +124,8 @@ async def test_their_customers_charge_as_before() -> None:
         assert not any(action == "RemoteStopTransaction" for action, _ in point.asked)
 
 
-async def test_their_customers_get_power_and_count() -> None:
-    """Their limit is our default, so that the back end's own TxProfile wins."""
+async def test_upstream_customers_get_our_limit_as_the_default_profile() -> None:
+    """The back end's own TxProfile therefore takes precedence."""
     async with (
         their_back_end() as (_, url),
         open_driver(forward=url) as charger,
@@ -148,10 +148,10 @@ async def test_their_customers_get_power_and_count() -> None:
         assert charger.unconfirmed_w == 0
 
 
-async def test_they_see_our_sessions_under_a_tag_they_know(
+async def test_our_sessions_are_forwarded_upstream_under_the_configured_id_tag(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Ours need nobody's word; what they refuse of theirs is ended."""
+    """They need no upstream approval. A transaction that the back end refuses is stopped."""
     monkeypatch.setattr(
         "charger_agent.drivers.ocpp.transactions.unsold_transactions.END_BY_ITSELF_S", 0.0
     )
@@ -172,8 +172,9 @@ async def test_they_see_our_sessions_under_a_tag_they_know(
 
 
 @pytest.mark.parametrize("read_only", [True, False])
-async def test_what_they_may_ask(read_only: bool) -> None:
-    """Nothing at first; later all, with our ids of transactions."""
+async def test_upstream_commands_are_refused_if_read_only_and_else_forwarded_with_our_ids(
+    read_only: bool,
+) -> None:
     async with (
         their_back_end() as (back_end, url),
         open_driver(forward=url, forward_read_only=read_only) as charger,
@@ -192,8 +193,10 @@ async def test_what_they_may_ask(read_only: bool) -> None:
         }
 
 
-async def test_what_they_missed_is_told_when_they_are_back(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Transactions in their order, after the last boot; our answers never wait for that."""
+async def test_messages_missed_by_an_offline_csms_are_sent_in_order_when_it_is_back(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """They follow the last boot. Our answers to the station never wait for that."""
     monkeypatch.setattr(csms_proxy, "DIAL_AGAIN_S", 0.02)
     async with their_back_end() as (_, url):
         port = int(url.split(":")[2].split("/")[0])
@@ -208,10 +211,10 @@ async def test_what_they_missed_is_told_when_they_are_back(monkeypatch: pytest.M
             assert received == ["BootNotification", "StatusNotification", "StartTransaction"]
 
 
-async def test_a_restart_of_the_agent_loses_nothing_that_they_missed(
+async def test_messages_queued_for_an_offline_csms_survive_an_agent_restart(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """What was said while they were away is on disk, and told under their own id."""
+    """They are sent under the back end's own transaction ID."""
     monkeypatch.setattr(csms_proxy, "DIAL_AGAIN_S", 0.02)
     notes = MemoryNotes()
     async with their_back_end() as (back_end, url):
@@ -237,8 +240,10 @@ async def test_a_restart_of_the_agent_loses_nothing_that_they_missed(
                 await charger._clock.sleep(0.005)
 
 
-async def test_a_number_beyond_measure_ends_no_link(monkeypatch: pytest.MonkeyPatch) -> None:
-    """JSON allows `1e999999999`: the answer is none, and the back end is told what follows."""
+async def test_huge_json_number_from_the_csms_does_not_close_the_connection(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """JSON allows `1e999999999`."""
     monkeypatch.setattr(csms_proxy, "DIAL_AGAIN_S", 0.02)
     async with (
         their_back_end() as (back_end, url),
@@ -253,10 +258,9 @@ async def test_a_number_beyond_measure_ends_no_link(monkeypatch: pytest.MonkeyPa
         assert back_end.paths == ["/csms/CP1"]
 
 
-async def test_a_back_end_is_dialled_again_after_any_mistake(
+async def test_proxy_reconnects_to_the_csms_after_an_unexpected_exception(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Whatever goes wrong with what it says: it hears of the station again."""
     monkeypatch.setattr(csms_proxy, "DIAL_AGAIN_S", 0.02)
     serve_well, mistakes = (
         csms_proxy.Forwarder._use_connection,

@@ -82,7 +82,7 @@ def life_stop(energy_wh):
         "no values at all",
     ],
 )
-def test_the_delivered_energy_is_counted(start_wh, values, stop):
+def test_delivered_energy_is_counted_correctly_despite_each_register_quirk(start_wh, values, stop):
     """Real stations send each of these; at most one interval's energy may be missing."""
     meter, energy_wh = played(start_wh, values=values, stop=stop)
     assert energy_wh - 20 <= meter.energy_wh <= energy_wh + 0.1
@@ -109,7 +109,7 @@ def test_counting_continues_after_a_register_restarts():
     ],
     ids=["called kWh", "called Wh"],
 )
-def test_the_power_fills_the_steps_of_a_coarse_register(values, step_wh):
+def test_energy_between_the_steps_of_a_coarse_register_is_estimated_from_power(values, step_wh):
     """The estimate between two steps never exceeds the real energy."""
     meter, energy_wh = played(LIFE_WH, values=values, step_wh=step_wh, power_w=RATED_W, samples=100)
     assert energy_wh - 20 <= meter.energy_wh <= energy_wh + 1
@@ -149,7 +149,7 @@ def test_erratic_values_are_reported_as_implausible():
     assert meter.is_implausible
 
 
-def test_a_fraction_beyond_a_whole_start_value_proves_no_power():
+def test_fractional_value_after_a_rounded_start_value_is_not_taken_for_power_flow():
     """In OCPP 1.6, EVerest starts with whole watt-hours, and then sends hundredths."""
     meter = EnergyCounter(LIFE_WH, at_s=0.0, power_w_max=RATED_W)
     meter.add_power(0, at_s=0.6)

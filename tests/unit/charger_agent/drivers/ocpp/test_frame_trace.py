@@ -46,7 +46,7 @@ def test_ids_and_passwords_are_masked(payload):
     assert "***" in frame
 
 
-def test_an_id_is_masked_where_another_frame_quotes_it_or_is_broken():
+def test_id_tag_is_also_masked_in_error_texts_and_truncated_frames():
     frames = shown(
         f'[4,"1","GenericError","no tag {SECRET.lower()}",{{}}]',
         f'[2,"2","Authorize",{{"idTag":"{SECRET}"}}]'.encode(),
@@ -57,7 +57,7 @@ def test_an_id_is_masked_where_another_frame_quotes_it_or_is_broken():
     assert "04FF" not in frames[2]
 
 
-def test_what_staff_need_stays():
+def test_fields_without_secrets_are_not_masked():
     frame = '[3,"1",{"idTagInfo":{"status":"Invalid"},"key":"HeartbeatInterval","value":"300"}]'
 
     assert shown(frame) == [frame]

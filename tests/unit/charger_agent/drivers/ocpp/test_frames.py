@@ -35,15 +35,13 @@ UNREADABLE = [
 
 
 @pytest.mark.parametrize("text", UNREADABLE)
-def test_garbage_is_answered_under_no_id(text: str) -> None:
-    """Nobody can say which message it was, so the answer's id is -1."""
+def test_unparsable_frame_is_refused_under_message_id_minus_one(text: str) -> None:
     with pytest.raises(CallRefusedError) as refused:
         parse(text)
     assert (refused.value.fault, refused.value.message) == (Fault.UNREADABLE, "-1")
 
 
-def test_binary_frames_are_read_where_they_hold_text() -> None:
-    """OCPP over JSON is text, whatever the frame is called."""
+def test_binary_frame_is_parsed_if_it_contains_valid_text() -> None:
     assert parse(b'[2,"a","Heartbeat",{}]') == Call("a", "Heartbeat", {})
     with pytest.raises(CallRefusedError, match="binary"):
         parse(b"\xff\x00")
@@ -67,8 +65,10 @@ def test_binary_frames_are_read_where_they_hold_text() -> None:
         ('[2,"","Heartbeat",{}]', "-1"),
     ],
 )
-def test_a_call_of_another_shape_is_answered_under_its_id(text: str, answer_to: object) -> None:
-    """As its sender wrote it, who learns which call was wrong."""
+def test_malformed_call_is_refused_under_its_own_id_if_that_is_usable(
+    text: str, answer_to: object
+) -> None:
+    """The sender can then tell which call was wrong."""
     with pytest.raises(CallRefusedError) as refused:
         parse(text)
     assert (refused.value.fault, refused.value.message) == (Fault.FRAME, answer_to)
@@ -86,16 +86,18 @@ def test_a_call_of_another_shape_is_answered_under_its_id(text: str, answer_to: 
         ('{"x":' + "[" * DEPTH_MAX + "]" * DEPTH_MAX + "}", Fault.VALUE),
     ],
 )
-def test_a_payload_that_nobody_can_take(payload: str, fault: Fault) -> None:
-    """No object, or one that could not be kept and passed on: told under the call's own id."""
+def test_payload_that_is_not_an_object_or_has_unstorable_values_is_refused(
+    payload: str, fault: Fault
+) -> None:
+    """The error carries the call's own ID."""
     with pytest.raises(CallRefusedError) as refused:
         parse(f'[2,"a","Heartbeat",{payload}]')
     assert (refused.value.fault, refused.value.message) == (fault, "a")
 
 
 @pytest.mark.parametrize(("length", "answered"), [(37, 37), (255, 255), (256, 2)])
-def test_a_long_id_is_refused(length: int, answered: int) -> None:
-    """Under its own id as far as that is no burden."""
+def test_overlong_message_id_is_refused(length: int, answered: int) -> None:
+    """The error repeats the ID if it has at most 255 characters."""
     with pytest.raises(CallRefusedError) as refused:
         parse(f'[2,"{"i" * length}","Heartbeat",{{}}]')
     assert len(str(refused.value.message)) == answered
@@ -122,13 +124,13 @@ def test_a_long_id_is_refused(length: int, answered: int) -> None:
         ("[4]", None),
     ],
 )
-def test_what_frames_mean(text: str, meaning: object) -> None:
-    """Calls, answers, refusals, and what is to be ignored."""
+def test_calls_results_and_errors_are_parsed_leniently(text: str, meaning: object) -> None:
+    """Answers without a usable ID are ignored."""
     assert parse(text) == meaning
 
 
-def test_frames_are_read_as_they_were_written() -> None:
-    """Without white space, fractions as they are."""
+def test_frames_round_trip_through_serialising_and_parsing() -> None:
+    """They have no white space, and decimals stay exact."""
     text = call_frame("1", "SetChargingProfile", {"limit": Decimal("21.4"), "on": True})
     assert text == '[2,"1","SetChargingProfile",{"limit":21.4,"on":true}]'
     assert parse(text) == Call("1", "SetChargingProfile", {"limit": Decimal("21.4"), "on": True})
@@ -138,8 +140,8 @@ def test_frames_are_read_as_they_were_written() -> None:
     )
 
 
-def test_what_is_about_a_transaction_is_taken_whatever_is_around_it() -> None:
-    """It has to be answered: under its own id, and without what nobody can keep."""
+def test_transaction_message_is_accepted_despite_a_malformed_frame_or_values() -> None:
+    """It must be answered under its own ID. Values that cannot be stored are dropped."""
     assert parse('[2,7,"MeterValues",{"a":NaN,"b":0.1}]') == Call(
         7, "MeterValues", {"a": None, "b": Decimal("0.1")}
     )
@@ -147,7 +149,7 @@ def test_what_is_about_a_transaction_is_taken_whatever_is_around_it() -> None:
     assert parse(odd) == Call("x" * 40, "StopTransaction", {"idTag": "?", "meterStop": None})
 
 
-def test_each_version_has_a_name_for_each_fault() -> None:
+def test_each_ocpp_version_has_an_error_code_for_each_fault() -> None:
     """1.6 and 2.0.1 spell some of them differently."""
     assert set(OCPP16.codes) | {Fault.KIND} == set(OCPP201.codes) == set(Fault)
     assert OCPP16.codes[Fault.MISSING] == "OccurenceConstraintViolation"
@@ -159,8 +161,10 @@ def test_each_version_has_a_name_for_each_fault() -> None:
 @pytest.mark.parametrize(
     ("text", "answered"), [('[5,"a","later",{}]', "a"), ("[0]", "-1"), ("[-2,7]", 7)]
 )
-def test_other_kinds_are_told_apart(text: str, answered: object) -> None:
-    """Whether they are answered or ignored, the version decides."""
+def test_unknown_message_type_is_reported_as_its_own_kind_of_fault(
+    text: str, answered: object
+) -> None:
+    """The OCPP version decides whether it is answered or ignored."""
     with pytest.raises(CallRefusedError) as refused:
         parse(text)
     assert (refused.value.fault, refused.value.message) == (Fault.KIND, answered)

@@ -31,8 +31,8 @@ async def begun(charger, point, *, at=NOW):
     return orders
 
 
-async def test_a_start_is_asked_for_without_its_limit():
-    """And at once so the next time, also after a restart of the agent."""
+async def test_remote_start_is_retried_without_its_profile_and_that_quirk_is_remembered():
+    """It is remembered across a restart of the agent."""
     notes = MemoryNotes()
     odd = refuses(lambda order: "chargingProfile" in order)
     async with open_driver(notes=notes) as charger, point_at(charger) as point:
@@ -44,8 +44,7 @@ async def test_a_start_is_asked_for_without_its_limit():
         assert ["chargingProfile" in each for each in orders] == [False]
 
 
-async def test_another_model_has_habits_of_its_own():
-    """What was found out of one box says nothing of the next that stands there."""
+async def test_learned_quirks_are_discarded_when_the_station_model_changes():
     notes = MemoryNotes()
     async with open_driver(notes=notes) as charger, point_at(charger):
         await charger._station.provisioning.wait_until_done()
@@ -68,8 +67,10 @@ async def test_another_model_has_habits_of_its_own():
     ],
     ids=["TxDefaultProfile alone", "6 A at least"],
 )
-async def test_a_limit_is_told_as_it_is_taken(monkeypatch, is_odd, purpose, least_a):
-    """By another purpose, or with no less than a car charges with."""
+async def test_refused_limit_is_resent_in_a_form_that_the_station_accepts(
+    monkeypatch, is_odd, purpose, least_a
+):
+    """It gets another purpose, or a minimum of 6 A."""
     monkeypatch.setattr(transaction_control, "LIMIT_AGAIN_S", ())
     async with open_driver() as charger, point_at(charger) as point:
         point.says["SetChargingProfile"] = refuses(
@@ -85,8 +86,7 @@ async def test_a_limit_is_told_as_it_is_taken(monkeypatch, is_odd, purpose, leas
         assert [each["limit"] for each in periods] == [16.0, float(least_a)]
 
 
-async def test_the_end_of_a_transaction_teaches_no_habit(monkeypatch):
-    """What is refused because all is over shows no other way to tell a limit."""
+async def test_limit_refused_because_the_transaction_ended_is_not_learned_as_a_quirk(monkeypatch):
     monkeypatch.setattr(transaction_control, "ENDING_S", 0.0)
     async with open_driver() as charger, point_at(charger) as point:
         await begun(charger, point)
@@ -103,8 +103,8 @@ async def test_the_end_of_a_transaction_teaches_no_habit(monkeypatch):
         assert charger._station.learned_quirks.known == known
 
 
-async def test_a_station_that_takes_no_limit_at_all_is_switched(monkeypatch):
-    """It sells as one without the profile does; its pause is not told before it is one."""
+async def test_station_that_refuses_all_limits_is_paused_by_stopping_its_transaction(monkeypatch):
+    """A very short pause does not stop it."""
     monkeypatch.setattr(transaction_control, "LIMIT_AGAIN_S", ())
     monkeypatch.setattr(transaction_control, "PAUSE_S", 0.05)
     monkeypatch.setattr(transaction_control, "REFUSING_S", 0.0)
@@ -119,8 +119,7 @@ async def test_a_station_that_takes_no_limit_at_all_is_switched(monkeypatch):
         await point.until_asked("RemoteStopTransaction")
 
 
-async def test_few_keys_are_asked_for_at_once():
-    """Where a station refuses to tell them all it is asked for those that matter."""
+async def test_configuration_is_read_in_small_batches_if_the_station_needs_that():
 
     def report(order):
         wanted = order.get("key", [])
@@ -138,8 +137,8 @@ async def test_few_keys_are_asked_for_at_once():
         assert charger._station.configuration.values == CONFIGURATION
 
 
-async def test_everest_is_recognised_by_few_keys():
-    """It ignores a request that comes just after its boot, and is asked for few from then on."""
+async def test_everest_is_recognised_even_if_configuration_is_read_in_small_batches():
+    """It ignores a request just after its boot, and so is asked for few keys from then on."""
 
     def report(order):
         rows = [{"key": key, "value": "1", "readonly": True} for key in order["key"]]
@@ -152,8 +151,8 @@ async def test_everest_is_recognised_by_few_keys():
         assert charger.starts_once
 
 
-async def test_a_registered_tag_begins_the_session():
-    """Where a station takes no other, the settings name it."""
+async def test_configured_id_tag_is_used_for_the_remote_start():
+    """Some stations accept only registered tags."""
     async with open_driver(id_tag="04A2B3C4D5") as charger, point_at(charger) as point:
         (order,) = await begun(charger, point)
         assert order["idTag"] == "04A2B3C4D5"
@@ -163,8 +162,8 @@ async def test_a_registered_tag_begins_the_session():
 
 
 @pytest.mark.heavy
-async def test_a_cable_may_come_late(monkeypatch):
-    """The session waits, shows a car and no energy, and begins with the transaction."""
+async def test_session_waits_for_a_car_that_is_plugged_in_after_the_remote_start(monkeypatch):
+    """Until the transaction begins, it shows a car and no energy."""
     monkeypatch.setattr(transaction_control, "START_S", 0.0)
     async with open_driver() as charger, point_at(charger) as point:
         await charger.begin(TOKEN)
@@ -180,8 +179,9 @@ async def test_a_cable_may_come_late(monkeypatch):
 
 
 @pytest.mark.heavy
-async def test_nobody_is_waited_for_without_end(monkeypatch):
-    """A start that never comes ends the session; its late transaction is refused."""
+async def test_session_ends_if_its_transaction_never_starts_and_a_late_start_is_refused(
+    monkeypatch,
+):
     monkeypatch.setattr(transaction_control, "START_S", 0.0)
     monkeypatch.setattr(transaction_control, "START_SLACK_S", -60.0)
     async with open_driver() as charger, point_at(charger) as point:
@@ -197,8 +197,7 @@ async def test_nobody_is_waited_for_without_end(monkeypatch):
         assert (await point.start())["idTagInfo"] == {"status": "Invalid"}
 
 
-async def test_a_refused_start_is_refused():
-    """With and without a limit: then the station means it."""
+async def test_start_rejected_with_and_without_a_profile_raises_and_learns_no_quirk():
     async with open_driver() as charger, point_at(charger) as point:
         point.says["RemoteStartTransaction"] = REJECTED
         await charger.begin(TOKEN)

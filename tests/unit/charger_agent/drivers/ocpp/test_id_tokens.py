@@ -10,7 +10,7 @@ from tests.support.ocpp.socket_point import TOKEN, open_driver, point_at
 CARD = "04656B82EB2CDD"
 
 
-async def test_a_start_under_a_card_hides_its_id() -> None:
+async def test_card_id_of_a_started_transaction_appears_in_neither_logs_nor_storage() -> None:
     """The site has asked for a start, and the station begins with the card that is held up."""
     notes = MemoryNotes()
     with capture_logs() as logs:
@@ -27,7 +27,7 @@ async def test_a_start_under_a_card_hides_its_id() -> None:
     assert CARD.encode() not in b"".join((await notes.notes("")).values())
 
 
-async def test_an_odd_message_hides_its_id() -> None:
+async def test_card_id_in_a_malformed_message_is_not_logged() -> None:
     """The id is too long, and also in a field that OCPP does not have."""
     with capture_logs() as logs:
         async with open_driver() as charger, point_at(charger) as point:

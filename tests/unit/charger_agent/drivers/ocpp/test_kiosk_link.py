@@ -105,7 +105,7 @@ async def station(
         (CAR, {"c1": "Preparing", "c3": "Available"}, False),
     ],
 )
-async def test_an_id_is_certain_if_it_can_mean_one_car(
+async def test_id_tag_is_matched_to_an_outlet_with_certainty_only_if_one_car_is_possible(
     tmp_path: Path, ids: list[dict[str, Any]], token: str, states: Any, *, is_certain: bool
 ) -> None:
     """A card's owner may have to plug in yet, or may have a car that is paid for otherwise."""
@@ -122,7 +122,7 @@ async def test_an_id_is_certain_if_it_can_mean_one_car(
         (3, {"c1": "Preparing", "c3": "Preparing"}, []),
     ],
 )
-async def test_a_start_at_an_outlet_proves_no_car(
+async def test_start_with_an_rfid_card_does_not_identify_the_car_with_certainty(
     tmp_path: Path, ids: list[dict[str, Any]], number: int, states: Any, outlets: list[str]
 ) -> None:
     """The station has started without asking, where a cable was; that may be a neighbour's."""
@@ -137,7 +137,7 @@ async def test_a_start_at_an_outlet_proves_no_car(
     assert (ids[0]["outlets"], ids[0]["is_certain"]) == (outlets, False)
 
 
-async def test_a_start_with_a_cars_id_proves_that_car(
+async def test_start_with_an_autocharge_id_identifies_the_car_with_certainty(
     tmp_path: Path, ids: list[dict[str, Any]]
 ) -> None:
     """The id has come through this outlet's cable, so its driver needs no phone."""
@@ -150,7 +150,7 @@ async def test_a_start_with_a_cars_id_proves_that_car(
     assert (ids[0]["outlets"], ids[0]["is_certain"]) == (["bay 2"], True)
 
 
-async def test_a_car_that_has_charged_is_named_until_it_leaves(
+async def test_outlet_is_reported_as_already_served_until_its_charged_car_leaves(
     tmp_path: Path, ids: list[dict[str, Any]]
 ) -> None:
     """It may stay for hours, and is not the car of somebody who wants to pay now."""
@@ -169,7 +169,7 @@ async def test_a_car_that_has_charged_is_named_until_it_leaves(
     assert [each["served"] for each in ids] == [["bay 1"], []]
 
 
-async def test_an_id_comes_with_the_age_of_each_cable(
+async def test_id_tag_is_sent_to_the_kiosk_with_the_time_since_each_plug_in(
     tmp_path: Path, ids: list[dict[str, Any]]
 ) -> None:
     """A stranger may already pay for the car of the card's owner."""
@@ -180,7 +180,7 @@ async def test_an_id_comes_with_the_age_of_each_cable(
     assert 0 <= ids[0]["plugged_before_s"]["bay 2"] < 60
 
 
-async def test_a_cars_id_is_sent_again_after_an_outage_until_the_car_leaves(
+async def test_autocharge_id_is_resent_to_an_unavailable_kiosk_until_the_car_leaves(
     tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its driver has walked away. The next car must not charge with this id."""
@@ -202,7 +202,7 @@ async def test_a_cars_id_is_sent_again_after_an_outage_until_the_car_leaves(
         await until(sending.done, "the end of the attempts")
 
 
-async def test_a_cars_id_is_sent_again_although_somebody_pays(
+async def test_autocharge_id_is_still_resent_if_somebody_else_pays_for_the_outlet(
     tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """That payer may be a stranger, who stops when the id is forgotten."""
@@ -213,7 +213,7 @@ async def test_a_cars_id_is_sent_again_although_somebody_pays(
         assert ids[-1]["outlets"] == []
 
 
-async def test_the_id_of_a_paid_neighbour_ends_no_attempts(
+async def test_autocharge_id_from_a_paid_neighbour_outlet_does_not_stop_retries_of_the_first(
     tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Both ids come with the same unpaid outlet, but only the first has come through its cable."""
@@ -227,7 +227,7 @@ async def test_the_id_of_a_paid_neighbour_ends_no_attempts(
         await until(lambda: CAR in [each["token"] for each in ids[:-3]], "more attempts")
 
 
-async def test_an_id_from_the_same_cables_ends_no_attempts(
+async def test_second_autocharge_id_for_the_same_outlets_does_not_stop_retries_of_the_first(
     tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two cars have come at the same time."""
@@ -238,7 +238,7 @@ async def test_an_id_from_the_same_cables_ends_no_attempts(
         await until(lambda: CAR in [each["token"] for each in ids[:-3]], "more attempts")
 
 
-async def test_a_start_with_a_cars_id_proves_that_car_although_somebody_pays(
+async def test_start_with_an_autocharge_id_identifies_the_car_even_if_the_outlet_is_paid_for(
     tmp_path: Path, ids: list[dict[str, Any]]
 ) -> None:
     """A stranger has bought the outlet just before."""
@@ -252,7 +252,7 @@ async def test_a_start_with_a_cars_id_proves_that_car_although_somebody_pays(
 
 
 @pytest.mark.parametrize("token", [CARD, CAR])
-async def test_an_id_that_has_waited_is_not_sent_for_the_next_car(
+async def test_queued_id_tag_is_dropped_if_its_car_has_left(
     tmp_path: Path, ids: list[dict[str, Any]], token: str
 ) -> None:
     """The kiosk is slow to answer an earlier id, so the driver gives up. Another car comes."""
@@ -268,7 +268,7 @@ async def test_an_id_that_has_waited_is_not_sent_for_the_next_car(
     assert token not in [each["token"] for each in ids]
 
 
-async def test_an_id_comes_with_the_cable_of_a_car_that_charges_without_a_sale(
+async def test_plug_in_times_sent_with_an_id_tag_include_cars_that_charge_without_a_sale(
     tmp_path: Path, ids: list[dict[str, Any]]
 ) -> None:
     """A thief may pay for it at the operator's back end, so that its driver confirms his car."""
@@ -282,7 +282,7 @@ async def test_an_id_comes_with_the_cable_of_a_car_that_charges_without_a_sale(
     ("neighbour", "outlets", "is_certain"),
     [("Available", ["bay 1"], True), ("Preparing", ["bay 1", "bay 2"], False)],
 )
-async def test_a_cars_id_waits_for_the_status_of_its_cable(
+async def test_autocharge_id_is_held_back_until_its_connector_status_arrives(
     tmp_path: Path,
     ids: list[dict[str, Any]],
     monkeypatch: pytest.MonkeyPatch,
@@ -300,7 +300,7 @@ async def test_a_cars_id_waits_for_the_status_of_its_cable(
     assert (ids[0]["outlets"], ids[0]["is_certain"]) == (outlets, is_certain)
 
 
-async def test_a_loose_plug_makes_no_id_certain_for_a_neighbour(
+async def test_briefly_plugged_cars_id_is_not_attributed_to_the_neighbour_with_certainty(
     tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car's cable is reported after its id, and is out again at once."""
@@ -313,7 +313,7 @@ async def test_a_loose_plug_makes_no_id_certain_for_a_neighbour(
     assert not ids[0]["is_certain"]
 
 
-async def test_an_id_comes_with_the_time_of_its_sending(
+async def test_id_tag_message_carries_the_time_it_was_sent(
     tmp_path: Path, ids: list[dict[str, Any]]
 ) -> None:
     """A kiosk that is frozen reads it much later."""

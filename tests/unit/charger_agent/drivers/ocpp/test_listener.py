@@ -119,8 +119,9 @@ async def ask(socket: ClientConnection, frame: str) -> list[Any]:
 @pytest.mark.parametrize(
     "name", ["CP9", "", "CP%2F1", "..%2FCP1", "CP1%00", "CP9/CP1", "CP1/CP3", "ocpp1.6"]
 )
-async def test_strangers_get_404(listener: StationListener, name: str) -> None:
-    """Whatever can mean nobody, or one of several, is nobody."""
+async def test_unknown_or_ambiguous_station_name_gets_404(
+    listener: StationListener, name: str
+) -> None:
     with pytest.raises(InvalidStatus) as refused:
         async with station(listener, name):
             pass
@@ -141,7 +142,7 @@ async def test_strangers_get_404(listener: StationListener, name: str) -> None:
         "/ocpp/%43P1%20",
     ],
 )
-async def test_what_can_only_mean_one_station_comes_in(
+async def test_any_url_variant_that_identifies_exactly_one_station_is_accepted(
     listener: StationListener, path: str
 ) -> None:
     """Stations write their addresses in many ways."""
@@ -150,8 +151,9 @@ async def test_what_can_only_mean_one_station_comes_in(
         assert (await ask(socket, '[2,"a","Heartbeat",{}]'))[0] == 3
 
 
-async def test_two_names_that_differ_in_letters_alone_are_two(listener: StationListener) -> None:
-    """Each is met by its own name, a third way of writing it means nobody."""
+async def test_station_names_that_differ_only_in_case_need_an_exact_match(
+    listener: StationListener,
+) -> None:
     other = Parrot("cp1")
     await listener.join(other)
     async with station(listener, "cp1"):
@@ -198,14 +200,14 @@ class QuickClock(SystemClock):
 
 
 @pytest.mark.parametrize(("pongs", "pings"), [(0, 23), (2, 3)])
-async def test_a_silent_station_is_given_up(pongs: int, pings: int) -> None:
-    """After 40 s where it has answered pings before, and much later where it never does."""
+async def test_silent_station_is_disconnected(pongs: int, pings: int) -> None:
+    """This takes 40 s if it has answered pings before, and much longer if it never has."""
     wire = Silent(frames=0, pongs=pongs)
     await Socket(wire).watch(QuickClock())  # type: ignore[arg-type]
     assert (wire.pings, wire.closed) == (pings, GONE)
 
 
-async def test_a_pong_counts_even_if_a_message_came_first() -> None:
+async def test_pong_counts_as_a_ping_answer_even_if_a_message_arrived_first() -> None:
     """A station whose car charges sends a message between any two pings."""
     pongs: list[asyncio.Future[float]] = []
 
@@ -227,8 +229,8 @@ async def test_a_pong_counts_even_if_a_message_came_first() -> None:
     assert (wire.pings, wire.closed) == (3, GONE)
 
 
-async def test_a_station_that_talks_is_there() -> None:
-    """Whether it answers pings or not: the silence is counted from what was last heard."""
+async def test_station_that_sends_messages_stays_connected_without_answering_pings() -> None:
+    """The timeout counts from its last message."""
     wire = Silent(frames=5, pongs=1)
     socket = Socket(wire)  # type: ignore[arg-type]
     watching = asyncio.create_task(socket.watch(QuickClock()))
@@ -241,8 +243,9 @@ async def test_a_station_that_talks_is_there() -> None:
     assert wire.closed
 
 
-async def test_an_identity_is_percent_encoded(listener: StationListener) -> None:
-    """A slash in it is no slash of the path."""
+async def test_percent_encoded_slash_in_a_station_name_is_accepted(
+    listener: StationListener,
+) -> None:
     async with station(listener, "CP%2F2") as socket:
         assert (await ask(socket, '[2,"a","Heartbeat",{}]'))[0] == 3
 
@@ -251,10 +254,9 @@ async def test_an_identity_is_percent_encoded(listener: StationListener) -> None
     ("user", "password", "status"),
     [("", "", 401), ("", "wrong", 401), ("CP1", HEX_KEY, 401), ("", HEX_KEY, 101)],
 )
-async def test_a_guarded_station_needs_its_password(
+async def test_station_with_a_password_must_send_its_own_name_and_password(
     listener: StationListener, user: str, password: str, status: int
 ) -> None:
-    """Its own, under its own name."""
     if status == 101:
         async with station(listener, "CP3", user=user, password=password) as socket:
             assert (await ask(socket, '[2,"a","Heartbeat",{}]'))[0] == 3
@@ -266,20 +268,21 @@ async def test_a_guarded_station_needs_its_password(
     assert "WWW-Authenticate" in refused.value.response.headers
 
 
-def test_a_hexadecimal_key_is_good_in_both_forms() -> None:
-    """Stations send its digits or its bytes."""
+def test_hexadecimal_key_is_accepted_as_digits_or_as_bytes() -> None:
     assert good_passwords(HEX_KEY) == (HEX_KEY.encode(), bytes.fromhex(HEX_KEY))
     assert good_passwords("pilot") == (b"pilot",)
     assert good_passwords("") == ()
 
 
-async def test_a_station_without_a_version_speaks_1_6(listener: StationListener) -> None:
+async def test_station_that_offers_no_subprotocol_is_treated_as_ocpp_1_6(
+    listener: StationListener,
+) -> None:
     async with connect(listener.url + "CP1") as socket:
         await socket.send('[2,"1","Heartbeat",{}]')
         assert "currentTime" in await socket.recv()
 
 
-async def test_a_newer_station_without_a_version_gets_a_remedy_that_helps(
+async def test_log_advises_choosing_ocpp_j_if_a_newer_station_offers_no_subprotocol(
     listener: StationListener, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def refuse_1_6(self, offered):
@@ -292,7 +295,7 @@ async def test_a_newer_station_without_a_version_gets_a_remedy_that_helps(
     assert any("it names no OCPP version; choose OCPP-J" in line["event"] for line in lines)
 
 
-async def test_a_station_of_version_1_5_is_not_told_to_change_the_driver(
+async def test_log_advises_a_supported_version_if_a_station_offers_only_ocpp_1_5(
     listener: StationListener,
 ) -> None:
     with capture_logs() as lines:
@@ -301,8 +304,10 @@ async def test_a_station_of_version_1_5_is_not_told_to_change_the_driver(
     assert any("not supported; choose 1.6J, 2.0.1 or 2.1" in line["event"] for line in lines)
 
 
-async def test_no_version_in_common(listener: StationListener) -> None:
-    """The handshake is completed without a subprotocol, then the connection is closed."""
+async def test_connection_is_closed_if_there_is_no_common_ocpp_version(
+    listener: StationListener,
+) -> None:
+    """The handshake is completed first, without a subprotocol."""
     async with station(listener, "CP1", "ocpp2.0.1", "mqtt") as socket:
         assert socket.subprotocol is None
         with pytest.raises(ConnectionClosed) as closed:
@@ -332,7 +337,7 @@ async def test_no_version_in_common(listener: StationListener) -> None:
         (f'[2,"{"a" * 37}","Heartbeat",{{}}]', "a" * 37, "ProtocolError"),
     ],
 )
-async def test_wrong_frames_are_answered_and_the_connection_stays(
+async def test_invalid_frame_gets_an_error_response_and_the_connection_stays_open(
     listener: StationListener, frame: str, message: str | int, code: str
 ) -> None:
     """With the code that the specification names; a heartbeat is answered afterwards."""
@@ -347,7 +352,7 @@ async def test_wrong_frames_are_answered_and_the_connection_stays(
         ]
 
 
-async def test_a_frame_over_the_limit_ends_the_connection(listener: StationListener) -> None:
+async def test_frame_over_the_size_limit_closes_the_connection(listener: StationListener) -> None:
     """As WebSocket says; the station may come back at once."""
     async with station(listener) as socket:
         with pytest.raises(ConnectionClosed) as closed:
@@ -358,8 +363,9 @@ async def test_a_frame_over_the_limit_ends_the_connection(listener: StationListe
         assert (await ask(socket, '[2,"a","Heartbeat",{}]' + " " * 100_000))[0] == 3
 
 
-async def test_the_same_id_again_is_answered_again(listener: StationListener) -> None:
-    """A station that repeats itself gets as many answers as it has asked."""
+async def test_call_with_a_repeated_message_id_is_answered_each_time(
+    listener: StationListener,
+) -> None:
     async with station(listener) as socket:
         for _ in range(3):
             await socket.send('[2,"a","Heartbeat",{}]')
@@ -378,10 +384,10 @@ async def test_a_second_connection_replaces_the_first(listener: StationListener)
         assert (await ask(second, '[2,"a","Heartbeat",{}]'))[0] == 3
 
 
-async def test_nobody_takes_the_place_of_a_station_without_a_password(
+async def test_station_without_a_password_cannot_be_displaced_from_another_address(
     listener: StationListener,
 ) -> None:
-    """Whoever calls so from elsewhere is refused while it is there, and it goes on."""
+    """The second connection is refused while the first is alive."""
     async with station(listener) as first:
         with pytest.raises(InvalidStatus) as refused:
             async with station(listener, host="127.0.0.2"):
@@ -392,10 +398,9 @@ async def test_nobody_takes_the_place_of_a_station_without_a_password(
             assert (await ask(again, '[2,"a","Heartbeat",{}]'))[0] == 3
 
 
-async def test_a_station_comes_back_whose_old_socket_is_dead(
+async def test_station_can_reconnect_from_a_new_address_if_its_old_socket_is_unresponsive(
     listener: StationListener, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its network broke: nothing answers there any more, so nobody is kept out for it."""
     monkeypatch.setattr("charger_agent.drivers.ocpp.connection.listener.STILL_HERE_S", 0.2)
     async with station(listener) as first:
         first.transport.pause_reading()
@@ -404,8 +409,8 @@ async def test_a_station_comes_back_whose_old_socket_is_dead(
         first.transport.resume_reading()
 
 
-async def test_calls_are_answered_one_at_a_time() -> None:
-    """Only the answer that was asked for counts; refusals and nonsense are told."""
+async def test_calls_to_a_station_go_one_at_a_time_and_bad_or_missing_answers_raise() -> None:
+    """Only an answer with the call's own ID counts."""
     listener = StationListener("ws://127.0.0.1:0/", clock=SystemClock(), log=structlog.get_logger())
     parrot = Parrot("CP1")
     await listener.join(parrot)
@@ -440,8 +445,9 @@ async def test_calls_are_answered_one_at_a_time() -> None:
     await listener.leave(parrot)
 
 
-async def test_a_port_in_use_is_said(listener: StationListener) -> None:
-    """In one sentence; two stations of one name as well."""
+async def test_port_in_use_and_duplicate_station_name_raise_clear_errors(
+    listener: StationListener,
+) -> None:
     other = StationListener(listener.url, clock=SystemClock(), log=structlog.get_logger())
     with pytest.raises(EndpointInUseError, match="choose another port"):
         await other.join(Parrot("CP1"))

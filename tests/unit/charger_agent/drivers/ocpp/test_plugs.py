@@ -19,12 +19,12 @@ def report(plugs, plug, status, *, is_in_use=False):
         ([(2, "Occupied"), (1, "Occupied"), (2, "Available")], "Available"),
     ],
 )
-def test_the_best_plug_decides_while_idle(reports, status):
+def test_idle_evse_takes_the_status_of_its_most_usable_connector(reports, status):
     plugs = EvsePlugs()
     assert [report(plugs, *each) for each in reports][-1] == status
 
 
-def test_a_plug_that_breaks_ends_its_own_charge_and_leaves_the_other_for_sale():
+def test_faulted_connector_ends_its_own_charge_and_leaves_the_other_available():
     plugs = EvsePlugs()
     report(plugs, 1, "Available")
     report(plugs, 2, "Occupied")
@@ -32,7 +32,7 @@ def test_a_plug_that_breaks_ends_its_own_charge_and_leaves_the_other_for_sale():
     assert plugs.release() == "Available"
 
 
-def test_the_plug_that_a_transaction_names_decides_even_without_its_status():
+def test_other_connectors_status_is_ignored_once_a_transaction_names_its_connector():
     plugs = EvsePlugs()
     plugs.receive_event({"eventType": "Updated", "evse": {"id": 1, "connectorId": 2}})
     assert [report(plugs, 1, it, is_in_use=True) for it in ("Occupied", "Available")] == ["", ""]

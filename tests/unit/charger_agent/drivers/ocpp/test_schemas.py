@@ -51,7 +51,7 @@ def without(name: str) -> dict[str, Any]:
         ),
     ],
 )
-def test_an_invalid_start_is_refused_with_its_fault(
+def test_invalid_start_transaction_is_refused_with_the_matching_fault(
     payload: dict[str, Any], fault: Fault, words: str
 ) -> None:
     """If there are several faults, the same one is always reported."""
@@ -76,7 +76,7 @@ def test_the_time_formats_of_real_stations_are_accepted(timestamp: str) -> None:
     check_request(OCPP16, "StartTransaction", START | {"timestamp": timestamp})
 
 
-def test_unknown_enum_values_and_wrong_steps_are_value_faults() -> None:
+def test_unknown_enum_value_and_empty_list_are_refused_with_the_matching_fault() -> None:
     status = {"connectorId": 1, "errorCode": "NoError", "status": "Sleeping"}
     with pytest.raises(CallRefusedError) as refused:
         check_request(OCPP16, "StatusNotification", status)
@@ -107,7 +107,7 @@ def test_multiples_of_a_tenth_are_checked_exactly(limit: float, fits: bool) -> N
         check_request(OCPP16, "SetChargingProfile", order)
 
 
-def test_only_the_outer_fields_of_an_answer_are_checked() -> None:
+def test_only_top_level_fields_of_a_response_are_validated() -> None:
     """An unknown status is refused, but a field may be missing inside a list."""
     with pytest.raises(CallRefusedError, match="status breaks enum"):
         check_response(OCPP16, "ClearCache", {"status": "Perhaps"})
@@ -126,7 +126,7 @@ def test_only_the_valid_part_of_a_request_is_forwarded() -> None:
 
 
 @pytest.mark.parametrize("dialect", [OCPP16, OCPP201])
-def test_every_action_has_both_schemas(dialect: Any) -> None:
+def test_every_action_has_a_request_and_a_response_schema(dialect: Any) -> None:
     """For every action, a check can only fail because of the payload."""
     for action in dialect.actions:
         for check in (check_request, check_response):
@@ -172,20 +172,20 @@ REPORTED_STOP = {"transactionId": 7, "meterStop": 500, "timestamp": NOW}
         ),
     ],
 )
-def test_invalid_fields_are_read_as_they_were_meant(action, payload, meant):
+def test_invalid_fields_are_coerced_to_the_schema_or_dropped(action, payload, meant):
     """Empty fields are dropped, numbers in text are converted, and words are kept."""
     reported, _ = read_as_meant(OCPP16, action, payload)
     assert reported == meant
 
 
-def test_deviations_are_reported():
+def test_lenient_parsing_reports_each_deviation_from_the_schema():
     """Each has its field and its value; valid fields are not reported."""
     assert read_as_meant(OCPP16, "StopTransaction", REPORTED_STOP)[1] == ()
     (odd,) = read_as_meant(OCPP16, "StopTransaction", REPORTED_STOP | {"reason": "Remotely"})[1]
     assert (odd.field, odd.value) == ("reason", "Remotely")
 
 
-def test_a_single_value_is_read_as_a_list():
+def test_single_object_is_accepted_where_the_schema_expects_a_list():
     """A number is also converted where the schema expects text."""
     value = {"timestamp": NOW, "sampledValue": {"value": 12, "unit": "Hz"}}
     reported, oddities = read_as_meant(

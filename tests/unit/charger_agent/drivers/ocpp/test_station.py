@@ -31,16 +31,16 @@ def receive(station, ours, ahead_s, *, after_s=5, **more):
     return None if station.ahead_us is None else station.ahead_us // US_PER_S
 
 
-def test_the_first_message_shows_it(ours):
-    """Whatever it is; later ones agree within whole seconds."""
+def test_station_clock_offset_is_learned_from_the_first_message(ours):
+    """Later messages that agree within a second do not change it."""
     station = StationClock(ours)
     assert receive(station, ours, 2 * HOUR_S) == 2 * HOUR_S
     assert receive(station, ours, 2 * HOUR_S - 1) == 2 * HOUR_S
     assert station.is_off
 
 
-def test_a_queue_says_nothing(ours):
-    """Its messages are older than what is known, and come all at once."""
+def test_queued_old_messages_do_not_change_the_clock_offset(ours):
+    """They are older than expected, and arrive all at once."""
     station = StationClock(ours)
     receive(station, ours, 0)
     for waited_s in (-900, -600, -300):
@@ -48,16 +48,16 @@ def test_a_queue_says_nothing(ours):
 
 
 @pytest.mark.parametrize("ahead_s", [-2 * HOUR_S, 2 * HOUR_S])
-def test_a_clock_that_is_set_while_it_runs(ours, ahead_s):
-    """What comes from the future is true at once, what seems old when it is seen again."""
+def test_clock_offset_follows_a_station_clock_that_is_reset_while_running(ours, ahead_s):
+    """A future timestamp counts at once, and an old one when it is seen again."""
     station = StationClock(ours)
     receive(station, ours, 0)
     receive(station, ours, ahead_s)
     assert receive(station, ours, ahead_s) == ahead_s
 
 
-def test_an_answer_is_of_now(ours):
-    """It counts at once; a date that is none changes nothing."""
+def test_timestamp_in_a_direct_response_updates_the_clock_offset_at_once(ours):
+    """A missing or invalid timestamp changes nothing."""
     station = StationClock(ours)
     receive(station, ours, 0)
     assert receive(station, ours, -HOUR_S, is_now=True) == -HOUR_S

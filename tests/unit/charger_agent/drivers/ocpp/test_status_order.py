@@ -13,7 +13,9 @@ async def report(point, status, date):
     )
 
 
-async def test_an_older_status_counts_only_if_the_clock_may_have_been_set_back(monkeypatch):
+async def test_status_with_an_older_timestamp_counts_only_if_the_clock_may_have_been_set_back(
+    monkeypatch,
+):
     async with open_driver() as charger, point_at(charger) as point:
         await report(point, "Preparing", LATER)
         await report(point, "Available", EARLIER)

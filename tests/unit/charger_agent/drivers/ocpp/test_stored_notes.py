@@ -33,8 +33,7 @@ async def kept(*, name, value):
     return notes
 
 
-async def test_transactions_of_16():
-    """An open one is known, and its station is asked to end it."""
+async def test_stored_open_ocpp_16_transaction_is_loaded_and_stopped_remotely():
     value = msgspec.msgpack.encode(STARTED)
     notes = await kept(name=f"ocpp16/CP1/{NUMBER}", value=value)
     book = TransactionBook("CP1", clock=SystemClock(), notes=notes, shared_ids={})
@@ -45,8 +44,7 @@ async def test_transactions_of_16():
         assert await point.until_asked("RemoteStopTransaction") == {"transactionId": NUMBER}
 
 
-async def test_transactions_of_201():
-    """Token by id."""
+async def test_stored_ocpp_201_transaction_is_loaded_with_its_token():
     notes = await kept(name="ocpp201/CS1/T1", value=TOKEN.encode())
     assert await OpenTransactions("CS1", notes).load() == {"T1": TOKEN}
 
@@ -62,8 +60,7 @@ async def test_the_evse_of_a_transaction_is_kept_until_its_end():
     assert list(await notes.notes("ocpp201")) == ["ocpp201/CS1/T1"]
 
 
-async def test_messages_for_a_back_end():
-    """What waited for it before the restart is still told, in order."""
+async def test_stored_message_for_the_upstream_csms_is_still_queued_after_a_restart():
     frame = f'[2,"{NUMBER}","StartTransaction",{{"connectorId":1,"idTag":"{TOKEN}"}}]'
     notes = await kept(name="forward/CP1/queue/000000000001", value=frame.encode())
     async with open_driver(notes=notes, forward="ws://127.0.0.1:9/csms") as charger:
@@ -75,7 +72,7 @@ async def test_messages_for_a_back_end():
         )
 
 
-async def test_a_station_that_may_only_have_refused_tenths_gets_limits_again():
+async def test_stored_no_limits_quirk_is_dropped_unless_whole_amperes_were_refused_too():
     notes = MemoryNotes()
     for is_proved in (False, True):
         before, after = (LearnedQuirksStore("CP1", notes=notes, log=get_logger()) for _ in range(2))
@@ -84,7 +81,7 @@ async def test_a_station_that_may_only_have_refused_tenths_gets_limits_again():
         assert after.known.takes_no_limits is is_proved
 
 
-async def test_a_way_that_was_saved_without_a_unit_keeps_its_meaning():
+async def test_limit_format_saved_without_a_unit_loads_as_the_same_format():
     notes = MemoryNotes()
     saved = {"way": 5, "takes_amperes": True, "obeys_late": True}
     await notes.note(f"{NOTE}CP1", msgspec.msgpack.encode(saved))

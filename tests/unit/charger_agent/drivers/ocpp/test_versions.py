@@ -49,7 +49,7 @@ async def test_each_connection_gets_the_newest_version_and_its_schemas():
 
 
 @pytest.mark.parametrize("spoken", [OLD, NEW])
-async def test_the_back_end_chooses_the_version(spoken):
+async def test_upstream_csms_determines_the_ocpp_version_of_the_station(spoken):
     async with (
         central(spoken) as theirs,
         site(forward=theirs.url) as dial,
@@ -60,7 +60,9 @@ async def test_the_back_end_chooses_the_version(spoken):
         assert await theirs.event_log.heard("BootNotification") == [BOOT]
 
 
-async def test_a_station_reconnects_for_a_back_end_that_was_offline(monkeypatch):
+async def test_station_is_reconnected_with_the_upstream_csms_version_once_that_is_online(
+    monkeypatch,
+):
     monkeypatch.setattr(csms_proxy, "DIAL_AGAIN_S", 0.01)
     port = free_port()
     async with site(forward=f"ws://127.0.0.1:{port}/ocpp") as dial, dial(NEW, OLD) as first:
@@ -80,7 +82,9 @@ async def test_a_station_reconnects_for_a_back_end_that_was_offline(monkeypatch)
         (OLD, [6, "a", "NotifyPeriodicEventStream", {}], "MessageTypeNotSupported"),
     ],
 )
-async def test_what_is_not_supported_is_refused(version, frame, code):
+async def test_unsupported_action_or_message_type_gets_the_versions_error_code(
+    version, frame, code
+):
     async with site() as dial, dial(version) as socket:
         assert (await ask(socket, *frame))[:3] == [4, "a", code]
 

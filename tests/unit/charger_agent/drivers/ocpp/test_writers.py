@@ -7,7 +7,7 @@ from pathlib import Path
 from charger_agent.drivers import ocpp
 
 
-def test_each_field_has_one_writer_besides_the_connector():
+def test_each_connector_field_is_written_by_at_most_one_other_module():
     writers = defaultdict(set)
     for file in Path(ocpp.__file__).parent.rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
