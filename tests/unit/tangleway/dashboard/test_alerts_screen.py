@@ -12,7 +12,7 @@ from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
 
 @pytest.mark.heavy
-async def test_each_alert_of_a_large_town_can_be_read_and_a_seller_forgotten():
+async def test_alerts_of_a_large_town_can_be_scrolled_and_a_missing_seller_removed():
     forgotten = []
     viewer = StillViewer(town(200))
     app = DashboardApp(
@@ -29,7 +29,7 @@ async def test_each_alert_of_a_large_town_can_be_read_and_a_seller_forgotten():
 
 
 @pytest.mark.heavy
-async def test_a_fleet_shows_the_worst_cars_first():
+async def test_fleet_view_lists_cars_with_the_worst_problems_first():
     app = DashboardApp(StillViewer(fleet(20)), on_call=True)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.pause()

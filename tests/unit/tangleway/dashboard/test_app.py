@@ -55,8 +55,7 @@ def table(pilot: Pilot[int]) -> LiveTable:
 
 
 @pytest.mark.heavy
-async def test_numbers_go_to_screens() -> None:
-    """Each screen has its number, and escape leads back to the first, never out."""
+async def test_number_keys_switch_screens_and_escape_returns_to_the_first() -> None:
     app = app_of(city())
     async with app.run_test(size=(80, 24)) as pilot:
         for number, pane in enumerate(PANES, 1):
@@ -67,8 +66,7 @@ async def test_numbers_go_to_screens() -> None:
 
 
 @pytest.mark.heavy
-async def test_finding() -> None:
-    """What is typed narrows the table at once; enter keeps it, escape forgets it."""
+async def test_search_filters_the_table_until_escape_clears_it() -> None:
     app = app_of(city(), start="agents")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("slash", *"car-1")
@@ -84,8 +82,7 @@ async def test_finding() -> None:
 
 
 @pytest.mark.heavy
-async def test_the_cursor_stays_on_its_row() -> None:
-    """Sorting, reversing and new rows do not move the cursor to another row."""
+async def test_cursor_stays_on_its_row_when_the_table_is_sorted() -> None:
     app = app_of(city(), start="agents")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("down", "down", "down")
@@ -96,8 +93,7 @@ async def test_the_cursor_stays_on_its_row() -> None:
 
 
 @pytest.mark.heavy
-async def test_moving() -> None:
-    """Each key moves the cursor as far as the help says."""
+async def test_navigation_keys_move_the_table_cursor() -> None:
     app = app_of(city(), start="agents")
     async with app.run_test(size=(80, 24)) as pilot:
         rows = table(pilot).size.height - 2
@@ -116,8 +112,7 @@ async def test_moving() -> None:
 
 
 @pytest.mark.heavy
-async def test_a_click_sorts_and_chooses() -> None:
-    """A head sorts, again the other way round; a row is chosen."""
+async def test_clicking_a_header_sorts_and_clicking_a_row_selects_it() -> None:
     app = app_of(city(), start="agents")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.click(table(pilot), offset=(3, 0))
@@ -127,8 +122,7 @@ async def test_a_click_sorts_and_chooses() -> None:
 
 
 @pytest.mark.heavy
-async def test_holding_still() -> None:
-    """Space holds the picture and says so, space again lets it go on."""
+async def test_space_pauses_and_resumes_the_display() -> None:
     app = app_of(city())
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("space")
@@ -139,7 +133,7 @@ async def test_holding_still() -> None:
 
 
 @pytest.mark.heavy
-async def test_a_key_clears_evidence() -> None:
+async def test_key_a_acknowledges_evidence_alerts() -> None:
     take(model := city(), alarm(2))
     app = app_of(model, start="log")
     async with app.run_test(size=(80, 24)) as pilot:
@@ -149,16 +143,14 @@ async def test_a_key_clears_evidence() -> None:
 
 
 @pytest.mark.heavy
-async def test_copying_an_id() -> None:
-    """The whole name of what is chosen is copied."""
+async def test_key_y_copies_the_id_of_the_selected_row() -> None:
     app = app_of(city(), start="agents")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("y")
         assert app.clipboard == table(pilot).table.cursor
 
 
-def test_every_key_does_something() -> None:
-    """No key is bound to an action that is not there, and none is offered that is not bound."""
+def test_every_key_binding_has_an_action_method() -> None:
     for owner in (DashboardApp, LiveTable, HelpScreen):
         for binding in owner.BINDINGS:
             assert isinstance(binding, Binding)
@@ -166,8 +158,7 @@ def test_every_key_does_something() -> None:
             assert hasattr(owner, f"action_{action}"), binding
 
 
-def test_the_help_names_what_is_there() -> None:
-    """Each screen stands in the help under its key, and no other screen does."""
+def test_help_lists_exactly_the_existing_screens_with_their_keys() -> None:
     [screens] = [text for name, text in KEYS if name == "Screens"]
     for number, pane in enumerate(PANES, 1):
         assert f"{number} {pane.NAME}" in screens
@@ -175,8 +166,7 @@ def test_the_help_names_what_is_there() -> None:
 
 
 @pytest.mark.heavy
-async def test_tab_goes_to_the_other_table() -> None:
-    """The keyboard reaches alerts as well as the log."""
+async def test_tab_moves_the_focus_from_the_log_to_the_alert_table() -> None:
     take(model := city(), alarm(2))
     app = app_of(model, start="log")
     async with app.run_test(size=(80, 24)) as pilot:
@@ -188,8 +178,9 @@ async def test_tab_goes_to_the_other_table() -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("key", ["pageup", "pagedown", "up", "down"])
-async def test_the_palette_is_steady(key: str) -> None:
-    """A key that comes before the palette has written its list does nothing."""
+async def test_navigation_keys_do_not_crash_a_command_palette_that_is_still_loading(
+    key: str,
+) -> None:
     app = app_of(city())
     async with app.run_test(size=(80, 24)) as pilot:
         app.action_command_palette()
@@ -198,8 +189,7 @@ async def test_the_palette_is_steady(key: str) -> None:
 
 
 @pytest.mark.heavy
-async def test_all_that_the_palette_offers_can_be_done() -> None:
-    """Each entry runs; the last one leaves."""
+async def test_every_command_palette_entry_runs_without_error() -> None:
     app = app_of(city())
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("colon")
@@ -248,8 +238,8 @@ async def test_help_fits_a_small_terminal() -> None:
 @pytest.mark.parametrize(
     "keys", [("q",), ("ctrl+c",), ("slash", "q", "ctrl+c"), ("question_mark", "ctrl+c")]
 )
-async def test_leaving(keys: tuple[str, ...]) -> None:
-    """Two keys leave, with exit code 0; Ctrl+C does wherever one is."""
+async def test_q_and_ctrl_c_quit_with_exit_code_zero(keys: tuple[str, ...]) -> None:
+    """Ctrl+C also works in the search box and in the help."""
     app = app_of(city(), start="agents")
     async with app.run_test(size=(80, 24)) as pilot:
         for key in keys[:-1]:
@@ -260,8 +250,7 @@ async def test_leaving(keys: tuple[str, ...]) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_terminal_that_closes_takes_the_screens_down_in_order() -> None:
-    """Time goes on while some parts are gone already, and nothing crashes."""
+async def test_refresh_does_not_crash_while_widgets_are_being_removed() -> None:
     app = app_of(city())
     async with app.run_test(size=(80, 24)):
         await app.query_one(CityMap).remove()
@@ -271,8 +260,7 @@ async def test_a_terminal_that_closes_takes_the_screens_down_in_order() -> None:
 
 
 @pytest.mark.heavy
-async def test_any_size_is_survived() -> None:
-    """From large to hardly anything, on every screen, nothing crashes."""
+async def test_no_screen_crashes_at_any_terminal_size() -> None:
     app = app_of(city())
     async with app.run_test(size=(200, 60)) as pilot:
         for size in ((60, 16), (20, 6), (1, 1), (120, 40)):
@@ -282,8 +270,7 @@ async def test_any_size_is_survived() -> None:
 
 
 @pytest.mark.heavy
-async def test_ascii_shows_nothing_else() -> None:
-    """Where the font has nothing else, nothing else is shown."""
+async def test_ascii_mode_renders_only_ascii_on_every_screen() -> None:
     app = app_of(until(city(), 9), ascii=True)
     async with app.run_test(size=(80, 24)) as pilot:
         for number in range(1, len(PANES) + 1):
@@ -295,21 +282,18 @@ async def test_ascii_shows_nothing_else() -> None:
         assert app.query_one("#bar").text().isascii()  # type: ignore[attr-defined]
 
 
-def test_an_unknown_screen_is_refused() -> None:
-    """Its error names those that there are."""
+def test_unknown_screen_is_refused_with_a_list_of_valid_ones() -> None:
     with pytest.raises(ScreenError, match="agents"):
         app_of(city(), start="moon")
 
 
-def test_an_unknown_theme_is_refused() -> None:
-    """Its error names those that there are, before anything is drawn."""
+def test_unknown_theme_is_refused_with_a_list_of_valid_ones() -> None:
     with pytest.raises(ThemeError, match="tangleway-light"):
         app_of(city(), theme="moon")
 
 
 @pytest.mark.heavy
-async def test_every_theme_is_worn() -> None:
-    """Light, dark, and one of Textual's."""
+async def test_light_dark_and_textual_themes_can_be_applied() -> None:
     for name in ("tangleway-dark", "tangleway-light", "nord"):
         app = app_of(city(), theme=name)
         async with app.run_test(size=(80, 24)):

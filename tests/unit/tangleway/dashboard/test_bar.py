@@ -17,8 +17,7 @@ def bar(model: Model, columns: int) -> str:
     return text([status_bar(model, Signs(), playback_state=PLAYS, columns=columns)])
 
 
-def test_what_goes_first() -> None:
-    """Where there is little room agents go first, then sources; alerts and playback stay."""
+def test_narrow_bar_drops_agents_then_sources_but_keeps_alerts_and_playback() -> None:
     model = model_of(began(), alarm(0))
     assert bar(model, 100).endswith(PLAYS)
     for columns, goes in ((100, ""), (82, "agents"), (62, "ledger")):
@@ -29,8 +28,8 @@ def test_what_goes_first() -> None:
 
 
 @pytest.mark.parametrize(("ok", "mark"), [(True, "✓ all"), (False, "✗ all"), (None, "all")])
-def test_how_it_has_ended(ok: bool | None, mark: str) -> None:
-    """A run that is over says how it went, one that was stopped only that it is over."""
+def test_finished_run_shows_its_result_with_a_pass_or_fail_mark(ok: bool | None, mark: str) -> None:
+    """A run that was stopped has no mark."""
     model = model_of(began())
     assert ending(model, Signs()) is None
     take(model, RunEnded(at_us=at(1), ok=ok, text="all 11 checks hold"))
@@ -40,8 +39,7 @@ def test_how_it_has_ended(ok: bool | None, mark: str) -> None:
     assert "all 11 checks hold" in text([line])
 
 
-def test_a_run_that_starts_misses_nothing() -> None:
-    """Nobody is told to check a node that its runner is just starting; later he is."""
+def test_waiting_for_ledger_banner_is_hidden_while_a_run_is_starting() -> None:
     model = new_model(BEGIN_US, sources={"ledger": "tcp://127.0.0.1:1"})
     assert banner(model, Signs()) is not None
     take(model, began())

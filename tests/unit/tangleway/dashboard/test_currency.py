@@ -16,7 +16,7 @@ from tests.unit.tangleway.dashboard.still import StillViewer, picture
 UNREADABLE = re.compile(r"token|\d\.\d{5}")
 
 
-def test_the_run_is_believed_before_a_seller():
+def test_currency_of_the_run_overrides_that_of_a_sellers_advert():
     model = new_model(BEGIN_US)
     advert = AdvertSeen(at_us=at(1), role="charger", agent="mill", key="", currency="SEK")
     take(model, advert)
@@ -30,7 +30,7 @@ def test_the_run_is_believed_before_a_seller():
     assert currency_in_use() == Currency("EUR")
 
 
-def test_no_seller_turns_the_nodes_tokens_into_euros():
+def test_currency_of_the_node_overrides_that_of_a_sellers_advert():
     model = new_model(BEGIN_US)
     advert = AdvertSeen(at_us=at(1), role="charger", agent="mill", key="", currency="EUR")
     take(model, advert)

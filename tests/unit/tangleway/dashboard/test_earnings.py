@@ -22,7 +22,7 @@ def model():
     )
 
 
-def test_only_the_owners_seller_counts(model):
+def test_earnings_include_only_the_owners_own_seller(model):
     model.owner = Owner((OwnSeller(name="mill", role="car_park"),))
 
     assert [line for line in summary(model) if line.startswith(("earned", "refunded"))] == [
@@ -32,7 +32,7 @@ def test_only_the_owners_seller_counts(model):
     assert status_of(model).earnings.sold_today == 20_000
 
 
-def test_an_owners_sellers_are_added_up(model):
+def test_earnings_of_an_owners_sellers_are_added_up(model):
     model.owner = Owner(
         tuple(OwnSeller(name="mill", role=role) for role in ("charger", "car_park"))
     )
@@ -40,5 +40,5 @@ def test_an_owners_sellers_are_added_up(model):
     assert status_of(model).earnings.sold_today == 420_000
 
 
-def test_without_an_owner_the_sum_says_that_it_is_of_several_sellers(model):
+def test_earnings_without_an_owner_state_the_number_of_sellers(model):
     assert "earned    today 9.42 tokens in 3 sales, this week 9.42, by 3 sellers" in summary(model)

@@ -29,21 +29,18 @@ LATER = {
 
 
 @pytest.mark.heavy
-def test_what_listens_is_loaded_later() -> None:
-    """All screens are there without a socket, a key or a signature."""
+def test_importing_the_screens_loads_no_network_or_crypto_modules() -> None:
     code = "import sys, tangleway.dashboard.terminal; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert not LATER & set(done.stdout.split())
 
 
-def test_a_token_is_a_token() -> None:
-    """The number that is not taken from the ledger is the ledger's."""
+def test_dashboards_token_constant_equals_the_ledgers() -> None:
     assert TOKEN == ledger_core.TOKEN
 
 
 @pytest.mark.heavy
-async def test_the_real_viewer_takes_over() -> None:
-    """At first nothing was heard; then it is seen what the real one knows."""
+async def test_real_viewer_replaces_the_placeholder_once_it_has_loaded() -> None:
     made = asyncio.Event()
     loop = asyncio.get_running_loop()
 
@@ -65,8 +62,7 @@ async def test_the_real_viewer_takes_over() -> None:
 
 
 @pytest.mark.heavy
-async def test_there_may_be_nothing_to_listen_to() -> None:
-    """The error of the real viewer ends the dashboard, and is kept for whoever shows it."""
+async def test_error_while_opening_the_viewer_exits_with_code_2() -> None:
 
     def opening() -> Viewer:
         raise RunFolderError("no run")
@@ -79,8 +75,7 @@ async def test_there_may_be_nothing_to_listen_to() -> None:
 
 
 @pytest.mark.heavy
-async def test_a_run_that_begins_later_is_shown() -> None:
-    """The next run takes the place of one that is over, unless somebody reads a page of it."""
+async def test_newer_run_replaces_a_finished_one_unless_a_detail_page_is_open() -> None:
     over, coming = town(), [StillViewer(model_of(began()))]
     app = DashboardApp(StillViewer(over), newer=lambda: coming.pop() if coming else None)
     async with app.run_test(size=(80, 24)) as pilot:

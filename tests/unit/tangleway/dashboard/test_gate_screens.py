@@ -40,7 +40,7 @@ async def test_a_search_finds_one_of_a_thousand_bays_and_a_receipt_of_yesterday(
 
 
 @pytest.mark.heavy
-async def test_one_key_leads_to_both_sellers_and_a_sale_s_page_leads_back():
+async def test_key_0_cycles_through_parking_and_toll_and_escape_leaves_a_receipt():
     app = gates_app(CAR_PARK, GANTRY)
     async with app.run_test(size=(80, 24)) as pilot:
         await until(lambda: app.viewer.shown.booked, "the sales")
@@ -77,7 +77,7 @@ async def test_the_screens_survive_a_tiny_terminal_in_ascii(has_outlets):
             assert picture(app).isascii()
 
 
-async def test_a_command_is_logged_once_and_only_with_its_outcome():
+async def test_staff_command_is_logged_once_and_only_when_it_has_an_outcome():
     (done,) = CAR_PARK.orders
     old = replace(done, at_us=NOW_US - 25 * HOUR_US)
     link = StillGate(replace(CAR_PARK, orders=(old, done, replace(done, at_us=NOW_US, outcome=""))))
@@ -91,12 +91,12 @@ async def test_a_command_is_logged_once_and_only_with_its_outcome():
     ]
 
 
-def test_the_barriers_of_an_earlier_release_are_listed():
+def test_barriers_reported_by_an_earlier_release_are_listed_as_lanes():
     assert [each.name for each in GateView(barriers=("entry", "exit")).lanes] == ["entry", "exit"]
 
 
 @pytest.mark.parametrize(("noon_s", "hours"), [(1_806_228_000, 23), (1_824_980_400, 25)])
-def test_the_day_s_chart_follows_a_change_of_clocks(noon_s, hours):
+def test_daily_chart_has_23_or_25_hours_on_daylight_saving_days(noon_s, hours):
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("TZ", "Europe/Berlin")
         time.tzset()

@@ -34,12 +34,11 @@ def city(*, quorum: int = 0) -> Model:
     return until(model, 5)
 
 
-def test_nothing_is_known() -> None:
+def test_health_line_shows_no_data_yet_before_any_message() -> None:
     assert "no data yet" in text([health(model_of(), Signs())])
 
 
-def test_whether_all_is_well() -> None:
-    """Each fault has its word."""
+def test_health_line_shows_the_supply_check_and_the_signing_validators() -> None:
     model = city(quorum=1)
     assert "✓ the ledger adds up" in text([health(model, Signs())])
     assert "2 of 2 validators sign" in text([health(model, Signs())])
@@ -47,8 +46,7 @@ def test_whether_all_is_well() -> None:
     assert "✗ THE LEDGER DOES NOT ADD UP" in text([health(model, Signs())])
 
 
-def test_alerts_come_first() -> None:
-    """Open alerts take at most half the lines; below are the newest words."""
+def test_alerts_come_before_log_lines_and_take_at_most_half_the_rows() -> None:
     model = city()
     for number in range(9):
         take(model, alarm(5 + number / 10, f"liar-{number}"))

@@ -22,22 +22,19 @@ def words(lines: list[Line]) -> str:
     return "\n".join("".join(span.text for span in line).rstrip() for line in lines)
 
 
-def test_money_that_is_not_there() -> None:
-    """Lost money is shouted, in a word."""
+def test_supply_mismatch_is_shown_as_not_conserved() -> None:
     model = model_of(metrics(0, balances=SUPPLY - 6, holds=5))
     assert "NOT CONSERVED" in words(ledger_lines(model, Signs()))
 
 
-def test_where_nobody_signs() -> None:
-    """It says so, and calls nothing final."""
+def test_ledger_without_validators_shows_a_notice_and_no_finality() -> None:
     text = words(ledger_lines(model_of(ledger_state(0), metrics(1), final(2, 3)), Signs()))
     assert "No validators: a payment counts once the node has accepted it." in text
     assert "3 final" not in text
     assert "latency" not in text
 
 
-def test_who_is_active_of_two_nodes() -> None:
-    """One that takes over is named; where nobody stands by, that is said."""
+def test_active_and_standby_nodes_are_shown_through_a_failover() -> None:
     model = model_of(ledger_state(0), process(1, "node", "ready"))
     assert "active" not in words(ledger_lines(model, Signs()))
     take(model, process(2, "second-node", "standby"))
@@ -48,7 +45,7 @@ def test_who_is_active_of_two_nodes() -> None:
     assert "second-node is active   none is on standby" in words(ledger_lines(model, Signs()))
 
 
-def test_the_operator_who_orders_is_named_and_a_lost_validator_is_not() -> None:
+def test_ordering_operator_is_shown_and_a_removed_validator_is_not() -> None:
     model = model_of(ledger_state(0, quorum=2, validators=("first", "city"), ordered_by="founder"))
     take(model, ledger_state(1, quorum=1, validators=("city",), ordered_by="city"))
     text = words(ledger_lines(model, Signs()))
@@ -61,13 +58,11 @@ def process(second: float, name: str, state: str) -> ProcessChanged:
     return ProcessChanged(at_us=at(second), name=name, state=state)
 
 
-def test_nothing_is_known() -> None:
-    """Before the node has spoken there is no number that could be taken for one."""
+def test_screen_shows_only_a_no_data_notice_before_the_first_message() -> None:
     assert words(ledger_lines(model_of(), Signs())) == " no data from the ledger yet"
 
 
-def test_much_is_cut_and_says_so() -> None:
-    """Dozens of validators and verdicts leave room for each other, in ASCII where wanted."""
+def test_long_validator_and_verdict_lists_are_truncated_with_a_count() -> None:
     names = tuple(f"validator {number}" for number in range(30))
     model = model_of(ledger_state(0, quorum=20, validators=names), metrics(0), records(0, 0))
     take(model, final(1, 1, names[0]))

@@ -28,8 +28,7 @@ def place(app: DashboardApp, name: str) -> tuple[int, int]:
 
 
 @pytest.mark.heavy
-async def test_choosing_on_the_map() -> None:
-    """Arrows and clicks choose; one line says more, and the list follows."""
+async def test_click_or_arrow_selects_an_agent_on_the_map_and_in_the_list() -> None:
     app = app_of("map")
     async with app.run_test(size=(120, 30)) as pilot:
         assert chosen(app) is None
@@ -42,8 +41,7 @@ async def test_choosing_on_the_map() -> None:
 
 
 @pytest.mark.heavy
-async def test_several_at_one_place() -> None:
-    """Another click at the same place chooses the next one there."""
+async def test_repeated_clicks_cycle_through_agents_at_the_same_place() -> None:
     app = app_of("map")
     async with app.run_test(size=(80, 24)) as pilot:
         seen = set()
@@ -54,8 +52,7 @@ async def test_several_at_one_place() -> None:
 
 
 @pytest.mark.heavy
-async def test_choosing_in_the_list() -> None:
-    """Who is chosen in the list is pointed at on the map."""
+async def test_selecting_an_agent_in_the_list_selects_it_on_the_map() -> None:
     app = app_of("map")
     async with app.run_test(size=(120, 30)) as pilot:
         await pilot.press("tab", "end")
@@ -65,8 +62,8 @@ async def test_choosing_in_the_list() -> None:
 
 
 @pytest.mark.parametrize("start", ["agents", "overview"])
-async def test_where_somebody_is(start: str) -> None:
-    """`m` leads from a list to the map, and points at who was chosen; without anybody it stays."""
+async def test_key_m_shows_the_selected_agent_on_the_map(start: str) -> None:
+    """Without a selection, the screen does not change."""
     app = app_of(start)
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("m")
@@ -78,8 +75,7 @@ async def test_where_somebody_is(start: str) -> None:
 
 
 @pytest.mark.heavy
-async def test_the_small_map_leads_to_the_large_one() -> None:
-    """Who is clicked on the overview is pointed at on the map."""
+async def test_clicking_a_car_on_the_overview_map_selects_it_on_the_map_screen() -> None:
     app = app_of("overview")
     async with app.run_test(size=(120, 40)) as pilot:
         small = app.query_one("#small-city", CityMap)
@@ -90,8 +86,7 @@ async def test_the_small_map_leads_to_the_large_one() -> None:
 
 
 @pytest.mark.heavy
-async def test_finding_on_the_map() -> None:
-    """What is looked for is all that is left of the cars."""
+async def test_search_hides_non_matching_cars_on_the_map() -> None:
     app = app_of("map")
     async with app.run_test(size=(80, 24)) as pilot:
         before = picture(app).count("●")
@@ -102,8 +97,7 @@ async def test_finding_on_the_map() -> None:
 
 
 @pytest.mark.heavy
-async def test_clicking_on_a_screen_s_name() -> None:
-    """The upper line leads to the screens, also where it has room for keys alone."""
+async def test_clicking_a_tab_opens_its_screen_even_in_a_narrow_terminal() -> None:
     app = app_of("log")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.click("#tabs", offset=(15, 0))

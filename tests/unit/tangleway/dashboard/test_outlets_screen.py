@@ -67,7 +67,7 @@ async def shown(app, text):
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 45)])
-async def test_twelve_outlets_fit_and_names_stay_text(size):
+async def test_twelve_outlets_fit_and_names_are_not_parsed_as_markup(size):
     app = app_of(RecordingSite(12))
     async with app.run_test(size=size):
         await shown(app, "CP12/1")
@@ -97,7 +97,7 @@ async def test_the_last_of_a_hundred_outlets_can_be_reached():
         (["down", "down", "c"], {"verb": "resume", "target": "3"}),
     ],
 )
-async def test_a_key_sends_its_command_once_it_has_a_reason(keys, command):
+async def test_command_key_sends_its_command_only_after_a_reason_is_entered(keys, command):
     site = RecordingSite(3)
     app = app_of(site, start="overview")
     async with app.run_test(size=(120, 35), notifications=True) as pilot:
@@ -121,7 +121,7 @@ async def test_escape_cancels_a_command():
         assert not site.commands
 
 
-async def test_an_earlier_sale_is_refunded_from_the_outlets_past():
+async def test_earlier_sale_can_be_refunded_from_the_outlets_history():
     site = RecordingSite(3)
     app = app_of(site)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -138,7 +138,7 @@ async def test_an_earlier_sale_is_refunded_from_the_outlets_past():
         ]
 
 
-async def test_the_key_refunds_all_parts_of_an_interrupted_charge():
+async def test_refund_key_refunds_all_parts_of_an_interrupted_charge():
     site = RecordingSite(3, parts_to_refund=lambda receipt: [OLD_SALE, receipt])
     app = app_of(site)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -151,7 +151,7 @@ async def test_the_key_refunds_all_parts_of_an_interrupted_charge():
         assert site.commands[0]["target"] == f"{OLD_SALE} {LAST_SALE}"
 
 
-async def test_the_key_refunds_nothing_that_the_kiosk_could_not_pass_on():
+async def test_refund_key_shows_an_error_if_the_kiosk_cannot_forward_the_refund():
     def too_old(_receipt):
         raise RefusedError("pay the visitor yourself")
 
@@ -164,7 +164,7 @@ async def test_the_key_refunds_nothing_that_the_kiosk_could_not_pass_on():
         assert "Refund receipt" not in picture(app)
 
 
-async def test_without_the_socket_telemetry_is_shown_and_keys_do_nothing(tmp_path):
+async def test_without_the_control_socket_the_screen_is_read_only_and_shows_telemetry(tmp_path):
     outlets = {"left": "plugged", "right": "faulted"}
     telemetry = news(0, "mill", "seller", outlets=outlets, faults={"right": "too hot"})
     app = app_of(SiteLink("mill", socket=tmp_path / "mill.sock"), telemetry)
@@ -177,7 +177,7 @@ async def test_without_the_socket_telemetry_is_shown_and_keys_do_nothing(tmp_pat
         assert "Stop the sale" not in picture(app)
 
 
-async def test_the_sessions_name_a_buyer_as_the_site_does():
+async def test_sessions_screen_uses_the_sites_name_for_a_buyer():
     site = RecordingSite(1)
     sale = SiteEvent(
         at_us=1, kind=SiteEventKind.SALE, receipt=LAST_SALE + "00", who="card 380d6ad1"

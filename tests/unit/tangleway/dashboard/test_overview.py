@@ -64,7 +64,7 @@ def highlighted(lines):
         ),
     ],
 )
-def test_a_purchase_in_four_steps(received, expected):
+def test_purchase_panel_describes_each_step_and_fits_a_small_size(received, expected):
     model = model_of(*received)
     [purchase] = followable(model)
     assert expected in words(purchase_lines(model, purchase, Signs(), columns=42, rows=15))
@@ -75,11 +75,11 @@ def test_a_purchase_in_four_steps(received, expected):
     assert max(map(width, smallest)) <= 29
 
 
-def test_an_offer_that_may_still_be_rejected_is_not_followed():
+def test_purchase_panel_does_not_follow_an_offer_before_the_agreement():
     assert followable(model_of(*AGREED_SESSION[:-3])) == []
 
 
-def test_lines_lead_to_the_real_parents():
+def test_tangle_edges_connect_a_transaction_to_its_actual_parents():
     model = model_of(began(), records(1, 0, 1, 2), records(2, 3, parents=(0, 1)))
     cells = entry_cells(model.tangle, (), columns=76, rows=9)
     expected = Canvas(76, 9, Signs())
@@ -92,19 +92,19 @@ def test_lines_lead_to_the_real_parents():
     assert words(lines).count("anna pays 1.50") == words(lines).count("to berta") == 4
 
 
-def test_the_followed_entry_stays_while_the_tangle_grows():
+def test_followed_transaction_stays_visible_while_the_tangle_grows():
     model = model_of(*CHARGING, records(4, *range(1, 30)))
     lines = tangle_lines(model, Signs(), columns=76, rows=7, followed=[tx_id(0)])
     assert highlighted(lines) == ["anna holds 1.50"]
 
 
-def test_the_followed_car_is_named_in_a_crowd():
+def test_followed_car_is_labelled_even_among_many_cars():
     model = town(**{f"car-{number}": (-100 * number, 0) for number in range(20)})
     lines = CityPicture(Signs()).draw(model, columns=60, rows=14, followed="car-12")
     assert sorted(highlighted(lines)) == ["car-12", "●"]
 
 
-def test_a_river_runs_below_the_roads_from_edge_to_edge():
+def test_river_is_drawn_under_the_roads_across_the_whole_map():
     model = town()
     model.city.river = ((-1500, 9000), (-1500, -9000))
     lines = CityPicture(Signs()).draw(model, columns=60, rows=14)
@@ -113,7 +113,7 @@ def test_a_river_runs_below_the_roads_from_edge_to_edge():
     assert "───" in water
 
 
-def test_a_street_graph_names_only_its_sellers():
+def test_street_graph_labels_sellers_but_not_junctions():
     places = tuple(MapPoint(f"junction{n}", 100 * n, 70 * (n % 7)) for n in range(50))
     roads = tuple((f"junction{n}", f"junction{n + 1}") for n in range(49))
     model = model_of(began(places=places, roads=roads), advert("depot", "charger", (700, 0)))
@@ -122,7 +122,7 @@ def test_a_street_graph_names_only_its_sellers():
     assert "junction" not in shown
 
 
-def test_all_times_are_the_storys():
+def test_scenario_bar_and_log_show_simulated_time():
     model = model_of(began(speed=60.0), SETTLED, news(14, "berta", "seller", story_s=8 * 3600))
     bar = scenario_bar(model, Signs(), playback_state="REPLAY x2 00:14/01:00", columns=80)
     assert words([bar]).startswith("Rush hour 08:00 REPLAY x2")
@@ -130,7 +130,7 @@ def test_all_times_are_the_storys():
     assert "07:50 anna has paid" in words(happenings(model, Signs(), rows=9, columns=80))
 
 
-def test_a_crash_is_told_from_its_beginning_to_the_result():
+def test_seller_crash_is_shown_as_down_then_back_and_in_the_final_result():
     model = model_of(*AGREED_SESSION, process(5, "ready"))
     assert recovery_line(model) is None
     take(model, process(6, "died"))
@@ -149,7 +149,7 @@ def test_a_crash_is_told_from_its_beginning_to_the_result():
 
 
 @pytest.mark.heavy
-async def test_a_key_follows_the_next_purchase_and_a_title_leads_to_its_screen():
+async def test_key_n_follows_the_next_purchase_and_a_title_click_opens_its_screen():
     stay = session(0.5, "delivering", dialogue="d2", service="park")
     app = DashboardApp(StillViewer(model_of(began(), stay, *CHARGING[1:])), ascii=True)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -162,7 +162,7 @@ async def test_a_key_follows_the_next_purchase_and_a_title_leads_to_its_screen()
 
 
 @pytest.mark.heavy
-async def test_x_kills_the_seller_of_the_followed_purchase(tmp_path):
+async def test_key_x_kills_the_seller_process_of_the_followed_purchase(tmp_path):
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as seller:  # noqa: ASYNC220
         model = model_of(*CHARGING, process(4, "ready", process_id=seller.pid))
         app = RunWindowApp(StillViewer(model), tmp_path)
@@ -173,7 +173,7 @@ async def test_x_kills_the_seller_of_the_followed_purchase(tmp_path):
 
 
 @pytest.mark.heavy
-async def test_r_replays_a_finished_run_and_x_then_kills_nothing(tmp_path):
+async def test_key_r_replays_a_finished_run_with_the_kill_key_disabled(tmp_path):
     recorder, model = Recorder(tmp_path / RECORDING_FILE), model_of()
     for received in (*AGREED_SESSION, RunEnded(at_us=at(600), ok=True)):
         recorder.take(received, model)

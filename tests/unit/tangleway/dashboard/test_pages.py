@@ -57,24 +57,20 @@ def city() -> Model:
     )
 
 
-def test_a_transaction() -> None:
-    """Its kin, its fields, its signatures, and who vouches for it."""
+def test_transaction_page_matches_the_expected_text() -> None:
     assert text(lines_of(city(), PageLink("transaction", tx_id(2)))) == TRANSACTION
 
 
-def test_a_transaction_that_waits_or_was_refused() -> None:
-    """Nothing is called final before a quorum says so; a refusal names its verdict."""
+def test_transaction_page_shows_pending_finality_or_the_refusal_verdict() -> None:
     assert "not yet" in text(lines_of(city(), PageLink("transaction", tx_id(3))))
     assert "SEQUENCE_USED" in text(lines_of(city(), PageLink("transaction", tx_id(9))))
 
 
-def test_a_session() -> None:
-    """The diagram, and each slice with what was at risk."""
+def test_session_page_matches_the_expected_text() -> None:
     assert text(lines_of(city(), PageLink("session", "d1"))) == SESSION
 
 
-def test_messages_as_they_were_told() -> None:
-    """Each stands there with all that it holds, on the pages of both sides and of the session."""
+def test_message_bodies_appear_on_the_session_page_and_both_agent_pages() -> None:
     model = city()
     pages = [PageLink("session", "d1"), PageLink("agent", "anna"), PageLink("agent", "berta")]
     parts = [SESSION_PARTS.index("messages"), *[AGENT_PARTS.index("messages")] * 2]
@@ -85,8 +81,7 @@ def test_messages_as_they_were_told() -> None:
     assert "← anna  counter" in text(lines_of(model, pages[2], parts[2]))
 
 
-def test_an_agent() -> None:
-    """What it does, has and sells, its curve, and its sessions."""
+def test_agent_page_shows_status_balance_chart_and_sessions() -> None:
     model = city()
     take(model, AccountSeen(at_us=at(6), key=key("berta"), balance=12_017_400_000))
     words = text(lines_of(model, PageLink("agent", "berta")))
@@ -96,14 +91,12 @@ def test_an_agent() -> None:
 
 
 @pytest.mark.parametrize("kind", PAGES)
-def test_what_is_not_there(kind: str) -> None:
-    """A page of something that is not kept any more says so."""
+def test_page_of_an_unknown_item_renders_and_names_the_item(kind: str) -> None:
     for part in range(len(PAGES[kind].parts)):
         assert "nothing such" in text(lines_of(city(), PageLink(kind, "nothing such"), part))
 
 
-def test_hostile_words_do_nothing() -> None:
-    """No page shows a character on which a terminal would act, whoever has said it."""
+def test_terminal_control_characters_never_appear_on_a_page() -> None:
     hostile = "\x1b[2J\x9b\u202e\x07"
     model = model_of(
         news(0, "anna", "vehicle", doing=hostile, extra={hostile: hostile}),
@@ -114,8 +107,7 @@ def test_hostile_words_do_nothing() -> None:
             assert set(hostile) & set(text(lines_of(model, link, part))) <= set("[2J")
 
 
-def test_finding() -> None:
-    """A part of a name, the beginning of an id or of an account leads to its page."""
+def test_search_finds_pages_by_partial_name_id_or_account() -> None:
     model = city()
     assert [one.link for one in found(model, "ANN")] == [PageLink("agent", "anna")]
     assert [one.link for one in found(model, "d1")] == [PageLink("session", "d1")]
@@ -132,8 +124,7 @@ def shown(pilot: Pilot[int]) -> str:
 
 
 @pytest.mark.heavy
-async def test_there_and_back() -> None:
-    """Enter goes from an agent to its session to the transaction, Escape the same way back."""
+async def test_enter_drills_down_from_agent_to_transaction_and_escape_goes_back() -> None:
     viewer = StillViewer(city())
     app = DashboardApp(viewer, start="agents")
     async with app.run_test(size=(80, 24)) as pilot:
@@ -153,8 +144,7 @@ async def test_there_and_back() -> None:
 
 
 @pytest.mark.heavy
-async def test_every_screen_opens_pages() -> None:
-    """Enter opens whatever the chosen line is about, and says so where that is nothing."""
+async def test_enter_opens_the_page_of_the_selected_row_on_each_screen() -> None:
     app = DashboardApp(StillViewer(city()))
     async with app.run_test(size=(80, 24)) as pilot:
         for screen, keys, name in (
@@ -171,8 +161,7 @@ async def test_every_screen_opens_pages() -> None:
 
 
 @pytest.mark.heavy
-async def test_pages_of_the_same_length() -> None:
-    """One follows the other, also where both have as many lines."""
+async def test_page_is_redrawn_when_the_next_has_the_same_number_of_lines() -> None:
     app = DashboardApp(StillViewer(city()), start="ledger")
     async with app.run_test(size=(80, 24)) as pilot:
         for number in (3, 4, 3):
@@ -182,8 +171,7 @@ async def test_pages_of_the_same_length() -> None:
 
 
 @pytest.mark.heavy
-async def test_nothing_old_comes_back() -> None:
-    """What was painted before a page was left is seen on no other, nor on a still picture."""
+async def test_previous_page_does_not_reappear_while_paused() -> None:
     app = DashboardApp(StillViewer(city()), start="ledger")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("enter", "escape", "space", "3", "enter")
@@ -193,8 +181,7 @@ async def test_nothing_old_comes_back() -> None:
 
 
 @pytest.mark.heavy
-async def test_turning_to_another_part() -> None:
-    """Right and left go round the parts of a page."""
+async def test_right_arrow_cycles_through_the_sections_of_a_page() -> None:
     app = DashboardApp(StillViewer(city()), start="sessions")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("enter", "right")
@@ -204,8 +191,7 @@ async def test_turning_to_another_part() -> None:
 
 
 @pytest.mark.heavy
-async def test_looking_through_messages() -> None:
-    """Only messages that match are seen and written; Escape forgets that, then leaves the page."""
+async def test_message_filter_applies_to_display_and_export_until_escape() -> None:
     app = DashboardApp(StillViewer(city()), start="agents")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("slash", *"ann", "enter", "enter", "right", "right")
@@ -226,8 +212,7 @@ async def test_looking_through_messages() -> None:
 
 
 @pytest.mark.heavy
-async def test_a_page_is_written_as_its_lines() -> None:
-    """What has no rows is a text."""
+async def test_page_without_a_table_is_exported_as_text_lines() -> None:
     app = DashboardApp(StillViewer(city()))
     async with app.run_test(size=(80, 24)):
         app.open(PageLink("transaction", tx_id(2)))
@@ -236,8 +221,7 @@ async def test_a_page_is_written_as_its_lines() -> None:
 
 
 @pytest.mark.heavy
-async def test_the_palette_finds_things() -> None:
-    """Typing a name opens the page of whoever has it."""
+async def test_typing_a_name_in_the_command_palette_opens_the_agents_page() -> None:
     app = DashboardApp(StillViewer(city()))
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("colon", *"bert")
@@ -248,8 +232,7 @@ async def test_the_palette_finds_things() -> None:
 
 
 @pytest.mark.heavy
-async def test_a_click_opens() -> None:
-    """A row opens by a double click, a link by the first."""
+async def test_double_click_opens_a_row_and_single_click_opens_a_link() -> None:
     app = DashboardApp(StillViewer(city()), start="sessions")
     async with app.run_test(size=(80, 24)) as pilot:
         table = app.pane.main_table
@@ -261,8 +244,7 @@ async def test_a_click_opens() -> None:
 
 
 @pytest.mark.heavy
-async def test_any_size_and_ascii() -> None:
-    """Every part of every page survives any size, and shows ASCII alone where that is wanted."""
+async def test_every_page_renders_in_ascii_at_any_terminal_size() -> None:
     links = [
         PageLink("agent", "anna"),
         PageLink("session", "d1"),

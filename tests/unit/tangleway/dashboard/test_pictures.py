@@ -91,8 +91,7 @@ async def draw(state: str, columns: int, lines: int) -> dict[str, str]:
 @pytest.mark.heavy
 @pytest.mark.parametrize("size", SIZES, ids=lambda size: "x".join(map(str, size)))
 @pytest.mark.parametrize("state", STATES)
-async def test_pictures(state: str, size: tuple[int, int]) -> None:
-    """Each is as it was looked at and found right."""
+async def test_every_screen_matches_its_golden_file(state: str, size: tuple[int, int]) -> None:
     for name, seen in (await draw(state, *size)).items():
         assert seen == (GOLDEN / name).read_text("utf-8"), name
 
@@ -109,7 +108,7 @@ async def draw_site(name: str) -> str:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("name", SITE_PICTURES)
-async def test_pictures_of_a_site(name: str) -> None:
+async def test_site_screens_match_their_golden_files(name: str) -> None:
     assert await draw_site(name) == (GOLDEN / name).read_text("utf-8")
 
 
@@ -127,12 +126,11 @@ async def draw_gates(name: str) -> str:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("name", GATE_PICTURES)
-async def test_pictures_of_car_parks_and_gates(name: str) -> None:
+async def test_car_park_and_gate_screens_match_their_golden_files(name: str) -> None:
     assert await draw_gates(name) == (GOLDEN / name).read_text("utf-8")
 
 
-def test_no_picture_is_left_over() -> None:
-    """Each file belongs to a screen that there is."""
+def test_every_golden_file_belongs_to_an_existing_screen() -> None:
     wanted = {
         f"{pane.NAME}_{state}_{w}x{h}.txt" for pane in PANES for state in STATES for w, h in SIZES
     }

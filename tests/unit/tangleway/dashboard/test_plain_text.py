@@ -21,13 +21,11 @@ from tangleway.dashboard.plain_text import plain
         (b"x", ""),
     ],
 )
-def test_nothing_reaches_the_terminal(text: object, shown: str) -> None:
-    """What a terminal would act on becomes a blank; what people write stays."""
+def test_control_characters_become_spaces_and_normal_text_is_kept(text: object, shown: str) -> None:
     assert plain(text) == shown
 
 
-def test_long_texts_are_cut() -> None:
-    """The cut shows, and the limit counts it."""
+def test_long_text_is_truncated_with_an_ellipsis_within_the_limit() -> None:
     assert plain("abcdef", 6) == "abcdef"
     assert plain("abcdefg", 6) == "abcde…"
     assert len(plain("x" * 10_000_000, 64)) == 64

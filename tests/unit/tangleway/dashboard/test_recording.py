@@ -73,16 +73,15 @@ def player(file: Path) -> tuple[ReplayViewer, ManualClock]:
     return ReplayViewer(Recording(file), clock=clock), clock
 
 
-def test_it_is_lines_that_anybody_can_read(file: Path) -> None:
-    """Gzip reads it as a whole: frames, and between them what `watch --jsonl` prints."""
+def test_recording_is_plain_gzipped_json_lines(file: Path) -> None:
+    """Between its key frames are the lines that `watch --jsonl` prints."""
     lines = gzip.decompress(file.read_bytes()).splitlines()
     frames = [line for line in lines if json.loads(line)["type"] == "frame"]
     assert len(frames) == len(Recording(file).pieces) == -(-LENGTH_S // PIECE_S)
     assert [one for line in lines if (one := read_line(line))] == received()
 
 
-async def test_it_plays(file: Path) -> None:
-    """As time passes the picture is that of the live view, also across frames."""
+async def test_playback_shows_the_same_model_as_the_live_view(file: Path) -> None:
     viewer, clock = player(file)
     for second in (1, 9.9, 10.5, 34):
         await clock.advance(second - (viewer.shown.now_us - at(0)) / 1e6)
@@ -94,16 +93,16 @@ async def test_it_plays(file: Path) -> None:
 
 
 @pytest.mark.parametrize("way", [(20, -13), (33, -33, 7), (7,), (1, 1, 1, 1, 1, 1, 1)])
-def test_any_moment_is_gone_to(file: Path, way: tuple[int, ...]) -> None:
-    """Forward and back, the picture is that of the live view at that second."""
+def test_seeking_forward_and_back_shows_the_live_model_of_that_second(
+    file: Path, way: tuple[int, ...]
+) -> None:
     viewer, _ = player(file)
     for seconds in way:
         assert viewer.seek(seconds)
     assert same(viewer.shown, model_at(sum(way)))
 
 
-def test_its_ends_are_ends(file: Path) -> None:
-    """Nobody gets further than the recording goes."""
+def test_seeking_is_clamped_to_the_start_and_end_of_the_recording(file: Path) -> None:
     viewer, _ = player(file)
     viewer.seek(1e9)
     assert viewer.shown.now_us == at(34.8)
@@ -111,8 +110,8 @@ def test_its_ends_are_ends(file: Path) -> None:
     assert viewer.shown.now_us == at(0)
 
 
-async def test_speed_and_pause(file: Path) -> None:
-    """Both say so; what is acknowledged stays so behind the next frame."""
+async def test_playback_speed_and_pause_take_effect_and_show_in_the_status(file: Path) -> None:
+    """An acknowledged alert stays acknowledged after the next key frame."""
     viewer, clock = player(file)
     viewer.seek(1)
     assert viewer.acknowledge(None) == 1
@@ -130,8 +129,7 @@ async def test_speed_and_pause(file: Path) -> None:
     assert viewer.playback_state == f"REPLAY x{SPEEDS[0]} 00:15/00:34"
 
 
-def test_a_file_that_was_cut_off(file: Path) -> None:
-    """It is read as far as it goes, wherever the cut is."""
+def test_truncated_recording_plays_up_to_the_cut(file: Path) -> None:
     content = file.read_bytes()
     cut = file.with_name("cut")
     places = [Recording(file)._piece_positions[piece] for piece in Recording(file).pieces]
@@ -144,8 +142,7 @@ def test_a_file_that_was_cut_off(file: Path) -> None:
         assert same(viewer.shown, model_at(last))
 
 
-def test_damage_in_the_middle(file: Path) -> None:
-    """What lies behind it is shown as it was."""
+def test_recording_plays_correctly_after_a_corrupt_section(file: Path) -> None:
     content = bytearray(file.read_bytes())
     recording = Recording(file)
     begin = recording._piece_positions[recording.pieces[1]]
@@ -167,24 +164,23 @@ def test_damage_in_the_middle(file: Path) -> None:
         (b"\x1f\x8b" + bytes(8) + MARK + b"17\0", "damaged, or from another version"),
     ],
 )
-def test_what_is_none_is_refused(tmp_path: Path, content: bytes, words: str) -> None:
-    """In one sentence."""
+def test_file_that_is_not_a_recording_is_refused(
+    tmp_path: Path, content: bytes, words: str
+) -> None:
     path = tmp_path / "x"
     path.write_bytes(content)
     with pytest.raises(RecordingError, match=words):
         Recording(path)
 
 
-def test_no_file(tmp_path: Path) -> None:
-    """Neither to read nor to write."""
+def test_missing_file_or_folder_raises_a_recording_error(tmp_path: Path) -> None:
     with pytest.raises(RecordingError, match="No such file"):
         Recording(tmp_path / "x")
     with pytest.raises(RecordingError, match="name another file"):
         Recorder(tmp_path / "nowhere" / "x")
 
 
-def test_a_full_disk_ends_the_recording_alone() -> None:
-    """The viewer goes on and says why there is not a recording."""
+def test_full_disk_is_reported_by_the_recorder_without_raising() -> None:
     recorder, model = Recorder(Path("/dev/full")), new_model(BEGIN_US)
     for one in received():
         recorder.take(one, model)
@@ -192,8 +188,7 @@ def test_a_full_disk_ends_the_recording_alone() -> None:
     assert "No space left" in recorder.trouble
 
 
-def test_texts_of_strangers_are_cleaned(file: Path) -> None:
-    """A frame that somebody has made brings nothing that a terminal would act on."""
+def test_control_characters_in_a_recorded_key_frame_are_removed(file: Path) -> None:
     recorder, model = Recorder(file), new_model(BEGIN_US)
     model.run.title = 'a\x1b]52;c;x\x07b "c\\n" \x9b\u202ed\u200b ü'
     recorder.take(metrics(1), model)

@@ -9,8 +9,7 @@ from tests.support.node.street import joined, payments
 RECORDS = joined(payments(3))
 
 
-def test_each_field_is_read_where_it_stands() -> None:
-    """The layout that the viewer knows is that of the ledger's arrays."""
+def test_parsed_fields_match_the_ledgers_record_layout() -> None:
     reported = read_records(RECORDS.tobytes(), 7)
     for place, (one, record) in enumerate(zip(reported, RECORDS, strict=True)):
         assert one.id == record_ids(record).tobytes().hex()
@@ -24,8 +23,7 @@ def test_each_field_is_read_where_it_stands() -> None:
         assert (one.amount, one.sequence, one.issued_at_us) == numbers
 
 
-def test_a_record_that_is_cut_short_is_not_told() -> None:
-    """Those before it are."""
+def test_truncated_record_is_skipped_and_earlier_ones_are_reported() -> None:
     header = AcceptedHeader(boot=1, number=0, first=7, at_us=2)
     reported = observe(ReceivedEvent(header, RECORDS.tobytes()[:-1]), 3)
     assert isinstance(reported, RecordsAccepted)
@@ -33,7 +31,6 @@ def test_a_record_that_is_cut_short_is_not_told() -> None:
 
 
 def test_refused_records_keep_their_verdicts() -> None:
-    """Issuers, ids and verdicts stand behind one another in the event."""
     body = b"".join(bytes([one]) * ID_SIZE for one in (1, 2, 3, 4))
     codes = bytes([Verdict.SEQUENCE_GAP, Verdict.BAD_SIGNATURE])
     reported = observe(ReceivedEvent(RefusedHeader(boot=1, number=0, at_us=2), body + codes), 3)

@@ -41,7 +41,7 @@ async def shown(app, text):
 
 
 @pytest.mark.heavy
-async def test_the_question_warns_of_the_only_refund_and_keeps_its_fields(monkeypatch):
+async def test_refund_dialog_warns_that_only_one_is_possible_and_keeps_input_on_error(monkeypatch):
     sent = []
 
     def refund(_self, _sale, *, amount, reason):
@@ -66,7 +66,7 @@ async def test_the_question_warns_of_the_only_refund_and_keeps_its_fields(monkey
 
 
 @pytest.mark.heavy
-async def test_a_reason_that_arrives_together_with_enter_stays_out_of_the_amount(monkeypatch):
+async def test_fast_typed_refund_reason_does_not_end_up_in_the_amount_field(monkeypatch):
     sent = []
 
     def refund(_self, _sale, *, amount, reason):
@@ -87,7 +87,7 @@ async def test_a_reason_that_arrives_together_with_enter_stays_out_of_the_amount
 
 
 @pytest.mark.heavy
-async def test_a_refunded_sale_has_date_and_reason_and_is_not_asked_about_again():
+async def test_refunded_sale_shows_date_and_reason_and_offers_no_second_refund():
     app = site_app(VIEW, HISTORY, sales=[REDUCED], start="sessions")
     async with app.run_test(size=(80, 24)) as pilot:
         await shown(app, "reduced")
@@ -101,7 +101,7 @@ async def test_a_refunded_sale_has_date_and_reason_and_is_not_asked_about_again(
 
 
 @pytest.mark.heavy
-async def test_an_outlets_refunded_sale_is_not_asked_about_again():
+async def test_outlets_screen_offers_no_second_refund_for_a_refunded_sale():
     outlet = replace(VIEW.outlets[0], last_receipt="3c" * 6)
     app = site_app(replace(VIEW, outlets=(outlet,), refunded=1_500_000), HISTORY)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -112,7 +112,7 @@ async def test_an_outlets_refunded_sale_is_not_asked_about_again():
         assert "Refund receipt" not in picture(app)
 
 
-async def test_the_question_describes_the_sale_without_earlier_failed_commands():
+async def test_refund_dialog_describes_the_sale_without_earlier_failed_commands():
     [sale] = HISTORY.sales
     failed = replace(sale, kind=SiteEventKind.COMMAND, code="refund", text="'x' is no amount")
     site = StillSite(replace(VIEW, events=(sale, failed)), HISTORY)
@@ -120,7 +120,7 @@ async def test_the_question_describes_the_sale_without_earlier_failed_commands()
     assert await site.describe_sale(sale.receipt) == ("3c3c3c3c3c3c, 22.00 kWh, 9.00 €, Flat 2", 0)
 
 
-def test_a_refund_looks_paid():
+def test_refund_row_has_the_success_colour_and_shows_its_reason():
     model = model_of(records(1, 1))
     refund = _booked_session(replace(REDUCED, kind="refund", amount=-1_500_000))
     columns = {each.name: each for each in booked_columns(lambda: model)}

@@ -8,8 +8,7 @@ from tests.support.dashboard.received import BEGIN_US, model_of, news
 from tests.unit.tangleway.dashboard.small_city import AGREED_SESSION
 
 
-def test_each_step_of_a_sale_is_one_line() -> None:
-    """Whoever watches reads who agrees, who pays whom how much for what, and so far."""
+def test_each_step_of_a_sale_is_printed_as_one_line() -> None:
     model, reported = new_model(BEGIN_US), ChangeLines()
     lines = []
     for one in AGREED_SESSION:
@@ -23,8 +22,7 @@ def test_each_step_of_a_sale_is_one_line() -> None:
     ]
 
 
-def test_what_was_earned_today() -> None:
-    """The sums come from the sellers' books, whoever looks and whenever; nonsense is nothing."""
+def test_daily_and_weekly_earnings_come_from_telemetry_and_ignore_invalid_data() -> None:
     sales = {"today": [2, 3_500_000], "week": [9, 21_000_000], "places": {"left": [2, 3_500_000]}}
     model = model_of(news(1, "berta", "seller", outlets={"left": "free"}, sales=sales))
     take(model, news(2, "carl", "seller", sales={"today": "much", "places": 7}))

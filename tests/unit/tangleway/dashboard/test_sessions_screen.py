@@ -36,7 +36,7 @@ def haggled(service, *more):
 
 
 @pytest.mark.parametrize("service", ["toll", "item"])
-def test_the_diagram_has_every_round_in_simulated_time(service):
+def test_sequence_diagram_shows_every_negotiation_round_in_simulated_time(service):
     model = haggled(service)
 
     drawn = text(sequence_lines(model, model.sessions["d1"], ASCII, columns=76, rows=10))
@@ -48,7 +48,7 @@ def test_the_diagram_has_every_round_in_simulated_time(service):
 
 
 @pytest.mark.heavy
-async def test_quotes_are_hidden_until_a_key_but_failed_sales_are_not():
+async def test_rejected_quotes_are_hidden_by_default_but_failed_sales_are_shown():
     model = haggled(
         "item",
         session(0.5, "rejected", dialogue="d2", ended=True),
@@ -67,7 +67,7 @@ async def test_quotes_are_hidden_until_a_key_but_failed_sales_are_not():
 
 
 @pytest.mark.heavy
-async def test_exports_keep_their_released_columns_and_values():
+async def test_exports_keep_the_columns_and_values_of_earlier_releases():
     model = haggled(
         "toll",
         session(

@@ -68,7 +68,7 @@ def headings(model, view):
     ],
     ids=["only the site sees it", "both see it", "the dashboard has just opened"],
 )
-def test_an_outage_is_listed_once_with_its_start(model):
+def test_outage_is_listed_once_with_its_start_time(model):
     model = model()
 
     assert headings(model, view_with({"ledger": NO_NODE})) == ["Ledger: the node does not answer"]
@@ -93,7 +93,7 @@ DYING = "it keeps dying (killed): see its log"
         ("", {"1, 2": "station 'CP1' is offline: check its power"}, "check its power"),
     ],
 )
-def test_one_trouble_is_one_alert(lost, faults, remedy):
+def test_related_faults_are_merged_into_one_alert(lost, faults, remedy):
     model, runners = watching(lost=lost), {it: faults[it] for it in faults if "process" in it}
     take(model, ReportRead(at_us=NOW_US, agent="mill", report=LocalReport(runner_faults=runners)))
     merge_alerts(model, view_with(faults))
@@ -117,7 +117,7 @@ def test_an_outage_that_the_dashboard_notices_later_is_not_logged_as_over():
     assert not any("is over" in each.text for each in model.log.lines)
 
 
-def test_status_has_the_same_list_and_a_badge_fails_no_check():
+def test_status_lists_the_same_alerts_and_an_unknown_badge_only_as_a_warning():
     model = watching(lost="ledger")
     merge_alerts(model, THREE_TROUBLES)
     status = status_of(model)
@@ -130,14 +130,14 @@ def test_status_has_the_same_list_and_a_badge_fails_no_check():
     assert sum(each.startswith(("alert", "warning")) for each in summary(model)) == 3
 
 
-def test_alerts_end_with_the_sites_answers():
+def test_alerts_end_once_the_site_no_longer_reports_the_faults():
     model = watching()
     merge_alerts(model, THREE_TROUBLES)
 
     assert headings(model, view_with({})) == []
 
 
-def test_a_recording_has_no_badge(tmp_path):
+def test_recording_contains_alerts_but_no_rfid_badge_ids(tmp_path):
     model, recorder = watching(), Recorder(tmp_path / "site.rec")
     merge_alerts(model, THREE_TROUBLES)
     recorder.take(SourceBeat(at_us=NOW_US, source="ledger"), model)
@@ -148,7 +148,7 @@ def test_a_recording_has_no_badge(tmp_path):
     assert BADGE.badge not in recorded
 
 
-def test_the_log_has_each_refund_and_closure_once():
+def test_each_refund_and_outlet_closure_is_logged_once():
     def command(verb, text, *, age_s):
         at_us, kind = NOW_US - age_s * SECOND_US, SiteEventKind.COMMAND
         return SiteEvent(at_us=at_us, kind=kind, code=verb, who="eva", reason="cable", text=text)
@@ -179,7 +179,7 @@ async def screen_after(pilot, *keys):
 @pytest.mark.parametrize(
     ("size", "history"), [((80, 24), HISTORY), ((100, 40), None), ((140, 40), HISTORY)]
 )
-async def test_three_troubles_are_on_the_overview_and_on_every_list(size, history):
+async def test_three_alerts_appear_on_the_overview_the_alerts_screen_and_the_log(size, history):
     async with dashboard(THREE_TROUBLES, history=history).run_test(size=size) as pilot:
         overview, alerts, log = [await screen_after(pilot, key) for key in "197"]
 
@@ -205,7 +205,7 @@ async def test_one_key_shows_many_alerts_in_full():
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("badges", [(), (BADGE,)])
-async def test_the_log_says_no_alerts_only_without_any(badges):
+async def test_log_screen_shows_no_alerts_only_if_there_are_none(badges):
     async with dashboard(view_with({}, unknown_badges=badges), lost="").run_test() as pilot:
         assert ("no alerts" in await screen_after(pilot, "7")) is (not badges)
 

@@ -76,7 +76,7 @@ def first_row(rows, sign):
     ],
     ids=["a quarter hour", "a minute"],
 )
-def test_an_overload_rises_above_the_limit(answers, columns):
+def test_overload_is_drawn_above_the_limit_line(answers, columns):
     rows = power_rows(answers, columns=columns)
 
     assert rows[0].split()[0] == "30"
@@ -98,7 +98,7 @@ def test_the_price_scale_covers_a_peak_and_a_dip_of_a_quarter_hour():
     assert rows[0][AXIS:].strip(), "a bar reaches the top"
 
 
-def test_an_export_is_negative_everywhere():
+def test_grid_export_is_shown_as_negative_power_in_title_and_chart():
     view, history = answers = by_quarters(
         cars_w=lambda hour: 11_000 * (10 <= hour < 15),
         building_w=lambda hour: -15_000 if 9 <= hour < 17 else 3_000,
@@ -114,13 +114,13 @@ def test_an_export_is_negative_everywhere():
 @pytest.mark.parametrize(
     ("known", "shown"), [(1, 15), (10, 15), (25, 30), (350, 360), (1_500, 1_440)]
 )
-def test_the_chart_grows_from_a_quarter_hour_to_a_day(known, shown):
+def test_chart_time_span_grows_with_the_data_from_15_minutes_to_a_day(known, shown):
     day = SiteDay(*by_minutes([11_000] * known), columns=60)
 
     assert day.past * day.step_us == shown * MINUTE_US
 
 
-async def test_the_peak_of_a_released_site_does_not_fall_either():
+async def test_peak_power_of_a_site_on_an_earlier_release_never_decreases():
     view, history = by_quarters()
     site, peaks_w = StillSite(view, history), []
     for step, power_w in enumerate((69_000, 27_000, 59_000)):

@@ -31,7 +31,7 @@ def test_the_charts_work_at_any_size_in_ascii(columns, rows):
     assert text([*lines, *price_chart(day, ASCII, rows=rows, unit="E")]).isascii()
 
 
-def test_a_fixed_price_leaves_the_whole_chart_to_the_past():
+def test_chart_shows_no_forecast_if_the_price_is_fixed():
     fixed = replace(HISTORY, quarters=(), coming_prices=(400_000,) * 52, planned_w=())
 
     assert SiteDay(VIEW, fixed, columns=72).past == 72
@@ -51,7 +51,7 @@ async def test_a_site_without_history_shows_its_live_values():
             assert app.pane.outlet.receipt == receipt
 
 
-def test_the_sessions_agree_with_the_outlets_and_appear_once():
+def test_sessions_from_outlets_history_and_telemetry_are_merged_without_duplicates():
     model = model_of(metrics(0))
     merge_sessions(model, VIEW, HISTORY.sales)
     report = {"dialogue": "d1", "receipt": "1a" * 6, "state": "delivering", "quantity": 17}
@@ -65,7 +65,7 @@ def test_the_sessions_agree_with_the_outlets_and_appear_once():
     ]
 
 
-def test_without_its_socket_a_car_park_shows_its_published_bays(tmp_path):
+def test_car_park_without_a_control_socket_shows_its_bays_from_telemetry(tmp_path):
     def seller(name, role, amount, **status):
         fields = {"sales": {"today": [1, amount]}, **status}
         return AgentNews(at_us=at(0), role=role, agent=name, kind="seller", fields=fields)
@@ -84,7 +84,7 @@ def test_without_its_socket_a_car_park_shows_its_published_bays(tmp_path):
     assert figures(link, model) == []
 
 
-def test_an_unused_advance_is_no_revenue():
+def test_unused_advance_payment_is_not_counted_as_revenue():
     model = model_of(session(1, "settled", by="berta", ended=True, paid=180_000, unearned=170_000))
 
     assert model.sessions["d1"].cost == 10_000
@@ -133,7 +133,7 @@ async def test_the_key_of_a_hidden_tab_opens_it():
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("size", [(80, 24), (120, 35), (20, 6)])
-async def test_the_overview_has_its_days_after_another_screen(size):
+async def test_overview_shows_daily_revenue_after_a_switch_from_another_screen(size):
     app = site_app(VIEW, HISTORY, sales=SALES, start="sessions")
     with using_currency(Currency("EUR")):
         async with app.run_test(size=size) as pilot:
@@ -143,7 +143,7 @@ async def test_the_overview_has_its_days_after_another_screen(size):
             assert "Fri 8.00" in await settled_picture(pilot)
 
 
-def test_the_owners_kiosk_has_a_name():
+def test_account_of_the_owners_kiosk_is_shown_as_kiosk():
     model, key = model_of(), "268979a5" * 8
     model.owner = Owner((), kiosks=(f"card-{key[:16]}",))
     take(model, session(1, "delivering", by="berta", role="seller", partner=key))

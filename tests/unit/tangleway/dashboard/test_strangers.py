@@ -76,8 +76,7 @@ def strange() -> Iterator[Observation]:
 
 
 @pytest.mark.heavy
-async def test_strangers_do_no_harm() -> None:
-    """Every screen and every page can be looked at, and nothing reaches the terminal but text."""
+async def test_hostile_telemetry_yields_only_printable_text_on_all_screens_and_pages() -> None:
     model = model_of(*strange())
     app = DashboardApp(StillViewer(model))
     async with app.run_test(size=(100, 40)) as pilot:
@@ -95,8 +94,7 @@ async def test_strangers_do_no_harm() -> None:
 
 
 @pytest.mark.heavy
-async def test_names_are_no_markup() -> None:
-    """Who calls itself like a mark of Textual's is copied and found like anybody else."""
+async def test_agent_names_are_not_parsed_as_textual_markup() -> None:
     name = "[/nobody]"
     news = AgentNews(
         at_us=at(0), role="vehicle", agent=name, kind="vehicle", fields={"doing": name}

@@ -51,7 +51,7 @@ def table_of(*rows, grows=False):
 
 
 @pytest.mark.parametrize("typed", ["cafe 1", "who:cafe !12"])
-def test_whole_names_and_columns_are_found_without_accents(typed):
+def test_table_filter_matches_whole_names_and_columns_ignoring_accents(typed):
     table = table_of()
     table.wanted = typed
     table.update_rows([("Café 1", ""), ("Café 12", "")])
@@ -67,7 +67,7 @@ def test_whole_names_and_columns_are_found_without_accents(typed):
         (("Jürgen Müller", "0.5"), 18, False),
     ],
 )
-def test_no_text_is_cut_beside_unused_columns(row, room, grows):
+def test_table_truncates_no_text_while_there_is_room(row, room, grows):
     table = table_of(row, grows=grows)
     table.measure(range(1), room)
     line = table.line(0, room)
@@ -77,7 +77,7 @@ def test_no_text_is_cut_beside_unused_columns(row, room, grows):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_any_text_fills_exactly_its_columns(seed):
+def test_any_unicode_text_is_fitted_and_wrapped_to_the_exact_width(seed):
     chance = random.Random(seed)
     text = "".join(chance.choices(["a", " ", "山", "🚗", "e\N{COMBINING ACUTE ACCENT}"], k=30))
     columns = chance.randint(3, 40)
@@ -98,7 +98,7 @@ def test_wide_characters_keep_a_printed_table_aligned():
 
 
 @pytest.mark.heavy
-async def test_a_site_with_wide_names_and_long_reasons_has_straight_whole_columns():
+async def test_wide_characters_and_long_reasons_keep_the_sales_table_aligned_and_uncut():
     reason = "the driver stopped it at the station or in the car"
     sales = [replace(SALES[-1], buyer=WIDE, reason=reason), replace(SALES[-1], receipt="ab" * 6)]
     app = site_app(VIEW, HISTORY, sales=sales, start="sessions")

@@ -79,8 +79,7 @@ def texts(theme: Theme) -> dict[str, str | None]:
 
 
 @pytest.mark.parametrize("theme", THEMES, ids=lambda theme: theme.name)
-def test_every_text_can_be_read(theme: Theme) -> None:
-    """On the ground, on the lines around it, on bars, and on the row of the cursor."""
+def test_every_text_colour_has_enough_contrast_on_every_background(theme: Theme) -> None:
     for name, colour in texts(theme).items():
         for ground in (theme.background, theme.surface, theme.panel):
             assert colour is not None
@@ -92,8 +91,9 @@ def test_every_text_can_be_read(theme: Theme) -> None:
 
 @pytest.mark.parametrize("vision", VISIONS)
 @pytest.mark.parametrize("theme", THEMES, ids=lambda theme: theme.name)
-def test_good_and_bad_look_different(theme: Theme, vision: str) -> None:
-    """What is fine, what wants to be looked at and what is wrong differ for everybody."""
+def test_status_colours_are_distinguishable_with_colour_blindness(
+    theme: Theme, vision: str
+) -> None:
     colours = [theme.success, theme.warning, theme.error]
     for one, other in itertools.combinations(colours, 2):
         assert one is not None

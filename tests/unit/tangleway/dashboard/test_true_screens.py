@@ -12,13 +12,13 @@ from tests.unit.tangleway.dashboard.still import StillViewer
 from tests.unit.tangleway.dashboard.still_site import StillSales, settled_picture
 
 
-def test_telemetry_tells_a_late_viewer_when_a_sale_began():
+def test_telemetry_gives_a_late_viewer_the_start_time_of_a_sale():
     model = model_of(session(600, "delivering", by="berta", age_us=590_000_000))
 
     assert model.sessions["d1"].opened_us == at(10)
 
 
-async def test_the_journal_decides_when_a_running_sale_began():
+async def test_start_time_of_a_running_sale_is_taken_from_the_journal():
     model = model_of(news(0, "mill", "session", dialogue="d1", receipt="1a" * 6, state="held"))
     merge_sessions(model, VIEW, ())
     source = StillSales(VIEW, [])
@@ -31,7 +31,7 @@ async def test_the_journal_decides_when_a_running_sale_began():
 
 
 @pytest.mark.heavy
-async def test_a_seller_with_sales_has_no_frame_that_denies_them():
+async def test_overview_shows_the_sales_count_while_no_purchase_is_running():
     model = model_of(news(0, "bridge", "seller", sales={"today": [2, 500_000]}))
     async with DashboardApp(StillViewer(model)).run_test(size=(80, 24)) as pilot:
         screen = await settled_picture(pilot)
@@ -57,5 +57,5 @@ async def test_a_seller_with_sales_has_no_frame_that_denies_them():
         ("a (1", "outlet 'a (1' is faulted: x", "a (1: faulted: x"),
     ],
 )
-def test_an_alert_names_its_subject_once(about, problem, shown):
+def test_alert_text_does_not_repeat_the_outlet_or_gate_name(about, problem, shown):
     assert [each.text for each in fault_alerts({about: problem})] == [shown]

@@ -32,8 +32,7 @@ def cars() -> tuple[Observation, ...]:
 
 
 @pytest.mark.heavy
-async def test_export(tmp_path: Path) -> None:
-    """The files hold exactly what is seen, filter and order included, and of when it is."""
+async def test_export_writes_the_filtered_and_sorted_view_as_json_and_csv(tmp_path: Path) -> None:
     model = until(model_of(began(), metrics(0), *cars()), 9, silent=("ledger",))
     app = DashboardApp(StillViewer(model), start="agents", state=tmp_path)
     async with app.run_test(size=SIZE) as pilot:
@@ -56,7 +55,7 @@ async def test_export(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_every_screen_can_be_kept(tmp_path: Path) -> None:
+async def test_every_screen_can_be_exported(tmp_path: Path) -> None:
     """A screen without a table is written as its lines."""
     app = DashboardApp(StillViewer(model_of(began(), metrics(0))), state=tmp_path)
     async with app.run_test(size=SIZE) as pilot:
@@ -67,8 +66,9 @@ async def test_every_screen_can_be_kept(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_folder_that_refuses(tmp_path: Path) -> None:
-    """It is said, and nothing else happens."""
+async def test_export_to_an_unwritable_or_missing_folder_shows_a_notification(
+    tmp_path: Path,
+) -> None:
     (tmp_path / EXPORTS).write_text("")
     for state, words in ((tmp_path, "not written"), (None, "no folder")):
         app = DashboardApp(StillViewer(model_of()), state=state)
@@ -77,8 +77,7 @@ async def test_a_folder_that_refuses(tmp_path: Path) -> None:
             assert [one for one in app._notifications if words in one.message]
 
 
-def test_numbers_stay_numbers(tmp_path: Path) -> None:
-    """Only what a spreadsheet would calculate is quoted."""
+def test_csv_export_escapes_formulas_but_not_numbers(tmp_path: Path) -> None:
     cells = ("-", "-1.5,2", "-x", "@a", "1")
     view = view_of(model_of(), "x", columns="abcde", rows=[cells])
     path = write_view(tmp_path / "x", view).with_suffix(".csv")
@@ -91,8 +90,9 @@ def test_numbers_stay_numbers(tmp_path: Path) -> None:
 @example(["\t=1", 'a;"=1"'])
 @example(["anna\n=1+1", "\r@SUM(1)"])
 @pytest.mark.heavy
-def test_text_of_others_is_no_formula(tmp_path_factory: pytest.TempPathFactory, cells) -> None:
-    """Whichever separator the reader expects, a name stays on its line, in one piece, and text."""
+def test_csv_export_prevents_formula_injection_with_any_delimiter(
+    tmp_path_factory: pytest.TempPathFactory, cells
+) -> None:
     view = view_of(model_of(), "x", columns="ab", rows=[cells])
     path = write_view(tmp_path_factory.mktemp("view") / "x", view).with_suffix(".csv")
     for delimiter in ",;\t":
@@ -105,8 +105,7 @@ def test_text_of_others_is_no_formula(tmp_path_factory: pytest.TempPathFactory, 
 
 
 @pytest.mark.heavy
-async def test_the_time_of_curves() -> None:
-    """Each press shows a longer time, the last one the shortest again."""
+async def test_key_t_cycles_through_the_time_windows_of_the_charts() -> None:
     app = DashboardApp(StillViewer(model_of(metrics(0))), start="ledger")
     async with app.run_test(size=SIZE) as pilot:
         for window_s in (*WINDOWS_S[1:], WINDOWS_S[0]):
@@ -127,8 +126,9 @@ def viewer(tmp_path: Path) -> ReplayViewer:
 
 
 @pytest.mark.heavy
-async def test_winding(viewer: ReplayViewer) -> None:
-    """Every key goes where it says, also while the picture stands still."""
+async def test_replay_keys_seek_and_change_the_speed_even_while_paused(
+    viewer: ReplayViewer,
+) -> None:
     app = DashboardApp(viewer)
     async with app.run_test(size=SIZE) as pilot:
         for key, second in (
@@ -151,8 +151,7 @@ async def test_winding(viewer: ReplayViewer) -> None:
 
 
 @pytest.mark.heavy
-async def test_what_is_live_can_not_be_wound() -> None:
-    """It is said that this is no recording."""
+async def test_replay_keys_in_a_live_view_only_show_a_notification() -> None:
     app = DashboardApp(StillViewer(model_of()))
     async with app.run_test(size=SIZE) as pilot:
         for key in ("left_square_bracket", "right_parenthesis"):

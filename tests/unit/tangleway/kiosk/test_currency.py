@@ -76,7 +76,9 @@ def read(page: str) -> str:
     return " ".join(re.sub("<[^>]*>", " ", page).split())
 
 
-async def test_card_page_and_receipt_agree(town: Town, tmp_path: Path) -> None:
+async def test_card_page_and_receipt_show_the_same_rounded_amount(
+    town: Town, tmp_path: Path
+) -> None:
     """The link is there before the proof is, and its page waits."""
     (tmp_path / "records.toml").write_text(RECORDS, "utf-8")
     async with (
@@ -108,7 +110,7 @@ async def test_card_page_and_receipt_agree(town: Town, tmp_path: Path) -> None:
             assert "session-receipt" in await phone.load("/sale/a/receipt.json")
 
 
-async def test_a_receipt_leaves_out_the_advance_that_came_back(town: Town, tmp_path: Path) -> None:
+async def test_receipt_total_excludes_the_returned_advance(town: Town, tmp_path: Path) -> None:
     """A site that does not know the kiosk takes a minimum, and returns what was not used."""
     stranger = charger(pricing=Pricing(tariff=tariff(energy=PRICE, flat=20_000), load_percent=0))
     async with (
@@ -127,7 +129,7 @@ async def test_a_receipt_leaves_out_the_advance_that_came_back(town: Town, tmp_p
 
 
 @pytest.mark.parametrize(("balance", "paid"), [(29_999, 2 * CENT), (9_999, 0)])
-async def test_parts_of_a_cent_on_an_old_card_are_never_spent(
+async def test_fractions_of_a_cent_on_an_old_card_are_never_spent(
     town: Town, balance: int, paid: int
 ) -> None:
     """Otherwise the rounded cost could be more than the card holds."""
@@ -143,7 +145,7 @@ async def test_parts_of_a_cent_on_an_old_card_are_never_spent(
 
 
 @pytest.mark.parametrize(("credited", "rest"), [(None, 0), (12_000, 2 * CENT)])
-async def test_a_refund_leaves_the_rounded_rest(
+async def test_cost_remaining_after_a_refund_is_rounded_to_cents(
     town: Town, tmp_path: Path, credited: int | None, rest: int
 ) -> None:
     """A full refund also returns what rounding had added."""
@@ -168,7 +170,7 @@ async def test_a_refund_leaves_the_rounded_rest(
 
 
 @pytest.mark.parametrize("site", [MILL, SQUARE], ids=["charge", "stay"])
-async def test_a_members_card_pays_less_than_the_page_showed(town: Town, site) -> None:
+async def test_members_card_is_charged_the_discounted_group_price(town: Town, site) -> None:
     async with (
         town.playing(limit_s=100_000),
         open_shop(town, site),
@@ -199,7 +201,9 @@ async def test_only_members_get_the_members_price(town: Town, tmp_path: Path) ->
         assert "Nothing was paid" in await phone.until("The price has changed")
 
 
-async def test_the_desk_refuses_cards_that_cannot_be_meant(town: Town) -> None:
+async def test_desk_refuses_cards_with_fractional_cents_or_wrong_currency_or_group(
+    town: Town,
+) -> None:
     async with (
         town.playing(limit_s=100_000),
         open_shop(town, MILL),
@@ -221,14 +225,14 @@ async def test_the_desk_refuses_cards_that_cannot_be_meant(town: Town) -> None:
             assert (await ask(amount=CENT, group="club")).currency == "EUR"
 
 
-def test_the_limit_may_name_the_cards_currency(tmp_path: Path) -> None:
+def test_purchase_limit_setting_accepts_the_currency_of_the_card_file(tmp_path: Path) -> None:
     (tmp_path / "card.toml").write_text('currency = "EUR"')
     file = tmp_path / "kiosk.toml"
     file.write_text('card = "card.toml"\nsellers = ["a"]\naddress = "http://a"\nup_to = "30 EUR"')
     assert load(file, KioskSettings).up_to == 3_000 * CENT
 
 
-async def test_each_page_of_a_stay_shows_its_whole_cost_after_a_restart(town, tmp_path):
+async def test_each_page_of_a_parking_session_shows_its_total_after_a_restart(town, tmp_path):
     async with town.playing(limit_s=100_000), open_shop(town, SQUARE):
         async with town_kiosk(town, "square", currency=EURO) as at:
             card = await new_card(at)
@@ -246,7 +250,7 @@ async def test_each_page_of_a_stay_shows_its_whole_cost_after_a_restart(town, tm
                     assert f"{spent} Total" in read(await phone.load(f"/sale/{number}"))
 
 
-async def test_a_receipt_begins_with_the_entry_although_a_restart_made_that_free(town, tmp_path):
+async def test_receipt_starts_at_entry_even_if_the_part_before_a_restart_was_free(town, tmp_path):
     time = Element(kind=ElementKind.TIME, price=PRICE, from_s=60, whole_stay=True)
     square = car_park(pricing=ParkingPricing(tariff=Tariff(elements=(time,)), occupancy_percent=0))
     async with town.playing(limit_s=100_000), open_shop(town, square):
@@ -266,7 +270,7 @@ async def test_a_receipt_begins_with_the_entry_although_a_restart_made_that_free
     assert receipt.content.ended.timestamp() > entered_s + 60
 
 
-async def test_a_receipt_ends_with_the_exit_although_nothing_more_was_due(town, tmp_path):
+async def test_receipt_end_time_is_the_exit_even_if_nothing_more_was_due(town, tmp_path):
     time = Element(kind=ElementKind.TIME, price=PRICE, step=3_600, whole_stay=True)
     square = car_park(pricing=ParkingPricing(tariff=Tariff(elements=(time,)), occupancy_percent=0))
     async with town.playing(limit_s=100_000), open_shop(town, square):
@@ -287,7 +291,7 @@ async def test_a_receipt_ends_with_the_exit_although_nothing_more_was_due(town, 
     assert receipt.content.ended.timestamp() == pytest.approx(left_s, abs=3)
 
 
-async def test_a_receipt_ends_when_its_driver_says_that_the_car_has_left(town, tmp_path):
+async def test_receipt_end_time_is_the_undetected_exit_that_the_driver_confirms(town, tmp_path):
     square = car_park(pricing=SQUARE.pricing, leave_within_s=30)
     async with town.playing(limit_s=100_000), open_shop(town, square) as shop:
         card, number = await parked(town, "square")

@@ -38,7 +38,9 @@ async def ended_without_money(at: TownKiosk, number: str) -> VisitorSale:
     return sale
 
 
-async def test_a_car_that_owes_nothing_leaves(town: Town) -> None:
+async def test_car_that_owes_nothing_can_leave_although_the_kiosk_account_is_empty(
+    town: Town,
+) -> None:
     """The visitor has paid for the first hour before the kiosk was restarted."""
     async with town.playing(limit_s=10_000), open_shop(town, car_park(pricing=HOURLY)) as shop:
         card, number = await park(town)
@@ -50,8 +52,7 @@ async def test_a_car_that_owes_nothing_leaves(town: Town) -> None:
                 await town.clock.sleep(0.1)
 
 
-async def test_a_visitor_who_owes_something_is_sent_to_the_staff(town: Town) -> None:
-    """The page shows the debt, but the kiosk cannot pay it."""
+async def test_exit_payment_is_refused_if_the_kiosk_account_is_empty(town: Town) -> None:
     async with town.playing(limit_s=10_000), open_shop(town, car_park(pricing=HOURLY)):
         card, number = await park(town)
         await town.clock.sleep(3_600)
@@ -64,7 +65,7 @@ async def test_a_visitor_who_owes_something_is_sent_to_the_staff(town: Town) -> 
             assert await at.kiosk.is_inside(leaving.sale)
 
 
-async def test_the_operator_is_warned_once(town: Town) -> None:
+async def test_operator_is_warned_once_if_the_kiosk_account_is_almost_empty(town: Town) -> None:
     """Three purchases of the highest price should be possible."""
     for grants, warnings in ((2, 1), (1, 0)):
         for _ in range(grants):

@@ -10,7 +10,7 @@ ORDER = ("web", "rfid", "members", "bank", "sales", "offers")
 
 
 @pytest.mark.parametrize("folder", ORDER)
-def test_a_folder_imports_none_above_it(folder):
+def test_kiosk_package_imports_no_higher_layer(folder):
     files = list((ROOT / "tangleway/kiosk" / folder).glob("*.py"))
     imported = {
         name

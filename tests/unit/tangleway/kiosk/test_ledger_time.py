@@ -13,7 +13,7 @@ from tests.support.patience import beside, until
 
 
 @pytest.mark.parametrize("ahead_s", [-86_400, 90])
-async def test_the_clock_is_corrected_and_the_log_says_why(ahead_s: int) -> None:
+async def test_wrong_clock_is_corrected_to_ledger_time_with_a_warning(ahead_s: int) -> None:
     class Ledger:
         async def info(self) -> SimpleNamespace:
             return SimpleNamespace(at_us=time.time_ns() // 1_000 - ahead_s * 1_000_000)

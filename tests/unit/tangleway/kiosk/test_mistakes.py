@@ -18,7 +18,7 @@ from tests.support.town.town import Town
 pytestmark = pytest.mark.heavy
 
 
-async def test_an_error_in_one_purchase_ends_no_other(
+async def test_bug_in_one_purchase_does_not_affect_other_purchases(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next start of the kiosk pays for what the visitor got."""
@@ -55,7 +55,7 @@ async def test_an_error_in_one_purchase_ends_no_other(
 
 
 @pytest.mark.parametrize("error", [ZeroDivisionError(), asyncio.CancelledError()])
-def test_a_kiosk_never_ends_silently(
+def test_unexpected_error_exits_the_kiosk_with_code_1_and_a_message(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: BaseException
 ) -> None:
     """Not even if one of its tasks was cancelled from within."""

@@ -11,7 +11,9 @@ from tangleway.runtime import MemoryJournal, MissingFileError
 from tangleway.settings import write_key
 
 
-async def test_cards_of_an_earlier_release_need_their_key(tmp_path: Path) -> None:
+async def test_missing_key_is_an_error_if_the_journal_has_cards_of_an_earlier_release(
+    tmp_path: Path,
+) -> None:
     journal = MemoryJournal()
     await journal.note(BALANCE_NOTE + "ab", b"10")
     with pytest.raises(MissingFileError, match=r"kiosk.key is missing.*tangleway restore"):
@@ -19,7 +21,7 @@ async def test_cards_of_an_earlier_release_need_their_key(tmp_path: Path) -> Non
     assert not list(tmp_path.iterdir())
 
 
-async def test_another_key_counts_only_with_a_marker(tmp_path: Path) -> None:
+async def test_replaced_key_is_accepted_only_with_a_marker_file(tmp_path: Path) -> None:
     journal, other = MemoryJournal(), KeyPair.generate()
     first = await load_or_create_secret(tmp_path, journal)
     assert await load_or_create_secret(tmp_path, journal) == first
@@ -33,7 +35,7 @@ async def test_another_key_counts_only_with_a_marker(tmp_path: Path) -> None:
     assert not (tmp_path / "kiosk.key.gone").exists()
 
 
-def test_a_key_needs_its_journal(tmp_path: Path) -> None:
+def test_key_without_its_journal_is_an_error(tmp_path: Path) -> None:
     require_kiosk_journal(tmp_path)
     write_key(tmp_path / "kiosk.key", KeyPair.generate())
     with pytest.raises(MissingFileError, match=r"journal.db is missing"):

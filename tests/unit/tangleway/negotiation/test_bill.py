@@ -39,15 +39,13 @@ from tests.support.dialogues.scenes import delivering_buyer
 A, B, C = reading(0, 0), reading(500, 150), reading(1_000, 300)
 
 
-def test_an_empty_bill() -> None:
-    """Nothing was used, nothing is due."""
+def test_empty_bill_has_no_cost_and_no_usage() -> None:
     assert Bill().total == 0
     assert Bill().usage == Usage()
     assert Bill().until(3) == Bill()
 
 
-def test_a_bill_of_two_chunks() -> None:
-    """A bill is the sum of its chunks, and its usage spans them."""
+def test_bill_total_and_usage_are_the_sums_of_its_chunks() -> None:
     bill = Bill(chunks=chunks(A, B, C))
     assert [chunk.cost for chunk in bill.chunks] == [200_000, 200_000]
     assert bill.total == 400_000
@@ -55,8 +53,7 @@ def test_a_bill_of_two_chunks() -> None:
     assert bill.until(1).plus(bill.chunks[1]) == bill
 
 
-def test_a_bill_has_an_end() -> None:
-    """A bill that is full takes no more chunks."""
+def test_bill_with_the_maximum_number_of_chunks_refuses_another() -> None:
     nothing = Chunk(start=A, end=A, cost=0)
     full = Bill(chunks=(nothing,) * CHUNKS_MAX)
     check_chunk(TERMS, full.until(CHUNKS_MAX - 1), nothing)
@@ -71,15 +68,13 @@ def test_a_chunk_starts_where_the_last_one_ended() -> None:
         check_chunk(TERMS, Bill(chunks=(first,)), Chunk(start=A, end=C, cost=200_000))
 
 
-def test_nothing_new_changes_nothing() -> None:
-    """A bill that is told again, or not at all, stays as it is."""
+def test_repeated_or_empty_chunks_leave_the_bill_unchanged() -> None:
     bill = Bill(chunks=chunks(A, B, C))
     assert extend(TERMS, bill, index=1, chunks=bill.chunks[1:]) == bill
     assert extend(TERMS, bill, index=2, chunks=()) == bill
 
 
-def test_booked_capacity_is_counted_once() -> None:
-    """A feeder that counts one Wh too many in each of many chunks is not believed."""
+def test_bill_cannot_exceed_the_booked_capacity_by_rounding_in_each_chunk() -> None:
     booked = Booking(first_quarter=0, powers_w=(1_000,))
     price = Element(kind=ElementKind.CAPACITY, price=1_000_000)
     terms = msgspec.structs.replace(
@@ -97,8 +92,8 @@ def test_booked_capacity_is_counted_once() -> None:
         extend(terms, Bill(), index=0, chunks=pieces)
 
 
-def test_a_bill_has_exact_bytes() -> None:
-    """Each field of each chunk is in them, in its order, so both sides hash the same."""
+def test_bill_encoding_has_a_fixed_field_order_and_digest() -> None:
+    """Both sides must hash the same bytes."""
     bill = Bill(chunks=chunks(A, B, C))
     fields = ["at_us", "energy_wh", "time_s", "idle_s", "reserved_s"]
     reported = msgspec.msgpack.decode(bill.encode())
@@ -108,8 +103,7 @@ def test_a_bill_has_exact_bytes() -> None:
     assert Bill(chunks=msgspec.msgpack.decode(bill.encode(), type=tuple[Chunk, ...])) == bill
 
 
-def test_every_register_is_in_the_digest() -> None:
-    """A bill that costs the same and reads otherwise is another bill."""
+def test_every_reading_field_changes_the_bill_digest() -> None:
     bill = Bill(chunks=chunks(A, B, C))
     (first, second) = bill.chunks
     for name in Reading.__struct_fields__:
@@ -119,8 +113,7 @@ def test_every_register_is_in_the_digest() -> None:
         assert other.digest() != bill.digest()
 
 
-def test_the_digest_survives_a_crash() -> None:
-    """A memory that was written down gives the same digest again."""
+def test_bill_digest_is_unchanged_after_saving_and_loading() -> None:
     memory = delivering_buyer().memory
     assert memory.bill.chunks
     assert DialogueState.decode(memory.encode()).bill.digest() == memory.bill.digest()
@@ -135,22 +128,19 @@ def later(**more: int) -> Reading:
     return Reading(**{name: getattr(FIRST, name) + more.get(name, 0) for name in names})
 
 
-def test_usage_is_a_difference() -> None:
-    """What was used lies between two readings, register by register."""
+def test_usage_is_the_difference_between_two_readings() -> None:
     after = later(energy_wh=1, time_s=2, idle_s=3, reserved_s=4)
     assert after.since(FIRST) == Usage(energy_wh=1, time_s=2, idle_s=3, reserved_s=4)
 
 
 @pytest.mark.parametrize("register", ["energy_wh", "time_s", "idle_s", "reserved_s"])
-def test_no_register_falls(register: str) -> None:
-    """One unit less than before is enough to be found."""
+def test_decreasing_meter_register_is_refused(register: str) -> None:
     check_step(FIRST, later(), power_w_max=0)
     with pytest.raises(ImplausibleError, match="a meter register fell"):
         check_step(FIRST, later(**{register: -1}), power_w_max=10_000)
 
 
-def test_time_does_not_go_back() -> None:
-    """A reading is not older than the one before it."""
+def test_reading_older_than_the_previous_one_is_refused() -> None:
     with pytest.raises(ImplausibleError, match="older than the one before it"):
         check_step(FIRST, later(at_us=-1), power_w_max=0)
 
@@ -159,8 +149,10 @@ def test_time_does_not_go_back() -> None:
     ("power_w", "time_s", "idle_s", "most_wh"),
     [(3_600, 0, 0, 2), (3_600, 9, 0, 11), (3_600, 4, 5, 11), (1, 0, 0, 2), (0, 1_000, 0, 1)],
 )
-def test_energy_takes_time(power_w: int, time_s: int, idle_s: int, most_wh: int) -> None:
-    """Rated power x time, a second and a Wh for whole registers: so much is believed, no more."""
+def test_energy_above_rated_power_times_elapsed_time_is_refused(
+    power_w: int, time_s: int, idle_s: int, most_wh: int
+) -> None:
+    """One second and one Wh are allowed for rounding."""
     good = later(energy_wh=most_wh, time_s=time_s, idle_s=idle_s)
     check_step(FIRST, good, power_w_max=power_w)
     bad = later(energy_wh=most_wh + 1, time_s=time_s, idle_s=idle_s)
@@ -172,37 +164,36 @@ def test_energy_takes_time(power_w: int, time_s: int, idle_s: int, most_wh: int)
 
 
 @pytest.mark.parametrize(("demand_w", "time_s", "most_wh"), [(2_880, 9, 11), (0, 1_000, 1)])
-def test_a_car_takes_no_more_than_it_asked_for(demand_w: int, time_s: int, most_wh: int) -> None:
-    """A quarter more than the demand can be losses; one Wh beyond that is somebody's mistake."""
+def test_energy_more_than_a_quarter_above_the_requested_power_is_refused(
+    demand_w: int, time_s: int, most_wh: int
+) -> None:
+    """A quarter more can be losses."""
     good, bad = (later(time_s=time_s, energy_wh=most_wh + more) for more in (0, 1))
     check_demand(FIRST, good, demand_w_max=demand_w)
     with pytest.raises(ImplausibleError, match=f"asked for power that makes {most_wh} Wh possible"):
         check_demand(FIRST, bad, demand_w_max=demand_w)
 
 
-def test_metered_time_does_not_outrun_the_clock() -> None:
-    """Service and idle time together have passed on the payer's clock too, but for some slack."""
+def test_metered_time_beyond_the_payers_clock_plus_slack_is_refused() -> None:
     check_pace(Usage(time_s=60, idle_s=45), elapsed_s=100.0, kept_s=0, slack_s=5.0)
     with pytest.raises(ImplausibleError, match="the meter counts 106 s, but only"):
         check_pace(Usage(time_s=60, idle_s=46), elapsed_s=100.0, kept_s=0, slack_s=5.0)
 
 
-def test_reserved_time_does_not_outrun_the_clock() -> None:
-    """Reserved time has passed between the promise and the start."""
+def test_billed_reservation_longer_than_the_actual_one_is_refused() -> None:
     check_pace(Usage(reserved_s=605), elapsed_s=0, kept_s=600.0, slack_s=5.0)
     with pytest.raises(ImplausibleError, match="the bill counts 606 s of reservation, but"):
         check_pace(Usage(reserved_s=606), elapsed_s=1e9, kept_s=600.0, slack_s=5.0)
 
 
-def test_a_deposit_is_the_reservation_alone() -> None:
+def test_deposit_covers_only_the_reservation_price() -> None:
     """No minimum and no energy is in it, and its bill is one chunk."""
     assert deposit_for(TERMS_KEPT, reserved_s=600, at_us=NOW_US) == RESERVED
     check_deposit(TERMS_KEPT, RESERVED, reserved_s_max=600)
     assert deposit_bill(RESERVED).total == 60_000
 
 
-def test_where_a_reservation_is_free_nothing_is_asked() -> None:
-    """Neither without the element, nor without time, nor for a toll."""
+def test_no_deposit_is_asked_for_a_free_reservation_or_a_toll() -> None:
     assert deposit_for(TERMS, reserved_s=600, at_us=NOW_US) is None
     assert deposit_for(TERMS_KEPT, reserved_s=0, at_us=NOW_US) is None
     toll = msgspec.structs.replace(TOLL, tariff=KEPT)
@@ -210,8 +201,9 @@ def test_where_a_reservation_is_free_nothing_is_asked() -> None:
 
 
 @pytest.mark.parametrize(("maximum", "cost"), [(None, 400_000), (300_000, 300_000)])
-def test_a_deposit_is_at_most_a_slice(maximum: int | None, cost: int) -> None:
-    """What is paid before anything is delivered is bounded like everything else."""
+def test_deposit_is_capped_at_one_slice_and_at_the_tariff_maximum(
+    maximum: int | None, cost: int
+) -> None:
     capped = msgspec.structs.replace(
         TERMS_KEPT, tariff=msgspec.structs.replace(KEPT, maximum=maximum)
     )
@@ -248,13 +240,15 @@ def test_a_deposit_is_at_most_a_slice(maximum: int | None, cost: int) -> None:
         ),
     ],
 )
-def test_a_buyer_believes_nothing_else(deposit: Chunk, words: str) -> None:
-    """Too dear, for too long, for energy, from registers that are not at zero, or for nothing."""
+def test_deposit_that_is_not_exactly_for_the_reservation_is_refused(
+    deposit: Chunk, words: str
+) -> None:
+    """Too expensive, too long, for energy, from registers that are not at zero, or for nothing."""
     with pytest.raises(ImplausibleError, match=words):
         check_deposit(TERMS_KEPT, deposit, reserved_s_max=600)
 
 
-def test_messages_and_capacity_count_from_the_first_reading() -> None:
+def test_message_and_capacity_usage_is_counted_from_the_first_reading() -> None:
     first = Reading(at_us=0, messages=3, capacity_wh=20)
     last = Reading(at_us=0, messages=10, capacity_wh=50)
     assert last.since(first) == Usage(messages=7, capacity_wh=30)
@@ -274,13 +268,13 @@ def granting(**grant: int) -> Chunk:
     return Chunk(start=A, end=end, cost=0)
 
 
-def test_the_latest_grant_names_the_free_energy() -> None:
+def test_credited_energy_is_taken_from_the_latest_capacity_grant() -> None:
     grants = (granting(power_w=0, **each) for each in ({}, {"credited_wh": 5}, {"credited_wh": 8}))
     bill = Bill(chunks=tuple(grants))
     assert [bill.until(count).credited_wh for count in range(4)] == [0, 0, 5, 8]
 
 
-def test_an_amount_pays_for_whole_chunks_and_the_free_ones_after_them() -> None:
+def test_amount_maps_to_whole_chunks_including_trailing_free_ones() -> None:
     bill = Bill(chunks=chunks(A, B, B, C))
     assert [bill.chunks_worth(each) for each in (200_000, 200_001, 400_000)] == [2, 0, 3]
 
@@ -289,7 +283,9 @@ def test_an_amount_pays_for_whole_chunks_and_the_free_ones_after_them() -> None:
     ("ordered_wh", "energy_wh", "is_full"),
     [(1_000, 980, True), (1_000, 979, False), (10, 0, False), (0, 500, False)],
 )
-def test_a_charge_may_end_20_wh_early(ordered_wh: int, energy_wh: int, is_full: bool) -> None:
+def test_charge_counts_as_complete_up_to_20_wh_below_the_order(
+    ordered_wh: int, energy_wh: int, is_full: bool
+) -> None:
     limits = msgspec.structs.replace(TERMS.limits, energy_wh_max=ordered_wh)
     assert is_fully_charged(msgspec.structs.replace(TERMS, limits=limits), energy_wh) is is_full
 
@@ -303,7 +299,7 @@ def test_only_a_plausible_reading_extends_a_bill() -> None:
         with_reading(TERMS, bill, msgspec.structs.replace(C, capacity_wh=1))
 
 
-def test_a_pause_does_not_hide_a_later_burst_of_energy() -> None:
+def test_densest_energy_interval_is_found_even_after_a_pause() -> None:
     """At 3,600 W, a second brings one Wh."""
     steps = ((0, 0), (0, 100), (12, 110), (24, 120), (25, 130))
     readings = [reading(energy_wh, time_s) for energy_wh, time_s in steps]

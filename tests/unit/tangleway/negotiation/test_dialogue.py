@@ -101,10 +101,9 @@ def rejected_buyer() -> Transcript:
         ),
     ],
 )
-def test_a_move_is_legal_or_changes_nothing(
+def test_every_method_makes_a_legal_transition_or_changes_nothing(
     make: Callable[[], Transcript], moves: list[Does]
 ) -> None:
-    """No method leaves the table, half a change, or an end that was not told."""
     for move in moves:
         _check_move(make().play, move)
 
@@ -131,8 +130,9 @@ def _within_reach(role: Role, state: State) -> set[State]:
 
 
 @pytest.mark.parametrize("make", [*BUYERS.values(), *SELLERS.values()])
-def test_whoever_waits_knows_until_when(make: Callable[[], Transcript]) -> None:
-    """In each state a deadline is set, unless only one's own ledger or shell is waited for."""
+def test_every_state_has_a_deadline_unless_it_waits_for_the_ledger(
+    make: Callable[[], Transcript],
+) -> None:
     memory = make().memory
     is_waiting_for_the_ledger = memory.state is State.CLOSING
     assert bool(memory.deadline_us) != is_waiting_for_the_ledger
@@ -143,23 +143,21 @@ def test_whoever_waits_knows_until_when(make: Callable[[], Transcript]) -> None:
     }
 
 
-def test_who_has_ended_sleeps() -> None:
-    """An ended dialogue asks for no more wake-ups."""
+def test_ended_session_schedules_no_more_wake_ups() -> None:
     play = settled_seller().play
     assert play.dialogue.wake_at_us == 0
     assert play.dialogue.ended
     assert play.dialogue.state is State.SETTLED
 
 
-def test_a_reason_is_one_short_printable_line() -> None:
+def test_reason_text_is_cut_to_one_short_printable_line() -> None:
     """What a partner writes ends up on people's terminals."""
     assert sentence("a\nb\x1b[31mc\u202e") == "a b [31mc "
     assert len(sentence("x" * 1_000)) == 200
     assert sentence(ValueError("why")) == "why"
 
 
-def test_an_instant_counts_in_real_seconds() -> None:
-    """Deadlines are real time, whatever the scenario's speed."""
+def test_deadlines_count_in_real_seconds_not_simulated_time() -> None:
     assert Instant(at_us=NOW_US, story_s=1.5).after(2) == NOW_US + 2_000_000
 
 
@@ -168,13 +166,12 @@ SIZE_MAX = 2_000_000
 
 
 @pytest.mark.parametrize("make", [*BUYERS.values(), *SELLERS.values()])
-def test_a_memory_survives_being_written(make: Callable[[], Transcript]) -> None:
-    """Each memory is read as it was written, field by field."""
+def test_session_state_survives_encoding_and_decoding(make: Callable[[], Transcript]) -> None:
     memory = make().memory
     assert DialogueState.decode(memory.encode()) == memory
 
 
-def test_a_new_field_does_no_harm() -> None:
+def test_unknown_field_in_a_saved_state_is_ignored() -> None:
     """A journal of a newer program can be read, as far as it is understood."""
     written = buyer().memory.encode()
     assert written[0] == 0xDE, "a map with a length of two bytes"
@@ -183,14 +180,12 @@ def test_a_new_field_does_no_harm() -> None:
     assert DialogueState.decode(newer) == buyer().memory
 
 
-def test_a_missing_field_is_found() -> None:
-    """A memory without an identity is none."""
+def test_saved_state_without_a_required_field_is_refused() -> None:
     with pytest.raises(DamagedMemoryError, match="missing required field `role`"):
         DialogueState.decode(b"\x80")
 
 
-def test_what_is_agreed_is_what_is_vouched_for() -> None:
-    """The bill may be longer than what both have signed."""
+def test_agreed_bill_has_only_the_chunks_covered_by_a_voucher() -> None:
     memory = buyer().memory
     memory.bill = Bill(chunks=chunks(reading(0, 0), reading(500, 150), reading(1_000, 300)))
     memory.vouched = 1
@@ -198,15 +193,13 @@ def test_what_is_agreed_is_what_is_vouched_for() -> None:
     assert memory.vouched_amount == 200_000
 
 
-def test_memories_do_not_share_their_lists() -> None:
-    """Two dialogues never write into each other's list of transactions."""
+def test_session_states_do_not_share_their_transaction_list() -> None:
     first, second = buyer().memory, buyer().memory
     first.transactions.append(b"T")
     assert second.transactions == []
 
 
-def test_a_full_memory_still_fits() -> None:
-    """The longest bill is some megabytes, once."""
+def test_state_with_the_longest_bill_stays_below_the_size_limit() -> None:
     memory = closing_seller().memory
     assert memory.state is State.CLOSING
     memory.bill = Bill(chunks=memory.bill.chunks[-1:] * CHUNKS_MAX)

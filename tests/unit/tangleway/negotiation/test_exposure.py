@@ -52,8 +52,7 @@ HOUR_US = 3_600 * 1_000_000
     ],
     ids=["minimum", "fee", "first Wh", "first Wh of a few", "step", "reservation", "hour", "idle"],
 )
-def test_an_offer_that_wants_its_money_first_is_not_taken(terms: Terms) -> None:
-    """However it is put, a buyer signs for no more than its share ahead of the delivery."""
+def test_offer_that_demands_too_much_in_advance_is_rejected(terms: Terms) -> None:
     memory = (called_buyer() >> Receives(Propose(terms=terms))).played().memory
     assert (memory.state, memory.terms) == (State.REJECTED, None)
     assert memory.reason.endswith("in advance")
@@ -70,13 +69,12 @@ def test_an_offer_that_wants_its_money_first_is_not_taken(terms: Terms) -> None:
     ],
     ids=["minimum", "fee", "maximum", "step", "time"],
 )
-def test_an_ordinary_price_list_is_taken(terms: Terms) -> None:
-    """Start fees, minimum and maximum are no fraud as such."""
+def test_offer_with_an_ordinary_fee_minimum_or_step_is_not_rejected(terms: Terms) -> None:
     assert called_buyer() >> Receives(Propose(terms=terms)) << Offered << State.OFFERED
 
 
-def test_a_small_charge_may_be_paid_at_once() -> None:
-    """A kilowatt-hour may be due at the start, since a slice is about that much."""
+def test_price_of_one_kwh_may_be_due_in_advance_even_for_a_small_charge() -> None:
+    """A slice is about that much."""
     terms = offer(ENERGY, minimum=400_000)
     for energy_wh, most in ((1_000, 400_000), (2_000, 400_000), (10_000, 1_000_000)):
         needed = needed_usage(terms, Needs(energy_wh=energy_wh, power_w_max=11_000))
@@ -84,8 +82,7 @@ def test_a_small_charge_may_be_paid_at_once() -> None:
         assert paid_ahead(terms, needed) == 400_000
 
 
-def test_the_rated_power_of_a_seller_makes_no_time_free() -> None:
-    """A buyer reckons with its own power where a seller claims a gigawatt."""
+def test_charging_time_is_estimated_from_the_buyers_power_not_the_sellers_claim() -> None:
     limits = msgspec.structs.replace(TERMS.limits, power_w_max=10**9)
     claims = msgspec.structs.replace(TERMS, limits=limits)
     needs = Needs(energy_wh=11_000, power_w_max=11_000)
@@ -93,7 +90,7 @@ def test_the_rated_power_of_a_seller_makes_no_time_free() -> None:
 
 
 @pytest.mark.parametrize(("days", "state"), [(3, State.OFFERED), (4, State.REJECTED)])
-def test_a_hold_ends_soon_after_the_need(days: int, state: State) -> None:
+def test_offer_whose_hold_lasts_more_than_three_days_is_rejected(days: int, state: State) -> None:
     """Two days for an offline node and one to spare; beyond that a seller only keeps the money."""
     lasting = msgspec.structs.replace(TERMS, hold_until_us=NOW_US + days * 24 * HOUR_US)
     assert (called_buyer() >> Receives(Propose(terms=lasting))).played().memory.state is state
@@ -102,7 +99,9 @@ def test_a_hold_ends_soon_after_the_need(days: int, state: State) -> None:
 @pytest.mark.parametrize(
     ("price_per_h", "state"), [(10_000_000, "confirmed"), (10**9, "cancelled")]
 )
-def test_a_deposit_is_no_larger_than_the_buyer_accepts(price_per_h: int, state: str) -> None:
+def test_buyer_cancels_if_the_deposit_exceeds_its_advance_limit(
+    price_per_h: int, state: str
+) -> None:
     """The seller names the slice, so a slice alone is no limit for the deposit."""
     elements = (price(ElementKind.TIME, 2_000_000), price(ElementKind.RESERVATION, price_per_h))
     terms = msgspec.structs.replace(
@@ -140,10 +139,9 @@ tariffs = st.builds(
     slice_amount=st.integers(1, 4_000_000),
     is_known=st.booleans(),
 )
-def test_no_offer_is_refused_for_its_first_slice(
+def test_first_slice_never_exceeds_the_buyers_advance_limit(
     tariff: Tariff, energy_wh: int, slice_amount: int, is_known: bool
 ) -> None:
-    """What a seller asks of a new buyer is what buyers accept, whatever the price list."""
     needs = Needs(energy_wh=energy_wh, power_w_max=11_000)
     usual = msgspec.structs.replace(TERMS, tariff=tariff, slice_amount=slice_amount)
     needed = needed_usage(usual, needs)
@@ -157,7 +155,7 @@ def test_no_offer_is_refused_for_its_first_slice(
 
 
 @pytest.mark.parametrize("energy_wh", [500, 2_000, 5_000, 15_000, 40_000])
-def test_a_large_debt_is_due_in_parts(energy_wh: int) -> None:
+def test_large_debt_is_collected_in_instalments_within_the_advance_limit(energy_wh: int) -> None:
     """A strong charger's slice is more than buyers pay ahead of a small charge."""
     needs, owed = Needs(energy_wh=energy_wh, power_w_max=350_000), 3_208_500
     slice_amount = 400 * max(500, energy_wh // 8)
@@ -169,8 +167,7 @@ def test_a_large_debt_is_due_in_parts(energy_wh: int) -> None:
     assert slice_amount < due <= owed
 
 
-def test_a_single_message_costs_what_it_costs() -> None:
-    """A first slice is never more than all that is wanted of a channel."""
+def test_first_slice_for_one_message_costs_no_more_than_that_message() -> None:
     usual = msgspec.structs.replace(
         TERMS,
         service=Service.DATA,
@@ -186,8 +183,9 @@ def test_a_single_message_costs_what_it_costs() -> None:
     ("energy_wh", "paid", "vain"),
     [(0, 400_000, 400_000), (1, 400_000, 399_600), (1_000, 400_000, 0)],
 )
-def test_what_was_paid_in_vain(energy_wh: int, paid: int, vain: int) -> None:
-    """A first slice that brought a single Wh was paid in vain as well."""
+def test_wasted_payment_is_the_amount_paid_minus_the_value_delivered(
+    energy_wh: int, paid: int, vain: int
+) -> None:
     assert paid_in_vain(bought(energy_wh, paid)) == vain
 
 
@@ -200,8 +198,9 @@ def test_what_was_paid_in_vain(energy_wh: int, paid: int, vain: int) -> None:
         (StopReason.UNPAID, 50_000, 150_000),
     ],
 )
-def test_what_is_left_unpaid(stopped: StopReason, owed: int, left: int) -> None:
-    """A payment covers earlier debts first, and the reason for the end does not matter."""
+def test_unpaid_amount_includes_earlier_debt_for_any_stop_reason(
+    stopped: StopReason, owed: int, left: int
+) -> None:
     terms = offer(ENERGY, *([price(ElementKind.FLAT, owed)] if owed else []))
     cost = 400_000 + owed
     sale = bought(1_000, cost, terms=terms, stopped=stopped, owed=owed, delivered=cost)
@@ -226,13 +225,15 @@ FEE = price(ElementKind.FLAT, 500_000)
     ],
     ids=["nothing", "part of a fee", "fee", "first slice", "own minimum", "part of it", "debt"],
 )
-def test_quantities_decide_what_is_earned(terms, more, energy_wh, kept, stopped) -> None:
+def test_earned_share_of_fees_depends_on_delivered_energy_not_the_stop_reason(
+    terms, more, energy_wh, kept, stopped
+) -> None:
     paid = terms.tariff.cost(Usage(energy_wh=energy_wh))
     sale = bought(energy_wh, paid, terms=terms, stopped=stopped, **more)
     assert (earned(sale), unearned(sale)) == (kept, paid - kept)
 
 
-def test_a_small_order_earns_the_whole_fee() -> None:
+def test_fully_delivered_small_order_earns_the_whole_fee() -> None:
     terms = offer(ENERGY, FEE)
     limits = msgspec.structs.replace(terms.limits, energy_wh_max=200)
     sale = bought(200, 580_000, terms=msgspec.structs.replace(terms, limits=limits))

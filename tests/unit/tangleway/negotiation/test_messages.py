@@ -41,21 +41,19 @@ from tests.support.dialogues.cast import (
 KINDS: tuple[type[Message], ...] = typing.get_args(Body)
 
 
-def test_each_performative_has_its_message() -> None:
-    """Names and structs go together, one to one."""
+def test_each_performative_has_exactly_one_message_class() -> None:
     tags = [kind.__struct_config__.tag for kind in KINDS]
     assert tags == [str(performative) for performative in Performative]
     assert [kind.__name__.removesuffix("Message").lower() for kind in KINDS] == tags
 
 
-def test_a_message_knows_its_name() -> None:
-    """The performative is read from the message itself."""
+def test_message_exposes_its_performative() -> None:
     assert Start().performative is Performative.START
     assert Cancel(reason="").performative is Performative.CANCEL
 
 
 @pytest.mark.parametrize("size", [1, 31, 33, 10_000])
-def test_an_id_has_its_size(size: int) -> None:
+def test_hold_id_of_the_wrong_length_is_refused(size: int) -> None:
     """A hold's id is absent or whole, also when it comes from the wire."""
     for make in (lambda hold: Start(hold=hold), lambda hold: Cancel(reason="", hold=hold)):
         assert make(bytes(32)).hold
@@ -67,8 +65,7 @@ def test_an_id_has_its_size(size: int) -> None:
 
 
 @pytest.mark.parametrize("size", [1, 255, 257])
-def test_a_transfer_has_its_size(size: int) -> None:
-    """A signed record is absent or whole."""
+def test_transfer_of_the_wrong_length_is_refused(size: int) -> None:
     with pytest.raises(ValueError, match=f"a transfer must have 256 bytes, not {size}"):
         Start(transfer=bytes(size))
 
@@ -97,33 +94,29 @@ def signed(payload: bytes, key_pair: KeyPair = BUYER) -> bytes:
 
 
 @pytest.mark.parametrize(("body", "frame"), list(zip(BODIES, FRAMES, strict=True)))
-def test_what_is_sealed_is_unsealed(body: Body, frame: bytes) -> None:
+def test_signed_frame_decodes_to_the_same_envelope(body: Body, frame: bytes) -> None:
     """A frame gives back the envelope, and its signature covers the exact bytes behind it."""
     assert unseal(frame) == envelope(body)
     assert frame == signed(frame[64:])
     assert envelope(body).version == VERSION
 
 
-def test_a_frame_is_no_record() -> None:
-    """What an envelope's signature covers can never be taken for a ledger record."""
+def test_signed_envelope_cannot_be_mistaken_for_a_ledger_record() -> None:
     assert all(frame[64] >= 0x80 for frame in FRAMES)
 
 
-def test_an_envelope_is_signed_by_its_sender() -> None:
-    """Sealing with another key is a programmer's error."""
+def test_signing_an_envelope_with_another_key_than_the_senders_fails() -> None:
     with pytest.raises(AssertionError, match="signed by its sender"):
         seal(STRANGER, envelope(Refuse(reason="")))
 
 
 @pytest.mark.parametrize("size", [0, 1, 64, FRAME_SIZE_MAX + 1])
-def test_a_frame_has_a_size(size: int) -> None:
-    """What is shorter than a signature or longer than any message is not even decoded."""
+def test_too_short_or_too_long_frame_is_refused(size: int) -> None:
     with pytest.raises(FrameError, match=f"but needs 65 to {FRAME_SIZE_MAX}"):
         unseal(bytes(size))
 
 
-def test_the_largest_frame_is_read() -> None:
-    """The limit itself still passes."""
+def test_frame_of_the_maximum_size_is_accepted() -> None:
     room = FRAME_SIZE_MAX - len(seal(BUYER, envelope(Stop(reason="")))) - 2
     frame = seal(BUYER, envelope(Stop(reason="x" * room)))
     assert len(frame) == FRAME_SIZE_MAX
@@ -133,8 +126,7 @@ def test_the_largest_frame_is_read() -> None:
 @pytest.mark.parametrize(
     "changes", [{"dialogue": bytes(15)}, {"sender": bytes(31)}, {"sender": b""}]
 )
-def test_ids_and_keys_have_their_size(changes: dict[str, bytes]) -> None:
-    """A well-formed envelope with a short id is no message either."""
+def test_envelope_with_a_short_id_or_key_is_refused(changes: dict[str, bytes]) -> None:
     payload = msgspec.msgpack.encode(envelope(Refuse(reason=""), **changes))
     with pytest.raises(FrameError, match="but they need 16 and 32"):
         unseal(signed(payload))
@@ -160,14 +152,12 @@ def test_ids_and_keys_have_their_size(changes: dict[str, bytes]) -> None:
         FRAMES[0][64:-1],
     ],
 )
-def test_what_is_no_message_of_ours(payload: bytes) -> None:
-    """Whatever is not an envelope, a FrameError says so, however well it is signed."""
+def test_signed_but_malformed_payload_raises_frame_error(payload: bytes) -> None:
     with pytest.raises(FrameError, match="the frame is not a valid message"):
         unseal(signed(payload))
 
 
-def test_a_stranger_can_not_speak_for_another() -> None:
-    """A frame of one key that names another as sender is refused."""
+def test_frame_not_signed_by_its_named_sender_is_refused() -> None:
     with pytest.raises(FrameError, match="not signed by its sender"):
         unseal(signed(FRAMES[0][64:], STRANGER))
 
@@ -182,7 +172,7 @@ def test_a_stranger_can_not_speak_for_another() -> None:
     key_pair=st.sampled_from([None, BUYER]),
 )
 @example(frame=FRAMES[1], cut=64, insert=b"\xdf\xff\xff\xff\xff", drop=5, key_pair=BUYER)
-def test_a_mutated_frame_is_dropped(
+def test_mutated_frame_is_refused_or_decodes_to_a_valid_envelope(
     frame: bytes, cut: int, insert: bytes, drop: int, key_pair: KeyPair | None
 ) -> None:
     """Bytes changed, added or taken anywhere: a FrameError, or an envelope that is well-formed.
@@ -201,15 +191,13 @@ def test_a_mutated_frame_is_dropped(
 
 
 @given(st.binary(max_size=300))
-def test_noise_is_dropped(noise: bytes) -> None:
-    """Random bytes are never a message, signed or not."""
+def test_random_bytes_are_refused_even_if_signed(noise: bytes) -> None:
     for frame in (noise, signed(noise)):
         with pytest.raises(FrameError):
             unseal(frame)
 
 
-def test_a_foreign_version_is_told_apart() -> None:
-    """A message of another version is a FrameError of its own, before anything else is read."""
+def test_other_protocol_version_raises_its_own_error() -> None:
     payload = msgspec.msgpack.encode({"version": VERSION + 1})
     with pytest.raises(ForeignVersionError, match="has version 2, not 1"):
         unseal(signed(payload))

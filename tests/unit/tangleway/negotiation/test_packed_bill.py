@@ -52,7 +52,7 @@ def any_reading(chance: Random) -> Reading:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_any_bill_is_restored(seed):
+def test_any_bill_survives_packing_and_unpacking(seed):
     chance = Random(seed)
     readings = [any_reading(chance) for _ in range(chance.randint(2, 12))]
     chunks = (Chunk(start=a, end=b, cost=chance.getrandbits(40)) for a, b in pairwise(readings))
@@ -60,14 +60,14 @@ def test_any_bill_is_restored(seed):
     assert unpack_bill(pack_bill(bill)).encode() == bill.encode()
 
 
-def test_what_cannot_be_restored_is_not_packed():
+def test_empty_gapped_or_out_of_range_bill_is_not_packed():
     first, second, third = bill_of(night()[:4]).chunks
     huge = msgspec.structs.replace(second, end=Reading(at_us=2**64 - 1))
     for chunks in ((), (first, third), (first, huge)):
         assert pack_bill(Bill(chunks=chunks)) is None
 
 
-def test_damage_gives_a_named_error_or_another_bill():
+def test_corrupt_packed_bill_raises_a_decode_error_or_unpacks_without_crashing():
     bill = bill_of(night()[:30])
     packed, refused = pack_bill(bill), 0
     for place in range(len(packed)):
@@ -78,7 +78,7 @@ def test_damage_gives_a_named_error_or_another_bill():
     assert refused > len(packed) // 4
 
 
-def test_a_night_in_real_time_takes_less_than_a_kilobyte():
+def test_bill_of_an_overnight_charge_packs_into_less_than_a_kilobyte():
     """The seller's dates are at most a second early, and take almost no space."""
     times, readings = ReadingTimes(speed=1), night()
     dated = [times.dated(each) for each in readings]
@@ -90,7 +90,7 @@ def test_a_night_in_real_time_takes_less_than_a_kilobyte():
     assert len(pack_bill(bill_of(readings))) > 5_000
 
 
-def test_dates_follow_the_clock_when_no_time_is_counted():
+def test_reading_timestamps_follow_the_clock_after_a_pause_or_clock_change():
     times = ReadingTimes(speed=1)
     times.dated(Reading(at_us=BEGAN_US))
     after_pause = times.dated(Reading(at_us=BEGAN_US + 600_000_000, time_s=5))

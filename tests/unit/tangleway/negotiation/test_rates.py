@@ -55,7 +55,7 @@ NIGHT = Rate(from_time="22:00", until_time="06:00", elements=(hourly(100),))
     ],
     ids=["an ordinary night", "clocks are put forward", "clocks are put back"],
 )
-def test_a_night_is_as_long_as_the_clock_makes_it(begins: str, cost: int) -> None:
+def test_night_rate_is_shorter_or_longer_on_daylight_saving_changes(begins: str, cost: int) -> None:
     """Twelve hours from eight in the evening: the night has eight of them, seven, or nine."""
     moment = dt.datetime.fromisoformat(begins).replace(tzinfo=BERLIN)
     tariff = laid_along(USUAL, [NIGHT], begins=moment, stay_s=12 * S_PER_HOUR)
@@ -71,16 +71,17 @@ def test_a_night_is_as_long_as_the_clock_makes_it(begins: str, cost: int) -> Non
         ("2026-10-25T01:00", "03:00", 3),
     ],
 )
-def test_an_hour_that_is_skipped_or_comes_twice(begins: str, until: str, hours: float) -> None:
-    """A time that is skipped has come when the clock jumps; of two alike the first one counts."""
+def test_rate_boundary_in_a_skipped_or_repeated_dst_hour_uses_the_earliest_instant(
+    begins: str, until: str, hours: float
+) -> None:
+    """A skipped time is reached when the clock jumps. Of a repeated time, the first one counts."""
     moment = dt.datetime.fromisoformat(begins).replace(tzinfo=BERLIN)
     early = Rate(from_time="00:00", until_time=until, elements=(hourly(0),))
     tariff = laid_along(USUAL, [early], begins=moment, stay_s=6 * S_PER_HOUR)
     assert costs(tariff, hours, hours + 1) == [0, 1_000]
 
 
-def test_one_price_all_along_is_one_line() -> None:
-    """Who pays the same in all hours has terms that any buyer understands."""
+def test_rates_with_the_same_price_merge_into_one_tariff_element() -> None:
     rates = [
         Rate(from_time="08:00", until_time="20:00"),
         Rate(from_time="20:00", until_time="08:00"),
@@ -90,14 +91,13 @@ def test_one_price_all_along_is_one_line() -> None:
     assert laid_along(plain, rates, begins=moment, stay_s=3 * 86_400) == plain
 
 
-def test_what_is_free_all_along_costs_nothing() -> None:
-    """A tariff needs a line, also where nothing is asked for."""
+def test_always_free_rate_gives_a_valid_tariff_that_costs_nothing() -> None:
     free = Rate(elements=(hourly(0),))
     moment = dt.datetime(2026, 3, 2, 10, tzinfo=dt.UTC)
     assert costs(laid_along(USUAL, [free], begins=moment, stay_s=86_400), 0, 30) == [0, 0]
 
 
-def test_a_cap_ends_within_a_step() -> None:
+def test_rate_maximum_caps_the_cost_in_the_middle_of_a_billing_step() -> None:
     """The last step costs what is left of the cap; the next rate begins when its hours do."""
     rates = [Rate(from_time="08:00", until_time="12:00", maximum=2_500, elements=(hourly(1_000),))]
     moment = dt.datetime(2026, 3, 2, 8, tzinfo=dt.UTC)
@@ -106,16 +106,14 @@ def test_a_cap_ends_within_a_step() -> None:
     assert costs(tariff, 2, 2.5, 4, 4.01, 5.01) == [2_000, 2_500, 2_500, 4_500, 6_500]
 
 
-def test_a_stay_through_too_many_rates_is_refused() -> None:
-    """A tariff has so many lines; a shorter stay has fewer."""
+def test_parking_time_that_needs_too_many_tariff_elements_is_refused() -> None:
     bands = tuple(flat(price, from_s=price, until_s=price + 1) for price in range(1, 30))
     moment = dt.datetime(2026, 3, 2, tzinfo=dt.UTC)
     with pytest.raises(ValueError, match=f"a tariff must have 1 to {BANDS_MAX} elements"):
         laid_along(USUAL, [Rate(elements=bands)], begins=moment, stay_s=7 * 86_400)
 
 
-def test_a_named_day_goes_before_the_others() -> None:
-    """Sundays and holidays have rates of their own; the others hold where nobody names a day."""
+def test_rate_for_a_named_day_or_holiday_overrides_the_daily_rate() -> None:
     daily, sunday = Rate(maximum=1), Rate(days=(Day.SUNDAY, Day.HOLIDAY), maximum=2)
     holidays = [dt.date(2026, 5, 4)]
     found = [
@@ -136,7 +134,9 @@ def test_a_named_day_goes_before_the_others() -> None:
     ],
     ids=["overlap", "gap", "gap of time", "cheaper"],
 )
-def test_lengths_that_can_not_be_meant_are_refused(lines: list[Element], sentence: str) -> None:
+def test_duration_bands_that_overlap_leave_gaps_or_get_cheaper_are_refused(
+    lines: list[Element], sentence: str
+) -> None:
     """The sentence names the minute, whatever the order of the lines."""
     for order in (lines, lines[::-1]):
         with pytest.raises(ValueError, match=sentence):
@@ -145,8 +145,7 @@ def test_lengths_that_can_not_be_meant_are_refused(lines: list[Element], sentenc
             Rate(elements=tuple(order))
 
 
-def test_hours_that_can_not_be_meant_are_refused() -> None:
-    """No time between the ends, two rates for one minute, a rate that ends twice."""
+def test_empty_overlapping_or_malformed_rate_hours_are_refused() -> None:
     with pytest.raises(
         ValueError, match="from 08:00 until 08:00 is empty: for a whole day, write 00:00 and 24:00"
     ):
@@ -168,15 +167,14 @@ def test_hours_that_can_not_be_meant_are_refused() -> None:
         Rate(elements=(Element(kind=ElementKind.ENERGY, price=1),))
 
 
-def test_grace_is_over_at_once() -> None:
+def test_exceeding_the_grace_period_bills_all_of_it() -> None:
     """Ten minutes beyond the booked hour cost nothing; a second more costs all of them."""
     tariff = with_grace(Tariff(elements=(hourly(3_600),)), booked_s=3_600, grace_s=600)
     found = [tariff.cost(Usage(time_s=3_600, idle_s=idle_s)) for idle_s in (0, 600, 601, 700)]
     assert found == [3_600, 3_600, 4_201, 4_300]
 
 
-def test_overstay_of_its_own_price_begins_after_the_grace() -> None:
-    """What was booked has its price, and what is beyond the grace the other one."""
+def test_separate_overstay_price_applies_only_to_time_after_the_grace_period() -> None:
     elements = (
         Element(kind=ElementKind.TIME, price=3_600),
         Element(kind=ElementKind.PARKING_TIME, price=7_200),
@@ -187,7 +185,7 @@ def test_overstay_of_its_own_price_begins_after_the_grace() -> None:
 
 
 @pytest.mark.parametrize("paid_s", [1, 1_800, 3_600, 3_601, 9_000, 20_000])
-def test_who_stays_on_pays_what_one_stay_costs(paid_s: int) -> None:
+def test_extended_parking_costs_the_same_as_one_continuous_session(paid_s: int) -> None:
     """Bands, steps and caps go on where they were when a second agreement takes over."""
     lines = (
         flat(500, until_s=3_600),
@@ -201,7 +199,7 @@ def test_who_stays_on_pays_what_one_stay_costs(paid_s: int) -> None:
         assert rest.cost(Usage(time_s=more_s)) == after - before
 
 
-def test_hours_include_their_first_minute_but_not_their_end() -> None:
+def test_rate_hours_include_their_start_minute_but_not_their_end() -> None:
     day, night = Hours(from_time="06:30", until_time="22:00"), NIGHT
     minutes = (359, 360, 389, 390, 1_319, 1_320)
     assert [each for each in minutes if day.covers(Day.MONDAY, each)] == [390, 1_319]
@@ -218,12 +216,12 @@ def test_two_rates_may_not_name_the_same_day() -> None:
         check_hours([Rate(days=(Day.SUNDAY,)), Rate(days=(Day.SATURDAY, Day.SUNDAY))])
 
 
-def test_a_later_band_may_have_the_same_fee_or_a_lower_hourly_price() -> None:
+def test_later_duration_band_may_have_the_same_fee_or_a_lower_hourly_price() -> None:
     check_lengths([flat(2, until_s=60), flat(2, from_s=60)])
     check_lengths([hourly(2, until_s=60), hourly(1, from_s=60)])
 
 
-def test_a_break_with_prices_is_refused() -> None:
+def test_pausing_rate_with_prices_is_refused() -> None:
     with pytest.raises(ValueError, match="a rate with pauses = true is free"):
         Rate(pauses=True, elements=(flat(1),))
 
@@ -278,20 +276,22 @@ STAYS = {
 
 
 @pytest.mark.parametrize(("rates", "by_hours"), STAYS.values(), ids=STAYS)
-def test_the_price_of_a_stay_from_half_past_ten_on_a_monday(rates, by_hours) -> None:
+def test_parking_from_monday_10_30_costs_the_expected_amount_under_each_rate(
+    rates, by_hours
+) -> None:
     begins = dt.datetime(2026, 3, 2, 10, 30, tzinfo=BERLIN)
     tariff = laid_along(USUAL, rates, begins=begins, stay_s=round(max(by_hours) * S_PER_HOUR))
     assert costs(tariff, *by_hours) == list(by_hours.values())
 
 
-def test_a_fee_within_the_grace_is_due_only_after_it() -> None:
+def test_fee_band_starting_within_the_grace_period_is_due_only_after_it() -> None:
     early = Element(kind=ElementKind.PARKING_TIME, price=3_600, until_s=600)
     lines = (flat(500, until_s=3_900), flat(900, from_s=3_900), early)
     tariff = with_grace(Tariff(elements=lines), booked_s=3_600, grace_s=600)
     assert [tariff.cost(Usage(time_s=3_600, idle_s=each)) for each in (600, 601)] == [500, 900]
 
 
-def test_a_second_agreement_repeats_no_fee_but_keeps_the_price_of_overstay() -> None:
+def test_parking_extension_repeats_no_flat_fee_but_keeps_the_overstay_price() -> None:
     overstay = Element(kind=ElementKind.PARKING_TIME, price=3_600)
     whole = Tariff(elements=(flat(500), overstay), minimum=600)
     assert beyond(whole, 0) == whole

@@ -59,11 +59,11 @@ def bill_of(readings, terms=NIGHT):
     ],
     ids=["read at the change", "in doubt", "reported late", "reported in several values"],
 )
-def test_energy_costs_the_lowest_price_at_which_it_can_have_flowed(values, cents):
+def test_energy_across_a_price_change_is_billed_at_the_lowest_possible_price(values, cents):
     assert bill_of([reading(0, 0), *(reading(*each) for each in values)]).total == cents * 10_000
 
 
-def test_a_seller_ends_a_chunk_at_each_change_even_before_the_voucher_has_come():
+def test_seller_ends_a_chunk_at_each_price_change_without_waiting_for_a_voucher():
     scene = delivering_seller()
     memory = scene.play.dialogue.memory
     memory.terms = terms_with({0: 40, 31: 20, 61: 40})
@@ -74,7 +74,7 @@ def test_a_seller_ends_a_chunk_at_each_change_even_before_the_voucher_has_come()
 
 
 @pytest.mark.parametrize(("false_s", "phase"), [(0, Phase.OPEN), (3_600, Phase.CLOSING)])
-def test_a_buyer_refuses_readings_that_are_dated_into_a_dear_hour(false_s, phase):
+def test_buyer_refuses_readings_falsely_dated_into_an_expensive_hour(false_s, phase):
     scene = delivering_buyer()
     memory = scene.play.dialogue.memory
     memory.terms, scene.play.dialogue.speed = terms_with({0: 10, 36_000: 90}), 60
@@ -89,7 +89,7 @@ def test_a_buyer_refuses_readings_that_are_dated_into_a_dear_hour(false_s, phase
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_the_planned_price_is_that_of_the_cheapest_stretch(seed):
+def test_planned_price_is_the_average_of_the_cheapest_window(seed):
     random = Random(seed)
     cents = [random.randint(1, 50) for _ in range(24)]
     tariff = terms_with({60 * at: each for at, each in enumerate(cents)}).tariff
@@ -102,12 +102,12 @@ def test_the_planned_price_is_that_of_the_cheapest_stretch(seed):
     ("starts_us", "levels"),
     [((), ()), ((1, 2), (1,)), ((2, 2), (1, 2)), ((1, 2), (0, 0)), (range(201), range(201))],
 )
-def test_a_schedule_that_gives_no_clear_price_is_refused(starts_us, levels):
+def test_empty_inconsistent_or_oversized_price_schedule_is_refused(starts_us, levels):
     with pytest.raises(ValueError, match="schedule"):
         Schedule(starts_us=starts_us, levels=levels)
 
 
-def test_a_proof_has_a_format_that_earlier_releases_do_not_take_for_theirs():
+def test_receipt_with_a_price_schedule_uses_format_3_and_cannot_be_downgraded():
     bill, hold = bill_of(ALL_PRICES), finished.hold_record(NIGHT)
     settle = finished.settle_record(hold, amount=bill.total, number=4, over=bill)
     frames = finished.conversation(NIGHT, finished.pieces(bill))
@@ -126,7 +126,7 @@ def test_a_receipt_has_a_line_for_each_price():
     assert lines == [(2_000, 400_000, 800_000), (1_000, 200_000, 200_000), (1_000, 0, 0)]
 
 
-def test_the_periods_of_an_ocpi_record_recalculate_to_the_payment():
+def test_ocpi_charging_periods_add_up_to_the_amount_paid():
     settings = replace(SETTINGS, taxes=(), token_price="1")
     (record,) = charge_records(sold(tariff=NIGHT.tariff, readings=ALL_PRICES), settings)
     prices = {

@@ -91,14 +91,13 @@ def test_a_good_receipt_proves_terms_bill_and_payment(name: str) -> None:
     assert SessionReceipt.parse(receipt.encode()) == receipt
 
 
-def test_the_ledgers_part_stands_by_itself() -> None:
-    """It is the unchanged text of the ledger's receipt, below 4 KiB."""
+def test_embedded_ledger_receipt_is_valid_on_its_own_and_below_4_kib() -> None:
     text = json.loads(SETTLED.encode())["ledger"]
     assert Receipt.parse(text.encode()) == ledger_receipt(settle_record(HOLD), HOLD)
     assert len(text.encode()) < 4096
 
 
-def test_both_forms_are_told_apart() -> None:
+def test_session_receipt_is_distinguished_from_a_ledger_receipt() -> None:
     """The first character tells a session's receipt from one of the ledger alone."""
     assert is_session_receipt(SETTLED.encode())
     assert not is_session_receipt(SETTLED.ledger.encode())
@@ -106,8 +105,7 @@ def test_both_forms_are_told_apart() -> None:
 
 
 @pytest.mark.heavy
-def test_no_bit_can_be_flipped() -> None:
-    """Flip a bit in any part, and the receipt is refused."""
+def test_receipt_with_any_flipped_bit_is_refused() -> None:
     good = SETTLED.encode()
     for place in range(0, len(good), 11):
         bad = bytearray(good)
@@ -130,21 +128,20 @@ def test_no_bit_can_be_flipped() -> None:
         (b" " * (SESSION_RECEIPT_SIZE_MAX + 1), "it has more than"),
     ],
 )
-def test_what_is_no_receipt(data: bytes, words: str) -> None:
+def test_malformed_ambiguous_or_oversized_receipt_is_refused(data: bytes, words: str) -> None:
     with pytest.raises(SessionReceiptError, match=words):
         verify_session_receipt(data, POLICY)
 
 
 @pytest.mark.parametrize("issued", [SETTLED.encode(), PACKED], ids=["plain", "packed"])
-def test_an_editor_may_format_a_receipt(issued):
+def test_receipt_reformatted_by_an_editor_parses_the_same(issued):
     formatted = json.dumps(json.loads(issued), indent=2, sort_keys=True).replace("/", r"\/")
     saved = f"\n{formatted}".replace("\n", "\r\n").encode("utf-8-sig")
     assert is_session_receipt(saved)
     assert SessionReceipt.parse(saved) == SessionReceipt.parse(issued)
 
 
-def test_the_policy_decides() -> None:
-    """Another log's policy, or too few signatures, and the receipt proves nothing."""
+def test_receipt_verifies_only_with_the_policys_log_key_and_quorum() -> None:
     other = Policy(log_key(NETWORK, STRANGER.public_key))
     with pytest.raises(CheckFailedError):
         verify_session_receipt(SETTLED.encode(), other)
@@ -195,8 +192,10 @@ OTHER_TERMS = msgspec.structs.replace(TERMS, place="outlet 2")
         ({"propose": SETTLED.propose[1:]}, "the propose in the receipt is forged"),
     ],
 )
-def test_terms_that_were_not_agreed(changes: dict[str, bytes], words: str) -> None:
-    """Both have to have signed them, in one dialogue, and the payer's money has to name them."""
+def test_receipt_whose_terms_were_not_signed_by_both_parties_is_refused(
+    changes: dict[str, bytes], words: str
+) -> None:
+    """Both must sign them in one negotiation, and the payment must name them."""
     assert words in refused(replaced(SETTLED, **changes))
 
 
@@ -239,7 +238,9 @@ FIRST, SECOND, LAST = pieces()
         ),
     ],
 )
-def test_bills_that_were_not_paid(meters: tuple[bytes, ...], words: str) -> None:
+def test_receipt_whose_bill_differs_from_the_paid_one_is_refused(
+    meters: tuple[bytes, ...], words: str
+) -> None:
     """The pieces have to be the seller's, all there, and exactly those that the payer signed."""
     assert words in refused(replaced(SETTLED, meters=meters))
 
@@ -278,7 +279,7 @@ def test_bills_that_were_not_paid(meters: tuple[bytes, ...], words: str) -> None
         (paid_by(release_record(HOLD)), "so nothing was billed"),
     ],
 )
-def test_payments_of_another_session(ledger: str, words: str) -> None:
+def test_receipt_with_the_payment_of_another_session_is_refused(ledger: str, words: str) -> None:
     """Kind, parties, network, amounts and the hold have to be those of this session."""
     assert words in refused(replaced(SETTLED, ledger=ledger))
 
@@ -290,7 +291,7 @@ def test_payments_of_another_session(ledger: str, words: str) -> None:
         (RECLAIMED, reclaim_record(HOLD, payer=SELLER), HOLD),
     ],
 )
-def test_holds_that_the_wrong_side_closed(
+def test_receipt_whose_hold_was_closed_by_the_wrong_party_is_refused(
     receipt: SessionReceipt, record: Records, opening: Records
 ) -> None:
     """A payee releases, a payer reclaims."""
@@ -311,13 +312,13 @@ def test_holds_that_the_wrong_side_closed(
         (toll_record(amount=1), "the amount on the ledger differs from the agreed amount"),
     ],
 )
-def test_tolls_that_were_not_paid(record: Records, words: str) -> None:
-    """A TRANSFER has to go from this buyer to this seller, over exactly the price."""
+def test_toll_receipt_with_the_wrong_parties_or_amount_is_refused(
+    record: Records, words: str
+) -> None:
     assert words in refused(replaced(PASSED, ledger=paid_by(record, None)))
 
 
-def test_a_ledger_part_that_was_altered() -> None:
-    """What the ledger's part can not prove by itself is refused as its own receipt would be."""
+def test_receipt_with_an_altered_ledger_proof_is_refused() -> None:
     altered = SETTLED.ledger.replace("extra ", "extra A", 1)
     with pytest.raises(ReceiptError, match="is not in Base 64"):
         verify_session_receipt(replaced(SETTLED, ledger=altered).encode(), POLICY)
@@ -340,14 +341,15 @@ def test_a_ledger_part_that_was_altered() -> None:
         (TERMS, conversation(meters=pieces()[2:]), "a part of the bill was not stored"),
     ],
 )
-def test_receipts_that_can_not_be_made(terms: Terms, frames: list[bytes], words: str) -> None:
-    """Without all the words there is no receipt of a session."""
+def test_receipt_cannot_be_built_if_session_messages_are_missing(
+    terms: Terms, frames: list[bytes], words: str
+) -> None:
     ledger = ledger_receipt(settle_record(HOLD), HOLD)
     with pytest.raises(SessionReceiptError, match=words):
         SessionReceipt.of(frames, terms=terms, ledger=ledger)
 
 
-def test_a_service_of_a_later_version_is_unknown_and_not_forged() -> None:
+def test_service_of_a_later_version_is_reported_as_unknown_not_as_forged() -> None:
     envelope = msgspec.msgpack.decode(PASSED.propose[64:])
     envelope["body"]["terms"]["service"] = "teleport"
     payload = msgspec.msgpack.encode(envelope)

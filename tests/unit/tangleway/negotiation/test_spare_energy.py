@@ -13,9 +13,11 @@ OFFER = SpareEnergy(
     ("delivered_wh", "fed_wh", "spare_wh"),
     [(0, 0, 4_000), (0, 3_000, 1_000), (0, 4_400, 0), (1_000, 4_000, 800), (9_000, 4_000, 2_000)],
 )
-def test_what_a_car_would_still_sell(delivered_wh, fed_wh, spare_wh):
+def test_energy_for_sale_is_limited_by_the_offer_and_the_battery_reserve(
+    delivered_wh, fed_wh, spare_wh
+):
     assert OFFER.spare_wh(delivered_wh, fed_wh) == spare_wh
 
 
-def test_a_car_is_paid_for_its_energy_and_buys_it_back_with_the_losses():
+def test_selling_energy_earns_its_price_and_adds_it_plus_losses_to_the_need():
     assert (OFFER.amount(4_000), OFFER.needed_wh(4_000)) == (1_200_000, 7_000)

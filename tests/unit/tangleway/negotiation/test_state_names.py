@@ -52,21 +52,19 @@ def reached(role: Role, start: State) -> set[State]:
 
 
 @pytest.mark.parametrize("role", ROLES)
-def test_every_state_can_be_reached(role: Role) -> None:
-    """From NEW a dialogue can come to each state of its role, and to no other."""
+def test_every_state_is_reachable_from_the_initial_state(role: Role) -> None:
+    """Each role reaches its own states, and no others."""
     assert reached(role, State.NEW) == OWN_STATES[role]
 
 
 @pytest.mark.parametrize("role", ROLES)
-def test_every_state_leads_to_an_end(role: Role) -> None:
-    """There is no state from which no end can be reached."""
+def test_every_state_leads_to_a_final_state(role: Role) -> None:
     for state in OWN_STATES[role]:
         assert reached(role, state) & ENDS, f"{role} {state} leads nowhere"
 
 
 @pytest.mark.parametrize("role", ROLES)
-def test_every_state_has_a_way_out_without_the_partner(role: Role) -> None:
-    """A vanished partner strands nobody: one's own words, time and the ledger lead to an end."""
+def test_final_state_is_always_reachable_without_messages_from_the_partner(role: Role) -> None:
     alone = {
         state: [
             after
@@ -85,31 +83,27 @@ def test_every_state_has_a_way_out_without_the_partner(role: Role) -> None:
 
 
 @pytest.mark.parametrize("role", ROLES)
-def test_an_end_has_only_closing_words(role: Role) -> None:
-    """After the end a dialogue stays there, hears nothing, and says at most its last word."""
+def test_final_state_allows_only_sending_closing_messages(role: Role) -> None:
     for state, (way, what), after in moves(role):
         if state in ENDS:
             assert (way, after) == (EventKind.SENDS, state)
             assert what in CLOSING_MESSAGES
 
 
-def test_both_sides_know_the_same_words() -> None:
-    """What one role sends the other one hears somewhere, and nothing else."""
+def test_each_role_accepts_exactly_the_messages_that_the_other_sends() -> None:
     for speaker, listener in (ROLES, ROLES[::-1]):
         sent = {what for _, (way, what), _ in moves(speaker) if way is EventKind.SENDS}
         received = {what for _, (way, what), _ in moves(listener) if way is EventKind.HEARS}
         assert sent == received
 
 
-def test_every_word_and_fact_is_used() -> None:
-    """No performative and no fact stands there for nothing."""
+def test_every_message_type_and_external_event_is_used_in_a_transition() -> None:
     used = {what for role in Role for _, (_, what), _ in moves(role)}
     assert used == {*Performative, *ExternalEvent}
 
 
 @pytest.mark.parametrize("role", ROLES)
-def test_what_is_not_in_the_table_is_illegal(role: Role) -> None:
-    """Every other combination of state and happening is refused by name."""
+def test_transition_that_is_not_in_the_table_raises_illegal_move_error(role: Role) -> None:
     every = [(EventKind.SEES, fact) for fact in ExternalEvent] + [
         (way, word) for way in (EventKind.SENDS, EventKind.HEARS) for word in Performative
     ]
@@ -126,8 +120,7 @@ def test_what_is_not_in_the_table_is_illegal(role: Role) -> None:
             assert str(caught.value) == words
 
 
-def test_the_ends_come_last() -> None:
-    """The ends are the states from REFUSED on."""
+def test_final_states_are_exactly_those_from_refused_to_unpaid() -> None:
     names = [state.name for state in State if state in ENDS]
     assert names == [
         "REFUSED",
@@ -144,8 +137,7 @@ def test_the_ends_come_last() -> None:
 
 
 @pytest.mark.parametrize("role", list(Role))
-def test_a_picture_shows_every_move(role: Role) -> None:
-    """Read back, the picture is the table."""
+def test_state_diagram_shows_exactly_the_transitions_of_the_table(role: Role) -> None:
     shown = set()
     for line in state_diagram(role).splitlines():
         arrow = re.fullmatch(r"    (\w+) --> (\w+): (.+)", line)
@@ -162,8 +154,7 @@ def test_a_picture_shows_every_move(role: Role) -> None:
 
 
 @pytest.mark.parametrize("role", list(Role))
-def test_a_picture_has_a_beginning_and_ends(role: Role) -> None:
-    """It begins at NEW, and each end that can be reached leads out, once."""
+def test_state_diagram_marks_the_initial_state_and_each_final_state(role: Role) -> None:
     lines = state_diagram(role).splitlines()
     assert lines[:2] == ["stateDiagram-v2", f"    [*] --> {State.NEW}"]
     reached = {after for row in TABLES[role].values() for after in row.values()}
@@ -172,7 +163,7 @@ def test_a_picture_has_a_beginning_and_ends(role: Role) -> None:
 
 
 @pytest.mark.parametrize("role", list(Role))
-def test_labels_hold_nothing_that_ends_them(role: Role) -> None:
+def test_diagram_labels_contain_no_colon_or_semicolon(role: Role) -> None:
     """Mermaid ends a label at a colon or semicolon."""
     for line in state_diagram(role).splitlines():
         assert line.count(":") <= 1
@@ -181,7 +172,7 @@ def test_labels_hold_nothing_that_ends_them(role: Role) -> None:
 
 @pytest.mark.parametrize("name", State)
 @pytest.mark.parametrize("side", [buyer, seller])
-def test_a_program_can_give_a_memory_any_name(side, name: State) -> None:
+def test_any_state_name_can_be_assigned_constructed_and_decoded(side, name: State) -> None:
     assigned = side().memory
     assigned.state = name
     fields = {each: getattr(assigned, each) for each in ("role", "dialogue", "partner", "service")}
@@ -193,7 +184,7 @@ def test_a_program_can_give_a_memory_any_name(side, name: State) -> None:
 
 
 @pytest.mark.parametrize("scene", [*BUYERS.values(), *SELLERS.values(), settled_seller])
-def test_the_name_in_an_old_journal_becomes_the_phase_and_its_facts(scene) -> None:
+def test_state_name_in_an_old_journal_is_converted_to_phase_and_flags(scene) -> None:
     memory = scene().memory
     saved = msgspec.msgpack.decode(memory.encode())
     for new_field in ("phase", "is_confirmed", "has_arrived", "awaits_ledger", "ended_by"):

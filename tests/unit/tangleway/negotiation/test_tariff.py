@@ -40,7 +40,7 @@ def element(kind: ElementKind, price: int, step: int = 1) -> Element:
         (element(ElementKind.RESERVATION, 60), 10),
     ],
 )
-def test_each_kind_charges_for_its_quantity(line: Element, cost: int) -> None:
+def test_each_tariff_element_kind_bills_its_own_quantity(line: Element, cost: int) -> None:
     """A price is per kWh, per hour, or once."""
     assert line.cost(USAGE) == cost
     assert Tariff(elements=(line,)).cost(USAGE) == cost
@@ -50,23 +50,21 @@ def test_each_kind_charges_for_its_quantity(line: Element, cost: int) -> None:
     ("energy_wh", "step", "cost"),
     [(0, 100, 0), (1, 100, 40), (100, 100, 40), (101, 100, 80), (2_500, 1_000, 1_200)],
 )
-def test_started_steps_are_billed_whole(energy_wh: int, step: int, cost: int) -> None:
+def test_started_billing_step_is_charged_in_full(energy_wh: int, step: int, cost: int) -> None:
     """A quantity goes up to the next multiple of the step; nothing costs nothing."""
     line = element(ElementKind.ENERGY, 400, step)
     assert line.cost(Usage(energy_wh=energy_wh)) == cost
 
 
 @pytest.mark.parametrize(("time_s", "cost"), [(35, 0), (36, 1), (71, 1), (72, 2)])
-def test_money_is_rounded_down(time_s: int, cost: int) -> None:
-    """A fraction of a base unit is the buyer's."""
+def test_cost_is_rounded_down_to_a_whole_base_unit(time_s: int, cost: int) -> None:
     assert element(ElementKind.TIME, 100).cost(Usage(time_s=time_s)) == cost
 
 
 @pytest.mark.parametrize(
     ("energy_wh", "cost"), [(0, 500), (1_249, 500), (1_251, 500), (1_300, 520), (99_000, 2_000)]
 )
-def test_a_sum_is_kept_between_minimum_and_maximum(energy_wh: int, cost: int) -> None:
-    """What has begun costs the minimum, and however long it takes, the maximum."""
+def test_total_is_clamped_between_minimum_and_maximum(energy_wh: int, cost: int) -> None:
     tariff = Tariff(elements=(element(ElementKind.ENERGY, 400),), minimum=500, maximum=2_000)
     assert tariff.cost(Usage(energy_wh=energy_wh)) == cost
 
@@ -81,35 +79,30 @@ def test_elements_of_one_kind_add_up() -> None:
 
 
 @pytest.mark.parametrize("price", [-1, SUPPLY_MAX + 1])
-def test_a_price_has_bounds(price: int) -> None:
-    """No price is negative, or more than all the money there can be."""
+def test_negative_or_excessive_price_is_refused(price: int) -> None:
     with pytest.raises(ValueError, match="price must be between 0 and"):
         element(ElementKind.FLAT, price)
 
 
 @pytest.mark.parametrize("step", [0, -1, 86_401])
-def test_a_step_has_bounds(step: int) -> None:
-    """A step is something, and at most a day."""
+def test_billing_step_outside_one_second_to_one_day_is_refused(step: int) -> None:
     with pytest.raises(ValueError, match="step must be between 1 and 86400"):
         element(ElementKind.TIME, 1, step)
 
 
 @pytest.mark.parametrize("count", [0, 9])
-def test_a_tariff_has_some_elements(count: int) -> None:
-    """An empty price list is none, and a long one is a trap."""
+def test_tariff_must_have_one_to_eight_elements(count: int) -> None:
     with pytest.raises(ValueError, match="a tariff must have 1 to 8 elements"):
         Tariff(elements=(element(ElementKind.FLAT, 1),) * count)
 
 
 @pytest.mark.parametrize("minimum", [-1, SUPPLY_MAX + 1])
-def test_a_minimum_has_bounds(minimum: int) -> None:
-    """Nobody is paid for buying, and nobody asks for more than there is."""
+def test_negative_or_excessive_minimum_is_refused(minimum: int) -> None:
     with pytest.raises(ValueError, match="minimum must be between 0 and"):
         Tariff(elements=(element(ElementKind.FLAT, 1),), minimum=minimum)
 
 
-def test_a_maximum_is_not_below_the_minimum() -> None:
-    """Otherwise the two would contradict each other."""
+def test_maximum_below_the_minimum_is_refused() -> None:
     with pytest.raises(ValueError, match="maximum must not be below minimum"):
         Tariff(elements=(element(ElementKind.FLAT, 1),), minimum=2, maximum=1)
 
@@ -125,19 +118,19 @@ def test_a_maximum_is_not_below_the_minimum() -> None:
         (Usage(time_s=9_999), 200),
     ],
 )
-def test_a_price_holds_from_and_until_a_length(usage: Usage, cost: int) -> None:
-    """What is longer than its beginning counts, in steps from there, up to its end."""
+def test_time_price_applies_only_within_its_duration_band(usage: Usage, cost: int) -> None:
+    """Steps count from the start of the band."""
     line = Element(kind=ElementKind.TIME, price=600, step=600, from_s=600, until_s=1_800)
     assert Tariff(elements=(line,)).cost(usage) == cost
 
 
-def test_a_whole_stay_counts_overstay() -> None:
+def test_whole_stay_price_also_bills_overstay_time() -> None:
     """A garage asks for the time between its barriers, whatever was booked."""
     line = Element(kind=ElementKind.TIME, price=3_600, whole_stay=True)
     assert line.cost(Usage(time_s=600, idle_s=300)) == 900
 
 
-def test_a_fee_takes_the_place_of_the_one_before() -> None:
+def test_fee_of_a_later_duration_band_replaces_the_earlier_one() -> None:
     """Bands as they are published: up to an hour 5, up to two hours 8; what was due stays due."""
     bands = (
         Element(kind=ElementKind.FLAT, price=5, until_s=3_600),
@@ -165,13 +158,14 @@ def test_a_fee_takes_the_place_of_the_one_before() -> None:
         ),
     ],
 )
-def test_lengths_have_a_meaning(kind: ElementKind, changes: dict[str, int], sentence: str) -> None:
-    """What no bill could say is refused."""
+def test_invalid_duration_conditions_on_an_element_are_refused(
+    kind: ElementKind, changes: dict[str, int], sentence: str
+) -> None:
     with pytest.raises(ValueError, match=sentence):
         Element(kind=kind, price=1, **changes)
 
 
-def test_a_tariff_without_lengths_has_the_bytes_it_always_had() -> None:
+def test_element_without_duration_band_keeps_its_original_encoding() -> None:
     """Terms are hashed and signed: what is not used is not written."""
     line = Element(kind=ElementKind.TIME, price=7)
     assert msgspec.msgpack.encode(line) == b"\x83\xa4kind\xa4time\xa5price\x07\xa4step\x01"
@@ -188,8 +182,7 @@ def test_a_tariff_without_lengths_has_the_bytes_it_always_had() -> None:
         ({"from_s": 90}, "flat, after 90 s"),
     ],
 )
-def test_a_band_has_a_name(changes: dict[str, int], name: str) -> None:
-    """Who starts a site reads for how long each price holds."""
+def test_element_name_describes_its_duration_band(changes: dict[str, int], name: str) -> None:
     assert Element(kind=ElementKind.FLAT, price=1, **changes).name == name
 
 
@@ -211,27 +204,28 @@ RUSH = HourPrice(from_hour=5, until_hour=9, percent=200)
         (33, 100),
     ],
 )
-def test_the_first_hour_that_covers_counts(hour: float, percent: int) -> None:
+def test_first_matching_time_of_day_rule_sets_the_price_percentage(
+    hour: float, percent: int
+) -> None:
     """Hours may pass midnight and come again each day; an uncovered hour changes nothing."""
     assert hour_percent([NIGHT, RUSH], first_hour=0, at_s=hour * 3_600) == percent
 
 
-def test_a_scenario_may_begin_at_any_hour() -> None:
-    """Second 0 is the first hour of the scenario."""
+def test_time_of_day_prices_count_from_the_scenarios_start_hour() -> None:
     assert hour_percent([NIGHT], first_hour=22, at_s=0) == 50
     assert hour_percent([NIGHT], first_hour=22, at_s=8 * 3_600) == 100
 
 
 @pytest.mark.parametrize(("from_hour", "until_hour"), [(-1, 5), (24, 5), (3, 0), (3, 25)])
-def test_hours_are_those_of_a_day(from_hour: int, until_hour: int) -> None:
-    """Hours that no clock shows are refused."""
+def test_hours_outside_a_day_are_refused(from_hour: int, until_hour: int) -> None:
     with pytest.raises(ValueError, match="from_hour must be between 0 and 23"):
         HourPrice(from_hour=from_hour, until_hour=until_hour, percent=100)
 
 
 @pytest.mark.parametrize(("load", "percent"), [(-1, 100), (0, 100), (0.5, 120), (1, 140), (7, 140)])
-def test_load_counts_between_empty_and_full(load: float, percent: int) -> None:
-    """More than full is full, less than empty is empty."""
+def test_load_surcharge_is_linear_and_clamped_between_empty_and_full(
+    load: float, percent: int
+) -> None:
     assert load_percent(40, load=load) == percent
 
 
@@ -239,7 +233,7 @@ def test_load_counts_between_empty_and_full(load: float, percent: int) -> None:
     ("price", "part", "whole", "share"),
     [(100, 50, 100, 50), (1, 1, 100, 1), (0, 50, 100, 0), (7, 3, 0, 7)],
 )
-def test_a_share_is_rounded_up(price: int, part: int, whole: int, share: int) -> None:
+def test_share_of_a_price_is_rounded_up(price: int, part: int, whole: int, share: int) -> None:
     """What costs something never becomes free, what is free stays free."""
     assert share_of(price, part, whole) == share
 
@@ -249,7 +243,7 @@ def energy(price: int, **changes: Any) -> Tariff:
     return Tariff(elements=(Element(kind=ElementKind.ENERGY, price=price),), **changes)
 
 
-def test_only_the_named_kinds_are_scaled() -> None:
+def test_only_the_given_element_kinds_are_scaled() -> None:
     """Percentages multiply before they are rounded, and steps stay."""
     idle = Element(kind=ElementKind.PARKING_TIME, price=600, step=60)
     tariff = Tariff(elements=(*energy(101).elements, idle), maximum=9)
@@ -260,13 +254,13 @@ def test_only_the_named_kinds_are_scaled() -> None:
 @pytest.mark.parametrize(
     ("charge_request", "price"), [(390, 390), (360, 360), (1, 360), (500, 400)]
 )
-def test_a_price_yields_to_its_floor(charge_request: int, price: int) -> None:
-    """A price meets the charge request between its floor and itself."""
+def test_seller_concedes_to_a_counter_offer_down_to_its_floor_price(
+    charge_request: int, price: int
+) -> None:
     assert conceded_tariff(energy(400), energy(charge_request), floor_percent=90) == energy(price)
 
 
-def test_only_prices_yield() -> None:
-    """Caps, minima and missing elements of a counter-offer move nothing below the floor."""
+def test_counter_offer_changes_prices_but_not_minimum_or_maximum() -> None:
     idle = Element(kind=ElementKind.PARKING_TIME, price=600, step=60)
     offered = Tariff(elements=(*energy(400).elements, idle), minimum=7)
     answer = conceded_tariff(offered, energy(400, maximum=1), floor_percent=90)
@@ -275,17 +269,18 @@ def test_only_prices_yield() -> None:
 
 
 @pytest.mark.parametrize(("cap", "amount"), [(None, 1_100), (900, 900), (5_000, 1_100)])
-def test_a_hold_has_a_margin_below_the_cap(cap: int | None, amount: int) -> None:
-    """A tenth more than the cost is set aside, and never more than the buyer can spend."""
+def test_hold_is_the_cost_plus_ten_percent_up_to_the_spending_cap(
+    cap: int | None, amount: int
+) -> None:
     assert amount_to_hold(energy(1_000), Usage(energy_wh=1_000), cap=cap) == amount
 
 
-def test_a_hold_is_never_empty() -> None:
-    """A free service has a hold of one base unit: the ledger knows no empty ones."""
+def test_free_service_has_a_hold_of_one_base_unit() -> None:
+    """The ledger accepts no empty holds."""
     assert amount_to_hold(energy(0), Usage(energy_wh=1_000)) == 1
 
 
-def test_hours_may_be_those_of_some_days() -> None:
+def test_time_of_day_price_can_be_limited_to_some_weekdays() -> None:
     """A scenario begins on a Monday; a clock shows its own day."""
     weekend = HourPrice(from_hour=0, until_hour=24, percent=80, days=(Day.SATURDAY, Day.SUNDAY))
     days = [hour_percent([weekend], first_hour=0, at_s=day * 86_400) for day in range(8)]

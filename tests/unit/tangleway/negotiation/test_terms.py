@@ -27,8 +27,9 @@ def changed(**changes: object) -> Terms:
         ({"hold_until_us": TERMS.start_by_us - 1}, "hold_until_us must not be before start_by_us"),
     ],
 )
-def test_terms_that_make_no_sense(changes: dict[str, object], words: str) -> None:
-    """They can not be made, so nobody has to check them again."""
+def test_terms_with_invalid_ids_place_slice_or_times_are_refused(
+    changes: dict[str, object], words: str
+) -> None:
     with pytest.raises(ValueError, match=words):
         changed(**changes)
 
@@ -43,13 +44,12 @@ def test_terms_that_make_no_sense(changes: dict[str, object], words: str) -> Non
         ({"amount_max": 1, "time_s_max": -1}, "a limit must not be negative"),
     ],
 )
-def test_limits_that_make_no_sense(changes: dict[str, int], words: str) -> None:
-    """A limit bounds something."""
+def test_negative_or_out_of_range_limits_are_refused(changes: dict[str, int], words: str) -> None:
     with pytest.raises(ValueError, match=words):
         Limits(**changes)
 
 
-def test_the_digest_is_as_committed() -> None:
+def test_digest_of_the_terms_matches_the_golden_value() -> None:
     """Both sides, and auditors years later, compute the same digest from the same terms."""
     digest = "ef3965c6e8327a3d044c4c2963a224bb09c546a9d340d919efa66c74a4f2990d"
     assert TERMS.digest().hex() == digest
@@ -76,6 +76,5 @@ def test_the_digest_covers_every_field(name: str) -> None:
     assert changed(**{name: others[name]}).digest() != TERMS.digest()
 
 
-def test_which_services_run_on_hold() -> None:
-    """Tolls and items are paid at once, all else by vouchers."""
+def test_all_services_except_tolls_and_items_are_paid_from_a_hold() -> None:
     assert [service for service in Service if not service.on_hold] == [Service.TOLL, Service.ITEM]

@@ -36,7 +36,7 @@ def test_both_sides_have_the_same_six_states(role: Role) -> None:
 
 
 @pytest.mark.parametrize("role", Role)
-def test_every_state_has_a_way_forward_without_the_partner(role: Role) -> None:
+def test_every_state_can_advance_without_a_message_from_the_partner(role: Role) -> None:
     order = list(Phase)
     for phase, moves in MOVES[role].items():
         forward = [move for move in moves if order.index(move.leads_to) > order.index(phase)]
@@ -46,13 +46,13 @@ def test_every_state_has_a_way_forward_without_the_partner(role: Role) -> None:
 @pytest.mark.parametrize(
     "make", [buyer, seller, *BUYERS.values(), *SELLERS.values()], ids=lambda make: make.__name__
 )
-def test_a_partner_may_send_exactly_what_the_releases_accepted(make) -> None:
+def test_accepted_messages_per_state_are_the_same_as_in_earlier_releases(make) -> None:
     memory = make().memory
     released = TABLES[memory.role][memory.state]
     for event in receives(*Performative):
         assert is_allowed(memory, event) == (event in released), event
 
 
-def test_nothing_moves_an_ended_dialogue() -> None:
+def test_ended_session_allows_no_further_event() -> None:
     memory = settled_seller().memory
     assert not [event for event in EVENTS if is_allowed(memory, event)]

@@ -31,33 +31,30 @@ def after(*readings: Reading) -> DialogueState:
     return memory
 
 
-def test_the_first_reading_is_where_counting_begins() -> None:
-    """Nothing is delivered yet, and nothing is known of the next interval."""
+def test_first_reading_starts_with_nothing_delivered_or_unpaid() -> None:
     memory = after(reading(0, 0))
     assert (memory.delivered, memory.ahead, memory.unpaid_max) == (0, 0, 0)
     assert memory.first == memory.latest == reading(0, 0)
 
 
-def test_two_intervals_at_rated_power_are_ahead() -> None:
+def test_cost_forecast_adds_two_reading_intervals_at_rated_power() -> None:
     """30 s at 12 kW are 100 Wh; the car took 50."""
     memory = after(reading(0, 0), reading(50, 30))
     assert memory.delivered == 50 * 400
     assert memory.ahead == (50 + 2 * 100) * 400
 
 
-def test_an_outage_says_nothing_about_the_next_interval() -> None:
+def test_long_gap_between_readings_is_not_extrapolated_into_the_cost_forecast() -> None:
     memory = after(reading(0, 0), reading(3_000, 900))
     assert memory.ahead == memory.delivered == 3_000 * 400
 
 
-def test_idle_time_may_end_any_moment() -> None:
-    """After an interval without power, the next one may bring full power."""
+def test_cost_forecast_assumes_full_power_after_an_idle_interval() -> None:
     memory = after(reading(0, 0), reading(0, 0, idle_s=30))
     assert memory.ahead == 2 * 100 * 400
 
 
-def test_idle_time_that_may_begin_is_ahead_too() -> None:
-    """A stay that is ending may cost time and more expensive idle time by the next reading."""
+def test_cost_forecast_includes_overstay_that_may_begin_before_the_next_reading() -> None:
     stay = structs.replace(
         TERMS,
         service=Service.PARK,
@@ -80,22 +77,21 @@ def test_idle_time_that_may_begin_is_ahead_too() -> None:
 
 
 @pytest.mark.parametrize(("wh", "waits"), [(0, False), (400, False), (401, True)])
-def test_waiting_begins_when_a_slice_may_be_exceeded(wh: int, waits: bool) -> None:
+def test_delivery_waits_for_a_voucher_if_the_forecast_exceeds_a_slice(wh: int, waits: bool) -> None:
     """With 600 Wh ahead and a slice of 1,000, 400 may be unpaid; nothing unpaid never waits."""
     memory = after(reading(0, 0), reading(wh, 90))
     assert memory.ahead - memory.delivered == 600 * 400
     assert UnpaidWindow(memory).must_wait is waits
 
 
-def test_delivery_begins_even_where_a_reading_exceeds_a_slice() -> None:
+def test_delivery_starts_even_if_one_reading_interval_costs_more_than_a_slice() -> None:
     """A slice that is too small makes delivery stutter, it does not stop it."""
     memory = after(reading(0, 0), reading(0, 300))
     assert memory.ahead > TERMS.slice_amount
     assert not UnpaidWindow(memory).must_wait
 
 
-def test_a_full_bill_leaves_room_for_the_final_chunk() -> None:
-    """One chunk before the end no more are sent, and the delivery stops."""
+def test_delivery_stops_one_chunk_before_the_bill_reaches_its_size_limit() -> None:
     memory = after(reading(0, 0), reading(10, 30))
     nothing = chunks(reading(0, 0), reading(0, 0))
     memory.bill = Bill(chunks=nothing * (CHUNKS_MAX - 2))
@@ -108,15 +104,13 @@ def test_a_full_bill_leaves_room_for_the_final_chunk() -> None:
     assert UnpaidWindow(memory).why_stop(NOW) == (StopReason.TIME, "the bill is full")
 
 
-def test_money_is_fetched_before_the_hold_ends() -> None:
-    """First the delivery stops, then the best voucher is submitted, then the hold ends."""
+def test_delivery_stops_and_the_voucher_is_submitted_before_the_hold_expires() -> None:
     memory = after(reading(0, 0))
     assert UnpaidWindow(memory).stop_at_us == HOLD_UNTIL_US - 30_000_000
     assert UnpaidWindow(memory).collect_at_us == HOLD_UNTIL_US - 10_000_000
 
 
-def test_vouched_beyond_the_limit_is_not_negative() -> None:
-    """What is unpaid is never less than nothing."""
+def test_unpaid_amount_is_zero_if_vouchers_exceed_the_delivery() -> None:
     memory = after(reading(0, 0))
     memory.bill = Bill(chunks=chunks(reading(0, 0), reading(500, 150)))
     memory.vouched = 1
@@ -124,8 +118,9 @@ def test_vouched_beyond_the_limit_is_not_negative() -> None:
 
 
 @pytest.mark.parametrize("second_s", [0, 1])
-def test_a_parked_car_that_is_looked_at_owes_what_it_does_not_sign(second_s: int) -> None:
-    """Two readings in quick succession do not make all later time one in which nobody looked."""
+def test_unpaid_parking_time_accrues_even_after_two_readings_in_quick_succession(
+    second_s: int,
+) -> None:
     price = Tariff(elements=(Element(kind=ElementKind.TIME, price=3_600),))
     stay = structs.replace(TERMS, service=Service.PARK, tariff=price, slice_amount=100)
     memory = seller().memory
@@ -149,7 +144,7 @@ def test_a_parked_car_that_is_looked_at_owes_what_it_does_not_sign(second_s: int
         (Element(kind=ElementKind.FLAT, price=70, from_s=1_800), 0),
     ],
 )
-def test_only_one_step_or_a_band_that_has_begun_counts_as_a_jump(element, jump):
+def test_price_jump_is_one_billing_step_or_the_fee_of_a_band_that_has_begun(element, jump):
     memory = after(reading(0, 0), reading(0, 1_500))
     memory.terms = structs.replace(TERMS, tariff=Tariff(elements=(element,)))
     assert price_jump(memory) == jump

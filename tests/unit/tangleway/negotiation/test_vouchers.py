@@ -46,14 +46,12 @@ DUE = VoucherDue(
 GOOD = voucher(200_000, 1)
 
 
-def test_a_good_voucher_passes() -> None:
-    """A SETTLE over exactly what is due is worth it, and says what it is."""
+def test_voucher_for_exactly_the_amount_due_is_accepted() -> None:
     check_voucher(TERMS, DUE, GOOD, now_us=NOW_US)
     assert read_voucher(GOOD) == (1, 200_000, DUE.digest)
 
 
-def test_no_byte_of_a_voucher_can_be_changed() -> None:
-    """Flip any bit, and it is not what the buyer has signed for this."""
+def test_voucher_with_a_flipped_bit_is_refused() -> None:
     for byte in range(0, RECORD_SIZE, 3):
         forged = bytearray(GOOD)
         forged[byte] ^= 1 << (byte % 8)
@@ -62,28 +60,25 @@ def test_no_byte_of_a_voucher_can_be_changed() -> None:
 
 
 @pytest.mark.parametrize("now_us", [NOW_US - CLOCK_SKEW_US, NOW_US, HOLD_UNTIL_US - 1])
-def test_a_voucher_is_valid_while_the_hold_lives(now_us: int) -> None:
+def test_voucher_is_valid_until_its_hold_expires(now_us: int) -> None:
     """From a minute before it was issued, as the ledger allows, up to its end (exclusive)."""
     check_voucher(TERMS, DUE, GOOD, now_us=now_us)
 
 
 @pytest.mark.parametrize("now_us", [NOW_US - CLOCK_SKEW_US - 1, HOLD_UNTIL_US])
-def test_a_voucher_out_of_its_time(now_us: int) -> None:
-    """The ledger would refuse it now, so it is worth nothing now."""
+def test_voucher_outside_its_validity_period_is_refused(now_us: int) -> None:
     with pytest.raises(ImplausibleError, match="the transaction is not valid now"):
         check_voucher(TERMS, DUE, GOOD, now_us=now_us)
 
 
 @pytest.mark.parametrize("size", [0, 255, 257, 512])
-def test_a_voucher_has_the_size_of_a_record(size: int) -> None:
-    """What is cut short, or more than one record, is not read at all."""
+def test_voucher_or_transfer_of_the_wrong_length_is_refused(size: int) -> None:
     for check in (read_voucher, lambda record: check_transfer(TOLL, record, NOW_US)):
         with pytest.raises(ImplausibleError, match=f"a record must have 256 bytes, not {size}"):
             check(bytes(size))
 
 
-def test_a_hold_of_these_terms() -> None:
-    """Parties and terms make a hold ours, whatever is in it and however long."""
+def test_hold_matches_the_terms_by_payer_payee_and_digest_only() -> None:
     assert is_hold_of(TERMS, HOLD)
     assert is_hold_of(TERMS, dataclasses.replace(HOLD, amount=1, ends_at=1))
     stranger = STRANGER.public_key
@@ -92,14 +87,12 @@ def test_a_hold_of_these_terms() -> None:
     assert not is_hold_of(TERMS, dataclasses.replace(HOLD, digest=bytes(32)))
 
 
-def test_good_money_passes() -> None:
-    """What fits the terms is not complained about."""
+def test_hold_and_transfer_that_match_the_terms_are_accepted() -> None:
     check_hold(TERMS, HOLD)
     check_transfer(TOLL, toll_transfer(), NOW_US)
 
 
-def test_two_records_tell_who_owes_what() -> None:
-    """A small SETTLE beside a larger voucher is checked, written down and read again."""
+def test_settlement_below_a_signed_voucher_proves_the_buyers_shortfall() -> None:
     SHORTFALL.check()
     assert (SHORTFALL.buyer, SHORTFALL.amount) == (BUYER.public_key, 400_000)
     assert Shortfall.parse(SHORTFALL.encode()) == SHORTFALL
@@ -119,14 +112,15 @@ def test_two_records_tell_who_owes_what() -> None:
         ({"voucher": SHORTFALL.voucher * 2}, "does not have 256 bytes"),
     ],
 )
-def test_anything_else_convicts_nobody(changed: dict[str, bytes], words: str) -> None:
+def test_shortfall_proof_with_mismatched_or_forged_records_is_refused(
+    changed: dict[str, bytes], words: str
+) -> None:
     """Another payer, hold, network or kind, a forged signature or enough money prove nothing."""
     with pytest.raises(ShortfallError, match=words):
         Shortfall.parse(msgspec.structs.replace(SHORTFALL, **changed).encode())
 
 
 @pytest.mark.parametrize("data", [b"", b"{}", b"\xff", b"[" * 5_000, b'{"format":"other"}'])
-def test_what_is_none_is_named(data: bytes) -> None:
-    """Bytes that tell of no shortfall are refused by name."""
+def test_malformed_shortfall_proof_is_refused(data: bytes) -> None:
     with pytest.raises(ShortfallError, match="shortfall"):
         Shortfall.parse(data)

@@ -77,8 +77,9 @@ def own(index: int) -> str:
     return encode_address(ACCOUNT_GROUP.account(index).public_key, network=NETWORK)
 
 
-def test_send(ledger: MemoryClient, capsys: Output) -> None:
-    """What is printed is what stands on the ledger."""
+def test_send_prints_the_amount_id_and_position_of_the_payment(
+    ledger: MemoryClient, capsys: Output
+) -> None:
     capsys.readouterr()
     assert run("send", own(1), "0.000005") == 0
     lines = capsys.readouterr().out.splitlines()
@@ -91,8 +92,9 @@ def test_send(ledger: MemoryClient, capsys: Output) -> None:
     assert ledger.ledger.balance(ACCOUNT_GROUP.account(1).public_key) == 5
 
 
-def test_send_all(ledger: MemoryClient, capsys: Output) -> None:
-    """All is what there is; of nothing there is nothing to send."""
+def test_send_all_pays_the_whole_balance_and_then_reports_an_empty_account(
+    ledger: MemoryClient, capsys: Output
+) -> None:
     capsys.readouterr()
     assert run("send", own(1), "all", "--json") == 0
     facts = json.loads(capsys.readouterr().out)
@@ -101,16 +103,18 @@ def test_send_all(ledger: MemoryClient, capsys: Output) -> None:
     assert capsys.readouterr().out == "the account is empty\n"
 
 
-def test_show_with_balances(ledger: MemoryClient, capsys: Output) -> None:
-    """A node adds balances, and says which accounts nobody has paid."""
+def test_show_prints_balances_and_marks_unused_accounts(
+    ledger: MemoryClient, capsys: Output
+) -> None:
     assert run("show", "--count", "2") == 0
     shown = capsys.readouterr().out
     assert "balance  0.00002 tokens\n" in shown
     assert "balance  0 tokens, not used yet\n" in shown
 
 
-def test_history(ledger: MemoryClient, capsys: Output) -> None:
-    """Lines are in tokens and UTC, facts in base units and microseconds."""
+def test_history_lists_payments_in_tokens_as_text_and_in_base_units_as_json(
+    ledger: MemoryClient, capsys: Output
+) -> None:
     assert run("send", own(1), "0.000005") == 0
     capsys.readouterr()
     assert run("history") == 0
@@ -125,8 +129,9 @@ def test_history(ledger: MemoryClient, capsys: Output) -> None:
     assert (entry["change"], entry["partner"], facts["balance"]) == (-5, own(1), 15)
 
 
-def test_the_history_of_a_key(ledger: MemoryClient, tmp_path: Path, capsys: Output) -> None:
-    """The account of a car needs no wallet: its key file and the network's name will do."""
+def test_history_works_with_a_key_file_instead_of_a_wallet(
+    ledger: MemoryClient, tmp_path: Path, capsys: Output
+) -> None:
     key_file = tmp_path / "car.key"
     write_key(key_file, ACCOUNT_GROUP.main)
     capsys.readouterr()
@@ -135,16 +140,16 @@ def test_the_history_of_a_key(ledger: MemoryClient, tmp_path: Path, capsys: Outp
     assert (facts["address"], facts["balance"]) == (own(0), 20)
 
 
-async def test_an_empty_history() -> None:
-    """Without transactions there is a sentence instead of a table."""
+async def test_empty_history_prints_no_payments_yet_instead_of_a_table() -> None:
     state = await MemoryLedger().account(STRANGER.public_key)
     lines = entry_lines([], state, network=NETWORK)
     assert lines == ["No payments yet.", "", "balance: 0 tokens"]
 
 
 @pytest.mark.parametrize("verb", [["send", own(1), "1"], ["show"], ["history"]])
-def test_another_network(ledger: MemoryClient, capsys: Output, verb: list[str]) -> None:
-    """No verb takes one network's figures for another's."""
+def test_commands_fail_if_the_node_serves_another_network(
+    ledger: MemoryClient, capsys: Output, verb: list[str]
+) -> None:
     ledger.network = "city"
     capsys.readouterr()
     assert run(*verb) == 2
@@ -153,8 +158,7 @@ def test_another_network(ledger: MemoryClient, capsys: Output, verb: list[str]) 
     assert "the ledger of network city, not of commute" in err
 
 
-def test_whoever_waits_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
-    """After a moment's silence the sentence says what is waited for."""
+def test_slow_node_causes_a_waiting_message(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(wallet_node, "SILENCE_S", 0)
     monkeypatch.setattr(wallet_node, "LedgerClient", lambda *_, **__: MemoryClient())
     said: list[str] = []
@@ -173,10 +177,9 @@ def test_whoever_waits_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
     assert said == ["tangleway: waiting for the node at tcp://127.0.0.1:9 …"]
 
 
-def test_ctrl_c_while_paying(
+def test_interrupted_payment_prints_a_warning_against_paying_again(
     ledger: MemoryClient, monkeypatch: pytest.MonkeyPatch, capsys: Output
 ) -> None:
-    """Interrupted after the payment was signed, the exit code is 130 and a sentence warns."""
 
     async def interrupted(*_: object) -> NoReturn:
         raise asyncio.CancelledError

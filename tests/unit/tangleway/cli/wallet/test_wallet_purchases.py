@@ -26,7 +26,9 @@ road = {{ places = [{places}], roads = [] }}
 """
 
 
-async def test_a_charge_is_listed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+async def test_charge_is_listed_with_its_seller_place_and_amount(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     """The seller's name and place are in the journal, whoever uses the name later."""
     town = await Town.of("anna", "mill")
     mine = car(itinerary=(Charge(budget=20_000, energy_wh=2_000),))

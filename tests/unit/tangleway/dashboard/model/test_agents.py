@@ -17,13 +17,13 @@ from tests.support.dashboard.received import at, key, model_of, news, presence
         (LOST_AFTER_S + 0.1, SourceState.LOST),
     ],
 )
-def test_an_agent_grows_old(age_s: float, state: SourceState) -> None:
-    """Its own words decide, not the broker's."""
+def test_silent_agent_becomes_stale_and_then_lost(age_s: float, state: SourceState) -> None:
+    """Only the agent's own messages count, not the broker's."""
     agent = model_of(news(0, "anna", "vehicle")).agents["anna"]
     assert agent.state(at(age_s)) is state
 
 
-def test_a_will_of_an_earlier_start_is_ignored() -> None:
+def test_mqtt_last_will_from_an_earlier_start_is_ignored() -> None:
     """A broker may publish the will of an old connection after the agent is back."""
     model = model_of(
         news(0, "anna", "vehicle"),
@@ -35,16 +35,14 @@ def test_a_will_of_an_earlier_start_is_ignored() -> None:
     assert late.agents["anna"].state(at(1)) is SourceState.LOST
 
 
-def test_who_speaks_behind_its_will_is_there() -> None:
-    """A broker that drops a connection publishes its will; the agent is back with its next word."""
+def test_agent_that_publishes_after_its_last_will_is_live_again() -> None:
     model = model_of(presence(0, "anna", online=True), presence(5, "anna", online=False))
     assert model.agents["anna"].state(at(6)) is SourceState.LOST
     take(model, news(6.5, "anna", "vehicle"))
     assert model.agents["anna"].state(at(7)) is SourceState.LIVE
 
 
-def test_counting_who_is_there() -> None:
-    """Who is done is not counted as missing; who is stale or gone is."""
+def test_online_count_treats_stale_agents_as_missing_but_not_finished_ones() -> None:
     model = model_of(
         news(0, "anna", "vehicle", doing="done"),
         news(0, "berta", "seller"),
@@ -55,8 +53,7 @@ def test_counting_who_is_there() -> None:
     assert model.online() == (0, 2)
 
 
-def test_a_vehicle() -> None:
-    """Position, charge and what it does, however odd the numbers are."""
+def test_vehicle_telemetry_with_invalid_values_keeps_position_and_activity() -> None:
     model = model_of(
         news(
             0, "anna", "vehicle", doing="charging at mill", position_m=[1, 2.5], charge_percent=40
@@ -83,15 +80,15 @@ def test_a_vehicle() -> None:
         ("toll", {"opened": 3, "at_us": 5, "story_s": 1.5}, "3 crossings", "idle"),
     ],
 )
-def test_sellers(role: str, fields: dict[str, object], words: str, activity: str) -> None:
-    """Each kind of seller in a line."""
+def test_each_seller_kind_gets_a_status_line_and_an_activity(
+    role: str, fields: dict[str, object], words: str, activity: str
+) -> None:
     agent = model_of(news(0, "mill", "seller", topic=role, **fields)).agents["mill"]
     assert words in agent.doing
     assert activity_of(agent).name == activity
 
 
-def test_an_advert_names_an_account() -> None:
-    """A seller's key is its account; from then on the ledger speaks of it by name."""
+def test_advert_maps_the_sellers_account_key_to_its_name() -> None:
     advert = AdvertSeen(
         at_us=at(0), role="charger", agent="mill", key=key("mill"), position_m=(5.0, 6.0)
     )
@@ -102,22 +99,19 @@ def test_an_advert_names_an_account() -> None:
     assert model.name_of("") == "-"
 
 
-def test_one_name_in_two_roles_is_two_agents() -> None:
-    """Names are for people: a stranger who takes one stands beside its owner."""
+def test_same_name_in_two_roles_is_shown_as_two_agents() -> None:
     model = model_of(news(0, "anna", "vehicle"), news(0, "anna", "seller", topic="charger"))
     assert set(model.agents) == {"anna", "anna (charger)"}
 
 
-def test_strangers_do_not_fill_the_memory() -> None:
-    """So many agents, so many kinds of news of each; the rest is counted."""
+def test_number_of_agents_and_of_their_message_kinds_is_bounded() -> None:
     model = model_of(*(news(0, f"a{n}", "vehicle") for n in range(AGENTS_KEPT + 3)))
     assert (len(model.agents), model.evictions()["agents"]) == (AGENTS_KEPT, 3)
     busy = model_of(*(news(0, "anna", f"k{n}") for n in range(2 * KINDS_KEPT))).agents["anna"]
     assert len(busy.news) == KINDS_KEPT
 
 
-def test_names_are_made_fit_for_a_terminal() -> None:
-    """No control character of a stranger reaches the screen."""
+def test_control_characters_in_agent_names_and_status_become_spaces() -> None:
     model = model_of(news(0, "ev\x1b]52;il\u202e", "vehicle", doing="\r\nok\x00"))
     [agent] = model.agents.values()
     assert agent.name == "ev ]52;il "
@@ -128,6 +122,6 @@ def test_names_are_made_fit_for_a_terminal() -> None:
 @pytest.mark.parametrize(
     ("code", "kind"), [("charging", "charge"), ("of a later version", "wait"), (None, "park")]
 )
-def test_a_cars_sentence_counts_only_without_a_code(code, kind):
+def test_car_activity_is_derived_from_status_text_only_if_its_code_is_missing(code, kind):
     model = model_of(news(0, "anna", "vehicle", doing="parking at mill", activity=code))
     assert activity_of(model.agents["anna"]).name == kind

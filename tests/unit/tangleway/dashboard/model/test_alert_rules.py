@@ -179,11 +179,11 @@ CASES = {
 
 
 @pytest.mark.parametrize(("owner", "received", "second", "expected"), CASES.values(), ids=CASES)
-def test_present_alerts(owner, received, second, expected):
+def test_each_failure_case_raises_exactly_the_expected_alerts(owner, received, second, expected):
     assert keys(watched(*received, to=second, owner=owner)) == expected
 
 
-def test_a_silent_broker_blames_nobody_else_and_ends_nothing():
+def test_broker_outage_raises_no_seller_alerts_and_resolves_no_earlier_fault():
     model = watched(ONLINE, beat(0, exit="shut"), to=3, owner=MILL)
     (fault,) = model.alerts.open
 
@@ -196,7 +196,7 @@ def test_a_silent_broker_blames_nobody_else_and_ends_nothing():
     assert not may_last(until(model, 137), fault)
 
 
-def test_a_silent_node_is_one_alert_and_two_lines():
+def test_node_outage_raises_one_alert_and_logs_its_start_and_end():
     model = watched(*PAID, to=11)
     for second in range(12, 60):
         take(model, SourceDown(at_us=at(second), source="ledger", reason="nobody listens"))
@@ -210,7 +210,7 @@ def test_a_silent_node_is_one_alert_and_two_lines():
     ]
 
 
-def test_status_names_a_source_that_never_answers():
+def test_status_reports_a_source_that_never_answered_as_offline():
     model = until(watched(to=0), 5, silent=("ledger",))
 
     assert keys(model) == []
@@ -218,7 +218,7 @@ def test_status_names_a_source_that_never_answers():
     assert keys(until(model, 11, silent=("ledger",))) == ["offline ledger"]
 
 
-def test_a_stopped_site_is_named_instead_of_its_own_node_and_broker():
+def test_stopped_site_raises_one_alert_and_none_for_its_node_and_broker():
     model = watched(report(0, "mill", has_stopped=True), to=0, owner=MILL)
 
     assert keys(model, is_last_look=True) == ["silent mill"]
@@ -226,7 +226,7 @@ def test_a_stopped_site_is_named_instead_of_its_own_node_and_broker():
 
 @pytest.mark.parametrize("about", ["date", "disk space"])
 @pytest.mark.parametrize("is_waiting", [True, False])
-def test_a_site_that_waits_to_open_explains_its_own_node_and_broker(about, is_waiting):
+def test_site_waiting_to_open_suppresses_outage_alerts_for_its_node_and_broker(about, is_waiting):
     waiting = report(0, "mill", runner_faults={about: "wrong: fix it"}, is_waiting=is_waiting)
     model = watched(waiting, to=0, owner=MILL)
 
@@ -234,14 +234,14 @@ def test_a_site_that_waits_to_open_explains_its_own_node_and_broker(about, is_wa
     assert keys(model, is_last_look=True) == [f"fault mill {about}", *outages]
 
 
-def test_a_runner_explains_its_silent_charger():
+def test_fault_reported_by_the_runner_replaces_the_silent_charger_alert():
     cause = report(2, "mill", runner_faults={"disk space": "it is full: delete files"})
     (alert,) = watched(ONLINE, KILLED, cause, to=5, owner=MILL).alerts.open
 
     assert alert.text == "disk space: it is full: delete files"
 
 
-def test_what_is_over_is_a_line_in_the_log():
+def test_resolved_alert_is_logged():
     model = watched(beat(0, exit="shut: go"), beat(5), to=7)
 
     assert [each.text for each in model.log.lines] == [
@@ -259,13 +259,13 @@ def test_what_is_over_is_a_line_in_the_log():
         (session(0, "delivering", billed=300, vouched=100, slice=100), None),
     ],
 )
-def test_a_doubtful_session_is_logged_once(received, words):
+def test_stalled_underpaid_or_overpaid_session_logs_one_warning(received, words):
     warnings = [each.text for each in watched(received, to=40).log.lines if each.level == "WARN"]
 
     assert [words in each for each in warnings] == ([True] if words else [])
 
 
-def test_a_process_of_a_run_is_missed_until_it_is_back():
+def test_dead_process_has_an_alert_until_it_is_ready_again():
     model = model_of(began(), ProcessChanged(at_us=at(1), name="anna", state="died"))
     assert keys(model) == ["silent anna"]
 
@@ -273,14 +273,14 @@ def test_a_process_of_a_run_is_missed_until_it_is_back():
     assert keys(model) == []
 
 
-def test_nobody_is_missed_after_a_trip_or_a_run():
+def test_agents_raise_no_alert_after_their_trip_or_the_run_has_ended():
     done = model_of(news(0, "anna", "vehicle", doing="done"), presence(1, "anna", online=False))
     over = model_of(began(), news(0, "anna", "vehicle"), RunEnded(at_us=at(1), ok=True))
 
     assert keys(until(done, 60)) == keys(until(over, 60)) == []
 
 
-def test_a_broker_with_a_new_password_is_not_called_silent():
+def test_broker_refusing_the_password_is_reported_as_such_not_as_silent():
     model = watched(to=1)
     for second in range(2, 40):
         take(model, SourceDown(at_us=at(second), source="broker", reason="Not authorized"))
@@ -290,7 +290,7 @@ def test_a_broker_with_a_new_password_is_not_called_silent():
 
 
 @pytest.mark.parametrize("quorum", [0, 2])
-def test_a_dead_node_keeps_its_reason_and_points_to_a_possible_takeover(quorum):
+def test_node_outage_alert_has_the_reason_and_suggests_takeover_if_there_is_a_quorum(quorum):
     reason = "the handshake fails: check that node_key is right"
     lost = SourceDown(at_us=at(2), source="ledger", reason=reason)
     model = watched(ledger_state(0, quorum=quorum), to=1)

@@ -17,7 +17,7 @@ def test_an_alert_keeps_its_id_and_start_until_it_is_over():
     assert not alerts.open
 
 
-def test_the_worst_come_first_and_one_cause_is_one_alert():
+def test_alerts_are_sorted_by_severity_and_merged_by_cause():
     alerts = Alerts()
     faults = fault_alerts({"disk": "low", "1": "outlet '1': offline", "2": "offline"}, "mill")
     alerts.update([*faults, Alert(subject="gate", code=AlertCode.SILENT, problem="silent")], 1)
@@ -25,7 +25,7 @@ def test_the_worst_come_first_and_one_cause_is_one_alert():
     assert [each.text for each in alerts.open] == ["silent", "1, 2: offline", "disk: low"]
 
 
-def test_a_person_clears_only_evidence():
+def test_acknowledging_clears_evidence_alerts_but_not_active_faults():
     alerts = Alerts()
     alerts.update(fault_alerts({"1": "hot"}, "mill"), 1)
     alerts.add_evidence("city", "its ledger differs", 2)
@@ -34,7 +34,7 @@ def test_a_person_clears_only_evidence():
     assert [each.subject for each in alerts.open] == ["mill"]
 
 
-def test_evidence_in_a_released_recording_is_kept():
+def test_evidence_alert_in_a_recording_of_an_earlier_release_is_kept():
     alert = {"id": "A1", "level": "ERR", "at_us": 5, "subject": "city", "text": "lies", "count": 2}
     kept = {"A1": alert | {"key": "alarm city"}, "A2": alert | {"key": "gap", "subject": "ledger"}}
 

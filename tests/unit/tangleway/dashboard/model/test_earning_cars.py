@@ -8,7 +8,7 @@ from tests.support.dashboard.received import at, began, key, model_of, news, sai
 SOLD = {"unit": "Wh", "sold_wh": 5_000, "lost_wh": 5_882, "earned": 2_600_000}
 
 
-def test_a_car_sells_and_then_pays_its_whole_bill():
+def test_income_of_a_car_that_sells_energy_is_not_deducted_from_its_bill():
     site = {"outlets": {"1": "occupied"}, "power_w": {"1": 0}, "fed_w": {"1": 11_000}}
     model = model_of(
         began(),
@@ -32,7 +32,7 @@ def test_a_car_sells_and_then_pays_its_whole_bill():
     assert (car.earned, car.paid) == (charger.paid, charger.earned) == (2_600_000, 2_664_600)
 
 
-def test_an_account_keeps_the_name_of_the_car_that_owns_a_shop():
+def test_account_shared_by_a_car_and_its_shop_is_shown_with_the_cars_name():
     advert = AdvertSeen(at_us=at(1), role="shop", agent="reports", key=key("anna"), services=())
 
     model = model_of(began(), advert)

@@ -33,7 +33,7 @@ def logged(model):
     return [f"{each.who} {each.text}" for each in model.log.lines]
 
 
-def test_a_repeated_warning_is_logged_once_and_expires_with_its_own_age():
+def test_repeated_warning_is_logged_once_and_expires_by_its_reported_age():
     model = town(
         *(news(s, "anna", "vehicle", warnings={"funds": ["too low", 590 + s]}) for s in (1, 2))
     )
@@ -43,13 +43,13 @@ def test_a_repeated_warning_is_logged_once_and_expires_with_its_own_age():
     assert until(model, 12).warnings == {}
 
 
-def test_a_released_car_reports_its_warnings_only_once():
+def test_warnings_in_the_format_of_an_earlier_car_release_are_logged_once():
     step = {"step": 0, "kind": "charge", "at_s": 5, "reason": "no money"}
     model = town(news(1, "anna", "vehicle", skipped=step, alerts={"funds": "too low"}))
     assert logged(model) == ["anna funds: too low", "anna gave up step 1 (charge): no money"]
 
 
-def test_invalid_warnings_and_choices_are_ignored():
+def test_malformed_warning_and_offer_choice_telemetry_is_ignored():
     bad = {"a": 1, "b": ["x"], "c": [1, 2], "d": ["x", -1]}
     model = town(
         session(1, "confirmed"),
@@ -60,12 +60,12 @@ def test_invalid_warnings_and_choices_are_ignored():
     assert (model.warnings, model.sessions["d1"].compared) == ({}, ())
 
 
-def test_a_run_without_totals_marks_its_sums():
+def test_sales_total_is_marked_as_seen_since_if_the_run_publishes_no_totals():
     model = model_of(began(), session(1, "settled", ended=True, paid=500_000))
     assert text([sessions_title(model)]).startswith("1 sale for 0.50 tokens seen since ")
 
 
-def test_a_session_whose_end_was_lost_does_not_run_forever():
+def test_session_whose_end_was_missed_stops_running_once_its_outlet_is_free():
     model = town(
         session(1, "delivering", place="1"), news(7, "berta", "seller", outlets={"1": "free"})
     )
@@ -76,13 +76,13 @@ def test_a_session_whose_end_was_lost_does_not_run_forever():
     assert (model.sessions["d1"].state, model.sessions["d1"].reason) == ("settled", "")
 
 
-def test_a_negotiation_from_before_a_gap_blames_no_seller():
+def test_negotiation_from_before_a_reconnect_causes_no_stalled_warning():
     model = town(session(1, "offered"), SourceUp(at_us=at(3), source="broker"))
     assert until(model, 40).under_way() == []
     assert not any("no progress" in each for each in logged(model))
 
 
-def test_a_suspended_viewer_blames_no_source_but_still_notices_a_silent_one():
+def test_suspended_dashboard_reports_no_false_outage_but_detects_a_real_one():
     model = until(town(), 5)
     take(model, ViewerStalled(at_us=at(65), since_us=at(5)))
     take(model, SourceDown(at_us=at(65.1), source="broker", reason="Disconnected"))
@@ -94,7 +94,7 @@ def test_a_suspended_viewer_blames_no_source_but_still_notices_a_silent_one():
 
 
 @pytest.mark.parametrize("is_refused", [True, False])
-def test_a_viewer_that_stalls_again_and_again_notices_a_dead_source(is_refused):
+def test_repeatedly_stalling_dashboard_still_detects_an_offline_source(is_refused):
     model = until(town(), 5)
     for second in range(5, 30, 5):
         take(model, ViewerStalled(at_us=at(second + 3), since_us=at(second)))
@@ -104,7 +104,7 @@ def test_a_viewer_that_stalls_again_and_again_notices_a_dead_source(is_refused):
     assert [each.subject for each in model.alerts.open] == ["broker"]
 
 
-def test_the_header_does_not_say_that_payments_work_without_a_broker():
+def test_header_stops_showing_payments_work_when_the_broker_goes_silent():
     def header(second):
         model = until(until(town(), 5), second, silent=("broker",))
         return text([alerts_bar(model, [], Signs(), playback_state="", columns=80)])
@@ -114,7 +114,7 @@ def test_the_header_does_not_say_that_payments_work_without_a_broker():
     assert header(13).endswith("1 alert   broker silent")
 
 
-def test_a_cheaper_offer_that_lost_says_why():
+def test_cheaper_offer_that_lost_is_shown_with_the_reason():
     def offer(seller, price):
         fields = {"dialogue": seller, "role": "buyer", "partner": key(seller), "service": "charge"}
         body = {"service": "charge", "prices": {"energy": price}}

@@ -19,12 +19,10 @@ from tangleway.dashboard.headless import count, quantity
         (3, "", "3"),
     ],
 )
-def test_quantities_in_words(amount: int, unit: str, words: str) -> None:
-    """A delivery is said in the unit that people use."""
+def test_quantities_are_formatted_in_readable_units(amount: int, unit: str, words: str) -> None:
     assert quantity(amount, unit) == words
 
 
-def test_nouns_are_counted() -> None:
-    """A noun has its plural, also one that ends in a hiss."""
+def test_count_pluralises_nouns_and_groups_thousands() -> None:
     assert [count(number, "wash") for number in (1, 2)] == ["1 wash", "2 washes"]
     assert count(1200, "stay") == "1,200 stays"

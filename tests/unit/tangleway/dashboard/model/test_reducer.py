@@ -49,14 +49,13 @@ RECEIVED = (
 """A bit of everything."""
 
 
-def test_a_model_is_plain_data() -> None:
-    """All of it goes into a key frame and comes back the same."""
+def test_model_survives_a_json_round_trip() -> None:
+    """Key frames of a recording depend on it."""
     model = model_of(*RECEIVED)
     assert msgspec.json.decode(msgspec.json.encode(model), type=Model) == model
 
 
-def test_observations_are_lines() -> None:
-    """Every kind is one line of JSON and comes back the same; garbage is none."""
+def test_observations_round_trip_as_json_lines_and_invalid_lines_give_none() -> None:
     for one in RECEIVED:
         line = write_line(one)
         assert line.count(b"\n") == 1
@@ -65,8 +64,7 @@ def test_observations_are_lines() -> None:
         assert read_line(line) is None
 
 
-def test_a_replay_comes_to_the_same_picture() -> None:
-    """Whoever takes the same observations has the same model, key frame in between or not."""
+def test_replay_from_a_key_frame_gives_the_same_model_as_live() -> None:
     live = until(model_of(*RECEIVED), 20)
     half = model_of(*RECEIVED[:8])
     copy = msgspec.json.decode(msgspec.json.encode(half), type=Model)
@@ -75,32 +73,28 @@ def test_a_replay_comes_to_the_same_picture() -> None:
     assert until(copy, 20) == live
 
 
-def test_time_does_not_run_backwards() -> None:
-    """An observation with an earlier time is taken in at the model's own."""
+def test_model_time_never_runs_backwards() -> None:
     model = model_of(metrics(9), news(5, "anna", "vehicle"))
     assert model.now_us == at(9)
     advance(model, at(3))
     assert model.now_us == at(9)
 
 
-def test_a_long_pause_costs_little() -> None:
-    """A viewer that was asleep for a day does not look at each of its seconds."""
+def test_advancing_by_a_day_keeps_the_chart_data_bounded() -> None:
     model = model_of(metrics(0))
     advance(model, at(86_400))
     assert model.now_us == at(86_400)
     assert len(model.charts.accepted.values) <= SECONDS_MAX
 
 
-def test_each_source_has_its_own_state() -> None:
-    """What one source says, no other is credited with."""
+def test_message_from_one_source_does_not_mark_other_sources_as_live() -> None:
     model = model_of(news(0, "anna", "vehicle"), metrics(0))
     assert (model.state(BROKER), model.state(LEDGER)) == (SourceState.LIVE, SourceState.LIVE)
     assert model.state(RUN) is SourceState.WAIT
     assert model.state("elsewhere") is SourceState.WAIT
 
 
-def test_the_end_of_a_run_ends_its_sources() -> None:
-    """The picture stays, and a new run takes over."""
+def test_end_of_a_run_marks_its_sources_ended_until_a_new_run_begins() -> None:
     model = model_of(*RECEIVED)
     assert {model.state(name) for name in model.sources} == {SourceState.ENDED}
     take(model, began(9, title="Again"))
@@ -108,8 +102,7 @@ def test_the_end_of_a_run_ends_its_sources() -> None:
     assert model.state(RUN) is SourceState.LIVE
 
 
-def test_who_is_sent_home_is_not_missed() -> None:
-    """When a run closes, silence and broken connections are no loss; before, they are."""
+def test_disconnects_during_the_shutdown_of_a_run_are_not_reported_as_lost() -> None:
     for closes, state in ((True, SourceState.ENDED), (False, SourceState.LOST)):
         model = model_of(*RECEIVED[:-1], StepBegan(at_us=at(4), text="closing", closes=closes))
         take(model, SourceDown(at_us=at(5), source=LEDGER))
@@ -120,14 +113,12 @@ def test_who_is_sent_home_is_not_missed() -> None:
         assert ("offline ledger" in model.alerts.present) is not closes
 
 
-def test_a_sourceless_word_is_ignored() -> None:
-    """Only the sources that are listened to have a state."""
+def test_event_from_an_unknown_source_is_ignored() -> None:
     model = model_of(SourceUp(at_us=at(0), source="\x1bmoon"))
     assert set(model.sources) == {LEDGER, BROKER, RUN}
 
 
-def test_the_log_is_bounded() -> None:
-    """The latest lines stay, with their numbers; the rest is counted."""
+def test_log_keeps_only_the_latest_lines_and_counts_the_evicted_ones() -> None:
     log = Logbook()
     for number in range(2 * LINES_KEPT):
         log.write(at(0), "anna", str(number))

@@ -3,8 +3,7 @@
 from tangleway.dashboard.model import SECONDS_KEPT, Series
 
 
-def test_a_gap_stays_a_gap() -> None:
-    """Seconds without a value are none, not the value before."""
+def test_seconds_without_a_value_are_none_and_not_filled_in() -> None:
     series = Series()
     series.add(100, 1)
     series.add(103, 4)
@@ -13,7 +12,7 @@ def test_a_gap_stays_a_gap() -> None:
     assert series.last == 4
 
 
-def test_the_latest_value_of_a_second_counts() -> None:
+def test_last_value_added_for_a_second_replaces_earlier_ones() -> None:
     """Two values of one second are one, also when a later second is there already."""
     series = Series()
     for second, value in ((100, 1), (100, 2), (101, 3), (100, 9)):
@@ -21,8 +20,7 @@ def test_the_latest_value_of_a_second_counts() -> None:
     assert series.window(102, 2) == [9, 3]
 
 
-def test_old_seconds_go() -> None:
-    """No more is kept than a chart can show, and a long pause begins anew."""
+def test_oldest_values_are_dropped_beyond_the_retention_time() -> None:
     series = Series()
     for second in range(SECONDS_KEPT + 50):
         series.add(second, second)
@@ -32,8 +30,7 @@ def test_old_seconds_go() -> None:
     assert series.values == [7]
 
 
-def test_what_is_older_than_all_is_not_kept() -> None:
-    """A value from before the first one changes nothing."""
+def test_value_older_than_the_retention_time_is_ignored() -> None:
     series = Series(kept_s=10)
     series.add(100, 1)
     series.add(50, 2)

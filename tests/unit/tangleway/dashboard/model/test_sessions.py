@@ -15,8 +15,7 @@ def only(model: Model) -> ShownSession:
     return one
 
 
-def test_both_sides_name_each_other() -> None:
-    """A side that is known by its key alone gets its name as soon as it speaks, or the run does."""
+def test_session_partner_is_shown_by_key_until_its_name_is_known() -> None:
     model = model_of(session(0, "called"))
     assert (only(model).buyer, only(model).seller) == ("anna", f"{key('berta')[:8]}…")
     model = model_of(session(0, "called"), session(1, "called", by="berta"))
@@ -25,8 +24,7 @@ def test_both_sides_name_each_other() -> None:
     assert only(model).seller == "berta"
 
 
-def test_what_one_says_and_the_other_hears_is_one_rung() -> None:
-    """The ladder has each message once, and shows which of them were heard."""
+def test_message_reported_by_sender_and_receiver_is_listed_once() -> None:
     ladder = only(
         model_of(
             said(1, "cfp", 0),
@@ -44,8 +42,7 @@ def test_what_one_says_and_the_other_hears_is_one_rung() -> None:
     assert [move.price("charge") for move in ladder] == [None, 480_000, 420_000]
 
 
-def test_quantities_only_grow_and_an_end_stays() -> None:
-    """What the slower side still tells of the past is no news."""
+def test_late_update_neither_lowers_quantities_nor_reopens_an_ended_session() -> None:
     model = model_of(
         session(1, "delivering", billed=300, quantity=9, slice=50),
         session(2, "settled", by="berta", ended=True, paid=300, transactions=[key("t1")]),
@@ -57,8 +54,7 @@ def test_quantities_only_grow_and_an_end_stays() -> None:
     assert one.since_us == at(2)
 
 
-def test_the_slower_side_turns_nothing_back() -> None:
-    """Its late word on an earlier state is no news; offer and counter-offer take turns."""
+def test_late_update_from_the_other_party_does_not_revert_the_session_state() -> None:
     reported = (session(1, "offered"), session(2, "countered"), session(3, "offered"))
     model = model_of(began(), *reported)
     assert only(model).state == "offered"
@@ -70,8 +66,7 @@ def test_the_slower_side_turns_nothing_back() -> None:
     assert [line.text for line in model.log.lines].count("books a charge at berta") == 1
 
 
-def test_who_pays_and_who_earns() -> None:
-    """Each payment counts once, whoever tells of it."""
+def test_payment_reported_by_both_parties_is_counted_once() -> None:
     reported = {"ended": True, "paid": 300}
     model = model_of(
         began(), session(1, "settled", **reported), session(2, "settled", by="berta", **reported)
@@ -79,14 +74,12 @@ def test_who_pays_and_who_earns() -> None:
     assert (model.agents["anna"].paid, model.agents["berta"].earned) == (300, 300)
 
 
-def test_a_failure_is_logged() -> None:
-    """Whoever did not get what was agreed on is on top of the log."""
+def test_failed_session_is_logged_with_its_sanitised_reason() -> None:
     model = model_of(began(), session(1, "failed", ended=True, reason="no\x1b[2J power"))
     assert model.log.lines[-1].text == "and berta fail: no [2J power"
 
 
-def test_a_long_ladder_forgets_slices_first() -> None:
-    """The bargaining stays; what is said over and over goes."""
+def test_long_message_history_drops_old_vouchers_and_keeps_the_negotiation() -> None:
     vouchers = [said(2, "voucher", number) for number in range(2, MOVES_KEPT + 30)]
     one = only(model_of(said(0, "cfp", 0), said(1, "counter", 1), *vouchers))
     assert [move.name for move in one.moves[:3]] == ["cfp", "counter", "voucher"]
@@ -95,8 +88,7 @@ def test_a_long_ladder_forgets_slices_first() -> None:
 
 
 @pytest.mark.heavy
-def test_the_oldest_end_makes_room() -> None:
-    """Sessions are bounded; those under way stay, and what is gone is counted."""
+def test_session_limit_evicts_the_oldest_ended_session_and_keeps_running_ones() -> None:
     model = model_of(session(0, "delivering"))
     for number in range(SESSIONS_KEPT):
         take(model, session(1, "settled", dialogue=f"x{number}", ended=True))
@@ -106,8 +98,7 @@ def test_the_oldest_end_makes_room() -> None:
     assert model.evictions()["sessions"] == 1
 
 
-def test_garbage_is_no_session() -> None:
-    """News without a dialogue, or with nonsense in them, neither crash nor show."""
+def test_updates_without_a_session_id_are_ignored_and_invalid_fields_default() -> None:
     model = model_of(
         session(0, "called", dialogue=""),
         session(0, "called", dialogue=None),
@@ -117,14 +108,12 @@ def test_garbage_is_no_session() -> None:
     assert (only(model).billed, only(model).slice_amount) == (0, 0)
 
 
-def test_every_state_has_a_word() -> None:
-    """The table of stages knows all states that there are, and no others."""
+def test_every_session_state_has_a_display_label() -> None:
     assert set(STAGES) == {*State, "unknown"}
     assert stage(ShownSession(dialogue="d", state="future")) == "future"
 
 
-def test_a_price_names_all_that_makes_the_sum() -> None:
-    """A start fee and a minimum stand beside the price of a kilowatt-hour."""
+def test_price_text_includes_the_start_fee_and_the_minimum() -> None:
     body = {"prices": {"energy": 480_000, "flat": 250_000}, "minimum": 1_000_000}
     fields = {"dialogue": "d1", "role": "seller", "way": "sent", "number": 1}
     offer = fields | {"performative": "propose", "body": body, "service": "charge"}
@@ -137,7 +126,7 @@ def test_a_price_names_all_that_makes_the_sum() -> None:
 
 
 @pytest.mark.parametrize("service", ["charge", "park"])
-def test_a_sale_keeps_no_slices_once_a_hundred_later_ones_have_ended(service):
+def test_meter_and_voucher_messages_are_dropped_after_100_later_sales_have_ended(service):
     model = model_of(
         said(0, "cfp", 0, service=service),
         said(0, "meter", 0, agent="berta", index=0, energy_wh=5),

@@ -16,8 +16,7 @@ def received(*, news: float | None = 0, beat: float = 0) -> ShownSource:
     return source
 
 
-def test_nothing_was_heard() -> None:
-    """A source that has never spoken is waited for, however long that takes."""
+def test_source_without_any_message_stays_in_the_waiting_state() -> None:
     source = ShownSource(name="ledger")
     assert source.state(at(0)) is SourceState.WAIT
     assert source.state(at(900)) is SourceState.WAIT
@@ -34,13 +33,13 @@ def test_nothing_was_heard() -> None:
         (LOST_AFTER_S + 0.1, SourceState.LOST),
     ],
 )
-def test_silence_is_told_by_its_age(age_s: float, state: SourceState) -> None:
-    """Live, then stale, then lost, at exactly the times that are promised."""
+def test_silent_source_becomes_stale_and_then_lost_at_the_thresholds(
+    age_s: float, state: SourceState
+) -> None:
     assert received().state(at(age_s)) is state
 
 
-def test_quiet_is_not_lost() -> None:
-    """With heartbeats and nothing else a source is quiet; the first news makes it live."""
+def test_source_with_only_heartbeats_is_quiet_and_not_lost() -> None:
     source = received(news=0, beat=QUIET_AFTER_S + 1)
     assert source.state(at(QUIET_AFTER_S + 1)) is SourceState.QUIET
     assert source.quiet_s(at(QUIET_AFTER_S + 1)) == QUIET_AFTER_S + 1
@@ -48,8 +47,7 @@ def test_quiet_is_not_lost() -> None:
     assert source.state(at(QUIET_AFTER_S + 2)) is SourceState.LIVE
 
 
-def test_a_broken_connection_is_lost_at_once() -> None:
-    """Nobody waits for an age where the connection is known to be broken; a word mends it."""
+def test_broken_connection_marks_the_source_lost_until_its_next_message() -> None:
     source = received()
     source.record_loss(at(0.1), "refused")
     source.record_loss(at(1.1), "refused again")
@@ -60,8 +58,7 @@ def test_a_broken_connection_is_lost_at_once() -> None:
     assert (source.lost_us, source.attempts, source.reason) == (0, 0, "")
 
 
-def test_what_is_over_has_no_age() -> None:
-    """The end of a run is a state of its own."""
+def test_ended_source_never_becomes_stale_or_lost() -> None:
     source = received()
     source.ended = True
     assert source.state(at(99)) is SourceState.ENDED

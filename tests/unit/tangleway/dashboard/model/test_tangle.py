@@ -13,8 +13,7 @@ from tests.support.dashboard.received import (
 )
 
 
-def test_whom_nobody_names_is_a_tip() -> None:
-    """A record is a tip until another one stands on it; both count."""
+def test_transaction_is_a_tip_until_another_references_it() -> None:
     tangle = model_of(records(1, 0), records(2, 1, parents=(0,))).tangle
     tangle.has_quorum = True
     first, second = tangle.transactions.values()
@@ -26,8 +25,7 @@ def test_whom_nobody_names_is_a_tip() -> None:
     assert [tx.id for tx in tangle.children(first.id)] == [second.id]
 
 
-def test_final_is_what_a_quorum_covers() -> None:
-    """Positions below a final checkpoint are final, at the node's time; the rest is not."""
+def test_only_transactions_covered_by_a_final_checkpoint_are_final() -> None:
     tangle = model_of(records(1, 0, 1, 2), final(3, 2)).tangle
     assert [tangle.standing(tx) for tx in tangle.transactions.values()] == [
         TransactionStage.FINAL,
@@ -38,14 +36,12 @@ def test_final_is_what_a_quorum_covers() -> None:
     assert tangle.checkpoints[-1].names == ("city", "auditor")
 
 
-def test_an_older_checkpoint_takes_nothing_back() -> None:
-    """Finality never shrinks."""
+def test_older_checkpoint_does_not_reduce_finality() -> None:
     tangle = model_of(records(1, 0, 1, 2), final(3, 3), final(4, 1)).tangle
     assert (tangle.final_size, len(tangle.checkpoints)) == (3, 1)
 
 
-def test_refused_is_refused_until_it_is_accepted() -> None:
-    """A record that was refused stands apart; when the ledger takes it later, it is accepted."""
+def test_refused_transaction_is_shown_as_accepted_once_the_ledger_accepts_it() -> None:
     model = model_of(refused(1, 5))
     assert model.tangle.standing(model.tangle.transactions[tx_id(5)]) is TransactionStage.REFUSED
     assert model.tangle.tips == 0
@@ -53,15 +49,14 @@ def test_refused_is_refused_until_it_is_accepted() -> None:
     assert again.standing(again.transactions[tx_id(5)]) is TransactionStage.ACCEPTED
 
 
-def test_the_same_record_twice_is_one() -> None:
-    """An event and the answer to a question may tell of the same record."""
+def test_transaction_received_twice_is_stored_once() -> None:
+    """An event and the reply to a query may contain the same transaction."""
     tangle = model_of(records(1, 0), records(2, 0), records(3, 1, parents=(0, 0))).tangle
     assert len(tangle.transactions) == 2
     assert tangle.transactions[tx_id(0)].children == 1
 
 
-def test_what_was_missed_finds_its_place() -> None:
-    """Records that are asked for later stand in order, and count as children of their parents."""
+def test_transaction_fetched_late_is_inserted_in_order_and_linked_to_its_parents() -> None:
     missed = records(2, 1, parents=(0,))
     answer = ledger_state(4, size=3, records=missed.records, records_at_us=(at(2),))
     tangle = model_of(records(1, 0), records(3, 2, parents=(1,)), answer).tangle
@@ -70,8 +65,7 @@ def test_what_was_missed_finds_its_place() -> None:
     assert tangle.tips == 1
 
 
-def test_the_oldest_make_room() -> None:
-    """The memory is bounded, and says how many it has let go."""
+def test_oldest_transactions_are_evicted_and_counted_at_the_limit() -> None:
     numbers = range(TRANSACTIONS_KEPT + 10)
     tangle = model_of(*(records(1, n, parents=(n - 1,) if n else ()) for n in numbers)).tangle
     assert len(tangle.transactions) == TRANSACTIONS_KEPT
@@ -80,14 +74,12 @@ def test_the_oldest_make_room() -> None:
     assert next(iter(tangle.transactions)) == tx_id(10)
 
 
-def test_checkpoints_are_bounded() -> None:
-    """Only the latest checkpoints are marked."""
+def test_number_of_stored_checkpoints_is_bounded() -> None:
     tangle = model_of(*(final(n, n) for n in range(1, CHECKPOINTS_KEPT + 20))).tangle
     assert len(tangle.checkpoints) == CHECKPOINTS_KEPT
 
 
-def test_a_transaction_is_found_by_its_first_digits() -> None:
-    """The latest that begins so; nothing finds nothing."""
+def test_latest_transaction_with_an_id_prefix_is_found() -> None:
     tangle = model_of(records(1, 0, 1)).tangle
     for beginning, name in ((tx_id(1), tx_id(1)), ("000", tx_id(1)), (tx_id(0)[:64], tx_id(0))):
         found = tangle.find(beginning)

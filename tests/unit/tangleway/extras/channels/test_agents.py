@@ -16,7 +16,9 @@ SENSOR = AgentSettings(name="sensor", network="town", key_file="unused", ledger=
 
 
 @pytest.mark.parametrize("is_restored", [False, True], ids=["its clock was ahead", "its journal"])
-async def test_no_slice_number_is_used_twice(*, is_restored: bool) -> None:
+async def test_slice_numbers_are_not_reused_after_a_clock_reset_or_a_lost_journal(
+    *, is_restored: bool
+) -> None:
     """Readers would take it for a publisher that changes what it has signed."""
     town = Town()
     began_us = town.clock.now_us()
@@ -36,14 +38,13 @@ async def test_no_slice_number_is_used_twice(*, is_restored: bool) -> None:
 
 
 @pytest.mark.parametrize("name", ["air#", "#", "air+", "air/town", "a\0"])
-def test_a_channel_has_a_name_that_brokers_take(name: str) -> None:
-    """A subscription to another one would end the reader's link."""
+def test_channel_name_that_is_invalid_in_an_mqtt_topic_is_refused(name: str) -> None:
+    """Subscribing to such a topic would disconnect the reader."""
     with pytest.raises(ChannelError, match="choose another one"):
         Channel("town", name, key_of("sensor").public_key)
 
 
-async def test_a_busy_topic_fills_no_memory() -> None:
-    """While nobody publishes them, the oldest messages are dropped."""
+async def test_queue_of_a_busy_topic_drops_its_oldest_messages() -> None:
     async with MemoryLink(MemoryBroker()) as link:
         messages = messages_from("home/air", link)
         first = asyncio.ensure_future(anext(messages))

@@ -53,8 +53,7 @@ def no_room_behind(size: int) -> Iterator[None]:
         ("cut short", "a frame of messages is incomplete"),
     ],
 )
-async def test_it_is_named_once_and_left_out(kind: str, words: str) -> None:
-    """Whatever strangers say on the broker, the publisher's messages are read, each once."""
+async def test_invalid_message_is_dropped_and_reported_once(kind: str, words: str) -> None:
     async with MemoryLink(MemoryBroker()) as link:
         ear = Ear(link, CITY)
         async with publisher(link, readers=only(CITY), messages_max=2) as channel:
@@ -83,8 +82,7 @@ async def test_it_is_named_once_and_left_out(kind: str, words: str) -> None:
     assert words in reported
 
 
-async def test_what_is_too_large_is_named_to_its_publisher() -> None:
-    """The channel goes on with the next message, and its slice is whole."""
+async def test_oversized_message_raises_and_the_channel_continues() -> None:
     async with MemoryLink(MemoryBroker()) as link:
         ear = Ear(link)
         async with publisher(link) as channel:
@@ -95,8 +93,9 @@ async def test_what_is_too_large_is_named_to_its_publisher() -> None:
     assert (ear.contents, ear.told) == ([b"1", b"2"], [])
 
 
-async def test_a_readers_full_disk_loses_no_key(tmp_path: Path) -> None:
-    """What proves the messages waits until there is room, and is whole then."""
+async def test_evidence_is_complete_after_the_readers_disk_was_temporarily_full(
+    tmp_path: Path,
+) -> None:
     kept = tmp_path / "air.jsonl"
     async with MemoryLink(MemoryBroker()) as link:
         file = EvidenceFile(kept)
@@ -116,8 +115,9 @@ async def test_a_readers_full_disk_loses_no_key(tmp_path: Path) -> None:
     assert (found.messages, found.slices, found.faults) == (5, 5, [])
 
 
-async def test_a_publishers_full_disk_begins_no_slice(tmp_path: Path) -> None:
-    """A message is refused where its slice can not be noted; with room, the next one goes out."""
+async def test_publishing_fails_on_a_full_disk_and_works_again_with_free_space(
+    tmp_path: Path,
+) -> None:
     async with MemoryLink(MemoryBroker()) as link:
         ear = Ear(link)
         numbers = SliceNumbers(tmp_path / "air.next")
@@ -129,8 +129,7 @@ async def test_a_publishers_full_disk_begins_no_slice(tmp_path: Path) -> None:
     assert (ear.contents, ear.told) == ([b"1", b"3"], [])
 
 
-async def test_a_lost_broker_loses_no_key() -> None:
-    """Who has a key reads on with it when the broker is back, and is given those that follow."""
+async def test_reader_keeps_decrypting_after_a_broker_outage() -> None:
     broker = MemoryBroker()
     async with MemoryLink(broker) as ours, MemoryLink(broker) as theirs:
         ear = Ear(theirs, CITY)

@@ -32,8 +32,8 @@ from tests.unit.tangleway.extras.channels.channel_bench import (
 )
 
 
-async def test_a_busy_channel_sends_few_frames() -> None:
-    """The first message goes out at once, those right behind it wait for each other."""
+async def test_messages_in_quick_succession_are_batched_into_one_frame() -> None:
+    """The first message is sent at once."""
     frames = []
     async with MemoryLink(MemoryBroker()) as link:
         link.listen("tangleway/1/berlin/data/air/message", lambda _, frame: frames.append(frame))
@@ -46,8 +46,7 @@ async def test_a_busy_channel_sends_few_frames() -> None:
     assert (ear.contents, len(frames)) == ([b"1", b"2", b"3"], 2)
 
 
-async def test_anybody_reads_an_open_channel() -> None:
-    """Messages are there at once and in order, for those who come later from then on."""
+async def test_public_channel_can_be_read_by_anyone_from_when_they_subscribe() -> None:
     async with MemoryLink(MemoryBroker()) as link, publisher(link) as channel:
         ear = Ear(link)
         channel.publish(b"one")
@@ -58,8 +57,7 @@ async def test_anybody_reads_an_open_channel() -> None:
     assert (late.contents, late.told) == ([b"two"], [])
 
 
-async def test_only_those_read_who_may() -> None:
-    """Others hear what they lack, once."""
+async def test_only_authorised_readers_can_decrypt_and_others_are_warned_once() -> None:
     async with (
         MemoryLink(MemoryBroker()) as link,
         publisher(link, readers=only(CITY), messages_max=1) as channel,
@@ -73,8 +71,7 @@ async def test_only_those_read_who_may() -> None:
     assert (nobody.contents, len(nobody.told)) == ([], 1)
 
 
-async def test_who_is_taken_out_reads_no_further_slice() -> None:
-    """Revoking means: no next key."""
+async def test_revoked_reader_cannot_read_the_next_slice() -> None:
     readers = [CITY]
     async with MemoryLink(MemoryBroker()) as link:
         may_read = lambda now_us: only(*readers)(now_us)  # noqa: E731
@@ -87,7 +84,7 @@ async def test_who_is_taken_out_reads_no_further_slice() -> None:
     assert city.contents == [b"1", b"2"]
 
 
-async def test_a_lost_message_costs_only_itself(tmp_path: Path) -> None:
+async def test_lost_message_does_not_affect_reading_or_verifying_the_others(tmp_path: Path) -> None:
     """The others are read and proved, and the evidence counts the missing one."""
     broker, kept = MemoryBroker(), tmp_path / "air.jsonl"
     async with MemoryLink(broker) as link:
@@ -109,8 +106,7 @@ async def test_a_lost_message_costs_only_itself(tmp_path: Path) -> None:
     assert kept.stat().st_mode & 0o077 == 0
 
 
-async def test_foreign_words_are_left_out_and_named_once() -> None:
-    """Noise, repetitions and what another reader has sealed do not reach the listener twice."""
+async def test_forged_repeated_and_garbled_frames_are_dropped_and_reported_once() -> None:
     broker = MemoryBroker()
     async with MemoryLink(broker) as link:
         ear = Ear(link, CITY)
@@ -131,8 +127,7 @@ async def test_foreign_words_are_left_out_and_named_once() -> None:
     assert len(ear.told) == len(set(ear.told)) <= 6
 
 
-async def test_what_was_altered_later_is_named(tmp_path: Path) -> None:
-    """Each message of the evidence is held against the publisher's signature."""
+async def test_verification_detects_altered_reordered_and_forged_evidence(tmp_path: Path) -> None:
     kept = tmp_path / "air.jsonl"
     async with MemoryLink(MemoryBroker()) as link:
         Ear(link, keep=EvidenceFile(kept))
@@ -159,8 +154,9 @@ async def test_what_was_altered_later_is_named(tmp_path: Path) -> None:
     assert "is not signed by the publisher" in verify_evidence(CHANNEL, [forged]).faults[0]
 
 
-async def test_a_publisher_who_signs_for_garbage_is_proved_a_cheat(tmp_path: Path) -> None:
-    """His own signature stands under a key that does not open what he has sent."""
+async def test_verification_detects_a_signed_message_that_cannot_be_decrypted(
+    tmp_path: Path,
+) -> None:
     kept = tmp_path / "air.jsonl"
     async with MemoryLink(MemoryBroker()) as link:
         Ear(link, keep=EvidenceFile(kept))
@@ -174,8 +170,9 @@ async def test_a_publisher_who_signs_for_garbage_is_proved_a_cheat(tmp_path: Pat
     assert "cannot be decrypted" in fault
 
 
-async def test_two_slices_of_one_number_prove_a_lie(tmp_path: Path) -> None:
-    """A publisher who changes what he has said has signed both."""
+async def test_verification_detects_two_different_signed_slices_with_one_number(
+    tmp_path: Path,
+) -> None:
     pieces = []
     for content in (b"7", b"70"):
         kept = tmp_path / content.decode()
@@ -188,8 +185,7 @@ async def test_two_slices_of_one_number_prove_a_lie(tmp_path: Path) -> None:
     assert faults == ["the publisher has signed two different slices 0"]
 
 
-async def test_slices_end_in_time() -> None:
-    """A message is signed for soon, also when no other follows."""
+async def test_slice_is_signed_after_its_timeout_without_further_messages() -> None:
     over = asyncio.Event()
     async with MemoryLink(MemoryBroker()) as link, publisher(link, slice_s=0.01) as channel:
         channel.signed = lambda _text: over.set()
@@ -197,14 +193,12 @@ async def test_slices_end_in_time() -> None:
         await over.wait()
 
 
-def test_a_restart_takes_the_next_number(tmp_path: Path) -> None:
-    """No number is used twice, whatever ends the publisher."""
+def test_slice_numbers_continue_after_a_restart(tmp_path: Path) -> None:
     path = tmp_path / "air.next"
     assert [SliceNumbers(path).take() for _ in range(3)] == [0, 1, 2]
 
 
-async def test_what_is_too_large_is_refused() -> None:
-    """Nothing is sent, and the next message goes out."""
+async def test_oversized_message_is_refused_and_the_next_is_delivered() -> None:
     async with MemoryLink(MemoryBroker()) as link, publisher(link) as channel:
         ear = Ear(link)
         with pytest.raises(MessageTooLargeError):
@@ -213,16 +207,14 @@ async def test_what_is_too_large_is_refused() -> None:
     assert ear.contents == [b"7"]
 
 
-def test_a_channel_is_one_word() -> None:
-    """It names network, channel and key, and other keys are refused."""
+def test_channel_key_round_trips_as_text_and_other_keys_are_refused() -> None:
     assert Channel.parse(f" {CHANNEL.encode()}\n") == CHANNEL
     ledger = Channel("berlin", "air", TOWN.public_key).key
     with pytest.raises(ChannelError, match="is not a channel key"):
         Channel.parse(type(ledger)("tangleway/berlin", TOWN.public_key).encode())
 
 
-def test_messages_are_what_the_manual_says() -> None:
-    """XChaCha20-Poly1305 with the origin beside it, opened without our code."""
+def test_message_decrypts_with_plain_xchacha20_poly1305_as_documented() -> None:
     key = SliceKey.draw(CHANNEL, 5, TOWN)
     sealed = seal_message(CHANNEL, key, b"PM2.5 7", place=3).data
     place, rest = sealed[:12], sealed[12:]
@@ -247,8 +239,8 @@ class Recorder:
         )
 
 
-async def test_readers_share_a_key_until_they_change() -> None:
-    """Who comes opens nothing of before, who has left nothing of later, whatever they recorded."""
+async def test_shared_key_is_rotated_when_the_set_of_readers_changes() -> None:
+    """A new reader cannot decrypt earlier slices, nor a removed reader later ones."""
     readers = [CITY]
     async with MemoryLink(MemoryBroker()) as link:
         recorder = Recorder(link)
@@ -272,7 +264,7 @@ async def test_readers_share_a_key_until_they_change() -> None:
         assert found == opened
 
 
-async def test_who_missed_the_shared_key_gets_the_next(monkeypatch) -> None:
+async def test_reader_that_missed_the_shared_key_recovers_with_the_next_one(monkeypatch) -> None:
     """A slow reader may lose any frame; a new key is drawn in time, for the same readers too."""
     monkeypatch.setattr("tangleway.extras.channels.publisher.SHARED_S", 0)
     broker = MemoryBroker()
@@ -288,8 +280,7 @@ async def test_who_missed_the_shared_key_gets_the_next(monkeypatch) -> None:
     assert (ear.contents, ear.told) == ([b"1"], [])
 
 
-async def test_nobody_else_gives_readers_a_key() -> None:
-    """Neither an old one that is said again nor a foreign one shuts a reader out."""
+async def test_replayed_or_forged_shared_key_does_not_lock_out_a_reader() -> None:
     async with MemoryLink(MemoryBroker()) as link:
         recorder, readers = Recorder(link), [STRANGER]
         may_read = lambda now_us: only(*readers)(now_us)  # noqa: E731
@@ -308,8 +299,8 @@ async def test_nobody_else_gives_readers_a_key() -> None:
     assert len(ear.told) == 1
 
 
-async def test_keys_open_in_any_order() -> None:
-    """A broker says what it keeps in an order of its own."""
+async def test_message_is_decrypted_even_if_it_arrives_before_its_keys() -> None:
+    """A broker sends retained messages in any order."""
     said = []
     async with MemoryLink(MemoryBroker()) as link:
         recorder = Recorder(link)
@@ -325,8 +316,7 @@ async def test_keys_open_in_any_order() -> None:
     assert (ear.contents, ear.told) == ([b"7"], [])
 
 
-async def test_a_stranger_opens_keys_as_the_manual_says() -> None:
-    """With libsodium alone: his box, then the slice's key, then the message."""
+async def test_keys_and_message_decrypt_with_plain_libsodium_as_documented() -> None:
     async with MemoryLink(MemoryBroker()) as link:
         recorder = Recorder(link)
         async with publisher(link, readers=only(STRANGER, CITY)) as channel:

@@ -33,8 +33,7 @@ async def buy(
         return (await session.result()).state
 
 
-async def test_who_pays_reads_and_nobody_else() -> None:
-    """Two buyers get what they pay for, to the message; a stranger gets nothing."""
+async def test_buyers_receive_the_messages_they_pay_for_and_others_receive_none() -> None:
     town = await Town.of("anna", "ben", speed=1)
     async with selling(town) as (publisher, _):
         channel = publisher.channel
@@ -64,8 +63,7 @@ def unpaid(town: Town, name: str, received: list[bytes]) -> int:
     return len(received) - (GRANT - town.balance(name)) // PER_MESSAGE
 
 
-async def test_who_does_not_pay_gets_one_slice() -> None:
-    """Without a voucher there is no further key: the publisher risks what was agreed."""
+async def test_buyer_that_does_not_pay_reads_at_most_the_agreed_unpaid_slices() -> None:
     town = await Town.of("eve", speed=1)
     async with (
         selling(town) as (publisher, _),
@@ -77,8 +75,7 @@ async def test_who_does_not_pay_gets_one_slice() -> None:
 
 
 @pytest.mark.parametrize("pays", [True, False])
-async def test_a_publisher_that_stalls_risks_no_more(pays: bool) -> None:
-    """It says hundreds of messages before a voucher can come; its keys end where agreed."""
+async def test_burst_of_messages_does_not_exceed_the_limit_of_unpaid_slices(pays: bool) -> None:
     town, most = Town(speed=1), SLICES_OPEN * MESSAGES_PER_SLICE
     await town.grant("eve")
     async with (
@@ -101,10 +98,9 @@ async def test_a_publisher_that_stalls_risks_no_more(pays: bool) -> None:
 
 
 @pytest.mark.parametrize(("times", "count", "pause_s"), [(6, 20, 5), (2, 200, 42)])
-async def test_one_account_reads_no_more_for_nothing_by_calling_again(
+async def test_limit_of_unpaid_messages_applies_across_all_sessions_of_an_account(
     times: int, count: int, pause_s: int
 ) -> None:
-    """What it has read and not paid counts over all its agreements, also those side by side."""
     town = await Town.of("eve", speed=1)
     async with (
         selling(town) as (publisher, _),
@@ -121,8 +117,7 @@ async def test_one_account_reads_no_more_for_nothing_by_calling_again(
         assert unpaid(town, "eve", received) <= SLICES_OPEN * MESSAGES_PER_SLICE
 
 
-async def test_who_leaves_reads_no_further() -> None:
-    """The key that an account has got ends with its agreement, however short that was."""
+async def test_buyer_cannot_read_after_its_session_has_ended() -> None:
     town = await Town.of("eve", speed=1)
     async with (
         selling(town) as (publisher, _),
@@ -138,8 +133,7 @@ async def test_who_leaves_reads_no_further() -> None:
     assert len(received) * PER_MESSAGE <= GRANT - town.balance("eve")
 
 
-async def test_who_buys_one_message_reads_one() -> None:
-    """Its slice ends with the last message that was agreed: new keys read no more for it."""
+async def test_buyer_of_one_message_can_read_exactly_one() -> None:
     town = await Town.of("eve", speed=1)
     async with (
         selling(town) as (publisher, seller),

@@ -58,8 +58,9 @@ def recording(
     return seller.operator, record
 
 
-async def test_a_curtailment_is_proved(tmp_path: Path) -> None:
-    """The word at once, and the quarter hour after it; whoever alters the file is found out."""
+async def test_curtailment_and_drawn_power_are_recorded_as_tamper_evident_proof(
+    tmp_path: Path,
+) -> None:
     clock, path = ManualClock(), tmp_path / "mill.operator.jsonl"
     operator, record = recording(clock, path)
     living = [asyncio.create_task(each) for each in (operator.run(), record.run())]
@@ -77,8 +78,7 @@ async def test_a_curtailment_is_proved(tmp_path: Path) -> None:
     assert verify_evidence(CHANNEL, read_evidence(path)).faults
 
 
-async def test_a_node_that_is_away_is_told_once(tmp_path: Path) -> None:
-    """The record goes on, and its owner learns that nobody bears witness."""
+async def test_unreachable_node_is_retried_and_logs_one_warning(tmp_path: Path) -> None:
     clock, turns = ManualClock(), Mock(side_effect=nullcontext)
     node = LedgerClient("tcp://127.0.0.1:9", node_key=PAIR.public_key, timeout_s=0.05)
 
@@ -98,8 +98,9 @@ async def test_a_node_that_is_away_is_told_once(tmp_path: Path) -> None:
     assert warning["reason"]
 
 
-async def test_the_last_words_are_witnessed_too(tmp_path: Path, monkeypatch) -> None:
-    """An agent that is told to stop says what was drawn until then, and commits to it first."""
+async def test_final_power_report_is_committed_to_the_ledger_on_shutdown(
+    tmp_path: Path, monkeypatch
+) -> None:
     clock, path, committed = ManualClock(), tmp_path / "record", []
 
     async def commit(self: Commitments) -> None:

@@ -12,8 +12,7 @@ STRANGER = KeyPair.from_seed(bytes(32))
 FIRST, SECOND = (bytes([number]) * SECRET_SIZE for number in (1, 2))
 
 
-def test_libsodium_opens_them() -> None:
-    """Readers written from the manual need nothing but a sealed box."""
+def test_each_box_opens_with_a_plain_libsodium_sealed_box() -> None:
     boxes = seal_for(KEYS, FIRST)
     size = len(boxes) // len(KEYS)
     for place, reader in enumerate(READERS):
@@ -21,8 +20,7 @@ def test_libsodium_opens_them() -> None:
         assert box.decrypt(boxes[place * size : (place + 1) * size]) == FIRST
 
 
-def test_each_finds_his_own() -> None:
-    """Wherever it stands, also where each box has a passing key of its own; others find none."""
+def test_reader_finds_its_own_box_at_any_position_and_outsiders_find_none() -> None:
     reader = KeyReader(READERS[3])
     assert reader.own_copy(seal_for(KEYS, FIRST)) == FIRST
     assert reader.own_copy(seal_for(KEYS[::-1], SECOND)) == SECOND
@@ -34,7 +32,7 @@ def test_each_finds_his_own() -> None:
     assert reader.own_copy(bytes(len(single[0]) * 3) + single[3]) == FIRST
 
 
-def test_no_passing_key_serves_twice() -> None:
-    """Else who knows one secret could open the next."""
+def test_ephemeral_key_is_never_reused() -> None:
+    """Otherwise, knowing one secret would reveal the next."""
     first, second = seal_for(KEYS, FIRST), seal_for(KEYS, FIRST)
     assert first[:32] != second[:32]

@@ -29,7 +29,7 @@ def files_of(folder):
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
-def test_surplus_is_divided_by_need_and_nothing_is_written(street):
+def test_preview_divides_the_surplus_by_consumption_and_writes_no_files(street):
     street.put(street.steady(AT001=300, AT002=100, AT003=200))
     before = files_of(street.folder)
     code, output = street.bills()
@@ -55,7 +55,7 @@ def test_surplus_is_divided_by_need_and_nothing_is_written(street):
     ("anna", "ben", "wh"),
     [("", "", (150, 100)), ('share = "1/3"', 'share = "10 %"', (99.9999, 30))],
 )
-def test_what_a_member_leaves_of_a_fixed_share_goes_to_the_grid(street, anna, ben, wh):
+def test_unused_part_of_a_members_fixed_share_goes_to_the_grid(street, anna, ben, wh):
     street.set('divided = "fixed shares"', anna, ben)
     readings = street.put(street.steady(AT001=300, AT002=100, AT003=300))
     result = street.result("--issue")
@@ -65,7 +65,7 @@ def test_what_a_member_leaves_of_a_fixed_share_goes_to_the_grid(street, anna, be
     assert street.check("bills-1/anna-1.json", readings)[0] == 0
 
 
-def test_a_flat_with_its_meter_and_share_passes_to_the_next_tenant(street):
+def test_tenant_change_splits_a_meters_bill_at_the_move_in_date(street):
     cleo = '[members.cleo]\ndraws = ["AT001"]\nfrom = 2026-06-11\nshare = "50 %"'
     street.set(
         'divided = "fixed shares"', f'until = 2026-06-10\nshare = "50 %"\n{cleo}', 'share = "50 %"'
@@ -99,7 +99,7 @@ def test_impossible_settings_are_refused(street, changes, sentence):
     assert [path.name for path in street.files.iterdir()] == ["readings.csv"]
 
 
-def test_late_readings_give_second_bills_and_the_first_ones_stay(street):
+def test_late_readings_produce_correction_bills_and_leave_the_originals_unchanged(street):
     complete = random_wh(street.month)
     right = street.put(complete) and street.result()
     street.put(complete | {"AT001": complete["AT001"][:-192] + [None] * 192})
@@ -122,7 +122,7 @@ def test_late_readings_give_second_bills_and_the_first_ones_stay(street):
     assert not (street.files / "bills-3").exists()
 
 
-def test_only_members_whom_a_correction_concerns_get_a_bill(street):
+def test_only_members_affected_by_a_correction_get_a_new_bill(street):
     street.put(street.steady(AT001=100, AT002=100, AT003=1000), "a (9).csv")
     street.result("--issue")
     street.put(street.steady(AT002=200), "a (10).csv")
@@ -145,7 +145,7 @@ def test_a_billed_month_keeps_its_prices_unless_it_is_repriced(street):
 
 
 @pytest.mark.parametrize("loss", ["bill", "issue", "member"])
-def test_nothing_is_billed_twice_when_something_is_lost(street, loss):
+def test_billing_is_refused_if_an_issued_bill_or_its_member_is_missing(street, loss):
     street.put(street.steady(AT001=100, AT002=0, AT003=100))
     street.result("--issue")
     if loss == "bill":
@@ -159,7 +159,7 @@ def test_nothing_is_billed_twice_when_something_is_lost(street, loss):
     assert files_of(street.folder) == before
 
 
-def test_an_exchanged_meter_leaves_no_gap_but_a_silent_one_does(street):
+def test_replaced_meter_causes_no_gap_but_a_meter_without_readings_does(street):
     street.set(replacing=('["AT001"]', '["AT001", "NEW"]'))
     readings = street.steady(AT001=100, AT002=0, AT003=500)
     street.put(
@@ -185,7 +185,7 @@ def test_an_exchanged_meter_leaves_no_gap_but_a_silent_one_does(street):
         (("sums", "shared_milli_wh", 0), "on 2026-06-01 at 00:00, the sums"),
     ],
 )
-def test_a_member_finds_a_changed_bill_with_its_own_readings_alone(street, path, sentence):
+def test_member_detects_a_tampered_bill_using_only_its_own_readings(street, path, sentence):
     readings = random_wh(street.month)
     street.put(readings)
     street.result("--issue")
@@ -204,7 +204,7 @@ def test_a_member_finds_a_changed_bill_with_its_own_readings_alone(street, path,
     assert (code, sentence in output) == (6, True), output
 
 
-def test_a_manager_cannot_hide_from_owners_what_a_member_pays_for(street):
+def test_bill_check_detects_understated_totals_of_shared_energy(street):
     street.set(more='divided = "fixed shares"')
     readings = street.put(street.steady(AT001=300, AT002=100, AT003=200))
     street.result("--issue")
@@ -215,7 +215,7 @@ def test_a_manager_cannot_hide_from_owners_what_a_member_pays_for(street):
     assert (code, "the sums of all members" in output) == (6, True), output
 
 
-def test_a_member_sees_the_conditions_that_its_readings_cannot_confirm(street):
+def test_bill_check_prints_the_price_share_and_fingerprint_for_manual_comparison(street):
     readings = street.put(street.steady(AT001=300, AT002=100, AT003=200))
     street.set(more='divided = "fixed shares"', ben="until = 2026-06-20")
     street.result("--issue")
@@ -232,7 +232,7 @@ def test_a_member_sees_the_conditions_that_its_readings_cannot_confirm(street):
     assert fingerprint not in street.check("bills-2/anna-2.json", readings)[1]
 
 
-def test_the_usual_surplus_does_not_shrink_because_cars_use_it(street):
+def test_surplus_forecast_ignores_the_consumption_of_cars_that_wait_for_sun(street):
     street.set(anna="waits_for_sun = true")
     street.put(street.steady(AT001=900, AT002=100) | {"AT003": ([0] * 40 + [1100] * 56) * 30})
     street.result("--issue")
@@ -272,7 +272,7 @@ def large_month(name, members, *, seed, divided="by need"):
 
 @pytest.mark.parametrize("divided", ["by need", "fixed shares"])
 @pytest.mark.parametrize("seed", slow_after(2, range(6)))
-def test_no_energy_and_no_money_appears(seed, divided):
+def test_billing_creates_neither_energy_nor_money(seed, divided):
     settings, readings = large_month("2026-10", 1 + 3 * seed, seed=seed, divided=divided)
     result = month_bills(settings, readings, {})
     assert all((result.bought[name] <= drawn).all() for name, drawn in result.drawn.items())
@@ -285,7 +285,7 @@ def test_no_energy_and_no_money_appears(seed, divided):
     assert {bill_fault(bill, readings) for bill in result.bills} == {""}
 
 
-def test_time_grows_with_the_members_alone():
+def test_billing_time_grows_linearly_with_the_number_of_members():
     """Eight times as many take eight times as long, whatever the machine's speed."""
 
     def took_s(members):

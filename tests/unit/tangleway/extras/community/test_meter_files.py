@@ -64,7 +64,7 @@ TIMES = {
 
 
 @pytest.mark.parametrize("times", TIMES)
-def test_every_layout_gives_the_same_energies_when_clocks_change(times):
+def test_every_file_layout_gives_the_same_energy_across_daylight_saving_changes(times):
     headings, cells = TIMES[times]
     chance = random.Random(times)
     for month, is_long in zip(("2026-03", "2026-10"), chance.sample((False, True), 2), strict=True):
@@ -96,7 +96,7 @@ def test_every_layout_gives_the_same_energies_when_clocks_change(times):
         assert sorted(found) == sorted(energies.values()), (month, is_long, step, title, unit)
 
 
-def test_registers_are_read_as_differences():
+def test_cumulative_meter_readings_are_converted_to_interval_energy():
     energies = random_wh("2026-06", ["AT001"])["AT001"]
     counts = list(itertools.accumulate(energies, initial=5_000_000))
     text = wide("2026-06", {"AT001": counts[:-1]}) + f"2026-07-01 00:00,{counts[-1] / 1000}\n"
@@ -113,13 +113,13 @@ def test_registers_are_read_as_differences():
          "{0},AT001,Einspeisung,0,Wh", "{1},AT001,Einspeisung,200,Wh"],
     ],
 )  # fmt: skip
-def test_one_meter_counts_both_directions(rows):
+def test_import_and_export_of_one_meter_are_read_in_each_layout(rows):
     text = "\n".join(rows).format("2026-06-01 00:00", "2026-06-01 00:15")
     found = read_wh(text, meters=[("AT001", each) for each in Direction])
     assert [each[:2] for each in found] == [[300, 0], [0, 200]]
 
 
-def test_a_meter_is_found_in_the_title_or_the_name_of_its_file():
+def test_meter_id_is_read_from_the_title_row_or_the_file_name():
     text = wide("2026-06", {"kWh": [250] * 2880})
     assert read_wh(text, name="export_4711.csv", meters=[("4711", Direction.DRAWS)]) == [
         [250] * 2880
@@ -143,7 +143,7 @@ def test_a_meter_is_found_in_the_title_or_the_name_of_its_file():
         (["a letter"], "no row has a time", None),
     ],
 )
-def test_doubtful_files_get_a_question(rows, sentence, answer):
+def test_ambiguous_or_implausible_file_is_refused_with_an_explanation(rows, sentence, answer):
     text = "\n".join(rows).format("2026-06-01 10")
     with pytest.raises(CommunityError, match=f"^a.csv: .*{sentence}"):
         read_wh(text)
@@ -175,7 +175,7 @@ def put_report(street, *, anna_bought=0.15, qualities=None, more=None):
     return street.files / "report.xlsx"
 
 
-def test_the_portals_report_gives_the_operators_shares(street):
+def test_shares_are_taken_from_the_grid_operators_portal_report(street):
     put_report(street, more={"AT009": ("CONSUMPTION", {DRAWN: [0] * 2880}, None)})
     result = street.result()
     assert (result["anna"]["bought_milli_wh"], result["ben"]["sold_milli_wh"]) == (432e6, 576e6)
@@ -185,7 +185,7 @@ def test_the_portals_report_gives_the_operators_shares(street):
     ]
 
 
-def test_other_shares_of_the_operator_are_billed_named_and_checked_with_its_file(street):
+def test_deviating_grid_operator_shares_are_billed_noted_and_checked_with_its_file(street):
     report = put_report(street, anna_bought=0.25, qualities=["L2", "L3", *["L1"] * 2878])
     assert (
         "only a provisional value (L3) for 1 quarter hour on 1 June" in street.bills("--issue")[1]
@@ -201,7 +201,7 @@ def test_other_shares_of_the_operator_are_billed_named_and_checked_with_its_file
     assert (code, "check it with the operator's file" in output) == (6, True)
 
 
-def test_owners_are_not_paid_for_a_point_that_nobody_pays_for(street):
+def test_billing_is_refused_if_owners_would_get_more_than_members_pay(street):
     put_report(street)
     street.set(anna="until = 2026-06-02")
     code, output = street.bills("--issue")

@@ -171,27 +171,27 @@ BOTH_WAYS = {
 
 
 @pytest.mark.parametrize("portal", ONE_WAY)
-def test_a_portal_with_one_direction(portal):
+def test_portal_files_with_only_consumption_are_read_correctly(portal):
     assert energies(read(ONE_WAY[portal])) == {DRAWS: DRAWN}
 
 
 @pytest.mark.parametrize("portal", BOTH_WAYS)
-def test_a_portal_with_both_directions(portal):
+def test_portal_files_with_consumption_and_feed_in_are_read_correctly(portal):
     file = read(BOTH_WAYS[portal], Direction)
     assert (energies(file), file.notes) == ({DRAWS: DRAWN, FEEDS: FED}, [])
 
 
-def test_the_title_gives_the_direction():
+def test_energy_direction_is_read_from_the_title_row():
     text = day("Energierichtung;Einspeisung\n\nDatum;kWh", "{start};{fed}")
     assert energies(read(text, Direction)) == {FEEDS: FED}
 
 
-def test_what_was_fed_in_is_not_billed_as_drawn():
+def test_feed_in_column_is_not_read_as_consumption():
     file = read(day("Datum;Einspeisung (kWh)", "{start};{fed}"))
     assert (file.series, file.unknown) == ([], ["M1 (feeds)"])
 
 
-def test_qualities_are_read_beside_any_value():
+def test_quality_flags_are_read_from_the_column_next_to_the_values():
     [series] = read(day("Start;Wert;Einheit;Qualität", "{start};{drawn};kWh;{grade}")).series
     assert np.nan_to_num(series.quality[DAY])[4:8].tolist() == [0, ESTIMATED, PROVISIONAL, 0]
 
@@ -199,7 +199,7 @@ def test_qualities_are_read_beside_any_value():
 @pytest.mark.parametrize(
     ("date", "month", "count"), [("29/03/2026", "2026-03", 92), ("25/10/2026", "2026-10", 100)]
 )
-def test_a_row_for_the_day_on_which_clocks_change(date, month, count):
+def test_one_row_per_day_layout_is_read_on_daylight_saving_days(date, month, count):
     values = (DRAWN * 2)[:count]
     [series] = read(f"{TIMES_OF_DAY}\n{row_of_a_day(date, values)}\n", month=month).series
     assert (series.energy[~np.isnan(series.energy)] / 1000).tolist() == values
@@ -216,7 +216,7 @@ def test_a_row_for_the_day_on_which_clocks_change(date, month, count):
     ],
     ids=["low", "high", "part", "register", "times"],
 )
-def test_a_doubt_becomes_a_note(text, words):
+def test_suspicious_data_is_read_with_a_warning(text, words):
     [note] = read(text).notes
     assert words in note
 
@@ -230,24 +230,24 @@ def test_a_doubt_becomes_a_note(text, words):
     ],
     ids=["tariffs", "equal headings", "power"],
 )
-def test_the_setting_that_a_message_names_decides(text, key, answer):
+def test_setting_suggested_by_the_error_message_makes_the_file_readable(text, key, answer):
     with pytest.raises(CommunityError, match=rf'set {key} in \[files."M1.csv"]'):
         read(text)
     assert energies(read(text, **{key: answer})) == {DRAWS: DRAWN}
 
 
-def test_a_mistyped_year_does_no_harm():
+def test_row_with_a_mistyped_year_does_not_affect_the_other_readings():
     text = day("Zeit;kWh", "{start};{drawn}") + "01.01.0001 00:00;0,5"
     assert sum(energies(read(text, times="start"))[DRAWS]) == sum(DRAWN)
     assert read(text).series
 
 
-def test_settings_name_the_directions_of_rows():
+def test_settings_define_custom_labels_for_consumption_and_feed_in_rows():
     text = day("Zeit;Art;kWh", "{start};in;{drawn}", "{start};out;{fed}")
     assert energies(read(text, Direction, draws="in", feeds="out")) == {DRAWS: DRAWN, FEEDS: FED}
 
 
-def test_settings_apply_to_single_files(street):
+def test_settings_can_be_overridden_per_meter_file(street):
     street.put(street.steady(AT002=100, AT003=200))
     (street.files / "Anna (1).csv").write_text(day("Zeit;Verbrauch (kWh)", "{start};{kw}"))
     assert 'set meter in [files."Anna (1).csv"]' in street.bills()[1]

@@ -46,7 +46,7 @@ BUYER = b"b" * 32
         (CarLoad(22_000, 14_000, 8 * HOUR), 22_000, False),  # The surplus is too small.
     ],
 )
-def test_a_car_waits_only_if_time_and_sun_are_enough(car, share_w, waits):
+def test_car_waits_for_sun_only_if_time_and_surplus_are_enough(car, share_w, waits):
     assert is_patient(car, AT_EIGHT, reserve_s=2 * HOUR, share_w=share_w) is waits
 
 
@@ -134,7 +134,7 @@ def sun_file(tmp_path):
 
 
 @pytest.mark.parametrize("wakes", [True, False])
-async def test_a_car_that_does_not_wake_up_never_waits_again(sun_file, wakes):
+async def test_car_that_fails_to_resume_after_waiting_is_never_deferred_again(sun_file, wakes):
     garage = Garage(sun_file)
     assert garage.hours.would_wait(garage.needs, outlet_w=7_000)
     await garage.run_until(9.99)
@@ -149,14 +149,14 @@ async def test_a_car_that_does_not_wake_up_never_waits_again(sun_file, wakes):
 
 
 @pytest.mark.parametrize("demand_w", [0, 100, 3_000])
-async def test_asking_for_little_power_does_not_end_the_waiting(sun_file, demand_w):
+async def test_car_keeps_waiting_for_sun_even_if_it_asks_for_little_power(sun_file, demand_w):
     garage = Garage(sun_file)
     garage.cars = [CarLoad(demand_w, 14_000, outlet="1")]
     await garage.run_until(9)
     assert garage.site.waiting == {"1"}
 
 
-async def test_a_slow_car_starts_with_the_sun_even_if_others_use_it(sun_file):
+async def test_slow_car_stops_waiting_at_solar_surplus_time_even_if_others_use_it(sun_file):
     garage = Garage(sun_file)
     garage.cars = [CarLoad(3_000, 14_000, outlet="1"), CarLoad(7_000, 70_000, outlet="2")]
     await garage.run_until(10.01)
@@ -172,14 +172,14 @@ async def test_a_car_that_comes_at_sunset_waits_for_the_next_day(sun_file):
     assert garage.site.waiting == {"1"}
 
 
-def test_a_false_arrival_does_not_lower_the_price(sun_file):
+def test_claiming_a_later_arrival_does_not_qualify_for_solar_charging(sun_file):
     garage = Garage(sun_file)
     at_ten_us = garage.now_us() + 2 * HOUR * 10**6
     needs = msgspec.structs.replace(garage.needs, time_s=5 * HOUR, arrival_us=at_ten_us)
     assert not garage.hours.would_wait(needs, outlet_w=7_000)
 
 
-async def test_a_car_of_unknown_power_gets_the_time_of_a_slow_one(sun_file):
+async def test_car_of_unknown_power_is_planned_as_a_slow_charging_car(sun_file):
     garage = Garage(sun_file)
     garage.needs = Needs(energy_wh=21_000, time_s=8 * HOUR)  # That is 5.7 h on one phase.
     garage.cars = [CarLoad(7_000, 21_000, outlet="1")]
@@ -189,7 +189,7 @@ async def test_a_car_of_unknown_power_gets_the_time_of_a_slow_one(sun_file):
     assert garage.hours.would_wait(Needs(energy_wh=10_000, time_s=8 * HOUR), outlet_w=7_000)
 
 
-def test_no_car_pays_for_the_time_of_its_waiting():
+def test_waiting_for_sun_cannot_be_combined_with_a_time_price():
     with pytest.raises(ValueError, match="price of time"):
         charger(
             pricing=Pricing(tariff=tariff(energy=500, time=600)),
@@ -198,7 +198,9 @@ def test_no_car_pays_for_the_time_of_its_waiting():
 
 
 @pytest.mark.parametrize("fault", ["old", "missing", "damaged"])
-async def test_no_car_waits_without_a_usable_file_and_the_log_says_so_once(sun_file, fault):
+async def test_unusable_surplus_forecast_disables_waiting_for_sun_and_is_logged_once(
+    sun_file, fault
+):
     if fault == "missing":
         sun_file.unlink()
     elif fault == "damaged":
@@ -211,7 +213,7 @@ async def test_no_car_waits_without_a_usable_file_and_the_log_says_so_once(sun_f
     assert [line["event"][:12] for line in logs] == ["no car waits"]
 
 
-def test_the_cars_of_the_scenario_follow_the_sun_despite_faults():
+def test_neighbours_scenario_charges_cars_from_solar_surplus_despite_faults():
     """With this seed, a restarted garage loses a bill while an older voucher is on its way."""
     outcome = simulate(load_scenario(find_scenario("neighbours")), 1, is_pictured=True)
     assert [finding for finding in outcome.findings if not finding.ok] == []

@@ -14,7 +14,9 @@ from tests.unit.tangleway.extras.grid.feeder_settings import WHOLE
 @pytest.mark.parametrize(
     ("counted_on_w", "is_sold"), [(msgspec.UNSET, True), (10_000, True), (20_000, False)]
 )
-def test_a_site_counts_on_no_more_than_is_kept(counted_on_w: int, is_sold: bool) -> None:
+def test_site_expecting_more_than_its_reserved_minimum_power_is_refused(
+    counted_on_w: int, is_sold: bool
+) -> None:
     """Two settings that disagree would let a site draw what others have booked."""
     clock = ManualClock()
     needs = Needs(guaranteed_w=counted_on_w)

@@ -40,8 +40,9 @@ REQUESTS = st.lists(
 
 @pytest.mark.heavy
 @given(charge_requests=REQUESTS, limit_w=st.integers(0, LIMIT_W))
-def test_capacity_is_sold_once(charge_requests, limit_w: int) -> None:
-    """Whatever is booked and given back, all of it was there; a lower limit is shared."""
+def test_bookings_never_exceed_the_feeder_capacity_even_if_the_limit_drops(
+    charge_requests, limit_w: int
+) -> None:
     street = feeder()
     for number, (site, first, powers_w, interruptible, given_back) in enumerate(charge_requests):
         charge_request = booking(first, *powers_w, interruptible=interruptible)
@@ -59,7 +60,7 @@ def test_capacity_is_sold_once(charge_requests, limit_w: int) -> None:
             assert power_w <= street.bookings[dialogue].power_w(quarter)
 
 
-def test_who_comes_late_finds_its_part() -> None:
+def test_share_of_future_capacity_is_kept_for_sites_that_book_late() -> None:
     """One site books all it can get; the other still has a quarter, until the time has come."""
     street = feeder()
     greedy = street.possible(booking(0, *[80_000] * 3), now=0, site="north")
@@ -70,8 +71,7 @@ def test_who_comes_late_finds_its_part() -> None:
     assert street.room_w(1, now=1, site="north") == 12_500
 
 
-def test_interruptible_capacity_goes_first() -> None:
-    """What is left goes to guaranteed bookings, and each gets the same part of its own."""
+def test_interruptible_bookings_are_curtailed_first_and_others_proportionally() -> None:
     street = feeder(late_percent=0)
     street.book(b"a", booking(0, 20_000), now=0)
     street.book(b"b", booking(0, 10_000), now=0)
@@ -81,8 +81,7 @@ def test_interruptible_capacity_goes_first() -> None:
     assert street.shares_w(0, others_w=OTHERS_W + 20_000) == {b"a": 10_000, b"b": 5_000, b"c": 0}
 
 
-def test_what_was_offered_may_be_gone() -> None:
-    """Two have the same offer: the second hears that it came too late."""
+def test_second_booking_of_the_same_offered_capacity_fails() -> None:
     street = feeder(late_percent=0)
     offer = street.possible(booking(0, 40_000), now=0)
     assert offer is not None

@@ -8,8 +8,7 @@ from tests.unit.tangleway.extras.grid.feeder_settings import WHOLE
 
 
 @pytest.mark.parametrize(("limit_w", "why"), [(0, "limit_w must be above 0"), (9_999, "sites")])
-def test_limits_that_can_not_be_meant(limit_w: int, why: str) -> None:
-    """A feeder carries something, and what it guarantees."""
+def test_limit_of_zero_or_below_the_guaranteed_power_is_refused(limit_w: int, why: str) -> None:
     assert msgspec.convert(WHOLE, FeederSettings).limit_w == 160_000
     with pytest.raises(msgspec.ValidationError, match=why):
         msgspec.convert({**WHOLE, "limit_w": limit_w}, FeederSettings)

@@ -24,8 +24,8 @@ def draft(number: int) -> Draft:
     return Draft.derive(key().public, sha256(bytes([number])).digest(), text=TEXT)
 
 
-def test_the_published_vector() -> None:
-    """RFC 9474, A.1: every step gives the published bytes."""
+def test_every_step_matches_the_rfc_9474_test_vector() -> None:
+    """The vector is from appendix A.1."""
     path = ROOT / "tests/golden/blind_signatures.json"
     vector = json.loads(path.read_text())
     secret = SecretKey(int(vector["p"], 16), int(vector["q"], 16))
@@ -37,8 +37,8 @@ def test_the_published_vector() -> None:
     assert one.finish(bytes.fromhex(vector["blind_sig"])).hex() == vector["sig"]
 
 
-def test_a_token_is_made_again_from_its_secret() -> None:
-    """Whoever crashes before the answer asks with the same bytes, and gets the same."""
+def test_same_secret_gives_the_same_blinded_request_and_a_valid_token() -> None:
+    """A client that crashes before the reply can repeat its request."""
     one, again, other = draft(1), draft(1), draft(2)
     assert one.blind() == again.blind() != other.blind()
     assert key().sign(one.blind()) == key().sign(again.blind())
@@ -48,8 +48,7 @@ def test_a_token_is_made_again_from_its_secret() -> None:
 
 
 @pytest.mark.parametrize("spoilt", ["message", "signature", "short", "above the key", "nothing"])
-def test_nothing_else_is_a_token(spoilt: str) -> None:
-    """One changed bit, or another number that stands for the same, is no signature."""
+def test_altered_message_or_signature_fails_verification(spoilt: str) -> None:
     one = draft(1)
     message, signature = one.message, one.finish(key().sign(one.blind()))
     match spoilt:
@@ -67,14 +66,13 @@ def test_nothing_else_is_a_token(spoilt: str) -> None:
     assert not key().public.is_signed(message, signature)
 
 
-def test_a_till_that_signs_something_else_is_noticed() -> None:
-    """Nobody keeps what is no token."""
+def test_signature_for_another_request_is_rejected() -> None:
     with pytest.raises(ForgedTokenError, match="does not fit the request"):
         draft(1).finish(key().sign(draft(2).blind()))
 
 
-def test_an_answer_of_another_length_is_refused() -> None:
-    """Even where it stands for the right number: RFC 9474 asks for the length of the modulus."""
+def test_blind_signature_of_the_wrong_length_is_refused() -> None:
+    """Even if it encodes the right number: RFC 9474 requires the length of the modulus."""
     one = draft(1)
     with pytest.raises(
         ForgedTokenError, match="the number to sign is invalid: it must have 256 bytes"
@@ -83,14 +81,12 @@ def test_an_answer_of_another_length_is_refused() -> None:
 
 
 @pytest.mark.parametrize("blinded", [b"", bytes(256), b"\xff" * 256])
-def test_only_numbers_below_the_key_are_signed(blinded: bytes) -> None:
-    """Zero, what is too large and what has another length get a sentence."""
+def test_blinded_value_that_is_empty_zero_or_too_large_is_not_signed(blinded: bytes) -> None:
     with pytest.raises(ForgedTokenError, match="below the till's key"):
         key().sign(blinded)
 
 
-def test_short_keys_are_refused() -> None:
-    """A key that can be broken is no till's."""
+def test_keys_shorter_than_2048_bits_are_refused() -> None:
     assert PublicKey.decode(key().public.encode()) == key().public
     with pytest.raises(ForgedTokenError, match="at least 2048 bits"):
         PublicKey.decode(SecretKey.derive(b"weak", bits=512).public.encode())

@@ -23,8 +23,7 @@ def token(issue: int) -> Token:
     return Token(f"message {issue}".encode(), b"", issue)
 
 
-async def test_the_journal_does_not_grow() -> None:
-    """It has what was handed in of the issues that are good, however long the till lives."""
+async def test_journal_size_stays_bounded_as_token_issues_expire() -> None:
     journal = MemoryJournal()
     sizes = []
     for issue in range(FIRST, FIRST + 3 * GOOD_FOR):
@@ -35,7 +34,7 @@ async def test_the_journal_does_not_grow() -> None:
     assert sizes == [2 * min(count, GOOD_FOR + 1) for count in range(1, len(sizes) + 1)]
 
 
-async def test_what_was_forgotten_is_refused() -> None:
+async def test_tokens_of_a_pruned_issue_are_refused_as_expired() -> None:
     """Also after a restart, and when the clock goes back."""
     journal = MemoryJournal()
     handed_in = await SpentTokens.open(journal, FIRST)
@@ -52,8 +51,8 @@ async def test_what_was_forgotten_is_refused() -> None:
             await each.check_unspent((token(FIRST),), question)
 
 
-async def test_a_crash_while_forgetting_pays_nothing_twice() -> None:
-    """What ends has ended before the notes on it are gone."""
+async def test_crash_while_pruning_spent_tokens_allows_no_double_spend() -> None:
+    """An issue is marked as expired before its entries are deleted."""
     journal = MemoryJournal()
     handed_in = await SpentTokens.open(journal, FIRST)
     await handed_in.take(b"a question", (token(FIRST),), PAYMENT)

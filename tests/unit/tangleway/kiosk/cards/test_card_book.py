@@ -41,8 +41,8 @@ async def new_card(cards, amount, **details):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(5))
-async def test_the_sum_holds_after_each_step(journal, seed):
-    """Also across restarts; and it says what visitors have paid in and not got back."""
+async def test_card_totals_balance_after_every_random_operation(journal, seed):
+    """Also across restarts. The amount owed is what visitors paid in and have not used."""
     chance, known, owed, costs = random.Random(seed), [], 0, {}
     for step in range(150):
         cards = PrepaidCards(journal, secret=SECRET)
@@ -82,7 +82,7 @@ async def test_the_sum_holds_after_each_step(journal, seed):
         assert (totals.difference, totals.owed) == (0, owed)
 
 
-async def test_a_blocked_card_moves_no_money_for_its_finder(cards):
+async def test_blocked_card_can_neither_pay_nor_be_merged_except_by_staff(cards):
     lost, finders, new = [await new_card(cards, 100) for _ in range(3)]
     await cards.reserve("running", lost, 30)
     await cards.set_blocked(lost, is_blocked=True, by="anna")
@@ -139,7 +139,7 @@ async def test_cards_of_an_earlier_release_are_carried_over(cards, journal):
     assert (book.totals.made, book.totals.spent, book.totals.difference) == (100, 10, 0)
 
 
-async def test_money_that_moved_without_a_booking_shows_until_it_is_corrected(cards, journal):
+async def test_unbooked_balance_change_shows_as_a_difference_until_corrected(cards, journal):
     card = await new_card(cards, 100)
     await journal.note(f"kiosk card/{card}", b"60")
 
@@ -149,7 +149,7 @@ async def test_money_that_moved_without_a_booking_shows_until_it_is_corrected(ca
         await cards.correct(by="anna", reason="again")
 
 
-async def test_the_desk_keeps_the_cards_covered(town: Town):
+async def test_desk_issues_cards_beyond_the_kiosks_funds_only_if_forced(town: Town):
     async with (
         town.playing(limit_s=100_000),
         open_shop(town, car_park()),
@@ -177,7 +177,7 @@ async def test_the_desk_keeps_the_cards_covered(town: Town):
         assert (await ask(CheckBook())).cover.spare == -TOKEN
 
 
-def test_printed_names_stay_text():
+def test_names_are_escaped_in_card_and_sticker_svgs():
     settings = KioskSettings(
         card="", sellers=("a",), address="https://pay.example", name="<Mühle & Co>", language="de"
     )

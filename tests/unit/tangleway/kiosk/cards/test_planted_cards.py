@@ -14,8 +14,10 @@ from tests.support.town.town import GRANT, Town
 pytestmark = pytest.mark.heavy
 
 
-async def test_a_stranger_sees_the_debt_of_a_card_first(town: Town, tmp_path: Path) -> None:
-    """The stranger's own car is inside, too: its card pays for that one alone."""
+async def test_finder_of_a_planted_card_is_shown_its_debt_before_paying(
+    town: Town, tmp_path: Path
+) -> None:
+    """The finder's own car is also inside, and their own card pays only for that one."""
     async with town.playing(limit_s=4_000), open_shop(town, car_park(pricing=SAME_PRICE)) as shop:
         async with town_kiosk(town, "square") as at:
             planted, own = await at.cards.issue(GRANT), await at.cards.issue(GRANT)

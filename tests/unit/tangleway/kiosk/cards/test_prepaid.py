@@ -14,7 +14,7 @@ def cards(journal):
     return PrepaidCards(journal, secret=b"s" * 32)
 
 
-async def test_a_card_is_found_as_people_type_it(cards, journal):
+async def test_card_code_is_found_regardless_of_case_and_separators(cards, journal):
     code = await cards.issue(500)
     card = await cards.find(f" {code.lower().replace('-', ' ')} ")
     assert await cards.balance(card) == 500
@@ -24,12 +24,12 @@ async def test_a_card_is_found_as_people_type_it(cards, journal):
     assert code.replace("-", "") not in str(await journal.notes(""))
 
 
-async def test_a_card_without_money_is_not_made(cards):
+async def test_card_with_a_zero_balance_cannot_be_issued(cards):
     with pytest.raises(InputError, match="more than 0"):
         await cards.issue(0)
 
 
-async def test_what_a_sale_costs_is_taken_once(cards):
+async def test_repeated_reserve_and_capture_charge_the_card_once(cards):
     card = await cards.find(await cards.issue(500))
     assert [await cards.reserve("a", card, 300) for _ in range(2)] == [300, 300]
     assert await cards.balance(card) == 200
@@ -39,7 +39,7 @@ async def test_what_a_sale_costs_is_taken_once(cards):
     assert await cards.balance(card) == 380
 
 
-async def test_a_balance_is_moved_once(cards):
+async def test_repeated_merge_moves_a_balance_once(cards):
     """Also if both cards are the same one, or each is moved onto the other at once."""
     first, second = [await cards.find(await cards.issue(amount)) for amount in (500, 70)]
     await cards.reserve("a", second, 20)
@@ -53,7 +53,7 @@ async def test_a_balance_is_moved_once(cards):
     assert await cards.balance(first) + await cards.balance(second) == 570
 
 
-async def test_returned_money_follows_a_card_that_was_joined_to_others(cards):
+async def test_released_and_refunded_money_goes_to_the_card_it_was_merged_into(cards):
     """Each of its owner's cards was emptied onto the next one, and back onto the first at last."""
     first, second, third = [await cards.find(await cards.issue(100)) for _ in range(3)]
     for sale in ("released", "captured", "refunded", "last"):
@@ -70,7 +70,7 @@ async def test_returned_money_follows_a_card_that_was_joined_to_others(cards):
     assert [await cards.balance(each) for each in (first, second, third)] == [293, 0, 0]
 
 
-async def test_only_ended_reservations_are_forgotten(cards, journal):
+async def test_only_ended_reservations_can_be_deleted(cards, journal):
     """An open one holds money."""
     card = await cards.find(await cards.issue(500))
     await cards.reserve("a", card, 300)
@@ -82,7 +82,7 @@ async def test_only_ended_reservations_are_forgotten(cards, journal):
     assert await cards.balance(card) == 380
 
 
-async def test_a_second_sale_gets_what_is_left(cards):
+async def test_second_reservation_is_capped_at_the_remaining_balance(cards):
     card = await cards.find(await cards.issue(500))
     await cards.reserve("a", card, 400)
     assert await cards.reserve("b", card, 400) == 100
@@ -99,6 +99,6 @@ async def test_a_reservation_after_its_release_is_refused(cards):
     assert await cards.balance(card) == 500
 
 
-async def test_an_unknown_card_pays_nothing(cards):
+async def test_unknown_card_cannot_reserve_money(cards):
     with pytest.raises(ReservationDeclinedError, match="not known"):
         await cards.reserve("a", "0" * 32, 300)

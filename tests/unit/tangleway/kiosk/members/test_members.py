@@ -44,7 +44,7 @@ def file_of(path):
         ("Members 2026;;\n;;\nBadge;Name;Limit;Group\n04A1B2C3;Jörg Müller;1250,5;staff", "utf-8"),
     ],
 )
-def test_a_sheet_is_read_however_it_was_saved(tmp_path, text, encoding):
+def test_member_list_is_read_in_any_encoding_delimiter_and_column_order(tmp_path, text, encoding):
     (tmp_path / "members.csv").write_bytes(text.encode(encoding))
 
     found = file_of(tmp_path / "members.csv").content()
@@ -64,7 +64,7 @@ def test_a_sheet_is_read_however_it_was_saved(tmp_path, text, encoding):
         ("Anna;04FFEE11;;70", "row 3 (Anna): row 2 has this name with another group or limit"),
     ],
 )
-def test_a_bad_row_is_named_and_the_others_work(row, problem):
+def test_bad_row_is_reported_and_the_other_rows_are_loaded(row, problem):
     found = read_members(f"name;badge;group;limit\nAnna;04AABB01;;50\n{row}\nTom;04AABB02", EURO)
 
     assert [each.name for each in found.by_badge.values()] == ["Anna", "Tom"]
@@ -88,7 +88,7 @@ def test_a_bad_row_is_named_and_the_others_work(row, problem):
         ("Contact;Phone;City;Empty", "anna@club.example;012345;Ulm;", ""),
     ],
 )
-def test_an_unknown_column_is_named_if_it_could_hold_what_is_missing(heading, cells, problem):
+def test_unknown_column_is_reported_if_it_may_hold_a_missing_field(heading, cells, problem):
     found = read_members(f"Name;Badge;{heading}\nAnna;04AABB01;{cells}", EURO)
 
     assert "".join(each.partition(":")[0] for each in found.problems) == problem
@@ -105,7 +105,7 @@ def test_an_unknown_column_is_named_if_it_could_hold_what_is_missing(heading, ce
         ("04D1E2F3", str(0xF3E2D104), False),
     ],
 )
-def test_another_spelling_of_a_badge_matches_or_names_the_likely_member(one, other, is_same):
+def test_badge_in_another_notation_matches_or_suggests_the_likely_member(one, other, is_same):
     for listed, read in ((one, other), (other, one)):
         found = read_members(f"Anna,{listed}", EURO)
 
@@ -122,7 +122,7 @@ def test_another_spelling_of_a_badge_matches_or_names_the_likely_member(one, oth
         "Name;Badge 1;Badge 2\nEva Kern;04AABB02;04AABB01",
     ],
 )
-def test_badges_are_found_among_other_numbers(text):
+def test_badge_column_is_recognised_among_other_numeric_columns(text):
     assert read_members(text, EURO).with_badge("04AABB01") == ListedMember("Eva Kern", "", None)
 
 
@@ -134,7 +134,7 @@ def test_badges_are_found_among_other_numbers(text):
         ("Fertig bis;kWh;Eigener Ladepunkt", "7 Uhr;20,50;LEFT"),
     ],
 )
-def test_a_wish_and_an_own_outlet_are_read(heading, cells):
+def test_departure_time_requested_energy_and_own_outlet_are_read(heading, cells):
     found = read_members(f"name;badge;{heading}\nAnna;04AABB01;{cells}\nAnna;04AABB02", EURO)
 
     assert found.charge_requests == {"Anna": (dt.time(7), 20_500, 10_000)}
@@ -149,7 +149,7 @@ def test_a_wish_and_an_own_outlet_are_read(heading, cells):
         ("Wer;Kennung;Energietarif;Energiekosten", 0),
     ],
 )
-def test_similar_headings_displace_neither_the_limit_nor_the_time(heading, alerts):
+def test_similar_headings_are_not_mistaken_for_the_limit_or_departure_time(heading, alerts):
     row = "Anna;04AABB01;staff;50;2027-06-30;07:00;20 kWh"
     found = read_members(f"{heading};Departure;Ready by;Energy\n{row}", EURO)
 
@@ -160,7 +160,7 @@ def test_similar_headings_displace_neither_the_limit_nor_the_time(heading, alert
     )
 
 
-def test_any_time_is_read_in_its_usual_notations():
+def test_departure_time_is_parsed_in_all_common_notations():
     for minute in [0, 720, *random.Random(1).sample(range(1_440), 30)]:
         time = dt.time(*divmod(minute, 60))
         for notation in ("%H:%M", "%H:%M:%S", "%I:%M %p", "%H.%M", "%Hh%M"):
@@ -178,7 +178,7 @@ def test_any_time_is_read_in_its_usual_notations():
         ("Eva;04FFEE11;;;1", "row 3 (Eva): Anna has the same own outlet", {}),
     ],
 )
-def test_a_member_with_a_bad_wish_or_outlet_still_charges(row, problem, outlets):
+def test_invalid_charge_request_or_outlet_is_reported_but_the_badge_works(row, problem, outlets):
     found = read_members(f"name;badge;ready by;kWh;own outlet\nAnna;04AABB01;7;;1\n{row}", EURO)
 
     assert [each[: len(problem)] for each in found.problems] == [problem]
@@ -189,11 +189,11 @@ def test_a_member_with_a_bad_wish_or_outlet_still_charges(row, problem, outlets)
     assert found.with_badge("04FFEE11")
 
 
-def test_a_column_of_parking_bays_starts_no_charges():
+def test_outlet_and_bay_columns_are_not_read_as_a_members_own_outlet():
     assert not read_members("name;badge;outlet;bay\nAnna;04AABB01;1;2", EURO).own_outlets
 
 
-def test_any_names_come_back_as_they_were_written():
+def test_names_with_csv_special_characters_are_read_unchanged():
     chance = random.Random(1)
     for _ in range(50):
         names = [f"{n}" + "".join(chance.choices('ab,;"=[é', k=6)) for n in range(5)]
@@ -204,7 +204,7 @@ def test_any_names_come_back_as_they_were_written():
         assert [each.name for each in read_members(text.getvalue(), EURO).rows] == names
 
 
-def test_changes_apply_and_a_file_that_cannot_be_read_keeps_the_members(tmp_path):
+def test_file_changes_are_reloaded_and_an_unreadable_file_keeps_the_old_members(tmp_path):
     path = tmp_path / "members.csv"
     members = file_of(path)
     assert not members.content().rows
@@ -219,7 +219,7 @@ def test_changes_apply_and_a_file_that_cannot_be_read_keeps_the_members(tmp_path
 
 
 @pytest.mark.heavy
-async def test_charges_share_a_limit_that_counts_the_months_of_the_bill(tmp_path):
+async def test_members_charges_share_one_monthly_limit_in_the_billing_time_zone(tmp_path):
     (tmp_path / "members.csv").write_text("Anna,04AABB01,,10")
     journal = await SqlJournal.open(tmp_path / "journal.db")
     clock = SimpleNamespace(now_us=lambda: LAST_HOUR_OF_MARCH_IN_BERLIN_US)
@@ -270,7 +270,7 @@ async def test_charges_share_a_limit_that_counts_the_months_of_the_bill(tmp_path
         "Heure de départ;Énergie;Charge minimale",
     ],
 )
-def test_usual_headings_name_the_departure_time_and_the_energies(heading):
+def test_common_headings_for_departure_time_and_energy_are_recognised(heading):
     rows = "Anna;04AABB01;07:00;20;\nTom;04AABB02;07:00;;0\nEva;04AABB03;07:00;;7,5"
     found = read_members(f"Name;Badge;{heading}\n{rows}", EURO)
 

@@ -49,7 +49,7 @@ async def leave_in_account(at, amount):
     await wallet.pay(owner, GRANT - amount, digest=bytes(32), deadline_us=deadline_us)
 
 
-async def test_a_neighbour_raises_no_price_for_a_sites_own_kiosk(monkeypatch):
+async def test_load_from_another_car_does_not_raise_the_price_for_the_sites_own_kiosk(monkeypatch):
     kiosk = encode_address(key_of("kiosk").public_key, network="town")
     async with mill(monkeypatch, kiosks=(kiosk,)) as (town, shop, at):
         anna, _ = await plug_in_after_a_neighbour(shop, at)
@@ -58,7 +58,7 @@ async def test_a_neighbour_raises_no_price_for_a_sites_own_kiosk(monkeypatch):
         assert anna.purchases.latest.terms.tariff.elements[0].price == ENERGY_PRICE
 
 
-async def test_a_charge_waits_until_the_price_shown_is_back(monkeypatch):
+async def test_charge_waits_until_the_price_falls_back_to_the_one_shown(monkeypatch):
     async with mill(monkeypatch) as (town, shop, at):
         anna, ben = await plug_in_after_a_neighbour(shop, at)
         await town.clock.sleep(700)
@@ -69,7 +69,9 @@ async def test_a_charge_waits_until_the_price_shown_is_back(monkeypatch):
         assert anna.purchases.latest.terms.tariff.elements[0].price == ENERGY_PRICE
 
 
-async def test_the_page_says_that_the_purchase_waits_for_its_price(monkeypatch, tmp_path):
+async def test_page_tells_the_visitor_that_charging_waits_for_the_price_to_fall(
+    monkeypatch, tmp_path
+):
     async with (
         mill(monkeypatch) as (town, shop, at),
         at.phones(tmp_path) as settings,
@@ -88,7 +90,7 @@ async def test_the_page_says_that_the_purchase_waits_for_its_price(monkeypatch, 
 @pytest.mark.parametrize(
     "conditions", slow_after(1, [{}, {"from_s": 60}]), ids=["start fee", "late fee"]
 )
-async def test_a_charge_that_the_account_has_cut_pays_no_fee_twice(monkeypatch, conditions):
+async def test_charge_cut_short_by_low_kiosk_funds_pays_no_fee_twice(monkeypatch, conditions):
     fee = Element(kind=ElementKind.FLAT, price=200, **conditions)
     prices = Tariff(elements=(*tariff(energy=ENERGY_PRICE).elements, fee))
     async with mill(monkeypatch, tariff=prices, load_percent=0) as (town, shop, at):
@@ -106,8 +108,8 @@ async def test_a_charge_that_the_account_has_cut_pays_no_fee_twice(monkeypatch, 
 
 
 @pytest.mark.parametrize("spare", slow_after(1, [300, 1]))
-async def test_a_strangers_money_on_hold_cuts_no_charge(monkeypatch, spare):
-    """His purchase has no cable, and so costs him nothing."""
+async def test_hold_for_another_visitor_does_not_cut_a_charge_short(monkeypatch, spare):
+    """The other visitor never plugs in, and so pays nothing."""
     async with mill(monkeypatch, load_percent=0) as (town, shop, at):
         await leave_in_account(at, GRANT // 4 + spare)
         await at.kiosk.quote("mill", "left")  # The visitor has the page open already.

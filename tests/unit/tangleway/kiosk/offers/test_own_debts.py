@@ -24,7 +24,7 @@ def earlier_site(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(SellerDialogue, "lives_on", False)
 
 
-async def test_the_kiosk_pays_its_own_debt(town: Town) -> None:
+async def test_debt_from_a_kiosk_crash_is_paid_by_the_kiosk_and_not_by_visitors(town: Town) -> None:
     """Meanwhile, the site sells to others; afterwards, nothing is owed."""
     async with town.playing(limit_s=100_000), open_shop(town, charger(outlets=OUTLETS)) as shop:
         async with town_kiosk(town, "mill") as at:
@@ -47,7 +47,7 @@ async def test_the_kiosk_pays_its_own_debt(town: Town) -> None:
             assert not third.sale.old_debt
 
 
-async def test_a_seller_cannot_invent_a_debt(town: Town) -> None:
+async def test_debt_invented_by_a_seller_is_shown_in_the_price_and_not_absorbed(town: Town) -> None:
     """The kiosk pays only what it can owe; anything else is in the price that visitors see."""
     async with (
         town.playing(limit_s=100_000),
@@ -61,7 +61,9 @@ async def test_a_seller_cannot_invent_a_debt(town: Town) -> None:
 
 
 @pytest.mark.parametrize("amount", [400, 2_000])
-async def test_the_kiosks_debt_takes_nothing_from_a_small_card(town: Town, amount: int) -> None:
+async def test_kiosks_debt_is_not_charged_to_a_card_with_a_small_balance(
+    town: Town, amount: int
+) -> None:
     """Its visitor gets as much energy as without the debt."""
     async with town.playing(limit_s=100_000), open_shop(town, charger(outlets=OUTLETS)):
         async with town_kiosk(town, "mill") as at:
@@ -76,7 +78,7 @@ async def test_the_kiosks_debt_takes_nothing_from_a_small_card(town: Town, amoun
             assert 0.9 * amount < live.sale.paid <= amount
 
 
-async def test_two_visitors_buy_while_the_kiosk_owes(town: Town) -> None:
+async def test_two_visitors_can_charge_while_the_kiosk_owes_the_site_money(town: Town) -> None:
     """Both have seen the price before; the first purchase pays the debt."""
     same_price = Pricing(tariff=tariff(energy=ENERGY_PRICE), load_percent=0)
     site = charger(outlets=OUTLETS, pricing=same_price)
@@ -95,7 +97,9 @@ async def test_two_visitors_buy_while_the_kiosk_owes(town: Town) -> None:
                     await town.clock.sleep(0.1)
 
 
-async def test_a_charge_without_a_bill_costs_the_next_visitor_nothing(town: Town) -> None:
+async def test_charge_left_unbilled_by_a_kiosk_crash_does_not_raise_the_next_price(
+    town: Town,
+) -> None:
     """The kiosk has vanished after the start, before the site's first reading arrived."""
     async with town.playing(limit_s=100_000), open_shop(town, charger(outlets=OUTLETS)) as shop:
         async with town_kiosk(town, "mill") as at:
@@ -121,8 +125,7 @@ def memories(shop: Shop) -> list[DialogueState]:
     return [each.memory for each in shop.desk._open.values()]
 
 
-async def test_debts_of_a_released_kiosk_are_in_the_book(town: Town) -> None:
-    """Those that were paid are not."""
+async def test_unpaid_debts_from_an_earlier_kiosk_release_are_migrated(town: Town) -> None:
     async with town.playing():
         async with town_kiosk(town, "mill") as at:
             journal = at.kiosk._journal

@@ -21,8 +21,9 @@ pytestmark = pytest.mark.heavy
 MANY = 100
 
 
-async def test_a_site_is_not_asked_about_places_that_it_does_not_have(town: Town) -> None:
-    """Its advert names all outlets."""
+async def test_quote_for_an_unadvertised_outlet_is_refused_without_asking_the_site(
+    town: Town,
+) -> None:
     async with (
         town.playing(),
         town.runtime(charger(), "charger") as runtime,
@@ -36,8 +37,8 @@ async def test_a_site_is_not_asked_about_places_that_it_does_not_have(town: Town
         assert (await at.kiosk.quote("mill", "left")).place == "left"
 
 
-async def test_a_visitor_waits_for_no_other_client(town: Town) -> None:
-    """The site of another maker does not name its outlets, so each question reaches it."""
+async def test_flood_of_quote_requests_does_not_delay_another_client(town: Town) -> None:
+    """This site does not advertise its outlets, so each request reaches it."""
     async with town.playing(), open_shop(town, charger()), town_kiosk(town, "mill") as at:
         await at.kiosk.service_of("mill")
         flood = [
@@ -55,7 +56,7 @@ async def test_a_visitor_waits_for_no_other_client(town: Town) -> None:
         assert len(await town.entries("mill")) == asked
 
 
-async def test_a_question_is_not_stuck_behind_those_of_its_first_client() -> None:
+async def test_shared_request_is_not_delayed_by_the_backlog_of_its_first_client() -> None:
     """A flood that asks for a real price first does not delay others who want it."""
     clock = ManualClock()
     answers, asked = SharedAnswers[int, int](clock, kept_s=2 * MANY, at_once=1), []
@@ -93,16 +94,15 @@ async def test_a_question_is_not_stuck_behind_those_of_its_first_client() -> Non
         (None, [], "unknown"),
     ],
 )
-def test_a_client_is_the_one_that_the_nearest_proxy_names(
+def test_client_address_is_taken_from_x_forwarded_for_only_behind_a_local_proxy(
     remote: str | None, forwarded: list[str], expected: str
 ) -> None:
-    """Visitors cannot choose to be many: only a proxy on the same machine is believed."""
     headers = CIMultiDict([("X-Forwarded-For", each) for each in forwarded])
     request = make_mocked_request("GET", "/", headers).clone(remote=remote)
     assert client_of(request) == expected
 
 
-def test_a_rate_limit_counts_only_what_it_admits() -> None:
+def test_rate_limit_does_not_count_refused_requests() -> None:
     limit = RateLimit(3, per_us=100)
 
     assert sum(limit.admit(now_us) for now_us in range(1_000)) == 30

@@ -28,12 +28,12 @@ def priced(element, price):
         (Tariff(elements=(ENERGY, FLAT), minimum=50_000), True),
     ],
 )
-def test_dearer(now, expected):
+def test_tariff_is_more_expensive_only_if_an_element_or_the_minimum_is_higher(now, expected):
     assert is_more_expensive(now, SHOWN) is expected
 
 
 @pytest.mark.parametrize(("price", "expected"), [(300_000, False), (300_001, True)])
-def test_an_evening_price_may_begin_earlier_in_a_later_stay(price, expected):
+def test_evening_rate_starting_sooner_after_a_later_arrival_is_no_price_rise(price, expected):
     """It begins at the same time of day."""
     evening = Element(kind=ElementKind.TIME, price=300_000, from_s=3_600)
     later = Tariff(elements=(msgspec.structs.replace(evening, price=price, from_s=3_000),))

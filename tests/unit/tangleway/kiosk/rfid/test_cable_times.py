@@ -23,7 +23,7 @@ pytestmark = pytest.mark.heavy
 town, shop = cables.town, cables.shop
 
 
-async def test_late_energy_is_no_late_cable(
+async def test_charge_is_not_stopped_if_the_cable_was_on_time_but_power_comes_late(
     town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The visitor pays, plugs in and walks away. The site has no power for four minutes."""
@@ -42,7 +42,9 @@ async def test_late_energy_is_no_late_cable(
         assert not live.is_ending, live.stop_reason
 
 
-async def test_a_car_that_is_read_again_pays_for_no_thief(town: Town, shop: Shop) -> None:
+async def test_reread_id_of_a_finished_car_does_not_pay_for_the_neighbouring_outlet(
+    town: Town, shop: Shop
+) -> None:
     """Her charge has ended long ago. He plugs in beside her, as often as he likes."""
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, owner := await at.card())

@@ -18,10 +18,9 @@ from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import GRANT, LEDGER, STEP_S, Town
 
 
-async def test_a_restart_uses_up_no_daily_limit(
+async def test_after_a_restart_only_the_actual_cost_counts_against_the_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What the charge has cost counts, not what it could have cost."""
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
     async with town.playing(), open_shop(town, charger()):
         async with town_kiosk(town, "mill") as at:
@@ -42,10 +41,10 @@ async def test_a_restart_uses_up_no_daily_limit(
                 assert again.quote.at_most == 2_000 - spent > 1_000
 
 
-async def test_copies_of_an_id_share_its_limit_at_the_readers(
+async def test_same_id_read_at_two_sites_at_once_shares_one_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """They are read at two sites at the same moment. Nothing but the sale is saved about that."""
+    """Only the sale is saved; the link itself is unchanged."""
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
     async with (
         town.playing(),
@@ -63,7 +62,7 @@ async def test_copies_of_an_id_share_its_limit_at_the_readers(
         assert await ids.links_of(card) == before
 
 
-async def test_a_charge_over_midnight_leaves_the_next_nights_limit(
+async def test_charge_across_midnight_does_not_use_the_next_days_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
@@ -122,10 +121,10 @@ async def test_a_charge_counts_for_the_day_on_which_it_began(town: Town) -> None
 
 
 @pytest.mark.heavy
-async def test_a_dead_site_uses_up_no_daily_limit(
+async def test_charge_at_an_offline_site_does_not_use_up_the_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It vanished during the charge; the driver stops it, and goes on to another site."""
+    """The site fails during the charge; the driver stops it and goes to another site."""
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
     usual = msgspec.structs.replace(LEDGER, outage_s=2 * 86_400)
     async with (
@@ -147,7 +146,9 @@ async def test_a_dead_site_uses_up_no_daily_limit(
             assert at.kiosk.sale_at("grove", "left").quote.at_most > 1_000
 
 
-async def test_a_restart_renews_no_daily_limit(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_restart_does_not_reset_the_daily_limit(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The first site is still offline, so nobody knows what its charge has cost."""
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
     usual = msgspec.structs.replace(LEDGER, outage_s=2 * 86_400)

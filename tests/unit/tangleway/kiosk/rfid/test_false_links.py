@@ -20,7 +20,9 @@ town, shop = cables.town, cables.shop
 
 
 @pytest.mark.parametrize("end", ["full", "unplugged"])
-async def test_a_later_link_sees_nothing(town: Town, shop: Shop, tmp_path: Path, end: str) -> None:
+async def test_second_card_linked_to_an_id_can_neither_see_nor_pay_its_charge(
+    town: Town, shop: Shop, tmp_path: Path, end: str
+) -> None:
     async with (
         town_kiosk(town, "mill") as at,
         at.phones(tmp_path) as settings,
@@ -45,7 +47,9 @@ async def test_a_later_link_sees_nothing(town: Town, shop: Shop, tmp_path: Path,
         assert [sale.payer for sale in at.kiosk.sales.latest_first()] == [owner]
 
 
-async def test_a_car_that_is_read_again_buys_no_second_time(town: Town, shop: Shop) -> None:
+async def test_reread_car_id_starts_no_second_charge_until_it_is_plugged_in_again(
+    town: Town, shop: Shop
+) -> None:
     """Its charge has ended, and the station asks about it by itself."""
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, owner := await at.card())
@@ -62,7 +66,9 @@ async def test_a_car_that_is_read_again_buys_no_second_time(town: Town, shop: Sh
         await until_paying(at, owner)
 
 
-async def test_a_strangers_request_hides_no_refusal(town: Town, shop: Shop) -> None:
+async def test_pending_link_request_does_not_hide_the_refusal_of_a_tap_without_a_car(
+    town: Town, shop: Shop
+) -> None:
     """The card comes before the cable. The site must know that, to send its id again."""
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, await at.card())

@@ -26,8 +26,9 @@ town, shop = cables.town, cables.shop
 JUST_CAME = replace(CAR, plugged_before_s={"left": 5})
 
 
-async def test_a_car_buys_again_while_the_last_charge_is_being_paid(town: Town, shop: Shop) -> None:
-    """Its driver has pulled the cable and plugged it in again."""
+async def test_replugged_car_starts_a_new_charge_while_its_last_one_is_being_paid(
+    town: Town, shop: Shop
+) -> None:
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, owner := await at.card())
         await plug(shop)
@@ -53,7 +54,7 @@ async def test_a_car_buys_again_while_the_last_charge_is_being_paid(town: Town, 
         assert await until_paying(at, owner) is not first
 
 
-async def test_a_car_waits_for_the_sale_of_the_car_before(
+async def test_car_starts_charging_once_the_previous_sale_at_its_outlet_has_ended(
     town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The outlet is free, but the kiosk still waits for the last bill of that sale."""
@@ -76,7 +77,9 @@ async def test_a_car_waits_for_the_sale_of_the_car_before(
         await until_paying(at, owner)
 
 
-async def test_a_neighbour_who_comes_during_an_outage_hides_no_car(town: Town, shop: Shop) -> None:
+async def test_resent_car_id_is_accepted_although_a_neighbour_plugged_in_meanwhile(
+    town: Town, shop: Shop
+) -> None:
     """The site sends her id again after he has paid on the page, and plugged in."""
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, owner := await at.card())
@@ -90,7 +93,9 @@ async def test_a_neighbour_who_comes_during_an_outage_hides_no_car(town: Town, s
         await until_paying(at, owner)
 
 
-async def test_a_sale_at_another_outlet_swallows_no_id(town: Town, shop: Shop) -> None:
+async def test_id_still_charging_at_another_outlet_gets_a_retryable_error(
+    town: Town, shop: Shop
+) -> None:
     """The kiosk does not know yet that the car has left there, so the site must ask again."""
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, owner := await at.card())

@@ -30,7 +30,7 @@ async def linked(ids, payer, *, limit=300, is_car=False):
     return await confirm(ids, payer)
 
 
-async def test_an_id_is_linked_by_its_owner_alone(ids, journal):
+async def test_id_is_linked_only_on_request_and_is_not_stored_in_plain_text(ids, journal):
     assert not ids.note_read(TAG, **AT)
     assert await ids.payer_of(TAG) == ("", 0)
     assert await linked(ids, "anna")
@@ -39,8 +39,8 @@ async def test_an_id_is_linked_by_its_owner_alone(ids, journal):
     assert TAG not in str(await journal.notes(""))
 
 
-async def test_a_strangers_card_is_not_linked(ids):
-    """It is held up before the visitor's own, after it, or instead of it."""
+async def test_link_fails_for_another_payer_after_two_ids_or_after_cancelling(ids):
+    """Another person's card is read before the visitor's own, after it, or instead of it."""
     ids.expect("anna", **OUTLET, daily_limit=300)
     assert ids.note_read(TAG, **AT)
     assert ids.note_read(TAG, **AT)
@@ -57,7 +57,7 @@ async def test_a_strangers_card_is_not_linked(ids):
     assert await ids.payer_of(TAG) == ("", 0)
 
 
-async def test_an_id_is_linked_only_as_it_was_confirmed(ids, clock):
+async def test_confirmation_of_an_earlier_read_does_not_link_a_later_id(ids, clock):
     """The page with the question shows another card, which was read before."""
     ids.expect("anna", **OUTLET, daily_limit=300)
     ids.note_read("another", **AT)
@@ -72,8 +72,8 @@ async def test_an_id_is_linked_only_as_it_was_confirmed(ids, clock):
 
 
 @pytest.mark.parametrize("is_car", [False, True])
-async def test_a_second_claim_never_takes_away_the_first(ids, *, is_car):
-    """Either may be a stranger's. Each keeps its own limit, and the staff removes both."""
+async def test_second_link_to_an_id_does_not_replace_the_first(ids, *, is_car):
+    """Either may be an attacker's. Each keeps its own limit, and staff remove both."""
     await linked(ids, "anna", is_car=is_car)
     assert await linked(ids, "ben", limit=1, is_car=is_car)
     assert await linked(ids, "anna", limit=400, is_car=is_car)
@@ -88,7 +88,7 @@ async def test_a_second_claim_never_takes_away_the_first(ids, *, is_car):
     assert await ids.payer_of(TAG) == ("", 0)
 
 
-async def test_a_stranger_claims_no_card_that_is_held_up_to_pay(ids):
+async def test_id_presented_for_payment_cannot_be_linked_by_another_visitor(ids):
     """Only its owner can link it again, for another limit."""
     await linked(ids, "anna")
     ids.expect("stranger", **OUTLET, daily_limit=300)
@@ -101,7 +101,7 @@ async def test_a_stranger_claims_no_card_that_is_held_up_to_pay(ids):
     assert await ids.payer_of(TAG) == ("anna", 500)
 
 
-async def test_an_id_that_an_earlier_version_linked_twice_serves_one_owner_again(ids, journal):
+async def test_id_linked_twice_by_an_earlier_version_pays_again_after_one_unlinks(ids, journal):
     """One of the two unlinks it; if several cars have it, it pays only once it is renewed."""
     name = ids.hash_of(TAG)
     both = {"payers": ["anna", "ben"], "limits": {"anna": 300, "ben": 200}}
@@ -116,8 +116,8 @@ async def test_an_id_that_an_earlier_version_linked_twice_serves_one_owner_again
         assert await ids.payer_of(TAG) == ("anna", 300)
 
 
-async def test_a_strangers_request_spoils_no_other(ids):
-    """He asks before and after the visitor, and confirms first."""
+async def test_other_visitors_link_requests_do_not_block_the_owners(ids):
+    """The attacker asks before and after the visitor, and confirms first."""
     for payer in ("stranger", "anna", "his other card"):
         ids.expect(payer, **OUTLET, daily_limit=300)
     ids.note_read(TAG, **AT)
@@ -126,7 +126,7 @@ async def test_a_strangers_request_spoils_no_other(ids):
     assert (await ids.allowances(ids.hash_of(TAG)))["anna"] == 300
 
 
-async def test_a_visitor_asks_at_one_outlet_at_a_time(ids):
+async def test_new_link_request_replaces_the_visitors_request_at_another_outlet(ids):
     """Otherwise somebody could keep all cards from paying, at every outlet of a site."""
     ids.expect("thief", seller="mill", place="1", daily_limit=300)
     ids.expect("thief", **OUTLET, daily_limit=300)
@@ -134,20 +134,19 @@ async def test_a_visitor_asks_at_one_outlet_at_a_time(ids):
     assert ids.note_read(TAG, **AT)
 
 
-async def test_an_id_beside_another_car_is_not_linked(ids):
-    """It may have come from that one."""
+async def test_id_is_not_linked_if_it_may_come_from_another_outlet(ids):
     ids.expect("anna", **OUTLET, daily_limit=300)
     assert ids.note_read(TAG, seller="mill", places=("1", "2"))
     assert not await confirm(ids, "anna")
 
 
-async def test_an_id_that_comes_late_is_not_linked(ids, clock):
+async def test_id_read_after_the_link_request_expired_is_not_linked(ids, clock):
     ids.expect("anna", **OUTLET, daily_limit=300)
     await clock.advance(LINK_S + 1)
     assert not ids.note_read(TAG, **AT)
 
 
-async def test_an_id_spends_its_limit_each_day(ids, clock):
+async def test_daily_limit_falls_with_spending_and_resets_the_next_day(ids, clock):
     await linked(ids, "anna")
     name = ids.hash_of(TAG)
     await ids.count(name, "a", 200)
@@ -159,8 +158,8 @@ async def test_an_id_spends_its_limit_each_day(ids, clock):
     assert await ids.payer_of(TAG) == ("anna", 300)
 
 
-async def test_a_clock_that_jumps_renews_no_limit(ids, clock):
-    """It shows tomorrow, and is then corrected."""
+async def test_clock_jump_and_its_correction_do_not_reset_todays_limit(ids, clock):
+    """The clock shows tomorrow, and is then corrected."""
     await linked(ids, "anna")
     name = ids.hash_of(TAG)
     await ids.count(name, "a", 300)
@@ -173,15 +172,14 @@ async def test_a_clock_that_jumps_renews_no_limit(ids, clock):
     assert await ids.payer_of(TAG) == ("anna", 200)
 
 
-async def test_links_that_an_earlier_version_has_saved_are_read(ids, journal, clock):
+async def test_id_links_saved_by_an_earlier_version_are_read(ids, journal, clock):
     day = clock.now_us() // US_PER_DAY
     text = f'{{"payers":["anna"],"daily_limit":300,"day":{day},"spent":{{"a":100}}}}'
     await journal.note(f"kiosk id/{ids.hash_of(TAG)}", text.encode())
     assert await ids.payer_of(TAG) == ("anna", 200)
 
 
-async def test_copies_of_an_id_share_its_limit(ids, journal, monkeypatch):
-    """They are presented at several stations at the same moment."""
+async def test_concurrent_uses_of_an_id_share_its_daily_limit(ids, journal, monkeypatch):
     await linked(ids, "anna")
     notes = journal.notes
 
@@ -195,7 +193,7 @@ async def test_copies_of_an_id_share_its_limit(ids, journal, monkeypatch):
     assert await ids.payer_of(TAG) == ("anna", 0)
 
 
-async def test_each_link_expires_by_itself(ids, clock):
+async def test_each_link_to_an_id_has_its_own_expiry(ids, clock):
     """The buyer of a car links it just before the seller's link ends."""
     await linked(ids, "anna")
     await clock.advance(LINK_KEPT_US / US_PER_S - 1)

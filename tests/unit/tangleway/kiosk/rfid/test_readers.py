@@ -22,7 +22,9 @@ from tests.support.town.town import GRANT, Town
 pytestmark = pytest.mark.heavy
 
 
-async def test_a_full_car_keeps_no_card_from_paying(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_finished_car_at_the_next_outlet_does_not_block_an_rfid_payment(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Somebody else has paid for it, and it is still plugged in beside the card owner's car."""
     town, plugged_s = Town(speed=1.0), dict[str, float]()
 
@@ -51,10 +53,10 @@ async def test_a_full_car_keeps_no_card_from_paying(monkeypatch: pytest.MonkeyPa
 
 
 @pytest.mark.parametrize("is_car", [False, True])
-async def test_an_id_that_has_a_payer_charges_although_a_stranger_wants_it(
+async def test_linked_id_starts_a_charge_despite_another_visitors_link_request(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_car: bool
 ) -> None:
-    """The stranger asks from far away; a car sends its id only once."""
+    """The other visitor asks from far away; a car sends its id only once."""
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
     tap, at_left = msgspec.structs.replace(TAP, is_car=is_car), {"seller": "mill", "place": "left"}
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
@@ -69,7 +71,7 @@ async def test_an_id_that_has_a_payer_charges_although_a_stranger_wants_it(
             assert (await ids.payer_of(tap.token))[0] == owner
 
 
-async def test_an_owner_charges_while_changing_the_daily_limit(
+async def test_relinking_a_car_to_change_its_daily_limit_also_starts_a_charge(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car sends its id once, for both."""
@@ -83,8 +85,8 @@ async def test_an_owner_charges_while_changing_the_daily_limit(
             assert at.kiosk.sale_at("mill", "left") is not None
 
 
-async def test_an_empty_card_links_nothing(town: Town, tmp_path: Path) -> None:
-    """Its page offers no link, but a stranger can send the form all the same."""
+async def test_empty_prepaid_card_cannot_link_an_id(town: Town, tmp_path: Path) -> None:
+    """Its page offers no link, but anybody can submit the form."""
     async with (
         town.playing(100_000),
         open_shop(town, TWO),
@@ -103,7 +105,7 @@ async def test_an_empty_card_links_nothing(town: Town, tmp_path: Path) -> None:
         )
 
 
-async def test_the_staff_frees_an_id_that_was_just_read(town: Town) -> None:
+async def test_staff_can_unlink_the_id_last_read_at_an_outlet(town: Town) -> None:
     """Somebody else has linked it. If two ids were read, it is unclear which one is meant."""
     car = msgspec.structs.replace(TAP, is_car=True)
     async with town.playing(), open_shop(town, charger()), town_kiosk(town, "mill") as at:
@@ -130,7 +132,7 @@ async def test_the_staff_frees_an_id_that_was_just_read(town: Town) -> None:
 
 
 @pytest.mark.parametrize("has_charged", [False, True])
-async def test_a_card_pays_for_no_neighbour_while_its_owners_car_waits(
+async def test_rfid_tap_is_refused_while_two_cars_could_be_the_owners(
     monkeypatch: pytest.MonkeyPatch, *, has_charged: bool
 ) -> None:
     """The owner has plugged in at the left outlet 200 s ago, and the neighbour just now.
@@ -155,7 +157,9 @@ async def test_a_card_pays_for_no_neighbour_while_its_owners_car_waits(
             assert at.kiosk.sale_at("mill", "right") is not None
 
 
-async def test_a_later_tap_stops_but_a_double_tap_does_not(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_later_rfid_tap_stops_the_charge_but_a_double_tap_does_not(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     town = Town(speed=1.0)
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
     async with town.playing(3_000), open_shop(town, TWO), town_kiosk(town, "mill") as at:
@@ -171,7 +175,7 @@ async def test_a_later_tap_stops_but_a_double_tap_does_not(monkeypatch: pytest.M
                 assert (effect, live.is_stopped.is_set()) == ("is in use", is_stopped)
 
 
-async def test_a_car_that_identifies_itself_charges_although_the_price_is_older(
+async def test_autocharge_starts_although_the_cached_quote_predates_the_plug_in(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Its driver has opened the page before plugging in; the station reads the id only once."""
@@ -189,7 +193,7 @@ async def test_a_car_that_identifies_itself_charges_although_the_price_is_older(
             assert at.kiosk.sale_at("mill", "left") is not None
 
 
-async def test_a_driver_sees_a_cards_charge_with_any_phone(
+async def test_prepaid_code_shows_an_rfid_charge_on_any_phone(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The phone does not know the prepaid card; another card shows nothing."""

@@ -26,7 +26,7 @@ def after_waiting(presented: PresentedId, waited_us: int) -> PresentedId:
 
 
 @pytest.mark.parametrize("is_paid", [False, True])
-async def test_a_frozen_kiosk_buys_for_no_later_car(
+async def test_id_delayed_by_a_frozen_kiosk_does_not_pay_for_the_next_car(
     town: Town, shop: Shop, *, is_paid: bool
 ) -> None:
     """Her id has waited in the socket for a minute. She has given up, and he has plugged in."""
@@ -50,7 +50,9 @@ async def test_a_frozen_kiosk_buys_for_no_later_car(
         assert not any(each.paid for each in at.kiosk.sales.latest_first() if each.payer == owner)
 
 
-async def test_a_frozen_kiosk_buys_for_the_car_that_still_waits(town: Town, shop: Shop) -> None:
+async def test_id_delayed_by_a_frozen_kiosk_pays_for_its_car_if_still_plugged_in(
+    town: Town, shop: Shop
+) -> None:
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, owner := await at.card())
         await plug(shop)

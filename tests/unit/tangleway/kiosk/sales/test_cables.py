@@ -31,7 +31,7 @@ town, shop = cables.town, cables.shop
 
 
 @pytest.mark.parametrize("after_s", [5, 170])
-async def test_a_cable_within_three_minutes_needs_no_tap(
+async def test_charge_starts_if_the_car_plugs_in_within_three_minutes_of_paying(
     town: Town, shop: Shop, after_s: int
 ) -> None:
     async with town_kiosk(town, "mill") as at:
@@ -47,7 +47,9 @@ async def test_a_cable_within_three_minutes_needs_no_tap(
         assert GRANT - await at.cards.balance(card) == town.balance("mill") > 0
 
 
-async def test_buttons_of_old_pages_stop_nothing(town: Town, shop: Shop, tmp_path: Path) -> None:
+async def test_obsolete_form_actions_do_not_stop_a_charge(
+    town: Town, shop: Shop, tmp_path: Path
+) -> None:
     await plug(shop)
     async with (
         town_kiosk(town, "mill") as at,
@@ -78,10 +80,10 @@ async def test_a_second_payer_takes_over_when_the_first_one_stops(town: Town, sh
         await until_charging(at, driver)
 
 
-async def test_a_car_that_identifies_itself_takes_over_from_a_stranger(
+async def test_autocharge_takes_over_when_another_payers_charge_stops(
     town: Town, shop: Shop
 ) -> None:
-    """He has paid from far away just before it came, to stop the charge when its driver is gone."""
+    """The attacker pays remotely just before the car arrives, and stops once its driver left."""
     car = msgspec.structs.replace(TAP, is_car=True)
     async with town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
@@ -99,7 +101,7 @@ async def test_a_car_that_identifies_itself_takes_over_from_a_stranger(
             assert live.sale.payer == owner
 
 
-async def test_a_card_that_was_held_up_too_early_pays_for_its_own_car(
+async def test_rfid_tap_before_plug_in_is_refused_and_the_next_pays_for_its_own_car(
     town: Town, shop: Shop
 ) -> None:
     """A neighbour has just paid with a phone; the card's owner plugs in after the first tap."""
@@ -118,10 +120,10 @@ async def test_a_card_that_was_held_up_too_early_pays_for_its_own_car(
         assert live.sale.quote.at_most == 2_000
 
 
-async def test_a_stranger_chooses_neither_amount_nor_price_for_a_car(
+async def test_autocharge_takeover_does_not_inherit_the_other_payers_limit_or_price(
     town: Town, shop: Shop
 ) -> None:
-    """He has an almost empty card, and a lower price than its owner."""
+    """The other payer has an almost empty card, and a lower price than the car's owner."""
     car = msgspec.structs.replace(TAP, is_car=True)
     async with town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
@@ -140,10 +142,10 @@ async def test_a_stranger_chooses_neither_amount_nor_price_for_a_car(
             await until_charging(at, live)
 
 
-async def test_a_strangers_short_charge_keeps_no_rfid_card_from_paying(
+async def test_rfid_card_can_pay_after_another_payers_short_charge_at_the_outlet(
     town: Town, shop: Shop
 ) -> None:
-    """He has paid from far away, and stops before the driver holds up her card."""
+    """The other payer is far away, and stops before the driver taps the card."""
     async with town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
         async with aclosing(CardReaders(at.kiosk, ids)) as readers:
@@ -161,8 +163,10 @@ async def test_a_strangers_short_charge_keeps_no_rfid_card_from_paying(
             assert live.sale.payer == owner
 
 
-async def test_a_tap_from_far_away_ends_no_paused_charge(town: Town, shop: Shop) -> None:
-    """A stranger's sale asks for an offer, just when a long outage is over."""
+async def test_paused_charge_waits_while_another_sale_requests_an_offer_for_its_outlet(
+    town: Town, shop: Shop
+) -> None:
+    """The other sale makes its request just when a long outage is over."""
     async with town_kiosk(town, "mill") as at:
         now_us = town.clock.now_us()
         quote = msgspec.structs.replace(await at.kiosk.quote("mill", "left"), by_cable=True)
@@ -174,7 +178,7 @@ async def test_a_tap_from_far_away_ends_no_paused_charge(town: Town, shop: Shop)
         assert at.kiosk._charges._yields_to_other(paused)
 
 
-async def test_late_refunds_of_a_charge_in_parts_reach_the_card(
+async def test_late_refunds_for_both_parts_of_an_interrupted_charge_reach_the_card(
     town: Town, shop: Shop, tmp_path: Path
 ) -> None:
     """The receipt shows no refund before that, although the first part has paid a kiosk's debt."""
@@ -214,7 +218,7 @@ async def test_late_refunds_of_a_charge_in_parts_reach_the_card(
         assert not await runtime.debts.open(*DebtKind)
 
 
-async def test_a_waiting_sale_outlives_the_kiosk(town: Town, shop: Shop) -> None:
+async def test_sale_waiting_for_a_plug_in_survives_a_kiosk_restart(town: Town, shop: Shop) -> None:
     """The cable comes in time, while the kiosk is off for minutes."""
     async with town_kiosk(town, "mill") as at:
         await pay(at, "a")
@@ -226,7 +230,7 @@ async def test_a_waiting_sale_outlives_the_kiosk(town: Town, shop: Shop) -> None
 
 
 @pytest.mark.parametrize(("out_s", "is_served"), [(10, True), (60, False)])
-async def test_a_cable_that_came_while_the_kiosk_was_off_binds_the_sale(
+async def test_plug_in_during_a_kiosk_outage_is_served_unless_unplugged_for_long(
     town: Town, shop: Shop, out_s: int, is_served: bool
 ) -> None:
     async with town_kiosk(town, "mill") as at:
@@ -242,7 +246,7 @@ async def test_a_cable_that_came_while_the_kiosk_was_off_binds_the_sale(
         assert (live.is_charging.is_set(), live.is_over.is_set()) == (is_served, not is_served)
 
 
-async def test_a_card_that_pays_elsewhere_ends_its_waiting_sale(town: Town, shop: Shop) -> None:
+async def test_paying_at_another_outlet_ends_the_cards_waiting_sale(town: Town, shop: Shop) -> None:
     async with town_kiosk(town, "mill") as at:
         wrong = await pay(at, "wrong", card := await at.card())
         right = await pay(at, "right", card, "right")
@@ -251,7 +255,9 @@ async def test_a_card_that_pays_elsewhere_ends_its_waiting_sale(town: Town, shop
         assert wrong.sale.was_refused
 
 
-async def test_a_purchase_without_a_cable_frees_the_outlet(town: Town, shop: Shop) -> None:
+async def test_purchase_waiting_for_a_plug_in_does_not_block_the_outlet(
+    town: Town, shop: Shop
+) -> None:
     """The site would wait for the cable for as long as the kiosk does."""
     async with town_kiosk(town, "mill") as at:
         live = await pay(at, "a")

@@ -19,8 +19,8 @@ pytestmark = pytest.mark.heavy
 SQUARE = car_park(bays=3, pricing=SAME_PRICE, entry=BarrierSettings(driver=LOOP_GATE), exit=SENSED)
 
 
-async def test_both_cars_of_a_queue_get_in_and_get_a_stay(tmp_path: Path) -> None:
-    """Ben pays behind Anna, who drives in. A third car gets neither an opening nor a stay."""
+async def test_both_queued_cars_get_in_if_the_one_behind_pays_first(tmp_path: Path) -> None:
+    """Ben pays behind Anna, who drives in. A third car gets neither an opening nor a session."""
     town = Town(speed=1.0)
     async with (
         town.playing(100_000, step_s=0.25),
@@ -49,7 +49,7 @@ async def test_both_cars_of_a_queue_get_in_and_get_a_stay(tmp_path: Path) -> Non
         assert "drive up to the barrier" in third.sale.reason
 
 
-async def test_hard_passback_tells_a_driver_that_the_car_has_a_stay(tmp_path: Path) -> None:
+async def test_hard_anti_passback_refuses_a_plate_that_is_already_parked(tmp_path: Path) -> None:
     town = Town(speed=1.0)
     async with (
         town.playing(100_000, step_s=0.25),
@@ -73,7 +73,9 @@ async def test_hard_passback_tells_a_driver_that_the_car_has_a_stay(tmp_path: Pa
         await shop.backend.close()
 
 
-async def test_a_second_driver_with_the_same_card_ends_no_stay(tmp_path: Path) -> None:
+async def test_second_driver_using_the_same_card_cannot_end_the_first_cars_parking(
+    tmp_path: Path,
+) -> None:
     """He gets the page of the first car, reads why, and taps its large button all the same."""
     town = Town(speed=1.0)
     async with (

@@ -29,7 +29,7 @@ async def pay_as_second(at: TownKiosk, shop: Shop, live: LiveSale) -> None:
 
 
 @pytest.mark.parametrize(("says_left", "is_inside"), [(False, True), (True, False), (True, True)])
-async def test_a_visitor_who_may_have_left_pays_only_to_leave(
+async def test_visitor_who_may_have_left_pays_again_only_if_still_inside(
     tmp_path: Path, *, says_left: bool, is_inside: bool
 ) -> None:
     """The sensor sees the same whether the other driver has backed off, or was second."""
@@ -72,10 +72,10 @@ async def test_a_visitor_who_may_have_left_pays_only_to_leave(
         assert (shop.backend.cars, shop.backend.presumed_gone) == ((), ())
 
 
-async def test_a_driver_whose_early_payment_has_let_out_another_car_gets_out(
+async def test_driver_can_reopen_the_exit_if_another_car_used_their_opening(
     tmp_path: Path,
 ) -> None:
-    """Minutes later, the driver scans the exit's code, because the stay's page is closed."""
+    """Minutes later, the driver scans the exit's code, because the session's page is closed."""
     town = Town(speed=1.0)
     async with (
         town.playing(100_000, step_s=0.25),

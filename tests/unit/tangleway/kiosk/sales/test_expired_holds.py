@@ -17,7 +17,7 @@ pytestmark = pytest.mark.heavy
 @pytest.mark.parametrize(
     ("outage_s", "end"), slow_after(1, [(0, State.RECLAIMED), (S_PER_HOUR, State.SETTLED)])
 )
-async def test_the_visitor_pays_what_the_car_park_gets_after_a_long_outage(
+async def test_card_is_charged_only_what_the_car_park_receives_after_a_ledger_outage(
     town: Town, outage_s: int, end: State
 ) -> None:
     settings = car_park(ledger=msgspec.structs.replace(LEDGER, outage_s=outage_s))

@@ -90,7 +90,9 @@ async def test_a_refund_is_not_mistaken_for_the_returned_advance(town, is_as_lar
 
 
 @pytest.mark.parametrize("is_together", [False, True])
-async def test_a_late_advance_and_a_refund_both_reach_the_card(town, monkeypatch, is_together):
+async def test_late_returned_advance_and_a_refund_both_reach_the_card(
+    town, monkeypatch, is_together
+):
     async def find_nothing(*_: object, after: int) -> None:
         pass
 
@@ -104,7 +106,7 @@ async def test_a_late_advance_and_a_refund_both_reach_the_card(town, monkeypatch
         assert await spent(at, card) == cost - 100
 
 
-async def test_an_advance_that_is_signed_again_is_no_refund(town):
+async def test_advance_returned_again_after_a_ledger_loss_is_not_counted_as_a_refund(town):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         *_, advance = town.ledger.records.values()
@@ -114,7 +116,7 @@ async def test_an_advance_that_is_signed_again_is_no_refund(town):
 
 
 @pytest.mark.parametrize("is_lost", [False, True])
-async def test_only_a_final_refund_is_passed_on(town, is_lost):
+async def test_refund_reaches_the_card_only_once_it_is_final_on_the_ledger(town, is_lost):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         town.ledger.final_size = size = len(town.ledger.records)
@@ -128,7 +130,7 @@ async def test_only_a_final_refund_is_passed_on(town, is_lost):
         assert await owed(at) == [(100, "the node has lost the seller's refund")] * is_lost
 
 
-async def test_a_refund_waits_until_the_visitor_has_paid(town, monkeypatch):
+async def test_refund_is_passed_on_only_after_the_visitors_payment_is_captured(town, monkeypatch):
     async def offline(*_: object) -> None:
         raise PaymentServiceUnavailableError("no answer")
 
@@ -142,7 +144,7 @@ async def test_a_refund_waits_until_the_visitor_has_paid(town, monkeypatch):
         assert await spent(at, card) == cost - 100
 
 
-async def test_only_a_refund_of_an_unknown_sale_is_reported_and_only_once(town):
+async def test_only_a_refund_for_an_unknown_sale_is_logged_and_only_once(town):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         await wallet_of(town, "mill").pay(
@@ -166,7 +168,7 @@ async def test_each_outage_is_logged_once_and_loses_no_refund(town):
     assert [each["event"] for each in lines].count("cannot pass on refunds now") == 2
 
 
-async def test_staff_refund_a_bank_payment_if_bank_cards_are_turned_off(town):
+async def test_bank_card_refund_is_left_to_staff_if_bank_cards_are_turned_off(town):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         await at.kiosk._past.change("a", payment_id="pi_1")
@@ -193,7 +195,7 @@ async def test_a_sale_of_an_earlier_release_is_refunded_once(town, refunded, due
 
 
 @pytest.mark.parametrize("is_followed", [False, True])
-async def test_a_sellers_new_key_refunds_an_earlier_sale(town, is_followed):
+async def test_refund_from_a_sellers_successor_key_reaches_the_card(town, is_followed):
     new_key = key_of("port").public_key
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)

@@ -14,8 +14,8 @@ from tests.support.town.town import GRANT, Town
 pytestmark = pytest.mark.heavy
 
 
-async def test_a_card_lets_both_of_its_cars_out(town: Town) -> None:
-    """The stay of the first car has ended, that of the second one in another car park has not."""
+async def test_card_pays_an_exit_while_it_has_another_car_in_another_car_park(town: Town) -> None:
+    """The first car's session has ended, the second car's has not."""
     async with (
         town.playing(limit_s=10_000),
         open_shop(town, car_park(pricing=SAME_PRICE)) as shop,
@@ -32,7 +32,9 @@ async def test_a_card_lets_both_of_its_cars_out(town: Town) -> None:
             assert not shop.backend.cars
 
 
-async def test_a_driver_learns_why_the_exit_stays_shut(town: Town, tmp_path: Path) -> None:
+async def test_page_tells_the_driver_that_the_car_park_is_offline(
+    town: Town, tmp_path: Path
+) -> None:
     """The car park is offline: the page says what a driver can do, not what its staff can."""
     async with town.playing(limit_s=10_000):
         async with open_shop(town, car_park(pricing=SAME_PRICE)):
@@ -51,7 +53,9 @@ async def test_a_driver_learns_why_the_exit_stays_shut(town: Town, tmp_path: Pat
     assert "tangleway buy" not in page
 
 
-async def test_a_card_that_cannot_pay_hides_no_stay(town: Town, tmp_path: Path) -> None:
+async def test_parking_session_is_still_found_after_a_failed_payment_with_another_card(
+    town: Town, tmp_path: Path
+) -> None:
     """The visitor tries a card with too little money, then types the first one at the exit."""
     async with (
         town.playing(limit_s=10_000),
@@ -77,8 +81,9 @@ async def test_a_card_that_cannot_pay_hides_no_stay(town: Town, tmp_path: Path) 
                 await town.clock.sleep(0.1)
 
 
-async def test_a_card_shows_the_stay_where_its_owner_is(town: Town, tmp_path: Path) -> None:
-    """It has another car in another car park, whose exit must not open instead."""
+async def test_card_with_two_parked_cars_shows_the_one_in_the_scanned_car_park(
+    town: Town, tmp_path: Path
+) -> None:
     async with (
         town.playing(limit_s=10_000),
         open_shop(town, car_park(pricing=SAME_PRICE, bays=1)),
@@ -104,7 +109,9 @@ async def test_a_card_shows_the_stay_where_its_owner_is(town: Town, tmp_path: Pa
             assert "<h1>square" in await scanning.load("/at/square")
 
 
-async def test_another_card_helps_the_car_whose_page_is_open(town: Town, tmp_path: Path) -> None:
+async def test_topping_up_a_card_returns_to_the_page_of_the_same_car_park(
+    town: Town, tmp_path: Path
+) -> None:
     """The first card owes money in two car parks."""
     async with (
         town.playing(limit_s=100_000),
@@ -134,7 +141,9 @@ async def test_another_card_helps_the_car_whose_page_is_open(town: Town, tmp_pat
                 assert f"<h1>{name}" in shown
 
 
-async def test_a_visitor_who_taps_early_gets_out_by_itself(town: Town, tmp_path: Path) -> None:
+async def test_exit_opens_automatically_for_a_car_that_paid_ten_minutes_earlier(
+    town: Town, tmp_path: Path
+) -> None:
     """The exit has no reception, and the car comes there ten minutes after the tap."""
     async with (
         town.playing(limit_s=10_000),
@@ -180,10 +189,10 @@ async def test_a_second_tap_opens_an_exit_whose_sensor_misses_the_car(
             await town.clock.sleep(0.1)
 
 
-async def test_a_visitor_who_taps_twice_in_the_bay_gets_out_later(
+async def test_visitor_who_paid_too_early_can_pay_again_and_leave(
     town: Town, tmp_path: Path
 ) -> None:
-    """The stay goes on because the car does not come to the exit in time."""
+    """The session continues because the car does not reach the exit in time."""
     async with (
         town.playing(limit_s=10_000),
         open_shop(town, car_park(pricing=SAME_PRICE, exit=SENSED)) as shop,
@@ -211,7 +220,9 @@ async def test_a_visitor_who_taps_twice_in_the_bay_gets_out_later(
         assert not shop.backend.cars
 
 
-async def test_two_small_cards_pay_after_one_was_tried_alone(town: Town, tmp_path: Path) -> None:
+async def test_two_cards_can_be_merged_to_pay_the_exit_after_one_was_too_small(
+    town: Town, tmp_path: Path
+) -> None:
     """The phone then knows the second card, which has no car inside."""
     async with (
         town.playing(limit_s=10_000),

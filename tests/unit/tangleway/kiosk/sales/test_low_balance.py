@@ -15,7 +15,7 @@ from tests.support.town.town import Town
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("is_known", [False, True])
-async def test_a_visitor_reads_the_balance_and_the_price(
+async def test_page_shows_balance_and_price_if_the_card_holds_too_little(
     town: Town, tmp_path: Path, *, is_known: bool
 ) -> None:
     """The phone may know the card already, or its code is typed at the entry."""
@@ -42,8 +42,7 @@ async def test_a_visitor_reads_the_balance_and_the_price(
         assert "holds 0.0001 tokens" in phone.text
 
 
-async def test_too_little_for_a_charge(town: Town) -> None:
-    """The site sells nothing below its minimum."""
+async def test_charge_is_refused_if_the_card_is_below_the_minimum_price(town: Town) -> None:
     prices = msgspec.structs.replace(tariff(energy=ENERGY_PRICE), minimum=50)
     site = charger(pricing=Pricing(tariff=prices))
     async with town.playing(), open_shop(town, site), town_kiosk(town, "mill") as at:

@@ -39,7 +39,9 @@ async def watched(town: Town, settings: ParkingSettings) -> AsyncIterator[Shop]:
         yield shop
 
 
-async def test_a_car_that_staff_let_in_gets_out(town: Town, tmp_path: Path) -> None:
+async def test_car_let_in_by_staff_pays_a_lost_ticket_and_leaves(
+    town: Town, tmp_path: Path
+) -> None:
     async with (
         watched(town, SQUARE) as shop,
         town_kiosk(town, "square") as at,
@@ -65,7 +67,7 @@ async def test_a_car_that_staff_let_in_gets_out(town: Town, tmp_path: Path) -> N
         assert [line.text for line in shop.backend.to_check] == ["a car has left on a lost ticket"]
 
 
-async def test_a_ticket_survives_a_restart_of_the_kiosk(town: Town) -> None:
+async def test_lost_ticket_quote_survives_a_kiosk_restart(town: Town) -> None:
     async with watched(town, SQUARE) as shop:
         async with town_kiosk(town, "square") as at:
             card = await at.card()
@@ -82,7 +84,9 @@ async def test_a_ticket_survives_a_restart_of_the_kiosk(town: Town) -> None:
             assert await at.cards.balance(card) < GRANT
 
 
-async def test_with_cameras_the_page_waits_for_the_car(town: Town, tmp_path: Path) -> None:
+async def test_with_cameras_the_lost_ticket_page_offers_no_payment_until_a_car_is_seen(
+    town: Town, tmp_path: Path
+) -> None:
     async with (
         watched(town, car_park(entry=BARRIER, exit=BARRIER)) as shop,
         town_kiosk(town, "square") as at,
@@ -94,8 +98,8 @@ async def test_with_cameras_the_page_waits_for_the_car(town: Town, tmp_path: Pat
         await shop.backend.close()
 
 
-async def test_a_known_car_pays_its_running_agreement_only_once(town: Town) -> None:
-    """The driver's phone is empty, so a friend buys a lost ticket."""
+async def test_lost_ticket_for_a_car_with_a_running_session_is_not_paid_twice(town: Town) -> None:
+    """The driver's phone has no battery, so a friend buys a lost ticket."""
     square = car_park(entry=BARRIER, exit=BARRIER)
     async with town.playing(10_000, step_s=0.5), town.runtime(square, "car_park") as runtime:
         agent = ParkingAgent(square, runtime)
@@ -125,7 +129,7 @@ async def test_a_known_car_pays_its_running_agreement_only_once(town: Town) -> N
             )
 
 
-async def test_a_ticket_that_costs_nothing_opens_the_exit(town: Town) -> None:
+async def test_free_lost_ticket_opens_the_exit(town: Town) -> None:
     free = ParkingPricing(tariff=tariff(time=0, parking_time=0))
     async with (
         watched(town, car_park(pricing=free, exit=SENSED)) as shop,
@@ -140,7 +144,9 @@ async def test_a_ticket_that_costs_nothing_opens_the_exit(town: Town) -> None:
         assert (live.sale.paid, live.sale.stay) == (0, "")
 
 
-async def test_no_phone_stops_a_ticket_that_is_being_paid(town: Town, tmp_path: Path) -> None:
+async def test_stop_request_does_not_cancel_a_lost_ticket_payment(
+    town: Town, tmp_path: Path
+) -> None:
     async with (
         watched(town, SQUARE) as shop,
         town_kiosk(town, "square") as at,

@@ -18,8 +18,10 @@ USUAL = msgspec.structs.replace(LEDGER, outage_s=2 * 86_400)
 """Money stays reserved for two days while a seller is offline."""
 
 
-async def test_a_dead_site_keeps_no_card_from_charging_elsewhere(town: Town) -> None:
-    """Its payment is still missing after an hour."""
+async def test_unsettled_charge_at_an_offline_site_does_not_block_the_card_elsewhere(
+    town: Town,
+) -> None:
+    """The payment is still open after an hour."""
     async with (
         town.playing(100_000, step_s=1),
         town_kiosk(town, "mill", "grove") as at,
@@ -38,7 +40,7 @@ async def test_a_dead_site_keeps_no_card_from_charging_elsewhere(town: Town) -> 
         assert await at.kiosk.begin("second", first.sale.payer, shown) is not None
 
 
-async def test_visitors_buy_while_only_the_broker_is_off() -> None:
+async def test_visitors_can_charge_while_the_mqtt_broker_is_offline() -> None:
     """The site's advert has expired since the kiosk has started."""
     town = Town(speed=1.0)
     async with (
@@ -53,7 +55,7 @@ async def test_visitors_buy_while_only_the_broker_is_off() -> None:
         assert (await charge(at, "first", "left")).is_charging.is_set()
 
 
-async def test_a_car_that_was_let_in_finds_its_way_out(
+async def test_car_can_leave_although_the_connection_broke_when_it_entered(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The connection breaks when the entry opens, so no bill has arrived."""
@@ -109,7 +111,7 @@ async def test_an_exit_opens_although_the_connection_breaks(
                 await town.clock.sleep(0.1)
 
 
-async def test_more_visitors_charge_than_one_buyer_may_ask(town: Town) -> None:
+async def test_one_kiosk_runs_25_charges_at_a_site_despite_the_limit_per_buyer(town: Town) -> None:
     """All pay through the kiosk, which is a single buyer for the site."""
     names = [f"o{number}" for number in range(25)]
     outlets = tuple(OutletSettings(name=name) for name in names)

@@ -46,7 +46,7 @@ async def strangers_charge(town: Town, shop: Shop, energy_wh: int) -> AsyncItera
 
 
 @pytest.mark.parametrize("has_ended", [False, True])
-async def test_a_car_that_identifies_itself_takes_over(
+async def test_autocharge_takes_over_an_outlet_bought_by_another_account(
     town: Town, shop: Shop, *, has_ended: bool
 ) -> None:
     async with town_kiosk(town, "mill") as at:
@@ -59,7 +59,7 @@ async def test_a_car_that_identifies_itself_takes_over(
             await until_paying(at, owner)
 
 
-async def test_the_driver_takes_over_from_a_sale_without_power(
+async def test_driver_takes_over_from_another_accounts_session_that_draws_no_power(
     town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("charger_agent.sale.delivery.PAUSED_MAX_S", 0)
@@ -72,7 +72,7 @@ async def test_the_driver_takes_over_from_a_sale_without_power(
             assert "has taken over" in (await session.result()).reason
 
 
-async def test_a_visitor_can_pay_while_an_account_holds_the_empty_outlet(
+async def test_visitor_can_pay_while_another_account_has_booked_the_empty_outlet(
     town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     await town.grant("stranger")
@@ -90,7 +90,7 @@ async def test_a_visitor_can_pay_while_an_account_holds_the_empty_outlet(
         await until_charging(at, live)
 
 
-async def test_a_car_that_is_read_again_is_not_taken_for_its_neighbour(
+async def test_reread_id_of_a_full_car_is_not_assigned_to_the_neighbouring_outlet(
     town: Town, shop: Shop
 ) -> None:
     """It has long been full at the right outlet, and the neighbour has just paid on the page."""
@@ -107,10 +107,10 @@ async def test_a_car_that_is_read_again_is_not_taken_for_its_neighbour(
         assert not at.kiosk._charges_of(owner)
 
 
-async def test_a_waiting_stranger_does_not_get_between_the_parts_of_a_charge(
+async def test_interrupted_charge_resumes_before_another_waiting_sale(
     town: Town, shop: Shop
 ) -> None:
-    """The site would name his sale as the car's last one, so her charge could not go on."""
+    """Otherwise the site would name the waiting sale as the car's last one."""
     async with town_kiosk(town, "mill") as at:
         quote = replace(await at.kiosk.quote("mill", "left"), by_cable=True)
         hers, his = (at.kiosk._new_sale(name, name, quote, window_us=None) for name in "ab")

@@ -65,8 +65,10 @@ async def charge(at: TownKiosk, number: str, *, plugs: Shop | None = None) -> No
     await live.is_over.wait()
 
 
-async def test_visitors_who_are_not_there_keep_no_outlet(town: Town, shop: Shop) -> None:
-    """They buy whenever they can, each time with another card, but no car comes."""
+async def test_remote_purchases_without_a_car_block_the_outlet_only_briefly(
+    town: Town, shop: Shop
+) -> None:
+    """The attacker buys whenever possible, each time with another card, but no car comes."""
     async with town_kiosk(town, "mill") as at:
         await at.kiosk.quote("mill", "left")
         taken_s, start_s = 0.0, town.clock.story_s()
@@ -96,8 +98,10 @@ async def test_a_car_that_came_while_the_kiosk_was_off_can_charge(town: Town, sh
         await charge(at, "second")
 
 
-async def test_a_stranger_who_pays_briefly_sends_no_driver_away(town: Town, shop: Shop) -> None:
-    """The stranger is far away, and has read on the page that a cable was plugged in."""
+async def test_driver_can_charge_after_a_remote_payer_briefly_used_the_outlet(
+    town: Town, shop: Shop
+) -> None:
+    """The remote payer has read on the page that a cable was plugged in."""
     await plug(shop)
     await town.clock.sleep(5)
     async with town_kiosk(town, "mill") as at:
@@ -106,7 +110,7 @@ async def test_a_stranger_who_pays_briefly_sends_no_driver_away(town: Town, shop
         await charge(at, "driver")
 
 
-async def test_a_corrected_clock_closes_no_outlet(town: Town, shop: Shop) -> None:
+async def test_outlet_stays_usable_after_the_clock_is_set_back(town: Town, shop: Shop) -> None:
     """The machine's clock was two hours ahead when the last car had charged."""
     async with town_kiosk(town, "mill") as at:
         await plug(shop)

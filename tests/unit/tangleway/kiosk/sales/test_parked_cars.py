@@ -13,10 +13,10 @@ pytestmark = pytest.mark.heavy
 CARS = 5
 
 
-async def test_an_entry_asks_nothing_about_other_stays(
+async def test_entering_a_car_park_queries_no_ledger_accounts_of_other_parked_cars(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Otherwise it would take the longer, the more cars are inside."""
+    """Otherwise entering would get slower with each car inside."""
     asked: list[bytes] = []
     ask = town.ledger.account
 
@@ -47,10 +47,10 @@ async def test_an_entry_asks_nothing_about_other_stays(
             await town.clock.sleep(1)
 
 
-async def test_a_page_reads_only_the_stay_of_its_own_visitor(
+async def test_looking_up_a_parked_car_reads_only_its_own_journal_entry(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Otherwise each page would take the longer, the more cars are inside after a restart."""
+    """Otherwise each page would get slower with each car inside after a restart."""
     async with town.playing(), open_shop(town, car_park(bays=CARS, pricing=SAME_PRICE)):
         async with town_kiosk(town, "square") as at:
             cards = [await at.card() for _ in range(CARS)]
@@ -77,10 +77,9 @@ async def test_a_page_reads_only_the_stay_of_its_own_visitor(
             assert asked == [SALE_NOTE + sale.number]
 
 
-async def test_the_way_out_of_a_car_that_came_long_ago_is_not_forgotten(
+async def test_old_sale_is_not_deleted_while_its_car_is_still_parked(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Old sales are deleted at the kiosk's start, but not the one that opens an exit."""
     async with town.playing(), open_shop(town, car_park()):
         async with town_kiosk(town, "square") as at:
             card = await at.card()

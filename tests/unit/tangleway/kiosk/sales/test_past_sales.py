@@ -16,7 +16,7 @@ REFUSED_MAX = 3
 KEPT_S = 100
 
 
-async def test_an_empty_card_cannot_fill_the_disk(
+async def test_stored_refused_purchases_are_limited_per_card_and_expire(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A form whose record is gone buys nothing either, also after a restart."""

@@ -47,7 +47,7 @@ async def fail(shop: Shop, *, for_s: float = 100_000) -> None:
     await clock.sleep(20)
 
 
-async def test_the_page_names_a_fault_and_the_charge_goes_on(
+async def test_page_shows_an_outlet_fault_and_the_charge_resumes_after_it(
     town: Town, shop: Shop, tmp_path: Path
 ) -> None:
     async with (
@@ -92,10 +92,10 @@ async def test_the_page_says_that_the_site_is_offline(
         assert "The final cost is not known yet" in await phone.tap(do="stop")
 
 
-async def test_an_outlet_is_free_when_its_site_has_given_up_the_charge(
+async def test_outlet_is_freed_when_the_site_has_lost_the_session(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The site comes back without the dialogue, as after a change of its key."""
+    """The site restarts without the session, as after a change of its key."""
     monkeypatch.setattr(SimulatedCharger, "capabilities", frozenset())
     async with town.playing(100_000, step_s=0.25), town_kiosk(town, "mill") as at:
         async with open_shop(town, MILL) as shop:
@@ -151,7 +151,7 @@ async def test_a_lasting_fault_ends_the_charge(
 
 
 @pytest.mark.parametrize("is_car", [False, True])
-async def test_an_id_pays_at_another_outlet_after_a_fault(
+async def test_rfid_or_autocharge_id_can_pay_at_another_outlet_after_a_fault(
     town: Town, shop: Shop, *, is_car: bool
 ) -> None:
     """The faulty outlet does not report that its cable was pulled."""

@@ -26,7 +26,9 @@ from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
 
-async def test_a_visitor_who_signed_for_a_stay_pays_exactly_that(town: Town) -> None:
+async def test_voucher_signed_at_the_exit_is_charged_exactly_after_outage_and_restart(
+    town: Town,
+) -> None:
     """The exit has opened for the signature; then the kiosk was killed."""
     async with town.playing(), open_shop(town, car_park()) as shop:
         async with town_kiosk(town, "square") as at:
@@ -50,7 +52,7 @@ async def test_a_visitor_who_signed_for_a_stay_pays_exactly_that(town: Town) -> 
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("killed_after", [0, 2, 4, 50, None])
-async def test_a_promise_is_kept_when_the_ledger_is_back(
+async def test_deferred_exit_payment_is_made_once_the_ledger_is_back(
     town: Town, tmp_path: Path, killed_after: int | None
 ) -> None:
     """The kiosk was restarted during the stay, so the visitor owed the time since.
@@ -99,7 +101,7 @@ async def test_a_promise_is_kept_when_the_ledger_is_back(
 
 
 @pytest.mark.heavy
-async def test_a_promise_is_kept_although_nobody_heard_the_answer(
+async def test_deferred_payment_is_made_although_its_confirmation_was_lost(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The kiosk was killed before the answer, and the car park is offline when it is back."""
@@ -123,7 +125,7 @@ async def test_a_promise_is_kept_although_nobody_heard_the_answer(
 
 
 @pytest.mark.heavy
-async def test_a_car_park_that_refuses_a_promised_payment_locks_no_card(
+async def test_deferred_payment_refused_by_the_car_park_does_not_lock_the_card(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The card parks elsewhere meanwhile, and gets its money back after a stated time."""
@@ -166,7 +168,7 @@ async def test_a_car_park_that_refuses_a_promised_payment_locks_no_card(
 
 
 @pytest.mark.heavy
-async def test_an_outage_between_two_refusals_ends_no_promise(
+async def test_kiosk_downtime_does_not_expire_a_refused_deferred_payment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The kiosk is off for the whole time that the car park has to repair its fault."""
@@ -189,7 +191,7 @@ async def test_an_outage_between_two_refusals_ends_no_promise(
 
 
 @pytest.mark.heavy
-async def test_a_promise_is_kept_although_the_exit_was_broken(
+async def test_deferred_payment_is_made_although_the_exit_barrier_was_broken(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Until the car is out, the car park says that nothing is due, also to those who promised."""
@@ -211,7 +213,7 @@ async def test_a_promise_is_kept_although_the_exit_was_broken(
 
 
 @pytest.mark.heavy
-async def test_an_exit_opens_once_more_without_the_ledger(
+async def test_exit_reopens_once_while_the_ledger_is_offline(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The visitor tapped before the car was at the exit, and has promised to pay."""
@@ -242,8 +244,10 @@ async def test_an_exit_opens_once_more_without_the_ledger(
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("is_back", [True, False])
-async def test_a_promise_from_the_bay_keeps_no_car_inside(town: Town, is_back: bool) -> None:
-    """The car comes to the exit too late: its stay has gone on, with the ledger or without it."""
+async def test_car_that_deferred_payment_too_early_can_pay_again_and_leave(
+    town: Town, is_back: bool
+) -> None:
+    """The car reaches the exit too late, so its session has continued."""
     async with town.playing(limit_s=4_000), open_shop(town, car_park(exit=SENSED)) as shop:
         card, number = await parked(town, "square")
         async with town_kiosk(town, "square") as at:

@@ -52,7 +52,9 @@ class LedgerConnection:
         raise UnavailableError("the node is offline")
 
 
-async def test_the_exit_opens_for_a_promise_although_its_sensor_misses_the_car(town: Town) -> None:
+async def test_deferred_payment_can_open_the_exit_although_the_sensor_misses_the_car(
+    town: Town,
+) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         assert await at.kiosk.open_again(await at.kiosk.sale("leaving"))
         await town.clock.sleep(5)
@@ -61,7 +63,7 @@ async def test_the_exit_opens_for_a_promise_although_its_sensor_misses_the_car(t
 
 
 @pytest.mark.parametrize("outage_s", [5, 40 * S_PER_MINUTE])
-async def test_a_promise_is_paid_although_the_sensor_has_missed_the_car(
+async def test_deferred_payment_is_collected_although_the_sensor_missed_the_car(
     town: Town, outage_s: int
 ) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
@@ -72,7 +74,7 @@ async def test_a_promise_is_paid_although_the_sensor_has_missed_the_car(
         assert (shop.backend.status["promised"], shop.backend._exit.pulses) == (0, 1)
 
 
-async def test_a_driver_whose_promise_was_paid_in_doubt_frees_the_bay(
+async def test_driver_confirming_an_undetected_exit_frees_the_bay_at_no_extra_cost(
     town: Town, tmp_path: Path
 ) -> None:
     async with town.playing(limit_s=6_000), open_shop(town, car_park(exit=SENSED)) as shop:
@@ -94,7 +96,9 @@ async def test_a_driver_whose_promise_was_paid_in_doubt_frees_the_bay(
             assert (shop.backend.cars, await at.cards.balance(card)) == ((), balance)
 
 
-async def test_a_driver_who_has_stayed_gets_out_after_the_promise_is_paid(town: Town) -> None:
+async def test_car_still_inside_can_leave_after_its_deferred_payment_is_collected(
+    town: Town,
+) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         await miss_car(at, outage_s=5)
         town.ledger.offline = 0
@@ -109,7 +113,9 @@ async def test_a_driver_who_has_stayed_gets_out_after_the_promise_is_paid(town: 
         assert GRANT - await at.cards.balance(card) == parked_car.paid
 
 
-async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: Town) -> None:
+async def test_car_that_overstays_a_deferred_payment_can_leave_during_the_outage(
+    town: Town,
+) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         first = shop.backend.status["promised"]
         await miss_car(at, outage_s=20 * S_PER_MINUTE)
@@ -126,7 +132,7 @@ async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: 
 
 
 @pytest.mark.parametrize("is_being_paid", [False, True])
-async def test_a_driver_who_has_stayed_gets_out_while_only_the_car_park_lacks_the_ledger(
+async def test_overstaying_car_can_leave_while_only_the_car_park_is_off_the_ledger(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_being_paid: bool
 ) -> None:
     connection = LedgerConnection(town.ledger)
@@ -208,7 +214,7 @@ async def promise_again(at: TownKiosk, step: str, monkeypatch: pytest.MonkeyPatc
     await at.town.clock.sleep(10)
 
 
-async def test_the_exit_opens_for_a_second_promise_although_its_sensor_misses_the_car(
+async def test_second_deferred_payment_opens_the_exit_although_the_sensor_misses_the_car(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car park knows the car by the account that is paying the first promise."""
@@ -221,7 +227,7 @@ async def test_the_exit_opens_for_a_second_promise_although_its_sensor_misses_th
 
 
 @pytest.mark.parametrize("step", ["dropped_hold", "lost_hold"])
-async def test_a_promise_keeps_no_money_once_another_sale_has_paid_it(
+async def test_reservation_of_a_deferred_payment_is_released_once_another_sale_pays_it(
     town: Town, monkeypatch: pytest.MonkeyPatch, step: str
 ) -> None:
     async with promised(town, car_park(exit=SENSED, ledger=LONG_HOLDS)) as (shop, at):
@@ -236,10 +242,10 @@ async def test_a_promise_keeps_no_money_once_another_sale_has_paid_it(
         assert (shop.backend.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
 
 
-async def test_a_promise_that_another_sale_has_paid_blocks_no_way_out(
+async def test_deferred_payment_settled_by_another_sale_does_not_block_the_exit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The stay has reached its highest price, so the car inside never owes anything again."""
+    """The session has reached its maximum price, so the car never owes anything again."""
     pricing = ParkingPricing(tariff=Tariff(elements=PRICES.elements, maximum=200))
     settings = car_park(exit=SENSED, ledger=LONG_HOLDS, pricing=pricing)
     async with promised(town, settings) as (shop, at):
@@ -256,7 +262,7 @@ async def test_a_promise_that_another_sale_has_paid_blocks_no_way_out(
         assert GRANT - await at.cards.balance(card) == parked_car.paid == 200
 
 
-async def test_a_driver_who_has_missed_a_short_pass_gets_out(town: Town) -> None:
+async def test_driver_who_misses_a_short_exit_window_can_pay_again_and_leave(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED, leave_within_s=120)) as (shop, at):
         await town.clock.sleep(3 * S_PER_MINUTE)
         sale = await at.kiosk.sale("leaving")
@@ -269,7 +275,7 @@ async def test_a_driver_who_has_missed_a_short_pass_gets_out(town: Town) -> None
 
 
 @pytest.mark.parametrize("number", ["leaving", "late"])
-async def test_no_tap_ends_a_promise_that_can_be_paid(
+async def test_reopening_the_exit_does_not_cancel_a_collectable_deferred_payment(
     town: Town, monkeypatch: pytest.MonkeyPatch, number: str
 ) -> None:
     """The car has left unseen. Its driver taps on the first sale's page as the pass expires."""
@@ -289,7 +295,7 @@ async def test_no_tap_ends_a_promise_that_can_be_paid(
         assert (await ended(at, number)).paid == amount
 
 
-async def test_a_driver_who_ends_a_promise_just_before_its_payment_keeps_the_way_out(
+async def test_driver_can_still_pay_the_exit_after_cancelling_a_deferred_payment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The driver taps while an attempt to pay waits for the ledger, which then comes back."""
@@ -308,7 +314,7 @@ async def test_a_driver_who_ends_a_promise_just_before_its_payment_keeps_the_way
         assert await at.kiosk.way_out(await ended(at, "leaving")) is not None
 
 
-async def test_a_lost_answer_ends_no_promise_of_a_car_in_doubt(
+async def test_failed_status_query_keeps_the_deferred_payment_of_an_undetected_exit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The question about the promise fails. The debt has its maximum, so an offer comes."""
@@ -323,7 +329,7 @@ async def test_a_lost_answer_ends_no_promise_of_a_car_in_doubt(
         assert (await ended(at, "leaving")).paid > 0
 
 
-async def test_a_lost_answer_lets_no_tap_end_a_promise(
+async def test_reopening_the_exit_after_a_failed_status_query_keeps_the_deferred_payment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The pass expires, and the kiosk cannot find out why its payment is refused."""
@@ -338,7 +344,7 @@ async def test_a_lost_answer_lets_no_tap_end_a_promise(
         assert (await ended(at, "leaving")).paid > 0
 
 
-async def test_the_exit_opens_for_a_second_promise_after_two_failed_payments(
+async def test_second_deferred_payment_opens_the_exit_after_two_failed_payments(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only the first attempt has reached the car park, and the sale names only the second."""
@@ -368,7 +374,7 @@ async def test_the_exit_opens_for_a_second_promise_after_two_failed_payments(
         town.ledger.offline = 0
 
 
-async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
+async def test_retries_of_a_deferred_payment_do_not_open_the_exit_early(town: Town) -> None:
     """The vehicle at the exit may be another car, whose driver is about to pay."""
     async with promised(town, car_park(exit=SENSED)) as (shop, _):
         town.ledger.offline = 0
@@ -378,7 +384,9 @@ async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
         assert shop.backend._exit.pulses == 0
 
 
-async def test_a_lost_answer_ends_no_promise(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_failed_status_query_keeps_the_deferred_payment_while_the_exit_is_broken(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The exit is broken, and the car park's answer about the promise does not arrive."""
     async with promised(town, car_park(), breaks_exit=monkeypatch) as (_, at):
         town.ledger.offline = 0
@@ -389,7 +397,7 @@ async def test_a_lost_answer_ends_no_promise(town: Town, monkeypatch: pytest.Mon
         assert (await ended(at, "leaving")).paid > 0
 
 
-async def test_a_promise_is_kept_if_the_car_park_allows_more_time(town: Town) -> None:
+async def test_deferred_payment_is_collected_after_a_30_minute_exit_window(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED, leave_within_s=S_PER_HOUR / 2)) as (shop, at):
         town.ledger.offline = 0
         await town.clock.sleep(29 * S_PER_MINUTE)
@@ -398,7 +406,7 @@ async def test_a_promise_is_kept_if_the_car_park_allows_more_time(town: Town) ->
 
 
 @pytest.mark.parametrize("is_ledger_back", slow_after(1, [True, False]))
-async def test_a_promise_is_kept_if_the_exit_is_broken_for_long(
+async def test_deferred_payment_is_collected_after_the_exit_was_broken_for_an_hour(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_ledger_back: bool
 ) -> None:
     async with promised(town, car_park(), breaks_exit=monkeypatch) as (shop, at):
@@ -412,7 +420,7 @@ async def test_a_promise_is_kept_if_the_exit_is_broken_for_long(
         assert (await ended(at, "leaving")).paid > 0
 
 
-async def test_a_promise_is_kept_if_the_kiosk_restarts_before_the_car_leaves(
+async def test_deferred_payment_is_collected_if_the_kiosk_restarts_before_the_car_leaves(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The kiosk was killed before the car park's answer."""

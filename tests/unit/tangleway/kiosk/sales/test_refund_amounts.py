@@ -17,7 +17,7 @@ from tests.support.town.shops import tariff
         (BANK_PAYER, 500, 100),
     ],
 )
-def test_what_exceeds_a_member_s_limit_is_not_kept_from_a_refund(payer, credited, refund):
+def test_unpaid_cost_is_deducted_from_a_bank_refund_but_not_from_a_members(payer, credited, refund):
     """The charge has cost 700, of which the limit or the bank has allowed 300."""
     sale = VisitorSale(
         number="a",

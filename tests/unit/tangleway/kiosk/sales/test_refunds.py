@@ -49,7 +49,7 @@ async def test_a_refund_reaches_the_visitors_card_once(
             assert sale.refunded == paid - 1
 
 
-async def test_a_refund_to_another_account_reaches_no_visitor(town: Town) -> None:
+async def test_refund_sent_to_another_account_is_not_credited_to_the_visitor(town: Town) -> None:
     """Otherwise a car park could refund to itself, and a visitor would spend the kiosk's money."""
     async with (
         town.playing(limit_s=4_000),
@@ -70,7 +70,7 @@ async def test_a_refund_to_another_account_reaches_no_visitor(town: Town) -> Non
         assert await at.cards.balance(card) == GRANT - paid
 
 
-async def test_a_service_without_refunds_leaves_them_to_the_operator(
+async def test_refund_is_left_to_the_operator_if_the_payment_service_cannot_refund(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The kiosk collects the money all the same. It tells the operator once."""
@@ -104,7 +104,7 @@ async def test_a_service_without_refunds_leaves_them_to_the_operator(
 
 
 @pytest.mark.heavy
-async def test_a_refund_that_fails_delays_no_other(
+async def test_failing_refund_does_not_delay_other_refunds(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The payment service does not answer for one visitor; that one gets the money later."""
@@ -134,7 +134,9 @@ async def test_a_refund_that_fails_delays_no_other(
             await town.clock.sleep(1)
 
 
-async def test_a_refund_that_a_released_kiosk_has_found_reaches_the_card(town: Town) -> None:
+async def test_pending_refund_saved_by_an_earlier_kiosk_release_reaches_the_card(
+    town: Town,
+) -> None:
     """It had saved the credit note, and moved past it in the car park's history."""
     async with town.playing(limit_s=4_000), open_shop(town, car_park()) as shop:
         async with town_kiosk(town, "square") as at:
@@ -182,7 +184,7 @@ async def test_a_sites_refund_of_an_unearned_fee_reaches_the_card_once(
 
 
 @pytest.mark.heavy
-async def test_an_unexpected_error_ends_no_refunds(
+async def test_refunds_resume_after_an_unexpected_error(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with (

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.heavy
 REFUSED = 50
 
 
-async def test_a_refused_purchase_moves_no_money(town: Town) -> None:
+async def test_purchase_stopped_at_once_moves_no_money(town: Town) -> None:
     """Nor does it leave anything on the ledger or in the journal, however often it is repeated."""
     async with (
         town.playing(limit_s=10_000),
@@ -54,7 +54,7 @@ async def stop_when_paid(at: TownKiosk, card: str) -> None:
         await live.is_over.wait()
 
 
-async def test_stopped_purchases_move_no_more_than_their_card_holds(
+async def test_repeatedly_stopped_purchases_tie_up_at_most_the_cards_balance(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The node is far away, so each payment takes long."""
@@ -81,8 +81,9 @@ async def test_stopped_purchases_move_no_more_than_their_card_holds(
         assert GRANT - held <= lowest < GRANT
 
 
-async def test_only_the_price_of_the_offer_moves(town: Town) -> None:
-    """Also if the ledger is so slow that the first offer expires."""
+async def test_kiosk_transfers_only_the_hold_amount_even_if_the_first_offer_expires(
+    town: Town,
+) -> None:
     async with (
         town.playing(limit_s=10_000),
         open_shop(town, SQUARE),
@@ -109,7 +110,7 @@ async def test_an_old_form_buys_nothing_from_a_removed_seller(town: Town) -> Non
                 await at.kiosk.begin("late", await at.card(), shown)
 
 
-async def test_a_repeated_form_starts_no_task_and_takes_no_bay(town: Town) -> None:
+async def test_resubmitted_form_of_an_ended_sale_starts_no_new_purchase(town: Town) -> None:
     """Its car has paid for the exit, so the kiosk follows it for a quarter of an hour."""
     async with (
         town.playing(limit_s=10_000),
@@ -127,7 +128,7 @@ async def test_a_repeated_form_starts_no_task_and_takes_no_bay(town: Town) -> No
         assert not started
 
 
-async def test_a_card_that_cannot_pay_keeps_no_bay(town: Town) -> None:
+async def test_card_that_cannot_pay_does_not_block_a_bay(town: Town) -> None:
     """Its form arrives just before the driver's."""
     async with (
         town.playing(limit_s=1_000),

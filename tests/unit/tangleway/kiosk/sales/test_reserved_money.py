@@ -20,7 +20,7 @@ MONEY = 15_000
 """What a visitor's card holds, less than a charge may cost. [base units]"""
 
 
-async def test_a_stopped_charge_frees_its_reserve_while_the_site_is_offline() -> None:
+async def test_stopped_charge_releases_most_reserved_money_while_the_site_is_offline() -> None:
     town = Town(speed=1.0)
     async with town.playing(1_000, step_s=0.25), town_kiosk(town, "mill") as at:
         card = await at.cards.find(await at.cards.issue(MONEY))
@@ -38,7 +38,7 @@ async def test_a_stopped_charge_frees_its_reserve_while_the_site_is_offline() ->
 
 
 @pytest.mark.heavy
-async def test_one_tap_at_the_exit_gets_the_money_of_a_charge_and_of_a_stuck_payment() -> None:
+async def test_exit_payment_can_use_money_reserved_by_a_charge_and_a_stuck_payment() -> None:
     """Neither is enough alone. The charge's site is offline, so its money stays reserved."""
     town = Town(speed=1.0)
     async with long_stay(town, "mill") as (stay, _):
@@ -66,7 +66,7 @@ async def test_one_tap_at_the_exit_gets_the_money_of_a_charge_and_of_a_stuck_pay
 
 
 @pytest.mark.heavy
-async def test_no_page_calls_a_card_empty_whose_money_is_reserved(tmp_path: Path) -> None:
+async def test_card_whose_money_is_all_reserved_is_not_shown_as_empty(tmp_path: Path) -> None:
     town = Town(speed=1.0)
     async with (
         town.playing(10_000, step_s=0.25),

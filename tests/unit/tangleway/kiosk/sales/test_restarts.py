@@ -5,7 +5,7 @@ from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import Town
 
 
-async def test_a_form_that_is_sent_again_shows_the_charge() -> None:
+async def test_form_resubmitted_after_a_restart_returns_the_running_charge() -> None:
     """Phones send it again when their owner reloads the page."""
     town = Town(speed=1.0)
     async with town.playing(), open_shop(town, charger()):

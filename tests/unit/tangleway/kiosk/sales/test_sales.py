@@ -5,7 +5,7 @@ from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import Town
 
 
-async def test_a_part_of_a_number_finds_no_sale(town: Town) -> None:
+async def test_partial_sale_number_or_wildcard_finds_no_sale(town: Town) -> None:
     """Otherwise anybody could guess the page of a sale, and stop it."""
     async with town.playing(), open_shop(town, car_park()), town_kiosk(town, "square") as at:
         live = await at.park(await at.card())

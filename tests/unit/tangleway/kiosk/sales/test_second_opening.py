@@ -19,7 +19,7 @@ pytestmark = pytest.mark.heavy
 LIMIT_S = 10_000
 
 
-async def test_an_exit_opens_once_more_for_a_slow_driver(
+async def test_exit_reopens_exactly_once_for_a_slow_driver(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A third time would let out another car."""
@@ -88,7 +88,7 @@ async def test_an_exit_that_opens_slowly_counts_as_open(
         assert at.kiosk.may_open_again(live.sale)
 
 
-async def test_a_driver_who_pays_quickly_has_left(town: Town) -> None:
+async def test_sale_ends_as_left_if_the_driver_pays_right_after_the_exit_quote(town: Town) -> None:
     """The price on the page was asked for before the payment, and says nothing about the exit."""
     async with town.playing(limit_s=LIMIT_S), open_shop(town, car_park()):
         async with town_kiosk(town, "square") as at:

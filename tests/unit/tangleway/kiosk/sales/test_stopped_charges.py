@@ -29,6 +29,6 @@ def agreement(*readings):
     ],
     ids=["stays plugged in", "unplugs", "no outage", "has rested for an hour"],
 )
-def test_a_visitor_pays_until_half_a_minute_after_the_stop(readings, stopped_s, after):
+def test_visitor_is_billed_only_until_30_seconds_after_pressing_stop(readings, stopped_s, after):
     found = cost_after_stop(agreement(*readings), stopped_us=stopped_s * US_PER_S, speed=1)
     assert found == pytest.approx(after, abs=1)

@@ -33,7 +33,7 @@ pytestmark = pytest.mark.heavy
 
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("step", slow_after(1, ["dropped_hold", "lost_hold", "collected"]))
-async def test_a_card_that_covers_the_stay_once_opens_the_exit_beside_a_stuck_promise(
+async def test_exit_opens_with_money_reserved_by_a_stuck_deferred_payment(
     town: Town, monkeypatch: pytest.MonkeyPatch, step: str, *, restarts: bool
 ) -> None:
     async with long_stay(town) as (stay, earned):
@@ -53,7 +53,7 @@ async def test_a_card_that_covers_the_stay_once_opens_the_exit_beside_a_stuck_pr
 
 
 @pytest.mark.parametrize("step", ["dropped_hold", "lost_hold"])
-async def test_a_card_that_covers_the_stay_once_opens_the_exit_beside_a_stuck_way_out(
+async def test_exit_opens_with_money_reserved_by_a_stuck_exit_payment(
     town: Town, step: str
 ) -> None:
     """The ledger fails only during the payment, so the first sale has promised nothing."""
@@ -95,7 +95,7 @@ async def test_a_phone_opens_the_exit_although_most_money_of_its_card_is_reserve
 
 
 @pytest.mark.parametrize("failure", slow_after(1, ["offline", "killed", "old price"]))
-async def test_a_sale_that_takes_over_the_money_and_fails_still_pays_the_promise(
+async def test_failed_sale_that_took_over_a_reservation_still_pays_the_deferred_amount(
     town: Town, monkeypatch: pytest.MonkeyPatch, failure: str
 ) -> None:
     """The car has left unseen, and its driver has moved the card's money to another card."""
@@ -124,7 +124,9 @@ async def test_a_sale_that_takes_over_the_money_and_fails_still_pays_the_promise
         await stay.check_books(earned)
 
 
-async def test_another_card_takes_over_nothing(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_paying_with_another_card_leaves_the_stuck_reservation_untouched(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async with long_stay(town) as (stay, earned):
         await stay.get_stuck("dropped_hold", monkeypatch)
         at, stuck = stay.at, await stay.at.kiosk.sale("leaving")
@@ -137,7 +139,7 @@ async def test_another_card_takes_over_nothing(town: Town, monkeypatch: pytest.M
         await stay.check_books(earned)
 
 
-async def test_a_driver_gets_out_if_the_sale_that_has_taken_over_is_stuck_too(
+async def test_driver_can_leave_although_two_exit_payments_in_a_row_are_stuck(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The ledger is back just long enough for the second sale to begin a payment."""
@@ -173,7 +175,7 @@ async def tap_until_ended(at: TownKiosk, number: str) -> int:
     return (await ended(at, number)).paid
 
 
-async def test_an_outage_during_the_payment_lets_no_tap_end_a_promise(
+async def test_reopening_the_exit_after_a_ledger_failure_keeps_the_deferred_payment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The payment has failed because of the ledger, which is no refusal of the car park."""
@@ -183,7 +185,7 @@ async def test_an_outage_during_the_payment_lets_no_tap_end_a_promise(
         assert await tap_until_ended(stay.at, "leaving") == amount
 
 
-async def test_an_old_refusal_lets_no_tap_end_a_promise(
+async def test_reopening_the_exit_after_an_old_refusal_keeps_the_deferred_payment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car park refuses for a while. Then the ledger fails, and the fault is repaired."""
@@ -203,7 +205,7 @@ async def test_an_old_refusal_lets_no_tap_end_a_promise(
         assert (await at.kiosk.sale("leaving")).refused_us == 0
 
 
-async def test_a_crash_during_a_takeover_leaves_no_money_to_take_over_twice(
+async def test_crash_while_moving_a_reservation_does_not_let_it_be_used_twice(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The cards have moved the money, but the stuck sale's record still names it."""
@@ -250,7 +252,7 @@ def hold_back_first_bill(stay: Stay, monkeypatch: pytest.MonkeyPatch) -> list[Ca
     return waiting
 
 
-async def test_a_bill_that_arrives_after_the_takeover_is_not_paid(
+async def test_late_bill_of_a_sale_whose_reservation_was_moved_is_not_paid(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with long_stay(town) as (stay, earned):
@@ -275,7 +277,7 @@ async def test_a_bill_that_arrives_after_the_takeover_is_not_paid(
         await stay.check_books(earned)
 
 
-async def test_the_exit_opens_for_a_promise_after_a_failed_payment_is_forgotten(
+async def test_deferred_payment_opens_the_exit_after_a_failed_sale_was_deleted(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car park knows the car by that payment's account, and its sensor misses the car."""

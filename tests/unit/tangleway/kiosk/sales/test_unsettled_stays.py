@@ -17,8 +17,8 @@ pytestmark = pytest.mark.heavy
 FOREVER = 10**9
 
 
-async def test_the_rest_of_the_reserved_money_pays_for_the_exit() -> None:
-    """The stay has reserved all of the card. Its driver pays, but comes too late to the exit."""
+async def test_unused_part_of_an_unsettled_reservation_pays_for_the_exit() -> None:
+    """The session has reserved the whole card. Its driver pays, but reaches the exit too late."""
     town, square = Town(speed=1.0), car_park(pricing=SAME_PRICE, exit=SENSED, leave_within_s=60)
     async with (
         town.playing(3_600, step_s=0.25),
@@ -46,7 +46,7 @@ async def test_the_rest_of_the_reserved_money_pays_for_the_exit() -> None:
         assert price - await at.cards.balance(card) == town.balance("square") > 0
 
 
-async def test_a_card_whose_car_has_left_pays_for_another(tmp_path: Path) -> None:
+async def test_card_with_an_unsettled_exit_can_pay_for_a_second_car(tmp_path: Path) -> None:
     """A couple has two cars inside, and only one card with money."""
     town = Town(speed=1.0)
     async with (

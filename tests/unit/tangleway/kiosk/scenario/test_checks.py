@@ -52,7 +52,7 @@ def faults(visit: VisitResult, *sales: Side) -> dict[str, str]:
     return {each.name: each.detail for each in check_visits(evidence) if not each.ok}
 
 
-def test_an_honest_visit() -> None:
+def test_correctly_billed_charge_passes_all_checks() -> None:
     """Sales at the other outlet, or to the next visitor, are not this visitor's."""
     other, later = (
         replace(SALE, agreed=SALE.agreed | {"place": "2"}),
@@ -78,8 +78,7 @@ def test_an_honest_visit() -> None:
         ({"waited_s": 130.0}, [SALE], "nobody_kept_waiting", "mia waited 130 s for power"),
     ],
 )
-def test_a_visit_that_went_wrong(
+def test_wrong_energy_double_payment_or_long_wait_fails_its_check(
     changes: dict[str, object], sales: list[Side], check: str, words: str
 ) -> None:
-    """Each fault is found, and described in a sentence."""
     assert words in faults(msgspec.structs.replace(VISIT, **changes), *sales)[check]

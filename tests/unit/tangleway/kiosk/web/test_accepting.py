@@ -39,7 +39,7 @@ async def accepted_in_each_round(port, crowd):
 
 
 @pytest.mark.parametrize("new_loop", [asyncio.new_event_loop, uvloop.new_event_loop])
-def test_a_crowd_is_accepted_in_groups_and_the_port_is_free_afterwards(new_loop):
+def test_connections_are_accepted_in_batches_and_the_port_is_freed_afterwards(new_loop):
     port = free_port()
     with asyncio.Runner(loop_factory=new_loop) as runner:
         for _ in range(2):

@@ -44,10 +44,10 @@ async def serving(town: Town, address: str, folder: Path) -> AsyncIterator[str]:
         ("http://[::1]:80", "http://[::1]"),
     ],
 )
-async def test_forms_arrive_as_browsers_write_the_address(
+async def test_origin_check_accepts_the_address_as_browsers_normalise_it(
     town: Town, tmp_path: Path, address: str, origin: str
 ) -> None:
-    """They leave out the usual port, and write names in lower case and ASCII."""
+    """Browsers omit the default port, and write names in lower case and ASCII."""
     sent = {"Host": origin.partition("//")[2], "Origin": origin}
     async with (
         serving(town, address, tmp_path) as server,
@@ -65,7 +65,7 @@ async def test_forms_arrive_as_browsers_write_the_address(
         ("https://[2001:db8::1]:8443", "[2001:db8::1]"),
     ],
 )
-async def test_a_web_server_may_add_or_drop_the_port(
+async def test_reverse_proxy_may_add_or_drop_the_port_in_the_host_header(
     town: Town, tmp_path: Path, address: str, host: str
 ) -> None:
     async with (
@@ -76,7 +76,9 @@ async def test_a_web_server_may_add_or_drop_the_port(
         assert answer.status == HTTPStatus.OK
 
 
-async def test_only_a_proxy_can_move_the_host_to_another_header(town: Town, tmp_path: Path) -> None:
+async def test_x_forwarded_host_is_used_only_if_the_host_header_is_the_proxys(
+    town: Town, tmp_path: Path
+) -> None:
     """A script can set that header, too, but not the host."""
     async with (
         serving(town, "https://charge.example", tmp_path) as server,
@@ -101,7 +103,7 @@ async def test_only_a_proxy_can_move_the_host_to_another_header(town: Town, tmp_
         ({"Origin": "http://charge.example"}, "another address"),
     ],
 )
-async def test_a_form_is_accepted_or_its_cause_is_logged(
+async def test_cross_origin_form_is_refused_and_logged_and_same_origin_is_accepted(
     town: Town, tmp_path: Path, headers: dict[str, str], cause: str | None
 ) -> None:
     """The first headers are a browser's behind a proxy with `Referrer-Policy: no-referrer`."""
@@ -118,7 +120,7 @@ async def test_a_form_is_accepted_or_its_cause_is_logged(
     assert reported == ([(True, headers["Origin"])] if cause else [])
 
 
-async def test_a_web_server_that_hides_the_host_learns_the_remedy(
+async def test_proxy_that_drops_the_host_header_gets_an_error_with_the_nginx_fix(
     town: Town, tmp_path: Path
 ) -> None:
     """Nginx sends its own name for the kiosk unless it is told otherwise."""
@@ -136,6 +138,6 @@ async def test_a_web_server_that_hides_the_host_learns_the_remedy(
 @pytest.mark.parametrize(
     "address", ["http://charge.example:x", "http://:80", "http://[zz]", "https://me@charge.example"]
 )
-def test_an_address_that_no_phone_can_open_is_refused(address: str) -> None:
+def test_malformed_kiosk_address_is_refused(address: str) -> None:
     with pytest.raises(ValueError, match="address must be like https"):
         KioskSettings(card="", sellers=("mill",), address=address)

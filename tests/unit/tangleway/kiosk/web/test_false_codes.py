@@ -44,8 +44,10 @@ async def buy(at: TownKiosk, phone: Phone, page: str, *, until: str = 'value="st
     return phone.address[phone.address.index("/sale/") :]
 
 
-async def test_a_visitor_cannot_leave_with_another_stay(town: Town, tmp_path: Path) -> None:
-    """The own stay would go on until its money is used up."""
+async def test_visitor_cannot_open_the_exit_from_another_visitors_session_page(
+    town: Town, tmp_path: Path
+) -> None:
+    """The visitor's own session would continue until its money is used up."""
     async with kiosk_and_two_phones(town, SQUARE, tmp_path) as (at, thief, visitor):
         false_code = await buy(at, thief, "/at/square", until="I am at the exit")
         own = await buy(at, visitor, "/at/square", until="I am at the exit")
@@ -56,7 +58,7 @@ async def test_a_visitor_cannot_leave_with_another_stay(town: Town, tmp_path: Pa
         assert visitor.address.endswith(own)
 
 
-async def test_a_stranger_stops_no_charge(town: Town, tmp_path: Path) -> None:
+async def test_another_phone_cannot_stop_a_charge(town: Town, tmp_path: Path) -> None:
     async with kiosk_and_two_phones(town, MILL, tmp_path) as (at, visitor, stranger):
         await stranger.load(await buy(at, visitor, "/at/mill/left"))
         assert "does not know whose car this is" in await stranger.tap(do="stop")
@@ -64,7 +66,9 @@ async def test_a_stranger_stops_no_charge(town: Town, tmp_path: Path) -> None:
         assert not live.is_stopped.is_set()
 
 
-async def test_one_phone_steers_two_charges(town: Town, tmp_path: Path) -> None:
+async def test_phone_can_stop_its_first_charge_after_starting_a_second(
+    town: Town, tmp_path: Path
+) -> None:
     """A couple pays with two cards."""
     await town.grant("kiosk", 3 * GRANT)  # Each charge puts all that its card has on hold.
     async with kiosk_and_two_phones(town, MILL, tmp_path) as (at, phone, _):
@@ -75,7 +79,7 @@ async def test_one_phone_steers_two_charges(town: Town, tmp_path: Path) -> None:
         assert [each.is_stopped.is_set() for each in at.kiosk._live.values()][:1] == [True]
 
 
-async def test_a_typed_code_finds_the_second_opening(town: Town, tmp_path: Path) -> None:
+async def test_typing_the_card_code_offers_to_reopen_the_exit(town: Town, tmp_path: Path) -> None:
     async with kiosk_and_two_phones(town, SQUARE, tmp_path) as (at, phone, _):
         code = await at.cards.issue(GRANT)
         live = await at.park(await at.cards.find(code))

@@ -17,7 +17,7 @@ class Other(msgspec.Struct, frozen=True):
 SEAL = Seal(b"k" * 32)
 
 
-def test_a_value_comes_back():
+def test_sealed_value_opens_unchanged_for_the_same_phone():
     assert SEAL.open(SEAL.close(Value(3), "anna"), "anna", Value) == Value(3)
 
 
@@ -33,6 +33,6 @@ def test_a_value_comes_back():
         ("AAAA", "anna", Value),
     ],
 )
-def test_anything_else_is_refused(text, phone, kind):
+def test_sealed_value_is_refused_if_tampered_or_for_another_phone_type_or_key(text, phone, kind):
     with pytest.raises(OldFormError):
         SEAL.open(text, phone, kind)

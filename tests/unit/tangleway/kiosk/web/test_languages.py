@@ -47,11 +47,11 @@ def test_each_text_is_translated_with_its_placeholders(language: str, texts: set
     assert wrong == []
 
 
-def test_each_reason_is_a_text(texts: set[str]) -> None:
+def test_every_reason_is_in_the_translation_catalogue(texts: set[str]) -> None:
     assert {REWORDED.get(each, each.value) for each in Reason} <= texts
 
 
-def test_no_template_has_words_outside_the_catalogues() -> None:
+def test_templates_contain_no_untranslated_text() -> None:
     for file in (CATALOGUES.parent / "templates").glob("*.html"):
         markup = re.sub(r"\{\{.*?\}\}|\{%.*?%\}|\{#.*?#\}", "", file.read_text(), flags=re.DOTALL)
         assert re.findall("[A-Za-z]{2,}", re.sub("<[^>]*>", "", markup)) == [], file.name
@@ -83,13 +83,13 @@ def test_a_translation_with_a_wrong_placeholder_stays_english(
         ("de", "../../x", "de"),
     ],
 )
-def test_the_language_is_the_chosen_or_the_best_accepted(
+def test_language_is_the_users_choice_or_the_best_accept_language_match(
     header: str, chosen: str, expected: str
 ) -> None:
     assert str(choose_locale(header, chosen=chosen, usual="nl")) == expected
 
 
-def test_any_header_gives_a_language_of_the_kiosk() -> None:
+def test_any_accept_language_header_gives_a_supported_language() -> None:
     chance, parts = random.Random(1), [*LANGUAGES, *"-,; *.01ä", ";q=", "ch", "hans", "nan"]
     for _ in range(2_000):
         header = "".join(chance.choices(parts, k=chance.randrange(12)))
@@ -105,19 +105,21 @@ def test_any_header_gives_a_language_of_the_kiosk() -> None:
         ("fr", "1 234,25 €", "0,385 €", "25 décembre 2026"),
     ],
 )
-def test_numbers_and_dates_are_local(locale: str, money: str, price: str, date: str) -> None:
+def test_amounts_and_dates_are_formatted_for_the_locale(
+    locale: str, money: str, price: str, date: str
+) -> None:
     words = wording(locale)
     assert plain(words.money(1_234_245_000)) == money
     assert plain(words.price(385_000)) == price
     assert words.date(dt.datetime(2026, 12, 25, tzinfo=dt.UTC)) == date
 
 
-def test_a_balance_is_never_more_than_can_be_spent() -> None:
+def test_displayed_balance_is_rounded_down() -> None:
     assert wording("en").balance(19_479_780) == "19.47 €"
     assert wording("de", TOKENS).balance(19_479_780) == "19,47978 Token"
 
 
-def test_each_price_says_what_it_is_for() -> None:
+def test_each_price_is_shown_with_its_unit_and_conditions() -> None:
     elements = (
         Element(kind=ElementKind.FLAT, price=500_000),
         Element(kind=ElementKind.TIME, price=6_000_000, from_s=14_400, step=900),
@@ -145,28 +147,32 @@ def test_each_price_says_what_it_is_for() -> None:
         ("your card holds 0.1 tokens, too few for a charge here", Reason.LOW_CARD),
     ],
 )
-def test_sentences_of_released_sites_are_understood(sentence: str, expected: Reason) -> None:
+def test_refusal_texts_of_earlier_site_releases_are_mapped_to_reasons(
+    sentence: str, expected: Reason
+) -> None:
     assert reason_of(sentence) is expected
 
 
-def test_a_sites_code_counts_whatever_its_sentence_says() -> None:
+def test_sites_stop_code_gives_the_reason_unless_the_visitor_stopped_the_charge() -> None:
     assert reason_of("Stecker raus", stopped=StopReason.CABLE) is Reason.CABLE_PULLED
     assert reason_of("you have stopped it", stopped=StopReason.CABLE) is Reason.STOPPED
 
 
-def test_a_stored_sentence_is_shown_in_its_new_words() -> None:
+def test_stored_reason_text_is_shown_in_its_current_wording() -> None:
     assert wording("en").sentence("you have stopped it") == "You stopped the charge."
     assert wording("de").sentence("you have stopped it") == "Sie haben den Ladevorgang beendet."
 
 
-def test_an_unknown_sentence_is_only_shown_in_english_and_as_text() -> None:
+def test_unknown_refusal_text_is_escaped_and_shown_only_in_english() -> None:
     error = RefusedError("we <b>rebuild</b> today")
     assert wording("en").sentence(error) == "We &lt;b&gt;rebuild&lt;/b&gt; today."
     assert wording("de").sentence(error).startswith("Die Anlage kann das gerade nicht anbieten")
     assert "token" not in wording("en").sentence(RefusedError("it takes 3 tokens"))
 
 
-async def test_a_switch_outlasts_the_browsers_setting(town: Town, tmp_path: Path) -> None:
+async def test_chosen_language_overrides_the_browser_setting_on_later_pages(
+    town: Town, tmp_path: Path
+) -> None:
     async with visiting(town, tmp_path) as (_, phone):
         phone.session.headers["Accept-Language"] = "de-DE,de;q=0.9"
         assert "mill, Ladepunkt left" in await phone.load("/at/mill/left")

@@ -30,7 +30,7 @@ def variables(css: str) -> dict[str, str]:
     return dict(re.findall("--([a-z-]+): (#[0-9a-f]{6})", css))
 
 
-def test_all_text_is_readable_with_any_colour() -> None:
+def test_text_has_enough_contrast_with_any_brand_colour() -> None:
     style = (CATALOGUES.parent / "templates/style.css").read_text()
     light, dark = map(variables, style.split("prefers-color-scheme: dark"))
     assert (light["page"], dark["panel"]) == (LIGHT_PAGE, DARK_PANEL)
@@ -78,7 +78,7 @@ async def test_a_visitor_can_keep_a_page_from_reloading(town: Town, tmp_path: Pa
 @pytest.mark.parametrize(
     ("key", "value"), [("colour", "red; }"), ("language", "no"), ("logo", "kiosk.key")]
 )
-def test_an_impossible_look_is_refused(key: str, value: str) -> None:
+def test_invalid_colour_language_or_logo_setting_is_refused(key: str, value: str) -> None:
     with pytest.raises(ValueError, match=f"^{key} must be"):
         KioskSettings(**USUAL, **{key: value})
 

@@ -65,8 +65,10 @@ async def ask_to_link(phone: Phone) -> None:
 
 
 @pytest.mark.parametrize("is_car", [False, True])
-async def test_the_visitor_links_while_a_stranger_asks_too(street: Street, *, is_car: bool) -> None:
-    """The stranger is far away. A card needs no cable."""
+async def test_visitor_can_link_an_id_while_another_link_request_is_pending(
+    street: Street, *, is_car: bool
+) -> None:
+    """The other request comes from far away. A card needs no cable."""
     car = replace(TAP, is_car=True, plugged_before_s={"left": 0})
     async with phone_of(street.settings) as anna, phone_of(street.settings) as stranger:
         card, _ = await street.hold(anna), await street.hold(stranger)
@@ -80,7 +82,7 @@ async def test_the_visitor_links_while_a_stranger_asks_too(street: Street, *, is
         assert list(await street.ids.allowances(street.ids.hash_of(TAP.token))) == [card]
 
 
-async def test_the_page_names_another_link(street: Street) -> None:
+async def test_page_warns_if_the_id_is_also_linked_to_another_card(street: Street) -> None:
     async with phone_of(street.settings) as anna:
         await link(street.ids, street.readers, await street.hold(anna))
         street.ids.expect("ben", seller="mill", place="left", daily_limit=1)
@@ -100,7 +102,9 @@ async def test_nothing_is_linked_if_two_ids_are_read(street: Street) -> None:
         assert not await street.ids.linked_to(card)
 
 
-async def test_a_link_shows_its_spending_and_expires(street: Street) -> None:
+async def test_id_link_shows_its_spending_expires_and_can_be_renewed_or_removed(
+    street: Street,
+) -> None:
     """Its owner renews it at home, with the prepaid card's code; the car's buyer cannot."""
     at, ids, clock = street.at, street.ids, street.at.town.clock
     async with phone_of(street.settings) as anna:

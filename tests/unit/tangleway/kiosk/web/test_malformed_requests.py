@@ -41,7 +41,9 @@ async def test_an_unreadable_form_is_refused(
     assert caplog.text == ""
 
 
-async def test_a_new_phone_can_open_any_page(town: Town, tmp_path: Path) -> None:
+async def test_any_page_opens_without_a_server_error_on_a_phone_without_cookies(
+    town: Town, tmp_path: Path
+) -> None:
     """Somebody sends the address to a friend."""
     async with (
         town.playing(limit_s=100_000),
@@ -81,7 +83,7 @@ async def test_a_bug_is_logged_without_the_phones_address(
     assert "127.0.0.1" not in caplog.text
 
 
-def test_proxies_may_name_ipv4_visitors_by_mapped_addresses() -> None:
+def test_ipv4_mapped_addresses_from_a_proxy_count_as_separate_clients() -> None:
     """Otherwise all of them would count as one client, and one could delay the others."""
     named = [
         Mock(remote="127.0.0.1", headers=CIMultiDict({"X-Forwarded-For": f"::ffff:{each}"}))

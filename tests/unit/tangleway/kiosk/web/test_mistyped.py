@@ -24,7 +24,7 @@ def asks_again(phone: Phone, reason: str, typed: str) -> bool:
 
 
 @pytest.mark.parametrize("page", ["/at/mill/left", "/at/square"])
-async def test_a_mistyped_code_is_corrected_in_the_same_form(
+async def test_mistyped_card_code_can_be_corrected_in_the_same_form(
     town: Town, tmp_path: Path, page: str
 ) -> None:
     async with visiting(town, tmp_path) as (at, phone):
@@ -39,7 +39,9 @@ async def test_a_mistyped_code_is_corrected_in_the_same_form(
         assert "/sale/" in phone.address
 
 
-async def test_the_way_out_survives_a_mistyped_code(town: Town, tmp_path: Path) -> None:
+async def test_exit_payment_can_be_retried_after_a_mistyped_code(
+    town: Town, tmp_path: Path
+) -> None:
     """The card has used up its money, so the visitor types the code of another one."""
     async with town.playing(limit_s=100_000), open_shop(town, car_park(pricing=SAME_PRICE)) as shop:
         async with town_kiosk(town, "square") as at:
@@ -66,7 +68,9 @@ async def test_the_way_out_survives_a_mistyped_code(town: Town, tmp_path: Path) 
             assert not shop.backend.cars
 
 
-async def test_a_scanned_code_that_is_unknown_can_be_typed(town: Town, tmp_path: Path) -> None:
+async def test_unknown_scanned_card_code_can_be_corrected_by_typing(
+    town: Town, tmp_path: Path
+) -> None:
     async with visiting(town, tmp_path) as (at, phone):
         await phone.load(f"/card/{WRONG}")
         assert asks_again(phone, "This code is not known here: check it.", WRONG)
@@ -75,7 +79,9 @@ async def test_a_scanned_code_that_is_unknown_can_be_typed(town: Town, tmp_path:
         assert "Now scan the code" in await phone.tap(code=await at.cards.issue(GRANT))
 
 
-async def test_a_daily_limit_is_corrected_in_the_same_form(town: Town, tmp_path: Path) -> None:
+async def test_invalid_daily_limit_can_be_corrected_in_the_same_form(
+    town: Town, tmp_path: Path
+) -> None:
     """The keyboards of many phones have a comma in place of the point."""
     async with visiting(town, tmp_path) as (at, phone):
         await phone.load(f"/card/{await at.cards.issue(GRANT)}")
@@ -89,10 +95,10 @@ async def test_a_daily_limit_is_corrected_in_the_same_form(town: Town, tmp_path:
         assert "hold your card to the reader" in shown
 
 
-async def test_an_old_page_shows_the_new_price(
+async def test_expired_form_asks_to_check_the_price_and_then_works(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The browser has kept it since yesterday."""
+    """The browser has kept the page since yesterday."""
     async with visiting(town, tmp_path) as (at, phone):
         code = await at.cards.issue(GRANT)
         await phone.load("/at/mill/left")
@@ -105,7 +111,7 @@ async def test_an_old_page_shows_the_new_price(
         assert "/sale/" in phone.address
 
 
-async def test_after_an_empty_card_the_button_back_takes_a_full_one(
+async def test_going_back_after_an_empty_card_allows_paying_with_another_card(
     town: Town, tmp_path: Path
 ) -> None:
     async with visiting(town, tmp_path) as (at, phone):
@@ -121,7 +127,9 @@ async def test_after_an_empty_card_the_button_back_takes_a_full_one(
         await phone.until('value="stop"')
 
 
-async def test_no_page_is_a_dead_end(town: Town, tmp_path: Path) -> None:
+async def test_error_pages_offer_a_link_or_instructions_to_continue(
+    town: Town, tmp_path: Path
+) -> None:
     """An address is mistyped, or a button was tapped twice."""
     async with visiting(town, tmp_path) as (_, phone):
         for page in ("/at/mil/left", "/sale/none", "/forget"):

@@ -45,7 +45,7 @@ async def connections(
 
 
 @pytest.mark.parametrize("sent", [b"", b"GET / HTTP/1.1\r\nHost:", form(THIEF)[:-1]])
-async def test_a_visitor_behind_the_same_address_gets_the_page(
+async def test_visitor_is_served_while_the_same_ip_address_holds_many_connections(
     page: tuple[OnePage, int], sent: bytes
 ) -> None:
     """A car park's Wi-Fi has one address for all. The server closes what has waited longest."""
@@ -60,7 +60,7 @@ async def test_a_visitor_behind_the_same_address_gets_the_page(
         assert open_ones() >= MOST - 2
 
 
-async def test_one_client_pushes_out_no_other_behind_a_web_server(
+async def test_flood_from_one_client_behind_a_proxy_closes_no_other_clients_connection(
     page: tuple[OnePage, int],
 ) -> None:
     """A visitor's form is still on its way when somebody else begins many."""
@@ -74,7 +74,9 @@ async def test_one_client_pushes_out_no_other_behind_a_web_server(
     writer.close()
 
 
-async def test_an_answer_that_takes_time_arrives(page: tuple[OnePage, int]) -> None:
+async def test_slow_response_is_delivered_during_a_connection_flood(
+    page: tuple[OnePage, int],
+) -> None:
     """A site answers slowly; meanwhile, somebody behind the same address opens connections."""
     served, port = page
     served.may_answer.clear()
@@ -88,7 +90,7 @@ async def test_an_answer_that_takes_time_arrives(page: tuple[OnePage, int]) -> N
 
 
 @pytest.mark.parametrize("thiefs_card", ["", "thief"])
-async def test_a_card_keeps_its_connection_at_a_shared_address(
+async def test_connection_with_a_known_card_survives_a_flood_from_the_same_address(
     page: tuple[OnePage, int], thiefs_card: str
 ) -> None:
     """Its form has been on its way for longer than all others."""
@@ -103,7 +105,9 @@ async def test_a_card_keeps_its_connection_at_a_shared_address(
     writer.close()
 
 
-async def test_a_newcomer_has_time_to_send_its_request(page: tuple[OnePage, int]) -> None:
+async def test_new_connection_is_not_evicted_before_it_can_send_its_request(
+    page: tuple[OnePage, int],
+) -> None:
     """All other connections of its address wait for their answers."""
     served, port = page
     served.may_answer.clear()
@@ -120,7 +124,7 @@ async def test_a_newcomer_has_time_to_send_its_request(page: tuple[OnePage, int]
 
 
 @pytest.mark.parametrize("sent", [b"", b"GET / HTTP/1.1\r\nHost:"])
-async def test_a_connection_without_a_request_ends(
+async def test_connection_without_complete_headers_times_out(
     page: tuple[OnePage, int], monkeypatch: pytest.MonkeyPatch, sent: bytes
 ) -> None:
     _, port = page
@@ -130,7 +134,7 @@ async def test_a_connection_without_a_request_ends(
             assert await reader.read() == b""
 
 
-async def test_a_form_without_an_end_is_refused(
+async def test_incomplete_form_body_times_out_with_408(
     page: tuple[OnePage, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     _, port = page
@@ -139,7 +143,7 @@ async def test_a_form_without_an_end_is_refused(
         assert b"408" in await reader.readline()
 
 
-async def test_an_answered_connection_stays_open(
+async def test_connection_is_kept_alive_after_its_response(
     page: tuple[OnePage, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A web server in front of the kiosk uses it again."""

@@ -31,10 +31,10 @@ async def charge(at: TownKiosk, phone: Phone, **fields: str) -> None:
 
 
 @pytest.mark.parametrize("is_own", [False, True])
-async def test_only_an_own_phone_remembers_a_card(
+async def test_phone_remembers_a_card_only_if_the_visitor_opts_in(
     town: Town, tmp_path: Path, *, is_own: bool
 ) -> None:
-    """A borrowed one pays for this visit alone."""
+    """A borrowed phone pays for one charge only."""
     async with (
         town.playing(limit_s=100_000),
         open_shop(town, charger()),
@@ -54,7 +54,7 @@ async def test_only_an_own_phone_remembers_a_card(
             assert "type the code on your prepaid card" in refused.lower()
 
 
-async def test_only_a_sealed_card_spares_a_connection(
+async def test_only_a_signed_card_cookie_counts_as_a_separate_client_in_the_queue(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     payers, turn = [], Turns.turn
@@ -83,10 +83,9 @@ async def test_only_a_sealed_card_spares_a_connection(
         assert payers[-1] == ""
 
 
-async def test_a_phone_forgets_its_card(
+async def test_card_cookie_is_removed_on_request_and_expires_after_a_month(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It does when its owner wants that; a copied cookie is worth nothing after a month."""
     async with (
         town.playing(limit_s=1_000_000),
         open_shop(town, charger()),
@@ -114,7 +113,7 @@ async def test_a_phone_forgets_its_card(
         assert not await knows_card(thief, "/at/mill/left")
 
 
-async def test_the_address_of_a_scanned_card_expires(
+async def test_url_of_a_scanned_card_expires(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It stays in the history of a phone that may be borrowed."""
@@ -130,8 +129,10 @@ async def test_the_address_of_a_scanned_card_expires(
         assert "too old" in await phone.load()
 
 
-async def test_a_borrowed_phone_shows_its_visitor_the_way_out(town: Town, tmp_path: Path) -> None:
-    """Whoever has closed the page scans the code at the exit, and need not type another one."""
+async def test_phone_that_does_not_remember_the_card_still_finds_its_parking_session(
+    town: Town, tmp_path: Path
+) -> None:
+    """The visitor scans the code at the exit, and need not type the card's code again."""
     async with (
         town.playing(limit_s=100_000),
         open_shop(town, car_park()) as shop,
@@ -149,8 +150,10 @@ async def test_a_borrowed_phone_shows_its_visitor_the_way_out(town: Town, tmp_pa
         assert not await knows_card(phone, "/at/square")
 
 
-async def test_a_borrowed_phone_shows_no_other_visit(town: Town, tmp_path: Path) -> None:
-    """Otherwise its owner could leave a car park with the stay of somebody who has charged."""
+async def test_borrowed_phone_cannot_see_the_cards_other_sessions(
+    town: Town, tmp_path: Path
+) -> None:
+    """Otherwise its owner could leave a car park on the visitor's parking session."""
     async with (
         town.playing(limit_s=100_000),
         open_shop(town, charger()),
@@ -173,7 +176,9 @@ async def test_a_borrowed_phone_shows_no_other_visit(town: Town, tmp_path: Path)
         assert "I am at the exit" in await own.load("/at/square")
 
 
-async def test_a_planted_card_collects_no_money(town: Town, tmp_path: Path) -> None:
+async def test_own_card_cannot_be_merged_into_a_card_planted_by_a_fake_qr_code(
+    town: Town, tmp_path: Path
+) -> None:
     """A false code leads to a thief's card; then the visitor scans their own."""
     async with (
         town.playing(limit_s=100_000),
@@ -189,8 +194,9 @@ async def test_a_planted_card_collects_no_money(town: Town, tmp_path: Path) -> N
         assert await at.cards.balance(await at.cards.find(own) or "") == GRANT
 
 
-async def test_a_false_code_lets_nobody_pay_for_another_stay(town: Town, tmp_path: Path) -> None:
-    """It leads to the page on which somebody else owes money."""
+async def test_link_to_another_visitors_parking_debt_requires_their_card_code(
+    town: Town, tmp_path: Path
+) -> None:
     async with town.playing(limit_s=100_000), open_shop(town, car_park()):
         async with (
             town_kiosk(town, "square") as at,

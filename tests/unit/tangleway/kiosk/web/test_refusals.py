@@ -43,30 +43,30 @@ def visitor_at(request, monkeypatch, tmp_path):
     return visit
 
 
-async def test_a_charger_says_why_it_refuses(visitor_at):
+async def test_page_shows_why_a_charger_refuses(visitor_at):
     async with visitor_at(MILL) as (shop, _, phone):
         assert "This site has no such place" in await phone.load("/at/mill/middle")
         shop.backend.site.outlets["left"].break_down("Stecker kaputt")
         assert "This outlet is out of order" in await phone.load("/at/mill/left")
 
 
-async def test_a_full_car_park_says_so(visitor_at):
+async def test_page_shows_that_the_car_park_is_full(visitor_at):
     async with visitor_at(car_park(bays=1)) as (_, at, phone):
         await at.park(await at.card())
         await at.town.clock.sleep(60)
         assert "This car park is full" in await phone.load("/at/square")
 
 
-async def test_a_car_park_warns_of_an_emergency(visitor_at):
+async def test_page_shows_that_the_car_park_is_open_for_an_emergency(visitor_at):
     async with visitor_at(car_park()) as (shop, _, phone):
         shop.backend.turned_away = TURNED_AWAY[SiteStanding.ALL_OPEN]
         assert "This site is open in an emergency: do" in await phone.load("/at/square")
 
 
-def test_each_cause_has_a_reason():
+def test_every_refusal_cause_maps_to_a_reason_for_visitors():
     assert all(reason_of(CodedReason("Stecker kaputt", cause)) for cause in Cause)
 
 
-def test_a_cause_counts_before_the_sentence_and_the_code_of_the_stop():
+def test_cause_code_takes_precedence_over_the_text_and_the_stop_code():
     why = CodedReason("all bays are taken", Cause.NO_CABLE)
     assert reason_of(why, stopped="cable") is Reason.NO_CABLE

@@ -14,7 +14,7 @@ from tests.support.town.town import Town
 pytestmark = pytest.mark.heavy
 
 
-async def test_a_site_that_is_offline_names_no_command(town: Town, tmp_path: Path) -> None:
+async def test_page_shows_that_the_site_is_offline(town: Town, tmp_path: Path) -> None:
     async with (
         town.playing(limit_s=100_000),
         town_kiosk(town, "mill") as at,
@@ -24,7 +24,7 @@ async def test_a_site_that_is_offline_names_no_command(town: Town, tmp_path: Pat
         assert "This site is offline now" in await phone.load("/at/mill/left")
 
 
-async def test_an_outlet_that_is_faulted_shows_no_internals(
+async def test_page_of_a_faulted_outlet_shows_no_internal_details(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The staff sees the cause on the dashboard."""
@@ -42,7 +42,9 @@ async def test_an_outlet_that_is_faulted_shows_no_internals(
         assert "192.0.2.1" not in shown
 
 
-async def test_the_limit_of_a_charge_keeps_no_car_out(town: Town, tmp_path: Path) -> None:
+async def test_spending_limit_for_charges_does_not_apply_to_parking(
+    town: Town, tmp_path: Path
+) -> None:
     async with (
         town.playing(limit_s=100_000),
         open_shop(town, car_park(pricing=SAME_PRICE)),
@@ -54,7 +56,7 @@ async def test_the_limit_of_a_charge_keeps_no_car_out(town: Town, tmp_path: Path
         assert "Park for up to" in await phone.load("/at/square")
 
 
-def test_a_limit_without_quotes_is_no_limit_in_tokens() -> None:
+def test_unquoted_small_number_as_the_limit_setting_is_refused() -> None:
     card = {"card": "a", "sellers": ("mill",), "address": "http://a"}
     with pytest.raises(ValueError, match="write tokens in quotes"):
         KioskSettings(**card, up_to=5)

@@ -14,15 +14,13 @@ from tangleway.node import NodeSettings
 from tests.support.patience import PATIENCE_S
 
 
-def test_one_seed_gives_one_plan() -> None:
-    """The same seed kills the same processes at the same moments, another one others."""
+def test_kill_plan_is_determined_by_its_seed() -> None:
     first, again, other = (list(islice(planned_kills(seed, ["city"]), 50)) for seed in (7, 7, 8))
     assert first == again
     assert first != other
 
 
-def test_every_moment_comes_up() -> None:
-    """Within two hundred rounds each process is killed in the middle of everything."""
+def test_kill_plan_covers_every_process_and_every_crash_moment() -> None:
     kills = list(islice(planned_kills(1, ["city", "auditor"]), 200))
     assert {kill.victim for kill in kills} == {"node", "city", "auditor"}
     counted = Counter(kill.moment for kill in kills)
@@ -31,14 +29,12 @@ def test_every_moment_comes_up() -> None:
         assert 1 <= len(kill.delays_s) <= (STARTS_MAX if kill.moment is Moment.STARTING else 1)
 
 
-def test_without_validators_the_node_is_killed() -> None:
-    """There is always somebody to kill."""
+def test_without_validators_only_the_node_is_killed() -> None:
     assert {kill.victim for kill in islice(planned_kills(1, []), 20)} == {"node"}
 
 
 @pytest.mark.heavy
-def test_a_process_that_ended_by_itself_is_found(tmp_path: Path) -> None:
-    """A node that can not start is no victim of ours: its last words are told."""
+def test_process_that_exits_by_itself_is_reported_with_its_error_output(tmp_path: Path) -> None:
     settings = NodeSettings(network="n", key_file="missing", genesis_file="g", data="data")
     victim = SiteProcess("node", folder=tmp_path, module="tangleway.node", settings=settings)
     victim.spawn()
@@ -49,8 +45,7 @@ def test_a_process_that_ended_by_itself_is_found(tmp_path: Path) -> None:
         carry_out(kill, victim)
 
 
-def test_a_process_that_says_nothing_is_given_up(tmp_path: Path) -> None:
-    """Waiting has an end, and what was started is ended."""
+def test_waiting_for_a_process_that_never_gets_ready_times_out(tmp_path: Path) -> None:
     settings = NodeSettings(network="n", key_file="missing", genesis_file="g", data="data")
     victim = SiteProcess("node", folder=tmp_path, module="timeit", settings=settings)
     victim.spawn()
@@ -61,8 +56,7 @@ def test_a_process_that_says_nothing_is_given_up(tmp_path: Path) -> None:
     assert time.monotonic() - begin_s < PATIENCE_S
 
 
-def test_the_report_names_what_was_found() -> None:
-    """People read what was done, what is wrong, and where to look."""
+def test_crash_report_lists_rounds_kills_findings_and_the_data_folder() -> None:
     report = CrashReport(
         ok=False,
         seed=7,

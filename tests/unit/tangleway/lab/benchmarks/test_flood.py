@@ -36,8 +36,7 @@ def order(kind: FloodKind, traffic: Traffic) -> FloodOrder:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("kind", list(SEEN))
-def test_the_ledger_sees_what_the_name_says(kind: FloodKind) -> None:
-    """Good ones are accepted, all others refused for the reason meant."""
+def test_each_flood_kind_gets_its_intended_ledger_verdict(kind: FloodKind) -> None:
     traffic = Traffic()
     ledger = Ledger(traffic.genesis)
     at = int(traffic.genesis["issued_at"]) + 1_000_000
@@ -53,14 +52,13 @@ def test_the_ledger_sees_what_the_name_says(kind: FloodKind) -> None:
 
 
 @pytest.mark.parametrize("kind", [FloodKind.VALID, FloodKind.SINGLES, FloodKind.PAYLOADS])
-def test_what_can_not_be_sent_twice_is_signed_for_the_whole_time(kind: FloodKind) -> None:
+def test_non_repeatable_floods_are_presigned_for_the_whole_duration(kind: FloodKind) -> None:
     """A second's worth is there, rounded up to whole messages."""
     total = sum(message.records for message in messages(order(kind, Traffic())))
     assert 200 <= total < 200 + 64
 
 
 @pytest.mark.parametrize("kind", [FloodKind.LOG_READERS, FloodKind.DEAF_READERS])
-def test_readers_ask(kind: FloodKind) -> None:
-    """They hand nothing in."""
+def test_reader_floods_send_log_queries_and_no_transactions(kind: FloodKind) -> None:
     (first,) = islice(messages(order(kind, Traffic())), 1)
     assert (first.header["type"], first.frames, first.records) == ("ask_log", [], 1)

@@ -31,8 +31,7 @@ def row(text: str, name: str) -> list[str]:
     return [cell.strip() for cell in line.split(" | ")]
 
 
-def test_every_figure_has_its_row() -> None:
-    """What was not measured is called so; what was has bar, figures, ratio and verdict."""
+def test_every_metric_has_a_row_with_its_result_or_not_measured() -> None:
     text = page_text({"node": document(RATE)}, Notes(), folder="performance")
     for name in set(MEANINGS) - {"node.throughput"}:
         assert row(text, name)[1] == "not measured"
@@ -56,14 +55,15 @@ def test_every_figure_has_its_row() -> None:
         (summarize("node.singly", [1.0], unit="1/s"), {}, "not judged: no reference"),
     ],
 )
-def test_a_ratio_is_judged_for_the_processor_at_hand(result, machine, verdict) -> None:
+def test_ratio_is_compared_with_the_target_for_the_measured_processor(
+    result, machine, verdict
+) -> None:
     text = page_text({"any": document(result, **machine)}, Notes(), folder="performance")
     assert row(text, result.name)[-1] == verdict
     assert ("Missed targets" in text) is ("missed" in verdict)
 
 
-def test_misses_are_explained() -> None:
-    """Each missed figure has its note, or is said to have none."""
+def test_missed_target_is_shown_with_its_note_or_as_unexplained() -> None:
     notes = Notes(
         notes=(FigureNote(figures=("node",), where="Signatures take it.", tried="Lanes."),)
     )
@@ -74,16 +74,14 @@ def test_misses_are_explained() -> None:
     assert "The cause is not known" in page_text(documents, Notes(), folder="performance")
 
 
-def test_a_disturbed_machine_is_named() -> None:
-    """Figures that were taken beside other work say so."""
+def test_page_mentions_high_machine_load_during_the_measurement() -> None:
     quiet = page_text({"node": document(RATE)}, Notes(), folder="performance")
     assert "shared the cores" not in quiet
     text = page_text({"node": document(RATE, load=3.7)}, Notes(), folder="performance")
     assert "load was up to 3.7" in " ".join(text.split())
 
 
-def test_the_benchmark_that_a_figure_is_named_after_has_it() -> None:
-    """A figure that several documents have is taken from its own benchmark."""
+def test_metric_in_several_result_files_is_taken_from_its_own_benchmark() -> None:
     other = summarize("node.throughput", [1.0], unit="records/s")
     documents = {"ant": document(other), "node": document(RATE), "zoo": document(other)}
     assert (
@@ -92,8 +90,7 @@ def test_the_benchmark_that_a_figure_is_named_after_has_it() -> None:
     )
 
 
-def test_the_profile_adds_up() -> None:
-    """The parts of a transfer's time stand in a table with their sum."""
+def test_time_profile_table_lists_the_components_and_their_sum() -> None:
     parts = [
         summarize("parts.signatures", [30.0], unit="us/record"),
         summarize("parts.log", [10.0], unit="us/record"),
@@ -103,8 +100,7 @@ def test_the_profile_adds_up() -> None:
     assert "| all | 40 |" in text
 
 
-def test_page_and_picture_are_written(tmp_path: Path) -> None:
-    """The page stands beside the folder, the picture in it; both again give the same."""
+def test_page_and_chart_are_written_reproducibly(tmp_path: Path) -> None:
     folder = tmp_path / "performance"
     folder.mkdir()
     (folder / "node.json").write_bytes(encode(document(RATE)))
@@ -124,8 +120,7 @@ def test_page_and_picture_are_written(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["node.json", "notes.toml"])
-def test_a_broken_file_is_named(tmp_path: Path, name: str) -> None:
-    """A file that is none of ours ends it, and nothing is written."""
+def test_corrupt_input_file_is_reported_and_no_page_is_written(tmp_path: Path, name: str) -> None:
     folder = tmp_path / "performance"
     folder.mkdir()
     (folder / name).write_text("[[")
@@ -134,8 +129,7 @@ def test_a_broken_file_is_named(tmp_path: Path, name: str) -> None:
     assert not (tmp_path / "performance.md").exists()
 
 
-def test_the_picture_shows_kept_promises_on_one_side(tmp_path: Path) -> None:
-    """That holds for upper limits as for lower ones."""
+def test_chart_shows_met_targets_above_1x_for_upper_and_lower_limits(tmp_path: Path) -> None:
     folder = tmp_path / "performance"
     folder.mkdir()
     (folder / "any.json").write_bytes(encode(document(RATE, times("site.syncs", 0.5))))
@@ -144,14 +138,13 @@ def test_the_picture_shows_kept_promises_on_one_side(tmp_path: Path) -> None:
     assert words[-4:] == ["node.throughput", "0.4x, missed", "site.syncs", "2x, met"]
 
 
-def test_a_folder_without_measurements_is_named(tmp_path: Path) -> None:
-    """No page is made of nothing, and the sentence says how measurements are made."""
+def test_folder_without_measurements_raises_and_writes_no_page(tmp_path: Path) -> None:
     with pytest.raises(BenchFileError, match="has no measurements: run `tangleway bench all"):
         write_page(tmp_path)
     assert list(tmp_path.parent.glob(f"{tmp_path.name}*")) == [tmp_path]
 
 
-def test_a_row_shows_one_run():
+def test_row_shows_the_figures_of_the_run_with_the_median_ratio():
     """The median figure is 30, but the run with the median ratio had 40."""
     result = summarize(
         "node.throughput", [10, 30, 40], unit="s", peer_name="p", peer_figures=[10, 10, 20]

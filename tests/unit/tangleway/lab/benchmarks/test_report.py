@@ -22,15 +22,13 @@ from tangleway.lab.benchmarks.report import _cpu_name
 MACHINE = Machine(cpu="Abacus 3", cores=2, python="CPython 3.11.7", os="Linux 6.1")
 
 
-def test_measure_runs_as_often_as_told() -> None:
-    """Each run gives one figure, in order."""
+def test_measure_returns_one_figure_per_requested_run() -> None:
     figures = iter([5.0, 7.0, 6.0])
     assert measure(lambda: next(figures), runs=2) == [5.0, 7.0]
     assert next(figures) == 6.0
 
 
-def test_summary_without_a_peer() -> None:
-    """Median and extremes stand alone where there is nothing to compare with."""
+def test_summary_without_a_baseline_has_median_and_extremes_but_no_ratio() -> None:
     result = summarize("node.transfers", [3.0, 1.0, 2.0], unit="transfers/s")
     assert result == Result(
         name="node.transfers", unit="transfers/s", median=2.0, min=1.0, max=3.0, runs=3
@@ -39,7 +37,7 @@ def test_summary_without_a_peer() -> None:
     assert result.ratio is None
 
 
-def test_ratio_is_taken_run_by_run() -> None:
+def test_ratio_to_the_baseline_is_computed_per_run() -> None:
     """A run in which the whole machine was slow does not change the ratio."""
     result = summarize(
         "x", [20.0, 2.0, 22.0], unit="1/s", peer_name="peer", peer_figures=[10.0, 1.0, 11.0]
@@ -48,13 +46,13 @@ def test_ratio_is_taken_run_by_run() -> None:
     assert result.ratio == 2.0
 
 
-def test_each_figure_needs_one_of_the_peer() -> None:
-    """Figures that were not taken in the same runs can not be compared."""
+def test_summary_needs_one_baseline_figure_per_run() -> None:
+    """Figures that were not taken in the same runs cannot be compared."""
     with pytest.raises(ValueError, match="shorter"):
         summarize("x", [1.0, 2.0], unit="1/s", peer_name="peer", peer_figures=[1.0])
 
 
-def test_document_is_the_documented_json() -> None:
+def test_report_is_encoded_in_the_documented_json_format() -> None:
     """The keys are those that readers rely on, the schema first."""
     results = [
         summarize("a", [1.0], unit="s"),
@@ -105,8 +103,7 @@ def test_table_is_aligned_plain_text() -> None:
     ]
 
 
-def test_machine_is_described() -> None:
-    """Every fact about the machine at hand is known."""
+def test_machine_description_has_cpu_cores_python_and_os() -> None:
     machine = this_machine()
     assert machine.cores >= 1
     assert all([machine.cpu, machine.python, machine.os])

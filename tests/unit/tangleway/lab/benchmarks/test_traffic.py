@@ -26,8 +26,7 @@ def accepted(traffic: Traffic, *submissions: list[bytes]) -> set[int]:
 
 
 @pytest.mark.heavy
-def test_all_of_it_is_accepted() -> None:
-    """Payments together, one by one, and of one account apart do not get in each other's way."""
+def test_all_kinds_of_generated_payments_are_accepted_when_mixed() -> None:
     traffic = Traffic()
     together = traffic.combined_payments(2 * TOGETHER)
     one_by_one, apart = traffic.single_payments(3), traffic.payments_of_one(2)
@@ -35,8 +34,7 @@ def test_all_of_it_is_accepted() -> None:
     assert accepted(traffic, together, one_by_one, apart, again) == {Verdict.ACCEPTED}
 
 
-def test_a_stretch_is_what_the_builder_writes() -> None:
-    """A record of the row is the one that `transfer` signs, byte by byte."""
+def test_bulk_signed_payment_equals_the_transfer_builders_bytes() -> None:
     traffic = Traffic()
     number = ACCOUNTS + 5
     [record] = parse_records(sign_payments(b"".join(traffic.parents), number, 1))
@@ -56,8 +54,7 @@ def test_a_stretch_is_what_the_builder_writes() -> None:
 
 
 @pytest.mark.parametrize("number", [0, 1, -1])
-def test_accounts_apart_are_not_in_the_row(number: int) -> None:
-    """Who pays on his own has money, and is nobody of the row."""
+def test_standalone_accounts_are_funded_and_separate_from_the_bulk_accounts(number: int) -> None:
     traffic = Traffic()
     key, row = KeyPair.from_seed(traffic.seed(number)).public_key, traffic.keys()
     assert key not in {one.tobytes() for one in row}

@@ -10,8 +10,7 @@ from tangleway.lab.benchmarks.workload import AT_US, Town
 
 
 @pytest.mark.heavy
-def test_every_figure_stands_beside_the_peer(monkeypatch) -> None:
-    """All results are there, positive, and compared with what was measured in the same runs."""
+def test_every_result_is_positive_and_compared_with_a_baseline(monkeypatch) -> None:
     monkeypatch.setattr("tangleway.lab.benchmarks.validator.SECONDS_QUICK", 0)  # one attempt each
     steps = []
     options = Options(runs=2, is_quick=True, progress=lambda *step: steps.append(step))
@@ -35,16 +34,14 @@ def test_every_figure_stands_beside_the_peer(monkeypatch) -> None:
 
 
 @pytest.mark.heavy
-def test_the_readable_rules_alone() -> None:
-    """They are about as slow as the signature check in them, whatever else the machine does."""
+def test_reference_rules_benchmark_is_about_as_fast_as_its_signature_check() -> None:
     [result] = run_rules(Options(runs=2, is_quick=True))
     assert result.name == "rules.reference"
     assert result.ratio is not None
     assert 0.05 < result.ratio < 20
 
 
-def test_the_same_town_writes_the_same_bytes() -> None:
-    """A workload does not depend on chance."""
+def test_generated_workload_is_deterministic() -> None:
     assert Town(5).independent(8).tobytes() == Town(5).independent(8).tobytes()
     assert parse_records(Town(3).contended(4).tobytes()).shape == (4,)
 
@@ -55,8 +52,7 @@ def _refusals(town: Town, records: Records) -> list[Verdict]:
     return [verdict for verdict in verdicts if verdict != Verdict.ACCEPTED]
 
 
-def test_payments_are_accepted() -> None:
-    """Both workloads are accepted whole, by the readable rules, too."""
+def test_independent_and_contended_workloads_are_fully_accepted() -> None:
     town, hub_town = Town(20), Town(20)
     assert _refusals(town, town.independent(64)) == []
     contended = hub_town.contended(64)
@@ -64,7 +60,7 @@ def test_payments_are_accepted() -> None:
     assert not hub_town.ledger().apply(contended, at=AT_US).any()
 
 
-def test_hub_spends_what_it_just_got() -> None:
+def test_hub_account_in_the_contended_workload_spends_only_what_it_just_received() -> None:
     """The hub has no account before its first income, and is empty after every payment."""
     town = Town(20)
     contended = town.contended(8)

@@ -48,8 +48,7 @@ def witness() -> Witness:
     return witness
 
 
-def test_the_same_again_is_right(witness: Witness) -> None:
-    """Whatever is told again as it was told before is no finding."""
+def test_consistent_repeated_reports_cause_no_finding(witness: Witness) -> None:
     witness.read([entry(2, 5)], source="the log")
     witness.receive(IDS[3].tobytes(), 3, source="an answer")
     witness.check_size(5, source="the node")
@@ -60,8 +59,7 @@ def test_the_same_again_is_right(witness: Witness) -> None:
     assert witness.latest()[-1] == IDS[4].tobytes()
 
 
-def test_a_record_that_moves_is_found(witness: Witness) -> None:
-    """One id has one position, and one position one id."""
+def test_moved_transaction_or_reused_position_is_detected(witness: Witness) -> None:
     witness.receive(IDS[3].tobytes(), 9, source="an answer")
     witness.receive(bytes(32), 4, source="an event")
     moved, reused = witness.findings
@@ -71,23 +69,20 @@ def test_a_record_that_moves_is_found(witness: Witness) -> None:
     )
 
 
-def test_a_lost_record_is_found(witness: Witness) -> None:
-    """A log is not shorter than what was told to be accepted."""
+def test_accepted_transaction_missing_from_the_log_is_detected(witness: Witness) -> None:
     witness.receive(bytes(32), 6, source="an answer")
     witness.check_size(6, source="the node")
     [finding] = witness.findings
     assert finding == "the node: the log has 6 transactions, but one at 6 was reported as accepted"
 
 
-def test_a_gap_in_the_log_is_found() -> None:
-    """A log gives out its records one behind the other."""
+def test_gap_in_the_log_is_detected() -> None:
     witness = Witness(POLICY)
     witness.read([entry(0, 2), entry(3, 5)], source="the log")
     assert witness.findings == ["the log: the log continues at 3 after 2"]
 
 
-def test_what_was_pruned_is_known_by_what_was_told() -> None:
-    """A log that has let go of its beginning is whole where all of that was told."""
+def test_pruned_log_is_verified_using_earlier_events() -> None:
     witness = Witness(POLICY)
     witness.receive_all(IDS[:3], 0, source="an event")
     witness.read([entry(3, 5)], source="the log")
@@ -96,8 +91,7 @@ def test_what_was_pruned_is_known_by_what_was_told() -> None:
     assert (witness.findings, witness.size) == ([], 5)
 
 
-def test_a_second_tree_is_found(witness: Witness) -> None:
-    """Nobody signs two trees of one size, neither the log nor a validator."""
+def test_two_signed_trees_of_the_same_size_are_detected(witness: Witness) -> None:
     right, other = checkpoint(3), checkpoint(3, root=bytes(32))
     for note in (right, other):
         line = cosign(CITY, "city", note, at_s=7)
@@ -111,8 +105,7 @@ def test_a_second_tree_is_found(witness: Witness) -> None:
     assert not witness.is_signed("city", 4)
 
 
-def test_a_tree_of_another_log_is_found(witness: Witness) -> None:
-    """What was signed once is compared with the whole log in the end."""
+def test_signed_tree_that_does_not_match_the_log_is_detected(witness: Witness) -> None:
     witness.receive_note(checkpoint(4, root=bytes(32)), source="an event")
     long = Checkpoint(network_origin("street"), 9, bytes(32))
     witness.receive_note(sign_checkpoint(LOG, long), source="an event")
@@ -123,8 +116,7 @@ def test_a_tree_of_another_log_is_found(witness: Witness) -> None:
     ]
 
 
-def test_signatures_that_count_for_nothing_are_found(witness: Witness) -> None:
-    """A forged signature is a finding, and so is a note that nobody of the policy has signed."""
+def test_forged_and_unknown_checkpoint_signatures_are_detected(witness: Witness) -> None:
     note = checkpoint(2)
     forged = Note(note.text.replace("\n2\n", "\n3\n"), note.signatures)
     witness.receive_note(forged, source="an event")
@@ -137,8 +129,8 @@ def test_signatures_that_count_for_nothing_are_found(witness: Witness) -> None:
     assert witness.signatures == 0
 
 
-def test_not_everything_is_told_in_full(witness: Witness) -> None:
-    """One fault can make thousands of findings: they are counted."""
+def test_only_the_first_20_findings_are_listed_and_the_rest_counted(witness: Witness) -> None:
+    """One fault can cause thousands of findings."""
     for place in range(100):
         witness.receive(bytes(32), place, source="an answer")
     assert len(witness.findings) == 20

@@ -7,8 +7,7 @@ import pytest
 from tangleway.lab.driver_suite import WireClock
 
 
-async def test_time_stands_still_until_the_driver_has_acted():
-    """A timer that tells a device something in a thread has told it at its own instant."""
+async def test_clock_waits_for_a_timers_thread_work_before_advancing():
     clock, reported = WireClock(0.0), []
 
     def report():
@@ -25,8 +24,7 @@ async def test_time_stands_still_until_the_driver_has_acted():
     assert timer.done()
 
 
-async def test_who_sleeps_again_is_woken_again():
-    """A loop acts at each of its instants; one that is not due sleeps on."""
+async def test_periodic_task_is_woken_at_each_of_its_deadlines():
     clock, woken = WireClock(0.0), []
 
     async def beat():
@@ -46,8 +44,8 @@ async def test_who_sleeps_again_is_woken_again():
 
 
 @pytest.mark.heavy
-async def test_who_serves_without_end_is_not_waited_for():
-    """A driver that has dialled anew goes on listening: time passes all the same."""
+async def test_clock_advances_although_a_woken_task_blocks_forever():
+    """A driver that has reconnected keeps listening."""
     clock, news = WireClock(0.0), asyncio.Event()
 
     async def serve():

@@ -31,8 +31,7 @@ class Bench:
         self.changes += 1
 
 
-async def test_a_car_comes_and_goes() -> None:
-    """Plug and unplug, with a power and a need or without."""
+async def test_plug_and_unplug_commands_change_the_simulated_car() -> None:
     bench = Bench()
     bench.outlet.switch(on=True)
     await obey("plug 3000", bench.controls)
@@ -46,8 +45,7 @@ async def test_a_car_comes_and_goes() -> None:
     assert bench.changes == 4
 
 
-async def test_it_breaks_and_is_repaired() -> None:
-    """A fault has a reason, given or usual."""
+async def test_fault_and_repair_commands_set_and_clear_the_fault() -> None:
     bench = Bench()
     await obey("fault relay welded", bench.controls)
     assert bench.outlet.fault == "relay welded"
@@ -57,8 +55,7 @@ async def test_it_breaks_and_is_repaired() -> None:
     assert bench.outlet.fault
 
 
-async def test_its_connection_is_cut_and_joined() -> None:
-    """Both are passed on to the wire."""
+async def test_cut_and_join_commands_disconnect_and_reconnect_the_fake() -> None:
     bench = Bench()
     await obey("cut", bench.controls)
     await obey("join", bench.controls)
@@ -66,16 +63,14 @@ async def test_its_connection_is_cut_and_joined() -> None:
 
 
 @pytest.mark.parametrize("line", ["plug much", "plug -1", "unplug now", "explode", "plug ²"])
-async def test_wrong_words_change_nothing(line: str) -> None:
-    """They are refused with what is wrong."""
+async def test_invalid_command_is_refused_and_changes_nothing(line: str) -> None:
     bench = Bench()
     with pytest.raises(FakeOptionError):
         await obey(line, bench.controls)
     assert (bench.changes, bench.outlet.is_plugged, bench.links) == (0, False, [])
 
 
-async def test_lines_go_on_behind_a_wrong_one() -> None:
-    """What is wrong is told, and the next line counts."""
+async def test_invalid_command_is_reported_and_the_next_line_is_executed() -> None:
     bench, reported = Bench(), list[str]()
 
     async def lines() -> AsyncIterator[str]:

@@ -5,8 +5,7 @@ from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
 from tests.support.bench_clock import BenchClock
 
 
-def test_a_bystander_tells_each_movement_once() -> None:
-    """Opening, open, closing, shut: and nothing while it stands."""
+def test_each_barrier_movement_is_printed_once() -> None:
     clock, said = BenchClock(), []
     gate = GatePhysics(clock, opens_when=True)
 
@@ -28,8 +27,8 @@ def test_a_bystander_tells_each_movement_once() -> None:
         assert look() == []
 
 
-def test_a_timer_may_end_at_a_level() -> None:
-    """Some firmware switches to a level when its timer ends, though the contact is there."""
+def test_timer_that_ends_at_a_fixed_relay_state_does_not_toggle_the_barrier() -> None:
+    """Some firmware sets a fixed state when its timer ends, even if the relay already has it."""
     clock = BenchClock()
     gate = GatePhysics(clock, opens_when=True)
     gate.ends_on = False

@@ -39,7 +39,7 @@ def verify(public_key: bytes, message: bytes, signature: bytes) -> bool:
     return total is not None and total[0] % ORDER == first
 
 
-def test_the_curve_is_the_published_one() -> None:
+def test_curve_arithmetic_matches_the_published_secp256r1_vector() -> None:
     """A published secret has its published point, and the order leads to infinity."""
     assert _multiply_point(PUBLISHED_SECRET, BASE) == PUBLISHED_POINT
     assert _multiply_point(ORDER, BASE) is None
@@ -47,8 +47,7 @@ def test_the_curve_is_the_published_one() -> None:
 
 
 @pytest.mark.heavy
-def test_a_signature_holds_for_its_message_alone() -> None:
-    """Another message, or another meter's key, does not fit."""
+def test_signature_verifies_only_for_its_message_and_key() -> None:
     meter, other = MeterKey("CP1"), MeterKey("CP2")
     signature = meter.sign(b"0.266 kWh")
     assert verify(meter.public_key, b"0.266 kWh", signature)

@@ -14,8 +14,7 @@ def outlet_with_car(clock: BenchClock, demand_w: int = 22_000) -> OutletPhysics:
     return outlet
 
 
-def test_power_is_the_least_of_car_limit_and_rating() -> None:
-    """Each of the three decides when it is the smallest."""
+def test_power_is_the_minimum_of_car_demand_limit_and_rating() -> None:
     outlet = outlet_with_car(BenchClock())
     assert outlet.power_w == 11_000
     outlet.limit(7_000)
@@ -26,8 +25,8 @@ def test_power_is_the_least_of_car_limit_and_rating() -> None:
     assert outlet.limit_w == 11_000
 
 
-def test_nothing_flows_without_contactor_car_or_health() -> None:
-    """An open contactor, no car and a fault each stop the power; a repair leaves it open."""
+def test_no_power_flows_with_an_open_contactor_a_fault_or_no_car() -> None:
+    """A repair leaves the contactor open."""
     outlet = outlet_with_car(BenchClock())
     outlet.switch(on=False)
     assert outlet.power_w == 0
@@ -43,7 +42,7 @@ def test_nothing_flows_without_contactor_car_or_health() -> None:
     assert (outlet.power_w, outlet.is_plugged) == (0, False)
 
 
-def test_register_and_session_count_exactly() -> None:
+def test_meter_register_and_session_energy_are_counted_exactly() -> None:
     """An hour at 11 kW is 11 kWh, and the session begins with the car."""
     clock = BenchClock(5.0)
     outlet = outlet_with_car(clock)
@@ -54,8 +53,8 @@ def test_register_and_session_count_exactly() -> None:
     assert (outlet.energy_wh, outlet.session_wh) == (12_000, 0)
 
 
-def test_timers_happen_at_their_instant_and_in_order() -> None:
-    """One look after all of them counts each piece at its own power."""
+def test_timers_fire_at_their_exact_time_and_in_order() -> None:
+    """A single reading after all of them counts each interval at its own power."""
     clock = BenchClock()
     outlet = outlet_with_car(clock)
     order: list[str] = []
@@ -76,8 +75,7 @@ def test_timers_happen_at_their_instant_and_in_order() -> None:
     assert order == ["halve", "stop"]
 
 
-def test_a_timer_may_set_another_one() -> None:
-    """What a change sets counts from its own instant, not from when somebody looked."""
+def test_timer_set_by_a_timer_counts_from_when_the_first_one_fired() -> None:
     clock = BenchClock()
     outlet = outlet_with_car(clock)
 
@@ -89,8 +87,7 @@ def test_a_timer_may_set_another_one() -> None:
     assert outlet.session_wh == 11_000
 
 
-def test_energy_timers_stop_at_the_register() -> None:
-    """A device that stops at 5 kWh has given 5 kWh, to a hundredth of a Wh, whatever it gave."""
+def test_energy_trigger_fires_at_the_exact_meter_value() -> None:
     clock = BenchClock()
     outlet = outlet_with_car(clock)
     outlet.when_counted(5_000, lambda: outlet.switch(on=False))
@@ -101,7 +98,6 @@ def test_energy_timers_stop_at_the_register() -> None:
 
 
 def test_a_full_car_draws_nothing() -> None:
-    """It stops by itself, and another car is another matter."""
     clock = BenchClock()
     outlet = outlet_with_car(clock)
     outlet.plug_in(11_000, needs_wh=2_000)
@@ -113,8 +109,7 @@ def test_a_full_car_draws_nothing() -> None:
     assert outlet.power_w == 11_000
 
 
-def test_looking_changes_nothing() -> None:
-    """An outlet that is asked at any odd time counts as one that is asked at the end."""
+def test_reading_the_meter_often_does_not_change_the_energy_counted() -> None:
     chance = random.Random(3)
     clock, watched, left = BenchClock(), None, None
     watched, left = (outlet_with_car(clock) for _ in range(2))
@@ -126,8 +121,7 @@ def test_looking_changes_nothing() -> None:
     assert watched.energy_wh == left.energy_wh
 
 
-def test_a_clock_set_back_counts_nothing() -> None:
-    """Neither backwards nor twice."""
+def test_clock_set_back_neither_reduces_nor_double_counts_energy() -> None:
     clock = BenchClock()
     outlet = outlet_with_car(clock)
     clock.advance(3_600)
@@ -138,8 +132,8 @@ def test_a_clock_set_back_counts_nothing() -> None:
     assert outlet.session_wh == 11_000
 
 
-def test_a_register_may_be_set() -> None:
-    """An exchanged meter begins where it likes, and no session is below nothing."""
+def test_resetting_the_meter_register_keeps_session_energy_non_negative() -> None:
+    """A replaced meter can start at any value."""
     clock = BenchClock()
     outlet = outlet_with_car(clock)
     clock.advance(3_600)
@@ -147,7 +141,7 @@ def test_a_register_may_be_set() -> None:
     assert (outlet.energy_wh, outlet.session_wh) == (5, 0)
 
 
-def test_a_car_waits_for_its_timer_needs_six_amperes_and_tapers() -> None:
+def test_simulated_car_obeys_its_start_timer_6_a_minimum_and_taper() -> None:
     clock = BenchClock()
     outlet = OutletPhysics(clock, rated_w=22_080, phases=3)
     outlet.switch(on=True)

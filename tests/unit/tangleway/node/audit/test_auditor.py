@@ -32,8 +32,7 @@ def unchecked(result: AuditResult) -> list[str]:
     return [finding.text for finding in result.findings if not finding.is_checked]
 
 
-def test_everything_is_checked_and_said(tmp_path: Path) -> None:
-    """A sound ledger passes, and the findings say what that means."""
+def test_valid_ledger_passes_and_the_report_lists_all_checks(tmp_path: Path) -> None:
     result = audit(put_down(lived(), tmp_path), policy=POLICY)
     assert (result.ok, result.reason, result.position) == (True, "16 transactions are valid", None)
     assert checked(result) == [
@@ -49,16 +48,14 @@ def test_everything_is_checked_and_said(tmp_path: Path) -> None:
     assert unchecked(result) == ["payloads: 1 are not stored here"]
 
 
-def test_progress_is_told(tmp_path: Path) -> None:
-    """Whoever waits hears how far it has come."""
+def test_audit_reports_its_progress(tmp_path: Path) -> None:
     progress: list[tuple[int, int]] = []
     audit(put_down(lived(), tmp_path), progress=lambda *counts: progress.append(counts))
     assert progress[0] == (1, 16)
     assert progress[-1] == (16, 16)
 
 
-def test_without_a_key_nobody_is_believed(tmp_path: Path) -> None:
-    """Where no policy is known, signatures are left unchecked, and that is said."""
+def test_without_a_policy_checkpoint_signatures_are_reported_as_unchecked(tmp_path: Path) -> None:
     result = audit(put_down(lived(), tmp_path))
     assert result.ok
     assert unchecked(result)[1:] == [
@@ -67,8 +64,7 @@ def test_without_a_key_nobody_is_believed(tmp_path: Path) -> None:
     ]
 
 
-def test_a_policy_beside_the_data_is_used_and_named(tmp_path: Path) -> None:
-    """What a run leaves beside its data is enough to check its signatures."""
+def test_policy_file_next_to_the_data_is_used_and_mentioned_in_the_report(tmp_path: Path) -> None:
     write_policy(tmp_path / "policy.toml", POLICY)
     result = audit(put_down(lived(), tmp_path / "ledger" / "data"))
     assert result.ok
@@ -76,15 +72,13 @@ def test_a_policy_beside_the_data_is_used_and_named(tmp_path: Path) -> None:
     assert unchecked(result) == ["payloads: 1 are not stored here"]
 
 
-def test_strangers_signatures_count_for_nothing(tmp_path: Path) -> None:
-    """Who trusts others than those who signed is told so."""
+def test_audit_fails_if_checkpoints_are_not_signed_by_the_trusted_key(tmp_path: Path) -> None:
     result = audit(put_down(lived(), tmp_path), policy=STRANGERS)
     assert (result.ok, result.position) == (False, None)
     assert "not signed with the trusted key of the log tangleway/street" in result.reason
 
 
-def test_final_without_a_quorum_is_not_final(tmp_path: Path) -> None:
-    """A checkpoint that was kept as final needs the quorum that the auditor asks for."""
+def test_audit_fails_if_a_final_checkpoint_lacks_the_quorum(tmp_path: Path) -> None:
     town = lived()
     data = put_down(town, tmp_path, {CheckpointRole.FINAL: town.note("city")})
     result = audit(data, policy=POLICY)
@@ -94,8 +88,9 @@ def test_final_without_a_quorum_is_not_final(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("names", [("city",), ()])
-def test_a_validators_own_memory_is_checked(tmp_path: Path, names: tuple[str, ...]) -> None:
-    """What a validator keeps bears its own signature; by others than the policy's it is named."""
+def test_validators_own_checkpoint_signature_is_checked_if_its_key_is_known(
+    tmp_path: Path, names: tuple[str, ...]
+) -> None:
     town = lived()
     note = town.note("city")
     own = replace(note, signatures=note.signatures[1:])
@@ -107,8 +102,7 @@ def test_a_validators_own_memory_is_checked(tmp_path: Path, names: tuple[str, ..
     assert any("city" in text and "16" in text for text in found)
 
 
-def test_what_nobody_has_signed_yet_is_said(tmp_path: Path) -> None:
-    """Records behind the last checkpoint are vouched for by nobody but the disk."""
+def test_transactions_after_the_last_checkpoint_are_reported_as_not_covered(tmp_path: Path) -> None:
     town = lived()
     note = town.note(*NAMES)
     town.batch(town.pay(2))
@@ -117,8 +111,8 @@ def test_what_nobody_has_signed_yet_is_said(tmp_path: Path) -> None:
     assert "transactions from 16 on: no stored checkpoint covers them yet" in unchecked(result)
 
 
-def test_a_ledger_at_work_is_read_beside_it(tmp_path: Path) -> None:
-    """Nothing is changed, nobody is disturbed, and what is written ahead is seen."""
+def test_running_ledger_is_audited_without_changing_its_files(tmp_path: Path) -> None:
+    """The audit also reads the write-ahead log."""
     with at_work(lived(), tmp_path) as data:
         before = {path.name: path.read_bytes() for path in data.glob("*.sqlite*")}
         assert audit(data, policy=POLICY).ok
@@ -133,8 +127,7 @@ def forged(town: Town, place: int, entry: LogEntry) -> Town:
     return town
 
 
-def test_a_record_that_breaks_a_rule_is_named(tmp_path: Path) -> None:
-    """An operator that lets a payment through twice is caught, at the second one's position."""
+def test_duplicate_transaction_fails_the_audit_at_its_position(tmp_path: Path) -> None:
     town = lived()
     town.entries.append(replace(town.entries[1], first=town.size, at_us=town.now_us))
     result = audit(put_down(town, tmp_path, {}))
@@ -142,8 +135,8 @@ def test_a_record_that_breaks_a_rule_is_named(tmp_path: Path) -> None:
     assert "at position 16 breaks the rules (ALREADY_ACCEPTED)" in result.reason
 
 
-def test_a_false_signature_is_named(tmp_path: Path) -> None:
-    """A chain made anew over a changed record does not help: the issuer did not sign it."""
+def test_bad_signature_fails_the_audit_at_its_position(tmp_path: Path) -> None:
+    """Recomputing the chain over a changed record does not help: the issuer did not sign it."""
     town = lived()
     records = parse_records(town.entries[1].records).copy()
     records["amount"][2] += 1
@@ -154,16 +147,14 @@ def test_a_false_signature_is_named(tmp_path: Path) -> None:
     assert "BAD_SIGNATURE" in result.reason
 
 
-def test_time_that_runs_backwards_is_named(tmp_path: Path) -> None:
-    """A batch can not have been applied before the one before it."""
+def test_batch_older_than_the_previous_one_fails_the_audit(tmp_path: Path) -> None:
     town = lived()
     result = audit(put_down(forged(town, 3, replace(town.entries[3], at_us=1_000)), tmp_path, {}))
     assert (result.ok, result.position) == (False, town.entries[3].first)
     assert "has an earlier time than the one before" in result.reason
 
 
-def test_a_genesis_with_company_is_named(tmp_path: Path) -> None:
-    """The first batch has the genesis alone."""
+def test_first_batch_with_more_than_the_genesis_fails_the_audit(tmp_path: Path) -> None:
     town = lived()
     first, second = town.entries[:2]
     town.entries[:2] = [replace(first, records=first.records + second.records)]
@@ -171,8 +162,7 @@ def test_a_genesis_with_company_is_named(tmp_path: Path) -> None:
     assert (result.ok, result.position) == (False, 1)
 
 
-def test_a_ledger_that_begins_with_nothing_is_named(tmp_path: Path) -> None:
-    """A log without a genesis is no ledger; an empty one neither."""
+def test_empty_log_or_missing_genesis_fails_the_audit(tmp_path: Path) -> None:
     town = lived()
     town.entries[0] = replace(town.entries[0], records=bytes(256))
     assert audit(put_down(town, tmp_path / "zeros", {})).position == 0
@@ -189,10 +179,9 @@ def test_a_ledger_that_begins_with_nothing_is_named(tmp_path: Path) -> None:
     ("payloads", "position"),
     [(((6, b"forged"),), 6), (((3, PAYLOAD),), 3), (((900, PAYLOAD),), 16), (((-4, b""),), -4)],
 )
-def test_payloads_belong_to_their_records(
+def test_payload_that_matches_no_transaction_fails_the_audit(
     tmp_path: Path, payloads: tuple[tuple[int, bytes], ...], position: int
 ) -> None:
-    """A payload that no record committed to is named, wherever it says that it belongs."""
     town = lived()
     town.entries[2] = replace(town.entries[2], payloads=payloads)
     result = audit(put_down(town, tmp_path))
@@ -200,8 +189,7 @@ def test_payloads_belong_to_their_records(
     assert "payload" in result.reason
 
 
-def test_a_longer_signed_log_is_missed(tmp_path: Path) -> None:
-    """Who signed more than there is shows what is missing."""
+def test_log_shorter_than_its_signed_checkpoint_fails_the_audit(tmp_path: Path) -> None:
     town = lived()
     note = town.note(*NAMES)
     town.entries.pop()
@@ -210,8 +198,7 @@ def test_a_longer_signed_log_is_missed(tmp_path: Path) -> None:
     assert "the log ends at 15" in result.reason
 
 
-def test_another_signed_log_is_noticed(tmp_path: Path) -> None:
-    """A whole and sound log that is not the one that was signed does not pass."""
+def test_valid_log_that_differs_from_its_checkpoint_fails_the_audit(tmp_path: Path) -> None:
     note = lived().note(*NAMES)
     other = Town()
     other.batch(other.pay(20))

@@ -60,8 +60,8 @@ def judged(inspector: Inspector, entries: list[LogEntry]) -> list[int]:
     return [stretch.first for stretch, _ in inspector.check(entries)]
 
 
-def test_roots_and_states_are_those_of_the_ledger() -> None:
-    """What is wanted of sizes on the way is noted, in the middle of batches, too."""
+def test_roots_and_state_digests_at_requested_sizes_match_the_ledger() -> None:
+    """Also for sizes in the middle of a batch."""
     town = lived(2)
     inspector = Inspector(Shelf(town.entries), sizes=[1, 3, 16, 31], states=[16])
     judged(inspector, town.entries)
@@ -75,8 +75,8 @@ def test_roots_and_states_are_those_of_the_ledger() -> None:
     assert inspector.state_at(17) is None
 
 
-def test_a_snapshot_stands_in_for_what_is_gone() -> None:
-    """Records behind a snapshot are judged; parents that are gone are believed, and counted."""
+def test_pruned_log_is_verified_from_a_snapshot() -> None:
+    """Pruned parents are assumed to exist, and counted."""
     town, half = lived(2), lived()
     snapshot = half.ledger.snapshot(at_us=half.now_us, frontier=tree_of(half.entries))
     start = InspectionStart(tree_of(town.entries[:4]), snapshot)
@@ -91,8 +91,7 @@ def test_a_snapshot_stands_in_for_what_is_gone() -> None:
     assert inspector.assumed_parents > 0
 
 
-def test_another_snapshot_does_not_stand_in() -> None:
-    """A snapshot whose tree is not that of the records is refused."""
+def test_snapshot_of_another_log_is_refused() -> None:
     town = lived(2)
     other = Town()
     other.batch(other.pay(15))
@@ -104,8 +103,7 @@ def test_another_snapshot_does_not_stand_in() -> None:
         judged(inspector, town.entries)
 
 
-def test_parents_of_long_ago_are_found_in_the_log() -> None:
-    """What has left the window of recent ids is looked up, and nothing else is believed."""
+def test_parents_older_than_the_id_window_are_looked_up_in_the_log() -> None:
     town = Town()
     town.batch(town.pay(40))
     old = (town.ids[3], town.ids[4])
@@ -138,16 +136,14 @@ def beside(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     assert threading.active_count() == before
 
 
-def test_lanes_verify_beside_the_rules(beside: list[int]) -> None:
-    """The verdicts are the same, and the thread that verifies ends with the work."""
+def test_vector_engine_verifies_signatures_in_one_background_thread(beside: list[int]) -> None:
     town = lived(3)
     judged(Inspector(Shelf(town.entries)), town.entries)
     assert len(set(beside)) == 1
     assert beside[0] != threading.get_ident()
 
 
-def test_a_bad_record_ends_the_work_beside(beside: list[int]) -> None:
-    """What is verified ahead when something is wrong is let go of."""
+def test_bad_signature_is_detected_with_background_verification(beside: list[int]) -> None:
     town = lived(3)
     records = parse_records(town.entries[2].records).copy()
     records["signature"][0, 5] ^= 1
@@ -157,8 +153,9 @@ def test_a_bad_record_ends_the_work_beside(beside: list[int]) -> None:
     assert beside
 
 
-def test_an_audit_without_numba_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
-    """`--engine lanes` still checks a ledger, with one warning."""
+def test_audit_without_numba_falls_back_to_libsodium_with_an_install_hint(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(compiled_code, "_PACKAGES", ("no-such-library",))
     use_engine("sodium")  # Another test may have left the vector engine in use.
     with capture_logs() as logs, engine_for("lanes", 100):
@@ -168,8 +165,10 @@ def test_an_audit_without_numba_says_what_to_install(monkeypatch: pytest.MonkeyP
     assert "[fast]" in line["event"]
 
 
-def test_small_ledgers_load_no_engine(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Lanes are not loaded where libsodium is done before they are."""
+def test_small_ledger_does_not_load_the_vector_signature_engine(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Verifying with libsodium is faster than loading that engine."""
     asked: list[str] = []
     monkeypatch.setattr(inspection, "EngineStart", lambda name: asked.append(name))
     for name in ("auto", "sodium"):

@@ -28,8 +28,9 @@ class Counting:
 
 
 @pytest.mark.parametrize("memory", [10, 1 << 20])
-def test_every_id_is_found(monkeypatch: pytest.MonkeyPatch, memory: int) -> None:
-    """Ids are found through all merges, in memory and in files, and strangers are not."""
+def test_added_ids_are_found_in_memory_and_on_disk_and_others_are_not(
+    monkeypatch: pytest.MonkeyPatch, memory: int
+) -> None:
     monkeypatch.setattr(seen_ids, "MEMORY_ENTRIES_MAX", memory)
     seen = SeenIds(Counting())
     for first in range(0, 1_000, 7):
@@ -39,8 +40,9 @@ def test_every_id_is_found(monkeypatch: pytest.MonkeyPatch, memory: int) -> None
     assert set(found[1_001:].tolist()) == {-1}
 
 
-def test_long_runs_stay_as_they_are(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Merging ends where a run is long enough, and all is still found."""
+def test_all_ids_are_found_if_runs_reach_the_merge_size_limit(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(seen_ids, "MERGED_ENTRIES_MAX", 50)
     seen = SeenIds(Counting())
     for first in range(0, 640, 10):
@@ -48,8 +50,7 @@ def test_long_runs_stay_as_they_are(monkeypatch: pytest.MonkeyPatch) -> None:
     assert seen.positions(ids(0, 640)).tolist() == list(range(640))
 
 
-def test_a_likeness_is_not_taken_for_an_id() -> None:
-    """Who makes up an id that begins like a real one is not believed."""
+def test_id_that_shares_only_a_prefix_is_not_found() -> None:
     seen = SeenIds(Counting())
     seen.add(ids(0, 10), first=0)
     forged = ids(3, 4).copy()
@@ -57,8 +58,7 @@ def test_a_likeness_is_not_taken_for_an_id() -> None:
     assert seen.positions(forged).tolist() == [-1]
 
 
-def test_what_is_gone_is_believed_and_counted() -> None:
-    """Without the first records an unknown id may be one of theirs."""
+def test_unknown_id_in_a_pruned_log_is_assumed_to_exist_and_counted() -> None:
     seen = SeenIds(Counting(), is_whole=False)
     seen.add(ids(5, 10), first=5)
     assert seen.positions(np.concatenate([ids(7, 8), ids(2, 3)])).tolist() == [7, 0]

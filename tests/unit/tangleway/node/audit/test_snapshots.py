@@ -41,8 +41,9 @@ def stored(town: Town, path: Path, *signers: str) -> Path:
     return put_down(town, path)
 
 
-def test_a_snapshot_is_made_anew_and_compared(town: Town, tmp_path: Path) -> None:
-    """With all records there, every byte of the state and of the hashes is checked."""
+def test_snapshot_is_recomputed_from_the_transactions_and_compared(
+    town: Town, tmp_path: Path
+) -> None:
     result = audit(stored(town, tmp_path, *NAMES), policy=POLICY)
     assert (result.ok, result.first) == (True, 0)
     assert "snapshot 316 agrees with the transactions" in texts(result, checked=True)
@@ -51,8 +52,7 @@ def test_a_snapshot_is_made_anew_and_compared(town: Town, tmp_path: Path) -> Non
     assert "the signatures under snapshot 316: no key known" in unchecked
 
 
-def test_another_state_is_named(town: Town, tmp_path: Path) -> None:
-    """A snapshot that is sound, and signed, but not of this log does not pass."""
+def test_signed_snapshot_of_another_log_fails_the_audit(town: Town, tmp_path: Path) -> None:
     other = Town()
     other.batch(other.pay(315))
     keep_snapshot(other, tmp_path, *NAMES)
@@ -65,8 +65,9 @@ def test_another_state_is_named(town: Town, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("ending", ["snapshot", "tiles", "note"])
-def test_damage_is_named(town: Town, tmp_path: Path, ending: str) -> None:
-    """A bit of any of a snapshot's files is enough."""
+def test_flipped_bit_in_any_snapshot_file_fails_the_audit(
+    town: Town, tmp_path: Path, ending: str
+) -> None:
     data = stored(town, tmp_path, *NAMES)
     path = data / "snapshots" / f"316.{ending}"
     content = bytearray(path.read_bytes())
@@ -77,8 +78,7 @@ def test_damage_is_named(town: Town, tmp_path: Path, ending: str) -> None:
     assert "316" in result.reason
 
 
-def test_signatures_by_others_are_not_counted(town: Town, tmp_path: Path) -> None:
-    """Who has signed is said by name, and whose key nobody knows, too."""
+def test_signatures_by_unknown_keys_are_reported_as_unchecked(town: Town, tmp_path: Path) -> None:
     data = stored(town, tmp_path, "city")
     path = data / "snapshots" / "316.note"
     path.write_bytes(path.read_bytes().replace("— city".encode(), "— pity".encode()))
@@ -102,8 +102,7 @@ def pruned(town: Town, path: Path, *signers: str, first: int = PRUNED_BELOW) -> 
     return data
 
 
-def test_a_pruned_ledger_is_judged_from_its_snapshot_on(town: Town, tmp_path: Path) -> None:
-    """What is gone is said; what is there before the snapshot has to be its records."""
+def test_pruned_ledger_is_audited_from_its_snapshot_on(town: Town, tmp_path: Path) -> None:
     result = audit(pruned(town, tmp_path, *NAMES), policy=POLICY)
     assert (result.ok, result.first, result.size) == (True, 316, 320)
     assert result.reason == "4 transactions are valid, from position 316 on"
@@ -116,8 +115,8 @@ def test_a_pruned_ledger_is_judged_from_its_snapshot_on(town: Town, tmp_path: Pa
     ]
 
 
-def test_an_older_snapshot_without_a_quorum_is_passed_over(town: Town, tmp_path: Path) -> None:
-    """A validator that was killed may keep one that nobody else has signed: it says nothing."""
+def test_older_snapshot_without_a_quorum_is_skipped(town: Town, tmp_path: Path) -> None:
+    """A validator that was killed may keep a snapshot that nobody else has signed."""
     keep_snapshot(town, tmp_path, "city")
     town.now_us += 1_000_000
     town.batch(town.pay(4))
@@ -126,15 +125,17 @@ def test_an_older_snapshot_without_a_quorum_is_passed_over(town: Town, tmp_path:
     assert "snapshot 316: its transactions were pruned" in texts(result, checked=False)
 
 
-def test_pruned_up_to_the_snapshot(town: Town, tmp_path: Path) -> None:
-    """With nothing before it, the snapshot's own tree is enough; parents are believed."""
+def test_ledger_pruned_up_to_its_snapshot_passes_with_parents_unchecked(
+    town: Town, tmp_path: Path
+) -> None:
     result = audit(pruned(town, tmp_path, *NAMES, first=316), policy=POLICY)
     assert (result.ok, result.first) == (True, 316)
     assert any(text.startswith("parents of ") for text in texts(result, checked=False))
 
 
-def test_without_a_quorum_nothing_stands_in(town: Town, tmp_path: Path) -> None:
-    """A snapshot that too few have signed is no beginning."""
+def test_pruned_ledger_fails_the_audit_without_a_snapshot_signed_by_a_quorum(
+    town: Town, tmp_path: Path
+) -> None:
     data = pruned(town, tmp_path, "city")
     result = audit(data, policy=POLICY)
     assert not result.ok
@@ -142,8 +143,9 @@ def test_without_a_quorum_nothing_stands_in(town: Town, tmp_path: Path) -> None:
     assert "the signatures under snapshot 316: no key known" in texts(audit(data), checked=False)
 
 
-def test_records_before_the_snapshot_have_to_be_its_own(town: Town, tmp_path: Path) -> None:
-    """The tree over what was pruned is part of what is compared."""
+def test_pruned_prefix_that_does_not_match_the_snapshot_fails_the_audit(
+    town: Town, tmp_path: Path
+) -> None:
     data = pruned(town, tmp_path, *NAMES)
     other = Frontier()
     other.append(record_ids(parse_records(bytes(256 * PRUNED_BELOW))))
@@ -154,8 +156,7 @@ def test_records_before_the_snapshot_have_to_be_its_own(town: Town, tmp_path: Pa
     assert "The snapshot of 316 transactions does not match the log" in result.reason
 
 
-def test_a_lost_beginning_is_named(town: Town, tmp_path: Path) -> None:
-    """A pruned log without what it begins with can not be judged."""
+def test_pruned_log_without_its_prefix_file_cannot_be_audited(town: Town, tmp_path: Path) -> None:
     data = pruned(town, tmp_path, *NAMES)
     (data / "snapshots" / "beginning").unlink()
     snapshots = StoredSnapshots(data)

@@ -77,8 +77,7 @@ from tests.support.node.street_server import NODE_PAIR, raw_socket, receive, ser
 from tests.support.patience import LOOK_S, PATIENCE_S, beside
 
 
-async def test_info_names_the_ledger(tmp_path: Path) -> None:
-    """The client learns network, size and where events are published."""
+async def test_info_returns_network_size_supply_and_the_event_endpoint(tmp_path: Path) -> None:
     async with serving(tmp_path) as served, served.client() as client:
         info = await client.info()
     assert (info.network, info.network_number, info.genesis_id) == ("street", NETWORK, ORIGIN)
@@ -87,8 +86,9 @@ async def test_info_names_the_ledger(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("form", ["one", "list", "tuple", "array", "rows"])
-async def test_records_are_handed_in_in_any_form(tmp_path: Path, form: str) -> None:
-    """One record or several, as builders and arrays give them."""
+async def test_submit_accepts_a_single_record_a_list_a_tuple_or_an_array(
+    tmp_path: Path, form: str
+) -> None:
     records = payments(3)
     forms: dict[str, Records | list[Records] | tuple[Records, ...]] = {
         "one": records[0],
@@ -104,8 +104,8 @@ async def test_records_are_handed_in_in_any_form(tmp_path: Path, form: str) -> N
     assert len(answers) == (1 if form == "one" else 3)
 
 
-async def test_refusals_are_answers(tmp_path: Path) -> None:
-    """A refused record has a verdict and no position; again is harmless."""
+async def test_refused_transaction_returns_a_verdict_instead_of_raising(tmp_path: Path) -> None:
+    """Submitting a transaction again is harmless."""
     records = [pay(ANN, BEN), pay(ANN, BEN, sequence=9), pay(ANN, BEN)]
     async with serving(tmp_path) as served, served.client() as client:
         answers = await client.submit(records)
@@ -117,8 +117,7 @@ async def test_refusals_are_answers(tmp_path: Path) -> None:
     assert [answer.is_accepted for answer in answers] == [True, False, True]
 
 
-async def test_turned_away_it_hears_when_to_come_again(tmp_path: Path) -> None:
-    """The door's refusal carries a time, for the records that it concerns."""
+async def test_full_admission_queue_returns_busy_with_a_retry_delay(tmp_path: Path) -> None:
     async with (
         serving(tmp_path, admission=AdmissionQueue(room_max=1)) as served,
         served.client() as client,
@@ -128,8 +127,7 @@ async def test_turned_away_it_hears_when_to_come_again(tmp_path: Path) -> None:
     assert answer.retry_after_s is not None
 
 
-async def test_tips_become_parents(tmp_path: Path) -> None:
-    """What the client offers as parents is accepted as such."""
+async def test_returned_tips_are_accepted_as_parents(tmp_path: Path) -> None:
     async with serving(tmp_path) as served, served.client() as client:
         assert await client.tips() == (ORIGIN, ORIGIN)
         await client.submit(payments(2))
@@ -139,8 +137,7 @@ async def test_tips_become_parents(tmp_path: Path) -> None:
     assert answer.verdict is Verdict.ACCEPTED
 
 
-async def test_account_transaction_and_history(tmp_path: Path) -> None:
-    """What was paid is seen from all sides, with its payload."""
+async def test_account_transaction_and_history_queries_reflect_a_submission(tmp_path: Path) -> None:
     async with serving(tmp_path) as served, served.client() as client:
         proof = data_record(b"proof", sequence=2)
         await client.submit([*payments(2), proof], {2: b"proof"})
@@ -155,8 +152,7 @@ async def test_account_transaction_and_history(tmp_path: Path) -> None:
     assert [(one.id, one.position) for one in history] == [(id_of(payments(2)[1]), 2)]
 
 
-async def test_a_hold_from_its_opening_to_its_end(tmp_path: Path) -> None:
-    """Terms and state are told, and what closed it."""
+async def test_hold_query_shows_a_hold_as_unknown_then_open_then_closed(tmp_path: Path) -> None:
     opening = held(0)
     ending = closed(id_of(opening), "settle")
     hold = Hold(
@@ -178,8 +174,7 @@ async def test_a_hold_from_its_opening_to_its_end(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_requests_run_side_by_side(tmp_path: Path) -> None:
-    """Many at once share one connection, and each gets its own answer."""
+async def test_concurrent_requests_each_get_their_own_reply(tmp_path: Path) -> None:
     async with serving(tmp_path) as served, served.client() as client:
         await client.submit(payments(50))
         ids = [id_of(record) for record in payments(50)]
@@ -187,8 +182,7 @@ async def test_requests_run_side_by_side(tmp_path: Path) -> None:
     assert [one and one.position for one in found] == list(range(1, 51))
 
 
-async def test_nobody_there_is_named(tmp_path: Path) -> None:
-    """Where nobody listens, the time limit ends in a sentence that says so."""
+async def test_timeout_error_says_if_nothing_listens_at_the_endpoint(tmp_path: Path) -> None:
     async with serving(tmp_path) as served:
         endpoint = served.endpoint
     async with LedgerClient(endpoint, node_key=NODE_PAIR.public_key, timeout_s=0.3) as client:
@@ -197,8 +191,7 @@ async def test_nobody_there_is_named(tmp_path: Path) -> None:
     assert silence.value.retry_after_s is not None
 
 
-async def test_a_wrong_key_is_named(tmp_path: Path) -> None:
-    """With another node's key the handshake fails, and the sentence says which setting to check."""
+async def test_timeout_error_points_to_node_key_if_the_handshake_fails(tmp_path: Path) -> None:
     wrong = KeyPair.from_seed(bytes([7]) * 32).public_key
     async with (
         serving(tmp_path) as served,
@@ -208,8 +201,7 @@ async def test_a_wrong_key_is_named(tmp_path: Path) -> None:
             await client.info()
 
 
-async def test_a_node_that_keeps_silent_is_named() -> None:
-    """Somebody who listens and never answers is told apart from nobody."""
+async def test_unresponsive_node_is_retried_and_reported_as_busy_or_stopped() -> None:
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
     silent = server_socket(context, zmq.ROUTER, key_pair=NODE_PAIR)
     endpoint = bind(silent, "tcp://127.0.0.1:*")
@@ -226,8 +218,7 @@ async def test_a_node_that_keeps_silent_is_named() -> None:
 
 
 @pytest.mark.heavy
-async def test_the_client_comes_back_behind_a_restart(tmp_path: Path) -> None:
-    """A request that began while the node was away is answered when it is back."""
+async def test_pending_request_is_answered_after_a_node_restart(tmp_path: Path) -> None:
     async with serving(tmp_path) as served:
         endpoint = served.endpoint
         client = served.client(timeout_s=20)
@@ -240,8 +231,7 @@ async def test_the_client_comes_back_behind_a_restart(tmp_path: Path) -> None:
         await client.__aexit__(None, None, None)
 
 
-async def test_closed_it_answers_nobody(tmp_path: Path) -> None:
-    """Requests under way fail when the client is closed, later ones at once."""
+async def test_closed_client_fails_pending_and_new_requests(tmp_path: Path) -> None:
     client = LedgerClient("tcp://127.0.0.1:9", node_key=NODE_PAIR.public_key)
     with pytest.raises(NodeClosedError, match="is not open"):
         await client.info()
@@ -254,8 +244,7 @@ async def test_closed_it_answers_nobody(tmp_path: Path) -> None:
         await client.info()
 
 
-async def test_what_is_no_endpoint_is_named() -> None:
-    """The client does not begin with an endpoint that is none, and leaves nothing open."""
+async def test_invalid_endpoint_raises_endpoint_error() -> None:
     with pytest.raises(EndpointError, match="nowhere"):
         async with LedgerClient("nowhere", node_key=NODE_PAIR.public_key):
             pass
@@ -274,10 +263,9 @@ async def test_what_is_no_endpoint_is_named() -> None:
     ],
     ids=["none", "empty", "too many", "other numbers", "misplaced", "negative", "too large"],
 )
-async def test_what_no_node_would_take_is_not_sent(
+async def test_invalid_request_raises_before_it_is_sent(
     records: Records, payloads: dict[int, bytes]
 ) -> None:
-    """The client says at once what is wrong with a submission."""
     async with LedgerClient("tcp://127.0.0.1:9", node_key=NODE_PAIR.public_key) as client:
         with pytest.raises(RequestError):
             await client.submit(records, payloads)
@@ -285,16 +273,14 @@ async def test_what_no_node_would_take_is_not_sent(
             await client.history(BEN.public_key, limit=257)
 
 
-async def test_what_the_node_does_not_take_is_an_error(tmp_path: Path) -> None:
-    """A refusal of the request as such carries its name."""
+async def test_request_refused_by_the_node_raises_with_the_error_name(tmp_path: Path) -> None:
     async with serving(tmp_path) as served, served.client() as client:
         with pytest.raises(RequestRefusedError) as refusal:
             await client.account(b"short")
     assert refusal.value.name == "MALFORMED_REQUEST"
 
 
-async def test_a_stranger_hears_what_is_wrong(tmp_path: Path) -> None:
-    """Cut short records and noise on the bare socket are answered by name, not by a crash."""
+async def test_malformed_messages_on_a_raw_socket_get_an_error_reply(tmp_path: Path) -> None:
     async with serving(tmp_path) as served, raw_socket(served.endpoint) as socket:
         for frames, name in (
             ([encode(SubmitRecords(request=4)), bytes(RECORD_SIZE - 1)], "RECORD_CUT_SHORT"),
@@ -331,7 +317,7 @@ async def busy_node(refusals: float) -> AsyncIterator[str]:
 
 
 @pytest.mark.heavy
-async def test_a_busy_node_is_asked_again() -> None:
+async def test_query_refused_by_a_busy_node_is_retried() -> None:
     """It refuses the question three times, and the caller does not notice."""
     async with (
         busy_node(refusals=3) as endpoint,
@@ -341,7 +327,7 @@ async def test_a_busy_node_is_asked_again() -> None:
 
 
 @pytest.mark.heavy
-async def test_a_node_that_stays_busy_is_away() -> None:
+async def test_permanently_busy_node_raises_an_unavailable_error() -> None:
     """Programs that were written when this was a refusal still catch it; agents never do."""
     async with (
         busy_node(refusals=math.inf) as endpoint,
@@ -400,23 +386,22 @@ FORGED = pay(ANN, BEN).tobytes()[:-1] + b"\x01"
     ],
     ids=["forged", "one", "incomplete", "none", "another answer"],
 )
-async def test_a_forged_tip_is_never_named(frames: list[bytes]) -> None:
-    """Tips whose record does not prove itself end in an error."""
+async def test_forged_or_incomplete_tips_reply_raises(frames: list[bytes]) -> None:
     async with Liar(*frames) as client:
         with pytest.raises(ForgedRecordError):
             await client.tips()
 
 
 @pytest.mark.parametrize("content", [GENESIS.tobytes(), b"", bytes(5)])
-async def test_another_transaction_than_asked_for_is_no_answer(content: bytes) -> None:
-    """The id is computed from what came."""
+async def test_reply_with_another_transaction_than_requested_raises(content: bytes) -> None:
+    """The id is computed from the reply."""
     async with Liar(encode(TransactionState(request=1, position=1)), content) as client:
         with pytest.raises(ForgedRecordError):
             await client.transaction(id_of(pay(ANN, BEN)))
 
 
-async def test_a_node_on_an_old_copy_is_paid_nothing(tmp_path: Path) -> None:
-    """Who saw a record accepted notices that it is gone, before the same number pays again."""
+async def test_client_submits_nothing_to_a_node_restored_from_an_old_copy(tmp_path: Path) -> None:
+    """It notices that an accepted transaction is gone before reusing its sequence number."""
     first, again = pay(ANN, BEN), pay(ANN, BEN, issued_at=START_US + 1)
     async with serving(tmp_path / "old") as served, served.client() as client:
         client.remember(id_of(first), 1)
@@ -426,8 +411,10 @@ async def test_a_node_on_an_old_copy_is_paid_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("is_final", [False, True])
-async def test_what_no_validator_has_seen_keeps_nobody(tmp_path: Path, is_final: bool) -> None:
-    """Where a quorum stands by all that the node has, only what was final is missed."""
+async def test_lost_transaction_blocks_the_client_only_if_it_was_final(
+    tmp_path: Path, is_final: bool
+) -> None:
+    """A quorum has signed everything that the node has."""
     first, again = pay(ANN, BEN), pay(ANN, BEN, issued_at=START_US + 1)
 
     async def vouched() -> Finality:
@@ -444,8 +431,9 @@ async def test_what_no_validator_has_seen_keeps_nobody(tmp_path: Path, is_final:
 
 
 @pytest.mark.parametrize("signer", [BEN, ANN])
-async def test_a_quorum_has_to_be_shown(tmp_path: Path, signer: KeyPair) -> None:
-    """Who has a policy believes signatures, not what a node says about them."""
+async def test_client_with_a_policy_verifies_the_quorum_that_a_node_claims(
+    tmp_path: Path, signer: KeyPair
+) -> None:
     name = "tangleway/street"
     policy = Policy(
         log_key("street", NODE_PAIR.public_key), (validator_key("city", BEN.public_key),), 1
@@ -471,8 +459,8 @@ async def test_a_quorum_has_to_be_shown(tmp_path: Path, signer: KeyPair) -> None
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("asks", ["submit", "account", "receipt"])
-async def test_what_a_disk_took_with_it_is_handed_in_again(tmp_path: Path, asks: str) -> None:
-    """The same bytes, payloads included; and no number is given twice."""
+async def test_transactions_lost_by_the_node_are_resubmitted(tmp_path: Path, asks: str) -> None:
+    """The bytes and payloads are the same, and no sequence number is used twice."""
     payload = b"a reading"
     paid, said = pay(ANN, BEN), data_record(payload, sequence=1)
 
@@ -501,8 +489,10 @@ async def test_what_a_disk_took_with_it_is_handed_in_again(tmp_path: Path, asks:
 
 
 @pytest.mark.heavy
-async def test_a_node_that_still_has_it_is_paid(tmp_path: Path) -> None:
-    """One look is enough for each connection."""
+async def test_client_keeps_submitting_to_a_restarted_node_that_lost_nothing(
+    tmp_path: Path,
+) -> None:
+    """One check per connection is enough."""
     async with serving(tmp_path) as served, served.client() as client:
         assert (await client.submit(pay(ANN, BEN)))[0].position == 1
     async with serving(tmp_path) as served, served.client() as client:
@@ -513,7 +503,7 @@ async def test_a_node_that_still_has_it_is_paid(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_lost_record_that_the_next_operator_refuses_is_given_up(
+async def test_client_stops_resubmitting_a_lost_transaction_that_a_new_node_refuses(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise, the client could never pay again."""

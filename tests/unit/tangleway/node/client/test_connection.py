@@ -57,8 +57,9 @@ def asking(one: NodeConnection, timeout_s: float) -> "asyncio.Task[object]":
     return asyncio.create_task(one.ask(lambda number: AskInfo(request=number), timeout_s=timeout_s))
 
 
-async def test_a_request_is_sent_anew_until_it_is_answered(node: tuple[Socket, str]) -> None:
-    """The same request comes again; late, foreign and repeated answers do no harm."""
+async def test_request_is_resent_until_answered_and_stray_replies_are_ignored(
+    node: tuple[Socket, str],
+) -> None:
     router, endpoint = node
     with connection(endpoint) as one:
         task = asking(one, 10)
@@ -86,8 +87,7 @@ async def bound_again(router: Socket, endpoint: str) -> None:
             return
 
 
-async def test_what_was_under_way_is_sent_at_once_when_the_connection_is_back() -> None:
-    """Behind a break a request does not wait for its next repetition."""
+async def test_pending_request_is_resent_immediately_after_a_reconnect() -> None:
     with zmq.Context() as context:
         with server_socket(context, zmq.ROUTER, key_pair=NODE_PAIR) as router:
             endpoint = bind(router, "tcp://127.0.0.1:*")
@@ -104,8 +104,7 @@ async def test_what_was_under_way_is_sent_at_once_when_the_connection_is_back() 
             one.close()
 
 
-async def test_an_expired_request_never_reaches_a_node_that_is_back() -> None:
-    """A node that has restarted gets only requests that somebody still waits for, each once."""
+async def test_timed_out_request_is_not_delivered_after_a_reconnect() -> None:
     with zmq.Context() as context:
         with server_socket(context, zmq.ROUTER, key_pair=NODE_PAIR) as router:
             endpoint = bind(router, "tcp://127.0.0.1:*")
@@ -122,8 +121,7 @@ async def test_an_expired_request_never_reaches_a_node_that_is_back() -> None:
                 assert await task == (Tips(request=4), [])
 
 
-async def test_somebody_who_is_no_node_is_told_apart() -> None:
-    """A listener that does not speak the protocol is neither nobody nor a wrong key."""
+async def test_listener_that_is_not_a_node_gets_its_own_error_message() -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
         silence = pytest.raises(NodeSilentError, match="but does not answer as a node")
@@ -131,8 +129,9 @@ async def test_somebody_who_is_no_node_is_told_apart() -> None:
             await asking(one, 0.3)
 
 
-async def test_a_cancelled_request_leaves_nothing_behind(node: tuple[Socket, str]) -> None:
-    """Whoever gives up waiting is forgotten, and its answer disturbs nobody."""
+async def test_reply_to_a_cancelled_request_does_not_affect_later_requests(
+    node: tuple[Socket, str],
+) -> None:
     router, endpoint = node
     with connection(endpoint) as one:
         task = asking(one, 10)
@@ -146,7 +145,7 @@ async def test_a_cancelled_request_leaves_nothing_behind(node: tuple[Socket, str
         assert await later == (Tips(request=2), [])
 
 
-async def test_where_nobody_serves_troubles_no_connection_that_stands(
+async def test_failing_second_endpoint_does_not_mark_a_working_connection_as_troubled(
     node: tuple[Socket, str],
 ) -> None:
     """Of two endpoints one may take connections and drop them, as a port forwarded to a standby."""

@@ -21,8 +21,7 @@ def lost(kept: KeptRecords) -> bytes:
     return b"" if found is None else found[0].tobytes()
 
 
-async def test_nothing_comes_again_before_it_is_lost(three: Records) -> None:
-    """What a node has is left alone."""
+async def test_transactions_are_resubmitted_only_after_being_marked_as_lost(three: Records) -> None:
     kept = KeptRecords()
     kept.add(three, {})
     assert kept.lost() is None
@@ -30,8 +29,10 @@ async def test_nothing_comes_again_before_it_is_lost(three: Records) -> None:
     assert lost(kept) == three.tobytes()
 
 
-async def test_what_came_too_early_comes_again(three: Records) -> None:
-    """A record whose parent is missing waits for whoever has that one; a refused one does not."""
+async def test_only_transactions_refused_for_a_missing_parent_are_resubmitted_again(
+    three: Records,
+) -> None:
+    """Another client may still resubmit the parent."""
     kept = KeptRecords()
     kept.add(three, {})
     kept.mark_lost()
@@ -42,8 +43,10 @@ async def test_what_came_too_early_comes_again(three: Records) -> None:
     assert kept.lost() is None
 
 
-async def test_it_is_not_repeated_for_ever(three: Records, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Who has the parents may never come back."""
+async def test_resubmission_is_given_up_after_a_time_limit(
+    three: Records, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The client that has the parents may never come back."""
     monkeypatch.setattr(kept_records, "REPEATED_FOR_S", -1.0)
     kept = KeptRecords()
     kept.add(three, {})
@@ -54,10 +57,9 @@ async def test_it_is_not_repeated_for_ever(three: Records, monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize("limit", ["KEPT_MAX", "PAYLOADS_KEPT_MAX"])
-async def test_the_oldest_are_forgotten(
+async def test_oldest_kept_transactions_are_dropped_at_the_count_or_payload_limit(
     three: Records, monkeypatch: pytest.MonkeyPatch, limit: str
 ) -> None:
-    """Records and payloads have a limit each."""
     monkeypatch.setattr(kept_records, limit, 2)
     kept = KeptRecords()
     for place in range(3):

@@ -36,8 +36,7 @@ def read(watch: GapWatch, *messages: list[bytes]) -> list[Event]:
     return [event for message in messages for event in read_event(message, watch)]
 
 
-def test_missing_numbers_are_told_before_what_comes_behind_them() -> None:
-    """Whoever missed two events hears how many, of which topic, and then goes on."""
+def test_gap_in_event_numbers_is_reported_before_the_next_event() -> None:
     announcer = Announcer(boot=5)
     events = [announcer.accepted(ENTRY) for _ in range(5)]
     events_read = read(GapWatch(), events[1], events[2], events[4])
@@ -47,8 +46,7 @@ def test_missing_numbers_are_told_before_what_comes_behind_them() -> None:
     assert events_read[2] == LostEvents(topic="accepted", count=1)
 
 
-def test_a_restart_is_a_gap_of_unknown_size() -> None:
-    """The numbers of another run say nothing about those of this one."""
+def test_node_restart_is_reported_as_a_gap_of_unknown_size() -> None:
     before, after = Announcer(boot=5), Announcer(boot=6)
     events_read = read(
         GapWatch(), before.accepted(ENTRY), after.accepted(ENTRY), after.accepted(ENTRY)
@@ -57,16 +55,14 @@ def test_a_restart_is_a_gap_of_unknown_size() -> None:
     assert [type(event) for event in events_read[2:]] == [AcceptedEvent, AcceptedEvent]
 
 
-def test_a_restart_shows_in_a_topic_that_is_new() -> None:
-    """Whoever has heard of other things alone missed what came before this one."""
+def test_node_restart_is_also_reported_for_a_topic_not_seen_before() -> None:
     before, after = Announcer(boot=5), Announcer(boot=6)
     refused = before.refused(joined(payments(1)), np.array([9], np.uint8), at_us=1)
     events_read = read(GapWatch(), refused, after.accepted(ENTRY))
     assert events_read[1] == LostEvents(topic="accepted", count=None)
 
 
-def test_what_is_lost_at_the_end_is_told_within_a_second() -> None:
-    """Metrics say how far the numbers have come, so a loss shows though nothing follows it."""
+def test_lost_trailing_events_are_detected_from_the_next_metrics_event() -> None:
     announcer, watch = Announcer(boot=5), GapWatch()
     counted = (Ledger(GENESIS), AdmissionQueue(), Counts())
     first = announcer.metrics(*counted, at_us=6)
@@ -91,8 +87,7 @@ def test_what_is_lost_at_the_end_is_told_within_a_second() -> None:
     ],
     ids=["noise", "a frame missing", "cut short", "a verdict of tomorrow"],
 )
-def test_what_can_not_be_read_is_skipped(message: list[bytes]) -> None:
-    """A subscriber outlives whatever it does not understand."""
+def test_unreadable_event_is_skipped(message: list[bytes]) -> None:
     assert read(GapWatch(), message) == []
 
 
@@ -104,8 +99,7 @@ async def first_metrics(events: AsyncIterator[Event]) -> None:
 
 
 @pytest.mark.heavy
-async def test_events_come_as_they_happen(tmp_path: Path) -> None:
-    """Accepted records with their place, refused ones with their verdict."""
+async def test_subscriber_receives_accepted_and_refused_transaction_events(tmp_path: Path) -> None:
     async with (
         serving(tmp_path) as served,
         served.client() as client,
@@ -125,8 +119,7 @@ async def test_events_come_as_they_happen(tmp_path: Path) -> None:
     assert refused.issuers.tobytes() == BEN.public_key
 
 
-async def test_a_closed_client_ends_its_subscriptions(tmp_path: Path) -> None:
-    """Whoever waits for events gets no more, and no error."""
+async def test_closing_the_client_ends_its_subscriptions_without_an_error(tmp_path: Path) -> None:
     async with serving(tmp_path) as served:
         client = LedgerClient(
             served.endpoint, publish=served.publish, node_key=NODE_PAIR.public_key
@@ -152,8 +145,5 @@ async def test_a_closed_client_ends_its_subscriptions(tmp_path: Path) -> None:
         ("tcp://[::]:5", "tcp://node.example:5"),
     ],
 )
-def test_a_publisher_on_all_addresses_is_reached_where_the_node_is(
-    publish: str, reached: str
-) -> None:
-    """An address that means all of the node's own is no address to connect to."""
+def test_wildcard_publish_address_is_replaced_by_the_nodes_host(publish: str, reached: str) -> None:
     assert reachable(publish, "tcp://node.example:4") == reached

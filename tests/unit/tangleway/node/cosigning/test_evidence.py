@@ -67,8 +67,7 @@ def latest(node: Node) -> Note:
     return Note.parse(frames[0])
 
 
-async def test_batches_are_given_as_they_were_judged(tmp_path: Path) -> None:
-    """From any position on, with the times, until the log's end."""
+async def test_log_query_returns_the_original_batches_with_their_times(tmp_path: Path) -> None:
     clock = HandClock()
     async with running(tmp_path, clock=clock) as node:
         await submit(node, payments(2))
@@ -85,8 +84,7 @@ async def test_batches_are_given_as_they_were_judged(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_part_fits_into_a_message(tmp_path: Path) -> None:
-    """More than a submission's worth of records comes in several parts."""
+async def test_log_reply_is_limited_to_the_maximum_number_of_records(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         await submit(node, payments(RECORDS_MAX))
         part, frames = ask(node, AskLog(request=1, first=0))
@@ -95,8 +93,9 @@ async def test_a_part_fits_into_a_message(tmp_path: Path) -> None:
         assert frames[0].startswith(GENESIS.tobytes())
 
 
-async def test_a_receipt_waits_for_finality(tmp_path: Path) -> None:
-    """Unknown, not final yet, final: three answers, and the last one proves it."""
+async def test_receipt_has_an_inclusion_proof_only_once_the_transaction_is_final(
+    tmp_path: Path,
+) -> None:
     async with running(tmp_path, policy=POLICY) as node:
         await submit(node, payments(3))
         node.evidence.sign_if_due()
@@ -117,8 +116,7 @@ async def test_a_receipt_waits_for_finality(tmp_path: Path) -> None:
         verify_inclusion(leaf, index=2, size=checkpoint.size, path=path, root=checkpoint.root)
 
 
-async def test_everybody_hears_of_it(tmp_path: Path) -> None:
-    """A checkpoint is announced when signed, when final, and never as final twice."""
+async def test_checkpoint_is_announced_when_signed_and_once_when_final(tmp_path: Path) -> None:
     async with running(tmp_path, policy=POLICY) as node:
         await submit(node, payments(1))
         node.evidence.sign_if_due()
@@ -135,8 +133,9 @@ async def test_everybody_hears_of_it(tmp_path: Path) -> None:
         assert node.take_events() == []
 
 
-async def test_a_lie_is_told_to_everybody(tmp_path: Path) -> None:
-    """Who signs another tree is refused by name, and what he signed goes out as an alarm."""
+async def test_cosignature_of_a_conflicting_tree_is_refused_and_publishes_an_alarm(
+    tmp_path: Path,
+) -> None:
     async with running(tmp_path, policy=POLICY) as node:
         lie = Note(Checkpoint(network_origin("street"), 1, bytes([7]) * 32).text())
         refused = hand_in(node, lie)
@@ -150,8 +149,8 @@ async def test_a_lie_is_told_to_everybody(tmp_path: Path) -> None:
         assert Note.parse(alarm[2]).text == lie.text
 
 
-async def test_engines_that_differ_are_told_to_everybody(tmp_path: Path) -> None:
-    """What goes wrong in the node itself is an alarm, too, about nobody else."""
+async def test_disagreement_of_the_signature_engines_publishes_an_alarm(tmp_path: Path) -> None:
+    """The alarm names no validator."""
     async with running(tmp_path, policy=POLICY) as node:
         node.evidence.warn("Lanes and libsodium differ.")
         [alarm] = node.take_events()
@@ -161,8 +160,10 @@ async def test_engines_that_differ_are_told_to_everybody(tmp_path: Path) -> None
         assert header.reason == "Lanes and libsodium differ."
 
 
-async def test_a_repeated_lie_is_counted_and_told_once(tmp_path: Path) -> None:
-    """Who hands one lie in again and again makes no noise; another lie is news again."""
+async def test_repeated_conflicting_cosignature_is_counted_but_raises_one_alarm(
+    tmp_path: Path,
+) -> None:
+    """A different conflicting tree raises a new alarm."""
     with structlog.testing.capture_logs() as lines:
         async with running(tmp_path, policy=POLICY) as node:
             for root in (7, 7, 7, 8):
@@ -174,7 +175,9 @@ async def test_a_repeated_lie_is_counted_and_told_once(tmp_path: Path) -> None:
     assert [(line["validators"], line["size"]) for line in said] == [("city", 1)] * 2
 
 
-async def test_a_lasting_difference_reaches_viewers_that_connect_later(tmp_path: Path) -> None:
+async def test_alarm_for_a_lasting_conflict_is_published_again_after_a_minute(
+    tmp_path: Path,
+) -> None:
     clock = HandClock()
     async with running(tmp_path, policy=POLICY, clock=clock) as node:
         for _ in range(2):
@@ -184,8 +187,9 @@ async def test_a_lasting_difference_reaches_viewers_that_connect_later(tmp_path:
 
 
 @pytest.mark.parametrize("frames", [[], [b"no note"], [b"\xff" * 40]])
-async def test_what_is_no_note_is_refused(tmp_path: Path, frames: list[bytes]) -> None:
-    """Garbage gets a named answer and changes nothing."""
+async def test_malformed_cosignature_is_refused_and_changes_nothing(
+    tmp_path: Path, frames: list[bytes]
+) -> None:
     async with running(tmp_path, policy=POLICY) as node:
         answer = node.receive([b"peer", encode(Cosign(request=5)), *frames])
         assert answer is not None
@@ -196,8 +200,8 @@ async def test_what_is_no_note_is_refused(tmp_path: Path, frames: list[bytes]) -
         assert (state.size, state.final_size, state.quorum) == (1, 0, 1)
 
 
-async def test_a_genesis_has_a_receipt_too(tmp_path: Path) -> None:
-    """Without validators the log's own word is final at once; a tree of one needs no path."""
+async def test_genesis_has_a_receipt_with_an_empty_inclusion_path(tmp_path: Path) -> None:
+    """Without validators, the log's own signature is final at once."""
     async with running(tmp_path) as node:
         state, _ = ask(node, AskReceipt(request=1, id=ORIGIN))
         assert isinstance(state, ReceiptPart)

@@ -26,15 +26,13 @@ def data(tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize("up", [0, 1, 2])
-def test_a_policy_file_is_found(data: Path, up: int) -> None:
-    """In the directory, its node's folder, or its run's."""
+def test_policy_file_is_found_up_to_two_folders_above_the_data(data: Path, up: int) -> None:
     folder = (data, *data.parents)[up]
     write_policy(folder / "policy.toml", POLICY)
     assert known_policy(data) == (POLICY, folder / "policy.toml")
 
 
-def test_not_every_policy_on_the_disk_is_meant(data: Path) -> None:
-    """What lies further up, or can not be read, is not taken."""
+def test_policy_that_is_too_far_up_or_unreadable_is_ignored(data: Path) -> None:
     write_policy(data.parents[2] / "policy.toml", POLICY)
     (data / "policy.toml").write_text("hello")
     (data.parent / "other.toml").write_text('title = "something else"')
@@ -54,22 +52,19 @@ def node(folder: Path, policy_file: str | None = None) -> None:
     (folder / "node.toml").write_text(dump(settings))
 
 
-def test_a_nodes_settings_say_whose_log_it_is(data: Path) -> None:
-    """Without a policy the node's own key is enough to know its signature."""
+def test_without_a_policy_file_the_log_key_comes_from_the_nodes_settings(data: Path) -> None:
     node(data.parent)
     assert known_policy(data) == (LOG_ALONE, data.parent / "node.toml")
 
 
-def test_a_nodes_settings_name_a_policy(data: Path) -> None:
-    """Where they name one, it counts; where that is gone, nothing does."""
+def test_policy_file_named_in_the_nodes_settings_is_used_if_it_exists(data: Path) -> None:
     node(data.parent, policy_file="whom.toml")
     assert known_policy(data) is None
     write_policy(data.parent / "whom.toml", POLICY)
     assert known_policy(data) == (POLICY, data.parent / "node.toml")
 
 
-def test_a_validators_settings_name_the_log(data: Path) -> None:
-    """A validator knows the key of the node that it follows."""
+def test_log_key_is_taken_from_a_validators_settings(data: Path) -> None:
     settings = ValidatorSettings(
         name="city",
         network="street",
@@ -82,8 +77,7 @@ def test_a_validators_settings_name_the_log(data: Path) -> None:
     assert known_policy(data) == (LOG_ALONE, data.parent / "city.toml")
 
 
-def test_settings_of_other_data_do_not_count(data: Path) -> None:
-    """A neighbour's key says nothing about this ledger."""
+def test_settings_for_another_data_folder_are_ignored(data: Path) -> None:
     node(data.parent)
     other = data.parent / "elsewhere"
     other.mkdir()

@@ -78,8 +78,10 @@ def other_tree(size: int) -> Note:
     return Note(Checkpoint(network_origin("street"), size, bytes([7]) * 32).text())
 
 
-async def test_it_signs_when_there_is_news_and_else_by_heartbeat(tmp_path: Path) -> None:
-    """Silence shows: the same note is told anew when nothing happens."""
+async def test_checkpoint_is_due_after_new_transactions_or_the_heartbeat_interval(
+    tmp_path: Path,
+) -> None:
+    """Without new transactions, the same checkpoint is published again."""
     async with open_notary(tmp_path) as bench:
         first = sign(bench.notary)
         assert (first.size, bench.notary.is_due) == (1, False)
@@ -92,8 +94,10 @@ async def test_it_signs_when_there_is_news_and_else_by_heartbeat(tmp_path: Path)
 
 
 @pytest.mark.heavy
-async def test_an_old_copy_is_told_by_its_own_signature(tmp_path: Path) -> None:
-    """Who has signed more records than it has must not go on; nobody else can say so."""
+async def test_node_detects_it_is_an_old_copy_from_its_own_larger_checkpoint(
+    tmp_path: Path,
+) -> None:
+    """Only the node's own signature proves that; a validator's alone does not."""
     async with open_notary(tmp_path / "copy") as copy, open_notary(tmp_path / "whole") as whole:
         whole.grow(3)
         note = sign(whole.notary).note
@@ -106,8 +110,9 @@ async def test_an_old_copy_is_told_by_its_own_signature(tmp_path: Path) -> None:
             copy.notary.add_cosignatures(by("city", note))
 
 
-async def test_a_quorum_makes_it_final(tmp_path: Path) -> None:
-    """One validator is not enough, nor is he twice; the second one makes it final."""
+async def test_checkpoint_becomes_final_with_a_quorum_of_distinct_validators(
+    tmp_path: Path,
+) -> None:
     async with open_notary(tmp_path) as bench:
         note = bench.notary.latest.note
         for _ in range(2):
@@ -122,8 +127,9 @@ async def test_a_quorum_makes_it_final(tmp_path: Path) -> None:
         assert len(bench.notary.final.names) == 3
 
 
-async def test_a_late_signature_never_moves_finality_back(tmp_path: Path) -> None:
-    """An older checkpoint that waits no more is refused, and the newer one stays final."""
+async def test_late_cosignature_of_an_older_checkpoint_does_not_reduce_finality(
+    tmp_path: Path,
+) -> None:
     async with open_notary(tmp_path) as bench:
         old = bench.notary.latest.note
         bench.grow()
@@ -139,8 +145,9 @@ async def test_a_late_signature_never_moves_finality_back(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("size", [1, 9], ids=["as long", "longer"])
-async def test_another_tree_is_shown(tmp_path: Path, size: int) -> None:
-    """A validator that truly signed another tree is named; nothing becomes of his signature."""
+async def test_cosignature_of_a_conflicting_tree_raises_and_names_the_validator(
+    tmp_path: Path, size: int
+) -> None:
     async with open_notary(tmp_path) as bench:
         with pytest.raises(
             OtherTreeError, match=f"city signed another ledger of {size} "
@@ -157,10 +164,9 @@ async def test_another_tree_is_shown(tmp_path: Path, size: int) -> None:
         ("stranger", STRANGER, 1, "No validator"),
     ],
 )
-async def test_useless_signatures_are_refused(
+async def test_cosignature_by_a_key_outside_the_policy_is_refused(
     tmp_path: Path, name: str, key_pair: KeyPair, size: int, reason: str
 ) -> None:
-    """Strangers, and checkpoints that were never signed, change nothing."""
     async with open_notary(tmp_path) as bench:
         with pytest.raises(RequestRefusedError, match=reason):
             bench.notary.add_cosignatures(by(name, other_tree(size), key_pair=key_pair))
@@ -176,18 +182,18 @@ async def test_a_forged_signature_is_refused(tmp_path: Path) -> None:
         assert not isinstance(caught.value, OtherTreeError)
 
 
-async def test_without_validators_the_log_alone_is_final(tmp_path: Path) -> None:
-    """A policy without validators trusts the log's own signature."""
+async def test_without_validators_a_checkpoint_is_final_once_the_node_signs_it(
+    tmp_path: Path,
+) -> None:
     async with open_notary(tmp_path, None) as bench:
         bench.grow()
         sign(bench.notary)
         assert bench.notary.final == bench.notary.latest
 
 
-async def test_waiting_checkpoints_are_bounded(
+async def test_oldest_checkpoints_without_a_quorum_are_dropped_at_the_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Without a quorum the oldest ones are let go of."""
     monkeypatch.setattr(notary, "PENDING_MAX", 3)
     async with open_notary(tmp_path) as bench:
         first = bench.notary.latest.note
@@ -200,8 +206,7 @@ async def test_waiting_checkpoints_are_bounded(
             bench.notary.add_cosignatures(by("city", first))
 
 
-async def test_a_restart_remembers(tmp_path: Path) -> None:
-    """What was signed and final is so behind a restart, in the same words."""
+async def test_signed_and_final_checkpoints_survive_a_restart(tmp_path: Path) -> None:
     async with open_notary(tmp_path) as bench:
         note = bench.notary.latest.note
         for name in ("city", "auditor"):
@@ -213,8 +218,7 @@ async def test_a_restart_remembers(tmp_path: Path) -> None:
         assert two.notary.latest.note.text == note.text
 
 
-async def test_a_shorter_log_is_not_served(tmp_path: Path) -> None:
-    """A log that was put back behind a signed checkpoint is recognised."""
+async def test_startup_fails_if_the_log_is_shorter_than_a_signed_checkpoint(tmp_path: Path) -> None:
     async with open_notary(tmp_path) as bench:
         bench.grow(3)
         sign(bench.notary)
@@ -224,8 +228,7 @@ async def test_a_shorter_log_is_not_served(tmp_path: Path) -> None:
     assert caught.value.position == 1
 
 
-async def test_another_log_is_not_served(tmp_path: Path) -> None:
-    """A log whose records are others than those that were signed is recognised."""
+async def test_startup_fails_if_the_log_differs_from_a_signed_checkpoint(tmp_path: Path) -> None:
     async with opened(tmp_path, HandClock()) as state:
         state.tree.append(record_ids(joined(payments(2))))
         with notary_of(state, tmp_path):
@@ -239,8 +242,9 @@ async def test_another_log_is_not_served(tmp_path: Path) -> None:
             pass
 
 
-async def test_another_key_is_not_used(tmp_path: Path) -> None:
-    """A node with another key does not go on where the first one ended."""
+async def test_startup_fails_if_stored_checkpoints_were_signed_with_another_key(
+    tmp_path: Path,
+) -> None:
     async with opened(tmp_path, HandClock()) as state:
         with notary_of(state, tmp_path):
             pass
@@ -251,8 +255,8 @@ async def test_another_key_is_not_used(tmp_path: Path) -> None:
             pass
 
 
-async def test_a_new_key_goes_on_where_the_old_one_ended(tmp_path: Path) -> None:
-    """What was final stays final: validators have signed the tree, not the log's key."""
+async def test_final_checkpoint_stays_final_after_the_node_key_is_rotated(tmp_path: Path) -> None:
+    """Validators have signed the tree, not the log's key."""
     renewed = replace(POLICY, log=log_key("street", STRANGER.public_key))
     async with open_notary(tmp_path) as bench:
         bench.grow(3)
@@ -270,10 +274,10 @@ async def test_a_new_key_goes_on_where_the_old_one_ended(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize(("ahead_s", "way"), [(3_600, "ahead of"), (-3_600, "behind")])
-async def test_validators_tell_that_a_clock_is_wrong(
+async def test_wrong_node_clock_is_detected_from_two_validators_fresh_signatures(
     tmp_path: Path, ahead_s: int, way: str
 ) -> None:
-    """So many that one who lies does not stop the node, and only by what they sign anew."""
+    """A single dishonest validator cannot stop the node."""
     async with open_notary(tmp_path) as bench:
         at_s = bench.clock.now_us // MICROSECONDS - ahead_s
         old = sign(bench.notary).note
@@ -290,7 +294,9 @@ async def test_validators_tell_that_a_clock_is_wrong(
             bench.notary.check_clock()
 
 
-async def test_validators_confirm_a_clock(tmp_path: Path) -> None:
+async def test_quorum_of_validators_confirms_the_clock_even_if_signatures_arrive_late(
+    tmp_path: Path,
+) -> None:
     """A signature that arrives an hour late is no sign that the clock is ahead."""
     async with open_notary(tmp_path) as bench:
         bench.grow()
@@ -304,8 +310,10 @@ async def test_validators_confirm_a_clock(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("age_s", [0, 3_600])
-async def test_only_new_signatures_confirm_a_clock(tmp_path: Path, age_s: int) -> None:
-    """Anybody can copy one from before the start, and hand it in again."""
+async def test_signatures_from_before_the_start_do_not_confirm_the_clock(
+    tmp_path: Path, age_s: int
+) -> None:
+    """Anybody could replay them."""
     async with open_notary(tmp_path) as bench:
         note = sign(bench.notary).note
         at_s = bench.clock.now_us // MICROSECONDS - age_s
@@ -336,14 +344,15 @@ async def stored(path: Path) -> list[CheckpointRole]:
 
 
 @pytest.mark.parametrize("content", [b"no database at all", b"\0" * 4096])
-def test_a_ruined_store_is_named(tmp_path: Path, content: bytes) -> None:
-    """A file that is no database is damage, not an empty store."""
+def test_corrupt_checkpoint_database_raises_a_damage_error(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "checkpoints.sqlite").write_bytes(content + b"x")
     with pytest.raises(CheckpointDamagedError, match=r"checkpoints\.sqlite"):
         CheckpointStore(tmp_path / "checkpoints.sqlite").read(CheckpointRole.SIGNED)
 
 
-async def test_a_validator_is_silent_once_it_stops_repeating_its_signature(tmp_path: Path) -> None:
+async def test_validator_counts_as_silent_once_it_stops_repeating_its_signature(
+    tmp_path: Path,
+) -> None:
     async with open_notary(tmp_path) as bench:
         note = bench.notary.latest.note
         assert not bench.notary.silent_names

@@ -15,8 +15,7 @@ CITY, AUDITOR = validator_key("city", ANN.public_key), validator_key("auditor", 
 
 
 @pytest.mark.parametrize("policy", [Policy(LOG), Policy(LOG, (CITY, AUDITOR), 2)])
-def test_what_is_written_is_read(tmp_path: Path, policy: Policy) -> None:
-    """A policy comes back as it was."""
+def test_policy_survives_writing_and_reading(tmp_path: Path, policy: Policy) -> None:
     write_policy(tmp_path / "policy.toml", policy)
     assert read_policy(tmp_path / "policy.toml") == policy
 
@@ -33,8 +32,9 @@ def test_what_is_written_is_read(tmp_path: Path, policy: Policy) -> None:
         ),
     ],
 )
-def test_what_nobody_can_follow_is_refused(tmp_path: Path, text: str, reason: str) -> None:
-    """The sentence names the file and what is wrong in it."""
+def test_invalid_policy_is_refused_with_the_file_name_and_reason(
+    tmp_path: Path, text: str, reason: str
+) -> None:
     path = tmp_path / "policy.toml"
     path.write_text(text)
     with pytest.raises(PolicyFileError, match=reason) as caught:
@@ -42,8 +42,7 @@ def test_what_nobody_can_follow_is_refused(tmp_path: Path, text: str, reason: st
     assert str(path) in str(caught.value)
 
 
-def test_unknown_keys_are_refused(tmp_path: Path) -> None:
-    """A mistyped key is no silent default."""
+def test_unknown_setting_in_a_policy_file_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "policy.toml"
     path.write_text(f'log = "{LOG.encode()}"\nquorums = 1')
     with pytest.raises(SettingsError, match="quorums"):

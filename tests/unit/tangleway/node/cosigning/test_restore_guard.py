@@ -15,8 +15,8 @@ from tests.unit.tangleway.node.cosigning.street_policy import POLICY
 pytestmark = pytest.mark.heavy
 
 
-def test_it_waits_for_all_and_then_for_enough() -> None:
-    """One in every quorum has to be among them; who is away for long is not waited for."""
+def test_restored_node_continues_with_enough_validators_after_a_timeout() -> None:
+    """They must include a member of every possible quorum."""
     clock, sizes, settled = HandClock(), dict[str, int](), list[str]()
     guard = OldCopyGuard(POLICY, sizes, clock=clock, on_confirmed=lambda: settled.append("once"))
     sizes["city"] = 5
@@ -28,8 +28,8 @@ def test_it_waits_for_all_and_then_for_enough() -> None:
     assert settled == ["once"]
 
 
-def test_within_seconds_everybody_is_heard() -> None:
-    """The third may be the one that knows more."""
+def test_restored_node_waits_for_all_validators_before_the_timeout() -> None:
+    """The third may have signed more."""
     sizes = {"city": 5, "toll": 5}
     guard = OldCopyGuard(POLICY, sizes, clock=HandClock(), on_confirmed=lambda: None)
     assert not guard.may_continue()
@@ -37,14 +37,13 @@ def test_within_seconds_everybody_is_heard() -> None:
     assert guard.may_continue()
 
 
-def test_where_nobody_can_know_more_it_goes_on() -> None:
-    """A node without validators has nobody to ask."""
+def test_restored_node_without_validators_continues_at_once() -> None:
     alone = type(POLICY)(POLICY.log)
     assert OldCopyGuard(alone, {}, clock=HandClock(), on_confirmed=lambda: None).may_continue()
 
 
-def test_each_start_asks_for_a_moment() -> None:
-    """A disk that was put back from its own snapshot looks like the latest one."""
+def test_normal_start_waits_briefly_for_validators_and_then_continues() -> None:
+    """A disk that was restored from its own snapshot looks like the latest one."""
     clock, sizes = HandClock(), dict[str, int]()
     guard = OldCopyGuard(POLICY, sizes, clock=clock, on_confirmed=lambda: None, is_copy=False)
     assert not guard.may_continue()
@@ -55,8 +54,8 @@ def test_each_start_asks_for_a_moment() -> None:
     assert [line["event"] for line in logs] == ["validators away"]
 
 
-async def test_an_old_signature_is_no_sign_of_life(tmp_path: Path) -> None:
-    """Anybody can hand in the final checkpoint that the node itself has shown."""
+async def test_replayed_old_signatures_do_not_end_the_wait_for_validators(tmp_path: Path) -> None:
+    """Anybody can submit the final checkpoint that the node itself has published."""
     clock = HandClock()
     async with opened(tmp_path, clock) as state:
         with notary_of(state, tmp_path, clock=clock, policy=SMALL) as notary:
@@ -79,8 +78,10 @@ async def test_an_old_signature_is_no_sign_of_life(tmp_path: Path) -> None:
             assert notary.check_clock(), "they have told the time as well"
 
 
-async def test_a_clock_that_was_set_back_makes_no_old_signature_new(tmp_path: Path) -> None:
-    """Copied signatures and proofs of another start do not end the wait for the validators."""
+async def test_only_signatures_for_the_current_start_end_the_wait_for_validators(
+    tmp_path: Path,
+) -> None:
+    """Timestamps are not enough, because the clock may have been set back."""
     clock = HandClock()
     async with opened(tmp_path, clock) as state:
         with notary_of(state, tmp_path, clock=clock, policy=SMALL) as notary:
@@ -106,7 +107,7 @@ def signed_now(notary: Notary, name: str, clock: HandClock) -> Note:
     return Note(note.text, (cosign(OPERATORS[name], name, note, at_s=clock.now_us // 10**6),))
 
 
-def test_after_a_promotion_the_lost_validator_is_not_awaited() -> None:
+def test_promoted_replica_does_not_wait_for_the_lost_validator() -> None:
     clock, sizes = HandClock(), {"city": 5}
     guard = OldCopyGuard(POLICY, sizes, clock=clock, on_confirmed=lambda: None, is_promoted=True)
     clock.now_us += ASKED_FOR_US

@@ -44,28 +44,27 @@ def root(size: int) -> bytes:
 
 
 @pytest.mark.parametrize("size", [1, 2, 255, 256, 257, 511, 512, 700, SIZE])
-async def test_its_past_is_remembered(size: int) -> None:
-    """The root of every size is the one that the tree had then."""
+async def test_merkle_root_of_any_earlier_size_is_correct(size: int) -> None:
     assert (await grown()).root_at(size) == root(size)
 
 
 @pytest.mark.parametrize("batch", [1, 256, 1_000])
-async def test_batches_make_no_difference(batch: int) -> None:
-    """The tree is the same however its records came."""
+async def test_merkle_roots_do_not_depend_on_the_batch_size(batch: int) -> None:
     tree = await grown(batch=batch)
     assert (tree.size, tree.root(), tree.root_at(600)) == (SIZE, root(SIZE), root(600))
 
 
 @pytest.mark.parametrize(("position", "size"), [(0, 1), (0, SIZE), (255, 300), (800, SIZE)])
-async def test_a_record_is_proved(position: int, size: int) -> None:
-    """The path leads from the record's id to the root of that size."""
+async def test_inclusion_proof_verifies_against_the_root_of_the_given_size(
+    position: int, size: int
+) -> None:
     path = (await grown()).inclusion(position, size=size)
     leaf = ids(position, position + 1).tobytes()
     verify_inclusion(leaf, index=position, size=size, path=path, root=root(size))
 
 
-async def test_proofs_between_batches_stay_right() -> None:
-    """What a proof has left in memory is never taken for a part of the next tile."""
+async def test_inclusion_proofs_stay_valid_between_appends() -> None:
+    """Hashes cached for a proof must not be used for the next tile."""
     log = MemoryLog()
     tree = Tree(log)
     for first in range(0, 2 * TILE_RECORDS, 50):
@@ -78,16 +77,15 @@ async def test_proofs_between_batches_stay_right() -> None:
 
 
 @pytest.mark.heavy
-async def test_tiles_in_memory_are_bounded() -> None:
-    """Whoever asks for the whole past gets it, and leaves no more than a mebibyte behind."""
+async def test_tile_cache_is_bounded() -> None:
+    """It stays within a mebibyte, even if proofs cover the whole log."""
     tree = await grown((TILES_MAX + 3) * TILE_RECORDS, batch=4_096)
     for tile in range(TILES_MAX + 2):
         tree.inclusion(tile * TILE_RECORDS, size=tree.size)
     assert len(tree._tiles) == TILES_MAX
 
 
-async def test_a_log_without_its_past_proves_nothing() -> None:
-    """Where records are gone there is a named error instead of a wrong proof."""
+async def test_inclusion_proof_raises_if_the_records_are_missing_from_the_log() -> None:
     tree = await grown()
     log = tree._log
     assert isinstance(log, MemoryLog)
@@ -132,8 +130,7 @@ def check(tree: Tree, *, size: int = SIZE) -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("base", BASES[:-1])
-async def test_it_proves_what_follows(base: int) -> None:
-    """Roots and paths are those of the whole tree."""
+async def test_tree_over_a_pruned_log_gives_the_same_roots_and_proofs(base: int) -> None:
     tree = Tree(await log_from(base), base=frontier(base))
     for first in range(base, SIZE, 90):
         tree.append(ids(first, min(first + 90, SIZE)))
@@ -144,8 +141,9 @@ async def test_it_proves_what_follows(base: int) -> None:
 @pytest.mark.heavy
 @pytest.mark.parametrize("base", one_in(3, BASES))
 @pytest.mark.parametrize("size", slow_after(1, [257, 700]))
-async def test_it_goes_on_from_what_was_stored(base: int, size: int) -> None:
-    """Restored in the middle it is the tree that was never put away."""
+async def test_tree_restored_from_stored_hashes_gives_the_same_roots_and_proofs(
+    base: int, size: int
+) -> None:
     if base > size:
         base, size = size, base
     whole = Tree(await log_from(0, size=size))
@@ -160,8 +158,7 @@ async def test_it_goes_on_from_what_was_stored(base: int, size: int) -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("base", BASES[:-1])
-async def test_it_forgets_on_demand(base: int) -> None:
-    """After it was told to forget, it is a tree that began there."""
+async def test_rebased_tree_equals_one_that_started_at_the_new_base(base: int) -> None:
     log = await log_from(0)
     tree = Tree(log)
     tree.append(ids(0, SIZE - 5))
@@ -177,8 +174,7 @@ async def test_it_forgets_on_demand(base: int) -> None:
 
 
 @pytest.mark.parametrize("base", BASES[1:-1])
-async def test_what_is_before_it_is_named(base: int) -> None:
-    """A record or root of before gets a refusal that says where records begin."""
+async def test_proof_for_a_pruned_position_raises_pruned_error(base: int) -> None:
     tree = Tree(await log_from(base), base=frontier(base))
     tree.append(ids(base, SIZE))
     with pytest.raises(PrunedError, match=f"before position {base}") as caught:
@@ -189,8 +185,7 @@ async def test_what_is_before_it_is_named(base: int) -> None:
             tree.root_at(base - 1)
 
 
-async def test_false_hashes_are_refused() -> None:
-    """Stored hashes have to make up the snapshot's own."""
+async def test_restoring_from_hashes_that_do_not_match_the_snapshot_fails() -> None:
     tiles = bytes(32) * (SIZE // TILE_RECORDS)
     with pytest.raises(SnapshotDamagedError):
         Tree.restore(await log_from(0), base=Frontier(), frontier=frontier(SIZE), tiles=tiles)

@@ -45,8 +45,8 @@ def judged(entries: Sequence[LogEntry]) -> Ledger:
 
 
 @pytest.mark.parametrize("width", [1, 3, 16, 1_000])
-def test_a_town_lives_again(width: int) -> None:
-    """However the records are cut, they are accepted again, with the same balances."""
+def test_ledger_replays_with_assumed_times_to_the_same_balances(width: int) -> None:
+    """The size of the input buffers does not matter."""
     town = lived(3)
     buffers = [
         raw(town)[start : start + width * 256] for start in range(0, len(raw(town)), width * 256)
@@ -60,8 +60,7 @@ def test_a_town_lives_again(width: int) -> None:
     assert ledger.size == town.size
 
 
-def test_no_time_is_later_than_the_real_one() -> None:
-    """What is assumed is a bound: nothing was applied before."""
+def test_assumed_times_are_ordered_and_never_later_than_the_real_ones() -> None:
     town = lived(2)
     assumed = np.concatenate(
         [np.full(entry.count, entry.at_us) for entry in with_assumed_times([raw(town)])]
@@ -71,8 +70,7 @@ def test_no_time_is_later_than_the_real_one() -> None:
     assert (np.diff(assumed) >= 0).all()
 
 
-def test_a_hold_is_not_reclaimed_before_its_end() -> None:
-    """A RECLAIM waits for the end of its hold."""
+def test_reclaim_is_assumed_to_happen_when_its_hold_ends() -> None:
     town = lived()
     entries = list(with_assumed_times([raw(town)]))
     [reclaimed] = [
@@ -101,8 +99,7 @@ def payment_before(sequence: int) -> Records:
     return payment(sequence - 1, issued_at=START_US, valid_for=70)
 
 
-def test_a_payment_that_soon_expires_has_a_time_of_its_own() -> None:
-    """Records of which one expires before another could begin are told apart."""
+def test_payments_with_disjoint_validity_periods_get_separate_batches() -> None:
     late = START_US + 131 * MICROSECONDS
     records = [
         payment(0, issued_at=START_US, valid_for=70),
@@ -115,8 +112,7 @@ def test_a_payment_that_soon_expires_has_a_time_of_its_own() -> None:
     assert judged(entries).size == 3
 
 
-def test_times_out_of_range_stay_in_range() -> None:
-    """Whatever a record says of its time, nothing overflows."""
+def test_extreme_issue_time_does_not_overflow_the_assumed_time() -> None:
     record = GENESIS.copy()
     record["issued_at"] = 2**64 - 1
     [entry] = with_assumed_times([record.tobytes()])

@@ -29,8 +29,10 @@ def records_of(path: Path) -> bytes:
 @pytest.mark.parametrize(
     ("first", "stop"), [(0, None), (0, 1), (3, 9), (5, 6), (15, 16), (1, None)]
 )
-def test_any_records_can_be_asked_for(tmp_path: Path, first: int, stop: int | None) -> None:
-    """Batches are cut where they have to be; each record keeps its position and payload."""
+def test_any_range_of_positions_is_exported_with_its_payloads(
+    tmp_path: Path, first: int, stop: int | None
+) -> None:
+    """Batches are split where necessary."""
     data = put_down(lived(), tmp_path / "data")
     found = export_records(data, tmp_path / "f", Range(first=first, stop=stop), progress=SILENT)
     end = 16 if stop is None else stop
@@ -47,10 +49,9 @@ def test_any_records_can_be_asked_for(tmp_path: Path, first: int, stop: int | No
 
 
 @pytest.mark.parametrize(("first", "stop"), [(5, 5), (6, 5), (16, None), (0, 17), (40, 50)])
-def test_records_that_are_not_there_are_refused(
+def test_empty_or_out_of_range_export_is_refused_and_writes_no_file(
     tmp_path: Path, first: int, stop: int | None
 ) -> None:
-    """The sentence says which there are, and no file appears."""
     data = put_down(lived(), tmp_path / "data")
     with pytest.raises(ExportError, match=r"from 0 to 16 \(exclusive\)"):
         export_records(data, tmp_path / "f", Range(first=first, stop=stop), progress=SILENT)
@@ -59,8 +60,7 @@ def test_records_that_are_not_there_are_refused(
     assert list(tmp_path.glob("f*")) == []
 
 
-def test_lines_go_to_a_file_or_a_stream(tmp_path: Path) -> None:
-    """Both get the same."""
+def test_json_lines_export_is_the_same_to_a_file_and_to_a_stream(tmp_path: Path) -> None:
     data = put_down(lived(), tmp_path / "data")
     stream = io.BytesIO()
     export_lines(data, stream, Range(), progress=SILENT)
@@ -75,8 +75,8 @@ def content_of_batches() -> list[object]:
     return list(lived().entries)
 
 
-def test_a_ledger_at_work_is_exported(tmp_path: Path) -> None:
-    """What a node has written ahead is in it, and progress is told."""
+def test_running_ledger_is_exported_completely_with_progress_reports(tmp_path: Path) -> None:
+    """The export includes the write-ahead log."""
     progress: list[tuple[int, int]] = []
     with at_work(lived(), tmp_path / "data") as data:
         export_records(
@@ -88,8 +88,7 @@ def test_a_ledger_at_work_is_exported(tmp_path: Path) -> None:
     assert progress[-1] == (16, 16)
 
 
-def test_the_final_checkpoint_is_published(tmp_path: Path) -> None:
-    """Of all that is stored, the one with the validators' signatures goes with the tiles."""
+def test_tile_export_publishes_the_final_checkpoint_not_the_latest(tmp_path: Path) -> None:
     town = lived()
     final = town.note(*NAMES)
     town.batch(town.pay(3))
@@ -103,16 +102,14 @@ def test_the_final_checkpoint_is_published(tmp_path: Path) -> None:
     assert raw == records_of(data)[: 16 * RECORD_SIZE]
 
 
-def test_without_a_checkpoint_nothing_is_published(tmp_path: Path) -> None:
-    """Tiles stand under somebody's signature, or not at all."""
+def test_tile_export_fails_without_a_signed_checkpoint(tmp_path: Path) -> None:
     data = put_down(lived(), tmp_path / "data", {})
     with pytest.raises(ExportError, match="no signed checkpoint yet"):
         export_tiles(data, tmp_path / "tiles", progress=SILENT)
     assert not (tmp_path / "tiles").exists()
 
 
-def test_what_is_damaged_is_not_passed_on(tmp_path: Path) -> None:
-    """An export of damaged records ends with what is wrong, and leaves no file."""
+def test_export_of_a_corrupt_log_fails_and_leaves_no_file(tmp_path: Path) -> None:
     town = lived()
     data = put_down(town, tmp_path / "data")
     raw = (data / "log.sqlite").read_bytes()

@@ -49,8 +49,9 @@ async def taken_in(source: Path, data: Path, *, policy: Policy | None = POLICY) 
     return await import_ledger(open_source(source), data, genesis=GENESIS, policy=policy)
 
 
-async def test_records_come_back_whole(stored: Path, records: Path, tmp_path: Path) -> None:
-    """Batches, times, payloads and checkpoints are those of the ledger that was exported."""
+async def test_binary_export_is_imported_with_times_payloads_and_checkpoints(
+    stored: Path, records: Path, tmp_path: Path
+) -> None:
     found = await taken_in(records, tmp_path / "new")
     assert (found.size, found.payloads) == (31, 2)
     assert any("signed by tangleway/street, city, toll" in one.text for one in found.findings)
@@ -61,8 +62,9 @@ async def test_records_come_back_whole(stored: Path, records: Path, tmp_path: Pa
         assert directory.is_copy, "whoever has signed more knows better"
 
 
-async def test_lines_come_back_without_checkpoints(stored: Path, tmp_path: Path) -> None:
-    """Lines have all but what was signed over them."""
+async def test_json_lines_import_restores_everything_except_checkpoints(
+    stored: Path, tmp_path: Path
+) -> None:
     path = tmp_path / "ledger.jsonl"
     export_lines(stored, path, Range(), progress=SILENT)
     await taken_in(path, tmp_path / "new")
@@ -70,8 +72,10 @@ async def test_lines_come_back_without_checkpoints(stored: Path, tmp_path: Path)
     assert audit(tmp_path / "new").ok
 
 
-async def test_tiles_come_back_with_assumed_times(stored: Path, tmp_path: Path) -> None:
-    """Records, order and checkpoint are the same; times and payloads were not published."""
+async def test_tile_import_restores_transactions_and_checkpoint_but_no_payloads(
+    stored: Path, tmp_path: Path
+) -> None:
+    """Times are assumed, because they were not published."""
     export_tiles(stored, tmp_path / "tiles", progress=SILENT)
     found = await taken_in(tmp_path / "tiles", tmp_path / "new")
     assert (found.size, found.payloads) == (31, 0)
@@ -87,10 +91,9 @@ async def test_tiles_come_back_with_assumed_times(stored: Path, tmp_path: Path) 
 
 
 @pytest.mark.parametrize("name", ["log.sqlite", "something"])
-async def test_a_directory_with_something_in_it_is_not_touched(
+async def test_import_into_a_non_empty_directory_is_refused(
     records: Path, tmp_path: Path, name: str
 ) -> None:
-    """Nobody's ledger is written over."""
     data = tmp_path / "new"
     data.mkdir()
     (data / name).write_bytes(b"mine")
@@ -101,8 +104,7 @@ async def test_a_directory_with_something_in_it_is_not_touched(
         await taken_in(records, data / name)
 
 
-async def test_an_empty_directory_will_do(records: Path, tmp_path: Path) -> None:
-    """Who made the directory beforehand is not sent away."""
+async def test_import_into_an_existing_empty_directory_works(records: Path, tmp_path: Path) -> None:
     (tmp_path / "new").mkdir()
     await taken_in(records, tmp_path / "new")
     assert audit(tmp_path / "new").ok
@@ -120,18 +122,16 @@ def altered(source: ImportSource, *, place: int, byte: int) -> ImportSource:
 
 
 @pytest.mark.parametrize("byte", [8, 72, 104, 136, 144, 200])
-async def test_a_record_that_nobody_signed_is_named(
+async def test_altered_transaction_fails_the_import_and_leaves_no_files(
     records: Path, tmp_path: Path, byte: int
 ) -> None:
-    """What is altered anywhere is refused at its position, and nothing is left."""
     source = altered(open_source(records), place=9, byte=byte)
     with pytest.raises(DivergedError, match="The transaction at position 9 breaks the rules"):
         await import_ledger(source, tmp_path / "new", genesis=GENESIS)
     assert sorted(path.name for path in tmp_path.glob("new*")) == []
 
 
-async def test_a_payload_that_nobody_committed_to_is_named(records: Path, tmp_path: Path) -> None:
-    """Payloads are compared with what was signed."""
+async def test_altered_payload_fails_the_import(records: Path, tmp_path: Path) -> None:
     source = open_source(records)
     entries = [
         replace(entry, payloads=tuple((place, b"x") for place, _ in entry.payloads))
@@ -144,8 +144,7 @@ async def test_a_payload_that_nobody_committed_to_is_named(records: Path, tmp_pa
     assert not (tmp_path / "new").exists()
 
 
-async def test_missing_batches_are_named(records: Path, tmp_path: Path) -> None:
-    """Records follow each other without a gap, from the first on."""
+async def test_missing_batches_fail_the_import(records: Path, tmp_path: Path) -> None:
     source = open_source(records)
     entries = list(source.entries)
     del entries[2]
@@ -166,8 +165,9 @@ async def test_another_networks_export_is_refused(records: Path, tmp_path: Path)
         await import_ledger(open_source(records), tmp_path / "new", genesis=other)
 
 
-async def test_strangers_signatures_are_refused(records: Path, tmp_path: Path) -> None:
-    """With a policy, checkpoints have to be signed by those it names."""
+async def test_checkpoints_not_signed_by_the_policys_keys_fail_the_import(
+    records: Path, tmp_path: Path
+) -> None:
     policy = Policy(log_key("street", KeyPair.from_seed(bytes([66]) * 32).public_key))
     with pytest.raises(NoteSignatureError):
         await taken_in(records, tmp_path / "new", policy=policy)
@@ -176,8 +176,9 @@ async def test_strangers_signatures_are_refused(records: Path, tmp_path: Path) -
     assert [one.is_checked for one in found.findings] == [False, False]
 
 
-async def test_a_checkpoint_over_more_is_refused(records: Path, tmp_path: Path) -> None:
-    """An export that ends before what was signed is not whole."""
+async def test_export_shorter_than_its_checkpoint_fails_the_import(
+    records: Path, tmp_path: Path
+) -> None:
     source = open_source(records)
     source = replace(source, entries=iter(list(source.entries)[:-1]))
     with pytest.raises(CheckpointMismatchError, match="the log ends at 30"):
@@ -185,8 +186,9 @@ async def test_a_checkpoint_over_more_is_refused(records: Path, tmp_path: Path) 
     assert list(tmp_path.glob("new*")) == []
 
 
-async def test_what_a_killed_import_left_is_made_anew(records: Path, tmp_path: Path) -> None:
-    """What stands beside the place counts for nothing, and the next import clears it away."""
+async def test_leftovers_of_a_killed_import_are_replaced_by_the_next(
+    records: Path, tmp_path: Path
+) -> None:
     part = tmp_path / "new.part"
     part.mkdir()
     for name in ("log.sqlite", "log.sqlite-wal", "checkpoints.sqlite", "lock"):
@@ -196,23 +198,25 @@ async def test_what_a_killed_import_left_is_made_anew(records: Path, tmp_path: P
     assert audit(tmp_path / "new").ok
 
 
-async def test_two_imports_do_not_meet(records: Path, tmp_path: Path) -> None:
-    """Who is at work on the same directory is not disturbed."""
+async def test_concurrent_import_into_the_same_directory_is_refused(
+    records: Path, tmp_path: Path
+) -> None:
     with DataDirectory(tmp_path / "new.part"), pytest.raises(DataInUseError):
         await taken_in(records, tmp_path / "new")
     assert not (tmp_path / "new").exists()
 
 
-def test_a_part_of_a_ledger_can_not_be_judged(stored: Path, tmp_path: Path) -> None:
-    """What stood before decides about every balance."""
+def test_export_that_does_not_start_at_the_genesis_cannot_be_imported(
+    stored: Path, tmp_path: Path
+) -> None:
+    """Every balance depends on the earlier transactions."""
     export_records(stored, tmp_path / "part", Range(first=5), progress=SILENT)
     with pytest.raises(ExportError, match="starts at position 5"):
         open_source(tmp_path / "part")
 
 
 @pytest.mark.parametrize("what", ["missing", "folder", "file"])
-def test_what_is_no_export_is_named(tmp_path: Path, what: str) -> None:
-    """The sentence says what is expected."""
+def test_path_that_is_not_an_export_is_refused(tmp_path: Path, what: str) -> None:
     path = tmp_path / what
     if what == "folder":
         path.mkdir()
@@ -222,8 +226,7 @@ def test_what_is_no_export_is_named(tmp_path: Path, what: str) -> None:
         open_source(path)
 
 
-def test_an_export_says_what_it_holds(records: Path) -> None:
-    """The manifest counts what the file has."""
+def test_manifest_count_matches_the_exported_transactions(records: Path) -> None:
     manifest = json.loads(Path(f"{records}.json").read_text())
     assert manifest["count"] == len(parse_records(records.read_bytes())) == 31
     assert open_source(records).count == 31

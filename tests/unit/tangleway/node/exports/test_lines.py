@@ -24,12 +24,11 @@ def file(tmp_path: Path) -> Path:
     return path
 
 
-def test_everything_comes_back(file: Path) -> None:
-    """The same batches come out, with times and payloads."""
+def test_json_lines_round_trip_with_batches_times_and_payloads(file: Path) -> None:
     assert list(entries_of_lines(file)) == lived().entries
 
 
-def test_a_line_says_all_of_a_record(file: Path) -> None:
+def test_json_line_contains_every_field_of_the_transaction(file: Path) -> None:
     """Fields bear the names of the record, in hexadecimal, amounts as integers."""
     lines = [json.loads(line) for line in file.read_text().splitlines()]
     assert [line["position"] for line in lines] == list(range(16))
@@ -79,8 +78,7 @@ def changed(file: Path, change: Callable[[list[dict[str, Any]]], object]) -> Non
         ("payload", "%"),
     ],
 )
-def test_altered_lines_are_named(file: Path, key: str, value: object) -> None:
-    """A record that does not have the id that its line says is refused, by its number."""
+def test_altered_line_is_refused_with_its_line_number(file: Path, key: str, value: object) -> None:
     changed(file, lambda lines: lines[2].update({key: value}))
     with pytest.raises(ExportDamagedError, match=r": line 3 is not a transaction of a ledger"):
         list(entries_of_lines(file))
@@ -95,23 +93,21 @@ def test_altered_lines_are_named(file: Path, key: str, value: object) -> None:
         lambda lines: lines[3].update(position=7),
     ],
 )
-def test_batches_have_to_be_whole(
+def test_batch_with_missing_reordered_or_inconsistent_lines_is_refused(
     file: Path, change: Callable[[list[dict[str, Any]]], object]
 ) -> None:
-    """Lines that are missing, exchanged or of two minds about the time are noticed."""
     changed(file, change)
     with pytest.raises(ExportDamagedError, match="batch at position 1"):
         list(entries_of_lines(file))
 
 
-def test_a_line_without_an_end_is_refused(file: Path) -> None:
-    """Nobody reads gigabytes to look for the end of a line."""
+def test_overlong_line_is_refused(file: Path) -> None:
+    """The reader must not scan gigabytes for the end of a line."""
     file.write_bytes(b"{" + b" " * (1 << 18))
     with pytest.raises(ExportDamagedError, match="line 1"):
         list(entries_of_lines(file))
 
 
-def test_a_file_that_is_not_there_is_named(tmp_path: Path) -> None:
-    """The sentence says which."""
+def test_missing_file_raises_an_export_error(tmp_path: Path) -> None:
     with pytest.raises(ExportError, match="none cannot be read"):
         list(entries_of_lines(tmp_path / "none"))

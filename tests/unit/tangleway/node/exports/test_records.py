@@ -31,8 +31,7 @@ def file(tmp_path: Path) -> Path:
     return exported(lived(), tmp_path / "out" / "ledger.bin")
 
 
-def test_everything_comes_back(file: Path) -> None:
-    """Batches, times, payloads and checkpoints are those that were written."""
+def test_binary_export_round_trips_with_batches_payloads_and_checkpoints(file: Path) -> None:
     town, export = lived(), RecordExport(file)
     assert list(export.entries()) == town.entries
     assert export.notes() == {
@@ -42,8 +41,8 @@ def test_everything_comes_back(file: Path) -> None:
     assert (export.manifest.first, export.manifest.count) == (0, 16)
 
 
-def test_the_files_are_what_the_page_says(file: Path) -> None:
-    """NumPy reads them as they are; the manifest is JSON for anybody."""
+def test_export_files_have_the_documented_layout(file: Path) -> None:
+    """NumPy reads them as they are; the manifest is plain JSON."""
     records = np.fromfile(file, RECORD)
     assert records["kind"].tolist()[:8] == [0, 1, 1, 1, 1, 1, 2, 2]
     batches = np.fromfile(f"{file}.batches", BATCH_ROW)
@@ -61,8 +60,7 @@ def test_the_files_are_what_the_page_says(file: Path) -> None:
     ]
 
 
-def test_a_part_of_a_ledger_says_where_it_begins(tmp_path: Path) -> None:
-    """Positions are those of the log."""
+def test_partial_export_records_its_first_position(tmp_path: Path) -> None:
     entries = lived().entries[3:6]
     path = tmp_path / "part"
     list(write_records(path, iter(entries), notes={}))
@@ -71,8 +69,7 @@ def test_a_part_of_a_ledger_says_where_it_begins(tmp_path: Path) -> None:
     assert list(export.entries()) == entries
 
 
-def test_a_failure_leaves_what_was_there(file: Path) -> None:
-    """An export that breaks off changes nothing, and leaves nothing half-written."""
+def test_failed_export_leaves_the_existing_files_unchanged(file: Path) -> None:
 
     def broken() -> Iterator[LogEntry]:
         yield lived().entries[0]
@@ -84,8 +81,7 @@ def test_a_failure_leaves_what_was_there(file: Path) -> None:
     assert {path.name: path.read_bytes() for path in file.parent.iterdir()} == before
 
 
-def test_without_a_manifest_it_is_no_export(file: Path) -> None:
-    """What was not finished is not taken for whole."""
+def test_export_without_a_manifest_is_refused_as_incomplete(file: Path) -> None:
     Path(f"{file}.json").unlink()
     with pytest.raises(ExportError, match="not a complete export"):
         RecordExport(file)
@@ -96,24 +92,23 @@ def test_without_a_manifest_it_is_no_export(file: Path) -> None:
     "damage",
     [lambda data: data[:-1], lambda data: data + b"x", lambda data: data[:-9] + b"?" + data[-8:]],
 )
-def test_altered_files_are_named(file: Path, suffix: str, damage: Callable[[bytes], bytes]) -> None:
-    """Every byte is accounted for before any is given out."""
+def test_altered_export_file_is_detected_when_opened(
+    file: Path, suffix: str, damage: Callable[[bytes], bytes]
+) -> None:
     path = Path(f"{file}{suffix}")
     path.write_bytes(damage(path.read_bytes()))
     with pytest.raises(ExportDamagedError, match=f"{path.name} is not what was exported"):
         RecordExport(file)
 
 
-def test_a_missing_file_is_named(file: Path) -> None:
-    """All three belong to it."""
+def test_missing_export_file_is_detected_when_opened(file: Path) -> None:
     Path(f"{file}.batches").unlink()
     with pytest.raises(ExportDamagedError, match="batches cannot be read"):
         RecordExport(file)
 
 
 @pytest.mark.parametrize("content", [b"", b"{}", b'{"schema": "tangleway.export/2"}', b"\xff"])
-def test_a_strange_manifest_is_refused(file: Path, content: bytes) -> None:
-    """What is no manifest of this version is said to be none."""
+def test_invalid_manifest_or_unknown_version_is_refused(file: Path, content: bytes) -> None:
     Path(f"{file}.json").write_bytes(content)
     with pytest.raises(ExportDamagedError, match="is not the manifest of an export "):
         RecordExport(file)
@@ -142,17 +137,15 @@ def rewritten(file: Path, suffix: str, content: bytes) -> None:
         (".payloads", b"\xff" * 8 + bytes(4), "a payload for position -1"),
     ],
 )
-def test_what_does_not_fit_together_is_named(
+def test_inconsistent_files_are_refused_even_with_a_matching_manifest(
     file: Path, suffix: str, content: bytes, said: str
 ) -> None:
-    """A manifest that was made for nonsense does not make sense of it."""
     rewritten(file, suffix, content)
     with pytest.raises(ExportDamagedError, match=said):
         list(RecordExport(file).entries())
 
 
-def test_a_forged_checkpoint_of_a_manifest_is_named(file: Path) -> None:
-    """What stands where checkpoints do has to have their form."""
+def test_malformed_checkpoint_in_the_manifest_is_refused(file: Path) -> None:
     path = Path(f"{file}.json")
     manifest = json.loads(path.read_text())
     for checkpoints in ({"signed": "hello"}, {"king": "hello"}):

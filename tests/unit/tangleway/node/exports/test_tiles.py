@@ -68,8 +68,9 @@ def files(folder: Path) -> dict[str, bytes]:
 
 
 @pytest.mark.parametrize("size", [1, 255, 256, 257, 600])
-def test_the_files_are_those_of_the_specification(tmp_path: Path, size: int) -> None:
-    """Each tile, each bundle and the checkpoint are there, and nothing else."""
+def test_published_files_are_exactly_the_specified_tiles_bundles_and_checkpoint(
+    tmp_path: Path, size: int
+) -> None:
     published(tmp_path, size)
     tiles = list(tiles_between(0, size))
     bundles = {tile.entries_path for tile in tiles if tile.level == 0}
@@ -77,8 +78,7 @@ def test_the_files_are_those_of_the_specification(tmp_path: Path, size: int) -> 
 
 
 @pytest.mark.heavy
-def test_a_tree_of_three_levels(tmp_path: Path) -> None:
-    """Beyond 65,536 records there is a tile of level 2."""
+def test_more_than_65536_records_produce_a_level_2_tile(tmp_path: Path) -> None:
     published(tmp_path, 65_537)
     assert (tmp_path / "tile/2/000.p/1").read_bytes()
     assert (tmp_path / "tile/0/x000/256.p/1").exists() is False
@@ -101,8 +101,9 @@ def proves(folder: Path, size: int, position: int) -> bool:
 @pytest.mark.parametrize(
     "sizes", [(1, 2, 3), (255, 256, 257, 700), (100, 513), (256, 512), (40, 40)]
 )
-def test_what_is_published_is_carried_on(tmp_path: Path, sizes: tuple[int, ...]) -> None:
-    """Published step by step, the files are those that one step would write."""
+def test_incremental_publishing_gives_the_same_files_as_a_single_step(
+    tmp_path: Path, sizes: tuple[int, ...]
+) -> None:
     for size in sizes:
         published(tmp_path / "steps", size)
         assert proves(tmp_path / "steps", size, size - 1)
@@ -112,8 +113,7 @@ def test_what_is_published_is_carried_on(tmp_path: Path, sizes: tuple[int, ...])
     assert {name: steps.get(name) for name in once} == once
 
 
-def test_only_what_is_new_is_written(tmp_path: Path) -> None:
-    """Old tiles are not touched, and with no news nothing is."""
+def test_publishing_again_writes_only_new_tiles(tmp_path: Path) -> None:
     published(tmp_path, 600)
     full = tmp_path / "tile/0/000"
     before = full.stat().st_mtime_ns
@@ -122,8 +122,7 @@ def test_only_what_is_new_is_written(tmp_path: Path) -> None:
     assert full.stat().st_mtime_ns == before
 
 
-def test_partial_tiles_go_when_they_are_full(tmp_path: Path) -> None:
-    """What a reader of an older checkpoint asks for stands in the full tile."""
+def test_partial_tiles_are_deleted_once_full_and_served_from_the_full_tile(tmp_path: Path) -> None:
     published(tmp_path, 600)
     old = read_from_tiles(600, PublishedTiles(tmp_path).read_tile)
     published(tmp_path, 1_000)
@@ -135,8 +134,9 @@ def test_partial_tiles_go_when_they_are_full(tmp_path: Path) -> None:
     assert old(0, 599) == sha256(b"\x00" + record(599)).digest()
 
 
-def test_a_run_that_was_killed_is_made_good(tmp_path: Path) -> None:
-    """Tiles without a checkpoint over them count for nothing, and are finished later."""
+def test_interrupted_publishing_keeps_the_old_checkpoint_and_can_be_finished(
+    tmp_path: Path,
+) -> None:
     published(tmp_path, 300)
     publisher = TilePublisher(tmp_path, note_of(900))
     steps = publisher.publish(log_of(900))
@@ -150,8 +150,7 @@ def test_a_run_that_was_killed_is_made_good(tmp_path: Path) -> None:
     assert proves(tmp_path, 900, 299)
 
 
-def test_new_cosignatures_are_published(tmp_path: Path) -> None:
-    """The same tree with other signatures replaces the checkpoint alone."""
+def test_new_cosignatures_rewrite_only_the_checkpoint(tmp_path: Path) -> None:
     published(tmp_path, 300)
     publisher = TilePublisher(tmp_path, note_of(300, name="city"))
     assert list(publisher.publish(log_of(300))) == [300]
@@ -159,8 +158,9 @@ def test_new_cosignatures_are_published(tmp_path: Path) -> None:
     assert PublishedTiles(tmp_path).note() == note_of(300, name="city")
 
 
-def test_another_log_is_not_mixed_in(tmp_path: Path) -> None:
-    """Other names and later states are refused before anything is written."""
+def test_checkpoint_of_another_log_or_an_older_size_is_refused_without_writing(
+    tmp_path: Path,
+) -> None:
     published(tmp_path, 300)
     before = files(tmp_path)
     for note in (note_of(400, origin="tangleway/berlin"), note_of(200)):
@@ -195,8 +195,7 @@ def test_a_log_shorter_than_its_checkpoint_is_not_published(tmp_path: Path) -> N
     assert PublishedTiles(tmp_path).note() is None
 
 
-def test_a_log_that_begins_too_late_is_not_published(tmp_path: Path) -> None:
-    """A pruned log carries on what is published, but can not begin."""
+def test_pruned_log_is_published_only_if_it_continues_the_existing_tiles(tmp_path: Path) -> None:
     log = log_of(700)
     asyncio.run(log.prune(600))
     with pytest.raises(ExportError, match="transactions before 600 were pruned"):
@@ -209,8 +208,7 @@ def test_a_log_that_begins_too_late_is_not_published(tmp_path: Path) -> None:
     assert proves(tmp_path, 900, 3)
 
 
-def test_damaged_tiles_are_not_carried_on(tmp_path: Path) -> None:
-    """What is published has to be what its checkpoint says."""
+def test_publishing_refuses_to_extend_corrupt_or_missing_tiles(tmp_path: Path) -> None:
     published(tmp_path, 300)
     tile = tmp_path / "tile/1/000.p/1"
     tile.write_bytes(bytes(32))
@@ -224,8 +222,7 @@ def test_damaged_tiles_are_not_carried_on(tmp_path: Path) -> None:
         TilePublisher(tmp_path, note_of(700))
 
 
-def test_records_are_read_back(tmp_path: Path) -> None:
-    """Bundles give the records in order, and damage is named."""
+def test_records_are_read_back_from_bundles_and_corruption_is_detected(tmp_path: Path) -> None:
     published(tmp_path, 600)
     found = b"".join(PublishedTiles(tmp_path).records(600))
     assert found == b"".join(record(number) for number in range(600))

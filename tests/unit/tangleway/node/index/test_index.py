@@ -26,20 +26,18 @@ def accounts(source: EntrySource, records: list[Records], *, first: int) -> set[
     return set(zip(keys.tolist(), places.tolist(), strict=True))
 
 
-def test_a_transfer_is_part_of_both_histories() -> None:
-    """Payer and payee, and nobody else."""
+def test_transfer_is_indexed_for_payer_and_payee() -> None:
     ann, ben = key_of(ANN.public_key), key_of(BEN.public_key)
     assert accounts(EntrySource(), [pay(ANN, BEN)], first=4) == {(ann, 4), (ben, 4)}
 
 
-def test_a_target_of_zeros_is_nobody() -> None:
-    """DATA without a channel belongs to its issuer alone."""
+def test_data_record_with_a_zero_target_is_indexed_only_for_its_issuer() -> None:
     found = accounts(EntrySource(), [data_record(b"")], first=0)
     assert found == {(key_of(ANN.public_key), 0)}
     assert key_of(ZERO) not in {key for key, _ in found}
 
 
-def test_whoever_closes_a_hold_the_other_party_has_it_in_its_history() -> None:
+def test_transaction_that_closes_a_hold_is_indexed_for_payer_and_payee() -> None:
     """SETTLE, RELEASE and RECLAIM name the hold only; payer and payee both find them."""
     holds = [held(number) for number in range(3)]
     ids = [row.tobytes() for row in record_ids(joined(holds))]
@@ -56,8 +54,7 @@ def test_whoever_closes_a_hold_the_other_party_has_it_in_its_history() -> None:
     assert found == expected
 
 
-def test_a_closed_hold_is_forgotten() -> None:
-    """What is remembered of holds is bounded by those that are open."""
+def test_closed_hold_is_dropped_from_the_indexers_memory() -> None:
     source = EntrySource()
     one = held(0)
     hold_id = record_ids(one).tobytes()
@@ -78,8 +75,7 @@ def tail_of(count: int) -> IndexTail:
     return tail
 
 
-def test_it_grows_beyond_its_first_size() -> None:
-    """Ten thousand entries in pieces are all found."""
+def test_in_memory_index_grows_beyond_its_initial_capacity() -> None:
     tail = tail_of(10_000)
     assert tail.find(KIND, 0).tolist() == [0, 1]
     assert tail.find(KIND, 4_999).tolist() == [9_998, 9_999]
@@ -87,8 +83,7 @@ def test_it_grows_beyond_its_first_size() -> None:
     assert tail.find(IndexKind.PARENT, 0).tolist() == []
 
 
-def test_what_is_written_is_let_go() -> None:
-    """Entries below a position are copied out, and dropped when they are safe."""
+def test_in_memory_entries_below_a_position_can_be_copied_and_dropped() -> None:
     tail = tail_of(10_000)
     keys, positions = tail.below(3, [KIND])[KIND]
     assert (keys.tolist(), positions.tolist()) == ([0, 0, 1], [0, 1, 2])
@@ -97,7 +92,7 @@ def test_what_is_written_is_let_go() -> None:
     assert tail.find(KIND, 4_999).tolist() == [9_998, 9_999]
 
 
-def test_entries_come_out_in_the_order_of_positions() -> None:
+def test_in_memory_entries_are_returned_sorted_by_position() -> None:
     """A batch adds issuers before targets, and a run wants positions in order."""
     tail = IndexTail()
     tail.add(KIND, np.array([1, 2, 3], np.uint64), np.array([5, 4, 5], np.int64))
@@ -137,8 +132,7 @@ def check(index: Index, records: Records, ids: Bytes, *, positions: list[int]) -
             assert list(index.candidates(kind, row.tobytes())) == [position], kind
 
 
-def test_new_records_are_found_in_memory(tmp_path: Path) -> None:
-    """What was just added is found before anything is written."""
+def test_new_records_are_found_before_they_are_written_to_disk(tmp_path: Path) -> None:
     records, ids = made_up(10)
     with opened(tmp_path) as index:
         index.add(records[:4], ids[:4], first=0)
@@ -148,8 +142,7 @@ def test_new_records_are_found_in_memory(tmp_path: Path) -> None:
         assert list(index.candidates(IndexKind.ID, bytes(32))) == []
 
 
-def test_a_run_is_written_when_there_is_enough_for_one(tmp_path: Path) -> None:
-    """Records are found in the run and behind it, during the writing and after a restart."""
+def test_records_are_found_before_during_and_after_a_flush_and_a_restart(tmp_path: Path) -> None:
     count = RUN_RECORDS + 100
     records, ids = made_up(count)
     sample = [0, 1, RUN_RECORDS - 1, RUN_RECORDS, count - 1]
@@ -170,8 +163,10 @@ def test_a_run_is_written_when_there_is_enough_for_one(tmp_path: Path) -> None:
         check(index, records, ids, positions=[*sample, RUN_RECORDS - 50])
 
 
-def test_a_run_that_another_node_has_written_is_no_damage(tmp_path: Path) -> None:
-    """It had the ledger until now, and made the run from the same records; others are damage."""
+def test_identical_segment_written_by_another_node_is_not_treated_as_corruption(
+    tmp_path: Path,
+) -> None:
+    """That node had the ledger until now, and built the run from the same records."""
     records, ids = made_up(RUN_RECORDS)
     with opened(tmp_path) as index, opened(tmp_path) as successor:
         for one in (index, successor):
@@ -183,7 +178,7 @@ def test_a_run_that_another_node_has_written_is_no_damage(tmp_path: Path) -> Non
 
 
 @pytest.mark.heavy
-def test_an_account_in_many_runs_is_found_in_order_from_any_position(tmp_path: Path) -> None:
+def test_account_history_across_index_segments_is_ordered_from_any_position(tmp_path: Path) -> None:
     """Positions rise over runs, merged runs and memory, and begin where they are asked to."""
     total = (FAN_OUT + 2) * RUN_RECORDS + 50
     records, ids = made_up(total)
@@ -202,8 +197,7 @@ def test_an_account_in_many_runs_is_found_in_order_from_any_position(tmp_path: P
         assert file.execute(query).fetchall() == [(1, 0), (0, 262_144), (0, 278_528)]
 
 
-def test_a_record_that_names_the_same_twice_is_found_once(tmp_path: Path) -> None:
-    """Whoever pays himself has one transaction in his history."""
+def test_payment_to_oneself_appears_once_in_the_history(tmp_path: Path) -> None:
     records, ids = made_up(1)
     records["target"] = records["issuer"]
     records["parent_b"] = records["parent_a"]
@@ -215,8 +209,7 @@ def test_a_record_that_names_the_same_twice_is_found_once(tmp_path: Path) -> Non
 @pytest.mark.parametrize(
     "change", ["entries = x'00' || entries", "checksum = 1", "entries = 'text'"]
 )
-def test_a_changed_page_is_damage(tmp_path: Path, change: str) -> None:
-    """A page that is not what was written is never read as an answer."""
+def test_corrupt_index_page_raises_a_damage_error(tmp_path: Path, change: str) -> None:
     records, ids = made_up(RUN_RECORDS)
     with opened(tmp_path) as index:
         index.add(records, ids, first=0)
@@ -228,8 +221,7 @@ def test_a_changed_page_is_damage(tmp_path: Path, change: str) -> None:
 
 
 @pytest.mark.heavy
-def test_a_missing_run_is_damage(tmp_path: Path) -> None:
-    """Runs that do not follow each other are recognised at the start."""
+def test_missing_index_segment_is_detected_on_opening(tmp_path: Path) -> None:
     records, ids = made_up(3 * RUN_RECORDS)
     with opened(tmp_path) as index:
         index.add(records, ids, first=0)
@@ -240,14 +232,13 @@ def test_a_missing_run_is_damage(tmp_path: Path) -> None:
         Index(tmp_path / "index.sqlite")
 
 
-def test_a_file_that_is_no_index_is_damage(tmp_path: Path) -> None:
-    """A foreign file is named."""
+def test_file_that_is_not_a_database_raises_a_damage_error(tmp_path: Path) -> None:
     (tmp_path / "index.sqlite").write_bytes(b"my holiday" * 1_000)
     with pytest.raises(IndexDamagedError, match="not a database"):
         Index(tmp_path / "index.sqlite")
 
 
-def test_a_full_disk_is_no_damage(tmp_path: Path) -> None:
+def test_full_disk_raises_a_write_error_and_not_a_damage_error(tmp_path: Path) -> None:
     """The node may then be started again."""
     usual = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (0, usual[1]))
@@ -260,8 +251,7 @@ def test_a_full_disk_is_no_damage(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-def test_it_begins_in_the_middle_and_is_pruned(tmp_path: Path) -> None:
-    """An index of a log without its beginning merges as any other, and lets go of old runs."""
+def test_index_that_starts_mid_log_can_be_merged_and_pruned(tmp_path: Path) -> None:
     runs, first = FAN_OUT + 2, 3 * RUN_RECORDS + 77
     records, ids = made_up(runs * RUN_RECORDS)
     with opened(tmp_path) as index:
@@ -288,8 +278,7 @@ def test_it_begins_in_the_middle_and_is_pruned(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-def test_a_merged_run_is_trimmed(tmp_path: Path) -> None:
-    """The run in which the pruned part ends loses what is below, and nothing else."""
+def test_pruning_inside_a_merged_segment_drops_only_the_older_entries(tmp_path: Path) -> None:
     records, ids = made_up(FAN_OUT * RUN_RECORDS)
     first = 9 * RUN_RECORDS + 5
     with opened(tmp_path) as index:

@@ -36,8 +36,8 @@ async def accept(
     indexer.add(entry)
 
 
-async def test_small_batches_wait_until_somebody_needs_them(tmp_path: Path) -> None:
-    """Then look-ups, tree and tips know of each record, at its own time."""
+async def test_small_batches_are_indexed_lazily_on_catch_up(tmp_path: Path) -> None:
+    """Afterwards, lookups, tree and tips have each record, with its own time."""
     async with opened(tmp_path, HandClock(), window=WINDOW_MIN) as state:
         indexer = Indexer(state)
         await accept(state, indexer, first=0, count=2, at_us=START_US + 1)
@@ -58,8 +58,9 @@ async def test_small_batches_wait_until_somebody_needs_them(tmp_path: Path) -> N
         assert again.tree.root() == root
 
 
-async def test_enough_records_do_not_wait(tmp_path: Path) -> None:
-    """A large batch, or many small ones, are settled at once."""
+async def test_records_are_indexed_at_once_when_the_pending_limit_is_reached(
+    tmp_path: Path,
+) -> None:
     async with opened(tmp_path, HandClock(), window=WINDOW_MIN) as state:
         indexer = Indexer(state)
         await accept(state, indexer, first=0, count=WAITING_MAX - 1, at_us=START_US)
@@ -69,15 +70,18 @@ async def test_enough_records_do_not_wait(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("window", "size"), [(WINDOW_MIN - 1, 2), (WINDOW_MIN, 1)])
-async def test_with_a_small_window_nothing_waits(tmp_path: Path, window: int, size: int) -> None:
-    """What leaves the window during a batch has to be found behind it."""
+async def test_indexing_is_not_deferred_if_the_id_window_is_small(
+    tmp_path: Path, window: int, size: int
+) -> None:
+    """An id that leaves the window during a batch must be found in the index."""
     async with opened(tmp_path, HandClock(), window=window) as state:
         await accept(state, Indexer(state), first=0, count=1, at_us=START_US)
         assert state.tree.size == size
 
 
-async def test_whoever_asks_a_node_finds_the_latest_record(tmp_path: Path) -> None:
-    """Questions, checkpoints and the end of the node settle what waits."""
+async def test_queries_and_checkpoints_see_transactions_whose_indexing_was_deferred(
+    tmp_path: Path,
+) -> None:
     async with running(tmp_path, window=WINDOW_MIN) as node:
         await submit(node, [pay(ANN, BEN)])
         state, frames = ask(node, AskTransaction(request=1, id=id_of(pay(ANN, BEN))))
@@ -89,8 +93,7 @@ async def test_whoever_asks_a_node_finds_the_latest_record(tmp_path: Path) -> No
 
 
 @pytest.mark.heavy
-async def test_ids_are_not_computed_anew(tmp_path: Path) -> None:
-    """The ledger gives those that it has, and they are the right ones."""
+async def test_ids_cached_by_the_ledger_equal_the_computed_ones(tmp_path: Path) -> None:
     async with opened(tmp_path, HandClock(), window=1_000) as state:
         for first, count in ((0, 600), (600, 600), (1_200, 1_001)):
             records = joined(payments(count, first=first))

@@ -30,8 +30,7 @@ from tests.support.node.street import (
 )
 
 
-def test_the_newest_are_kept_and_older_ones_forgotten() -> None:
-    """A ring of three knows the last three positions, each with its record and time."""
+def test_ring_buffer_keeps_only_the_newest_records() -> None:
     recent = Recent(capacity=3)
     records = payments(5)
     for position, record in enumerate(records):
@@ -43,8 +42,7 @@ def test_the_newest_are_kept_and_older_ones_forgotten() -> None:
     assert [one.record for one in found if one] == [record.tobytes() for record in records[2:]]
 
 
-def test_more_at_once_than_it_keeps() -> None:
-    """Of a stretch longer than the ring the end is kept, with each record's own time."""
+def test_batch_larger_than_the_ring_buffer_keeps_its_last_records() -> None:
     recent = Recent(capacity=3)
     records = payments(5)
     recent.add(joined(records), first=10, at_us=np.arange(5, dtype=np.int64))
@@ -82,8 +80,7 @@ def shelves(tmp_path: Path) -> Iterator[Shelves]:
         yield shelves
 
 
-async def test_ids_are_looked_up_many_at_once(shelves: Shelves) -> None:
-    """Known ids get their position, others -1, in the order of the question."""
+async def test_bulk_lookup_returns_each_position_or_minus_one_in_order(shelves: Shelves) -> None:
     records = [GENESIS, pay(ANN, BEN), pay(ANN, BEN, sequence=1)]
     await shelves.add(*records)
     asked = record_ids(joined([records[2], pay(BEN, ANN), records[0], records[2]]))
@@ -91,7 +88,7 @@ async def test_ids_are_looked_up_many_at_once(shelves: Shelves) -> None:
     assert shelves.lookups.positions(asked).tolist() == [2, -1, 0, 2]
 
 
-async def test_an_id_that_only_begins_alike_is_unknown(shelves: Shelves) -> None:
+async def test_id_that_shares_only_the_indexed_prefix_is_not_found(shelves: Shelves) -> None:
     """The index compares eight bytes; the record decides."""
     await shelves.add(GENESIS)
     likeness = ORIGIN[:8] + bytes(24)
@@ -99,8 +96,7 @@ async def test_an_id_that_only_begins_alike_is_unknown(shelves: Shelves) -> None
     assert shelves.lookups.position(ORIGIN) == 0
 
 
-async def test_history_is_in_order_and_by_pages(shelves: Shelves) -> None:
-    """An account's transactions rise from where they are asked for, as many as asked for."""
+async def test_account_history_is_ordered_and_paginated(shelves: Shelves) -> None:
     await shelves.add(GENESIS, *(pay(ANN, BEN, sequence=number) for number in range(4)))
     await shelves.add(pay(ANN, CLEO, sequence=4))
 
@@ -116,8 +112,9 @@ async def test_history_is_in_order_and_by_pages(shelves: Shelves) -> None:
 
 
 @pytest.mark.heavy
-async def test_history_is_read_from_its_end(shelves: Shelves) -> None:
-    """The last transactions before a place, in order, from runs and from what waits for one."""
+async def test_latest_history_before_a_position_is_read_from_memory_and_disk(
+    shelves: Shelves,
+) -> None:
     count = 2 * RUN_RECORDS + 5
     batch = np.repeat(pay(ANN, CLEO), count)
     own = [0, 7, RUN_RECORDS - 1, RUN_RECORDS, RUN_RECORDS + 9, count - 2]
@@ -141,8 +138,9 @@ async def test_history_is_read_from_its_end(shelves: Shelves) -> None:
 
 
 @pytest.mark.parametrize("how", ["settle", "release", "reclaim"])
-async def test_both_parties_see_a_hold_close(shelves: Shelves, how: str) -> None:
-    """Whatever closes a hold stands in the payer's and in the payee's history."""
+async def test_closing_of_a_hold_appears_in_the_history_of_payer_and_payee(
+    shelves: Shelves, how: str
+) -> None:
     opening = held(0)
     closing_record = closed(id_of(opening), how)
     await shelves.add(GENESIS, opening)
@@ -154,16 +152,14 @@ async def test_both_parties_see_a_hold_close(shelves: Shelves, how: str) -> None
     assert shelves.lookups.closer(id_of(opening)) == id_of(closing_record)
 
 
-async def test_payments_to_something_named_like_a_hold_do_not_close_it(shelves: Shelves) -> None:
-    """Only a record that closes holds counts as a closer."""
+async def test_transfer_to_a_holds_id_does_not_count_as_closing_it(shelves: Shelves) -> None:
     opening = held(0)
     odd = signed(transfer, ANN, target=id_of(opening), sequence=1)
     await shelves.add(GENESIS, opening, odd)
     assert shelves.lookups.closer(id_of(opening)) is None
 
 
-async def test_those_who_vouch_are_counted_once_and_over_generations(shelves: Shelves) -> None:
-    """Children and their children vouch, each issuer once, and nobody for himself."""
+async def test_approvers_are_distinct_other_issuers_among_all_descendants(shelves: Shelves) -> None:
     root = pay(ANN, BEN)
     child = pay(BEN, ANN, parents=(ORIGIN, id_of(root)))
     own = pay(ANN, BEN, sequence=1, parents=(id_of(root), ORIGIN))
@@ -179,8 +175,7 @@ async def test_those_who_vouch_are_counted_once_and_over_generations(shelves: Sh
     assert vouchers(again) == (0, True)
 
 
-async def test_the_count_of_those_who_vouch_ends(shelves: Shelves) -> None:
-    """A popular record is not counted to the end, and says so."""
+async def test_approver_count_stops_at_a_limit_and_is_marked_incomplete(shelves: Shelves) -> None:
     root = pay(ANN, BEN)
     children = [
         pay(BEN, ANN, sequence=number, parents=(ORIGIN, id_of(root)))

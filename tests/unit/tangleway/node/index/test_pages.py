@@ -30,15 +30,13 @@ def found(pages: dict[int, bytes], key: int, *, level: int = 0, first: int = 0) 
     return [int(position) for position in page_positions(content, first=first, key=key)]
 
 
-def test_one_key_and_many_are_taken_alike() -> None:
-    """The key of one id is the one that it has among others."""
+def test_single_and_bulk_key_extraction_agree() -> None:
     rows = RANDOM.integers(0, 256, (5, 32), np.uint8)
     assert keys_of(rows).tolist() == [key_of(row.tobytes()) for row in rows]
     assert keys_of(rows[::2]).tolist() == [key_of(row.tobytes()) for row in rows[::2]]
 
 
-def test_every_key_is_found_in_its_run_and_no_other() -> None:
-    """Each entry of a run leads to its position; an unknown key leads nowhere."""
+def test_each_key_is_found_at_its_position_and_an_unknown_key_is_not() -> None:
     some = keys(2_000)
     pages = dict(build_pages(some, np.arange(2_000, dtype=np.uint32)))
     assert all(0 <= bucket < buckets(0) for bucket in pages)
@@ -47,16 +45,14 @@ def test_every_key_is_found_in_its_run_and_no_other() -> None:
     assert found(pages, int(some[0]) ^ 1) == []
 
 
-def test_a_key_that_comes_often_has_all_its_positions() -> None:
-    """The same account in many records is found at each of them, in order."""
+def test_repeated_key_is_found_at_all_its_positions() -> None:
     some = keys(1_000)
     some[100:400] = some[7]
     pages = dict(build_pages(some, np.arange(1_000, dtype=np.uint32)))
     assert found(pages, int(some[7])) == [7, *range(100, 400)]
 
 
-def test_merged_runs_lose_nothing() -> None:
-    """Pages of sixteen runs become finer pages of one, with the same positions."""
+def test_merged_pages_keep_every_key_and_position() -> None:
     every = keys(FAN_OUT * 50).reshape(FAN_OUT, 50)
     every[:, 0] = every[0, 0]
     offsets = np.arange(50, dtype=np.uint32)
@@ -75,8 +71,7 @@ def test_merged_runs_lose_nothing() -> None:
     assert found(merged, int(every[0, 0]), level=1) == starts
 
 
-def test_a_bucket_becomes_buckets_of_the_next_level() -> None:
-    """What is in a bucket stays within its sixteen finer ones."""
+def test_bucket_splits_into_sixteen_buckets_at_the_next_level() -> None:
     key = int(keys(1)[0])
     assert bucket_of(key, 1) // FAN_OUT == bucket_of(key, 0)
     assert run_length(1) == FAN_OUT * run_length(0)

@@ -35,10 +35,9 @@ def write(writer: sqlite3.Connection, ahead: WrittenAhead, *, times: int) -> Non
 
 
 @pytest.mark.heavy
-def test_a_thread_copies_and_the_space_is_used_again(
+def test_background_checkpointing_keeps_the_write_ahead_log_small(
     tmp_path: Path, writer: sqlite3.Connection
 ) -> None:
-    """However much is written, the write-ahead log stays as small as it was at first."""
     ahead = WrittenAhead(tmp_path / "file", writer)
     write(writer, ahead, times=40)
     assert (tmp_path / "file-wal").stat().st_size < 3 * COPIED_FROM_BYTES
@@ -46,17 +45,15 @@ def test_a_thread_copies_and_the_space_is_used_again(
     assert writer.execute("SELECT count(*) FROM kept").fetchone() == (40,)
 
 
-def test_little_is_left_where_it_is(tmp_path: Path, writer: sqlite3.Connection) -> None:
-    """Nobody syncs the disk for a few transactions."""
+def test_few_writes_trigger_no_wal_checkpoint(tmp_path: Path, writer: sqlite3.Connection) -> None:
     size = (tmp_path / "file").stat().st_size
     write(writer, WrittenAhead(tmp_path / "file", writer), times=2)
     assert (tmp_path / "file").stat().st_size == size
 
 
-def test_what_can_not_be_copied_stays_written_ahead(
+def test_failed_wal_checkpoint_loses_no_data_and_blocks_no_writes(
     tmp_path: Path, writer: sqlite3.Connection
 ) -> None:
-    """A thread that fails loses nothing and stops nobody."""
     write(writer, WrittenAhead(tmp_path / "nowhere" / "file", writer), times=6)
     assert writer.execute("SELECT count(*) FROM kept").fetchone() == (6,)
     assert (tmp_path / "file-wal").stat().st_size > 6 * len(CONTENT)
@@ -71,15 +68,13 @@ async def written(path: Path) -> None:
         await log.append(ENTRY)
 
 
-async def test_it_is_synced_at_each_commit(tmp_path: Path) -> None:
-    """The writing connection waits for the disk at every commit, in write-ahead mode."""
+async def test_database_uses_wal_mode_and_syncs_every_commit(tmp_path: Path) -> None:
     with closing(LocalLog(tmp_path / "log.sqlite")) as log:
         modes = [log.connection.execute(f"PRAGMA {name}").fetchone()[0] for name in MODES]
     assert modes == list(MODES.values())
 
 
-async def test_it_closes_though_somebody_reads(tmp_path: Path) -> None:
-    """Who has stopped reading half-way keeps no file open: SQLite clears up behind the last one."""
+async def test_closing_with_an_unfinished_reader_leaves_no_wal_files(tmp_path: Path) -> None:
     with closing(LocalLog(tmp_path / "log.sqlite")) as log:
         await log.append(ENTRY)
         reading = log.entries()
@@ -90,15 +85,14 @@ async def test_it_closes_though_somebody_reads(tmp_path: Path) -> None:
 MODES = {"journal_mode": "wal", "synchronous": 2}
 
 
-async def test_positions_need_no_second_tree(tmp_path: Path) -> None:
+async def test_log_database_has_no_secondary_index(tmp_path: Path) -> None:
     """SQLite keeps rows by their position alone: one page a commit, not two."""
     await written(tmp_path / "log.sqlite")
     with closing(sqlite3.connect(tmp_path / "log.sqlite")) as file:
         assert file.execute("SELECT name FROM sqlite_master WHERE type = 'index'").fetchall() == []
 
 
-def test_a_file_that_is_no_database_is_named(tmp_path: Path) -> None:
-    """A foreign file is damage, and stays as it was."""
+def test_file_that_is_not_a_database_is_refused_and_left_unchanged(tmp_path: Path) -> None:
     path = tmp_path / "log.sqlite"
     path.write_bytes(b"my holiday" * 1_000)
     with pytest.raises(LogDamagedError, match=r"log\.sqlite"):
@@ -106,14 +100,12 @@ def test_a_file_that_is_no_database_is_named(tmp_path: Path) -> None:
     assert path.read_bytes() == b"my holiday" * 1_000
 
 
-def test_a_place_that_can_not_be_written_is_named(tmp_path: Path) -> None:
-    """A folder that is not there is no damage, but can not be used."""
+def test_missing_folder_raises_a_write_error(tmp_path: Path) -> None:
     with pytest.raises(LogWriteError, match="nowhere"):
         LocalLog(tmp_path / "nowhere" / "log.sqlite")
 
 
-async def test_a_torn_file_is_recognised(tmp_path: Path) -> None:
-    """A database cut off in its middle is not served."""
+async def test_truncated_database_raises_a_damage_error(tmp_path: Path) -> None:
     path = tmp_path / "log.sqlite"
     with closing(LocalLog(path)) as log:
         for first in range(0, 100, 2):
@@ -135,8 +127,7 @@ async def test_a_torn_file_is_recognised(tmp_path: Path) -> None:
         "records = x'00'",
     ],
 )
-async def test_a_changed_value_is_damage(tmp_path: Path, change: str) -> None:
-    """Whatever column holds something else than was written, reading says so."""
+async def test_altered_column_value_raises_a_damage_error(tmp_path: Path, change: str) -> None:
     await written(tmp_path / "log.sqlite")
     with closing(sqlite3.connect(tmp_path / "log.sqlite")) as file, file:
         file.execute(f"UPDATE batch SET {change}")
@@ -149,8 +140,8 @@ def payload_entry(first: int) -> LogEntry:
     return LogEntry(first=first, at_us=1, records=ENTRY.records, payloads=((first, b"evidence"),))
 
 
-async def test_a_prune_that_was_cut_short_is_taken_up_again(tmp_path: Path) -> None:
-    """Killed behind the new beginning, before anything is deleted: it opens whole, and goes on."""
+async def test_interrupted_prune_is_completed_after_reopening(tmp_path: Path) -> None:
+    """The process was killed after saving the new start, before deleting anything."""
     path = tmp_path / "log.sqlite"
     with closing(LocalLog(path)) as log:
         await log.extend([payload_entry(first) for first in (0, 2, 4)])
@@ -166,8 +157,7 @@ async def test_a_prune_that_was_cut_short_is_taken_up_again(tmp_path: Path) -> N
         assert sorted(first for (first,) in rows) == [2, 4]
 
 
-async def test_a_prune_that_was_cut_short_before_it_began_leaves_all(tmp_path: Path) -> None:
-    """What was deleted in one transaction is there or not: never a gap behind the beginning."""
+async def test_uncommitted_prune_deletes_nothing(tmp_path: Path) -> None:
     path = tmp_path / "log.sqlite"
     with closing(LocalLog(path)) as log:
         await log.extend([payload_entry(first) for first in (0, 2, 4)])
@@ -176,8 +166,7 @@ async def test_a_prune_that_was_cut_short_before_it_began_leaves_all(tmp_path: P
         assert (log.first, len(list(log.entries()))) == (0, 3)
 
 
-async def test_an_older_file_gives_space_back_once_it_is_pruned(tmp_path: Path) -> None:
-    """A file that was made without free pages in mind is written anew, once."""
+async def test_old_database_without_auto_vacuum_shrinks_when_pruned(tmp_path: Path) -> None:
     path = tmp_path / "log.sqlite"
     with closing(sqlite3.connect(path)) as file, file:
         file.execute("CREATE TABLE older (than BLOB)")
@@ -193,8 +182,9 @@ async def test_an_older_file_gives_space_back_once_it_is_pruned(tmp_path: Path) 
         assert [entry.first for entry in log.entries()] == [12_000]
 
 
-async def test_a_full_disk_while_pruning_is_named(tmp_path: Path) -> None:
-    """What can not be dropped is said, and the log takes no more until it is opened anew."""
+async def test_full_disk_while_pruning_raises_and_blocks_writes_until_reopened(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "log.sqlite"
     with closing(LocalLog(path)) as log:
         await log.extend([payload_entry(first) for first in (0, 2)])
@@ -211,8 +201,9 @@ async def test_a_full_disk_while_pruning_is_named(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("change", ["first = 'x'", "first = -1", "digest = x'00'", "digest = 'x'"])
-async def test_a_changed_beginning_is_damage(tmp_path: Path, change: str) -> None:
-    """Where a log begins is guarded like everything else."""
+async def test_altered_start_marker_of_a_pruned_log_raises_a_damage_error(
+    tmp_path: Path, change: str
+) -> None:
     path = tmp_path / "log.sqlite"
     with closing(LocalLog(path)) as log:
         await log.extend([payload_entry(first) for first in (0, 2)])

@@ -6,15 +6,15 @@ from ledger_core import RECORD_SIZE
 from tangleway.node.log.port import FIRST_DIGEST, LogEntry, chain_digest
 
 
-def test_the_digest_is_the_one_that_is_written_down() -> None:
-    """An auditor can compute it from the specification: before, time, records."""
+def test_chain_digest_matches_the_specification() -> None:
+    """It is the hash of the previous digest, the time and the records."""
     entry = LogEntry(first=0, at_us=258, records=bytes(RECORD_SIZE))
     expected = sha256(bytes(32) + b"\x02\x01" + bytes(6) + bytes(RECORD_SIZE)).digest()
     assert chain_digest(FIRST_DIGEST, entry) == expected
 
 
-def test_the_digest_depends_on_everything_but_payloads() -> None:
-    """Another predecessor, time or record gives another digest; payloads may be pruned."""
+def test_chain_digest_covers_predecessor_time_and_records_but_not_payloads() -> None:
+    """Payloads may be pruned."""
     entry = LogEntry(first=0, at_us=1, records=bytes(RECORD_SIZE))
     others = [
         chain_digest(bytes([1]) * 32, entry),
@@ -27,6 +27,5 @@ def test_the_digest_depends_on_everything_but_payloads() -> None:
     assert chain_digest(FIRST_DIGEST, with_payload) == digest
 
 
-def test_an_entry_counts_its_records() -> None:
-    """The count follows from the bytes."""
+def test_entry_count_is_derived_from_its_record_bytes() -> None:
     assert LogEntry(first=0, at_us=1, records=bytes(3 * RECORD_SIZE)).count == 3

@@ -30,8 +30,7 @@ def filled(folder: Path, ids: Bytes, *, sizes: list[int]) -> PrunedIds:
 
 
 @pytest.mark.heavy
-def test_ids_are_found_after_a_restart(tmp_path: Path) -> None:
-    """However many there were in each step; there are few files."""
+def test_pruned_ids_are_found_after_a_restart_and_stored_in_few_files(tmp_path: Path) -> None:
     chance = random.Random(1)
     sizes = [chance.randint(1, 40) for _ in range(60)]
     ids = some_ids(sum(sizes))
@@ -45,7 +44,7 @@ def test_ids_are_found_after_a_restart(tmp_path: Path) -> None:
     assert len(list(tmp_path.iterdir())) < 8
 
 
-def test_the_oldest_go_first(tmp_path: Path) -> None:
+def test_oldest_pruned_ids_are_dropped_first_by_age_or_count(tmp_path: Path) -> None:
     """The tree's base moves with them, and their files are removed."""
     ids = some_ids(70)
     known = filled(tmp_path, ids, sizes=[40, 20, 10])
@@ -64,8 +63,10 @@ def test_the_oldest_go_first(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("damage", ["altered", "missing", "cut"])
-def test_a_damaged_file_ends_no_node(tmp_path: Path, damage: str) -> None:
-    """What lies before it is forgotten too: ids are known without gaps."""
+def test_corrupt_id_file_is_logged_and_dropped_with_all_older_ones(
+    tmp_path: Path, damage: str
+) -> None:
+    """The known ids must have no gaps."""
     ids = some_ids(70)
     known = filled(tmp_path, ids, sizes=[40, 20, 10])
     path = tmp_path / "40-60.ids"
@@ -80,7 +81,7 @@ def test_a_damaged_file_ends_no_node(tmp_path: Path, damage: str) -> None:
 
 
 @pytest.mark.heavy
-def test_large_steps_make_several_files(tmp_path: Path) -> None:
+def test_large_batch_of_ids_is_split_into_several_files(tmp_path: Path) -> None:
     """Each is written in milliseconds, and never joined to one that is larger."""
     ids = some_ids(PART_MAX + 5)
     known = filled(tmp_path, ids, sizes=[len(ids)])

@@ -17,8 +17,7 @@ from tests.support.node.stored_town import PAYLOAD, at_work, killed, lived, put_
 pytestmark = pytest.mark.heavy
 
 
-def test_a_log_is_read_back(tmp_path: Path) -> None:
-    """Entries, payloads and size are those that were written."""
+def test_stored_log_returns_the_written_entries_and_payloads(tmp_path: Path) -> None:
     town = lived()
     with closing(StoredLog(put_down(town, tmp_path) / "log.sqlite")) as log:
         assert (log.first, log.size) == (0, 16)
@@ -29,8 +28,7 @@ def test_a_log_is_read_back(tmp_path: Path) -> None:
         log.check_file()
 
 
-def test_what_is_written_ahead_is_read_and_left(tmp_path: Path) -> None:
-    """A reader sees what a killed process left, and does not fold it in."""
+def test_reader_sees_the_wal_of_a_killed_process_without_changing_it(tmp_path: Path) -> None:
     data = killed(lived(), tmp_path / "data", tmp_path / "live")
     before = (data / "log.sqlite-wal").read_bytes()
     with closing(StoredLog(data / "log.sqlite")) as log:
@@ -39,8 +37,7 @@ def test_what_is_written_ahead_is_read_and_left(tmp_path: Path) -> None:
     assert len(before) > len((data / "log.sqlite").read_bytes())
 
 
-def test_nobody_writes_through_a_reader(tmp_path: Path) -> None:
-    """The database refuses."""
+def test_read_only_database_refuses_writes(tmp_path: Path) -> None:
     database = ReadOnlyDatabase(put_down(lived(), tmp_path) / "log.sqlite")
     with closing(database), database.engine.connect() as connection:
         driver: object = connection.connection.dbapi_connection
@@ -49,10 +46,9 @@ def test_nobody_writes_through_a_reader(tmp_path: Path) -> None:
             driver.execute("DELETE FROM batch")
 
 
-def test_a_disk_that_can_only_be_read_will_do(
+def test_log_can_be_read_from_a_read_only_disk(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Where SQLite may make no files beside a database, it is read as it lies there."""
     put_down(lived(), tmp_path)
     for path in tmp_path.glob("*-*"):
         path.unlink()
@@ -63,8 +59,7 @@ def test_a_disk_that_can_only_be_read_will_do(
     assert sorted(path.name for path in tmp_path.iterdir()) == ["checkpoints.sqlite", "log.sqlite"]
 
 
-def test_a_missing_log_is_no_empty_one(tmp_path: Path) -> None:
-    """Nothing is made by who only wants to read."""
+def test_missing_database_raises_and_is_not_created(tmp_path: Path) -> None:
     with pytest.raises(LogDamagedError, match="is missing"):
         StoredLog(tmp_path / "log.sqlite")
     with pytest.raises(CheckpointDamagedError, match="is missing or empty"):
@@ -72,8 +67,9 @@ def test_a_missing_log_is_no_empty_one(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_absence_is_not_taken_for_damage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A file that can not be opened now says nothing about its content."""
+def test_failure_to_open_is_not_reported_as_corruption(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path = put_down(lived(), tmp_path) / "log.sqlite"
 
     def refuse(*_args: object, **_more: object) -> None:
@@ -88,8 +84,8 @@ def test_absence_is_not_taken_for_damage(tmp_path: Path, monkeypatch: pytest.Mon
         stored_notes(tmp_path / "checkpoints.sqlite")
 
 
-def test_damage_around_the_records_is_named(tmp_path: Path) -> None:
-    """What does not hold a record may still break the next one."""
+def test_file_check_detects_corruption_outside_the_transactions(tmp_path: Path) -> None:
+    """Such damage may still break the next write."""
     path = put_down(lived(), tmp_path) / "log.sqlite"
     content = bytearray(path.read_bytes())
     content[4_096:8_192] = bytes(4_096)  # where pages say whose they are
@@ -100,8 +96,7 @@ def test_damage_around_the_records_is_named(tmp_path: Path) -> None:
             log.check_file()
 
 
-def test_an_empty_file_never_held_a_checkpoint(tmp_path: Path) -> None:
-    """Not yet written is not the same as damaged."""
+def test_missing_or_empty_checkpoint_file_counts_as_not_yet_written(tmp_path: Path) -> None:
     path = tmp_path / "checkpoints.sqlite"
     assert notes_in_file(path) is None
     path.touch()
@@ -110,8 +105,8 @@ def test_an_empty_file_never_held_a_checkpoint(tmp_path: Path) -> None:
         assert notes_in_file(data / "checkpoints.sqlite")
 
 
-def test_a_broken_key_is_named(tmp_path: Path) -> None:
-    """A checkpoint that could be written twice is damage before that happens."""
+def test_corrupt_primary_key_in_the_checkpoint_file_is_detected(tmp_path: Path) -> None:
+    """Otherwise a checkpoint could be written twice."""
     path = put_down(lived(), tmp_path) / "checkpoints.sqlite"
     content = bytearray(path.read_bytes())
     place = content.index(b"final", 3 * 4_096)

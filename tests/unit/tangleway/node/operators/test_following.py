@@ -51,20 +51,20 @@ def test_only_a_quorum_changes_the_policy():
     assert follow_changes(OLD, unpack_changes(pack_changes([signed("a"), signed("c")])))[0] == NEW
 
 
-def test_a_replayed_change_changes_nothing():
+def test_replayed_policy_change_is_ignored():
     there, back = signed("ab"), signed("ab", NEW, OLD, size=9)
     assert follow_changes(NEW, [there]) == (NEW, [])
     assert follow_changes(OLD, [back, there]) == (OLD, [there, back])
     assert follow_changes(OLD, [signed("bc")], followed=[back])[0] == OLD
 
 
-def test_two_changes_at_one_size_keep_their_files(tmp_path):
+def test_different_policy_changes_at_the_same_log_size_are_both_stored(tmp_path):
     for note in (signed("a"), signed("a", NEW, OLD), signed("b")):
         save_change(tmp_path, note)
     assert set(read_changes(tmp_path)) == {signed("ab"), signed("a", NEW, OLD)}
 
 
-def test_a_damaged_message_leads_to_no_other_policy():
+def test_corrupted_change_message_never_yields_an_unsigned_policy():
     chance, message = random.Random(1), pack_changes([signed("ab")])
     for _ in range(200):
         at = chance.randrange(len(message))
@@ -85,13 +85,13 @@ async def test_an_oversized_reply_is_ignored():
 
 
 @pytest.mark.parametrize("url", ["mqtt://u:p%40@x:1", "mqtt://u@x:1?password_file=/a@b"])
-def test_a_login_is_removed_and_carried_over(url):
+def test_broker_credentials_can_be_stripped_from_an_address_and_restored(url):
     operator = OperatorAddress(name="a", node="tcp://x:2", broker=url)
     assert with_login(operator, of="").broker == "mqtt://x:1"
     assert with_login(with_login(operator, of=""), of=url) == operator
 
 
-async def test_a_device_moves_and_remembers_it_without_asking_again(tmp_path):
+async def test_device_follows_a_takeover_to_the_new_node_and_remembers_it_on_restart(tmp_path):
     write_policy(policy := tmp_path / "policy.toml", OLD)
     lost, changes = (f"tcp://127.0.0.1:{free_port()}" for _ in range(2))
     async with serving(tmp_path / "node") as served:

@@ -38,8 +38,7 @@ class Machine:
 
 
 @pytest.mark.parametrize("step_s", [HOUR_S, -HOUR_S, 400 * 86_400, -400 * 86_400])
-def test_a_step_moves_nothing_and_ends_the_node_if_it_stays(step_s: int) -> None:
-    """For a minute the ledger goes on by the other clock; then somebody has to look."""
+def test_clock_jump_is_ignored_for_a_minute_and_then_raises(step_s: int) -> None:
     machine = Machine()
     right_us = machine.wall_us
     machine.wall_us += step_s * SECOND_US
@@ -53,8 +52,8 @@ def test_a_step_moves_nothing_and_ends_the_node_if_it_stays(step_s: int) -> None
 
 
 @pytest.mark.heavy
-async def test_work_ends_with_a_clock_that_stays_wrong() -> None:
-    """Whoever goes by the clock is stopped; work that ends by itself has its result."""
+async def test_watched_task_is_aborted_if_the_clock_stays_wrong() -> None:
+    """A task that ends by itself returns its result."""
     machine = Machine()
 
     async def step() -> str:
@@ -72,8 +71,7 @@ async def test_work_ends_with_a_clock_that_stays_wrong() -> None:
         await machine.clock.watch(step())
 
 
-def test_a_clock_that_is_right_again_is_believed_again() -> None:
-    """An hour ahead for an instant is no reason to end."""
+def test_system_clock_is_trusted_again_after_a_brief_jump() -> None:
     machine = Machine()
     machine.wall_us += HOUR_S * SECOND_US
     assert machine.clock.now_us() < machine.wall_us
@@ -83,7 +81,7 @@ def test_a_clock_that_is_right_again_is_believed_again() -> None:
     assert machine.clock.now_us() == machine.wall_us
 
 
-def test_a_night_of_sleep_is_no_step() -> None:
+def test_system_suspend_is_not_mistaken_for_a_clock_jump() -> None:
     """Both clocks count on while the machine sleeps."""
     machine = Machine()
     machine.live(9 * HOUR_S)
@@ -91,8 +89,7 @@ def test_a_night_of_sleep_is_no_step() -> None:
     assert machine.clock.now_us() == machine.wall_us
 
 
-def test_a_slow_correction_is_followed() -> None:
-    """A clock that is set right little by little never counts as wrong."""
+def test_gradual_clock_correction_is_followed() -> None:
     machine = Machine()
     for _ in range(300):
         machine.live(1)
@@ -101,8 +98,7 @@ def test_a_slow_correction_is_followed() -> None:
 
 
 @pytest.mark.parametrize("step_s", [HOUR_S, -HOUR_S])
-def test_a_clock_set_between_two_runs_is_noticed(tmp_path: Path, step_s: int) -> None:
-    """Neither time nor node stands still for a restart; whoever is sure deletes the note."""
+def test_clock_change_between_two_starts_is_detected(tmp_path: Path, step_s: int) -> None:
     note = ClockNote(tmp_path / "clock", synchronised=lambda: False)
     note.check(now_us())
     note.save(LedgerClock())
@@ -112,23 +108,24 @@ def test_a_clock_set_between_two_runs_is_noticed(tmp_path: Path, step_s: int) ->
 
 
 @pytest.mark.parametrize("step_s", [HOUR_S, -HOUR_S])
-def test_a_clock_that_a_server_has_set_is_no_mistake(tmp_path: Path, step_s: int) -> None:
-    """The machine had started with an old time. Nothing vouches for the new one yet."""
+def test_clock_change_by_a_time_server_raises_nothing_but_is_unconfirmed(
+    tmp_path: Path, step_s: int
+) -> None:
+    """The machine had started with an old time."""
     note = ClockNote(tmp_path / "clock", synchronised=lambda: True)
     note.save(LedgerClock())
     assert note.check(now_us())
     assert not note.check(now_us() + step_s * SECOND_US)
 
 
-def test_a_note_of_another_machine_says_nothing(tmp_path: Path) -> None:
-    """Nor does one that was cut short."""
+def test_saved_clock_state_from_another_boot_or_truncated_is_ignored(tmp_path: Path) -> None:
     for content in ("another-boot 5 7\n", "cut", ""):
         (tmp_path / "clock").write_text(content)
         ClockNote(tmp_path / "clock").check(now_us())
 
 
-def test_no_ledger_begins_before_its_last_record() -> None:
-    """A minute is what payments allow for."""
+def test_clock_over_a_minute_behind_the_last_transaction_is_refused() -> None:
+    """Payments tolerate a minute of clock skew."""
     check_time(60 * SECOND_US, now_us=0)
     with pytest.raises(
         WrongClockError, match="clock is 3,600 s behind the ledger's last transaction"
@@ -145,10 +142,10 @@ def test_no_ledger_begins_before_its_last_record() -> None:
         (LONG_GAP_US + 1, True, True, False),
     ],
 )
-def test_after_days_somebody_has_to_confirm_the_clock(
+def test_clock_must_be_confirmed_after_days_of_downtime(
     tmp_path: Path, *, gap_us: int, has_validators: bool, is_synchronised: bool, goes_on: bool
 ) -> None:
-    """The validators, or else the system; without both the operator deletes a file."""
+    """Validators confirm it, or else the system; without both, the operator deletes a file."""
     clock = LedgerClock(lambda: gap_us, lambda: 0, is_confirmed=False)
     file = tmp_path / "clock.unsure"
     gap = LongGap(
@@ -165,8 +162,7 @@ def test_after_days_somebody_has_to_confirm_the_clock(
         assert clock.is_confirmed
 
 
-def test_the_system_tells_whether_its_clock_is_kept_right() -> None:
-    """Asking changes nothing, whatever the answer is."""
+def test_clock_synchronisation_query_returns_a_boolean() -> None:
     assert is_synchronised() in (True, False)
 
 
@@ -176,7 +172,7 @@ def gap_on(machine, folder):
     return LongGap(clock, ledger_us=0, has_validators=False, file=file, synchronised=synchronised)
 
 
-def test_a_time_server_that_answers_late_ends_the_wait(tmp_path):
+def test_late_time_synchronisation_ends_the_wait_for_clock_confirmation(tmp_path):
     machine = SimpleNamespace(now_us=2 * LONG_GAP_US, is_synchronised=False)
     gap = gap_on(machine, tmp_path)
     gap.check()
@@ -189,7 +185,7 @@ def test_a_time_server_that_answers_late_ends_the_wait(tmp_path):
     assert gap.is_over()
 
 
-def test_a_time_server_does_not_confirm_the_time_that_it_has_corrected(tmp_path):
+def test_clock_corrected_by_a_time_server_is_confirmed_only_after_a_restart(tmp_path):
     machine = SimpleNamespace(now_us=900 * LONG_GAP_US, is_synchronised=False)
     gap = gap_on(machine, tmp_path)
 
@@ -203,7 +199,7 @@ def test_a_time_server_does_not_confirm_the_time_that_it_has_corrected(tmp_path)
 
 
 @pytest.mark.skipif(not Path("/proc/uptime").exists(), reason="only Linux numbers its starts")
-def test_the_clock_can_be_confirmed_before_the_start(tmp_path):
+def test_operator_can_confirm_the_clock_before_the_node_starts(tmp_path):
     confirm_clock(tmp_path)
 
     assert LedgerClock(note=ClockNote(tmp_path / "clock"), is_confirmed=False).is_confirmed

@@ -26,8 +26,7 @@ def open_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
 
 
-def test_libsodium_is_there_at_once() -> None:
-    """The engine that needs nothing is chosen without delay."""
+def test_libsodium_engine_is_selected_immediately() -> None:
     chosen: list[EngineChoice] = []
     with EngineStart("sodium", on_choice=chosen.append) as start:
         start.wait_briefly()
@@ -38,8 +37,7 @@ def test_libsodium_is_there_at_once() -> None:
 
 @needs_numba
 @pytest.mark.usefixtures("open_cache")
-def test_auto_does_without_lanes_and_says_why() -> None:
-    """Where compiled code would not be private, libsodium verifies."""
+def test_auto_falls_back_to_libsodium_if_the_code_cache_is_unsafe() -> None:
     chosen: list[EngineChoice] = []
     with EngineStart("auto", on_choice=chosen.append) as start:
         start.wait()
@@ -50,8 +48,7 @@ def test_auto_does_without_lanes_and_says_why() -> None:
 
 @needs_numba
 @pytest.mark.usefixtures("open_cache")
-def test_lanes_by_name_fail_and_nothing_changes() -> None:
-    """Who insists on lanes hears why there are none, and nobody is told of a choice."""
+def test_explicit_vector_engine_fails_if_the_code_cache_is_unsafe() -> None:
     chosen: list[EngineChoice] = []
     before = engine_in_use()
     with (
@@ -64,10 +61,9 @@ def test_lanes_by_name_fail_and_nothing_changes() -> None:
 
 
 @pytest.mark.parametrize(("name", "level"), [("lanes", "warning"), ("auto", "info")])
-def test_without_numba_libsodium_verifies(
+def test_missing_numba_falls_back_to_libsodium_with_an_install_hint(
     monkeypatch: pytest.MonkeyPatch, name: EngineName, level: str
 ) -> None:
-    """A node that names lanes starts without them, and one warning says what to install."""
     monkeypatch.setattr(compiled_code, "_PACKAGES", ("no-such-library",))
     with capture_logs() as logs, choosing_engine(name, SignatureSettings()) as start:
         start.wait_briefly()
@@ -77,10 +73,9 @@ def test_without_numba_libsodium_verifies(
 
 
 @needs_numba
-def test_lanes_hear_their_settings_and_everybody_their_alarm(
+def test_vector_engine_gets_its_settings_and_its_alarms_reach_all_listeners(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """How often to recheck and what to keep reaches the lanes; who listens hears what differs."""
     given: dict[str, Any] = {}
 
     def use_engine(name: str, **settings: object) -> EngineChoice:
@@ -102,8 +97,10 @@ def test_lanes_hear_their_settings_and_everybody_their_alarm(
 
 
 @needs_numba
-def test_nobody_waits_for_the_compiler(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where nothing is compiled yet a process serves at once, and its end ends the compiler."""
+def test_startup_uses_libsodium_instead_of_waiting_for_the_compiler(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Shutting down also stops the compiler."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with EngineStart("auto") as start:
         start.wait_briefly()
@@ -112,8 +109,9 @@ def test_nobody_waits_for_the_compiler(tmp_path: Path, monkeypatch: pytest.Monke
 
 
 @needs_numba
-def test_a_compiler_that_fails_is_quoted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What the compiler complained about is why lanes are not used."""
+def test_compiler_failure_is_raised_with_its_last_error_line(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     complainer = tmp_path / "complain"
     complainer.write_text("#!/bin/sh\necho 'warming up' >&2; echo 'No such luck.' >&2; exit 3\n")
     complainer.chmod(0o700)

@@ -27,8 +27,7 @@ POLICY = Policy(
 """A validator has to sign, and none is there."""
 
 
-async def test_a_node_tells_what_it_did(tmp_path: Path) -> None:
-    """Verdicts, batches, waiting, money and lags are those of what was handed in."""
+async def test_node_metrics_report_verdicts_batches_queues_balances_and_lag(tmp_path: Path) -> None:
     clock, admission = HandClock(), AdmissionQueue()
     async with opened(tmp_path, clock) as state:
         with notary_of(state, tmp_path, clock=clock, policy=POLICY) as notary:
@@ -67,8 +66,8 @@ async def test_a_node_tells_what_it_did(tmp_path: Path) -> None:
     )
 
 
-async def test_every_refusal_has_its_sample(tmp_path: Path) -> None:
-    """Each verdict but the two good ones is there from the start, so that rates can be taken."""
+async def test_every_refusal_verdict_has_a_counter_from_the_start(tmp_path: Path) -> None:
+    """Otherwise rates could not be computed."""
     async with opened(tmp_path, HandClock()) as state:
         with notary_of(state, tmp_path) as notary:
             metrics = figures(exposition_of(state, notary, clock=HandClock()).gather())
@@ -78,8 +77,7 @@ async def test_every_refusal_has_its_sample(tmp_path: Path) -> None:
     assert named == {verdict.name for verdict in Verdict} - {"ACCEPTED", "ALREADY_ACCEPTED"}
 
 
-async def test_without_news_nothing_lags(tmp_path: Path) -> None:
-    """Where all is final, the lag is nothing, however old the last record is."""
+async def test_finality_lag_is_zero_if_all_transactions_are_final(tmp_path: Path) -> None:
     clock = HandClock()
     async with opened(tmp_path, clock) as state:
         with notary_of(state, tmp_path, clock=clock) as notary:
@@ -89,8 +87,8 @@ async def test_without_news_nothing_lags(tmp_path: Path) -> None:
     assert metrics["tangleway_checkpoint_age_seconds"] == 60
 
 
-def test_a_validator_tells_how_far_it_is() -> None:
-    """What is judged, seen and signed; an alarm has its position until a signature follows."""
+def test_validator_metrics_report_progress_cosigned_size_and_alarms() -> None:
+    """An alarm keeps its position until the next signature."""
     counts = ValidatorCounts(size=5)
     exposition = ValidatorExposition(counts=counts)
     counts.took(10, took_us=2_000_000)

@@ -35,7 +35,7 @@ def resident_bytes():
 
 
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only glibc can trim its heap")
-def test_the_gaps_between_kept_payloads_are_returned():
+def test_heap_trim_returns_freed_memory_between_live_payloads():
     payloads = [bytes([1 + number % 255]) * 32_768 for number in range(2_000)]
     payloads = payloads[::50]
     before = resident_bytes()

@@ -17,8 +17,7 @@ def test_verdicts_are_counted_by_name() -> None:
     assert len(named) == len(Verdict)
 
 
-def test_rates_are_those_since_the_last_look() -> None:
-    """The second look tells of what happened behind the first."""
+def test_rates_cover_the_interval_since_the_previous_measurement() -> None:
     counts, meter = Counts(), RateMeter(at_us=0)
     counts.count(bytes(10))
     meter.measure(counts, at_us=1_000_000)
@@ -30,7 +29,6 @@ def test_rates_are_those_since_the_last_look() -> None:
 
 
 @pytest.mark.parametrize("at_us", [5, 0, -5])
-def test_a_clock_that_stands_or_goes_back_breaks_nothing(at_us: int) -> None:
-    """Rates stay finite whatever the clock does."""
+def test_rates_stay_finite_if_the_clock_stops_or_goes_back(at_us: int) -> None:
     rates = RateMeter(at_us=5).measure(Counts(), at_us=at_us)
     assert (rates.accepted_per_s, rates.batch_records, rates.write_ms) == (0.0, 0.0, 0.0)

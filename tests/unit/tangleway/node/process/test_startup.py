@@ -18,8 +18,7 @@ def let_look_again() -> Iterator[None]:
 
 
 @pytest.mark.heavy
-def test_what_there_is_is_set_aside_and_what_comes_is_looked_at() -> None:
-    """Objects from before count as permanent, new circles are found."""
+def test_gc_freeze_exempts_existing_objects_but_new_cycles_are_collected() -> None:
     freeze_objects()
     assert gc.get_freeze_count() > len(gc.get_objects())
     circle: list[object] = []
@@ -28,7 +27,7 @@ def test_what_there_is_is_set_aside_and_what_comes_is_looked_at() -> None:
     assert gc.collect() == 1
 
 
-def test_a_process_allows_itself_as_many_files_as_the_system_does() -> None:
+def test_open_file_limit_is_raised_as_far_as_the_system_allows() -> None:
     """A shell's usual limit does not shut a node's clients out."""
     allowed, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:

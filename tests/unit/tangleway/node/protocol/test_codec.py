@@ -30,8 +30,7 @@ KEY = bytes(range(32))
         AskHistory(request=3, public_key=KEY, after=7, limit=2),
     ],
 )
-def test_requests_come_back_as_they_were(request_header: Request) -> None:
-    """A request that is encoded and decoded is the same."""
+def test_request_survives_encoding_and_decoding(request_header: Request) -> None:
     assert decode_request(encode(request_header)) == request_header
 
 
@@ -53,8 +52,7 @@ def test_requests_come_back_as_they_were(request_header: Request) -> None:
         ),
     ],
 )
-def test_replies_come_back_as_they_were(reply: Reply) -> None:
-    """A reply that is encoded and decoded is the same."""
+def test_reply_survives_encoding_and_decoding(reply: Reply) -> None:
     assert decode_reply(encode(reply)) == reply
 
 
@@ -75,24 +73,23 @@ BROKEN = {
 
 
 @pytest.mark.parametrize("frame", BROKEN.values(), ids=BROKEN.keys())
-def test_what_is_no_request_is_named_so(frame: bytes) -> None:
-    """Anything else is refused as malformed, and a client ignores it as a reply."""
+def test_malformed_frame_is_refused_as_a_request_and_ignored_as_a_reply(frame: bytes) -> None:
     with pytest.raises(RequestRefusedError) as refusal:
         decode_request(frame)
     assert refusal.value.name == RequestRefusal.MALFORMED_REQUEST
     assert decode_reply(frame) is None
 
 
-def test_a_header_too_large_is_not_even_read() -> None:
-    """A header larger than any request is refused by its size."""
+def test_oversized_header_is_refused_as_too_large() -> None:
     with pytest.raises(RequestRefusedError) as refusal:
         decode_request(bytes(HEADER_SIZE_MAX + 1))
     assert refusal.value.name == RequestRefusal.MESSAGE_TOO_LARGE
 
 
 @pytest.mark.parametrize("header", [{"type": "ask_info"}, {"type": "ask_the_future", "x": 1}])
-def test_another_version_is_named_whatever_else_it_says(header: dict[str, object]) -> None:
-    """A request of another version is refused for its version, even where its form is unknown."""
+def test_other_protocol_version_is_refused_even_for_an_unknown_request_type(
+    header: dict[str, object],
+) -> None:
     frame = msgspec.msgpack.encode({**header, "request": 3, "version": 2})
     with pytest.raises(RequestRefusedError) as refusal:
         decode_request(frame)
@@ -107,7 +104,7 @@ def test_unknown_fields_are_tolerated() -> None:
     assert decode_request(frame) == AskAccount(request=4, public_key=KEY)
 
 
-def test_a_broken_request_is_answered_by_its_number() -> None:
-    """The number is found where there is one, so that the sender knows which request failed."""
+def test_request_number_is_recovered_from_an_invalid_request() -> None:
+    """The sender can then tell which request failed."""
     assert request_number(msgspec.msgpack.encode({"type": "steal", "request": 4})) == 4
     assert request_number(b"\xc1") == 0

@@ -12,7 +12,7 @@ from tangleway.node.protocol.events import (
 )
 
 
-def test_an_event_comes_back_as_it_was() -> None:
+def test_event_survives_encoding_and_decoding() -> None:
     """The topic stands first, the buffer last, the header between them."""
     header = AcceptedHeader(boot=1, number=2, first=3, at_us=4)
     topic, frame, body = encode_event(Topic.ACCEPTED, header, b"records")
@@ -30,6 +30,6 @@ def test_an_event_comes_back_as_it_was() -> None:
     ],
     ids=["a newer topic", "no text", "noise", "another header"],
 )
-def test_what_is_no_event_is_none(topic: bytes, frame: bytes) -> None:
+def test_unknown_or_malformed_event_decodes_to_none(topic: bytes, frame: bytes) -> None:
     """A client skips what it does not understand."""
     assert decode_header(topic, frame) is None

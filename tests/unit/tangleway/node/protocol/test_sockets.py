@@ -82,15 +82,13 @@ def ends() -> Iterator[Ends]:
     ends.close()
 
 
-def test_a_free_port_is_taken_and_told(ends: Ends) -> None:
-    """The real endpoint is reported, so that others can be told."""
+def test_binding_a_wildcard_port_returns_the_actual_endpoint(ends: Ends) -> None:
     endpoint = bind(ends.router(), "tcp://127.0.0.1:*")
     assert endpoint.startswith("tcp://127.0.0.1:")
     assert int(endpoint.rpartition(":")[2]) > 0
 
 
-def test_a_port_in_use_is_named(ends: Ends) -> None:
-    """Somebody else listens there: one sentence, and what to do."""
+def test_binding_a_used_port_raises_port_in_use_error(ends: Ends) -> None:
     endpoint = bind(ends.router(), "tcp://127.0.0.1:*")
     with pytest.raises(PortInUseError, match="is in use; stop"):
         bind(ends.publisher(), endpoint)
@@ -99,27 +97,24 @@ def test_a_port_in_use_is_named(ends: Ends) -> None:
 @pytest.mark.parametrize(
     "endpoint", ["somewhere", "tcp://no.such.host.invalid:1", "tcp://127.0.0.1:99999"]
 )
-def test_what_can_not_be_bound_is_named(ends: Ends, endpoint: str) -> None:
-    """An endpoint that this machine does not have is refused; ports do not wrap around."""
+def test_binding_an_invalid_endpoint_raises_endpoint_error(ends: Ends, endpoint: str) -> None:
+    """Port numbers must not wrap around."""
     with pytest.raises(EndpointError, match=endpoint):
         bind(ends.router(), endpoint)
 
 
 @pytest.mark.parametrize("endpoint", ["somewhere", "tcp://127.0.0.1", "tcp://127.0.0.1:70000"])
-def test_what_can_not_be_connected_to_is_named(ends: Ends, endpoint: str) -> None:
-    """What is no endpoint is refused at once; whether anybody listens shows later."""
+def test_connecting_to_an_invalid_endpoint_raises_endpoint_error(ends: Ends, endpoint: str) -> None:
     with pytest.raises(EndpointError, match=endpoint):
         connect(ends.dealer(), endpoint)
 
 
-def test_a_key_that_is_none_is_named() -> None:
-    """A client needs the node's key."""
+def test_malformed_node_key_raises_key_format_error() -> None:
     with zmq.Context() as context, pytest.raises(KeyFormatError):
         client_socket(context, zmq.DEALER, node_key=b"short")
 
 
-def test_every_socket_has_its_limits(ends: Ends) -> None:
-    """Queues, message size, linger and keep-alive are set on both sides."""
+def test_sockets_have_queue_size_linger_and_keep_alive_options_set(ends: Ends) -> None:
     router = ends.router()
     publisher = ends.publisher()
     client = ends.dealer()
@@ -133,15 +128,14 @@ def test_every_socket_has_its_limits(ends: Ends) -> None:
     assert (client.getsockopt(zmq.LINGER), router.getsockopt(zmq.LINGER)) == (0, 500)
 
 
-def test_clients_reconnect_at_different_moments(ends: Ends) -> None:
-    """Each client has intervals of its own, so that a node's clients never all come together."""
+def test_reconnect_intervals_are_randomised_per_client(ends: Ends) -> None:
+    """A node's clients must not all reconnect at once."""
     intervals = {ends.dealer().getsockopt(zmq.RECONNECT_IVL_MAX) for _ in range(20)}
     assert len(intervals) > 1
     assert all(RECONNECT_LAST_MS <= each < 2 * RECONNECT_LAST_MS for each in intervals)
 
 
-async def test_waiting_ends_when_something_has_arrived(ends: Ends) -> None:
-    """A message wakes whoever waits, and is there to be received."""
+async def test_wait_returns_when_a_message_arrives(ends: Ends) -> None:
     server, client = ends.connected()
     with Readable(server) as readable:
         waiting = asyncio.create_task(readable.wait())
@@ -152,8 +146,8 @@ async def test_waiting_ends_when_something_has_arrived(ends: Ends) -> None:
         assert server.recv_multipart(zmq.NOBLOCK)[1:] == [b"one", b"two"]
 
 
-async def test_waiting_ends_at_once_when_something_is_there_already(ends: Ends) -> None:
-    """What arrived before the waiting began is noticed, though the descriptor keeps still."""
+async def test_wait_returns_at_once_if_a_message_is_already_queued(ends: Ends) -> None:
+    """The file descriptor does not signal such a message."""
     server, client = ends.connected()
     send(client, [b"one"])
     assert server.poll(5_000)
@@ -161,8 +155,8 @@ async def test_waiting_ends_at_once_when_something_is_there_already(ends: Ends) 
         await asyncio.wait_for(readable.wait(), 5)
 
 
-async def test_blocking_ends_with_a_message_or_after_its_time(ends: Ends) -> None:
-    """Also if the message has arrived before, so that the descriptor keeps still."""
+async def test_blocking_wait_ends_on_a_message_or_a_timeout(ends: Ends) -> None:
+    """Also for a message that was already queued, which the descriptor does not signal."""
     server, client = ends.connected()
     with Readable(server) as readable:
         readable.block(1)
@@ -175,8 +169,7 @@ async def test_blocking_ends_with_a_message_or_after_its_time(ends: Ends) -> Non
         assert receive(server)[0][1:] == [b"one"]
 
 
-async def test_waiting_can_be_ended_by_hand(ends: Ends) -> None:
-    """A stop wakes whoever waits for messages."""
+async def test_wake_ends_a_pending_wait(ends: Ends) -> None:
     server, _ = ends.connected()
     with Readable(server) as readable:
         waiting = asyncio.create_task(readable.wait())
@@ -226,8 +219,7 @@ def started(program: str, *words: str) -> "subprocess.Popen[str]":
 
 
 @pytest.mark.heavy
-def test_a_deaf_process_outlives_its_server() -> None:
-    """Full buffers, then a connection that breaks off, then time: the process is still there."""
+def test_client_with_full_buffers_does_not_crash_when_its_server_is_killed() -> None:
     with started(FLOOD) as server:
         assert server.stdout is not None
         endpoint = server.stdout.readline().strip()
@@ -254,7 +246,7 @@ def test_a_message_is_received_whole_and_without_waiting(ends: Ends) -> None:
         receive(router)
 
 
-def test_the_installed_libzmq_can_copy_small_messages() -> None:
+def test_installed_libzmq_allows_turning_off_zero_copy_receive() -> None:
     """The option is a draft, and its loss would be silent."""
     with zmq.Context() as context:
         assert context.get(ZERO_COPY_RECV) == 1

@@ -43,8 +43,7 @@ def measured(*, record_us: float, rest_ms: float = 0.5, count: int = 100) -> Bat
     return pace
 
 
-def test_before_anything_is_measured_nothing_is_cut_short() -> None:
-    """A new node fills its batches."""
+def test_new_node_uses_full_size_batches_before_any_measurement() -> None:
     pace = BatchPace()
     assert pace.batch_records == BATCH_MAX
     assert pace.turn_records > 1_000
@@ -54,7 +53,7 @@ def test_before_anything_is_measured_nothing_is_cut_short() -> None:
 @pytest.mark.parametrize(
     ("record_us", "turn", "batch"), [(30, 20, 1_333), (4, 150, 4_096), (1_000, 0, 40)]
 )
-def test_turns_and_batches_have_what_fits_into_their_time(
+def test_batch_size_and_issuer_quota_follow_the_measured_time_per_record(
     record_us: float, turn: int, batch: int
 ) -> None:
     """0.6 ms for a turn, 40 ms for a batch, whatever checks the signatures."""
@@ -64,31 +63,30 @@ def test_turns_and_batches_have_what_fits_into_their_time(
 
 
 @pytest.mark.parametrize("cost", [1, QUICK_COST_MAX])
-def test_small_batches_tell_nothing_of_a_record(cost: int) -> None:
-    """A lone record takes what a batch takes; that is not the price of a record."""
+def test_small_batches_do_not_affect_the_estimated_time_per_record(cost: int) -> None:
+    """Their time is mostly the fixed overhead of a batch."""
     pace = measured(record_us=4)
     for _ in range(100):
         pace.record_duration(cost, 0.002, judging_s=0.001)
     assert pace.turn_records == pytest.approx(150, abs=1)
 
 
-def test_a_busy_machine_makes_no_batch_smaller() -> None:
-    """Where others take nine tenths of the time, what this process worked itself counts."""
+def test_cpu_load_from_other_processes_does_not_shrink_batches() -> None:
     pace = BatchPace()
     for _ in range(100):
         pace.record_duration(100, 0.1, judging_s=0.034, worked_s=0.0034)
     assert pace.batch_records == pytest.approx(1_333, abs=1)
 
 
-def test_a_clock_that_stands_still_teaches_nothing() -> None:
-    """A batch that took no time leaves everything as it was."""
+def test_batch_measured_at_zero_time_leaves_the_estimates_unchanged() -> None:
     pace = BatchPace()
     pace.record_duration(100, 0.0, judging_s=0.0)
     assert (pace.rate, pace.batch_records) == (RATE_START, BATCH_MAX)
 
 
-async def test_who_has_an_account_has_a_lane_on_each_connection(tmp_path: Path) -> None:
-    """A known issuer waits in a lane of his own, strangers in the connection's common one."""
+async def test_known_issuer_gets_its_own_queue_per_connection_and_unknown_ones_share(
+    tmp_path: Path,
+) -> None:
     async with opened(tmp_path, HandClock()) as state:
         known = LaneClassifier(state.ledger)
         assert known.lane(submission([pay(ANN, BEN)], peer=b"a")) == (b"a", ANN.public_key)
@@ -96,8 +94,7 @@ async def test_who_has_an_account_has_a_lane_on_each_connection(tmp_path: Path) 
         assert known.lane(submission([pay(STRANGER, BEN)], peer=b"a")) == (b"a", COMMON_LANE)
 
 
-async def test_a_stranger_gets_his_lane_with_his_account(tmp_path: Path) -> None:
-    """Nothing is remembered of who had none."""
+async def test_issuer_gets_its_own_queue_once_its_account_exists(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         known = LaneClassifier(node.answers._ledger)
         assert known.lane(submission([pay(BEN, ANN)]))[1] == COMMON_LANE
@@ -105,8 +102,10 @@ async def test_a_stranger_gets_his_lane_with_his_account(tmp_path: Path) -> None
         assert known.lane(submission([pay(BEN, ANN)]))[1] == BEN.public_key
 
 
-async def test_a_connection_that_sent_a_bad_signature_has_one_lane(tmp_path: Path) -> None:
-    """Whoever it names as issuer; other connections keep theirs."""
+async def test_connection_that_sent_a_bad_signature_gets_only_the_shared_queue(
+    tmp_path: Path,
+) -> None:
+    """Other connections keep their own queues."""
     async with opened(tmp_path, HandClock()) as state:
         known = LaneClassifier(state.ledger)
         known.distrust(b"liar")
@@ -114,10 +113,9 @@ async def test_a_connection_that_sent_a_bad_signature_has_one_lane(tmp_path: Pat
         assert known.lane(submission([pay(ANN, BEN)], peer=b"ann")) == (b"ann", ANN.public_key)
 
 
-async def test_the_longest_distrusted_is_forgotten_first(
+async def test_list_of_distrusted_connections_drops_the_oldest_at_its_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Memory is bounded, however many connections send bad signatures."""
     monkeypatch.setattr(admitting, "DISTRUSTED_MAX", 2)
     async with opened(tmp_path, HandClock()) as state:
         known = LaneClassifier(state.ledger)
@@ -140,8 +138,7 @@ def counts(pieces: list[SubmissionPiece]) -> list[int]:
     return [piece.count for piece in pieces]
 
 
-def test_what_came_is_the_batch() -> None:
-    """A few submissions of anybody all go into the next batch, in the order of their lanes."""
+def test_few_submissions_all_go_into_the_next_batch_grouped_by_issuer() -> None:
     admission = AdmissionQueue()
     first, second, third = waiting(1), waiting(2), waiting(3)
     for one, key in ((first, QUIET), (second, OTHER), (third, QUIET)):
@@ -151,7 +148,7 @@ def test_what_came_is_the_batch() -> None:
     assert (admission.cost, admission.lanes, admission.take()) == (0, 0, [])
 
 
-def test_a_flood_does_not_hold_up_others() -> None:
+def test_flood_in_one_queue_does_not_delay_another_issuers_records() -> None:
     """However much one lane has, another's few records are in the very next batch."""
     admission = AdmissionQueue()
     for _ in range(2):
@@ -164,7 +161,7 @@ def test_a_flood_does_not_hold_up_others() -> None:
     assert pieces[0].submission is mine
 
 
-def test_quick_batches_take_no_turn_from_a_large_submission() -> None:
+def test_priority_batches_for_single_payments_do_not_starve_a_large_submission() -> None:
     """However often single payments come, every other batch is a round for all."""
     admission = AdmissionQueue()
     admission.admit(waiting(BATCH_MAX), FLOOD)
@@ -184,8 +181,7 @@ def test_quick_batches_take_no_turn_from_a_large_submission() -> None:
         pytest.param([(b"one", b"quiet"), (b"two", b"quiet")], id="several connections"),
     ],
 )
-def test_a_flood_of_single_records_gets_no_quick_batch(keys: list[LaneKey]) -> None:
-    """Spreading records over keys or connections gives them no batch of their own."""
+def test_flood_spread_over_keys_or_connections_gets_no_priority_batch(keys: list[LaneKey]) -> None:
     admission = AdmissionQueue()
     admission.admit(waiting(BATCH_MAX), FLOOD)
     for key in keys:
@@ -194,7 +190,7 @@ def test_a_flood_of_single_records_gets_no_quick_batch(keys: list[LaneKey]) -> N
     assert sorted(counts(admission.take())) == [1] * len(keys) + [QUANTUM]
 
 
-def test_lanes_share_evenly_whatever_the_size_of_their_submissions() -> None:
+def test_queues_get_equal_throughput_whatever_their_submission_sizes() -> None:
     """Many small submissions and one large one get the same number of records through."""
     admission = AdmissionQueue()
     for _ in range(QUANTUM * 3):
@@ -208,8 +204,7 @@ def test_lanes_share_evenly_whatever_the_size_of_their_submissions() -> None:
     assert admission.cost == 0
 
 
-def test_a_batch_has_a_largest_size_and_the_round_goes_on_behind_it() -> None:
-    """Lanes that did not fit come first in the next batch, so that nobody is passed over."""
+def test_queues_left_out_of_a_full_batch_come_first_in_the_next() -> None:
     admission = AdmissionQueue()
     lanes = BATCH_MAX // QUANTUM + 2
     for number in range(lanes):
@@ -220,8 +215,7 @@ def test_a_batch_has_a_largest_size_and_the_round_goes_on_behind_it() -> None:
     assert [id(piece.submission) in left_over for piece in second[:3]] == [True, True, False]
 
 
-def test_a_turn_that_the_batch_cut_off_goes_on_with_what_was_left() -> None:
-    """A lane gets its quantum once a round, also when the batch ends in its middle."""
+def test_quota_cut_off_by_a_full_batch_continues_in_the_next() -> None:
     admission = AdmissionQueue(quantum=3_000)
     for key in (QUIET, FLOOD):
         admission.admit(waiting(4_000), key)
@@ -242,8 +236,7 @@ def test_records_of_a_submission_keep_their_order_over_batches() -> None:
     assert taken == [(first, 0, 64), (first, 64, 100), (second, 0, 10)]
 
 
-def test_an_issuer_has_one_turn_on_all_connections() -> None:
-    """Who floods from several connections gets no more through than from one."""
+def test_issuer_on_several_connections_shares_one_quota() -> None:
     admission = AdmissionQueue(quantum=90)
     for peer in (b"one", b"two", b"three"):
         admission.admit(waiting(200), (peer, b"flood"))
@@ -252,8 +245,8 @@ def test_an_issuer_has_one_turn_on_all_connections() -> None:
     assert counts(admission.take()) == [30, 30, 30, 90]
 
 
-def test_turns_are_short_where_others_are_about() -> None:
-    """A flood alone may fill batches; when somebody else was here lately, it gets 0.6 ms."""
+def test_flooding_issuers_quota_shrinks_while_other_issuers_are_active() -> None:
+    """Alone it may fill batches; after another issuer's submission it gets 0.6 ms."""
     admission = AdmissionQueue()
     for _ in range(200):
         admission.record_duration(100, 0.0042, judging_s=0.0034)  # 30 µs a record
@@ -264,8 +257,8 @@ def test_turns_are_short_where_others_are_about() -> None:
     assert counts(admission.take()) == [20]
 
 
-def test_whoever_was_here_long_ago_is_not_about_any_more() -> None:
-    """After a thousand batches of one issuer alone, its turns are long again."""
+def test_quota_grows_again_once_other_issuers_have_been_idle() -> None:
+    """That takes a thousand batches."""
     admission = AdmissionQueue(lane_max=100_000, room_max=200_000)
     for _ in range(200):
         admission.record_duration(100, 0.0042, judging_s=0.0034)
@@ -277,8 +270,8 @@ def test_whoever_was_here_long_ago_is_not_about_any_more() -> None:
     assert (set(sizes[:-2]), sizes[-1]) == ({20}, QUANTUM)
 
 
-def test_several_busy_issuers_have_long_turns() -> None:
-    """Where many wait nobody is the one who floods, and batches are long enough to be cheap."""
+def test_several_busy_issuers_each_get_a_large_quota() -> None:
+    """No single one is flooding, and batches stay long enough to be efficient."""
     admission = AdmissionQueue()
     for _ in range(200):
         admission.record_duration(100, 0.0042, judging_s=0.0034)
@@ -298,21 +291,21 @@ def crowd_of_issuers(*, record_us: float, issuers: int = 1_000) -> AdmissionQueu
 
 
 @pytest.mark.parametrize(("record_us", "turn", "batch"), [(30, 2, 1_024), (1, 8, BATCH_MAX)])
-def test_many_issuers_have_short_turns(record_us: float, turn: int, batch: int) -> None:
+def test_very_many_issuers_each_get_a_small_quota(record_us: float, turn: int, batch: int) -> None:
     """A round takes two batches."""
     sizes = counts(crowd_of_issuers(record_us=record_us).take())
     assert sizes[0] == turn
     assert sum(sizes) == pytest.approx(batch, abs=1)
 
 
-def test_a_batch_ends_after_many_small_turns() -> None:
+def test_batch_is_limited_to_a_maximum_number_of_queues() -> None:
     admission = AdmissionQueue()
     for number in range(2_000):
         admission.admit(waiting(1), (b"flood", b"%d" % number))
     assert len(admission.take()) == admitting.BATCH_LANES_MAX
 
 
-def test_the_smallest_batch_has_room_for_the_largest_payload() -> None:
+def test_largest_payload_is_not_starved_by_many_issuers_on_a_slow_node() -> None:
     admission, payload = crowd_of_issuers(record_us=5_000, issuers=40), bytes(PAYLOAD_SIZE_MAX)
     large = submission([data_record(payload)], payloads={0: payload})
     admission.admit(large, QUIET)
@@ -324,7 +317,7 @@ def test_the_smallest_batch_has_room_for_the_largest_payload() -> None:
     assert not large.waiting
 
 
-def test_the_smallest_turn_setting_leaves_room_for_the_largest_payload() -> None:
+def test_largest_payload_is_not_starved_with_the_smallest_quota_setting() -> None:
     admission, payload = AdmissionQueue(quantum=64), bytes(PAYLOAD_SIZE_MAX)
     for _ in range(200):
         admission.record_duration(100, 0.101, judging_s=0.1)
@@ -338,8 +331,8 @@ def test_the_smallest_turn_setting_leaves_room_for_the_largest_payload() -> None
     assert not large.waiting
 
 
-def test_a_slow_disk_makes_turns_longer() -> None:
-    """Where writing takes long, a turn is worth half of that: shorter ones would gain nothing."""
+def test_slow_disk_increases_the_quota_per_issuer() -> None:
+    """A turn lasts half the write time: shorter ones would gain nothing."""
     admission = AdmissionQueue()
     for _ in range(200):
         admission.record_duration(100, 0.0134, judging_s=0.0034)  # 10 ms to write
@@ -349,8 +342,7 @@ def test_a_slow_disk_makes_turns_longer() -> None:
     assert counts(admission.take()) == [166]
 
 
-def test_a_batch_is_bounded_by_time() -> None:
-    """However much waits, a batch has what can be judged in 40 ms."""
+def test_batch_holds_only_what_can_be_validated_in_40_ms() -> None:
     admission = AdmissionQueue()
     for _ in range(200):
         admission.record_duration(100, 0.0042, judging_s=0.0034)
@@ -359,8 +351,7 @@ def test_a_batch_is_bounded_by_time() -> None:
     assert sum(counts(admission.take())) == 1_333
 
 
-def test_turns_too_short_for_anything_grow_until_one_reaches() -> None:
-    """A record with a large payload is taken, whatever a turn is worth: no batch is empty."""
+def test_payload_larger_than_the_quota_is_still_taken_into_a_batch() -> None:
     admission = AdmissionQueue(quantum=4)
     payload = bytes(PAYLOAD_SIZE_MAX)
     large = submission([data_record(payload)], payloads={0: payload})
@@ -368,8 +359,7 @@ def test_turns_too_short_for_anything_grow_until_one_reaches() -> None:
     assert counts(admission.take()) == [1]
 
 
-def test_payloads_are_looked_at_only_once_there_is_room() -> None:
-    """Who is turned away hears that, whatever his payload is; with room, that it is wrong."""
+def test_rate_limit_is_checked_before_the_payload() -> None:
     admission = AdmissionQueue(lane_max=3)
     wrong = [submission([data_record(b"right")], payloads={0: b"wrong"}) for _ in range(2)]
     admission.admit(waiting(2), FLOOD)
@@ -380,8 +370,7 @@ def test_payloads_are_looked_at_only_once_there_is_room() -> None:
     assert (admission.cost, admission.lanes) == (2, 1)
 
 
-def test_a_lane_has_an_end() -> None:
-    """What is too much for one lane is turned away, hears when to come, and others still enter."""
+def test_full_issuer_queue_returns_rate_limited_and_others_are_still_admitted() -> None:
     admission = AdmissionQueue(lane_max=10)
     assert admission.admit(waiting(10), FLOOD)
     late = waiting(1)
@@ -393,13 +382,11 @@ def test_a_lane_has_an_end() -> None:
     assert admission.admit(waiting(5), QUIET)
 
 
-def test_one_large_submission_always_fits_into_an_empty_lane() -> None:
-    """A lane takes what a submission may have, even where its limit was set lower."""
+def test_empty_queue_admits_one_submission_above_its_limit() -> None:
     assert AdmissionQueue(lane_max=10).admit(waiting(11), FLOOD)
 
 
-def test_the_room_has_an_end() -> None:
-    """What is too much in all is turned away as BUSY and leaves everything as it was."""
+def test_submission_beyond_the_total_queue_capacity_is_refused_as_busy() -> None:
     admission = AdmissionQueue(room_max=100)
     admission.admit(waiting(90), FLOOD)
     late = waiting(11)
@@ -409,16 +396,14 @@ def test_the_room_has_an_end() -> None:
     assert (admission.cost, admission.lanes) == (90, 1)
 
 
-def test_the_last_quarter_of_the_room_is_for_newcomers() -> None:
-    """Who waits already may not fill the room up; who does not, finds a place."""
+def test_last_quarter_of_the_capacity_is_reserved_for_issuers_not_yet_queued() -> None:
     admission = AdmissionQueue(room_max=100)
     assert admission.admit(waiting(70), FLOOD)
     assert not admission.admit(waiting(10), FLOOD)
     assert admission.admit(waiting(10), QUIET)
 
 
-def test_the_wait_follows_the_measured_rate() -> None:
-    """A slow node sends people away for longer than a fast one."""
+def test_retry_delay_is_longer_on_a_slower_node() -> None:
     slow, fast = AdmissionQueue(lane_max=1_000), AdmissionQueue(lane_max=1_000)
     for admission, seconds in ((slow, 10.0), (fast, 0.001)):
         for _ in range(50):
@@ -431,8 +416,7 @@ def test_the_wait_follows_the_measured_rate() -> None:
     assert late[1].retry_after_s == RETRY_AFTER_MIN_S
 
 
-def test_a_clock_that_stands_still_changes_no_rate() -> None:
-    """A batch that took no time at all says nothing about the rate."""
+def test_batch_measured_at_zero_time_does_not_change_the_retry_delay() -> None:
     admission = AdmissionQueue(lane_max=1)
     admission.record_duration(1_000, 0.0)
     admission.admit(waiting(1), FLOOD)
@@ -441,8 +425,7 @@ def test_a_clock_that_stands_still_changes_no_rate() -> None:
     assert late.retry_after_s == RETRY_AFTER_MIN_S
 
 
-def test_when_the_node_stops_everybody_hears_so() -> None:
-    """All that waits is turned away as BUSY, and the door is empty."""
+def test_clearing_the_queue_refuses_all_waiting_records_as_busy() -> None:
     admission = AdmissionQueue(quantum=64)
     begun, untouched = waiting(100), waiting(2)
     admission.admit(begun, QUIET)

@@ -62,8 +62,8 @@ def held(days: int, *, sequence: int = 0) -> Records:
     )
 
 
-async def test_holds_end_one_day(tmp_path: Path) -> None:
-    """A year is fine by default; what was accepted before is known all the same."""
+async def test_holds_longer_than_366_days_are_refused_by_default(tmp_path: Path) -> None:
+    """A longer hold that was accepted earlier is still recognised."""
     async with limited(tmp_path, LimitSettings(hold_days=40_000)) as node:
         assert (await submit(node, [held(30_000)])).verdicts == [Verdict.ACCEPTED]
     async with limited(tmp_path, LimitSettings()) as node:
@@ -72,8 +72,10 @@ async def test_holds_end_one_day(tmp_path: Path) -> None:
         assert (await submit(node, [held(30_000)])).verdicts == [Verdict.ALREADY_ACCEPTED]
 
 
-async def test_an_account_costs_something_if_its_operator_wants_that(tmp_path: Path) -> None:
-    """Who has an account gets smaller payments, too."""
+async def test_operator_can_require_a_minimum_first_payment_for_new_accounts(
+    tmp_path: Path,
+) -> None:
+    """Existing accounts can receive smaller payments."""
     async with limited(tmp_path, LimitSettings(first_payment=100)) as node:
         assert (
             "This node opens an account only for a first payment of at least 100 base units:"
@@ -86,7 +88,7 @@ async def test_an_account_costs_something_if_its_operator_wants_that(tmp_path: P
 
 
 @pytest.mark.parametrize("amount", [1, 5])
-async def test_by_default_any_payment_opens_one(tmp_path: Path, amount: int) -> None:
+async def test_by_default_any_payment_opens_an_account(tmp_path: Path, amount: int) -> None:
     """Programs may begin with a few base units."""
     async with limited(tmp_path, LimitSettings()) as node:
         paid = pay(ANN, STRANGER, amount=amount)

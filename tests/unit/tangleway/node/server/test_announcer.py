@@ -13,8 +13,7 @@ from tests.support.node.street import GENESIS, SUPPLY, event_header, joined, pay
 ENTRY = LogEntry(first=3, at_us=9, records=joined(payments(2)).tobytes())
 
 
-def test_accepted_records_are_announced_with_their_place() -> None:
-    """The event carries position, time and the very bytes."""
+def test_accepted_event_has_the_position_time_and_record_bytes() -> None:
     event = Announcer(boot=5).accepted(ENTRY)
     assert event_header(event) == AcceptedHeader(boot=5, number=0, first=3, at_us=9)
     assert event[2] == ENTRY.records
@@ -31,8 +30,7 @@ def test_refused_records_are_announced_with_issuer_id_and_verdict() -> None:
     assert event[2] == issuers + ids + bytes([Verdict.EXPIRED, Verdict.SEQUENCE_GAP])
 
 
-def test_metrics_say_where_the_money_is() -> None:
-    """Size, supply, sums and queues are those of this moment."""
+def test_metrics_event_has_size_supply_balances_queues_and_verdicts() -> None:
     admission, counts = AdmissionQueue(), Counts()
     counts.count(bytes([Verdict.EXPIRED]))
     header = event_header(
@@ -44,8 +42,8 @@ def test_metrics_say_where_the_money_is() -> None:
     assert header.verdicts["EXPIRED"] == 1
 
 
-def test_each_topic_has_its_own_numbers() -> None:
-    """A subscriber of one topic sees no gaps that are none."""
+def test_each_event_topic_has_its_own_sequence_numbers() -> None:
+    """A subscriber of one topic must not see false gaps."""
     announcer = Announcer(boot=5)
     ledger, admission, counts = Ledger(GENESIS), AdmissionQueue(), Counts()
     events = [

@@ -46,8 +46,7 @@ from tests.support.node.street import (
 pytestmark = pytest.mark.heavy
 
 
-async def test_info_says_what_ledger_it_is(tmp_path: Path) -> None:
-    """Network, size and sums are the ledger's at that moment, the time is the node's."""
+async def test_info_returns_the_network_size_sums_and_current_time(tmp_path: Path) -> None:
     async with running(tmp_path, clock=HandClock(START_US + 3)) as node:
         before, _ = ask(node, AskInfo(request=4))
         assert isinstance(before, Info)
@@ -68,8 +67,7 @@ async def test_info_says_what_ledger_it_is(tmp_path: Path) -> None:
     )
 
 
-async def test_tips_are_the_genesis_as_long_as_there_is_nothing_else(tmp_path: Path) -> None:
-    """Both records are the genesis at first, and two different new ones later."""
+async def test_tips_are_the_genesis_until_other_transactions_exist(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         reply, frames = ask(node, AskTips(request=1))
         assert (reply, frames) == (Tips(request=1), [2 * GENESIS.tobytes()])
@@ -79,8 +77,7 @@ async def test_tips_are_the_genesis_as_long_as_there_is_nothing_else(tmp_path: P
     assert ids == {id_of(record) for record in payments(2)}
 
 
-async def test_an_account_stands_as_its_records_left_it(tmp_path: Path) -> None:
-    """Balance and sequence of a payer, of a payee, and of nobody."""
+async def test_account_query_returns_balance_next_sequence_and_existence(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         await submit(node, payments(3))
         replies = [
@@ -94,8 +91,7 @@ async def test_an_account_stands_as_its_records_left_it(tmp_path: Path) -> None:
     ]
 
 
-async def test_a_transaction_comes_with_its_place_and_those_who_vouch(tmp_path: Path) -> None:
-    """Record, position, time and the number of others that stand on it."""
+async def test_transaction_query_returns_position_time_and_approver_count(tmp_path: Path) -> None:
     async with running(tmp_path, clock=HandClock(START_US + 3)) as node:
         paid = pay(ANN, BEN)
         await submit(node, [paid])
@@ -105,16 +101,14 @@ async def test_a_transaction_comes_with_its_place_and_those_who_vouch(tmp_path: 
     assert frames == [paid.tobytes(), b""]
 
 
-async def test_an_unknown_transaction_has_no_place(tmp_path: Path) -> None:
-    """Refused records are no transactions."""
+async def test_query_for_a_refused_transaction_returns_no_position(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         await submit(node, [pay(ANN, BEN, sequence=9)])
         question = AskTransaction(request=1, id=id_of(pay(ANN, BEN, sequence=9)))
         assert ask(node, question) == (TransactionState(request=1, position=-1, size=1), [])
 
 
-async def test_a_payload_comes_with_its_transaction(tmp_path: Path) -> None:
-    """What was carried beside the record is given back, also when it is empty."""
+async def test_transaction_query_returns_the_stored_payload_even_if_empty(tmp_path: Path) -> None:
     records = [data_record(b"proof"), data_record(b"", sequence=1), data_record(b"x", sequence=2)]
     async with running(tmp_path) as node:
         node.receive(request(records, payloads={0: b"proof", 1: b""}))
@@ -127,8 +121,9 @@ async def test_a_payload_comes_with_its_transaction(tmp_path: Path) -> None:
     assert found == [(True, b"proof"), (True, b""), (False, b"")]
 
 
-async def test_a_hold_is_open_until_it_is_closed(tmp_path: Path) -> None:
-    """The HOLD record tells the terms, the ledger whether they still run."""
+async def test_hold_query_shows_it_open_and_then_names_the_closing_transaction(
+    tmp_path: Path,
+) -> None:
     opening = held(0)
     ending = closed(id_of(opening), "settle")
     async with running(tmp_path) as node:
@@ -144,8 +139,9 @@ async def test_a_hold_is_open_until_it_is_closed(tmp_path: Path) -> None:
     )
 
 
-async def test_what_is_no_hold_has_no_place(tmp_path: Path) -> None:
-    """Neither an unknown id nor a transfer's is a hold."""
+async def test_hold_query_for_an_unknown_id_or_a_transfer_returns_no_position(
+    tmp_path: Path,
+) -> None:
     async with running(tmp_path) as node:
         await submit(node, [pay(ANN, BEN)])
         for unknown in (bytes(32), id_of(pay(ANN, BEN))):
@@ -153,8 +149,7 @@ async def test_what_is_no_hold_has_no_place(tmp_path: Path) -> None:
             assert ask(node, question) == (HoldState(request=1, position=-1, size=2), [])
 
 
-async def test_history_comes_by_pages(tmp_path: Path) -> None:
-    """Positions, times and records stand side by side."""
+async def test_history_query_returns_the_requested_page(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         await submit(node, payments(3))
         question = AskHistory(request=1, public_key=BEN.public_key, after=1, limit=1)
@@ -163,10 +158,10 @@ async def test_history_comes_by_pages(tmp_path: Path) -> None:
     assert frames == [payments(3)[1].tobytes()]
 
 
-async def test_a_tip_that_was_pruned_is_replaced_by_the_genesis(
+async def test_pruned_tip_is_replaced_by_the_genesis(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A busy node may prune records that are seconds old; whoever asks for tips does not end it."""
+    """A busy node may prune records that are seconds old; a tips query must not crash it."""
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         await street.prune_all()

@@ -45,8 +45,10 @@ def voucher() -> Records:
 
 
 @pytest.mark.heavy
-async def test_a_voucher_outlives_an_outage_that_outlives_its_hold(tmp_path: Path) -> None:
-    """Its payer waits outside until the seller had its turn, and then gets what is left."""
+async def test_voucher_is_paid_although_its_hold_expired_during_a_node_outage(
+    tmp_path: Path,
+) -> None:
+    """The payer's reclaim waits until sellers have had their turn."""
     clock = HandClock()
     async with running(tmp_path, clock=clock) as node:
         assert (await submit(node, [HELD])).verdicts == [Verdict.ACCEPTED]
@@ -66,8 +68,10 @@ async def test_a_voucher_outlives_an_outage_that_outlives_its_hold(tmp_path: Pat
 
 
 @pytest.mark.heavy
-async def test_sellers_have_their_time_once_they_get_answers(tmp_path: Path) -> None:
-    """While validators are asked, clients hear nothing: that is no part of the sellers' seconds."""
+async def test_sellers_priority_period_starts_only_when_the_node_serves_again(
+    tmp_path: Path,
+) -> None:
+    """Clients get no replies while the node waits for its validators."""
     clock, is_latest = HandClock(), False
     async with running(tmp_path, clock=clock) as node:
         await submit(node, [HELD])
@@ -82,7 +86,7 @@ async def test_sellers_have_their_time_once_they_get_answers(tmp_path: Path) -> 
         assert (await submit(node, [voucher()])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_sellers_come_first_after_a_long_question_to_validators(tmp_path: Path) -> None:
+async def test_vouchers_have_priority_after_a_long_wait_for_validators(tmp_path: Path) -> None:
     """The node was back at once, but did not know for an hour whether its copy is the latest."""
     clock, is_latest = HandClock(), False
     async with running(tmp_path, clock=clock) as node:
@@ -99,8 +103,7 @@ async def test_sellers_come_first_after_a_long_question_to_validators(tmp_path: 
         assert (await submit(node, [voucher()])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_nobody_waits_without_an_outage(tmp_path: Path) -> None:
-    """Nor where no money is on hold."""
+async def test_payments_are_not_delayed_after_an_outage_if_no_hold_is_open(tmp_path: Path) -> None:
     clock = HandClock()
     async with running(tmp_path, clock=clock) as node:
         assert (await submit(node, [pay(ANN, BEN)])).verdicts == [Verdict.ACCEPTED]
@@ -110,7 +113,9 @@ async def test_nobody_waits_without_an_outage(tmp_path: Path) -> None:
         assert (await submit(node, [late])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_a_machine_that_slept_comes_back_as_well(tmp_path: Path) -> None:
+async def test_voucher_is_paid_after_the_nodes_machine_was_suspended_past_its_hold(
+    tmp_path: Path,
+) -> None:
     """The node itself never ended, but nobody could reach it."""
     clock = HandClock()
     async with running(tmp_path, clock=clock) as node:
@@ -120,8 +125,10 @@ async def test_a_machine_that_slept_comes_back_as_well(tmp_path: Path) -> None:
         assert (await submit(node, [voucher()])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_whoever_asks_first_behind_a_sleep_waits_for_sellers(tmp_path: Path) -> None:
-    """What had come in before is judged as of then; a reclaim is no quicker than the voucher."""
+async def test_reclaim_around_a_machine_suspend_does_not_overtake_the_voucher(
+    tmp_path: Path,
+) -> None:
+    """A request from before the suspend is validated as of that time."""
     clock = HandClock()
     async with running(tmp_path, clock=clock) as node:
         await submit(node, [HELD])
@@ -144,8 +151,9 @@ async def test_whoever_asks_first_behind_a_sleep_waits_for_sellers(tmp_path: Pat
         assert node.receive(request([early], number=8)) is None
 
 
-async def test_who_still_waits_hears_of_the_end(tmp_path: Path) -> None:
-    """A node that stops turns away those outside, too."""
+async def test_submission_held_back_after_an_outage_gets_busy_when_the_node_stops(
+    tmp_path: Path,
+) -> None:
     clock = HandClock()
     async with running(tmp_path, clock=clock) as node:
         await submit(node, [HELD])
@@ -200,7 +208,7 @@ LATE = {
 
 
 @pytest.mark.parametrize("order", list(permutations(LATE)))
-async def test_each_seller_is_paid_in_whatever_order_they_come(
+async def test_late_vouchers_are_all_paid_in_any_order_of_arrival(
     tmp_path: Path, order: tuple[str, ...]
 ) -> None:
     """A voucher that was signed later does not end the holds of others."""
@@ -219,7 +227,9 @@ async def test_each_seller_is_paid_in_whatever_order_they_come(
         assert answers == [[Verdict.ACCEPTED]] * len(LATE)
 
 
-async def test_one_submission_may_have_vouchers_of_several_holds(tmp_path: Path) -> None:
+async def test_late_vouchers_for_several_holds_in_one_submission_are_all_accepted(
+    tmp_path: Path,
+) -> None:
     """Also in front of a payment, which is judged afterwards."""
     clock = HandClock()
     holds = [held(number, ends_s=ends_s) for number, (ends_s, _) in enumerate(LATE.values())]
@@ -251,10 +261,9 @@ def worthless(kind: str, now_us: int, *, about: Records) -> Records:
 
 
 @pytest.mark.parametrize("kind", ["honest", "about nothing", "forged"])
-async def test_no_other_record_decides_about_time_after_an_outage(
+async def test_releases_and_forged_vouchers_do_not_expire_holds_after_an_outage(
     tmp_path: Path, kind: str
 ) -> None:
-    """Neither a hold that is given back, nor a voucher that nobody has signed."""
     clock = HandClock()
     bens, cleos = held(0, ends_s=600), held(1, ends_s=9_000)
     async with running(tmp_path, clock=clock) as node:
@@ -266,8 +275,8 @@ async def test_no_other_record_decides_about_time_after_an_outage(
         assert (await submit(node, [voucher_of(bens, at_s=540)])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_a_payer_cannot_block_a_voucher_with_one_that_is_refused(tmp_path: Path) -> None:
-    """A voucher with unknown parents has no claim to its hold's place."""
+async def test_payer_cannot_block_a_late_voucher_with_an_invalid_one(tmp_path: Path) -> None:
+    """The invalid voucher has an unknown parent."""
     clock = HandClock()
     bens, other = held(0, ends_s=1_800), held(1, ends_s=600)
     async with running(tmp_path, clock=clock) as node:
@@ -289,8 +298,8 @@ async def test_a_payer_cannot_block_a_voucher_with_one_that_is_refused(tmp_path:
 
 
 @pytest.mark.heavy
-async def test_random_outages_cost_no_seller_anything(tmp_path: Path) -> None:
-    """Whatever ended when: each voucher that was signed before its hold's end is paid."""
+async def test_every_valid_voucher_is_paid_after_a_random_outage(tmp_path: Path) -> None:
+    """Valid means signed before its hold's end."""
     for seed in range(8):
         chance = random.Random(seed)
         clock, folder = HandClock(), tmp_path / str(seed)
@@ -312,7 +321,7 @@ async def test_random_outages_cost_no_seller_anything(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_payloads_that_wait_take_no_more_than_their_room(tmp_path: Path) -> None:
+async def test_payloads_queued_before_the_node_serves_are_limited_in_size(tmp_path: Path) -> None:
     """Too large ones are refused at once, and others count by their size."""
     async with running(tmp_path, may_serve=lambda: False) as node:
         too_large = {0: bytes(PAYLOADS_SIZE_MAX)}
@@ -325,8 +334,10 @@ async def test_payloads_that_wait_take_no_more_than_their_room(tmp_path: Path) -
         assert 100 < kept < 130, "4 MiB of them"
 
 
-async def test_a_voucher_from_the_future_has_no_say_about_time(tmp_path: Path) -> None:
-    """A hold may last for a century, and its payer sign whatever he likes."""
+async def test_future_dated_voucher_is_refused_and_does_not_advance_ledger_time(
+    tmp_path: Path,
+) -> None:
+    """A hold may last for a century, and its payer can sign any date."""
     clock = HandClock()
     century = held(0, ends_s=(1 << 32) - 1)
     async with running(tmp_path, clock=clock) as node:
@@ -340,8 +351,8 @@ async def test_a_voucher_from_the_future_has_no_say_about_time(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("size", [0, 9, PAYLOAD_SIZE_MAX + 1])
-async def test_a_late_voucher_brings_no_payload(tmp_path: Path, size: int) -> None:
-    """It would be stored unchecked, and look like damage to whoever asks for the record."""
+async def test_late_voucher_with_a_payload_is_refused(tmp_path: Path, size: int) -> None:
+    """The payload would be stored unchecked, and later look like corruption."""
     clock = HandClock()
     async with running(tmp_path, clock=clock) as node:
         await submit(node, [HELD])
@@ -353,10 +364,10 @@ async def test_a_late_voucher_brings_no_payload(tmp_path: Path, size: int) -> No
         assert await judged_later(node, clock) == [[refused, Verdict.ACCEPTED]]
 
 
-async def test_worthless_vouchers_take_no_room_from_sellers(
+async def test_tiny_late_vouchers_do_not_displace_a_valuable_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Holds of a base unit cost nothing, and somebody may have thousands of them for himself."""
+    """Holds of one base unit cost nothing, so an attacker may have thousands."""
     monkeypatch.setattr("tangleway.node.server.late_vouchers.LATE_VOUCHERS_MAX", 3)
     clock = HandClock()
     holds = [held(number, ends_s=600) for number in range(6)]
@@ -375,7 +386,7 @@ async def test_worthless_vouchers_take_no_room_from_sellers(
     assert [Verdict.HOLD_EXPIRED] in answers
 
 
-async def test_checking_vouchers_takes_no_time_from_sellers(
+async def test_slow_signature_checks_do_not_shorten_the_sellers_priority_period(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A thousand connections may send forged ones, each a few."""
@@ -397,8 +408,9 @@ async def test_checking_vouchers_takes_no_time_from_sellers(
         assert [Verdict.ACCEPTED] in await judged_later(node, clock)
 
 
-async def test_forged_vouchers_take_no_time_from_sellers(tmp_path: Path) -> None:
-    """Of a connection that has sent one, a single voucher of each submission is looked at."""
+async def test_connection_that_forged_a_voucher_gets_one_checked_per_submission(
+    tmp_path: Path,
+) -> None:
     clock = HandClock()
     bens, cleos, other = held(0, ends_s=1_800), held(1, ends_s=1_800), held(2, ends_s=600)
     async with running(tmp_path, clock=clock) as node:

@@ -33,7 +33,7 @@ def make_final(node):
     node.receive([b"city", encode(Cosign(request=2)), cosigned.encode()])
 
 
-async def test_payments_name_final_records_without_a_quorum_and_after_a_restart(tmp_path):
+async def test_tips_stay_final_transactions_while_the_quorum_is_lost_and_on_restart(tmp_path):
     final = set(map(id_of, payments(2)))
     async with running(tmp_path, policy=POLICY) as node:
         await submit(node, payments(2))
@@ -50,8 +50,7 @@ async def test_payments_name_final_records_without_a_quorum_and_after_a_restart(
 
 
 @pytest.mark.heavy
-async def test_the_graph_stays_a_tangle(tmp_path):
-    """Earlier records get children, instead of all naming the same few."""
+async def test_every_older_transaction_is_eventually_offered_as_a_parent(tmp_path):
     ids, named = [], set()
     async with running(tmp_path, policy=POLICY) as node:
         for sequence in range(30):

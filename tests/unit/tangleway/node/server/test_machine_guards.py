@@ -84,7 +84,7 @@ def starting(tmp_path):
 
 
 @pytest.mark.parametrize("signs", [True, False], ids=["kept", "restored"])
-async def test_a_restored_town_waits_for_its_last_validator(starting, signs):
+async def test_node_restored_from_a_copy_waits_for_every_validator(starting, signs):
     async with starting(DoubtReason.COPIED, DoubtReason.PROMOTED) as node:
         assert node.awaited == ["city", "auditor", "toll"]
         node.hear("city", "toll")
@@ -95,14 +95,14 @@ async def test_a_restored_town_waits_for_its_last_validator(starting, signs):
         assert (node.awaited, node.mark.read()) == (None, set())
 
 
-async def test_restored_validators_do_not_confirm_a_ledger_by_themselves(starting):
+async def test_restored_validators_that_do_not_cosign_cannot_confirm_a_copied_ledger(starting):
     async with starting(DoubtReason.COPIED) as node:
         node.hear("city")
         node.hear("auditor", "toll", signs=False)
         assert not node.opens_within(600)
 
 
-async def test_an_answer_to_an_earlier_start_does_not_count(starting):
+async def test_validator_proof_for_an_earlier_start_is_refused(starting):
     async with starting(DoubtReason.COPIED) as node:
         note = node.notary.latest.note
         proof = sign_start(NAMES["city"], b"an earlier start", note)
@@ -111,7 +111,7 @@ async def test_an_answer_to_an_earlier_start_does_not_count(starting):
         assert node.notary.unanswered_names == list(NAMES)
 
 
-async def test_an_accepted_copy_opens_without_the_lost_validator(starting):
+async def test_copy_accepted_by_the_operator_serves_without_the_lost_validator(starting):
     async with starting(DoubtReason.COPIED) as node:
         node.hear("city", "toll")
         node.mark.clear()
@@ -126,7 +126,9 @@ async def test_an_accepted_copy_opens_without_the_lost_validator(starting):
         pytest.param([DoubtReason.PROMOTED], {}, 2, id="a promoted replica"),
     ],
 )
-async def test_others_open_with_two_of_three_validators(starting, reasons, options, wait_s):
+async def test_single_late_or_promoted_node_serves_with_two_of_three_validators(
+    starting, reasons, options, wait_s
+):
     async with starting(*reasons, **options) as node:
         node.hear("city", "toll")
         assert not node.opens_within(wait_s - 1)
@@ -139,7 +141,9 @@ async def test_an_ordinary_failover_needs_no_validator(starting):
         assert node.opens_within(0)
 
 
-async def test_a_failover_to_a_moved_folder_needs_no_lost_validator(starting, tmp_path):
+async def test_failover_to_a_moved_data_folder_serves_with_one_validator_missing(
+    starting, tmp_path
+):
     with DataDirectory(tmp_path / "data") as directory:
         directory.mark_as_copy()
     async with starting(has_followed=True) as node:
@@ -147,7 +151,7 @@ async def test_a_failover_to_a_moved_folder_needs_no_lost_validator(starting, tm
         assert node.opens_within(60)
 
 
-async def test_a_new_ledger_opens_without_a_warning(starting):
+async def test_new_ledger_starts_serving_without_a_warning(starting):
     with capture_logs() as logs:
         async with starting(is_shared=False) as node:
             assert node.awaited == []

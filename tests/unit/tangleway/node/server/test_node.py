@@ -54,8 +54,7 @@ from tests.support.node.street import (
 )
 
 
-async def test_a_record_gets_verdict_and_position(tmp_path: Path) -> None:
-    """Accepted records get the next positions, refused ones none."""
+async def test_each_record_gets_a_verdict_and_accepted_ones_a_position(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         answer = await submit(node, [pay(ANN, BEN), pay(BEN, ANN, amount=9), pay(BEN, ANN)])
     assert answer.verdicts == [Verdict.ACCEPTED, Verdict.INSUFFICIENT_FUNDS, Verdict.ACCEPTED]
@@ -63,8 +62,10 @@ async def test_a_record_gets_verdict_and_position(tmp_path: Path) -> None:
     assert answer.retry_after_s is None
 
 
-async def test_handed_in_again_it_gets_its_first_position(tmp_path: Path) -> None:
-    """Repeating changes nothing, within a submission, behind it, and behind a restart."""
+async def test_resubmitted_transaction_gets_its_first_position_and_pays_once(
+    tmp_path: Path,
+) -> None:
+    """Within one submission, in a later one, and after a restart."""
     record = pay(ANN, BEN)
     async with running(tmp_path) as node:
         answer = await submit(node, [record, record])
@@ -79,8 +80,9 @@ async def test_handed_in_again_it_gets_its_first_position(tmp_path: Path) -> Non
     assert account.balance == 1
 
 
-async def test_what_the_window_has_forgotten_is_still_found(tmp_path: Path) -> None:
-    """Old parents are known and old records repeat, however small the ledger's window is."""
+async def test_parents_and_duplicates_older_than_the_id_window_are_still_found(
+    tmp_path: Path,
+) -> None:
     records = payments(20)
     async with running(tmp_path, window=4) as node:
         await submit(node, records)
@@ -90,8 +92,8 @@ async def test_what_the_window_has_forgotten_is_still_found(tmp_path: Path) -> N
         assert (await submit(node, [child], number=3)).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_an_old_copy_tells_no_number_of_an_account(tmp_path: Path) -> None:
-    """Who went by it would sign one that is used; how far the copy goes is for all to know."""
+async def test_node_that_may_be_an_old_copy_answers_no_account_queries(tmp_path: Path) -> None:
+    """A client would reuse a sequence number. Info queries are still answered."""
     is_latest = False
     async with running(tmp_path, may_serve=lambda: is_latest) as node:
         asked = [b"ann", encode(AskAccount(request=1, public_key=ANN.public_key))]
@@ -106,8 +108,7 @@ async def test_an_old_copy_tells_no_number_of_an_account(tmp_path: Path) -> None
     assert isinstance(decode_reply(answer[1]), AccountState)
 
 
-async def test_nobody_hears_of_what_is_not_durable(tmp_path: Path) -> None:
-    """When the log fails there is no reply, and behind a restart the record was never there."""
+async def test_failed_log_write_gives_no_reply_and_stores_nothing(tmp_path: Path) -> None:
     shelf = Shelf()
     async with opened(tmp_path, HandClock()) as state:
         node = await with_failing_log(state, tmp_path, shelf)
@@ -117,8 +118,7 @@ async def test_nobody_hears_of_what_is_not_durable(tmp_path: Path) -> None:
     assert [entry.records for entry in shelf.entries] == [GENESIS.tobytes()]
 
 
-async def test_answers_wait_for_the_turn(tmp_path: Path) -> None:
-    """Between a submission and its turn a question hears nothing of it."""
+async def test_queries_do_not_see_a_queued_submission(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         node.receive(request([pay(ANN, BEN)]))
         info, _ = ask(node, AskInfo(request=2))
@@ -143,8 +143,9 @@ async def test_a_submission_over_several_batches_is_answered_once(tmp_path: Path
     assert answer.positions == list(range(1, count + 1))
 
 
-async def test_later_records_of_a_submission_stand_on_earlier_ones(tmp_path: Path) -> None:
-    """A chain through several issuers holds, though batches cut it anywhere."""
+async def test_dependent_transactions_of_a_submission_are_accepted_across_batches(
+    tmp_path: Path,
+) -> None:
     admission = AdmissionQueue(quantum=2)
     paid = pay(ANN, BEN, amount=5)
     passed = pay(BEN, CLEO, amount=4, parents=(ORIGIN, id_of(paid)))
@@ -155,8 +156,9 @@ async def test_later_records_of_a_submission_stand_on_earlier_ones(tmp_path: Pat
 
 
 @pytest.mark.heavy
-async def test_a_flood_of_one_issuer_leaves_the_next_turn_to_another(tmp_path: Path) -> None:
-    """Whoever has thousands waiting, another's record is judged in the very next batch."""
+async def test_flood_from_one_issuer_does_not_delay_another_beyond_the_next_batch(
+    tmp_path: Path,
+) -> None:
     async with running(tmp_path) as node:
         await submit(node, [pay(ANN, BEN, amount=5)])
         node.receive(request(payments(2_000, first=1), number=2, peer=b"flood"))
@@ -167,8 +169,9 @@ async def test_a_flood_of_one_issuer_leaves_the_next_turn_to_another(tmp_path: P
         assert read_verdicts(replies[0]).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_naming_another_issuer_does_not_take_his_turn(tmp_path: Path) -> None:
-    """A flood of forged records in Ben's name fills a lane of its own, not Ben's."""
+async def test_forged_flood_in_an_issuers_name_does_not_block_the_real_issuer(
+    tmp_path: Path,
+) -> None:
     forged = joined([pay(BEN, ANN, sequence=number) for number in range(QUANTUM)])
     forged["signature"] = 0
     async with running(tmp_path, admission=AdmissionQueue(lane_max=QUANTUM)) as node:
@@ -182,8 +185,9 @@ async def test_naming_another_issuer_does_not_take_his_turn(tmp_path: Path) -> N
     assert replies[-1][0] == b"ben"
 
 
-async def test_bad_signatures_lose_a_connection_its_lanes(tmp_path: Path) -> None:
-    """Whoever forged once has one lane for all issuers that he names from then on."""
+async def test_bad_signature_limits_a_connection_to_one_queue_for_all_issuers(
+    tmp_path: Path,
+) -> None:
     forged = joined([pay(BEN, ANN)])
     forged["signature"] = 0
     async with running(tmp_path, admission=AdmissionQueue(lane_max=1)) as node:
@@ -199,16 +203,15 @@ async def test_bad_signatures_lose_a_connection_its_lanes(tmp_path: Path) -> Non
     assert read_verdicts(refused).verdicts == [Verdict.RATE_LIMITED]
 
 
-async def test_issuers_without_account_share_a_lane(tmp_path: Path) -> None:
-    """Inventing issuers wins no turns."""
+async def test_issuers_without_an_account_share_one_queue(tmp_path: Path) -> None:
+    """Inventing issuers gains no throughput."""
     async with running(tmp_path, admission=AdmissionQueue(lane_max=1)) as node:
         assert node.receive(request([pay(STRANGER, ANN)], number=1)) is None
         refused = node.receive(request([pay(CLEO, ANN)], number=2))
     assert read_verdicts(refused).verdicts == [Verdict.RATE_LIMITED]
 
 
-async def test_turned_away_at_the_door_it_hears_when_to_come_again(tmp_path: Path) -> None:
-    """RATE_LIMITED comes at once with a time, and nothing of it is queued or counted as taken."""
+async def test_rate_limited_submission_gets_a_retry_delay_and_is_not_queued(tmp_path: Path) -> None:
     async with running(tmp_path, admission=AdmissionQueue(lane_max=2)) as node:
         node.receive(request(payments(2)))
         answer = read_verdicts(node.receive(request(payments(2, first=2), number=2)))
@@ -221,8 +224,9 @@ async def test_turned_away_at_the_door_it_hears_when_to_come_again(tmp_path: Pat
         assert node.counts.by_name()["RATE_LIMITED"] == 2
 
 
-async def test_wrong_payloads_are_judged_at_the_door(tmp_path: Path) -> None:
-    """Alone such a record is answered at once; beside others it keeps its verdict."""
+async def test_wrong_payload_is_refused_on_admission_without_affecting_other_records(
+    tmp_path: Path,
+) -> None:
     record = data_record(b"right")
     async with running(tmp_path) as node:
         alone = read_verdicts(node.receive(request([record], payloads={0: b"wrong"})))
@@ -235,8 +239,7 @@ async def test_wrong_payloads_are_judged_at_the_door(tmp_path: Path) -> None:
         assert node.counts.by_name()["PAYLOAD_MISMATCH"] == 2
 
 
-async def test_a_request_sent_twice_while_it_waits_is_judged_once(tmp_path: Path) -> None:
-    """A client that is impatient costs nothing."""
+async def test_request_resent_while_queued_is_processed_once(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         for _ in range(3):
             assert node.receive(request([pay(ANN, BEN)])) is None
@@ -268,10 +271,9 @@ async def test_a_request_sent_twice_while_it_waits_is_judged_once(tmp_path: Path
         ),
     ],
 )
-async def test_what_is_no_request_gets_a_named_answer(
+async def test_invalid_request_gets_an_error_reply_and_changes_nothing(
     tmp_path: Path, frames: list[bytes], name: RequestRefusal, number: int
 ) -> None:
-    """Whatever arrives, the sender hears what is wrong with it, and nothing changes."""
     async with running(tmp_path) as node:
         answer = node.receive([b"peer", *frames])
         assert answer is not None
@@ -281,8 +283,7 @@ async def test_what_is_no_request_gets_a_named_answer(
         assert node.counts.refused_requests == 1
 
 
-async def test_events_follow_a_turn(tmp_path: Path) -> None:
-    """Accepted records with their place, refused ones with their verdict, both numbered."""
+async def test_batch_publishes_accepted_and_refused_events(tmp_path: Path) -> None:
     async with running(tmp_path, clock=HandClock(START_US + 8)) as node:
         node.receive(request([pay(ANN, BEN), pay(BEN, ANN, sequence=7)]))
         await node.judge_batch()
@@ -310,8 +311,7 @@ async def test_the_ledgers_time_never_runs_backwards(tmp_path: Path) -> None:
     assert times == [50, 50, 50, 70]
 
 
-async def test_metrics_count_what_happened(tmp_path: Path) -> None:
-    """Rates and queues are told as an event."""
+async def test_metrics_event_reports_rates_queue_sizes_and_balances(tmp_path: Path) -> None:
     clock = HandClock()
     async with running(tmp_path, clock=clock) as node:
         await submit(node, payments(3))
@@ -324,8 +324,9 @@ async def test_metrics_count_what_happened(tmp_path: Path) -> None:
     assert (header.size, header.supply, header.balances) == (4, SUPPLY, SUPPLY)
 
 
-async def test_when_it_stops_everybody_hears_so(tmp_path: Path) -> None:
-    """Who still waits is told to come again, and nothing of it happens."""
+async def test_stopping_answers_queued_submissions_with_busy_and_applies_none(
+    tmp_path: Path,
+) -> None:
     async with running(tmp_path) as node:
         node.receive(request([pay(ANN, BEN)]))
         (reply,) = node.stop()
@@ -402,8 +403,9 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.heavy
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(messages=st.lists(MESSAGES, min_size=1, max_size=20))
-def test_noise_is_answered(folder: Path, messages: list[tuple[bytes, list[bytes]]]) -> None:
-    """Each message is answered at once or with a turn, by a reply that a client can read."""
+def test_any_random_message_gets_exactly_one_decodable_reply(
+    folder: Path, messages: list[tuple[bytes, list[bytes]]]
+) -> None:
 
     async def send_all() -> None:
         async with running(folder) as node:

@@ -83,8 +83,8 @@ async def guarded(path: Path) -> AsyncIterator[Guarded]:
             yield Guarded(node, clock)
 
 
-async def test_the_payee_alone_closes_a_hold(tmp_path: Path) -> None:
-    """Payer and strangers are refused, whatever they have; the payee is paid, and told so again."""
+async def test_only_the_payee_may_submit_a_settle_for_a_hold(tmp_path: Path) -> None:
+    """A repeated SETTLE is reported as already accepted, to either party."""
     early, best = voucher(1), voucher(40)
     async with guarded(tmp_path) as node:
         assert (await node.take(HELD, sender=ANN)).verdicts == [Verdict.ACCEPTED]
@@ -104,8 +104,9 @@ async def test_the_payee_alone_closes_a_hold(tmp_path: Path) -> None:
         assert (await node.take(early, sender=BEN)).verdicts == [Verdict.HOLD_CLOSED]
 
 
-async def test_other_records_of_a_submission_go_their_way(tmp_path: Path) -> None:
-    """One refused SETTLE costs its neighbours nothing, and keeps their order."""
+async def test_refused_settle_does_not_affect_other_records_of_the_submission(
+    tmp_path: Path,
+) -> None:
     async with guarded(tmp_path) as node:
         await node.take(HELD, sender=ANN)
         records = (pay(ANN, CLEO, sequence=1), voucher(1), pay(ANN, CLEO, sequence=2))
@@ -114,16 +115,15 @@ async def test_other_records_of_a_submission_go_their_way(tmp_path: Path) -> Non
         assert (await node.take(voucher(40), sender=BEN)).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_a_hold_is_not_closed_as_it_is_opened(tmp_path: Path) -> None:
-    """Before the ledger shows a hold, its SETTLE is refused: nobody slips in behind the HOLD."""
+async def test_settle_submitted_together_with_its_hold_is_refused(tmp_path: Path) -> None:
+    """The payee check needs the hold on the ledger, so a payer could otherwise bypass it."""
     async with guarded(tmp_path) as node:
         answer = await node.take(HELD, voucher(1), sender=ANN)
         assert answer.verdicts == [Verdict.ACCEPTED, Verdict.UNKNOWN_HOLD]
         assert (await node.take(voucher(40), sender=BEN)).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_what_can_not_apply_is_told_by_the_rules(tmp_path: Path) -> None:
-    """A SETTLE whose time is over has the verdict that it would have without this rule."""
+async def test_expired_settle_gets_the_expired_verdict_from_any_sender(tmp_path: Path) -> None:
     async with guarded(tmp_path) as node:
         node.clock.now_us = START_US + 601_000_000
         for sender in (ANN, BEN):
@@ -131,7 +131,9 @@ async def test_what_can_not_apply_is_told_by_the_rules(tmp_path: Path) -> None:
             assert answer.verdicts == [Verdict.EXPIRED]
 
 
-async def test_a_repeated_settle_is_known_after_pruning_and_a_restart(tmp_path: Path) -> None:
+async def test_repeated_settle_is_already_accepted_even_after_pruning_and_a_restart(
+    tmp_path: Path,
+) -> None:
     """Its hold is forgotten by then; a seller whose answer got lost is still paid."""
     best = voucher(40, valid_for=7_200)
     for is_first in (True, False):

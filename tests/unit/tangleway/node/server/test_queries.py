@@ -13,8 +13,7 @@ from tests.support.node.slow_answers import asking
 from tests.support.node.street import ANN, BEN, running
 
 
-def test_a_question_is_answered_at_once_while_there_is_time() -> None:
-    """Until the round's time is used up; then it waits for the next round."""
+def test_query_is_answered_at_once_until_the_rounds_time_budget_is_spent() -> None:
     waiting, ask = asking()
     assert ask(b"a", ROUND_US - 1) == [b"a", str(ROUND_US - 1).encode()]
     assert ask(b"a", 7) == [b"a", b"7"]
@@ -24,8 +23,7 @@ def test_a_question_is_answered_at_once_while_there_is_time() -> None:
     assert waiting.waiting == 0
 
 
-def test_who_comes_behind_others_waits_like_them() -> None:
-    """Nobody is answered before those who wait, even when there is time again."""
+def test_new_query_does_not_overtake_queued_ones() -> None:
     waiting, ask = asking()
     ask(b"a", ROUND_US)
     assert ask(b"a", 1) is None
@@ -33,8 +31,8 @@ def test_who_comes_behind_others_waits_like_them() -> None:
     assert waiting.answer(spent_us=1) == [[b"a", b"1"], [b"b", b"2"]]
 
 
-def test_what_an_answer_takes_is_missing_from_the_next_rounds() -> None:
-    """Submissions keep their part of the time, however long one answer takes."""
+def test_slow_query_uses_up_the_time_budget_of_later_rounds() -> None:
+    """Submissions keep their share of the time, however long one answer takes."""
     waiting, ask = asking()
     ask(b"a", 3 * ROUND_US)
     ask(b"a", 1)
@@ -43,16 +41,14 @@ def test_what_an_answer_takes_is_missing_from_the_next_rounds() -> None:
     assert waiting.answer(spent_us=1) == [[b"a", b"1"]]
 
 
-def test_without_batches_time_does_not_matter() -> None:
-    """Where nothing is submitted, questions are answered whatever they took."""
+def test_query_time_budget_does_not_apply_without_submissions() -> None:
     waiting, ask = asking()
     ask(b"a", 100 * ROUND_US)
     ask(b"a", 1)
     assert waiting.answer(spent_us=0) == [[b"a", b"1"]]
 
 
-def test_behind_a_long_batch_there_is_more_time() -> None:
-    """Questions may take a fourth of what the batch took."""
+def test_queries_get_a_quarter_of_the_time_that_the_batch_took() -> None:
     waiting, ask = asking()
     ask(b"a", ROUND_US)
     for number in range(30):
@@ -73,7 +69,9 @@ def answered_peers(waiting: QueryQueue) -> list[bytes]:
         pytest.param({"sender": curve_public_key(BEN.public_key)}, False, id="empty account"),
     ],
 )
-def test_addresses_and_funded_accounts_take_turns(origin: dict, passes: bool) -> None:
+def test_other_ip_addresses_and_funded_accounts_are_not_delayed_by_a_query_flood(
+    origin: dict, passes: bool
+) -> None:
     waiting, ask = asking()
     for number in range(100):
         ask(b"%d" % number, ROUND_US)
@@ -82,7 +80,7 @@ def test_addresses_and_funded_accounts_take_turns(origin: dict, passes: bool) ->
     assert (b"car" in answered_peers(waiting) + answered_peers(waiting)) is passes
 
 
-def test_the_connections_of_one_address_take_turns() -> None:
+def test_connections_of_one_ip_address_are_served_round_robin() -> None:
     waiting, ask = asking()
     for _ in range(100):
         ask(b"site", ROUND_US)
@@ -91,8 +89,7 @@ def test_the_connections_of_one_address_take_turns() -> None:
     assert answered_peers(waiting) + answered_peers(waiting) == [b"site", b"car"]
 
 
-def test_who_takes_no_answers_gets_none() -> None:
-    """His questions wait, others are answered, and nothing is worked out in vain."""
+def test_queries_of_a_client_that_does_not_read_are_held_while_others_are_served() -> None:
     waiting, ask = asking()
     waiting.slow_clients = {b"deaf"}
     assert ask(b"deaf", 1) is None
@@ -110,8 +107,7 @@ def test_who_takes_no_answers_gets_none() -> None:
     assert waiting.answer(spent_us=0) == [[b"deaf", b"1"]]
 
 
-def test_a_connection_may_have_so_many_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
-    """One more is refused by name, and others still come in."""
+def test_queued_queries_are_limited_per_connection(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(queries, "ASKER_MAX", 2)
     waiting, ask = asking()
     ask(b"a", ROUND_US)
@@ -126,8 +122,10 @@ def test_a_connection_may_have_so_many_waiting(monkeypatch: pytest.MonkeyPatch) 
     assert waiting.waiting == 3
 
 
-def test_a_full_room_takes_a_few_questions_of_each(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The others are not refused: released agents take a refusal for "never"."""
+def test_full_query_queue_still_takes_a_few_per_client_and_drops_the_rest(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The rest get no refusal, because agents of earlier releases treat one as permanent."""
     monkeypatch.setattr(queries, "ROOM_MAX", 8)
     waiting, ask = asking()
     ask(b"x", ROUND_US)
@@ -139,8 +137,9 @@ def test_a_full_room_takes_a_few_questions_of_each(monkeypatch: pytest.MonkeyPat
     assert not waiting.waiting
 
 
-def test_the_size_of_questions_counts_too(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Long questions that fill the room keep no short one out."""
+def test_large_queries_that_fill_the_queue_do_not_block_a_small_one(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(queries, "ROOM_SIZE_MAX", 4 * QUESTION_SIZE_MAX)
     waiting, ask = asking()
     ask(b"x", ROUND_US)
@@ -152,16 +151,14 @@ def test_the_size_of_questions_counts_too(monkeypatch: pytest.MonkeyPatch) -> No
     assert answered == [b"long", b"short", b"long", b"long", b"long"]
 
 
-def test_a_question_has_a_largest_size() -> None:
-    """What would fill the memory is not kept."""
+def test_oversized_query_is_refused() -> None:
     waiting, _ = asking()
     with pytest.raises(RequestRefusedError) as caught:
         waiting.ask(b"a", Cosign(request=1), [b"", bytes(QUESTION_SIZE_MAX + 1)])
     assert (caught.value.name, waiting.waiting) == ("MESSAGE_TOO_LARGE", 0)
 
 
-async def test_a_refusal_of_one_that_waited_reaches_who_asked(tmp_path: Path) -> None:
-    """It is counted, and has the number of its request."""
+async def test_refusal_of_a_queued_query_reaches_its_sender_and_is_counted(tmp_path: Path) -> None:
     async with running(tmp_path) as node:
         node.queries._left_us = 0
         message = [b"peer", encode(Cosign(request=5)), b"nonsense"]
@@ -175,8 +172,9 @@ async def test_a_refusal_of_one_that_waited_reaches_who_asked(tmp_path: Path) ->
         assert (counts.refused_requests, counts.refused_cosignatures, counts.questions) == (1, 1, 1)
 
 
-async def test_all_that_waited_is_answered_by_number(tmp_path: Path) -> None:
-    """Each answer goes to who asked."""
+async def test_queued_queries_are_answered_to_their_senders_with_their_numbers(
+    tmp_path: Path,
+) -> None:
     async with running(tmp_path) as node:
         node.queries._left_us = 0
         for number, peer in enumerate((b"a", b"b"), start=1):

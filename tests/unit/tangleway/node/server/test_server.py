@@ -87,8 +87,7 @@ async def read(client: Socket, count: int) -> list[int]:
     return numbers
 
 
-async def test_verdicts_wait_for_a_slow_reader() -> None:
-    """Nothing is lost and nothing changes places, however late it is read."""
+async def test_replies_to_a_slow_client_are_queued_and_delivered_in_order() -> None:
     with linked() as (server, client, peer):
         box = ReplyQueue(server)
         count = stuff(box, peer)
@@ -103,8 +102,8 @@ async def test_verdicts_wait_for_a_slow_reader() -> None:
         assert numbers == list(range(count + 1))
 
 
-async def test_large_answers_are_dropped_where_nobody_reads() -> None:
-    """They are not kept: who wants them asks again."""
+async def test_large_replies_to_a_client_that_does_not_read_are_dropped() -> None:
+    """A client that needs them asks again."""
     with linked() as (server, _, peer):
         box = ReplyQueue(server)
         stuff(box, peer)
@@ -116,8 +115,7 @@ async def test_large_answers_are_dropped_where_nobody_reads() -> None:
         assert not box.slow_clients
 
 
-async def test_others_are_not_held_up() -> None:
-    """A full connection holds back its own replies alone."""
+async def test_client_that_does_not_read_does_not_block_replies_to_others() -> None:
     with linked() as (server, _, deaf):
         other = server.context.socket(zmq.DEALER)
         try:
@@ -133,8 +131,7 @@ async def test_others_are_not_held_up() -> None:
             other.close(linger=0)
 
 
-async def test_what_waits_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The oldest reply goes when too many wait, or too many bytes."""
+async def test_reply_queue_is_bounded_by_count_and_bytes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(replying, "HELD_MAX", 20)
     with linked() as (server, _, peer):
         box = ReplyQueue(server)
@@ -145,8 +142,7 @@ async def test_what_waits_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
         assert len(box) == 2
 
 
-async def test_who_has_gone_gets_nothing() -> None:
-    """A reply to nobody is no error and is not kept."""
+async def test_reply_to_a_disconnected_client_is_dropped() -> None:
     with linked() as (server, _, _):
         box = ReplyQueue(server)
         box.send([[b"nobody", b"hello"]])
@@ -154,8 +150,7 @@ async def test_who_has_gone_gets_nothing() -> None:
 
 
 @pytest.mark.heavy
-async def test_it_judges_what_it_is_given(tmp_path: Path) -> None:
-    """Records go in, verdicts and positions come out, and are there behind a restart."""
+async def test_submitted_transactions_get_positions_and_survive_a_restart(tmp_path: Path) -> None:
     async with serving(tmp_path) as served, served.client() as client:
         answers = await client.submit(payments(3))
         assert [answer.position for answer in answers] == [1, 2, 3]
@@ -174,8 +169,8 @@ async def test_a_port_in_use_is_refused_before_anything_is_served(tmp_path: Path
 
 
 @pytest.mark.heavy
-async def test_a_message_too_large_is_cut_off_and_nothing_happens(tmp_path: Path) -> None:
-    """Its sender loses the connection; a little too large still gets a named answer."""
+async def test_oversized_message_is_dropped_and_the_ledger_is_unchanged(tmp_path: Path) -> None:
+    """Its sender loses the connection. One with too many records gets an error reply."""
     async with serving(tmp_path) as served, served.client() as client:
         async with raw_socket(served.endpoint) as socket:
             socket.send_multipart(
@@ -200,8 +195,7 @@ async def reported_again(socket: Socket, message: list[bytes]) -> dict[str, Any]
 
 
 @pytest.mark.heavy
-async def test_the_index_is_filled_beside_the_loop(tmp_path: Path) -> None:
-    """Thousands of records later runs are written, and everything is still found."""
+async def test_index_is_written_to_disk_in_the_background_while_serving(tmp_path: Path) -> None:
     admission = AdmissionQueue(quantum=RECORDS_MAX)
     async with (
         serving(tmp_path, admission=admission) as served,
@@ -219,8 +213,7 @@ async def test_the_index_is_filled_beside_the_loop(tmp_path: Path) -> None:
         assert state.index.covered == RUN_RECORDS
 
 
-async def test_when_the_log_fails_it_ends_and_nobody_hears(tmp_path: Path) -> None:
-    """A full disk stops the server with the log's error; the submitter hears nothing."""
+async def test_log_write_failure_stops_the_server_without_a_reply(tmp_path: Path) -> None:
     async with opened(tmp_path, HandClock()) as state:
         node = await with_failing_log(state, tmp_path)
         server = Server(node, state.index, key_pair=NODE_PAIR)
@@ -235,10 +228,10 @@ async def test_when_the_log_fails_it_ends_and_nobody_hears(tmp_path: Path) -> No
             server.close()
 
 
-async def test_payments_do_not_wait_for_a_checkpoint(
+async def test_payments_are_accepted_while_a_checkpoint_is_being_saved(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Nobody sees a checkpoint while a slow disk saves it, and payments go on."""
+    """The checkpoint is not published before it is saved."""
     is_saving, may_go_on = threading.Event(), threading.Event()
     save = CheckpointStore.save
 

@@ -30,7 +30,7 @@ async def server(tmp_path: Path) -> AsyncIterator[Server]:
                 await unbound._saving_checkpoint
 
 
-async def test_the_server_does_not_sleep_while_a_question_waits(
+async def test_server_does_not_sleep_while_a_query_is_queued(
     server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = server._node
@@ -45,10 +45,10 @@ async def test_the_server_does_not_sleep_while_a_question_waits(
     readable.wait.assert_not_called()
 
 
-async def test_the_trim_timer_runs_once_a_second(
+async def test_heap_trim_check_runs_only_with_the_periodic_metrics(
     server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It runs with the metrics: at shorter intervals, a busy node would seem calm."""
+    """That is once a second: at shorter intervals, a busy node would seem idle."""
     tick = Mock()
     monkeypatch.setattr(HeapTrimTimer, "return_if_calm", tick)
 
@@ -64,7 +64,7 @@ async def test_the_trim_timer_runs_once_a_second(
     ("peers", "connections", "received"),
     [([b"site"], 2, 9), ([b"site", b"site", b"car"], 2, 3), ([b"site", b"car"], CROWD + 1, 9)],
 )
-async def test_a_batch_waits_for_more_messages_of_one_connection_or_of_a_crowd(
+async def test_receiving_continues_longer_for_a_single_sender_or_very_many_connections(
     server: Server,
     monkeypatch: pytest.MonkeyPatch,
     peers: list[bytes],
@@ -85,7 +85,7 @@ async def test_a_batch_waits_for_more_messages_of_one_connection_or_of_a_crowd(
     assert receive.call_count == received
 
 
-async def test_a_stream_of_messages_is_received_without_asking_for_each(
+async def test_message_stream_is_received_without_polling_before_each_message(
     server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     message = [b"site", *request([pay(ANN, BEN)])[1:]], FRAME
@@ -99,10 +99,10 @@ async def test_a_stream_of_messages_is_received_without_asking_for_each(
     assert (has_message.call_count, receive.call_count) == (serving.CHECKED_RECEIVES, 21)
 
 
-async def test_slow_questions_get_into_lanes(
+async def test_slow_queries_are_queued_instead_of_answered_one_per_round(
     server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each takes longer than the time for receiving. One in each round would never be queued."""
+    """Each takes longer than the time allowed for receiving."""
     question = encode(AskInfo(request=1))
     messages = (([b"%d" % number, question], FRAME) for number in count())
     monkeypatch.setattr(serving, "has_message", Mock(return_value=True))

@@ -37,8 +37,8 @@ class Word:
         self.given = True
 
 
-def test_the_ledger_goes_by_those_who_pay() -> None:
-    """An hour ahead: its time is that of the latest signature, and the operator hears of it."""
+def test_unconfirmed_clock_that_is_ahead_yields_to_the_latest_payments_time() -> None:
+    """The operator gets one warning."""
     word = Word()
     clock = UnsureClock(lambda: word.given, word.give)
     records = joined([pay(ANN, BEN), pay(ANN, BEN, sequence=1, issued_at=START_US + 5)])
@@ -49,7 +49,7 @@ def test_the_ledger_goes_by_those_who_pay() -> None:
     assert not word.given
 
 
-def test_a_payer_confirms_it_where_there_is_no_validator() -> None:
+def test_matching_payment_time_confirms_the_clock_if_there_are_no_validators() -> None:
     """From then on the machine's time counts."""
     word = Word()
     clock = UnsureClock(lambda: word.given, word.give)
@@ -69,7 +69,7 @@ def test_a_clock_that_is_behind_is_not_confirmed() -> None:
     assert not word.given
 
 
-def test_a_voucher_does_not_confirm_it() -> None:
+def test_voucher_does_not_confirm_the_clock() -> None:
     """It may have waited for as long as the clock is behind."""
     word = Word()
     paid = signed(settle, ANN, hold_id=bytes(32), amount=1, number=1)
@@ -77,7 +77,7 @@ def test_a_voucher_does_not_confirm_it() -> None:
     assert not word.given
 
 
-async def test_a_repeated_payment_does_not_confirm_it(tmp_path: Path) -> None:
+async def test_replayed_payment_does_not_confirm_the_clock(tmp_path: Path) -> None:
     """Anybody can copy one that was signed at the time which a wrong clock has now."""
     word, clock, payment = Word(), HandClock(), pay(ANN, BEN)
     async with opened(tmp_path, clock) as state:
@@ -97,8 +97,8 @@ async def test_a_repeated_payment_does_not_confirm_it(tmp_path: Path) -> None:
             assert not word.given
 
 
-def test_validators_have_the_last_word() -> None:
-    """Where there are some, no payer confirms a clock: he may have the same wrong one."""
+def test_payment_does_not_confirm_the_clock_if_there_are_validators() -> None:
+    """The payer's clock may be wrong in the same way."""
     clock = UnsureClock(lambda: False, None)
     records = joined([pay(ANN, BEN)])
     assert clock.time_us(records, now_us=START_US + 9) == START_US
@@ -130,8 +130,9 @@ async def hold_on_an_unsure_clock(path: Path, word: Word, *first: Records) -> Ve
 
 
 @pytest.mark.parametrize("kind", ["forged", "stranger"])
-async def test_only_signatures_of_accounts_tell_the_time(tmp_path: Path, kind: str) -> None:
-    """A record that nobody has signed, or somebody without an account, ends no hold."""
+async def test_forged_or_accountless_payment_does_not_advance_time_or_expire_holds(
+    tmp_path: Path, kind: str
+) -> None:
     ahead_us = START_US + HOUR_US
     one = pay(ANN if kind == "forged" else STRANGER, BEN, sequence=1, issued_at=ahead_us).copy()
     if kind == "forged":

@@ -25,7 +25,9 @@ async def open_without_stakes(endpoint: Endpoint, account: KeyPair) -> None:
 
 
 @pytest.mark.heavy
-async def test_one_key_opens_only_the_accounts_of_its_stake(tmp_path: Path) -> None:
+async def test_accounts_opened_by_one_key_are_limited_to_free_quota_plus_its_stake(
+    tmp_path: Path,
+) -> None:
     async with metered(tmp_path, accounts_per_day=5) as endpoint:
         opened_count = 0
         for number in range(ATTEMPTS):
@@ -38,8 +40,10 @@ async def test_one_key_opens_only_the_accounts_of_its_stake(tmp_path: Path) -> N
         assert await endpoint.send(pay(EVE, BEN, sequence=opened_count)) is Verdict.ACCEPTED
 
 
-async def test_money_that_is_passed_on_is_no_new_stake(tmp_path: Path) -> None:
-    """Each new account would open the next; an honest one may do so in the next period."""
+async def test_forwarded_money_does_not_count_as_a_new_stake_until_the_next_period(
+    tmp_path: Path,
+) -> None:
+    """Otherwise each new account could open the next."""
     async with metered(tmp_path, accounts_per_day=2) as endpoint:
         assert await endpoint.send(pay(EVE, key(0), amount=2 * STAKE.most)) is Verdict.ACCEPTED
         borrowing = pay(key(0), key(1), amount=2 * STAKE.most)
@@ -50,7 +54,9 @@ async def test_money_that_is_passed_on_is_no_new_stake(tmp_path: Path) -> None:
         assert await endpoint.send(onward) is Verdict.ACCEPTED
 
 
-async def test_a_fresh_account_borrows_although_the_index_was_behind(tmp_path: Path) -> None:
+async def test_new_account_can_use_its_funders_stake_once_the_index_catches_up(
+    tmp_path: Path,
+) -> None:
     async with metered(tmp_path, open_holds=0) as endpoint:
         endpoint.node._indexer._count_max = 100  # as with a window of the usual size
         await endpoint.send(pay(BEN, key(0), amount=5))
@@ -58,8 +64,8 @@ async def test_a_fresh_account_borrows_although_the_index_was_behind(tmp_path: P
         assert await endpoint.send(held(key(0), 0)) is Verdict.ACCEPTED
 
 
-async def test_nothing_is_lent_for_payloads(tmp_path: Path) -> None:
-    """A till pays anybody, and would lend to a flood of them."""
+async def test_funders_stake_covers_a_hold_but_not_payload_storage(tmp_path: Path) -> None:
+    """A till pays anybody, and would otherwise lend its stake to a flood of payloads."""
     async with metered(tmp_path, open_holds=0, payload_bytes_per_day=0) as endpoint:
         await endpoint.send(pay(BEN, key(0), amount=5))
         assert await endpoint.store(key(0), 0) is Verdict.BUSY
@@ -70,7 +76,7 @@ async def test_nothing_is_lent_for_payloads(tmp_path: Path) -> None:
         assert await endpoint.send(held(key(0), 0)) is Verdict.ACCEPTED
 
 
-async def test_each_day_has_its_free_accounts(tmp_path: Path) -> None:
+async def test_quota_of_free_new_accounts_resets_each_day(tmp_path: Path) -> None:
     async with metered(tmp_path, accounts_per_day=3) as endpoint:
         await open_without_stakes(endpoint, key(0))
         assert await endpoint.send(pay(key(0), key(1))) is Verdict.BUSY
@@ -81,7 +87,9 @@ async def test_each_day_has_its_free_accounts(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_thousand_keys_get_only_the_holds_of_their_money(tmp_path: Path) -> None:
+async def test_tiny_holds_from_a_thousand_unstaked_keys_are_limited_to_the_free_quota(
+    tmp_path: Path,
+) -> None:
     """A fleet's real holds need no stake, and a small hold of an account with money gets one."""
     keys = [key(number) for number in range(ATTEMPTS)]
     async with metered(tmp_path, open_holds=10) as endpoint:
@@ -96,7 +104,7 @@ async def test_a_thousand_keys_get_only_the_holds_of_their_money(tmp_path: Path)
         assert await endpoint.send(held(BEN, 0)) is Verdict.ACCEPTED
 
 
-async def test_closed_holds_make_room(tmp_path: Path) -> None:
+async def test_closing_a_hold_frees_its_place_in_the_quota(tmp_path: Path) -> None:
     async with metered(tmp_path, open_holds=1) as endpoint:
         await open_without_stakes(endpoint, key(0))
         first, second = held(key(0), 0), held(key(0), 1)
@@ -110,8 +118,9 @@ async def test_closed_holds_make_room(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_nobody_uses_up_the_stake_of_another(tmp_path: Path) -> None:
-    """Neither forged records nor copies of real ones count."""
+async def test_forged_or_replayed_transactions_do_not_use_up_an_accounts_stake(
+    tmp_path: Path,
+) -> None:
     async with metered(tmp_path, open_holds=0) as endpoint:
         first = held(BEN, 0)
         assert await endpoint.send(first) is Verdict.ACCEPTED
@@ -126,15 +135,17 @@ async def test_nobody_uses_up_the_stake_of_another(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_payloads_beyond_the_free_ones_need_a_stake(tmp_path: Path) -> None:
+async def test_payloads_beyond_the_free_daily_quota_need_a_stake(tmp_path: Path) -> None:
     async with metered(tmp_path, payload_bytes_per_day=3_000) as endpoint:
         verdicts = [await endpoint.store(EVE, min(number, 5)) for number in range(ATTEMPTS)]
         assert verdicts == [Verdict.ACCEPTED] * 5 + [Verdict.BUSY] * (ATTEMPTS - 5)
         assert await endpoint.store(BEN, 0) is Verdict.ACCEPTED
 
 
-async def test_payloads_stop_before_the_disk_is_full(tmp_path: Path) -> None:
-    """Payments go on, a repeated record gets its verdict, and free space ends the stop."""
+async def test_payloads_are_refused_when_disk_space_is_low_but_payments_continue(
+    tmp_path: Path,
+) -> None:
+    """A repeated record still gets its verdict, and free space ends the refusals."""
     async with metered(tmp_path) as endpoint:
         endpoint.spare_bytes = 3_000
         verdicts = [await endpoint.store(EVE, number) for number in (0, 1, 2, 1)]

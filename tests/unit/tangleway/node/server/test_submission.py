@@ -31,8 +31,7 @@ def taken(one: PendingSubmission, allowance: int) -> tuple[int, int, int] | None
     return None if piece is None else (piece.start, piece.stop, piece.cost)
 
 
-def test_records_are_taken_from_the_front() -> None:
-    """Pieces follow each other without a gap until nothing is left."""
+def test_submission_is_split_into_consecutive_pieces_from_the_front() -> None:
     one = submission(payments(5))
     assert [taken(one, 2), taken(one, 2), taken(one, 2), taken(one, 2)] == [
         (0, 2, 2), (2, 4, 2), (4, 5, 1), None,
@@ -40,8 +39,7 @@ def test_records_are_taken_from_the_front() -> None:
     assert one.cost == 0
 
 
-def test_a_piece_carries_its_own_records() -> None:
-    """The bytes of a piece are those of its records, wherever it begins."""
+def test_pieces_together_contain_exactly_the_submissions_records() -> None:
     one = submission(payments(3))
     first, second = one.take(1), one.take(2)
     assert first is not None
@@ -49,12 +47,11 @@ def test_a_piece_carries_its_own_records() -> None:
     assert bytes(first.records) + bytes(second.records) == one.records
 
 
-def test_nothing_fits_into_nothing() -> None:
-    """No allowance, no piece."""
+def test_zero_allowance_takes_no_piece() -> None:
     assert submission(payments(1)).take(0) is None
 
 
-def test_it_is_answered_when_all_pieces_are() -> None:
+def test_submission_is_complete_when_all_pieces_are_answered_in_any_order() -> None:
     """Verdicts and positions stand where their records stood."""
     one = submission(payments(3))
     one.answer(2, bytes([Verdict.EXPIRED]), NO_POSITION)
@@ -66,8 +63,7 @@ def test_it_is_answered_when_all_pieces_are() -> None:
     assert bytes(one.positions[16:]) == NO_POSITION
 
 
-def test_turned_away_it_is_answered_at_once() -> None:
-    """All that still waits gets the door's verdict and hears when to come again."""
+def test_refusing_a_submission_answers_all_waiting_records_with_a_retry_delay() -> None:
     one = submission(payments(3))
     one.take(1)
     one.turn_away(Verdict.BUSY, 0.5)
@@ -76,8 +72,7 @@ def test_turned_away_it_is_answered_at_once() -> None:
     assert one.take(9) is None
 
 
-def test_a_payload_costs_by_its_size() -> None:
-    """A record with a payload costs one, and one more for each kibibyte begun."""
+def test_payload_adds_one_cost_unit_per_started_kibibyte() -> None:
     payload = bytes(COST_UNIT + 1)
     one = submission(
         [data_record(payload), data_record(b"", sequence=1)], payloads={0: payload, 1: b""}
@@ -101,10 +96,9 @@ def test_a_payload_costs_by_its_size() -> None:
     ],
     ids=["another hash", "another kind", "too large"],
 )
-def test_a_wrong_payload_keeps_its_record_out(
+def test_record_with_a_wrong_payload_is_refused_and_its_neighbours_are_taken(
     record: Records, payload: bytes, verdict: Verdict
 ) -> None:
-    """The record is judged at the door and never taken; its neighbours are."""
     before, after = payments(2)
     one = submission([before, record, after], payloads={1: payload})
     one.check_payloads()
@@ -113,8 +107,7 @@ def test_a_wrong_payload_keeps_its_record_out(
     assert one.codes[1] == verdict
 
 
-def test_the_largest_payload_passes() -> None:
-    """A payload of exactly the limit is taken."""
+def test_payload_of_exactly_the_size_limit_is_accepted() -> None:
     payload = bytes(PAYLOAD_SIZE_MAX)
     one = submission([data_record(payload)], payloads={0: payload})
     assert (list(one.codes), one.unanswered) == ([0], 1)
@@ -128,21 +121,18 @@ def refusal(frames: list[bytes], payloads: Sequence[tuple[int, int]] = ()) -> st
     return error.value.name
 
 
-def test_whole_records_are_taken_in() -> None:
-    """A submission remembers who sent it and as which request."""
+def test_parsed_submission_has_its_sender_request_number_and_record_count() -> None:
     one = receive_submission(b"peer", SubmitRecords(request=3), [bytes(2 * RECORD_SIZE)])
     assert (one.peer, one.request, one.count, one.unanswered) == (b"peer", 3, 2, 2)
 
 
 @pytest.mark.parametrize("frames", [[], [b""]])
-def test_no_records_are_no_submission(frames: list[bytes]) -> None:
-    """Nothing handed in is refused as malformed."""
+def test_empty_submission_is_refused_as_malformed(frames: list[bytes]) -> None:
     assert refusal(frames) == RequestRefusal.MALFORMED_REQUEST
 
 
 @pytest.mark.parametrize("size", [1, RECORD_SIZE - 1, RECORD_SIZE + 1])
-def test_a_record_cut_short_is_named_so(size: int) -> None:
-    """Bytes that are not whole records are refused, all of them."""
+def test_submission_with_a_partial_record_is_refused(size: int) -> None:
     assert refusal([bytes(size)]) == RequestRefusal.RECORD_CUT_SHORT
 
 
@@ -152,8 +142,7 @@ def test_more_records_than_a_batch_are_refused() -> None:
     assert refusal([bytes((RECORDS_MAX + 1) * RECORD_SIZE)]) == RequestRefusal.TOO_MANY_RECORDS
 
 
-def test_payloads_are_cut_apart() -> None:
-    """Each payload belongs to the record that the header names."""
+def test_payload_frame_is_split_among_the_records_named_in_the_header() -> None:
     records = data_record(b"ab").tobytes() + bytes(RECORD_SIZE) + data_record(b"cde").tobytes()
     header = SubmitRecords(request=3, payloads=(PayloadPlace(0, 2), PayloadPlace(2, 3)))
     one = receive_submission(b"peer", header, [records, b"abcde"])
@@ -173,23 +162,20 @@ def test_payloads_are_cut_apart() -> None:
     ],
     ids=["too few", "too many", "unannounced", "out of order", "twice", "no such record"],
 )
-def test_payloads_that_do_not_add_up_are_refused(
+def test_payload_sizes_or_indexes_that_do_not_match_the_frame_are_refused(
     payloads: list[tuple[int, int]], content: bytes
 ) -> None:
-    """Sizes and indexes have to fit to what was sent."""
     assert refusal([bytes(2 * RECORD_SIZE), content], payloads) == RequestRefusal.PAYLOADS_MISPLACED
 
 
-def test_payloads_too_large_together_are_refused() -> None:
-    """All payloads of a submission together have a limit."""
+def test_payloads_above_the_total_size_limit_are_refused() -> None:
     size = PAYLOADS_SIZE_MAX + 1
     assert (
         refusal([bytes(RECORD_SIZE), bytes(size)], [(0, size)]) == RequestRefusal.MESSAGE_TOO_LARGE
     )
 
 
-def test_pieces_are_joined_in_order() -> None:
-    """The batch's records are those of its pieces, one behind the other."""
+def test_batch_joins_the_records_of_its_pieces_in_order() -> None:
     first, second = submission(payments(3)), submission(payments(2, first=3))
     pieces = [first.take(9), second.take(1)]
     batch = SubmissionBatch([piece for piece in pieces if piece])
@@ -197,8 +183,7 @@ def test_pieces_are_joined_in_order() -> None:
     assert batch.cost == 4
 
 
-def test_payloads_are_found_by_their_place_in_the_batch() -> None:
-    """Indexes within a submission become indexes within the batch, for the piece that is in it."""
+def test_payload_indexes_are_remapped_from_submission_to_batch() -> None:
     bodies = [b"zero", b"one", b"two"]
     records = [data_record(body, sequence=number) for number, body in enumerate(bodies)]
     one = submission(records, payloads=dict(enumerate(bodies)))

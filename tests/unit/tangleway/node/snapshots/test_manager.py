@@ -30,8 +30,7 @@ from tests.support.node.street import BEN, NODE_PAIR, STRANGER, payments
 pytestmark = pytest.mark.heavy
 
 
-async def test_it_is_taken_at_the_end_of_a_batch(tmp_path: Path) -> None:
-    """The first end of a batch at or behind a multiple is the place."""
+async def test_snapshot_is_taken_at_the_first_batch_end_after_each_interval(tmp_path: Path) -> None:
     async with small_street(tmp_path) as street:
         await street.take(payments(8))
         assert street.snapshots.sizes == []
@@ -46,8 +45,9 @@ async def test_it_is_taken_at_the_end_of_a_batch(tmp_path: Path) -> None:
         assert snapshot.at_us == street.clock.now_us
 
 
-async def test_a_quorum_is_gathered_and_kept(tmp_path: Path) -> None:
-    """Signatures come in one by one, are there after a restart, and make it count."""
+async def test_snapshot_becomes_final_with_a_quorum_and_stays_so_after_a_restart(
+    tmp_path: Path,
+) -> None:
     async with small_street(tmp_path, POLICY) as street:
         await street.take(payments(EVERY))
         latest = street.snapshots.latest
@@ -63,8 +63,8 @@ async def test_a_quorum_is_gathered_and_kept(tmp_path: Path) -> None:
     assert verify_snapshot_note(merged, POLICY).names == ("city", "auditor")
 
 
-async def test_a_new_key_signs_what_the_old_one_did(tmp_path: Path) -> None:
-    """A ledger that was pruned opens with the log's next key as well, and newcomers may join."""
+async def test_snapshot_stays_usable_and_final_after_the_log_key_is_rotated(tmp_path: Path) -> None:
+    """A pruned ledger must open with the log's next key, and let newcomers join."""
     async with small_street(tmp_path, POLICY) as street:
         await street.take(payments(EVERY))
         assert street.snapshots.latest is not None
@@ -80,8 +80,7 @@ async def test_a_new_key_signs_what_the_old_one_did(tmp_path: Path) -> None:
     assert verify_snapshot_note(snapshots.final[1], renewed).names == ("city", "auditor")
 
 
-async def test_the_one_with_a_quorum_stays(tmp_path: Path) -> None:
-    """Two are kept, and the latest that a quorum stands by beside them."""
+async def test_two_newest_snapshots_and_the_latest_final_one_are_kept(tmp_path: Path) -> None:
     async with small_street(tmp_path, POLICY) as street:
         await street.take(payments(EVERY))
         first = street.snapshots.latest
@@ -94,10 +93,9 @@ async def test_the_one_with_a_quorum_stays(tmp_path: Path) -> None:
         assert files == ["11.snapshot", "31.snapshot", "41.snapshot"]
 
 
-async def test_signatures_come_while_the_next_one_is_written(
+async def test_cosignatures_arriving_during_a_write_do_not_delete_the_new_snapshot(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Gathering them removes nothing of a snapshot that another thread has half written."""
     async with small_street(tmp_path, POLICY) as street:
         await street.take(payments(EVERY))
         first = street.snapshots.latest
@@ -116,8 +114,7 @@ async def test_signatures_come_while_the_next_one_is_written(
         assert street.snapshots.final[0] == EVERY + 1
 
 
-async def test_what_is_no_signature_is_refused(tmp_path: Path) -> None:
-    """Strangers, other states, unknown sizes and forgeries leave all as it was."""
+async def test_unknown_forged_or_mismatched_snapshot_signatures_are_refused(tmp_path: Path) -> None:
     async with small_street(tmp_path, POLICY) as street:
         await street.take(payments(EVERY))
         note = street.snapshots.latest
@@ -142,8 +139,7 @@ async def test_what_is_no_signature_is_refused(tmp_path: Path) -> None:
         assert street.snapshots.latest == note
 
 
-async def test_two_states_of_one_size_are_never_signed(tmp_path: Path) -> None:
-    """A desk that has signed one refuses to sign another, and keeps what it has."""
+async def test_different_snapshot_of_an_already_signed_size_is_refused(tmp_path: Path) -> None:
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         note = street.snapshots.latest
@@ -153,8 +149,7 @@ async def test_two_states_of_one_size_are_never_signed(tmp_path: Path) -> None:
         assert street.snapshots.folder.note(EVERY + 1) == note
 
 
-async def test_signing_again_changes_nothing(tmp_path: Path) -> None:
-    """The same state gives the same bytes, and keeps the signatures of others."""
+async def test_taking_the_same_snapshot_again_keeps_its_cosignatures(tmp_path: Path) -> None:
     async with small_street(tmp_path, POLICY) as street:
         await street.take(payments(EVERY))
         note = street.snapshots.latest
@@ -165,8 +160,9 @@ async def test_signing_again_changes_nothing(tmp_path: Path) -> None:
         assert street.snapshots.latest == merged
 
 
-async def test_who_knows_no_policy_counts_no_quorum(tmp_path: Path) -> None:
-    """Others' snapshots are not believed, and own ones are not taken for final."""
+async def test_snapshot_is_usable_only_under_a_policy_that_its_signatures_satisfy(
+    tmp_path: Path,
+) -> None:
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         assert street.snapshots.final is not None, "the log alone is trusted here"
@@ -178,8 +174,7 @@ async def test_who_knows_no_policy_counts_no_quorum(tmp_path: Path) -> None:
     assert [found.size for found in reader.usable()] == [EVERY + 1]
 
 
-async def test_damage_is_passed_over(tmp_path: Path) -> None:
-    """A damaged file costs its snapshot, not the older one."""
+async def test_corrupt_snapshot_is_skipped_in_favour_of_the_older_one(tmp_path: Path) -> None:
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         await street.take(payments(EVERY, first=EVERY))
@@ -191,8 +186,7 @@ async def test_damage_is_passed_over(tmp_path: Path) -> None:
         snapshots.folder.snapshot(2 * EVERY + 1)
 
 
-async def test_what_was_left_half_written_is_swept_up(tmp_path: Path) -> None:
-    """A process that was killed while it wrote leaves no file that takes room for ever."""
+async def test_partial_files_of_a_killed_process_are_deleted_at_startup(tmp_path: Path) -> None:
     async with small_street(tmp_path) as street:
         await street.take(payments(EVERY))
         before = street.snapshots.folder.disk_bytes
@@ -203,8 +197,10 @@ async def test_what_was_left_half_written_is_swept_up(tmp_path: Path) -> None:
     assert again.sizes == [EVERY + 1]
 
 
-async def test_a_note_has_no_room_for_strangers(tmp_path: Path) -> None:
-    """Lines with the log's name and made-up keys are not kept, and go from an old note."""
+async def test_signatures_with_made_up_keys_cannot_fill_a_snapshots_signature_list(
+    tmp_path: Path,
+) -> None:
+    """They are also removed from a list that was stored earlier."""
     async with small_street(tmp_path, POLICY) as street:
         await street.take(payments(EVERY))
         latest = street.snapshots.latest
@@ -223,10 +219,10 @@ async def test_a_note_has_no_room_for_strangers(tmp_path: Path) -> None:
     assert again.final is not None
 
 
-async def test_a_snapshot_of_any_size_is_read_again(
+async def test_oversized_snapshot_logs_a_warning_but_is_still_loaded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whoever opens millions of accounts does not end a ledger that has pruned its records."""
+    """Opening millions of accounts must not break a ledger that has pruned its records."""
     monkeypatch.setattr("ledger_core.proofs.snapshots.SNAPSHOT_SIZE_MAX", 100)
     monkeypatch.setattr("tangleway.node.snapshots.manager.SNAPSHOT_SIZE_MAX", 100)
     async with small_street(tmp_path) as street:
