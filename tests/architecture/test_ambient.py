@@ -36,7 +36,7 @@ ALLOWED = {
 """Files that may use the real clock or global randomness, each with the reason."""
 
 
-def test_clock_and_randomness_are_arguments() -> None:
+def test_simulated_code_uses_no_real_clock_or_global_randomness() -> None:
     """Otherwise a simulation would not be repeatable."""
     findings = [
         str(finding)

@@ -44,7 +44,7 @@ def test_there_are_no_import_cycles():
         pytest.fail("\n".join(" - ".join(each) for each in found), pytrace=False)
 
 
-def test_checker_finds_cycles():
+def test_checker_finds_import_cycles():
     """The checker names a cycle's members, even if one import is only for type checking."""
     texts = {
         "a.one": "from a import two",

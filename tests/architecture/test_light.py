@@ -14,8 +14,7 @@ WHOLE, LIGHT = (
 )
 
 
-def test_no_package_is_left_out() -> None:
-    """The light wheel contains the same packages as the full one."""
+def test_light_wheel_contains_all_packages_of_the_full_wheel() -> None:
     targets = [each["tool"]["hatch"]["build"]["targets"]["wheel"] for each in (WHOLE, LIGHT)]
     whole, light = (target["force-include"] for target in targets)
     wanted = {name: name for name in targets[0]["packages"]}
@@ -28,8 +27,7 @@ def test_no_package_is_left_out() -> None:
 
 
 @pytest.mark.slow
-def test_a_scenario_runs_without_a_compiler(tmp_path: Path) -> None:
-    """The node and the agents trade when Numba is not installed."""
+def test_scenario_runs_without_numba_installed(tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-m", "venv", tmp_path / "venv"], check=True)
     programs = tmp_path / "venv" / "bin"
     subprocess.run([programs / "pip", "install", "--quiet", ROOT / "light"], check=True)

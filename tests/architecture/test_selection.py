@@ -40,7 +40,7 @@ def run_pytest(tmp_path):
     return run
 
 
-def test_a_search_prints_the_command_that_repeats_a_failure(run_pytest):
+def test_seed_search_prints_the_command_that_reproduces_a_failure(run_pytest):
     said = run_pytest("--seeds", "5-8")
     [command] = (line for line in said.splitlines() if line.startswith("repeat: "))
 
@@ -48,18 +48,20 @@ def test_a_search_prints_the_command_that_repeats_a_failure(run_pytest):
     assert "1 failed in" in run_pytest(*shlex.split(command)[2:])
 
 
-def test_a_search_ends_when_its_time_is_over(run_pytest):
+def test_seed_search_stops_at_its_time_limit(run_pytest):
     assert "1 passed in" in run_pytest("--seeds", "5-8", "--seeds-for", "0.000001")
 
 
-def test_the_search_knows_every_generator():
+def test_seed_search_discovers_every_test_with_the_seeds_marker():
     files = [each for each in (ROOT / "tests").rglob("test_*.py") if each != Path(__file__)]
     marks = sum(each.read_text("utf-8").count("mark.seeds(") for each in files)
 
     assert len(generators()) == marks > 0
 
 
-def test_a_function_with_only_slow_cases_must_be_listed(run_pytest, tmp_path):
+def test_function_with_only_slow_cases_is_an_error_unless_on_the_slow_only_list(
+    run_pytest, tmp_path
+):
     tests = {
         "listed": f"@slow\ndef {min(LISTED)}(): ...",
         "mixed": "@mark.parametrize('n', [1, param(2, marks=slow)])\ndef test_mixed(n): ...",
@@ -75,14 +77,14 @@ def test_a_function_with_only_slow_cases_must_be_listed(run_pytest, tmp_path):
     assert "1 error" in said
 
 
-def test_each_listed_slow_function_exists():
+def test_every_test_on_the_slow_only_list_exists():
     texts = (each.read_text("utf-8") for each in (ROOT / "tests").rglob("test_*.py"))
     slow = "".join(text for text in texts if "mark.slow" in text)
 
     assert [name for name in LISTED if f"def {name}(" not in slow] == []
 
 
-def test_a_long_run_resumes_unless_the_code_has_changed(run_pytest, tmp_path):
+def test_resumed_test_run_skips_passed_tests_unless_the_code_changed(run_pytest, tmp_path):
     (tmp_path / "trouble").touch()
     assert "1 failed, 4 passed" in run_pytest("--resume=passed")
     (tmp_path / "product.py").touch()
@@ -107,7 +109,7 @@ def test_a_long_run_resumes_unless_the_code_has_changed(run_pytest, tmp_path):
         ("LICENSE", []),
     ],
 )
-def test_the_nearest_tests_of_a_file(tmp_path, changed, nearest):
+def test_changed_file_selects_its_most_closely_related_tests(tmp_path, changed, nearest):
     files = {
         "unit/charger_agent/test_agent.py": "",
         "unit/charger_agent/sale/test_fees.py": "",
@@ -121,7 +123,7 @@ def test_the_nearest_tests_of_a_file(tmp_path, changed, nearest):
     assert nearest_tests(Path(changed), tmp_path) == [Path("tests", each) for each in nearest]
 
 
-def test_changed_files_include_new_and_deleted_ones(tmp_path):
+def test_changed_file_detection_includes_new_and_deleted_files(tmp_path):
     for name in ("same", "edited", "deleted"):
         (tmp_path / name).touch()
     git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.org"]

@@ -47,7 +47,7 @@ def matched_sentences(text):
                 yield ast.unparse(node)
 
 
-def test_only_old_names_match_our_own_sentences():
+def test_only_legacy_modules_branch_on_the_text_of_error_messages():
     files = (path.relative_to(ROOT).as_posix() for path in sources(*PACKAGES))
     found = [
         f"{file}: {expression}"
@@ -70,5 +70,5 @@ def test_only_old_names_match_our_own_sentences():
         ("reason != logged", False),
     ],
 )
-def test_checker_tells_sentences_from_codes(expression, is_found):
+def test_checker_flags_comparisons_with_message_text_but_not_with_codes(expression, is_found):
     assert any(matched_sentences(expression)) is is_found

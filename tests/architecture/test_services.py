@@ -50,7 +50,7 @@ def missing(services, descriptions, roles):
     return found
 
 
-def test_services_are_complete():
+def test_every_service_has_a_full_description_and_a_seller_program():
     if found := missing(Service, SERVICES, ROLES):
         pytest.fail("\n".join(found), pytrace=False)
 
@@ -72,18 +72,18 @@ def test_services_are_complete():
         ),
     ],
 )
-def test_checker_names_missing_fields(change, reported):
+def test_checker_reports_missing_or_invalid_fields_of_a_service(change, reported):
     park = msgspec.structs.replace(SERVICES[Service.PARK], **change)
     assert missing(Service, {**SERVICES, Service.PARK: park}, ROLES) == [reported]
 
 
-def test_checker_names_a_service_without_a_description():
+def test_checker_reports_a_service_without_a_description():
     known = {service: about for service, about in SERVICES.items() if service != Service.TOLL}
     assert missing(Service, known, ROLES) == ["Service.TOLL has no entry in SERVICES"]
 
 
 @pytest.mark.parametrize("verb", AGENT_PROGRAMS)
-def test_each_agent_program_has_a_kind(verb):
+def test_each_agent_program_declares_role_settings_and_agent_class(verb):
     """Each agent's module has a `KIND` with a role, its own settings and an agent class."""
     program = AGENT_PROGRAMS[verb]
     kind = programs.kind_of(program.module)

@@ -20,8 +20,7 @@ def test_the_source_follows_the_style_rules() -> None:
 
 
 @pytest.mark.parametrize("package", PACKAGES)
-def test_packages_are_complete(package: str) -> None:
-    """Each package is marked as typed, and lists its public names."""
+def test_each_package_has_py_typed_and_declares_its_public_names(package: str) -> None:
     top = package.split(".")[0]
     assert (ROOT / top / "py.typed").is_file(), f"{top}/py.typed is missing"
     text = (ROOT / folder_of(package) / "__init__.py").read_text("utf-8")
@@ -60,8 +59,9 @@ def test_checker_accepts_a_good_file() -> None:
         ),
     ],
 )
-def test_checker_names_the_broken_rule(change: tuple[str, str], what: str) -> None:
-    """Each broken rule gives exactly one finding, which names it."""
+def test_checker_reports_exactly_the_violated_style_rule(
+    change: tuple[str, str], what: str
+) -> None:
     broken = GOOD.replace(*change)
     assert broken != GOOD
     findings = found(broken)
@@ -69,7 +69,7 @@ def test_checker_names_the_broken_rule(change: tuple[str, str], what: str) -> No
     assert what in findings[0]
 
 
-def test_blank_lines_and_comments_do_not_count() -> None:
+def test_blank_lines_and_comments_do_not_count_towards_function_length() -> None:
     """Otherwise authors would leave them out."""
     pauses = "\n    # The next step.\n" * FUNCTION_LINES_MAX
     assert found(GOOD.replace("    return", pauses + "    return")) == []

@@ -18,7 +18,7 @@ FORM = b"POST /card HTTP/1.1\r\nContent-Type: application/x-www-form-urlencoded;
     ],
     ids=["cookie", "form"],
 )
-async def test_text_that_is_not_unicode_fails_no_page(
+async def test_invalid_unicode_in_a_cookie_or_form_causes_no_server_error(
     localstripe: str, tmp_path: Path, head: bytes, body: bytes, status: bytes
 ) -> None:
     async with open_street(localstripe, tmp_path, SQUARE) as street:

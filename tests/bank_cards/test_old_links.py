@@ -56,7 +56,7 @@ async def until_money(street: Street, *statuses: str) -> None:
             await street.town.clock.sleep(5)
 
 
-async def test_a_late_payment_is_released_and_those_of_another_kiosk_stay(
+async def test_late_payment_on_an_old_link_is_cancelled_unless_it_is_another_kiosks(
     street: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The payments fill several answers, and Stripe fails at first."""
@@ -73,7 +73,7 @@ async def test_a_late_payment_is_released_and_those_of_another_kiosk_stay(
 
 
 @pytest.mark.parametrize("refused", [0, 1])
-async def test_a_refused_cancellation_delays_no_other_and_is_repeated(
+async def test_failed_cancellation_is_retried_and_delays_no_other_cancellation(
     street: Street, monkeypatch: pytest.MonkeyPatch, refused: int
 ) -> None:
     monkeypatch.setattr(payment_links, "READING_INTERVAL_US", 10_000_000)
@@ -90,7 +90,7 @@ async def test_a_refused_cancellation_delays_no_other_and_is_repeated(
     await until_money(street, "canceled", "canceled")
 
 
-async def test_a_sale_that_was_paid_on_a_link_outlasts_the_upgrade(street: Street) -> None:
+async def test_sale_paid_through_a_payment_link_survives_the_upgrade(street: Street) -> None:
     visitor = await street.visitor()
     await visitor.choose_bank()
     (session,) = street.stripe.sessions.values()
@@ -108,6 +108,8 @@ async def test_a_sale_that_was_paid_on_a_link_outlasts_the_upgrade(street: Stree
     assert "/sale/" in visitor.address
 
 
-async def test_a_kiosk_without_links_reads_no_events(street: Street) -> None:
+async def test_kiosk_that_never_used_payment_links_does_not_poll_stripe_events(
+    street: Street,
+) -> None:
     await street.town.clock.sleep(30)
     assert "GET events" not in street.stripe.requests

@@ -10,7 +10,7 @@ from tangleway.settings import KeyFileError
 
 
 @pytest.mark.parametrize("address", ["", "http://bank.example", "https://bank.example/v1"])
-def test_a_key_needs_a_safe_address(address: str) -> None:
+def test_stripe_key_is_refused_with_a_missing_or_unsafe_api_address(address: str) -> None:
     with pytest.raises(ValueError, match="stripe_key_file needs stripe_address"):
         KioskSettings(
             card="",
@@ -31,7 +31,7 @@ def test_a_key_needs_a_safe_address(address: str) -> None:
         (None, 0, "cannot read"),
     ],
 )
-def test_a_bad_key_file_is_refused_without_its_content(
+def test_invalid_stripe_key_file_is_refused_without_revealing_its_content(
     tmp_path: Path, content: bytes | None, mode: int, problem: str
 ) -> None:
     file = tmp_path / "stripe.key"
@@ -43,7 +43,7 @@ def test_a_bad_key_file_is_refused_without_its_content(
     assert "test_secret" not in str(raised.value)
 
 
-def test_a_key_in_place_of_its_file_is_not_repeated() -> None:
+def test_stripe_key_given_as_file_name_is_refused_without_echoing_it() -> None:
     key = "rk_test_" + "a" * 24
     with pytest.raises(ValueError, match="contains the key itself") as raised:
         KioskSettings(card="", sellers=("mill",), address="http://127.0.0.1", stripe_key_file=key)

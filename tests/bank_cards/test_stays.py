@@ -67,7 +67,9 @@ async def test_the_exit_code_opens_the_exit_from_another_phone(street: Street) -
     assert len(street.stripe.sessions) == 1
 
 
-async def test_a_second_payment_pays_the_rest_at_the_exit(street: Street) -> None:
+async def test_second_card_payment_covers_the_remaining_parking_fee_at_the_exit(
+    street: Street,
+) -> None:
     """The kiosk was restarted, so the first payment has ended."""
     visitor = await parked(street)
     await street.kill()
@@ -85,7 +87,9 @@ async def test_a_second_payment_pays_the_rest_at_the_exit(street: Street) -> Non
     assert len(street.stripe.sessions) == 2
 
 
-async def test_a_bank_card_lets_the_car_of_a_prepaid_card_out(street: Street) -> None:
+async def test_car_that_entered_with_a_prepaid_card_can_pay_its_exit_by_bank_card(
+    street: Street,
+) -> None:
     visitor = await street.visitor()
     await visitor.load(ENTRY)
     await visitor.tap("Park for", code=await street.cards.issue(30 * TOKEN))
@@ -102,7 +106,7 @@ async def test_a_bank_card_lets_the_car_of_a_prepaid_card_out(street: Street) ->
     assert not street.shop.backend.cars
 
 
-async def test_a_bank_card_buys_a_lost_ticket(localstripe: str, tmp_path: Path) -> None:
+async def test_lost_ticket_fee_can_be_paid_by_bank_card(localstripe: str, tmp_path: Path) -> None:
     square = car_park(pricing=SQUARE.pricing, exit=SENSED)
     async with (
         open_street(localstripe, tmp_path, square, speed=10) as street,
@@ -121,7 +125,7 @@ async def test_a_bank_card_buys_a_lost_ticket(localstripe: str, tmp_path: Path) 
         await leaving
 
 
-async def test_a_late_payment_opens_no_barrier(
+async def test_payment_that_arrives_too_late_for_the_entry_barrier_is_cancelled(
     street: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(sales, "BARRIER_US", 10_000_000)
@@ -138,7 +142,7 @@ async def test_a_late_payment_opens_no_barrier(
     assert (await street.stripe.money(), street.earned()) == ([("canceled", 0)], 0)
 
 
-async def test_a_refund_reaches_the_bank_once(
+async def test_refund_is_sent_once_although_stripes_response_is_lost(
     street: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its answer is lost, and Stripe has forgotten the idempotency key before the next request."""
@@ -164,7 +168,9 @@ async def test_a_refund_reaches_the_bank_once(
     assert [(row["paid"] * 100, row["refunded"] * 100) for row in rows] == [(paid, 0), (0, 20)]
 
 
-async def test_a_stay_that_outlasts_its_authorisation_pays_its_cost(street: Street) -> None:
+async def test_parking_longer_than_the_card_authorisation_still_pays_the_actual_cost(
+    street: Street,
+) -> None:
     """The reserved money is taken a day before, and the exit stays shut until the visitor taps."""
     street.stripe.authorisation_s = 86_400 + 5
     visitor = await parked(street)
@@ -197,7 +203,9 @@ async def test_a_car_leaves_while_the_ledger_is_offline(street: Street) -> None:
     await check_left(street, visitor)
 
 
-async def test_a_free_exit_needs_no_card(localstripe: str, tmp_path: Path) -> None:
+async def test_exit_opens_without_another_card_payment_if_nothing_is_due(
+    localstripe: str, tmp_path: Path
+) -> None:
     flat = ParkingPricing(tariff=tariff(flat=2 * TOKEN), occupancy_percent=0)
     async with open_street(localstripe, tmp_path, car_park(pricing=flat), speed=10) as street:
         visitor = await parked(street)
@@ -240,7 +248,9 @@ async def test_a_car_leaves_while_stripe_is_offline(street: Street, has_expired:
     assert (sale.paid // CENT, sale.unpaid // CENT) == ((0, cents) if has_expired else (cents, 0))
 
 
-async def test_a_stay_is_paid_in_sums_below_the_minimum(localstripe: str, tmp_path: Path) -> None:
+async def test_parking_can_be_paid_in_several_amounts_below_stripes_minimum(
+    localstripe: str, tmp_path: Path
+) -> None:
     """The driver pays in the bay whenever the exit has stopped waiting for the car."""
     prices = tariff(flat=TOKEN, time=TOKEN // 2, parking_time=TOKEN // 2)
     pricing = ParkingPricing(tariff=prices, occupancy_percent=0)
@@ -271,7 +281,7 @@ async def test_the_exit_code_can_be_typed_while_the_ledger_is_offline(street: St
     assert "I am at the exit" in await other.tap("Show my parking session", code=code)
 
 
-async def test_the_exit_code_finds_the_second_opening(street: Street) -> None:
+async def test_exit_code_on_another_phone_offers_to_reopen_the_barrier(street: Street) -> None:
     visitor = await parked(street)
     code = exit_code(visitor.text)
     await visitor.tap("I am at the exit")
@@ -282,7 +292,9 @@ async def test_the_exit_code_finds_the_second_opening(street: Street) -> None:
     assert "Open it again" in await other.tap("Show my parking session", code=code)
 
 
-async def test_a_false_code_gives_no_driver_a_strangers_stay(street: Street) -> None:
+async def test_forged_qr_code_cannot_attach_another_drivers_parking_session_to_a_phone(
+    street: Street,
+) -> None:
     """The code leads to the return address of a payment that the thief has just made."""
     driver = await parked(street)
     own = driver.address
@@ -294,7 +306,9 @@ async def test_a_false_code_gives_no_driver_a_strangers_stay(street: Street) -> 
     assert driver.address == own
 
 
-async def test_a_return_address_stores_a_payment_only_after_a_tap(street: Street) -> None:
+async def test_checkout_return_url_in_another_browser_needs_confirmation_to_link_the_session(
+    street: Street,
+) -> None:
     """A bank's app may open it in another browser, but so may a false code."""
     await parked(street)
     other, address = await street.visitor(), f"/bank/{(await street.sale()).number}"
@@ -307,7 +321,7 @@ async def test_a_return_address_stores_a_payment_only_after_a_tap(street: Street
 
 
 @pytest.mark.parametrize("is_late", [False, True])
-async def test_a_payment_that_waits_for_the_ledger_keeps_no_car_inside(
+async def test_car_can_exit_while_its_payment_waits_for_the_offline_ledger(
     localstripe: str, tmp_path: Path, *, is_late: bool
 ) -> None:
     """The driver has paid, but comes too late to the exit, or another car takes the opening."""
@@ -341,7 +355,7 @@ async def test_a_payment_that_waits_for_the_ledger_keeps_no_car_inside(
 
 
 @pytest.mark.parametrize("then", ["nothing", "restart", "refund", "expiry"])
-async def test_a_bank_reserves_only_the_rest_beside_a_stuck_payment(
+async def test_second_authorisation_covers_only_what_the_stuck_payment_does_not(
     localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, then: str
 ) -> None:
     monkeypatch.setattr(refunds, "CHECK_S", 5.0)
@@ -410,7 +424,7 @@ async def car_that_owes(localstripe: str, tmp_path: Path) -> AsyncIterator[tuple
         yield street, visitor
 
 
-async def test_a_crash_while_money_is_taken_over_leaves_none_counted_twice(
+async def test_crash_while_moving_money_between_payments_counts_nothing_twice(
     localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise the next form would ask the bank for too little."""
@@ -458,7 +472,9 @@ async def test_a_crash_while_money_is_taken_over_leaves_none_counted_twice(
         assert taken - rounding == street.town.balance("square")
 
 
-async def test_a_phone_that_remembers_a_parked_card_can_park_a_second_car(street: Street) -> None:
+async def test_phone_whose_prepaid_card_is_in_use_can_park_a_second_car_by_bank_card(
+    street: Street,
+) -> None:
     """A couple has one prepaid card on both phones, and the second driver pays by bank card."""
     code = await street.cards.issue(30 * TOKEN)
     first, second = await street.visitor(), await street.visitor()
@@ -473,8 +489,13 @@ async def test_a_phone_that_remembers_a_parked_card_can_park_a_second_car(street
     assert "Checkout" in await second.choose_bank(ENTRY)
 
 
-async def test_stopped_stays_share_what_the_kiosk_keeps_for_exits(localstripe, tmp_path) -> None:
-    """Each stop releases the bank's money. A stay that a restart has ended keeps its own price."""
+async def test_stopped_parking_sessions_share_one_reserve_for_exit_fees(
+    localstripe, tmp_path
+) -> None:
+    """Each stop releases the card authorisation.
+
+    A session that a restart has ended keeps its own price.
+    """
     square = msgspec.structs.replace(SQUARE, bays=6, exit=SENSED)
     async with open_street(localstripe, tmp_path, square, speed=10) as street:
         await parked(street)

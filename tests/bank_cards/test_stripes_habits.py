@@ -49,7 +49,7 @@ def alert(street: Street) -> str:
     return " ".join(street.payments.refunds.alerts.values())
 
 
-async def test_a_refund_keeps_its_key_after_server_errors_and_is_left_to_staff(
+async def test_failing_refund_keeps_its_idempotency_key_and_alerts_staff(
     street: Street,
 ) -> None:
     """A cost below the minimum needs a refund, and Stripe repeats an error for its key."""
@@ -67,7 +67,7 @@ async def test_a_refund_keeps_its_key_after_server_errors_and_is_left_to_staff(
     assert await street.stripe.money() == [("succeeded", street.earned())]
 
 
-async def test_a_refund_that_stays_pending_or_fails_later_is_an_alert(street: Street) -> None:
+async def test_refund_that_stays_pending_or_fails_later_raises_an_alert(street: Street) -> None:
     def with_status(_method: str, path: str, code: int, answer: dict) -> tuple[int, dict]:
         for refund in answer.get("data", [answer]) if path == "refunds" else ():
             refund["status"] = status
@@ -84,7 +84,7 @@ async def test_a_refund_that_stays_pending_or_fails_later_is_an_alert(street: St
     assert street.stripe.requests.count("POST refunds") == 1
 
 
-async def test_an_unconfirmed_refund_survives_a_restart_but_is_not_ordered_after_a_day(
+async def test_unconfirmed_refund_survives_a_restart_but_is_not_retried_after_a_day(
     street: Street,
 ) -> None:
     """Stripe has forgotten the key by then."""
@@ -113,7 +113,7 @@ async def test_a_refund_that_was_made_despite_a_server_error_is_not_repeated(
     assert street.stripe.requests.count("POST refunds") == 1
 
 
-async def test_lasting_errors_cost_few_reads(street: Street) -> None:
+async def test_persistent_capture_errors_cause_few_stripe_read_requests(street: Street) -> None:
     visitor = await charging(street, 60)
     street.stripe.faults = [("500", "capture")] * 1_000
     before = reads(street)
@@ -123,7 +123,9 @@ async def test_lasting_errors_cost_few_reads(street: Street) -> None:
 
 
 @pytest.mark.parametrize(("reload_s", "most"), [(0, 130), (5, 190)])
-async def test_an_abandoned_page_costs_few_reads(street: Street, reload_s: int, most: int) -> None:
+async def test_abandoned_checkout_page_causes_few_stripe_read_requests(
+    street: Street, reload_s: int, most: int
+) -> None:
     """The phone may stay on the kiosk's page, which reloads itself."""
     visitor = await street.visitor()
     await visitor.choose_bank()
@@ -138,7 +140,7 @@ async def test_an_abandoned_page_costs_few_reads(street: Street, reload_s: int, 
     assert reads(street) == count
 
 
-async def test_the_log_has_stripes_sentence_and_request_id_but_no_key(street: Street) -> None:
+async def test_log_has_stripes_error_message_and_request_id_but_no_api_key(street: Street) -> None:
     message = f"Name your business first. The key was {KEY}, or rk_live_****x7Qa."
     street.stripe._create_session = lambda _: (400, {"error": {"message": message}})
     with capture_logs() as logs:
@@ -152,7 +154,7 @@ async def test_the_log_has_stripes_sentence_and_request_id_but_no_key(street: St
 
 
 @pytest.mark.parametrize("read_only", ["payment_intents", "refunds", None])
-async def test_a_key_that_can_only_read_is_reported_at_the_start(
+async def test_read_only_stripe_key_is_reported_at_startup(
     street: Street, read_only: str | None
 ) -> None:
     def forbid(method: str, path: str, *answer: object) -> tuple:
@@ -178,14 +180,16 @@ async def test_a_payment_without_card_details_is_captured(street: Street) -> Non
     await stop_and_pay(street, await charging(street, 70))
 
 
-async def test_a_capture_in_the_dashboard_ends_with_the_right_sum(street: Street) -> None:
+async def test_manual_capture_in_stripes_dashboard_still_ends_with_the_right_amount(
+    street: Street,
+) -> None:
     visitor = await charging(street, 70)
     (session,) = street.stripe.sessions.values()
     await street.stripe.ask("POST", f"payment_intents/{session.intent}/capture")
     await stop_and_pay(street, visitor)
 
 
-async def test_a_currency_without_cents_at_stripe_is_refused(street: Street) -> None:
+async def test_currency_that_stripe_treats_as_zero_decimal_is_refused(street: Street) -> None:
     runtime = replace(street.shop.runtime, currency=Currency("MGA"))
     with pytest.raises(InputError, match="Stripe counts MGA without cents"):
         await bank_payments(street.settings, runtime, street.cards).__aenter__()

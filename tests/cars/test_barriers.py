@@ -70,7 +70,7 @@ async def test_three_cars_behind_a_driver_without_an_agent_each_pay_once(road):
 @trip
 @pytest.mark.parametrize("has_camera", [True, False])
 async def test_a_car_in_the_opposite_lane_pays_nothing(road, has_camera):
-    """While it stands, its receiver reports any heading."""
+    """While the car is stationary, its GPS receiver reports an arbitrary heading."""
     await road.toll_gate(has_camera=has_camera)
     anna = await road.car()
     road.lanes["bridge"].show(STRANGER)
@@ -84,7 +84,7 @@ async def test_a_car_in_the_opposite_lane_pays_nothing(road, has_camera):
 
 @pytest.mark.heavy
 @trip
-async def test_a_car_that_parks_beside_a_gate_pays_for_nobody(road):
+async def test_car_parked_beside_a_toll_gate_does_not_pay_for_other_cars(road):
     await road.toll_gate(has_camera=False)
     anna = await road.car()
     await anna.drive_to(AT_M["bridge"] - 15)
@@ -97,7 +97,7 @@ async def test_a_car_that_parks_beside_a_gate_pays_for_nobody(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_position_that_is_no_longer_renewed_buys_nothing(road):
+async def test_stale_position_at_a_toll_gate_triggers_no_payment(road):
     await road.toll_gate(has_camera=False)
     anna = await road.car()
     anna.report_nothing()
@@ -112,7 +112,7 @@ async def test_a_position_that_is_no_longer_renewed_buys_nothing(road):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("read_as", ["M-AM 4771", ""])
-async def test_a_dirty_plate_passes_within_70_s(road, read_as):
+async def test_car_with_an_unreadable_plate_passes_each_barrier_within_70_s(road, read_as):
     await road.toll_gate()
     await road.car_park()
     anna = await road.car()
@@ -125,8 +125,8 @@ async def test_a_dirty_plate_passes_within_70_s(road, read_as):
 
 @pytest.mark.heavy
 @trip
-async def test_a_jam_of_two_minutes_costs_nothing_more(road):
-    """Nor for the car behind, nor for the first one when it stands again behind the barrier."""
+async def test_two_minute_traffic_jam_at_the_gate_causes_no_second_toll(road):
+    """That holds for the car behind, and for the first one when it stops again past the barrier."""
     await road.toll_gate()
     anna, ben = await road.car(), await road.car("ben")
     await asyncio.gather(
@@ -141,7 +141,7 @@ async def test_a_jam_of_two_minutes_costs_nothing_more(road):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("has_camera", [True, False])
-async def test_a_car_park_opens_again_for_a_car_that_was_held_up(road, has_camera):
+async def test_car_park_barrier_reopens_for_a_car_that_was_delayed(road, has_camera):
     await road.car_park(has_camera=has_camera)
     anna = await road.car()
     for barrier in ("entry", "exit"):
@@ -151,7 +151,7 @@ async def test_a_car_park_opens_again_for_a_car_that_was_held_up(road, has_camer
 
 @pytest.mark.heavy
 @trip
-async def test_a_gate_without_a_camera_is_paid_only_once_more(road):
+async def test_car_stuck_at_a_gate_without_camera_pays_at_most_two_tolls(road):
     await road.toll_gate(has_camera=False)
     anna = await road.car()
     await anna.drive_to(AT_M["bridge"] - 2)
@@ -163,7 +163,7 @@ async def test_a_gate_without_a_camera_is_paid_only_once_more(road):
 
 @pytest.mark.heavy
 @trip
-async def test_each_round_trip_is_paid(road):
+async def test_each_round_trip_pays_its_own_toll_and_opens_each_barrier(road):
     await road.toll_gate()
     await road.car_park()
     anna = await road.car()
@@ -177,7 +177,7 @@ async def test_each_round_trip_is_paid(road):
 
 @trip
 @pytest.mark.parametrize("listed", ["", "bridge@0123456789ab"])
-async def test_a_seller_that_is_not_listed_gets_nothing(road, listed):
+async def test_toll_gate_is_not_paid_until_it_is_on_the_cars_seller_list(road, listed):
     await road.toll_gate()
     file = road.folder / "sellers.txt"
     file.write_text(listed)
@@ -195,7 +195,7 @@ async def test_a_seller_that_is_not_listed_gets_nothing(road, listed):
 
 @trip
 @pytest.mark.parametrize("limit", ["toll_max", "daily_spend_max"])
-async def test_a_toll_above_a_limit_is_not_paid(road, limit):
+async def test_toll_above_a_spending_limit_is_not_paid(road, limit):
     await road.toll_gate()
     anna = await road.car(purse={limit: "2"})
     await anna.drive_to(AT_M["bridge"] - 2)
@@ -207,7 +207,7 @@ async def test_a_toll_above_a_limit_is_not_paid(road, limit):
 
 @pytest.mark.heavy
 @trip
-async def test_a_car_whose_position_ends_at_the_ramp_gets_out_hours_later(road):
+async def test_car_that_loses_its_position_after_the_entry_can_exit_hours_later(road):
     """Its limit lets it put one hour on hold at a time."""
     await road.car_park()
     anna = await road.car(purse={"daily_spend_max": "20"})
@@ -222,7 +222,7 @@ async def test_a_car_whose_position_ends_at_the_ramp_gets_out_hours_later(road):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_underground", [False, True])
-async def test_a_limit_that_runs_out_keeps_no_car_inside(road, is_underground):
+async def test_car_can_exit_the_car_park_after_its_spending_limit_is_used_up(road, is_underground):
     await road.car_park(has_camera=is_underground)
     anna = await road.car(purse={"daily_spend_max": "0.10"})
     await anna.pass_barrier("entry")
@@ -253,7 +253,7 @@ async def test_a_car_leaves_while_the_ledger_is_offline_and_pays_later(road, lim
 
 @pytest.mark.heavy
 @trip
-async def test_only_a_real_drive_ends_the_stay_of_a_car_that_has_slipped_out(road):
+async def test_parking_ends_when_the_car_drives_away_but_not_on_a_bogus_position(road):
     await road.car_park()
     anna = await road.car()
     await anna.pass_barrier("entry")
@@ -285,7 +285,9 @@ async def test_a_car_in_a_bay_beside_the_exit_still_gets_out(road, stranger_afte
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(("has_camera", "before_m"), [(True, 8), (False, 18)])
-async def test_a_car_that_rolls_on_between_two_reports_pays_once(road, has_camera, before_m):
+async def test_car_that_moves_between_two_position_reports_pays_the_toll_once(
+    road, has_camera, before_m
+):
     await road.toll_gate(has_camera=has_camera)
     anna, lane = await road.car(), road.lanes["bridge"]
     await anna.drive_to(AT_M["bridge"] - before_m)
@@ -302,7 +304,7 @@ async def test_a_car_that_rolls_on_between_two_reports_pays_once(road, has_camer
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("plate", ["IKY-1234", "\u0399\u039a\u03a5-1234"])
-async def test_a_camera_that_reads_greek_letters_serves_a_car_at_once(road, plate):
+async def test_plate_read_as_greek_lookalike_letters_still_matches_the_car(road, plate):
     await road.toll_gate()
     anna = await road.car(plate=plate)
     anna.plate = "\u0399\u039a\u03a51234"  # Only the camera sees this text.

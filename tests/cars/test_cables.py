@@ -24,7 +24,7 @@ async def at_site(road, name="anna", **settings):
 
 @pytest.mark.heavy
 @trip
-async def test_a_car_without_a_position_says_why_it_buys_nothing(road):
+async def test_car_without_a_position_reports_why_it_does_not_charge(road):
     await road.site()
     anna = await road.car()
     anna.lose_position()
@@ -36,7 +36,9 @@ async def test_a_car_without_a_position_says_why_it_buys_nothing(road):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("reports_charging", [True, False])
-async def test_strangers_who_plug_in_six_seconds_apart_get_nothing(road, reports_charging):
+async def test_car_does_not_pay_for_others_that_plug_in_six_seconds_before_or_after(
+    road, reports_charging
+):
     await road.site()
     anna = await road.car()
     anna.silent |= set() if reports_charging else {"charging"}
@@ -53,7 +55,7 @@ async def test_strangers_who_plug_in_six_seconds_apart_get_nothing(road, reports
 
 @pytest.mark.heavy
 @trip
-async def test_a_strangers_cable_of_the_same_moment_is_tried_once(road):
+async def test_other_car_plugged_in_at_the_same_moment_gets_only_one_probe(road):
     await road.site()
     anna = await at_site(road)
     road.station.plug_in(1, 11_000)
@@ -65,7 +67,7 @@ async def test_a_strangers_cable_of_the_same_moment_is_tried_once(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_false_cable_tries_two_outlets_at_most(road):
+async def test_false_plugged_in_signal_probes_at_most_two_outlets(road):
     await road.site()
     anna = await at_site(road)
     anna.silent.add("plugged")
@@ -80,7 +82,7 @@ async def test_a_false_cable_tries_two_outlets_at_most(road):
 
 
 @trip
-async def test_no_cable_is_guessed_at_a_fast_charger(road):
+async def test_ambiguous_plug_in_at_a_fast_charger_asks_to_replug_instead_of_probing(road):
     await road.site(power_w=50_000)
     anna = await at_site(road)
     road.station.plug_in(1, 11_000)
@@ -98,7 +100,9 @@ async def test_no_cable_is_guessed_at_a_fast_charger(road):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("outlets", [(1, 2), (2, 1)])
-async def test_of_two_cars_that_plug_in_together_one_leaves_and_one_charges_on(road, outlets):
+async def test_of_two_cars_plugged_in_together_one_keeps_charging_when_the_other_leaves(
+    road, outlets
+):
     await road.site()
     anna, ben = await at_site(road), await at_site(road, "ben")
     anna.plug(outlets[0])
@@ -118,7 +122,7 @@ async def test_of_two_cars_that_plug_in_together_one_leaves_and_one_charges_on(r
 
 @pytest.mark.heavy
 @trip
-async def test_the_agent_restarts_while_parked_and_charging(road):
+async def test_agent_restart_while_parked_and_charging_continues_both_sessions(road):
     await road.car_park()
     await road.site()
     anna = await road.car()
@@ -142,7 +146,7 @@ async def test_the_agent_restarts_while_parked_and_charging(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_wrong_signal_ends_no_charge(road):
+async def test_bogus_position_or_unplugged_signal_does_not_stop_the_charge(road):
     await road.site()
     anna = await at_site(road)
     anna.plug(1)
@@ -158,7 +162,7 @@ async def test_a_wrong_signal_ends_no_charge(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_charge_ends_at_the_wanted_percent_and_the_next_cable_begins_another(road):
+async def test_charge_ends_at_the_target_percent_and_the_next_plug_in_starts_another(road):
     await road.site()
     anna = await at_site(road)
     for outlet in (1, 1, 2):
@@ -179,7 +183,7 @@ async def test_a_charge_ends_at_the_wanted_percent_and_the_next_cable_begins_ano
     ("settings", "reported"),
     [({"kwh_price_max": "0.39"}, "a kWh costs 0.40"), ({"sellers": []}, 'sellers: "mill@')],
 )
-async def test_a_site_that_is_too_dear_or_not_listed_gets_nothing(road, settings, reported):
+async def test_car_does_not_buy_from_a_too_expensive_or_unlisted_site(road, settings, reported):
     await road.site()
     anna = await at_site(road, **settings)
     anna.plug(1)
@@ -191,7 +195,9 @@ async def test_a_site_that_is_too_dear_or_not_listed_gets_nothing(road, settings
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_plugged_first", [True, False])
-async def test_a_simulated_car_buys_its_own_cable_or_says_where_to_plug_in(road, is_plugged_first):
+async def test_simulated_car_charges_at_its_own_outlet_or_logs_where_to_plug_in(
+    road, is_plugged_first
+):
     await road.site(outlets=2)
     await road.town.grant("anna", TOKEN)
     if is_plugged_first:
@@ -215,7 +221,7 @@ async def test_a_simulated_car_buys_its_own_cable_or_says_where_to_plug_in(road,
 
 @pytest.mark.heavy
 @trip
-async def test_a_source_that_is_ten_minutes_late_opens_no_barrier_but_charges(road):
+async def test_data_source_delayed_by_ten_minutes_pays_no_toll_but_starts_a_charge(road):
     await road.toll_gate()
     await road.site()
     anna = await road.car(
@@ -235,7 +241,7 @@ async def test_a_source_that_is_ten_minutes_late_opens_no_barrier_but_charges(ro
 
 @pytest.mark.heavy
 @trip
-async def test_a_parked_car_need_not_repeat_that_it_has_enough(road):
+async def test_parked_car_above_its_target_does_not_charge_when_its_report_gets_old(road):
     await road.site()
     anna = await at_site(road)
     anna.agent.report(charge_percent=90)

@@ -24,7 +24,7 @@ async def silent_car(road, **settings):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("settings", [{}, {"plate": "", "sellers": []}])
-async def test_a_whole_trip_by_calls_alone(road, settings):
+async def test_toll_parking_and_charging_can_be_bought_by_api_calls_without_signals(road, settings):
     await road.toll_gate()
     await road.car_park()
     await road.site()
@@ -53,7 +53,7 @@ async def test_a_whole_trip_by_calls_alone(road, settings):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("call", ["toll", "buy"])
-async def test_a_call_beside_reports_buys_nothing_twice(road, call):
+async def test_api_call_together_with_automatic_signals_buys_nothing_twice(road, call):
     await road.toll_gate(has_camera=False)
     await road.site()
     anna = await road.car()
@@ -75,7 +75,9 @@ async def test_a_call_beside_reports_buys_nothing_twice(road, call):
 @trip
 @pytest.mark.parametrize("with_buy", [False, True])
 @pytest.mark.parametrize(("after_s", "tolls"), [(4 * MINUTE, 1), (6 * MINUTE, 2)])
-async def test_a_toll_whose_result_was_lost_counts_for_five_minutes(road, with_buy, after_s, tolls):
+async def test_retry_within_five_minutes_of_a_lost_toll_result_does_not_pay_again(
+    road, with_buy, after_s, tolls
+):
     await road.toll_gate(has_camera=False)
     await road.town.grant("anna", 10**8)
 
@@ -98,7 +100,7 @@ async def test_a_toll_whose_result_was_lost_counts_for_five_minutes(road, with_b
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("outlet", ["", "2"])
-async def test_an_ordered_charge_goes_on_after_a_crash(road, outlet):
+async def test_charge_ordered_by_api_call_resumes_after_a_crash(road, outlet):
     await road.site()
     anna = await silent_car(road)
     anna.plug(2)
@@ -132,7 +134,9 @@ async def test_a_cancelled_charge_ends_and_is_paid(road):
     ("energy", "rest_minutes", "goes_on"),
     [("2 kWh", 4, True), ("2 kWh", 7, False), (None, 4, False)],
 )
-async def test_a_call_for_an_energy_outlasts_a_short_rest(road, energy, rest_minutes, goes_on):
+async def test_charge_for_a_fixed_energy_survives_a_short_pause_of_the_car(
+    road, energy, rest_minutes, goes_on
+):
     await road.site()
     anna = await silent_car(road)
     anna.plug(2)
@@ -147,7 +151,7 @@ async def test_a_call_for_an_energy_outlasts_a_short_rest(road, energy, rest_min
 
 
 @trip
-async def test_offers_have_cost_and_distance_and_buy_nothing(road):
+async def test_listing_offers_returns_cost_and_distance_and_buys_nothing(road):
     await road.site()
     anna = await road.car()
     await wait(1)
@@ -160,7 +164,7 @@ async def test_offers_have_cost_and_distance_and_buy_nothing(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_call_that_makes_no_sense_buys_nothing(road):
+async def test_invalid_api_calls_raise_errors_and_buy_nothing(road):
     await road.car_park()
     await road.site()
     anna = await silent_car(road)
@@ -179,7 +183,7 @@ async def test_a_call_that_makes_no_sense_buys_nothing(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_call_before_the_cable_waits_for_it(road):
+async def test_charge_call_before_the_plug_in_waits_for_the_cable(road):
     await road.site()
     road.station.plug_in(1, 11_000)
     anna = await silent_car(road, purse={"daily_spend_max": 40})
@@ -191,7 +195,7 @@ async def test_a_call_before_the_cable_waits_for_it(road):
 
 
 @trip
-async def test_a_car_is_refused_before_the_process_runs_out_of_files(road):
+async def test_additional_car_is_refused_before_the_process_runs_out_of_file_descriptors(road):
     with patch("vehicle_agent.real.file_limit.allowed_files", return_value=128):
         await road.car()
         with pytest.raises(InputError, match="only 128 files, too few for car number 2: raise"):
@@ -199,7 +203,7 @@ async def test_a_car_is_refused_before_the_process_runs_out_of_files(road):
 
 
 @trip
-async def test_a_failing_car_is_named_once_and_comes_back_while_the_fleet_runs(road, capsys):
+async def test_misconfigured_fleet_car_is_reported_once_and_starts_once_fixed(road, capsys):
     files = [road.folder / f"{each}.toml" for each in ("anna", "ben")]
     source = f'\n[data]\nsource = "gpsd"\ngpsd = "127.0.0.1:{free_port()}"'
     files[0].write_text('card = "anna"' + source)

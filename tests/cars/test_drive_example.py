@@ -15,7 +15,7 @@ from tests.support.project import ROOT
 
 
 @pytest.mark.heavy
-def test_a_start_that_takes_too_long_ends_with_a_sentence(tmp_path, monkeypatch):
+def test_startup_timeout_exits_with_a_message_that_points_to_the_logs(tmp_path, monkeypatch):
     monkeypatch.setattr("tangleway.lab.street.START_TIMEOUT_S", 0.1)
     monkeypatch.setattr("tangleway.lab.street.log_quietly", lambda: None)
     folder = shutil.copytree(ROOT / "examples/drive", tmp_path / "drive")
@@ -25,7 +25,7 @@ def test_a_start_that_takes_too_long_ends_with_a_sentence(tmp_path, monkeypatch)
 
 @pytest.mark.heavy
 @pytest.mark.timeout(400)
-def test_one_command_ends_with_four_receipts(tmp_path):
+def test_example_installed_from_the_wheel_produces_four_valid_receipts(tmp_path):
     """Only the project's own packages come from the wheel; their dependencies are this Python's."""
     environment = os.environ | {"UV_SYSTEM_CERTS": "true"}
 

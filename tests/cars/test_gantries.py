@@ -43,7 +43,9 @@ def report(car, at_m):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("every_s", [1, 15])
-async def test_each_crossing_is_paid_once_and_only_a_stranger_is_listed(road, every_s):
+async def test_each_crossing_is_paid_once_and_only_the_non_paying_car_is_listed_as_unpaid(
+    road, every_s
+):
     gantry, car = await gantry_and_car(road)
     GantryCamera.passing += [STRANGER, STRANGER]
     await drive(car, every_s=every_s)
@@ -55,7 +57,7 @@ async def test_each_crossing_is_paid_once_and_only_a_stranger_is_listed(road, ev
 
 
 @trip
-async def test_a_position_that_jumps_back_pays_nothing_more(road):
+async def test_position_that_jumps_back_over_the_gantry_pays_no_second_toll(road):
     _, car = await gantry_and_car(road)
     for at_m in (900, 1_000, 1_100, 1_000, 1_200, 1_300):
         report(car, at_m)
@@ -64,7 +66,7 @@ async def test_a_position_that_jumps_back_pays_nothing_more(road):
 
 
 @trip
-async def test_a_gantry_that_is_not_listed_gets_nothing(road):
+async def test_gantry_missing_from_the_cars_seller_list_is_not_paid(road):
     gantry, car = await gantry_and_car(road, sellers=[])
     await drive(car)
     assert (car.spent, gantry.unpaid) == (0, ["m an 4711"])
@@ -73,7 +75,7 @@ async def test_a_gantry_that_is_not_listed_gets_nothing(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_car_that_starts_and_passes_without_reception_pays_after_a_restart(road):
+async def test_toll_crossed_without_network_coverage_is_paid_after_a_restart(road):
     gantry, car = await gantry_and_car(road)
     async with outage(road.town):
         await car.restart()
@@ -122,7 +124,7 @@ async def test_a_late_payment_has_the_price_of_its_crossing(road, price):
 
 @pytest.mark.heavy
 @trip
-async def test_a_toll_above_the_owners_limit_waits_until_it_is_raised(road):
+async def test_toll_above_the_owners_limit_is_paid_once_the_limit_is_raised(road):
     _, car = await gantry_and_car(road, purse={"toll_max": "1"})
     await drive(car)
     (line,) = car.lines
@@ -134,7 +136,7 @@ async def test_a_toll_above_the_owners_limit_waits_until_it_is_raised(road):
 
 @trip
 @pytest.mark.parametrize("call_at_m", [GANTRY_M - 360, GANTRY_M + 360])
-async def test_a_call_and_the_positions_pay_one_toll_together(road, call_at_m):
+async def test_api_call_and_position_reports_for_one_crossing_pay_one_toll(road, call_at_m):
     gantry, car = await gantry_and_car(road)
     await drive(car, to_m=call_at_m)
     bought = await car.agent.toll("ring")
@@ -146,7 +148,7 @@ async def test_a_call_and_the_positions_pay_one_toll_together(road, call_at_m):
 
 
 @trip
-async def test_a_refused_call_is_over_but_one_in_an_outage_is_paid_later(road):
+async def test_refused_toll_call_is_dropped_but_one_during_an_outage_is_paid_later(road):
     _, car = await gantry_and_car(road)
     with pytest.raises(RefusedError, match="limit"):
         await car.agent.toll("ring", at_most=1)
@@ -159,7 +161,7 @@ async def test_a_refused_call_is_over_but_one_in_an_outage_is_paid_later(road):
 
 
 @trip
-async def test_an_agent_says_once_that_its_source_is_too_slow(road):
+async def test_agent_warns_once_that_its_position_source_is_too_slow(road):
     _, car = await gantry_and_car(road)
     await drive(car, -12_000, 0, every_s=60)
     (line,) = car.lines
@@ -170,7 +172,9 @@ async def test_an_agent_says_once_that_its_source_is_too_slow(road):
 @pytest.mark.parametrize(
     ("first_gap_s", "before_m", "spent"), [(60, 1_000, 0), (60, 300, TOLL), (15, 1_000, TOLL)]
 )
-async def test_a_slow_source_needs_a_position_near_the_gantry(road, first_gap_s, before_m, spent):
+async def test_slow_position_source_pays_only_with_a_position_near_the_gantry(
+    road, first_gap_s, before_m, spent
+):
     _, car = await gantry_and_car(road)
     for at_s, gap_s in ((-first_gap_s, first_gap_s), (0, 60), (60, 5)):
         report(car, GANTRY_M - before_m + at_s * STEP_M)
@@ -181,7 +185,7 @@ async def test_a_slow_source_needs_a_position_near_the_gantry(road, first_gap_s,
 
 @pytest.mark.heavy
 @trip
-async def test_a_long_gap_around_the_gantry_pays_nothing_and_the_owner_is_told(road):
+async def test_long_position_gap_around_the_gantry_pays_nothing_and_notifies_the_owner(road):
     _, car = await gantry_and_car(road)
     for at_m in (0, 3_000):
         report(car, at_m)
@@ -202,7 +206,7 @@ async def test_a_gantry_that_the_owner_removes_from_the_list_gets_no_late_paymen
 
 
 @trip
-async def test_a_car_gives_up_after_thirty_days(road):
+async def test_car_stops_retrying_an_unpaid_toll_after_thirty_days(road):
     _, car = await gantry_and_car(road)
     async with outage(road.town):
         await drive(car)
@@ -219,7 +223,7 @@ async def test_a_car_gives_up_after_thirty_days(road):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_undecided", [False, True])
-async def test_a_restored_car_does_not_pay_a_crossing_again(road, is_undecided):
+async def test_car_restored_from_backup_does_not_pay_a_crossing_again(road, is_undecided):
     gantry, car = await gantry_and_car(road)
     async with outage(road.town):
         await car.agent.toll("ring")

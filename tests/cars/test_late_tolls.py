@@ -53,7 +53,7 @@ def us(clock):
     ],
 )
 @pytest.mark.heavy
-def test_a_cap_counts_by_the_time_of_crossing(hook, crossings, offline, due):
+def test_toll_cap_counts_by_time_of_crossing_not_time_of_payment(hook, crossings, offline, due):
     async def scenario(road):
         async def until(clock):
             await wait(max(0, us(f"2027-{clock}") - road.clock.now_us()) / 1e6)

@@ -41,7 +41,7 @@ async def pay_from_second_device(road, amount):
 
 @pytest.mark.heavy
 @trip
-async def test_two_gates_open_for_a_known_car_and_collect_in_the_wrong_order(road):
+async def test_two_offline_gates_open_for_a_known_car_and_later_collect_out_of_order(road):
     bridge, _ = await offline_gate(road), await offline_gate(road, "tunnel")
     car, stranger = (
         await known_car(road, "bridge", "bridge", "tunnel"),
@@ -71,7 +71,7 @@ async def test_two_gates_open_for_a_known_car_and_collect_in_the_wrong_order(roa
 
 @pytest.mark.heavy
 @trip
-async def test_a_nearly_empty_card_pays_by_position_and_each_toll_once_after_a_top_up(road):
+async def test_offline_tolls_of_a_nearly_empty_card_are_each_paid_once_after_a_top_up(road):
     await offline_gate(road, gate=road._barrier("bridge", True))
     car = await road.car()
     await pay_from_second_device(road, MONEY - 2 * TOLL - 1)
@@ -95,7 +95,7 @@ async def test_a_nearly_empty_card_pays_by_position_and_each_toll_once_after_a_t
 
 @pytest.mark.heavy
 @trip
-async def test_expired_tolls_join_the_next_one_even_beyond_toll_max(road):
+async def test_expired_offline_payments_are_added_to_the_next_toll_even_above_toll_max(road):
     await offline_gate(road, within_s=30)
     car = await known_car(road, "bridge", "bridge", purse={"toll_max": "3"})
     async with outage(road.town):
@@ -112,7 +112,7 @@ async def test_expired_tolls_join_the_next_one_even_beyond_toll_max(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_toll_whose_number_a_second_device_has_used_is_paid_once(road):
+async def test_offline_toll_whose_sequence_number_another_device_used_is_paid_once(road):
     await offline_gate(road)
     car = await known_car(road, "bridge", "bridge")
     await pay_from_second_device(road, 1)
@@ -126,7 +126,7 @@ async def test_a_toll_whose_number_a_second_device_has_used_is_paid_once(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_toll_whose_parents_return_after_a_takeover_is_paid_once(road):
+async def test_offline_toll_whose_parent_transactions_are_lost_and_resubmitted_is_paid_once(road):
     await offline_gate(road)
     car, ledger = await known_car(road, "bridge"), road.town.ledger
     kept = len(ledger.records)
@@ -147,7 +147,7 @@ async def test_a_toll_whose_parents_return_after_a_takeover_is_paid_once(road):
 
 @pytest.mark.heavy
 @trip
-async def test_the_owners_limits_and_other_gates_stay_shut(road):
+async def test_offline_toll_is_refused_above_the_spending_limit_and_at_online_only_gates(road):
     await offline_gate(road)
     await TollSeller(road, "tunnel").start()
     car = await known_car(road, "bridge", "bridge", "tunnel", purse={"daily_spend_max": "11"})
@@ -165,7 +165,7 @@ async def uncollected(road):
 
 
 @trip
-async def test_a_connected_but_silent_node_counts_as_down_before_a_stranger_signs(road):
+async def test_unresponsive_node_counts_as_down_before_an_unknown_car_signs_a_payment(road):
     bridge, _ = await offline_gate(road), await offline_gate(road, "tunnel")
     car = await known_car(road, "tunnel")
     bridge.link.notices = False
@@ -221,7 +221,7 @@ async def test_a_refused_toll_never_opens_the_gate_and_costs_nothing(road, is_ac
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("crashes", [False, True])
-async def test_a_gate_that_needs_the_node_refunds_a_toll_that_is_confirmed_late(road, crashes):
+async def test_online_only_gate_refunds_a_toll_that_is_confirmed_too_late(road, crashes):
     bridge = await TollSeller(road, "bridge", gate=road._barrier("bridge", False)).start()
     car = await known_car(road)
     bridge.link.is_cut = bridge.link.loses_only_answers = True
@@ -238,7 +238,7 @@ async def test_a_gate_that_needs_the_node_refunds_a_toll_that_is_confirmed_late(
 @trip
 @pytest.mark.parametrize("copied", ["trusted", "owed"])
 @pytest.mark.parametrize("is_repaid", [True, False])
-async def test_a_restored_gate_collects_a_debt_once(road, copied, is_repaid):
+async def test_gate_restored_from_backup_collects_a_debt_once(road, copied, is_repaid):
     bridge = await offline_gate(road)
     car = await known_car(road, "bridge")
     await pay_from_second_device(road, 1)
@@ -257,7 +257,7 @@ async def test_a_restored_gate_collects_a_debt_once(road, copied, is_repaid):
 
 
 @trip
-async def test_a_call_at_a_free_gate_pays_nothing(road):
+async def test_toll_call_at_a_free_gate_pays_nothing(road):
     await TollSeller(road, "bridge", pricing=TollPricing(classes={"car": 0})).start()
     car = await known_car(road)
     for call in (car.agent.toll, car.agent.buy):

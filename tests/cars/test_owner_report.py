@@ -16,7 +16,7 @@ async def report_of(car):
 
 @pytest.mark.heavy
 @trip
-async def test_money_on_hold_makes_no_card_low(road):
+async def test_money_on_hold_does_not_trigger_the_low_balance_alert(road):
     await road.site()
     anna = await road.car(purse={"toll_max": str(MONEY // 2 - 2)}, sellers=[])
     anna.plug(1)
@@ -32,7 +32,7 @@ async def test_money_on_hold_makes_no_card_low(road):
 
 
 @trip
-async def test_a_card_is_low_before_it_is_empty(road):
+async def test_low_balance_alert_is_raised_before_the_card_is_empty(road):
     await road.toll_gate()
     anna = await road.car(purse={"toll_max": str(MONEY // 2)})
     assert not (await report_of(anna)).faults
@@ -46,7 +46,7 @@ async def test_a_card_is_low_before_it_is_empty(road):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_first", [True, False])
-async def test_a_refusal_is_an_alert_and_a_queue_is_none(road, is_first):
+async def test_refused_toll_raises_an_alert_but_waiting_in_a_queue_does_not(road, is_first):
     await road.toll_gate()
     anna = await road.car(purse={"toll_max": "0.01" if is_first else "5"})
     road.lanes["bridge"].show(anna.plate if is_first else "B-XY 1")
@@ -62,7 +62,7 @@ async def test_a_refusal_is_an_alert_and_a_queue_is_none(road, is_first):
 
 @pytest.mark.heavy
 @trip
-async def test_a_stations_outage_is_no_alert_once_it_is_over_and_the_car_is_full(road):
+async def test_station_outage_alert_clears_once_it_is_over_and_the_car_is_full(road):
     await road.site()
     anna = await road.car(outlets={"mill": "1"})
     anna.at_m, anna.outlet = AT_M["mill"], 1

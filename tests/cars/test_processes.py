@@ -69,7 +69,7 @@ async def running(*words):
         await process.communicate()
 
 
-async def test_a_program_buys_by_calls_from_a_site_behind_a_forwarded_port(street):
+async def test_python_api_buys_a_charge_from_a_site_behind_a_forwarded_port(street):
     async with tw.Vehicle.open(card=await street.new_card("stack"), sellers=street.sellers) as car:
         street.plug_in(3)
         bought = await car.charge("mill", energy="10 Wh")
@@ -91,7 +91,7 @@ def nmea(place, *, knots):
     return "".join(f"${each}*{reduce(xor, each.encode()):02X}\r\n" for each in bodies).encode()
 
 
-async def test_an_owner_writes_a_file_and_gpsd_opens_the_toll_gate(street, server_program):
+async def test_car_with_generated_settings_pays_a_toll_from_gpsd_positions(street, server_program):
     file, port, gate = street.folder / "car.toml", free_port(), street.barriers["gate"]
     command = (sys.executable, "-m", "tangleway", "vehicle", file)
     options = ("--from-card", await street.new_card("owner"), "--seller", "bridge")
@@ -121,7 +121,9 @@ async def test_an_owner_writes_a_file_and_gpsd_opens_the_toll_gate(street, serve
     assert car.returncode == 0
 
 
-async def test_teslamates_live_values_buy_and_its_retained_ones_do_not(street, server_program):
+async def test_live_teslamate_messages_trigger_purchases_but_retained_ones_do_not(
+    street, server_program
+):
     lines, entry = [], street.barriers["entry"]
     async with AsyncExitStack() as stack:
         broker = stack.enter_context(MosquittoServer(server_program("mosquitto")))

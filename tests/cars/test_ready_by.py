@@ -18,7 +18,7 @@ BY_ITSELF = {
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("how", slow_after(2, [*BY_ITSELF, "by a call", "at a named outlet"]))
-async def test_a_car_waits_for_the_cheap_hours_in_one_agreement(road, how):
+async def test_car_with_a_departure_time_waits_for_the_cheap_hours(road, how):
     await wait(45 * MINUTE)  # The day begins at 18:00.
     await road.site(follows_clock=True, hours=(HourPrice(from_hour=19, until_hour=6, percent=50),))
     ready = dt.datetime.fromtimestamp(road.clock.now_us() / 1e6 + 12 * HOUR, dt.UTC).astimezone()

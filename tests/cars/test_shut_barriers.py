@@ -10,7 +10,7 @@ from tests.visits.virtual_time import wait
 
 @pytest.mark.heavy
 @trip
-async def test_an_exit_that_was_empty_at_first_is_asked_for_a_second_opening(road):
+async def test_car_can_exit_after_another_car_used_the_opening_it_paid_for(road):
     await road.car_park(has_camera=False)
     anna, lane = await road.car(), road.lanes["exit"]
     await anna.pass_barrier("entry")
@@ -25,7 +25,9 @@ async def test_an_exit_that_was_empty_at_first_is_asked_for_a_second_opening(roa
 
 @trip
 @pytest.mark.parametrize(("behind_m", "lines"), [(-2, 1), (15, 0)])
-async def test_a_car_that_is_left_behind_with_a_wrong_heading_is_told(road, behind_m, lines):
+async def test_driver_is_notified_if_the_car_is_still_before_the_barrier_after_paying(
+    road, behind_m, lines
+):
     await road.toll_gate(has_camera=False)
     anna = await road.car()
     await anna.pass_barrier("bridge", behind_m=behind_m)
@@ -37,7 +39,9 @@ async def test_a_car_that_is_left_behind_with_a_wrong_heading_is_told(road, behi
 @trip
 @pytest.mark.parametrize("source", ["program", "teslamate"])
 @pytest.mark.parametrize(("down_s", "lines"), [(5, 0), (50, 1)])
-async def test_a_restart_is_named_if_the_car_has_come_meanwhile(road, source, down_s, lines):
+async def test_car_that_reached_the_gate_while_its_agent_was_down_reports_the_downtime(
+    road, source, down_s, lines
+):
     await road.toll_gate()
     anna = await Car.on(road, CarPlan(source=source))
     await anna.drive_to(AT_M["bridge"] - 100)
@@ -50,7 +54,7 @@ async def test_a_restart_is_named_if_the_car_has_come_meanwhile(road, source, do
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("ahead_s", [[9, 28], [12, 15, 18]])
-async def test_a_car_far_back_in_a_queue_keeps_a_toll_for_itself(road, ahead_s):
+async def test_car_far_back_in_a_queue_passes_within_30_s_for_at_most_two_tolls(road, ahead_s):
     await road.toll_gate(has_camera=False)
     anna = await Car.on(road, CarPlan(ahead={"bridge": ahead_s}))
     await anna.through("bridge")
@@ -60,7 +64,7 @@ async def test_a_car_far_back_in_a_queue_keeps_a_toll_for_itself(road, ahead_s):
 
 @pytest.mark.heavy
 @trip
-async def test_a_gap_between_two_cars_is_no_empty_lane(road):
+async def test_car_queueing_behind_two_others_at_the_exit_waits_at_most_30_s(road):
     await road.car_park(has_camera=False)
     anna = await Car.on(road, CarPlan(source="teslamate", delay_s=1, ahead={"exit": [13, 23]}))
     await anna.through("entry")
@@ -70,7 +74,7 @@ async def test_a_gap_between_two_cars_is_no_empty_lane(road):
 
 @pytest.mark.heavy
 @trip
-async def test_a_car_that_stops_just_behind_a_gate_is_not_sent_to_the_staff(road):
+async def test_car_stopping_just_past_a_gate_is_not_advised_to_call_staff(road):
     await road.toll_gate(has_camera=False)
     anna = await road.car()
     await anna.pass_barrier("bridge", behind_m=8)
@@ -87,7 +91,9 @@ async def test_a_car_that_stops_just_behind_a_gate_is_not_sent_to_the_staff(road
         (True, 1_400, "has not ended at its exit"),
     ],
 )
-async def test_a_crossing_on_another_cars_opening_is_explained(road, has_paid, stops_m, words):
+async def test_passing_a_barrier_opened_for_another_car_is_explained_to_the_driver(
+    road, has_paid, stops_m, words
+):
     await road.car_park(has_camera=False)
     anna = await road.car()
     if has_paid:

@@ -47,7 +47,9 @@ async def confirmed_charge(road, car):
         slow(PROGRAM, "silent", {}, True),
     ],
 )
-async def test_a_confirmed_charge_outlasts_a_gap(road, habits, gap, settings, restarts):
+async def test_confirmed_charge_continues_while_the_data_source_has_lost_the_car(
+    road, habits, gap, settings, restarts
+):
     anna = await arrive(road, habits, settings)
     road.station.plug_in(1, 11_000)
     await wait(20)
@@ -79,7 +81,9 @@ async def test_a_confirmed_charge_outlasts_a_gap(road, habits, gap, settings, re
         slow(PROGRAM, "silent", 10),
     ],
 )
-async def test_a_cable_that_came_in_a_gap_is_found(road, habits, gap, minutes):
+async def test_car_plugged_in_during_a_data_gap_charges_once_data_returns(
+    road, habits, gap, minutes
+):
     anna = await arrive(road, habits)
     anna.source.lose_car(gap)
     await wait(40)
@@ -90,7 +94,7 @@ async def test_a_cable_that_came_in_a_gap_is_found(road, habits, gap, minutes):
 
 
 @trip
-async def test_a_neighbours_later_cable_costs_one_try(road):
+async def test_neighbour_plugged_in_later_during_a_data_gap_gets_at_most_one_probe(road):
     anna = await arrive(road, ASSISTANT)
     anna.source.lose_car("unavailable")
     anna.plug()
@@ -103,7 +107,7 @@ async def test_a_neighbours_later_cable_costs_one_try(road):
 
 @trip
 @pytest.mark.parametrize("was_here", [True, False])
-async def test_a_car_that_has_changed_cables_in_a_gap_finds_the_new_one(road, was_here):
+async def test_car_that_changed_outlets_during_a_data_gap_charges_at_the_new_one(road, was_here):
     anna = await arrive(road, ASSISTANT)
     if was_here:
         await confirmed_charge(road, anna)
@@ -123,7 +127,7 @@ async def test_a_car_that_has_changed_cables_in_a_gap_finds_the_new_one(road, wa
 
 @trip
 @pytest.mark.parametrize("is_own", [True, False])
-async def test_an_unconfirmed_cable_gets_one_try_and_the_next_waits_for_the_source(road, is_own):
+async def test_unconfirmed_outlet_is_probed_once_and_the_next_waits_for_car_data(road, is_own):
     anna = await arrive(road, TRACKER)
     first, second = (1, 2) if is_own else (2, 1)
     for outlet in (first, second):
@@ -142,7 +146,7 @@ async def test_an_unconfirmed_cable_gets_one_try_and_the_next_waits_for_the_sour
 
 @trip
 @pytest.mark.parametrize("habits", [ASSISTANT, slow(TESLA), slow(EVCC)])
-async def test_a_cable_that_came_while_the_sources_broker_was_down_is_found(road, habits):
+async def test_car_plugged_in_while_its_data_broker_was_down_charges_afterwards(road, habits):
     anna = await arrive(road, habits)
     anna.source.broker.is_up = False
     await wait(MINUTE)
@@ -153,7 +157,7 @@ async def test_a_cable_that_came_while_the_sources_broker_was_down_is_found(road
 
 
 @trip
-async def test_a_full_battery_stays_full_in_a_gap(road):
+async def test_car_above_its_target_does_not_start_charging_during_a_data_gap(road):
     await open_site(road)
     anna = await parked(road, OWN_OUTLET, first_percent=85, **ASSISTANT)
     anna.plug()
@@ -173,7 +177,9 @@ async def test_a_full_battery_stays_full_in_a_gap(road):
         slow(EVCC, "stopped", "check that evcc runs", True),
     ],
 )
-async def test_the_owner_reads_once_why_a_car_stays_empty(road, habits, gap, words, is_alert):
+async def test_owner_is_notified_once_why_the_car_does_not_charge(
+    road, habits, gap, words, is_alert
+):
     anna = await arrive(road, habits)
     anna.source.lose_car(gap)
     anna.is_quiet = True
@@ -185,7 +191,9 @@ async def test_the_owner_reads_once_why_a_car_stays_empty(road, habits, gap, wor
 
 @trip
 @pytest.mark.parametrize("vehicle", ["ID3", "db:3", "golf"])
-async def test_evccs_car_is_known_by_title_or_name_or_the_owner_reads_them(road, vehicle):
+async def test_evcc_vehicle_matches_by_title_or_name_and_a_mismatch_lists_the_choices(
+    road, vehicle
+):
     data = {"source": "evcc", "root": "anna", "vehicle": vehicle}
     anna = await arrive(road, EVCC | {"evcc_name": "db:3"}, {"data": data})
     anna.plug()

@@ -18,7 +18,7 @@ from tests.visits.virtual_time import MINUTE, now, wait
 @trip
 @pytest.mark.parametrize("settings", [{}, {"outlets": {"mill": "2"}}])
 @pytest.mark.parametrize("after_s", [[100], [400, 414, 414]], ids=["before", "during"])
-async def test_a_cable_that_is_unplugged_briefly_stays_the_cars_own(road, settings, after_s):
+async def test_briefly_unplugged_car_still_completes_its_charge(road, settings, after_s):
     await open_site(road)
     anna = await parked(road, settings, battery_wh=15_000, **TESLA)
     await wait(40)
@@ -33,7 +33,7 @@ async def test_a_cable_that_is_unplugged_briefly_stays_the_cars_own(road, settin
 
 @pytest.mark.heavy
 @trip
-async def test_a_cold_battery_is_heated_before_the_car_reports_a_charge(road):
+async def test_charge_continues_while_a_cold_battery_preheats_without_reporting_charging(road):
     def percent(car):
         return 74 + max(0, car.got_wh - 1_500) / 600
 
@@ -59,7 +59,7 @@ async def test_a_cold_battery_is_heated_before_the_car_reports_a_charge(road):
         ({"stored": 0.88, "first_percent": 30}, 0),
     ],
 )
-async def test_a_car_reaches_its_goal_with_one_start_fee(road, habits, after_min):
+async def test_car_reaches_its_target_charge_with_only_one_start_fee(road, habits, after_min):
     await open_site(road, start_fee=0.5)
     anna = await parked(road, **habits)
     await wait(after_min * MINUTE)
@@ -72,7 +72,7 @@ async def test_a_car_reaches_its_goal_with_one_start_fee(road, habits, after_min
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("event", ["restart", "down on arrival", "the last speed stays"])
-async def test_a_teslas_last_position_finds_the_site(road, event):
+async def test_teslas_last_known_position_is_enough_to_find_the_charging_site(road, event):
     await open_site(road)
     anna = await Car.on(road, CarPlan(**TESLA))
     if event == "down on arrival":
@@ -89,7 +89,7 @@ async def test_a_teslas_last_position_finds_the_site(road, event):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("how", ["late report", "prompt report", "own outlet", "call"])
-async def test_only_a_late_report_lets_others_pay_first_and_says_so(road, how):
+async def test_only_a_late_plug_in_report_makes_the_car_wait_150_s_for_other_payers(road, how):
     await open_site(road)
     anna = await road.car(outlets={"mill": 2} if how == "own outlet" else {})
     anna.at_m = AT_M["mill"]
@@ -114,7 +114,7 @@ async def test_only_a_late_report_lets_others_pay_first_and_says_so(road, how):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("moves_s", [0, 15])
-async def test_a_cable_is_moved_from_a_faulty_outlet_between_two_reports(road, moves_s):
+async def test_car_moved_from_a_faulty_outlet_between_two_reports_still_charges(road, moves_s):
     await open_site(road)
     anna = await parked(road, timer_s=30, **TRACKER)
     await wait(55)
@@ -130,7 +130,7 @@ async def test_a_cable_is_moved_from_a_faulty_outlet_between_two_reports(road, m
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("has_own_limit", [True, False])
-async def test_two_agents_who_take_each_others_cables_both_get_their_charge(road, has_own_limit):
+async def test_two_agents_that_pick_each_others_outlets_both_get_their_charge(road, has_own_limit):
     await open_site(road)
     habits = {"has_own_limit": has_own_limit, "battery_wh": 12_000}
     anna = await parked(road, outlet=2, first_percent=70, **habits)
@@ -167,7 +167,7 @@ async def test_a_car_whose_employer_pays_buys_nothing_until_that_charge_ends(roa
 
 @pytest.mark.heavy
 @trip
-async def test_a_car_that_has_left_unseen_tries_no_neighbours_cable(road):
+async def test_car_that_unplugged_unnoticed_does_not_probe_a_neighbours_outlet(road):
     await open_site(road)
     anna = await parked(road, has_own_limit=True, **assistant(15))
     road.station.plug_in(1, 11_000)
@@ -182,7 +182,7 @@ async def test_a_car_that_has_left_unseen_tries_no_neighbours_cable(road):
 
 @pytest.mark.heavy
 @trip
-async def test_the_last_try_leaves_a_cable_that_takes_nothing(road):
+async def test_probing_skips_an_outlet_that_draws_no_power_and_finds_the_own_one(road):
     await open_site(road)
     anna = await parked(road, outlet=3)
     road.station.plug_in(1, 11_000)
@@ -204,7 +204,7 @@ async def test_the_last_try_leaves_a_cable_that_takes_nothing(road):
         ({"money": 40}, "the card has"),
     ],
 )
-async def test_a_fast_charge_leaves_the_money_for_two_tolls(road, settings, cause):
+async def test_fast_charge_ends_early_to_keep_money_for_two_tolls(road, settings, cause):
     await road.toll_gate()
     with patch("tests.cars.road.KWH_PRICE", 3.16):
         await road.site(power_w=150_000, outlets=1)
@@ -221,7 +221,9 @@ async def test_a_fast_charge_leaves_the_money_for_two_tolls(road, settings, caus
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("has_car_park", [True, False])
-async def test_a_low_card_charges_only_if_no_exit_needs_its_money(road, has_car_park):
+async def test_car_with_low_balance_charges_only_if_no_parking_fee_needs_the_money(
+    road, has_car_park
+):
     await open_site(road)
     if has_car_park:
         await road.car_park()
@@ -246,7 +248,7 @@ async def test_a_low_card_charges_only_if_no_exit_needs_its_money(road, has_car_
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_dirty", [False, True])
-async def test_an_entry_under_a_roof_opens_or_the_owner_reads_why_not(road, is_dirty):
+async def test_entry_without_gps_opens_by_plate_or_the_owner_is_notified_why_not(road, is_dirty):
     await road.car_park()
     anna = await Car.on(road, CarPlan(is_dirty=is_dirty))
     anna.has_roof = True
@@ -259,7 +261,9 @@ async def test_an_entry_under_a_roof_opens_or_the_owner_reads_why_not(road, is_d
 @trip
 @pytest.mark.parametrize("is_released", [False, True])
 @pytest.mark.parametrize("wrong", [{"speed_kmh": 9}, {"heading": 0}])
-async def test_only_a_gate_that_says_so_lets_its_camera_decide(road, wrong, is_released):
+async def test_plate_match_overrides_speed_and_heading_only_if_the_gate_advertises_it(
+    road, wrong, is_released
+):
     await road.toll_gate()
     anna, lane = await road.car(), road.lanes["bridge"]
     for advert in anna.agent._runtime.discovery.last_heard() if is_released else ():
@@ -273,7 +277,7 @@ async def test_only_a_gate_that_says_so_lets_its_camera_decide(road, wrong, is_r
 
 @trip
 @pytest.mark.parametrize("moving_s", [15, 60])
-async def test_rare_positions_pay_no_second_toll_for_the_next_car(road, moving_s):
+async def test_infrequent_positions_cause_no_second_toll_for_the_following_car(road, moving_s):
     await road.toll_gate(has_camera=False)
     anna = await Car.on(road, CarPlan(moving_s=moving_s, **TESLA))
     await anna.through("bridge")
@@ -285,7 +289,7 @@ async def test_rare_positions_pay_no_second_toll_for_the_next_car(road, moving_s
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(("barrier", "money"), [("bridge", 1), ("exit", 0.1)])
-async def test_a_low_card_is_named_once_and_a_top_up_opens_the_barrier(road, barrier, money):
+async def test_low_balance_is_reported_once_and_a_top_up_opens_the_barrier(road, barrier, money):
     await (road.toll_gate() if barrier == "bridge" else road.car_park())
     anna, lane = await Car.on(road, CarPlan(**TESLA), money=money), road.lanes[barrier]
     if barrier == "exit":

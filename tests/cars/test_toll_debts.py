@@ -67,7 +67,9 @@ async def next_toll(car):
 
 @trip
 @pytest.mark.parametrize(("digest", "after_s", "left"), [(0, 0, 4), (1, 20, 4), (1, 0, 3)])
-async def test_a_transfer_cancels_at_most_its_amount_and_only_once(road, digest, after_s, left):
+async def test_transfer_clears_debts_only_up_to_its_amount_and_only_once(
+    road, digest, after_s, left
+):
     """Only just before a restart, and with a digest, does it look like a toll that was lost."""
     gate, _, _ = await debtor(road, 4)
     await transfer(road, "bridge", TOLL + 0.01, digest=digest)
@@ -82,7 +84,9 @@ async def test_a_transfer_cancels_at_most_its_amount_and_only_once(road, digest,
 
 @trip
 @pytest.mark.parametrize("is_refunded", [False, True])
-async def test_a_lost_toll_cancels_its_debts_unless_it_was_refunded(road, is_refunded):
+async def test_payment_missing_from_a_restored_backup_clears_debts_unless_refunded(
+    road, is_refunded
+):
     gate, car, _ = await debtor(road, 2)
     backup = backup_of(road, "bridge")
     if is_refunded:
@@ -101,7 +105,7 @@ async def test_a_lost_toll_cancels_its_debts_unless_it_was_refunded(road, is_ref
 @trip
 @pytest.mark.parametrize("copied", ["trusted", "owed"])
 @pytest.mark.parametrize(("age_s", "on_list"), [(0, []), (2 * KEPT_S, [("unclear", TOLL)])])
-async def test_a_restored_gate_leaves_a_debt_to_staff_if_its_repayment_may_be_pruned(
+async def test_restored_gate_marks_a_debt_as_unclear_if_its_repayment_may_be_pruned(
     road, copied, age_s, on_list
 ):
     async with pruning_node(road.town, road.folder / "node") as prune:

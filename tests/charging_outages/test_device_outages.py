@@ -44,7 +44,7 @@ def check_one_exact_bill(outlet):
         for off_s in (50, 250)
     ],
 )
-def test_a_charge_goes_on_when_its_device_is_back(device, off_s):
+def test_charge_resumes_with_one_exact_bill_when_the_device_reconnects(device, off_s):
     async def scenario(outlet):
         await charge_a_while(outlet, device)
         await outlet.disconnect()
@@ -57,7 +57,7 @@ def test_a_charge_goes_on_when_its_device_is_back(device, off_s):
 @pytest.mark.parametrize(
     "device", slow_after(1, ["goe", "openevse", "evcc", "everest", "keba", "vestel"])
 )
-def test_a_charge_goes_on_after_three_hours(device, monkeypatch):
+def test_charge_resumes_after_a_three_hour_device_outage(device, monkeypatch):
     monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of scenarios
     monkeypatch.setitem(evcc.OPTIONS, "car_percent", "0")
 
@@ -70,7 +70,7 @@ def test_a_charge_goes_on_after_three_hours(device, monkeypatch):
     check_one_exact_bill(play(device, scenario, wanted_wh=WANTED_WH, buy=command))
 
 
-def test_what_evcc_delivers_without_its_site_is_paid():
+def test_energy_that_evcc_delivers_while_the_site_is_down_is_paid():
     async def scenario(outlet):
         await charge_a_while(outlet, "evcc")
         await outlet.restart_site(150)

@@ -18,12 +18,12 @@ MAPS = {
 """Whether each register map tells cars apart."""
 
 
-def test_the_nights_play_each_device_that_tells_cars_apart():
-    """A simulated car is connected by its sale, so no stranger can come."""
+def test_outage_tests_cover_every_device_driver_and_emulated_register_map():
+    """A simulated car is connected by its sale, so no other car can take its place."""
     emulated_maps = {name for name in BOXES if MAPS[name]}
     assert set(COUNTS_PER_CAR) == set(DRIVERS) - {"modbus", "simulated"} | emulated_maps
 
 
-def test_the_manual_names_the_register_maps_that_recognise_a_car():
+def test_manual_lists_the_modbus_maps_that_can_detect_a_car_swap():
     (row,) = re.findall(r"\| Modbus: (.*) \| this car's energy \|", MANUAL.read_text())
     assert set(re.findall(r"\w+", row)) == {name for name, tells_cars in MAPS.items() if tells_cars}

@@ -39,7 +39,7 @@ def paid_s(outlet):
 
 
 @pytest.mark.parametrize("device", slow_after(2, ["goe", "ocpp16", "everest"]))
-def test_a_charged_car_pays_from_its_hold_and_owes_the_rest(device):
+def test_idle_fee_is_paid_from_the_hold_and_the_rest_is_owed(device):
     async def scenario(outlet):
         await outlet.flowed(WANTED_WH - 2)
         await outlet.clock.sleep(600)
@@ -53,7 +53,7 @@ def test_a_charged_car_pays_from_its_hold_and_owes_the_rest(device):
 @pytest.mark.parametrize(
     ("silent", "wanted_wh", "due_s"), [("car", 700, 120), ("car", 200, 120), ("site", 700, 0)]
 )
-def test_a_long_silence_is_blocking_unless_the_site_is_offline(
+def test_unreachable_buyer_owes_the_idle_fee_unless_the_site_itself_is_offline(
     silent, wanted_wh, due_s, monkeypatch
 ):
     """The small order is complete before the pause. Its bill must not grow beyond the hold."""

@@ -92,7 +92,7 @@ def check_undisturbed_price(outlet, wanted_wh):
 
 @pytest.mark.slow
 @pytest.mark.seeds(0)
-def test_a_night_with_everything(seed):
+def test_overnight_charge_with_many_failures_costs_the_same_as_an_undisturbed_one(seed):
     """Eight hours of power, 12 restarts, 10 lost connections, and a clock that is set twice."""
     power_w, whose = 3_680, ("site", "car")[seed % 2]
     failures = [
@@ -109,7 +109,7 @@ def test_a_night_with_everything(seed):
 
 @pytest.mark.seeds(0)
 @pytest.mark.parametrize("device", slow_after(2, COUNTS_PER_CAR))
-def test_a_short_night_at_each_device(device, seed):
+def test_charge_with_restarts_and_outages_costs_the_undisturbed_price_on_each_device(device, seed):
     """The site is killed once and updated once; all others fail, too."""
     wanted_wh = 1_600 if device in STATIONS else 1_300  # Stations charge on without their site.
     failures = [
@@ -128,12 +128,12 @@ def test_a_short_night_at_each_device(device, seed):
     assert -ROUNDING_WH <= outlet.delivered_wh - outlet.sold.wh <= 2 * BEYOND_WH, outlet.told()
 
 
-def test_energy_that_evcc_reports_in_a_pause_is_billed_with_its_time():
-    test_a_short_night_at_each_device("evcc", 2)
+def test_energy_that_evcc_reports_during_a_pause_is_billed_at_the_undisturbed_price():
+    test_charge_with_restarts_and_outages_costs_the_undisturbed_price_on_each_device("evcc", 2)
 
 
 @pytest.mark.parametrize("device", slow_after(1, ["alfen", "heidelberg"]))
-def test_other_devices_go_on_without_billing_the_outage(device):
+def test_device_without_car_detection_resumes_without_billing_the_outage(device):
     """Nothing is billed that has not flowed, and the site loses less than a slice."""
 
     async def scenario(outlet):
@@ -150,7 +150,7 @@ def test_other_devices_go_on_without_billing_the_outage(device):
     ("whose", "by_s"),
     slow_after(1, [("site", -S_PER_HOUR), ("site", S_PER_HOUR), ("car", S_PER_HOUR)]),
 )
-def test_a_charge_goes_on_after_restarts_with_a_clock_that_was_set(whose, by_s):
+def test_charge_survives_restarts_after_a_clock_jumps_by_an_hour(whose, by_s):
     """The site has a new address then, and its adverts seem expired."""
 
     async def scenario(outlet):
@@ -162,8 +162,8 @@ def test_a_charge_goes_on_after_restarts_with_a_clock_that_was_set(whose, by_s):
 
 
 @pytest.mark.parametrize("by_s", slow_after(1, [S_PER_HOUR, -S_PER_HOUR]))
-def test_a_site_that_returns_before_the_node_with_a_wrong_clock_charges_on(by_s):
-    """After a power cut, nobody can tell the site the time at first."""
+def test_site_restarting_before_the_node_with_a_wrong_clock_continues_the_charge(by_s):
+    """After a power cut, the site has no source for the time at first."""
 
     async def scenario(outlet):
         await outlet.clock.sleep(30)

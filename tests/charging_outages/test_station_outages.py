@@ -52,7 +52,9 @@ class ShortQueue(ChargePoint):
         ],
     ),
 )
-def test_a_buyer_gets_all_its_energy_and_pays_the_register(kind, off_s, wanted_wh, monkeypatch):
+def test_buyer_gets_all_energy_and_pays_the_metered_amount_despite_a_station_outage(
+    kind, off_s, wanted_wh, monkeypatch
+):
     monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of scenarios
 
     async def scenario(outlet):
@@ -68,7 +70,7 @@ def test_a_buyer_gets_all_its_energy_and_pays_the_register(kind, off_s, wanted_w
     assert -ROUNDING_WH <= outlet.delivered_wh - outlet.sold.wh <= BEYOND_WH, about
 
 
-def test_the_energy_of_an_outage_is_not_shown_as_an_impossible_power(monkeypatch):
+def test_energy_reported_after_an_outage_is_not_shown_as_a_power_spike(monkeypatch):
     shown_w, result = [], RunningPurchase.result
 
     async def watched(purchase):
@@ -85,7 +87,7 @@ def test_the_energy_of_an_outage_is_not_shown_as_an_impossible_power(monkeypatch
     assert 20_000 < max(shown_w) <= 1.1 * 22_000  # The terms allow for a high voltage.
 
 
-def test_a_steady_hour_takes_few_calls():
+def test_hour_of_steady_charging_needs_few_ocpp_calls():
     async def scenario(outlet):
         station = outlet.station
         await outlet.clock.sleep(5)  # The station is configured.

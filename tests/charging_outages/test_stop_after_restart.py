@@ -38,11 +38,13 @@ def stop_after_restart(device, *, back_after_s, early_s=0):
     ("device", "back_after_s", "early_s"),
     [("ocpp16", 2, 0), ("ocpp201", 60, 0), ("ocpp16", 2, 200)],
 )
-def test_the_energy_of_the_outage_is_billed(device, back_after_s, early_s):
+def test_energy_delivered_during_the_outage_is_billed_if_the_buyer_stops_early(
+    device, back_after_s, early_s
+):
     outlet = stop_after_restart(device, back_after_s=back_after_s, early_s=early_s)
     assert outlet.delivered_wh > 300
     assert outlet.sold.wh == pytest.approx(outlet.delivered_wh, abs=2), outlet.told()
 
 
-def test_the_sale_ends_although_its_station_stays_away():
+def test_stopped_sale_ends_even_if_the_station_stays_offline():
     assert stop_after_restart("ocpp16", back_after_s=330).was_over

@@ -22,7 +22,7 @@ from tests.support.ocpp.meter_habits import (
 @pytest.mark.parametrize(
     "kind", [FromZero, ZeroStop, Replays, Minute, WholeKilowattHours, Intervals]
 )
-def test_an_odd_meter_is_billed_once_across_a_restart(kind):
+def test_meter_with_quirks_is_billed_once_across_a_site_restart(kind):
     async def scenario(outlet):
         await outlet.flowed(200)
         await outlet.restart_site(30)
@@ -34,7 +34,7 @@ def test_an_odd_meter_is_billed_once_across_a_restart(kind):
 
 
 @pytest.mark.parametrize("device", ["ocpp16", "ocpp201"])
-def test_a_sale_that_ends_before_its_station_is_back(device):
+def test_sale_ending_while_the_station_is_offline_records_the_unbilled_energy(device):
     """The energy of the outage is counted, and then the session ends.
 
     With a session, the outlet would count as paid, and no RFID card could pay there.

@@ -52,14 +52,14 @@ def entry(first: int, count: int = 1) -> LogEntry:
 class LogSuite:
     """The contract of `tangleway.node.log.Log`, as tests."""
 
-    async def test_it_begins_empty(self, bench: LogBench) -> None:
+    async def test_new_log_is_empty(self, bench: LogBench) -> None:
         """A new log holds nothing, and its chain begins with zeros."""
         log = bench.open()
         assert (log.size, log.digest, list(log.entries())) == (0, FIRST_DIGEST, [])
         assert log.stored(0) is None
         assert log.payload(0) is None
 
-    async def test_what_was_appended_is_read_back(self, bench: LogBench) -> None:
+    async def test_appended_entries_are_read_back_in_order(self, bench: LogBench) -> None:
         """Entries come back in order, and size and digest follow them."""
         log = bench.open()
         written = [entry(0), entry(1, 3), entry(4, 2)]
@@ -70,7 +70,7 @@ class LogSuite:
         assert list(log.entries()) == written
         assert (log.size, log.digest) == (6, digest)
 
-    async def test_it_is_all_there_when_opened_anew(self, bench: LogBench) -> None:
+    async def test_reopened_log_has_all_entries_and_accepts_more(self, bench: LogBench) -> None:
         """Nothing that was appended is missing after a crash, and it goes on from there."""
         log = bench.open()
         await log.append(entry(0, 2))
@@ -81,7 +81,7 @@ class LogSuite:
         assert list(bench.open().entries()) == [entry(0, 2), entry(2)]
 
     @pytest.mark.parametrize(("first", "found"), [(0, 3), (1, 2), (2, 2), (3, 2), (4, 1), (5, 0)])
-    async def test_reading_begins_at_any_position(
+    async def test_reading_can_start_at_any_position(
         self, bench: LogBench, first: int, found: int
     ) -> None:
         """The first entry read is the one that holds the position."""
@@ -92,7 +92,7 @@ class LogSuite:
         assert list(log.entries(first)) == written[3 - found :]
 
     @pytest.mark.parametrize(("stop", "found"), [(0, 0), (1, 1), (2, 2), (4, 2), (5, 3), (9, 3)])
-    async def test_reading_ends_before_any_position(
+    async def test_reading_can_stop_before_any_position(
         self, bench: LogBench, stop: int, found: int
     ) -> None:
         """The last entry read is the one that begins before the position."""
@@ -101,7 +101,7 @@ class LogSuite:
         await log.extend(written)
         assert list(log.entries(stop=stop)) == written[:found]
 
-    async def test_entries_are_added_together(self, bench: LogBench) -> None:
+    async def test_batch_of_entries_is_stored_like_single_appends(self, bench: LogBench) -> None:
         """Several entries at once are chained as if they had come one by one."""
         log = bench.open()
         await log.append(entry(0))
@@ -112,7 +112,7 @@ class LogSuite:
         assert list(log.entries()) == [entry(0), entry(1, 3), entry(4)]
 
     async def test_a_record_is_found_by_position(self, bench: LogBench) -> None:
-        """Each record stands at its position with the time of its entry, and none beyond."""
+        """Each record has the time of its entry; other positions give None."""
         log = bench.open()
         await log.append(entry(0))
         await log.append(entry(1, 3))
@@ -124,8 +124,9 @@ class LogSuite:
             None,
         ]
 
-    async def test_a_payload_is_kept_beside_its_record(self, bench: LogBench) -> None:
-        """Payloads are found by position, also when the log is opened anew."""
+    async def test_payloads_are_found_by_record_position_after_reopening(
+        self, bench: LogBench
+    ) -> None:
         log = bench.open()
         one = entry(0, 3)
         payloads = ((0, b""), (2, b"evidence"))
@@ -133,8 +134,8 @@ class LogSuite:
         log = bench.open()
         assert [log.payload(position) for position in range(4)] == [b"", None, b"evidence", None]
 
-    async def test_a_flipped_bit_is_named(self, bench: LogBench) -> None:
-        """Whoever reads up to a damaged entry learns its position; earlier ones are fine."""
+    async def test_flipped_bit_raises_an_error_with_its_position(self, bench: LogBench) -> None:
+        """Entries before the damaged one are still readable."""
         log = bench.open()
         for first in range(3):
             await log.append(entry(first))
@@ -145,8 +146,7 @@ class LogSuite:
         with pytest.raises(LogDamagedError, match="position 1"):
             next(reading)
 
-    async def test_a_missing_entry_is_named(self, bench: LogBench) -> None:
-        """A gap in the order is damage, wherever reading begins."""
+    async def test_missing_entry_raises_a_log_damaged_error(self, bench: LogBench) -> None:
         log = bench.open()
         for first in range(3):
             await log.append(entry(first))
@@ -155,8 +155,10 @@ class LogSuite:
         with pytest.raises(LogDamagedError, match="position"):
             list(bench.open().entries())
 
-    async def test_no_room_is_an_error_and_nothing_is_half_written(self, bench: LogBench) -> None:
-        """An append that fails says so, leaves the log as it was, and can be done again later."""
+    async def test_full_disk_raises_an_error_and_nothing_is_half_written(
+        self, bench: LogBench
+    ) -> None:
+        """A failed append leaves the log unchanged, and can be retried later."""
         log = bench.open()
         await log.append(entry(0))
         bench.fill_up(log)
@@ -186,8 +188,10 @@ class ShorterLogSuite:
     @pytest.mark.parametrize(
         ("until", "first"), [(-1, 0), (0, 0), (1, 1), (3, 1), (4, 4), (5, 4), (6, 6), (9, 6)]
     )
-    async def test_whole_entries_are_pruned(self, bench: LogBench, until: int, first: int) -> None:
-        """Entries that end at or before the position go, and the chain of the others checks."""
+    async def test_pruning_removes_only_whole_entries_up_to_the_position(
+        self, bench: LogBench, until: int, first: int
+    ) -> None:
+        """The hash chain of the remaining entries stays valid."""
         log = bench.open()
         written = [entry(0), entry(1, 3), entry(4, 2)]
         await log.extend(written)
@@ -198,8 +202,9 @@ class ShorterLogSuite:
         log = bench.open()
         assert (log.first, log.size, log.digest, list(log.entries())) == (first, *before, kept)
 
-    async def test_a_pruned_log_goes_on(self, bench: LogBench) -> None:
-        """Entries are added behind those that are left, or behind none, and pruned again."""
+    async def test_pruned_log_accepts_new_entries_and_can_be_pruned_again(
+        self, bench: LogBench
+    ) -> None:
         log = bench.open()
         await log.extend([entry(0), entry(1, 3)])
         digest = log.digest
@@ -211,8 +216,9 @@ class ShorterLogSuite:
         assert await log.prune(5) == 5
         assert list(bench.open().entries()) == [entry(5, 2)]
 
-    async def test_what_was_pruned_is_not_there_any_more(self, bench: LogBench) -> None:
-        """Records and payloads below are gone, those above are found, and reading begins there."""
+    async def test_pruned_records_and_payloads_are_gone_and_later_ones_remain(
+        self, bench: LogBench
+    ) -> None:
         log = bench.open()
         payloads = ((0, b"old"), (2, b"evidence"))
         await log.extend([entry(0), with_payloads(entry(1, 3), payloads), entry(4)])
@@ -227,8 +233,10 @@ class ShorterLogSuite:
         assert list(log.entries(0)) == list(log.entries(1)) == [entry(1, 3), entry(4)]
         assert list(log.entries(0, stop=1)) == []
 
-    async def test_a_log_begins_at_any_position(self, bench: LogBench) -> None:
-        """An empty log takes the place and the digest of another's, and goes on like that one."""
+    async def test_empty_log_can_start_at_a_given_position_and_digest(
+        self, bench: LogBench
+    ) -> None:
+        """It then continues the hash chain of the log that they came from."""
         whole = bench.open()
         await whole.extend([entry(0), entry(1, 3)])
         digest = whole.digest
@@ -243,7 +251,9 @@ class ShorterLogSuite:
         assert list(log.entries()) == [entry(4)]
         assert log.digest == chain_digest(digest, entry(4))
 
-    async def test_damage_behind_the_beginning_is_named(self, bench: LogBench) -> None:
+    async def test_damage_in_the_first_entry_after_pruning_is_detected(
+        self, bench: LogBench
+    ) -> None:
         """The digest before the first entry held guards that entry, too."""
         log = bench.open()
         await log.extend([entry(0), entry(1), entry(2)])
@@ -253,7 +263,7 @@ class ShorterLogSuite:
         with pytest.raises(LogDamagedError, match="position 1"):
             next(bench.open().entries())
 
-    async def test_a_missing_first_entry_is_named(self, bench: LogBench) -> None:
+    async def test_missing_first_entry_raises_a_log_damaged_error(self, bench: LogBench) -> None:
         """A log whose first entries are gone without having been pruned is damaged."""
         log = bench.open()
         await log.extend([entry(0), entry(1), entry(2)])
@@ -263,7 +273,9 @@ class ShorterLogSuite:
         with pytest.raises(LogDamagedError, match="position"):
             list(bench.open().entries())
 
-    async def test_payloads_are_dropped_alone(self, bench: LogBench) -> None:
+    async def test_old_payloads_can_be_dropped_while_their_records_remain(
+        self, bench: LogBench
+    ) -> None:
         """Payloads below the position go; their records and later payloads stay."""
         log = bench.open()
         written = with_payloads(entry(0, 3), ((0, b"old"), (1, b"older"), (2, b"new")))
@@ -275,8 +287,8 @@ class ShorterLogSuite:
         assert [log.payload(position) for position in range(3)] == [None, None, b"new"]
         assert (log.first, list(log.entries())) == (0, [entry(0, 3)])
 
-    async def test_pruning_gives_space_back(self, bench: LogBench) -> None:
-        """The log takes as much less on the disk as was dropped, give or take its structure."""
+    async def test_pruning_frees_disk_space(self, bench: LogBench) -> None:
+        """The log shrinks by about the size of the pruned records."""
         log = bench.open()
         for first in range(0, 4 * LARGE, LARGE):
             await log.append(entry(first, LARGE))
@@ -286,7 +298,7 @@ class ShorterLogSuite:
         assert full_bytes - log.disk_bytes() > 2.5 * LARGE * RECORD_SIZE
 
     async def test_a_log_that_is_being_read_can_be_pruned(self, bench: LogBench) -> None:
-        """Whoever reads meanwhile gets on with it, and pruning waits for nobody."""
+        """The reader still gets its entries, and pruning does not wait for it."""
         log = bench.open()
         await log.extend([entry(first) for first in range(64)])
         reading = log.entries(stop=8)

@@ -66,7 +66,9 @@ async def failures(driver, **setup):
     ],
     ids=lambda value: getattr(value, "__name__", ""),
 )
-async def test_the_suite_finds_each_broken_rule(driver, broken):
+async def test_conformance_suite_fails_each_faulty_driver_and_passes_the_correct_one(
+    driver, broken
+):
     """Each faulty driver fails the test of its rule, and the correct one fails none."""
     found = await failures(driver)
     assert found >= broken
@@ -112,7 +114,7 @@ async def test_tests_are_skipped_if_the_rig_lacks_an_optional_method():
     }
 
 
-async def test_the_offline_test_is_skipped_if_limits_do_not_expire():
+async def test_offline_test_is_skipped_for_a_device_whose_limits_do_not_expire():
     """The driver's `fail_safe` declares this, and the reason for the skip points to the manual."""
 
     class Honest(RightDriver):

@@ -22,15 +22,16 @@ def agent(request: pytest.FixtureRequest) -> Any:
     return request.param
 
 
-def test_drivers_are_loaded_by_name(agent: Any) -> None:
-    """The one that comes along has a short name and a long one."""
+def test_driver_is_loaded_by_short_name_or_by_module_and_class(agent: Any) -> None:
     package, simulated = agent
     assert package.load_driver("simulated") is simulated
     assert package.load_driver(f"{simulated.__module__}:{simulated.__name__}") is simulated
 
 
-def test_a_pilots_own_driver_is_loaded(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Any class that has the calls will do."""
+def test_third_party_driver_class_is_loaded_from_its_module(
+    agent: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Any class with the required methods will do."""
     package, simulated = agent
     module = ModuleType("pilot")
     mine = type("Mine", (simulated,), {})
@@ -50,8 +51,9 @@ def test_a_pilots_own_driver_is_loaded(agent: Any, monkeypatch: pytest.MonkeyPat
         ("fractions:Fraction", "Fraction lacks open, close, (status|vehicle_present)"),
     ],
 )
-def test_wrong_drivers_are_named(agent: Any, name: str, reason: str) -> None:
-    """The sentence says why, and which drivers there are."""
+def test_invalid_driver_name_raises_an_error_with_the_reason_and_the_choices(
+    agent: Any, name: str, reason: str
+) -> None:
     package, _ = agent
     with pytest.raises(package.UnknownDriverError, match=f"{reason}.*choose one of .*simulated"):
         package.load_driver(name)

@@ -99,7 +99,7 @@ def device_settings(relay):
 
 
 @KINDS
-async def test_healthy_lanes_pass_and_keep_their_settings(bench, kind):
+async def test_correctly_wired_lanes_pass_the_check_and_keep_their_settings(bench, kind):
     relays = {
         "entry": await bench.relay(kind, "entry", **DETACHED[kind]),
         "exit": await bench.relay(kind, "exit", barriers="exit", **DETACHED[kind]),
@@ -118,7 +118,7 @@ async def test_healthy_lanes_pass_and_keep_their_settings(bench, kind):
 
 
 @KINDS
-async def test_nothing_moves_without_a_yes(bench, kind):
+async def test_check_moves_no_barrier_without_the_installers_confirmation(bench, kind):
     relay = await bench.relay(kind, "entry")
     found = await problems(
         bench, {"entry": relay}, agrees=False, entry=bench.settings(kind, "entry")
@@ -129,7 +129,7 @@ async def test_nothing_moves_without_a_yes(bench, kind):
 
 @KINDS
 @pytest.mark.parametrize("opens_on_fault", [True, False])
-async def test_swapped_entry_and_exit_are_named(bench, kind, opens_on_fault):
+async def test_swapped_entry_and_exit_are_reported(bench, kind, opens_on_fault):
     relays = {
         "entry": await bench.relay(kind, "entry"),
         "exit": await bench.relay(kind, "exit", **NORMALLY_CLOSED[kind] if opens_on_fault else {}),
@@ -146,7 +146,9 @@ async def test_swapped_entry_and_exit_are_named(bench, kind, opens_on_fault):
 @KINDS
 @pytest.mark.parametrize("contact", ["on", "off"])
 @pytest.mark.parametrize(("wiring", "right"), [("exit", "true"), ("entry", "false")])
-async def test_a_reversed_exit_is_named_and_not_moved(bench, kind, contact, wiring, right):
+async def test_exit_with_reversed_polarity_is_reported_and_not_moved(
+    bench, kind, contact, wiring, right
+):
     relay = await bench.relay(kind, "exit", barriers=wiring)
     await do(relay, f"relay {contact}")
     before = bench.openness_after(relay, 10), relay.gate.moves
@@ -157,7 +159,7 @@ async def test_a_reversed_exit_is_named_and_not_moved(bench, kind, contact, wiri
     assert (bench.openness_after(relay, 600), relay.gate.moves) == before
 
 
-async def test_a_reversed_loop_is_named(bench):
+async def test_induction_loop_with_reversed_polarity_is_reported(bench):
     relay = await bench.relay("shelly", "entry", **DETACHED["shelly"])
     settings = bench.settings("shelly", "entry", loop={"inverted": True})
     found = await problems(bench, {"entry": relay}, entry=settings)
@@ -167,13 +169,13 @@ async def test_a_reversed_loop_is_named(bench):
 
 
 @pytest.mark.parametrize(("kind", "setting"), [("tasmota", "SwitchMode1"), ("shelly", "in_mode")])
-async def test_an_input_that_switches_the_relay_is_named(bench, kind, setting):
+async def test_loop_input_that_switches_the_relay_directly_is_reported(bench, kind, setting):
     relay = await bench.relay(kind, "entry")
     found = await problems(bench, {"entry": relay}, entry=bench.settings(kind, "entry", loop={}))
     assert f"switches its relay, because {setting}" in found["entry loop"]
 
 
-async def test_such_an_input_is_also_found_behind_a_plain_mqtt_sensor(bench):
+async def test_input_that_switches_the_relay_is_also_reported_with_a_generic_mqtt_sensor(bench):
     relay = await bench.relay("shelly", "entry")
     options = {"broker": bench.url, "topic": "+/events/rpc", "path": "params.input:0.state"}
     sensor = SensorSettings(driver="mqtt", options=options)
@@ -185,7 +187,7 @@ async def test_such_an_input_is_also_found_behind_a_plain_mqtt_sensor(bench):
 @pytest.mark.parametrize(
     ("state", "text"), [("ON", "no camera 'entyr': set the option"), ("", "no plate came from")]
 )
-async def test_a_misspelt_camera_is_named(bench, state, text):
+async def test_misspelt_camera_name_is_reported(bench, state, text):
     relay = await bench.relay("shelly", "entry", **DETACHED["shelly"])
     if state:
         await publish(bench, "frigate/entry/detect/state", state, retain=True)

@@ -87,7 +87,9 @@ async def taken(camera: PlateCamera, frigate: FakeFrigate) -> str:
     return camera.take_plate()
 
 
-async def test_frigate_passes_on_only_new_plates_of_its_camera(frigate: FakeFrigate) -> None:
+async def test_frigate_driver_returns_only_new_plates_of_its_own_camera(
+    frigate: FakeFrigate,
+) -> None:
     await frigate.reads("in", "OLD123", retain=True)
     async with connected("frigate", frigate.options("in")) as camera:
         await frigate.reads("out", "OTHER123")
@@ -115,7 +117,7 @@ async def test_frigate_passes_on_only_new_plates_of_its_camera(frigate: FakeFrig
         ("", '{"plate": "kann100"}', ""),
     ],
 )
-async def test_any_topic_can_carry_plates(
+async def test_mqtt_camera_driver_reads_plates_from_a_configured_topic_and_path(
     frigate: FakeFrigate, mosquitto_url: str, path: str, payload: str, plate: str
 ) -> None:
     topics = {"topic": f"{frigate.prefix}/plates", "status_topic": f"{frigate.prefix}/available"}
@@ -124,12 +126,14 @@ async def test_any_topic_can_carry_plates(
         assert await taken(camera, frigate) == plate
 
 
-def test_wrong_options_are_named() -> None:
+def test_missing_camera_option_raises_an_error_that_names_it() -> None:
     with pytest.raises(UnknownDriverError, match="missing required field `camera`"):
         new_camera("frigate", {})
 
 
-async def test_the_exit_opens_for_the_car_that_frigate_saw_enter(frigate: FakeFrigate) -> None:
+async def test_exit_opens_only_for_the_car_whose_plate_the_camera_read_at_the_entry(
+    frigate: FakeFrigate,
+) -> None:
     def barrier(camera: str) -> BarrierSettings:
         settings = CameraSettings(driver="frigate", options=frigate.options(camera))
         return BarrierSettings(driver=LOOP_GATE, camera=settings, opens_on_fault=False)

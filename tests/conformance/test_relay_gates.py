@@ -14,10 +14,10 @@ from tests.support.patience import until
 
 @pytest.mark.parametrize("kind", ["tasmota", "shelly"])
 @pytest.mark.parametrize("sensor", ["", "mqtt"])
-async def test_a_relay_that_is_switched_off_is_told_before_a_car_comes(
+async def test_offline_relay_is_reported_before_a_car_arrives(
     kind: str, sensor: str, mosquitto_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its owner reads the cause and the remedy, buyers the cause; it is over when it is back."""
+    """The owner sees cause and remedy, buyers only the cause. The alert clears on reconnect."""
     monkeypatch.setattr(relay_gate, "MONITOR_INTERVAL_S", 0.05)
     rig = RelayRig(kind, mosquitto_url, sensor=sensor, options={"answer_s": 0.3})
     async with on_bench(rig):

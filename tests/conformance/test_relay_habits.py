@@ -67,8 +67,10 @@ async def opened(driver: object) -> AsyncIterator[None]:
 
 
 @pytest.mark.parametrize("version", ["6.2.1", "9.5.0", "14.2.0"])
-async def test_the_next_car_leaves_no_gate_open(version: str, mosquitto_url: str) -> None:
-    """Up to 9.x each question on `Power` ends the pulse's timer (Tasmota #4093, #7810, #9325)."""
+async def test_presence_check_during_a_pulse_does_not_leave_the_gate_open(
+    version: str, mosquitto_url: str
+) -> None:
+    """Up to 9.x, each `Power` query cancels the pulse timer (Tasmota #4093, #7810, #9325)."""
     rig = RelayRig("tasmota", mosquitto_url, device={"version": version})
     async with on_bench(rig):
         await rig.driver.pulse_open(5)
@@ -80,8 +82,10 @@ async def test_the_next_car_leaves_no_gate_open(version: str, mosquitto_url: str
 
 
 @pytest.mark.parametrize("first", ["entry", "exit"])
-async def test_two_gates_do_not_share_a_board(first: str, mosquitto_url: str) -> None:
-    """PowerOnState is the board's: whichever comes second is refused, and nothing moves."""
+async def test_entry_and_exit_on_the_same_tasmota_board_are_refused(
+    first: str, mosquitto_url: str
+) -> None:
+    """PowerOnState applies to the whole board: the second gate is refused, and nothing moves."""
     board = {"barriers": "entry,exit", "power_on_state": "5" if first == "exit" else "0"}
     rig = RelayRig(
         "tasmota",
@@ -107,7 +111,9 @@ async def test_two_gates_do_not_share_a_board(first: str, mosquitto_url: str) ->
         assert all(map(is_shut, board_of(rig).gates))
 
 
-async def test_an_inverted_exit_shares_a_board(mosquitto_url: str) -> None:
+async def test_exit_with_an_inverted_relay_can_share_a_board_with_the_entry(
+    mosquitto_url: str,
+) -> None:
     """With `Relay_i` both gates work with PowerOnState 0, and a power cut frees the exit alone."""
     rig = RelayRig("tasmota", mosquitto_url, device={"barriers": "entry,exit_i"})
     entry, way_out = board_of(rig).gates
@@ -131,7 +137,7 @@ async def test_an_inverted_exit_shares_a_board(mosquitto_url: str) -> None:
         assert (entry.openness, way_out.openness) == (0, 0)
 
 
-def test_an_entry_is_not_inverted() -> None:
+def test_inverted_option_is_refused_for_an_entry() -> None:
     """An entry that opens without current would open at each power cut."""
     options = {"topic": "gate", "inverted": True}
     setup = GateDriverSetup(
@@ -162,8 +168,10 @@ async def refused_at_last(rig: RelayRig) -> None:
 
 
 @pytest.mark.parametrize("opens_on_fault", [False, True], ids=["entry", "exit"])
-async def test_no_shelly_opens_by_itself(opens_on_fault: bool, mosquitto_url: str) -> None:
-    """`auto_on` opens an entry a while after each pulse, `auto_off` an exit: both are ended."""
+async def test_driver_disables_shelly_auto_timers_that_would_open_the_barrier(
+    opens_on_fault: bool, mosquitto_url: str
+) -> None:
+    """`auto_on` would open an entry a while after each pulse, and `auto_off` an exit."""
     rig = RelayRig("shelly", mosquitto_url, opens_on_fault=opens_on_fault)
     name = "auto_off" if opens_on_fault else "auto_on"
     async with on_bench(rig):
@@ -198,12 +206,13 @@ TOPICS = {
 @pytest.mark.parametrize(
     ("kind", "place"), [(kind, place) for kind, places in TOPICS.items() for place in places]
 )
-async def test_a_kept_command_is_found_wherever_it_lies(
+async def test_retained_mqtt_command_is_detected_on_every_command_topic(
     kind: str, place: str, mosquitto_url: str
 ) -> None:
-    """It opens the gate at each reconnect (Tasmota #2336, GarageQTPi #16); the driver names it.
+    """It would open the gate at each reconnect (Tasmota #2336, GarageQTPi #16).
 
-    It is found at the start and while the agent runs, and once it is deleted the gate works again.
+    It is detected at the start and while the agent runs, and once it is deleted the gate works
+    again.
     """
     rig = RelayRig(kind, mosquitto_url)
     if kind == "tasmota":
@@ -240,14 +249,15 @@ async def noticed_at_last(rig: RelayRig) -> None:
 
 
 @KINDS
-async def test_a_deleted_command_stops_nobody(kind: str, mosquitto_url: str) -> None:
-    """The agent need not be restarted once the command is gone."""
+async def test_gate_works_again_without_restart_once_the_retained_command_is_deleted(
+    kind: str, mosquitto_url: str
+) -> None:
     await delete_while_running(kind, mosquitto_url)
 
 
 @KINDS
-async def test_our_own_broker_tells_of_kept_commands_too(kind: str) -> None:
-    """A site that begins with `--with-ledger` has a broker of another make."""
+async def test_retained_commands_are_also_detected_on_the_embedded_broker(kind: str) -> None:
+    """A site that starts with `--with-ledger` uses it instead of Mosquitto."""
     async with embedded_broker() as url:
         await delete_while_running(kind, url)
 
@@ -272,8 +282,9 @@ async def delete_while_running(kind: str, url: str) -> None:
 
 
 @KINDS
-async def test_a_kept_command_locks_nobody_in(kind: str, mosquitto_url: str) -> None:
-    """A running exit goes on letting cars out, and says what somebody has to delete."""
+async def test_exit_still_opens_despite_a_retained_command_and_reports_it(
+    kind: str, mosquitto_url: str
+) -> None:
     rig = RelayRig(kind, mosquitto_url, opens_on_fault=True)
     place = next(iter(TOPICS[kind]))
     topic = place.format(name=rig.name)
@@ -292,8 +303,10 @@ async def test_a_kept_command_locks_nobody_in(kind: str, mosquitto_url: str) -> 
 
 
 @KINDS
-async def test_a_fire_opens_whatever_is_kept(kind: str, mosquitto_url: str) -> None:
-    """An entry that is held open by the longest pulses opens although a command lies there."""
+async def test_emergency_opening_works_despite_a_retained_command(
+    kind: str, mosquitto_url: str
+) -> None:
+    """In a fire, an entry is held open by pulses of the maximum length."""
     rig = RelayRig(kind, mosquitto_url)
     topic = next(iter(TOPICS[kind])).format(name=rig.name)
     async with on_bench(rig):
@@ -309,10 +322,10 @@ async def test_a_fire_opens_whatever_is_kept(kind: str, mosquitto_url: str) -> N
 
 
 @KINDS
-async def test_a_pulse_whose_answer_is_lost_has_begun(
+async def test_pulse_with_a_lost_reply_succeeds_but_a_lost_command_fails(
     kind: str, mosquitto_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The relay is asked what it does; one that has never got the command counts as silent."""
+    """The driver queries the relay's state to distinguish the two."""
     rig = RelayRig(kind, mosquitto_url)
     async with on_bench(rig):
         pulse = rig.driver._pulse
@@ -334,8 +347,8 @@ async def test_a_pulse_whose_answer_is_lost_has_begun(
         assert rig.fake.gate.openness == 1
 
 
-async def test_a_pulse_without_an_end_is_ended(mosquitto_url: str) -> None:
-    """Somebody has set PulseTime to 0 behind the driver's back: the gate does not stay open."""
+async def test_driver_closes_the_gate_if_the_pulse_timer_was_disabled(mosquitto_url: str) -> None:
+    """PulseTime was set to 0 without the driver noticing."""
     rig = RelayRig("tasmota", mosquitto_url)
     async with on_bench(rig):
         board_of(rig)._relays[0].pulse_time = 0
@@ -347,8 +360,8 @@ async def test_a_pulse_without_an_end_is_ended(mosquitto_url: str) -> None:
         assert board_of(rig)._relays[0].pulse_time
 
 
-async def test_who_holds_a_gate_open_by_hand_is_left_in_peace(mosquitto_url: str) -> None:
-    """In a fire somebody ends the timers and opens: cars that arrive do not set them anew."""
+async def test_manually_opened_gate_is_not_closed_by_presence_checks(mosquitto_url: str) -> None:
+    """In a fire, staff disable the timers and open the gate; arriving cars must not reset them."""
     rig = RelayRig("tasmota", mosquitto_url)
     async with on_bench(rig):
         for command, payload in (("PulseTime1", b"0"), ("POWER1", b"ON")):
@@ -360,7 +373,7 @@ async def test_who_holds_a_gate_open_by_hand_is_left_in_peace(mosquitto_url: str
             assert rig.fake.gate.openness == 1
 
 
-async def test_another_program_leaves_no_gate_open(
+async def test_state_query_by_another_program_does_not_leave_the_gate_open(
     mosquitto_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Home automation asks for the state as well, and up to 9.x that ends the timer (#7810)."""
@@ -378,10 +391,10 @@ async def test_another_program_leaves_no_gate_open(
 
 
 @KINDS
-async def test_a_gate_left_open_by_hand_is_told(
+async def test_manually_opened_gate_is_reported_but_not_closed(
     kind: str, mosquitto_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Somebody may need it open, so nobody shuts it; but it is told as long as it lasts."""
+    """It may be needed open. The alert lasts as long as it stays open."""
     monkeypatch.setattr(relay_gate, "MONITOR_INTERVAL_S", 0.05)
     rig = RelayRig(kind, mosquitto_url)
     async with on_bench(rig):
@@ -395,8 +408,9 @@ async def test_a_gate_left_open_by_hand_is_told(
             await settle()
 
 
-async def test_a_changed_pulse_is_set_again(mosquitto_url: str) -> None:
-    """Where the driver hears of such a change, the next car gets its pulse all the same."""
+async def test_externally_changed_pulse_time_is_restored_before_the_next_opening(
+    mosquitto_url: str,
+) -> None:
     rig = RelayRig("tasmota", mosquitto_url)
     async with on_bench(rig):
         await say(mosquitto_url, f"cmnd/{rig.name}/PulseTime1", b"0", retain=False)
@@ -413,8 +427,9 @@ async def test_a_changed_pulse_is_set_again(mosquitto_url: str) -> None:
     ("kind", "place", "key"),
     [("tasmota", "stat/{name}/RESULT", "PulseTime1"), ("shelly", "{name}/events/rpc", "params")],
 )
-async def test_garbage_is_left_alone(kind: str, place: str, key: str, mosquitto_url: str) -> None:
-    """Whatever a stranger says in the device's name, the gate opens for the next car."""
+async def test_malformed_mqtt_messages_do_not_stop_the_gate_from_opening(
+    kind: str, place: str, key: str, mosquitto_url: str
+) -> None:
     number = "1" * 5_000  # more digits than Python reads
     values = ("null", "[]", "[" * 5_000, number, f'"{number} (Active {number})"')
     rig = RelayRig(kind, mosquitto_url)
@@ -428,8 +443,10 @@ async def test_garbage_is_left_alone(kind: str, place: str, key: str, mosquitto_
 
 
 @KINDS
-async def test_each_car_gets_an_edge(kind: str, mosquitto_url: str) -> None:
-    """A controller that opens once for each edge sees one for a second car too, with `edge_s`."""
+async def test_edge_s_option_gives_a_second_car_its_own_relay_edge(
+    kind: str, mosquitto_url: str
+) -> None:
+    """Some controllers open once for each edge."""
     for edge_s, edges in ((0, 1), (0.05, 2)):
         rig = RelayRig(kind, mosquitto_url, options={"edge_s": edge_s})
         async with on_bench(rig):
@@ -452,8 +469,10 @@ class HastyClock(LeapingClock):
 
 
 @pytest.mark.parametrize("is_broker_there", [True, False], ids=["silent", "unreachable"])
-async def test_a_silent_sensor_keeps_nobody_out(is_broker_there: bool, mosquitto_url: str) -> None:
-    """Its events are not kept, so after each start it has said nothing until its next uplink."""
+async def test_gate_still_opens_when_its_sensor_is_silent_or_unreachable(
+    is_broker_there: bool, mosquitto_url: str
+) -> None:
+    """Its events are not retained, so after a start nothing is known until its next uplink."""
     rig = RelayRig("tasmota", mosquitto_url)
     broker = mosquitto_url if is_broker_there else f"mqtt://127.0.0.1:{free_port()}"
     options = {"broker": broker, "application": "a", "device": "24e124535b316056"}
@@ -469,8 +488,9 @@ async def test_a_silent_sensor_keeps_nobody_out(is_broker_there: bool, mosquitto
 
 
 @KINDS
-async def test_the_fake_tells_when_its_barrier_moves(kind: str, mosquitto_url: str) -> None:
-    """Whoever tries gates without hardware sees them open and shut."""
+async def test_emulated_relay_prints_when_its_barrier_opens_and_closes(
+    kind: str, mosquitto_url: str
+) -> None:
     rig = RelayRig(kind, mosquitto_url)
     async with on_bench(rig):
         await rig.driver.pulse_open(10)

@@ -34,7 +34,7 @@ async def until_seen(gate, expected: bool | None) -> None:
 @pytest.mark.parametrize(
     ("days", "version"), [("10", "14.2.0"), ("30", "14.2.0"), ("49", "14.2.0"), ("30", "6.2.1")]
 )
-async def test_a_long_uptime_changes_no_opening_time(bench, days, version):
+async def test_long_tasmota_uptime_does_not_change_the_pulse_length(bench, days, version):
     relay = await bench.relay("tasmota", uptime_days=days, version=version)
     gate = await bench.connect(bench.settings("tasmota"))
     await gate.pulse_open(5)
@@ -45,7 +45,7 @@ async def test_a_long_uptime_changes_no_opening_time(bench, days, version):
 @pytest.mark.parametrize(
     ("kind", "device"), [*DETACHED.items(), ("tasmota", {"switch_mode": "15"})], ids=str
 )
-async def test_a_loop_is_known_at_the_start_and_opens_nothing(bench, kind, device):
+async def test_loop_state_is_read_at_startup_and_does_not_open_the_barrier(bench, kind, device):
     relay = await bench.relay(kind, **device)
     await do(relay, "contact closed")
     gate = await bench.connect(bench.settings(kind, loop={}))
@@ -109,7 +109,7 @@ async def test_an_mqtt_sensor_at_the_relays_input_is_polled_and_keeps_its_polari
 
 
 @KINDS
-async def test_a_dead_loop_is_unknown_until_its_device_returns(bench, kind):
+async def test_loop_state_is_unknown_while_its_device_is_offline(bench, kind):
     relay = await bench.relay(kind)
     loop = await bench.relay(kind, "loop", **DETACHED[kind])
     settings = bench.settings(kind, loop={OPTION[kind]: "loop"})
@@ -128,7 +128,9 @@ async def test_a_dead_loop_is_unknown_until_its_device_returns(bench, kind):
 
 
 @pytest.mark.parametrize(("kind", "option"), [("shelly", "input"), ("tasmota", "switch")])
-async def test_a_loop_at_a_missing_input_is_unknown(bench, monkeypatch, kind, option):
+async def test_loop_state_is_unknown_if_the_configured_input_does_not_exist(
+    bench, monkeypatch, kind, option
+):
     relay = await bench.relay(kind, **DETACHED[kind])
     gate = await bench.connect(bench.settings(kind, loop={option: 2}))
     assert await vehicle_seen(gate) is None
@@ -137,7 +139,7 @@ async def test_a_loop_at_a_missing_input_is_unknown(bench, monkeypatch, kind, op
 
 
 @pytest.mark.parametrize(("mode", "limit_w"), [("16", 4_200), ("15", None)])
-async def test_a_grid_operators_contact_keeps_its_polarity(bench, mode, limit_w):
+async def test_grid_operator_contact_polarity_follows_the_tasmota_switch_mode(bench, mode, limit_w):
     relay = await bench.relay("tasmota", switch_mode=mode)
     await do(relay, "contact closed")
     options = {"broker": bench.url, "topic": "gate", "limit_w": 4_200}
@@ -166,7 +168,9 @@ async def test_a_new_exit_works_once_its_relay_is_switched_on(bench, kind):
 
 @KINDS
 @pytest.mark.parametrize("keys", [{}, {"opens_on_fault": False}], ids=["omitted", "false"])
-async def test_an_exit_wired_like_an_entry_works_with_or_without_its_setting(bench, kind, keys):
+async def test_exit_wired_like_an_entry_opens_with_opens_on_fault_false_or_omitted(
+    bench, kind, keys
+):
     relay = await bench.relay(kind)
     park = await bench.car_park(exit=bench.settings(kind, **keys))
     assert ("omit `opens_on_fault`" in park.faults.get("exit", "")) == (not keys)
@@ -175,7 +179,7 @@ async def test_an_exit_wired_like_an_entry_works_with_or_without_its_setting(ben
 
 
 @KINDS
-async def test_an_omitted_setting_does_not_reverse_a_relay_set_up_as_an_exit(bench, kind):
+async def test_omitting_opens_on_fault_does_not_reverse_a_relay_set_up_as_an_exit(bench, kind):
     relay = await bench.relay(kind, **NORMALLY_CLOSED[kind])
     await do(relay, "relay off")
     park = await bench.car_park(exit=bench.settings(kind))
@@ -229,7 +233,7 @@ async def held_open(bench, settings) -> HeldOpen:
 
 @KINDS
 @pytest.mark.parametrize("is_exit", [False, True], ids=["entry", "exit"])
-async def test_a_relay_that_reboots_while_held_open_is_reported_and_opened(bench, kind, is_exit):
+async def test_relay_that_reboots_while_held_open_is_reported_and_reopened(bench, kind, is_exit):
     relay = await bench.relay(kind, **NORMALLY_CLOSED[kind] if is_exit else {})
     held = await held_open(bench, bench.settings(kind, opens_on_fault=is_exit))
     await do(relay, "off")

@@ -87,8 +87,9 @@ async def echo(listener: Listener) -> None:
         await listener.send(*await listener.receive())
 
 
-async def test_frames_go_both_ways(new_transport: Callable[[], Transport]) -> None:
-    """A question reaches the listener as it was sent, and the answer its asker."""
+async def test_frames_are_delivered_unchanged_in_both_directions(
+    new_transport: Callable[[], Transport],
+) -> None:
     listener = new_transport().listen(ANYWHERE, SELLER)
     connection = new_transport().connect(listener.endpoint, SELLER.public_key)
     await connection.ready(PATIENCE_S)
@@ -101,7 +102,6 @@ async def test_frames_go_both_ways(new_transport: Callable[[], Transport]) -> No
 
 
 async def test_frames_keep_their_order(new_transport: Callable[[], Transport]) -> None:
-    """What was sent first over one link arrives first."""
     listener = new_transport().listen(ANYWHERE, SELLER)
     connection = new_transport().connect(listener.endpoint, SELLER.public_key)
     await connection.ready(PATIENCE_S)
@@ -111,8 +111,9 @@ async def test_frames_keep_their_order(new_transport: Callable[[], Transport]) -
     assert [(await next_frame(listener))[1] for _ in frames] == frames
 
 
-async def test_peers_are_told_apart(new_transport: Callable[[], Transport]) -> None:
-    """Each connection has a name of its own, and answers go to the right one."""
+async def test_each_peer_has_its_own_id_and_gets_its_own_replies(
+    new_transport: Callable[[], Transport],
+) -> None:
     listener = new_transport().listen(ANYWHERE, SELLER)
     buyer = new_transport()
     connections = [buyer.connect(listener.endpoint, SELLER.public_key) for _ in range(3)]
@@ -129,8 +130,9 @@ async def test_peers_are_told_apart(new_transport: Callable[[], Transport]) -> N
         assert await received(connection) == b"for " + bytes([number])
 
 
-async def test_frames_wait_for_a_late_listener(new_transport: Callable[[], Transport]) -> None:
-    """A seller that starts after its buyer is reached without a new connection."""
+async def test_connection_reaches_a_listener_that_starts_later(
+    new_transport: Callable[[], Transport],
+) -> None:
     seller = new_transport()
     listener = seller.listen(ANYWHERE, SELLER)
     endpoint = listener.endpoint
@@ -143,8 +145,9 @@ async def test_frames_wait_for_a_late_listener(new_transport: Callable[[], Trans
     answering.cancel()
 
 
-async def test_a_restarted_seller_is_reached(new_transport: Callable[[], Transport]) -> None:
-    """The link comes back by itself, and the peer keeps its name."""
+async def test_connection_reconnects_to_a_restarted_listener_with_the_same_peer_id(
+    new_transport: Callable[[], Transport],
+) -> None:
     seller = new_transport()
     listener = seller.listen(ANYWHERE, SELLER)
     connection = new_transport().connect(listener.endpoint, SELLER.public_key)
@@ -161,8 +164,9 @@ async def test_a_restarted_seller_is_reached(new_transport: Callable[[], Transpo
     assert frame == b"you are still you"
 
 
-async def test_another_key_gets_nothing(new_transport: Callable[[], Transport]) -> None:
-    """Who does not hold the dialled key hears nothing, and the buyer is told in one sentence."""
+async def test_listener_with_the_wrong_key_receives_nothing_and_the_caller_gets_an_error(
+    new_transport: Callable[[], Transport],
+) -> None:
     listener = new_transport().listen(ANYWHERE, STRANGER)
     connection = new_transport().connect(listener.endpoint, SELLER.public_key)
     await connection.send(b"my account is")
@@ -173,8 +177,9 @@ async def test_another_key_gets_nothing(new_transport: Callable[[], Transport]) 
     assert (await next_frame(listener))[1] == b"first"
 
 
-async def test_nobody_there_is_told(new_transport: Callable[[], Transport]) -> None:
-    """A connection to where nobody listens says so when asked, and sending still never fails."""
+async def test_ready_raises_unreachable_if_nothing_listens_but_send_does_not(
+    new_transport: Callable[[], Transport],
+) -> None:
     transport = new_transport()
     listener = transport.listen(ANYWHERE, SELLER)
     await listener.close()
@@ -185,7 +190,9 @@ async def test_nobody_there_is_told(new_transport: Callable[[], Transport]) -> N
         await connection.ready(0.3)
 
 
-async def test_a_vanished_peer_is_no_error(new_transport: Callable[[], Transport]) -> None:
+async def test_sending_to_a_disconnected_peer_is_harmless(
+    new_transport: Callable[[], Transport],
+) -> None:
     """Sending to a peer that has closed, or never was, changes nothing for the others."""
     listener = new_transport().listen(ANYWHERE, SELLER)
     buyer = new_transport()
@@ -203,8 +210,10 @@ async def test_a_vanished_peer_is_no_error(new_transport: Callable[[], Transport
     assert await received(other) == b"hello yourself"
 
 
-async def test_a_port_in_use_is_named(new_transport: Callable[[], Transport]) -> None:
-    """The second listener at an endpoint is refused in one sentence; the first goes on."""
+async def test_listening_on_a_used_port_raises_a_clear_error(
+    new_transport: Callable[[], Transport],
+) -> None:
+    """The first listener keeps working."""
     transport = new_transport()
     listener = transport.listen(ANYWHERE, SELLER)
     with pytest.raises(EndpointInUseError) as caught:
@@ -233,15 +242,17 @@ async def test_a_port_in_use_is_named(new_transport: Callable[[], Transport]) ->
         "tcp://a b:80",
     ],
 )
-async def test_strange_endpoints_are_not_dialled(
+async def test_endpoints_other_than_tcp_host_and_port_are_refused(
     new_transport: Callable[[], Transport], endpoint: str
 ) -> None:
-    """Adverts of strangers can not make a buyer dial anything but a host and a port."""
+    """An untrusted advert cannot make a buyer connect to anything else."""
     with pytest.raises(EndpointError, match=r"is not an endpoint: write tcp://host:port$"):
         new_transport().connect(endpoint, SELLER.public_key)
 
 
-async def test_large_frames_are_refused(new_transport: Callable[[], Transport]) -> None:
+async def test_frames_above_the_size_limit_are_refused_before_sending(
+    new_transport: Callable[[], Transport],
+) -> None:
     """A frame over the limit is refused before it is sent, on both ends; the link goes on."""
     listener = new_transport().listen(ANYWHERE, SELLER)
     connection = new_transport().connect(listener.endpoint, SELLER.public_key)
@@ -255,8 +266,9 @@ async def test_large_frames_are_refused(new_transport: Callable[[], Transport]) 
         await listener.send(peer, large)
 
 
-async def test_closing_ends_what_waits(new_transport: Callable[[], Transport]) -> None:
-    """Whoever waits on a socket that is closed gets a named error, not a cancellation."""
+async def test_closing_makes_pending_receives_raise_connection_closed(
+    new_transport: Callable[[], Transport],
+) -> None:
     transport = new_transport()
     listener = transport.listen(ANYWHERE, SELLER)
     connection = transport.connect(listener.endpoint, SELLER.public_key)
@@ -274,8 +286,9 @@ async def test_closing_ends_what_waits(new_transport: Callable[[], Transport]) -
     await listener.close()
 
 
-async def test_cancelling_stays_a_cancellation(new_transport: Callable[[], Transport]) -> None:
-    """A reader that is cancelled ends as cancelled, and the socket serves the next reader."""
+async def test_cancelled_receive_raises_cancelled_error_and_the_socket_stays_usable(
+    new_transport: Callable[[], Transport],
+) -> None:
     listener = new_transport().listen(ANYWHERE, SELLER)
     connection = new_transport().connect(listener.endpoint, SELLER.public_key)
     reader = asyncio.create_task(listener.receive())
@@ -287,8 +300,9 @@ async def test_cancelling_stays_a_cancellation(new_transport: Callable[[], Trans
     assert (await next_frame(listener))[1] == b"next"
 
 
-async def test_a_block_closes_its_transport(new_transport: Callable[[], Transport]) -> None:
-    """Leaving the transport's block frees its ports."""
+async def test_leaving_the_context_manager_frees_the_transports_ports(
+    new_transport: Callable[[], Transport],
+) -> None:
     async with new_transport() as transport:
         endpoint = transport.listen(ANYWHERE, SELLER).endpoint
     assert new_transport().listen(endpoint, SELLER).endpoint == endpoint

@@ -9,7 +9,7 @@ from tests.support.project import ROOT, sources
 PAGE = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
 
 
-def test_each_step_of_the_tour_names_what_its_file_has():
+def test_code_tour_mentions_only_identifiers_that_exist_in_the_named_files():
     steps = re.findall(r"^\d+\. (.+(?:\n +.+)*)", PAGE, re.MULTILINE)
     assert len(steps) == 9
     for step in steps:
@@ -18,7 +18,7 @@ def test_each_step_of_the_tour_names_what_its_file_has():
         assert {part for name in names for part in name.split(".")} <= words, file
 
 
-def test_the_places_for_new_code_exist():
+def test_paths_and_identifiers_on_the_architecture_page_exist():
     assert [
         path for path in re.findall(r"`(\w+/[\w./]+)`", PAGE) if not (ROOT / path).exists()
     ] == []
@@ -26,7 +26,7 @@ def test_the_places_for_new_code_exist():
         assert name in (ROOT / file).read_text("utf-8"), file
 
 
-def test_the_parts_have_their_stated_sizes():
+def test_stated_line_counts_of_components_are_within_ten_percent():
     rows = re.findall(r"\| ([^|]+) \| ([\d,]+) \|$", PAGE, re.MULTILINE)
     stated = {cell: int(lines.replace(",", "")) for cell, lines in rows}
     cells = {folder: cell for cell in stated for folder in re.findall(r"`(.+?)`", cell)}

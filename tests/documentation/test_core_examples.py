@@ -9,7 +9,7 @@ from tests.support.project import ROOT
 ONE_CHARGE = ROOT / "examples/one_charge/one_charge.py"
 
 
-def test_the_architecture_page_shows_what_one_charge_prints(capsys):
+def test_architecture_page_shows_the_actual_output_of_the_one_charge_example(capsys):
     script = runpy.run_path(str(ONE_CHARGE))
     page = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
     assert f"one_charge.py\n{capsys.readouterr().out}```" in page
@@ -17,7 +17,7 @@ def test_the_architecture_page_shows_what_one_charge_prints(capsys):
     assert script["charger"].ended
 
 
-def test_a_counter_offer_can_be_added_as_the_page_says(capsys):
+def test_documented_steps_to_add_a_counter_offer_to_the_example_work(capsys):
     source = ONE_CHARGE.read_text("utf-8")
     for usual, further in (
         ("car.accept(now())", 'if car.memory.counters else car.counter(per_kwh("0.35"), now())'),
@@ -28,7 +28,7 @@ def test_a_counter_offer_can_be_added_as_the_page_says(capsys):
     assert capsys.readouterr().out.endswith("600 Wh cost 0.21 tokens\n")
 
 
-def test_the_ledger_example_pays_refuses_and_proves(capsys, monkeypatch):
+def test_ledger_example_prints_payments_rejections_and_an_inclusion_proof(capsys, monkeypatch):
     monkeypatch.setattr(JUDGING, "is_automatic", False)  # Other tests share this process.
     runpy.run_path(str(ROOT / "examples/ledger/payments.py"))
     printed = " ".join(capsys.readouterr().out.split())

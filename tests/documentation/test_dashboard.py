@@ -79,15 +79,14 @@ def keys_of(screen: type) -> set[str]:
 
 
 @pytest.mark.parametrize("screen", WITH_KEYS, ids=lambda screen: screen.__name__)
-def test_keys_are_explained(screen: type) -> None:
-    """Each key that something listens to stands on the page; `?` stands below all screens."""
+def test_help_page_explains_every_key_binding(screen: type) -> None:
+    """`?` is shown at the bottom of every screen."""
     explained = {word.rstrip(",:") for _, text in ALL_KEYS for word in text.split()} | {":", "?"}
     assert keys_of(screen)
     assert keys_of(screen) <= explained
 
 
-def test_keys_that_are_explained_exist() -> None:
-    """No key stands there to which nothing listens."""
+def test_every_key_on_the_help_page_is_bound() -> None:
     reported = re.sub(
         r"\b\d+ s\b", "", " ".join(text for _, text in ALL_KEYS)
     )  # seconds are no key

@@ -32,8 +32,9 @@ def branches() -> list[type[errors.TanglewayError]]:
 
 
 @pytest.mark.parametrize("error", branches())
-def test_branches_are_documented(error: type[errors.TanglewayError]) -> None:
-    """The page names each branch of the tree together with its exit code."""
+def test_each_error_category_is_documented_with_its_exit_code(
+    error: type[errors.TanglewayError],
+) -> None:
     assert f"| {error.exit_code} | `{error.__name__}` |" in PAGE
 
 
@@ -44,8 +45,7 @@ def test_exit_codes_are_documented() -> None:
     assert documented == {error.exit_code for error in branches()} | SIGNALS | {0}
 
 
-def test_exit_codes_differ() -> None:
-    """Each branch of the tree has an exit code of its own."""
+def test_each_error_category_has_its_own_exit_code() -> None:
     codes = [error.exit_code for error in branches()]
     assert len(codes) == len(set(codes))
 
@@ -63,11 +63,9 @@ def undrawn(text: str) -> list[str]:
     [path for name in PACKAGES for path in sorted((ROOT / name).rglob("errors.py"))],
     ids=lambda path: str(path.parent.name),
 )
-def test_leaves_are_drawn(path: Path) -> None:
-    """Each `errors.py` begins with a drawing of all its errors."""
+def test_each_errors_module_lists_all_its_classes_in_its_docstring_tree(path: Path) -> None:
     assert undrawn(path.read_text("utf-8")) == []
 
 
-def test_missing_leaves_are_found() -> None:
-    """A class that the drawing leaves out would be reported."""
+def test_checker_finds_an_error_class_missing_from_the_docstring_tree() -> None:
     assert undrawn('"""InputError\n└── A"""\nclass A: ...\nclass B: ...') == ["B"]

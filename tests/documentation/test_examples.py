@@ -21,15 +21,13 @@ WITH_EXAMPLES = [
 
 
 @pytest.mark.parametrize("name", WITH_EXAMPLES)
-def test_examples_run(name: str) -> None:
-    """Each example of a module gives what its docstring shows."""
+def test_docstring_examples_pass_as_doctests(name: str) -> None:
     result = doctest.testmod(importlib.import_module(name))
     assert result.attempted, "the examples stand where nobody runs them"
     assert result.failed == 0
 
 
-def test_a_wrong_example_is_found() -> None:
-    """An example that shows something else would be reported."""
+def test_doctest_with_wrong_output_fails() -> None:
     test = doctest.DocTestParser().get_doctest(">>> 1 + 1\n3\n", {}, "wrong", None, 0)
     runner = doctest.DocTestRunner(verbose=False)
     assert runner.run(test, out=lambda text: None).failed == 1

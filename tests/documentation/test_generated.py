@@ -8,14 +8,13 @@ from tests.support.project import PACKAGES
 
 
 @pytest.mark.parametrize("name", PAGES)
-def test_pages_are_up_to_date(name: str) -> None:
-    """Each generated page is what the code gives now."""
+def test_generated_pages_are_up_to_date(name: str) -> None:
     if (FOLDER / name).read_text("utf-8") != written(name):
         pytest.fail("write anew: python -m tests.documentation.generated", pytrace=False)
 
 
-def test_the_house_has_its_floors() -> None:
-    """The table of the packages has each of them, from the top down as pyproject.toml does."""
+def test_architecture_page_lists_all_packages_in_layer_order() -> None:
+    """The order is that of pyproject.toml."""
     page = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
     table = page[page.index("| layer | packages |") :]
     names = [package.removeprefix("tangleway") for package in PACKAGES]

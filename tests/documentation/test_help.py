@@ -26,7 +26,7 @@ def unwrapped(text: str) -> str:
     return "".join(text.replace("\b", "").split())
 
 
-def test_the_list_of_verbs_has_whole_summaries(help_of) -> None:
+def test_top_level_help_shows_untruncated_command_summaries(help_of) -> None:
     printed = help_of()
     assert [verb for verb in FIRST_VERBS if unwrapped(VERBS[verb][1]) not in printed] == []
 
@@ -42,7 +42,7 @@ def test_the_list_of_verbs_has_whole_summaries(help_of) -> None:
     ],
     ids=" and ".join,
 )
-def test_similar_commands_name_each_other(pair: tuple[str, str], help_of) -> None:
+def test_help_texts_of_similar_commands_refer_to_each_other(pair: tuple[str, str], help_of) -> None:
     for one, other in (pair, pair[::-1]):
         assert f"{unwrapped(other)}`" in help_of(*one.split())
 

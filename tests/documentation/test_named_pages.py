@@ -31,7 +31,7 @@ def lost_pages(text: str) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("folder", FOLDERS)
-def test_named_pages_exist(folder: str) -> None:
+def test_doc_pages_referenced_in_source_files_exist(folder: str) -> None:
     files = [
         Path(parent, name)
         for parent, _, names in os.walk(ROOT / folder)
@@ -46,5 +46,5 @@ def test_named_pages_exist(folder: str) -> None:
 @pytest.mark.parametrize(
     "named", ["docs/nowhere.md", "docs/README.md#nothing", "docs/README.md (Nothing)"]
 )
-def test_lost_pages_are_found(named: str) -> None:
+def test_checker_finds_references_to_missing_pages_or_headings(named: str) -> None:
     assert list(lost_pages(f"see {named}, or docs/README.md.")) == [named]

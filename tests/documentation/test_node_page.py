@@ -20,8 +20,7 @@ def fields(*structs: type[msgspec.Struct]) -> set[str]:
     return {field.encode_name for field in chain(*(msgspec.structs.fields(one) for one in structs))}
 
 
-def test_all_that_is_said_is_documented() -> None:
-    """Each request, reply, field, refusal and event has its place on the page."""
+def test_every_node_request_reply_field_refusal_and_event_is_documented() -> None:
     names = (
         {str(one.__struct_config__.tag) for one in HEADERS}
         | fields(*HEADERS)

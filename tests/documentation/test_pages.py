@@ -58,8 +58,7 @@ def test_the_index_lists_all_pages() -> None:
     assert set(index.parent.rglob("*.md")) - listed == {index}
 
 
-def test_pages_are_finished() -> None:
-    """No page holds a placeholder."""
+def test_no_page_contains_a_placeholder() -> None:
     for page in pages():
         if page.name != "template.md":
             words = without_code(page.read_text("utf-8"))
@@ -67,8 +66,8 @@ def test_pages_are_finished() -> None:
             assert found is None, f"{page.relative_to(ROOT)} holds a placeholder"
 
 
-def test_pages_are_read_on_any_screen() -> None:
-    """Prose keeps to the sources' columns; tables and lines that are one long link may not."""
+def test_prose_lines_stay_within_the_column_limit() -> None:
+    """Tables and lines with a link are exempt."""
     for page in pages():
         lines = FENCE.sub("", page.read_text("utf-8")).splitlines()
         prose = [line for line in lines if not line.startswith("|") and "](" not in line]
@@ -92,14 +91,12 @@ def lost_names(text: str) -> set[str]:
     return {path for path in named if not (ROOT / path).exists()}
 
 
-def test_named_files_exist() -> None:
-    """What a page says of the sources can be found there."""
+def test_source_files_mentioned_in_the_docs_exist() -> None:
     for page in pages():
         assert lost_names(page.read_text("utf-8")) == set(), page
 
 
-def test_lost_names_are_found() -> None:
-    """A file that has moved would be reported, a path on the user's disk not."""
+def test_checker_finds_missing_source_files_but_ignores_user_paths() -> None:
     text = (
         "`tests/nowhere.py`, `mine/here.py`, `python -m tests.nowhere`, `tests/support/patience.py`"
     )
@@ -154,8 +151,7 @@ def test_documented_commands_exist(page: str, command: str) -> None:
     assert done.returncode == 0, f"{page}: {command}\n{done.stdout}{done.stderr}"
 
 
-def test_unknown_commands_are_found() -> None:
-    """A goal that make does not know would be reported."""
+def test_checker_fails_on_an_unknown_make_target() -> None:
     arguments = runnable("make nothing-of-the-kind")
     assert arguments is not None
     done = subprocess.run(arguments, cwd=ROOT, capture_output=True, text=True, check=False)

@@ -12,7 +12,7 @@ from tests.support.manual_pages import ROOT
 FOLDER = ROOT / "docs" / "reference" / "performance"
 
 
-def test_the_page_is_made_from_its_documents(tmp_path: Path) -> None:
+def test_performance_page_matches_the_committed_benchmark_results(tmp_path: Path) -> None:
     """Nothing in it is written by hand: `tangleway bench page` gives the same."""
     copy = tmp_path / FOLDER.name
     shutil.copytree(FOLDER, copy)
@@ -21,7 +21,7 @@ def test_the_page_is_made_from_its_documents(tmp_path: Path) -> None:
     assert (copy / "bars.svg").read_bytes() == (FOLDER / "bars.svg").read_bytes()
 
 
-def test_the_readme_gives_the_speeds_of_the_page() -> None:
+def test_readme_speed_figures_match_the_performance_page() -> None:
     speeds = (ROOT / "README.md").read_text("utf-8").partition("\n[Speed]")[2].partition("\n#")[0]
     figures = re.findall(r"\d+[,.]\d+", speeds)
     page = FOLDER.with_name("performance.md").read_text("utf-8")
@@ -30,8 +30,7 @@ def test_the_readme_gives_the_speeds_of_the_page() -> None:
     assert [each for each in figures if f"| {each} " not in page] == []
 
 
-def test_figures_of_a_quick_run_are_not_called_met() -> None:
-    """Whatever the committed documents are, a hurry shows in the verdict of each promise."""
+def test_results_of_a_quick_benchmark_run_are_marked_as_not_judged() -> None:
     hurried, thorough = set[str](), set[str]()
     for path in FOLDER.glob("*.json"):
         document = json.loads(path.read_bytes())

@@ -69,32 +69,27 @@ def phase_diagram(role: Role) -> str:
 
 
 @pytest.mark.parametrize("role", Role)
-def test_the_diagrams_are_those_of_the_tables(role: Role) -> None:
-    """The committed pictures are exactly what the tables give."""
+def test_committed_state_diagrams_match_the_transition_tables(role: Role) -> None:
     if diagram(role).read_text("utf-8") != f"{phase_diagram(role)}\n":
         pytest.fail("draw them anew: python -m tests.documentation.test_protocol", pytrace=False)
 
 
-def test_states_are_documented() -> None:
-    """The table has the six states, and says for each what follows a restart."""
+def test_all_protocol_states_are_documented_with_their_restart_behaviour() -> None:
     reported = rows("state")
     assert list(reported) == list(Phase)
     assert all(after_restart for _, after_restart in reported.values())
 
 
-def test_the_envelope_is_documented() -> None:
-    """The table has each field in the order of the wire."""
+def test_all_message_envelope_fields_are_documented_in_wire_order() -> None:
     assert list(rows("field of the envelope")) == list(Envelope.__struct_fields__)
 
 
-def test_elements_are_documented() -> None:
-    """The table has each kind of element."""
+def test_every_tariff_element_kind_is_documented() -> None:
     page = (ROOT / "docs/formats/tariff-format.md").read_text("utf-8")
     assert list(rows("element", page)) == [str(kind) for kind in ElementKind]
 
 
-def test_limits_are_documented() -> None:
-    """Each limit stands there with the value that the code has."""
+def test_documented_protocol_limits_match_the_code() -> None:
     for value, name in rows("limit").values():
         number = float(re.sub(r"[^\d.]", "", value))
         found = [
@@ -125,7 +120,7 @@ def moves(line: str) -> list[Move]:
     return [(speaker, EventKind.SENDS, word), (listener, EventKind.HEARS, word)]
 
 
-def test_the_example_is_a_legal_dialogue() -> None:
+def test_documented_message_exchange_is_valid_and_ends_settled() -> None:
     """Both tables allow each line of the example, which leads both sides to SETTLED."""
     states = dict.fromkeys(Role, State.NEW)
     for line in example():

@@ -9,7 +9,7 @@ def row(page, counted):
     return found
 
 
-def test_the_readme_gives_the_rates_of_the_page():
+def test_readme_success_rates_match_the_rates_page():
     for counted in ("cars in an apartment garage", "sites with", "buildings", "tolls"):
         right, *others = row("docs/concepts/rates.md", counted)[1:5]
         count = sum(int(each) for each in (right, *others) if each.isdecimal())

@@ -26,8 +26,7 @@ FOUND = re.compile(
 
 
 @pytest.mark.parametrize("name", [*KEY_PAGES, "commands.md", "python.md"])
-def test_everything_has_a_meaning(name: str) -> None:
-    """No key, option or field lacks its docstring or help."""
+def test_every_key_option_and_field_in_the_reference_has_a_description(name: str) -> None:
     lines = (FOLDER / name).read_text("utf-8").splitlines()
     rows = [cells(line) for line in lines if line.startswith("| `")]
     assert rows
@@ -35,7 +34,7 @@ def test_everything_has_a_meaning(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", KEY_PAGES[:2])
-def test_settings_are_explained_without_python(name: str) -> None:
+def test_settings_descriptions_contain_no_python_jargon(name: str) -> None:
     """Owners read these docstrings."""
     lines = (FOLDER / name).read_text("utf-8").splitlines()
     assert list(filter(PYTHON.search, lines)) == []
@@ -45,8 +44,7 @@ def test_settings_are_explained_without_python(name: str) -> None:
     ("unit", "value"),
     [("token", 50_000), ("token", 1), ("w", 4_200), ("wh", 58_000), ("s", 5_400), ("s", 1.5)],
 )
-def test_defaults_can_be_copied_into_a_file(unit: str, value: float) -> None:
-    """The text of a default is read as the same value."""
+def test_documented_defaults_parse_back_to_the_same_value(unit: str, value: float) -> None:
     text = tomllib.loads(f"key = {written_quantity(value, UNITS[unit])}")["key"]
     assert quantity(text, UNITS[unit], is_whole=False) == value
 
@@ -57,8 +55,7 @@ def test_values_are_written_as_toml() -> None:
 
 
 @pytest.mark.parametrize("package", ["checks", "simulation"])
-def test_checks_are_documented(package: str) -> None:
-    """The page has each check that the sources make, and no other."""
+def test_documented_checks_match_the_checks_in_the_source(package: str) -> None:
     sources = files_with_checks(package)
     text = "\n".join(path.read_text("utf-8") for path in sources)
     made = {name for groups in FOUND.findall(text) for name in groups if name}

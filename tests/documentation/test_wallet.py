@@ -9,8 +9,7 @@ from tests.support.manual_pages import ROOT
 PAGE = (ROOT / "docs" / "visitors/wallet.md").read_text("utf-8")
 
 
-def test_facts() -> None:
-    """Numbers and examples on the page are the code's."""
+def test_numbers_and_examples_on_the_wallet_page_match_the_code() -> None:
     assert f"/ {COIN_TYPE}' /" in PAGE
     assert address_prefix("Karlsruhe Nord") in PAGE
     [address] = re.findall(r"^commute1\w+$", PAGE, re.MULTILINE)

@@ -30,7 +30,7 @@ def shown(tmp_path, lines, period=ALWAYS):
     return text_of(log_lines(file, period)).splitlines()
 
 
-def test_a_crash_after_a_quiet_day_is_in_the_nights_log_without_a_false_time(tmp_path):
+def test_untimestamped_crash_line_is_included_in_its_period_without_a_made_up_time(tmp_path):
     lines = ["an old crash", logged(1, "started"), "MemoryError", logged(9, "started"), "a new one"]
 
     night = shown(tmp_path, lines, range(5 * HOUR_US, 8 * HOUR_US))
@@ -39,7 +39,7 @@ def test_a_crash_after_a_quiet_day_is_in_the_nights_log_without_a_false_time(tmp
     assert len(shown(tmp_path, lines)) == len(lines)
 
 
-def test_a_brokers_reason_stays_and_that_of_staff_does_not(tmp_path):
+def test_broker_error_reason_is_kept_but_a_staff_command_reason_is_redacted(tmp_path):
     broker = logged(1, "lost the broker", user="joe", reason="timed out")
     staff = logged(2, "a staff command", verb="open", user=0, reason="B-XY 4711")
 
@@ -55,13 +55,13 @@ def test_a_stations_power_loss_is_in_the_timeline(tmp_path):
     assert [each.is_notable for each in trace_lines("station CP1", tmp_path, ALWAYS)] == [True]
 
 
-def test_a_member_who_is_named_by_a_number_masks_no_time():
+def test_redacting_a_numeric_member_name_does_not_mask_timestamps():
     redaction = Redaction(secrets=(), names={"12", "Ada"}, badges=())
 
     assert redaction.applied_to("03:12:00 outlet 12: Ada") == "03:12:00 outlet 12: ***"
 
 
-def test_a_chatty_stations_trace_is_never_in_memory_as_a_whole(tmp_path):
+def test_large_station_trace_is_exported_without_loading_it_all_into_memory(tmp_path):
     entries = [TraceEntry(1, TraceKind.RECEIVED, "m" * 250)] * 500
     for _ in range(30):
         append_entries(tmp_path / "traces/mill/station-CP1", entries, size_max=10**6)
@@ -86,7 +86,7 @@ def test_a_chatty_stations_trace_is_never_in_memory_as_a_whole(tmp_path):
 
 
 @pytest.mark.parametrize("text", ["the box gets %(amperes)s A", "the box gets %(wrong)s A"])
-def test_an_own_drivers_logging_does_not_fail_on_a_full_disk(monkeypatch, text):
+def test_custom_drivers_logging_does_not_raise_on_a_full_disk(monkeypatch, text):
     tried = []
 
     def write(_level, line, **_fields):

@@ -85,7 +85,7 @@ def texts_in(file):
         return {name: archive.read(name).decode() for name in archive.namelist()}
 
 
-def test_no_secret_is_in_the_file_or_in_the_traces(night):
+def test_diagnostics_file_and_traces_contain_no_secrets(night):
     data = night.folder / "data"
     keys = [each.read_text().strip() for each in data.rglob("*.key")]
     secrets = {**PLANTED, "a card's code": night.card} | {key: key for key in keys}
@@ -103,7 +103,7 @@ def test_no_secret_is_in_the_file_or_in_the_traces(night):
     ] == []
 
 
-def test_the_file_tells_what_happened_where(night):
+def test_diagnostics_file_contains_timeline_traces_status_settings_and_versions(night):
     texts = texts_in(night.folder / "stopped.zip")
 
     assert all(name in night.printed for name in texts)
@@ -119,7 +119,7 @@ def test_the_file_tells_what_happened_where(night):
     assert texts["versions.txt"].startswith("tangleway ")
 
 
-def test_a_stopped_site_shows_its_traces_for_a_period(night):
+def test_device_traces_of_a_stopped_site_can_be_shown_for_a_time_range(night):
     frames = night.do("site messages 1 --since 1h")
 
     assert "connected with ocpp1.6" in frames
@@ -130,7 +130,7 @@ def test_a_stopped_site_shows_its_traces_for_a_period(night):
     assert "choose " in night.attempt("site messages CP9").stderr
 
 
-def test_log_lines_name_their_own_outlet(night):
+def test_log_lines_carry_only_the_outlet_that_they_concern(night):
     log = (night.folder / "data/logs/charger.log").read_text()
     lines = [json.loads(each) for each in log.splitlines() if each.startswith("{")]
     by_event = {each.get("text", each["event"]): each for each in lines}
@@ -140,7 +140,7 @@ def test_log_lines_name_their_own_outlet(night):
     assert "outlet" not in by_event["the station is connected"]
 
 
-def test_a_dashboard_that_opens_later_has_the_nights_alerts(night):
+def test_dashboard_opened_later_shows_past_alerts(night):
     log = Logbook()
 
     log_past_alerts(log, [night.folder], now_us=SystemClock().now_us())
@@ -148,14 +148,14 @@ def test_a_dashboard_that_opens_later_has_the_nights_alerts(night):
     assert [each.who for each in log.lines if "bad answer" in each.text][:1] == ["mill"]
 
 
-def test_traces_are_not_backed_up(night, tmp_path):
+def test_backup_excludes_device_traces(night, tmp_path):
     night.do(f"backup . -o {tmp_path / 'backup'}")
 
     assert list(tmp_path.rglob("journal.db"))
     assert not list(tmp_path.rglob("traces"))
 
 
-def test_a_site_with_broken_settings_still_gives_its_evidence(night):
+def test_diagnostics_file_is_written_even_if_the_settings_are_invalid(night):
     file = night.folder / "site.toml"
     settings = file.read_text()
     file.write_text(settings + "\n[broken\n")

@@ -96,7 +96,7 @@ def failures(*boxes, blocked_s=None):
         {"read_s": 10},
     ],
 )
-def test_a_correct_driver_passes_although_its_wallbox_limits_requests(members):
+def test_correct_driver_passes_although_its_wallbox_rate_limits_requests(members):
     assert failures(members) == [[]]
 
 
@@ -110,14 +110,14 @@ def test_a_correct_driver_passes_although_its_wallbox_limits_requests(members):
         ({"requests_per_read": 3, "per_s": 2}, "raise the driver's read_s"),
     ],
 )
-def test_the_doctor_names_a_mistake(members, words):
+def test_doctor_command_reports_wrong_units_and_too_frequent_reads(members, words):
     (found,) = failures(members)
 
     assert words in found[0]
 
 
 @pytest.mark.parametrize("method", ["read", "set_current"])
-def test_the_doctor_fails_the_driver_that_blocks_and_not_its_neighbour(method):
+def test_doctor_command_fails_only_the_driver_that_blocks_the_event_loop(method):
     blocked_s = []
 
     async def blocking(box, *arguments):
@@ -131,7 +131,7 @@ def test_the_doctor_fails_the_driver_that_blocks_and_not_its_neighbour(method):
 
 
 @pytest.mark.parametrize("members", [{}, {"read_s": 5}, {"per_s": 0}])
-async def test_a_wallbox_is_read_once_in_its_interval_even_if_it_fails(members):
+async def test_wallbox_is_polled_once_per_interval_even_if_reads_fail(members):
     box = box_with(clock := WireClock(), **members)
 
     for _ in range(40):
@@ -159,7 +159,7 @@ class Echo(BaseHTTPRequestHandler):
         pass
 
 
-def test_a_web_request_takes_headers_and_a_method_and_keeps_its_token_from_redirects():
+def test_web_request_sends_headers_and_method_and_follows_no_redirect_with_a_token():
     login = {"Authorization": "Bearer x"}
     with HTTPServer(("127.0.0.1", 0), Echo) as server:
         threading.Thread(target=server.serve_forever, args=[0.01]).start()

@@ -26,7 +26,7 @@ NOW_US = us("2026-03-14 08:00")
         ("2026-03-13T01:00Z", "1d", "2026-03-13 01:00+00:00", "2026-03-13 08:00"),
     ],
 )
-def test_a_period_is_read(since, until, start, end):
+def test_since_and_until_accept_times_dates_and_durations(since, until, start, end):
     assert period_us(since, until, now_us=NOW_US) == range(us(start), us(end))
 
 
@@ -40,6 +40,6 @@ def test_a_period_is_read(since, until, start, end):
         ("2030-01-01", None, "in the future"),
     ],
 )
-def test_a_wrong_period_is_refused(since, until, message):
+def test_invalid_since_or_until_is_refused(since, until, message):
     with pytest.raises(InputError, match=message):
         period_us(since, until, now_us=NOW_US)

@@ -17,30 +17,29 @@ DEPTH = 2_000
 """Deeper than Python's own limit."""
 
 
-def test_nested_memory() -> None:
-    """A journal with a nest in it is damaged."""
+def test_deeply_nested_saved_state_raises_a_damage_error() -> None:
     with pytest.raises(DamagedMemoryError, match="restore the journal"):
         DialogueState.decode(b"\x81\xa1?" + b"\x91" * DEPTH + b"\xc0")
 
 
-def test_nested_line(tmp_path: Path) -> None:
-    """An export with a nest in it is damaged, and the line is named."""
+def test_deeply_nested_export_line_raises_a_damage_error_with_its_line_number(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "ledger.jsonl"
     path.write_bytes(b'{"?":' + b"[" * DEPTH)
     with pytest.raises(ExportDamagedError, match="line 1 is not a transaction"):
         list(entries_of_lines(path))
 
 
-def test_manifest_that_is_no_text(tmp_path: Path) -> None:
-    """An export whose manifest is no text is damaged."""
+def test_export_manifest_with_invalid_utf8_raises_a_damage_error(tmp_path: Path) -> None:
     path = tmp_path / "ledger.bin"
     path.with_name("ledger.bin.json").write_bytes(b'{"schema":"\xff"}')
     with pytest.raises(ExportDamagedError, match="is not the manifest of an export"):
         RecordExport(path)
 
 
-def test_a_number_without_end(tmp_path: Path) -> None:
-    """A settings file, or a variable, with a number of more digits than Python reads is named."""
+def test_setting_with_a_5000_digit_number_raises_a_settings_error(tmp_path: Path) -> None:
+    """That is more digits than Python parses, in a file or an environment variable."""
     number = "9" * 5_000
     path = tmp_path / "node.toml"
     path.write_text(f"network = {number}\n")
@@ -52,16 +51,16 @@ def test_a_number_without_end(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["node.json", "notes.toml"])
-def test_figures_that_are_no_text(tmp_path: Path, name: str) -> None:
-    """A document of figures, and notes on them, that are no text are named."""
+def test_benchmark_file_with_invalid_utf8_raises_an_error_naming_the_file(
+    tmp_path: Path, name: str
+) -> None:
     path = tmp_path / name
     path.write_bytes(b'a = "\xff"')
     with pytest.raises(TanglewayError, match=name):
         page._read_notes(path) if name == "notes.toml" else page._read_document(path)
 
 
-def test_nobodys_home(tmp_path: Path) -> None:
-    """A path that begins with a home that is not there names its key."""
+def test_path_in_the_home_of_an_unknown_user_raises_a_settings_error(tmp_path: Path) -> None:
     path = tmp_path / "node.toml"
     path.write_text('network = "n"\nkey_file = "~-5-nobody/k"\ngenesis_file = "g"\ndata = "d"\n')
     with pytest.raises(SettingsError, match="key_file: there is no user ~-5-nobody"):

@@ -32,8 +32,8 @@ def failures(folder: Path, *, inputs: int, seed: int) -> list[str]:
     return found
 
 
-def test_good_inputs_are_taken(tmp_path: Path) -> None:
-    """Each decoder takes its samples, so that what is fuzzed is close to what it knows."""
+def test_every_decoder_accepts_its_valid_seed_samples(tmp_path: Path) -> None:
+    """So the fuzzed inputs are close to valid ones."""
     for target in all_targets(tmp_path):
         for sample in target.samples:
             try:
@@ -42,8 +42,8 @@ def test_good_inputs_are_taken(tmp_path: Path) -> None:
                 pytest.fail(f"{target.name}: {error}")
 
 
-def test_no_parser_is_left_out(tmp_path: Path) -> None:
-    """Whatever is called parse, decode or unseal is entered by some decoder's samples."""
+def test_every_parser_function_is_reached_by_a_fuzz_target(tmp_path: Path) -> None:
+    """That is every function called parse, decode or unseal."""
     wanted = {
         (str(path), name)
         for package in PACKAGES
@@ -67,12 +67,12 @@ def test_no_parser_is_left_out(tmp_path: Path) -> None:
     assert wanted - entered == set()
 
 
-def test_every_decoder_names_its_errors(tmp_path: Path) -> None:
-    """A bad input gives a value or a named error, in time, and memory stays what it is."""
+def test_fuzzed_decoders_raise_only_expected_errors(tmp_path: Path) -> None:
+    """They also stay within their time and memory limits."""
     assert failures(tmp_path, inputs=SAMPLE, seed=1) == []
 
 
-def test_inputs_repeat() -> None:
+def test_same_seed_generates_the_same_fuzz_inputs() -> None:
     """A seed gives the same inputs every time, none of them too large."""
     samples = [b'{"a": [1, 2]}', bytes(300)]
 
@@ -85,8 +85,7 @@ def test_inputs_repeat() -> None:
     assert sum(data in samples for data in made(7)) < 30
 
 
-def test_a_bad_decoder_is_found() -> None:
-    """One that lets an error through, and one that takes for ever, are told of."""
+def test_fuzzer_reports_a_decoder_that_leaks_an_unexpected_exception() -> None:
 
     def careless(data: bytes) -> str:
         return data.decode()

@@ -154,20 +154,17 @@ def golden() -> GoldenFile:
 
 
 @pytest.mark.parametrize("number", range(len(BODIES)))
-def test_message_is_as_committed(number: int) -> None:
-    """What is sealed today has the same bytes."""
+def test_encoded_message_matches_the_golden_bytes(number: int) -> None:
     assert built().messages[number] == golden().messages[number]
 
 
 @pytest.mark.parametrize("number", range(len(BODIES)))
-def test_committed_message_is_read_back(number: int) -> None:
-    """The committed bytes are well signed, and give back the message."""
+def test_golden_message_verifies_and_decodes_to_the_original(number: int) -> None:
     frame = bytes.fromhex(golden().messages[number].frame)
     assert unseal(frame) == envelope(BODIES[number])
 
 
-def test_the_file_is_complete() -> None:
-    """Every message stands there once, under today's version and with today's digests."""
+def test_golden_file_has_every_message_type_and_the_current_version_and_digests() -> None:
     committed = golden()
     assert [each.performative for each in committed.messages] == [
         str(each) for each in Performative

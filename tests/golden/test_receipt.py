@@ -24,20 +24,19 @@ def session() -> Receipt:
     return receipt_of("SETTLE", hold=HOLD, terms=TERMS, bill=BILL)
 
 
-def test_receipt_is_as_committed() -> None:
-    """What is built today has the same bytes: old receipts stay good."""
+def test_encoded_receipt_matches_the_golden_bytes() -> None:
+    """So old receipts stay valid."""
     assert session().encode().decode() == RECEIPT
     assert len(RECEIPT.encode()) <= RECEIPT_SIZE / 2
 
 
-def test_policy_is_as_committed() -> None:
-    """The policy is written as it was, and its keys are read back."""
+def test_encoded_policy_matches_the_golden_text_and_its_keys_parse() -> None:
     assert POLICY.encode() == POLICY_TEXT
     keys = [line.split(" ")[-1] for line in POLICY_TEXT.splitlines()[:-2]]
     assert [VerifierKey.parse(key) for key in keys] == [POLICY.log, *POLICY.validators]
 
 
-def test_committed_receipt_is_good() -> None:
+def test_golden_receipt_passes_verification() -> None:
     """The committed receipt proves position, record, terms and bill."""
     found = verify_receipt(RECEIPT.encode(), POLICY)
     assert found.position == 3
@@ -45,8 +44,8 @@ def test_committed_receipt_is_good() -> None:
     assert found.receipt == session()
 
 
-def test_strangers_accept_it() -> None:
-    """A verifier that knows the specifications alone comes to the same position and record."""
+def test_independent_verifier_accepts_our_receipts() -> None:
+    """It is written from the specifications alone, and finds the same position and record."""
     for name, record in RECORDS.items():
         receipt = receipt_of(name).encode().decode()
         position = list(RECORDS).index(name)
@@ -54,8 +53,7 @@ def test_strangers_accept_it() -> None:
     assert verify(RECEIPT, POLICY_TEXT) == (3, RECORDS["SETTLE"].tobytes())
 
 
-def test_strangers_refuse_what_we_refuse() -> None:
-    """The stranger's verifier is one: another position, path or quorum does not pass."""
+def test_independent_verifier_rejects_a_wrong_position_path_or_quorum() -> None:
     good = session()
     for bad in (
         replace(good, position=4),
@@ -66,8 +64,7 @@ def test_strangers_refuse_what_we_refuse() -> None:
             verify(bad.encode().decode(), POLICY_TEXT)
 
 
-def test_the_page_shows_its_policy(tmp_path: Path) -> None:
-    """The example of the documents is one that `--policy` takes."""
+def test_policy_example_in_the_docs_parses_to_the_golden_policy(tmp_path: Path) -> None:
     [shown] = [text for language, text in FENCE.findall(PAGE) if language == "toml"]
     (tmp_path / "policy.toml").write_text(shown, "utf-8")
     assert read_policy(tmp_path / "policy.toml") == POLICY

@@ -83,16 +83,14 @@ def golden() -> list[GoldenRecord]:
 
 
 @pytest.mark.parametrize("kind", Kind, ids=lambda kind: kind.name)
-def test_record_is_as_committed(kind: Kind) -> None:
-    """What is built today has the same bytes and the same id."""
+def test_encoded_record_matches_the_golden_bytes_and_id(kind: Kind) -> None:
     entry, record = golden()[kind], build()[kind]
     assert entry.kind == kind.name
     assert record.tobytes().hex() == entry.record
     assert record_ids(record).tobytes().hex() == entry.id
 
 
-def test_committed_records_are_read_back() -> None:
-    """The committed bytes parse into the fields they were built from, and are signed well."""
+def test_golden_records_parse_to_their_fields_and_have_valid_signatures() -> None:
     records = parse_records(b"".join(bytes.fromhex(entry.record) for entry in golden()))
     assert records["kind"].tolist() == list(Kind)
     assert all(verify_batch(records["issuer"], signed_parts(records), records["signature"]))
@@ -107,7 +105,7 @@ def test_committed_records_are_read_back() -> None:
     assert payment["digest"].tobytes() == bytes(range(96, 128))
 
 
-def test_offsets_are_those_of_the_documents() -> None:
+def test_record_field_offsets_match_the_format_documentation() -> None:
     """The table in docs/formats/ledger.md names each field with its offset and size."""
     page = (Path(__file__).parents[2] / "docs" / "formats/ledger.md").read_text("utf-8")
     assert RECORD.names is not None

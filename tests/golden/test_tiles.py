@@ -50,8 +50,9 @@ async def published(town: Town, folder: Path) -> None:
     export_tiles(data, folder / "tiles", progress=lambda *_last_reported: None)
 
 
-async def test_a_stranger_proves_records(town: Town, address: str, tmp_path: Path) -> None:
-    """Every record is proved to be under the checkpoint, wherever it stands."""
+async def test_independent_reader_proves_inclusion_of_records_from_published_tiles(
+    town: Town, address: str, tmp_path: Path
+) -> None:
     await published(town, tmp_path)
     log = await asyncio.to_thread(Log, address, POLICY.log.encode())
     assert (log.origin, log.size) == ("tangleway/street", 616)
@@ -61,8 +62,9 @@ async def test_a_stranger_proves_records(town: Town, address: str, tmp_path: Pat
         assert proved == raw[256 * position :][:256]
 
 
-async def test_a_stranger_notices_what_is_altered(town: Town, address: str, tmp_path: Path) -> None:
-    """A record, a hash or a signature that is not the log's own is not believed."""
+async def test_independent_reader_rejects_altered_tiles_and_a_wrong_log_key(
+    town: Town, address: str, tmp_path: Path
+) -> None:
     await published(town, tmp_path)
     key = POLICY.log.encode()
     for path in ("tile/entries/001", "tile/0/001", "tile/1/000.p/2"):

@@ -13,8 +13,8 @@ CHEAP = range(2, 4)
 """Hours of the day."""
 
 
-def test_cars_that_stay_charge_in_cheap_hours(tmp_path: Path) -> None:
-    """Who is in a hurry charges in the evening; the others get all they want at night."""
+def test_cars_parked_overnight_charge_in_the_cheap_hours(tmp_path: Path) -> None:
+    """Cars in a hurry charge in the evening; the others get all their energy at night."""
     rows = [
         f"2024-01-{1 + at // 24:02} {at % 24:02}:00,{100 - 70 * (at % 24 in CHEAP)}"
         for at in range(48)

@@ -14,7 +14,7 @@ SITE, FEEDER = (Path(__file__).with_name(f"{name}.toml") for name in ("site", "f
 
 @pytest.mark.parametrize("scenario", slow_after(1, [SITE, FEEDER]), ids=lambda path: path.stem)
 @pytest.mark.seeds(1)
-def test_limits_hold_in_trouble(scenario, seed):
+def test_power_limits_hold_under_injected_failures(scenario, seed):
     """Cut links, lost heartbeats, slow devices, killed agents."""
     outcome = simulate(load_scenario(scenario), seed)
     assert [each for each in outcome.findings if not each.ok] == []
@@ -33,7 +33,6 @@ def test_limits_hold_in_trouble(scenario, seed):
         ],
     ),
 )
-def test_a_broken_limit_is_found(scenario, mistake, broken):
-    """Who makes the mistake breaks what it is about."""
+def test_invariant_checks_detect_injected_power_limit_bugs(scenario, mistake, broken):
     outcome = simulate(load_scenario(scenario), 1, plant=Plant(**{mistake: True}))
     assert broken <= {each.name for each in outcome.findings if not each.ok}

@@ -17,8 +17,8 @@ EARLY_FAULT = Path(__file__).with_name("early_fault.toml")
 
 
 @pytest.mark.parametrize("seed", [1, 2, 4])
-def test_odd_devices(seed):
-    """All invariants hold, and every car gets what it came for; more seeds by `simulate`."""
+def test_misbehaving_devices_violate_no_invariant_and_all_cars_finish(seed):
+    """`simulate` runs more seeds."""
     outcome = simulate(load_scenario(SCENARIO), seed)
     assert [each for each in outcome.findings if not each.ok] == []
     assert outcome.unfinished == ()
@@ -34,15 +34,17 @@ def test_odd_devices(seed):
         ],
     ),
 )
-def test_a_site_that_misjudges_its_devices_is_found(seed, mistake, invariant):
-    """Who makes the mistake breaks what it is about, with this seed or one of the next."""
+def test_invariant_checks_detect_a_site_with_wrong_assumptions_about_its_devices(
+    seed, mistake, invariant
+):
+    """The injected bug shows with this seed or one of the next."""
     scenario, plant = load_scenario(SCENARIO), Plant(**{mistake: True})
     outcomes = (simulate(scenario, each, plant=plant) for each in range(seed, seed + 40))
     assert any(each.name == invariant and not each.ok for one in outcomes for each in one.findings)
 
 
 @pytest.mark.parametrize("mistake", ["", "trusts_expiry", "trusts_silence"])
-def test_a_silent_wallbox_that_goes_on_is_counted(mistake):
+def test_offline_wallbox_that_keeps_charging_still_counts_against_the_site_limit(mistake):
     """Its limit does not expire, so a site that assumes so gives its power away twice."""
     outcome = simulate(load_scenario(SILENT), 1, plant=Plant(**{mistake: True} if mistake else {}))
     found = {each.name for each in outcome.findings if not each.ok}
@@ -50,7 +52,7 @@ def test_a_silent_wallbox_that_goes_on_is_counted(mistake):
 
 
 @pytest.mark.parametrize("keeps_fees", [False, True])
-def test_a_fee_is_not_kept_if_the_car_gives_up_during_a_fault(keeps_fees):
+def test_fee_is_not_charged_if_the_car_gives_up_during_a_device_fault(keeps_fees):
     outcome = simulate(load_scenario(EARLY_FAULT), 1, plant=Plant(keeps_fees=keeps_fees))
     found = {each.name for each in outcome.findings if not each.ok}
     assert found == ({"paid_for_delivery"} if keeps_fees else set())

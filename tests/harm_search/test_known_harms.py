@@ -35,14 +35,13 @@ KNOWN_BY_TWIN = [
 
 
 @pytest.mark.parametrize("known", KNOWN_BY_TWIN)
-def test_only_open_harm_is_there(known):
-    """Each script shows its harm if it is listed as open, and no such harm if it was mended."""
+def test_known_exploit_scripts_cause_harm_only_if_listed_as_unfixed(known):
     corrections = [correction for each in known if (correction := each.correction(each.play()))]
     if corrections:
         pytest.fail("\n".join(corrections), pytrace=False)
 
 
-def test_a_script_shows_its_harm_without_the_fix(monkeypatch):
+def test_exploit_script_causes_its_harm_again_when_the_fix_is_removed(monkeypatch):
     """A site that forgets what buyers have left unpaid gives a slice away for each call."""
     known = next(each for each in known_harms() if each.name.startswith("a slice for each call"))
     honest_twin(known.scene, known.variant)  # It is cached, and so must have the fix.
@@ -64,23 +63,23 @@ HARMED, UNHARMED = {Victim(min(KNOWN.harm), "mill"): "a sentence"}, {}
         (MENDED, HARMED, "is back: mend it (a sentence)"),
     ],
 )
-def test_a_wrong_list_is_corrected(known, found, correction):
-    """The list is corrected exactly if a play contradicts it."""
+def test_known_harm_entry_is_flagged_exactly_if_a_run_contradicts_its_status(
+    known, found, correction
+):
     said = known.correction(Trial(Plan(), Outcome(), found))
     assert correction in said
     assert bool(said) == bool(correction)
 
 
-def test_a_choice_without_effect_is_corrected():
-    """A script whose question was renamed in the product would show nothing for ever."""
+def test_exploit_script_with_an_unused_choice_is_flagged():
+    """A script whose question was renamed in the product would never show its harm again."""
     plan = Plan({"mallory decides.comes": Choice("5 times")})
     assert "no longer uses mallory decides.comes: 5 times" in OPEN.correction(
         Trial(plan, Outcome(), HARMED)
     )
 
 
-def test_an_agent_may_be_worse_off_within_its_limit_only():
-    """More than is allowed counts as harm, the same or less does not."""
+def test_loss_counts_as_harm_only_above_the_allowed_limit():
 
     def outcome(amount):
         played = Outcome()
@@ -93,7 +92,7 @@ def test_an_agent_may_be_worse_off_within_its_limit_only():
     ]
 
 
-def test_a_choice_excuses_harm_to_its_own_agent_only():
+def test_injected_condition_excuses_only_the_harm_to_the_affected_agent():
     """A full battery explains that its car gets little, but not that the next car does."""
     played = Outcome()
     for name in ("anna", "ben"):
@@ -104,7 +103,7 @@ def test_a_choice_excuses_harm_to_its_own_agent_only():
     assert [victim.agent for victim in found] == ["ben"]
 
 
-def test_each_harm_has_a_limit_that_the_product_cannot_change():
+def test_each_harm_kind_has_a_limit_defined_independently_of_product_code():
     nodes = ast.walk(ast.parse(Path(limits.__file__).read_text()))
     imports = [ast.unparse(each) for each in nodes if isinstance(each, ast.Import | ast.ImportFrom)]
     assert imports == [

@@ -36,7 +36,7 @@ def _quick_twin(monkeypatch):
     monkeypatch.setattr("tests.harm_search.causes.honest_twin", lambda *_: trial())
 
 
-def test_a_plan_keeps_only_choices_that_its_harm_needs():
+def test_shrinking_a_plan_keeps_only_the_choices_needed_for_its_harm():
     """Superfluous choices are left out, and the others hold from the start if they can."""
     plan = Plan({"a": Choice("yes"), "b": Choice("yes", 5), "c": Choice("yes", 3)})
 
@@ -56,7 +56,7 @@ def growth_with(*questions, variants=1):
     return growth
 
 
-def test_each_choice_is_tried_and_decisions_in_each_variant():
+def test_search_tries_every_field_value_once_and_every_decision_in_each_variant():
     decision, field = "mallory decides.comes", "mallory sends.cfp.stay"
     growth, played = growth_with(decision, field, variants=2), []
     while (drawn := growth.next_plan()) and not growth.rounds:
@@ -69,7 +69,7 @@ def test_each_choice_is_tried_and_decisions_in_each_variant():
     assert sorted(answer for _, question, answer in played if question == field) == ["one", "two"]
 
 
-def test_a_choice_that_another_one_has_hidden_is_tried_again():
+def test_choice_masked_by_another_harmful_choice_is_retried_alone():
     growth = growth_with(*(f"mallory decides.{letter}" for letter in "abcdef"))
     variant, plan = next(drawn for drawn in iter(growth.next_plan, 0) if len(drawn[1].choices) == 2)
     culprit, hidden = plan.choices
@@ -78,8 +78,7 @@ def test_a_choice_that_another_one_has_hidden_is_tried_again():
     assert growth.next_plan()[1].choices == {hidden: plan.choices[hidden]}
 
 
-def test_a_plan_that_led_further_is_built_upon():
-    """After a new state, a later plan contains the choices that led there, and another one."""
+def test_plan_that_reached_a_new_state_is_extended_with_more_choices():
     growth = growth_with("mallory decides.comes")
     further = trial("mallory decides.comes", steps=["a new state"])
     further.plan.pick("mallory decides.leaves", "", {"late": 1})
@@ -96,15 +95,15 @@ def test_a_plan_that_led_further_is_built_upon():
         trial("mallory decides.comes", steps=["a new state"], found=[Harm.UNPAID]),
     ],
 )
-def test_other_plans_are_not_built_upon(other):
-    """Nothing is added to plans without news, nor to plans whose harm would hide the effect."""
+def test_plans_that_reach_no_new_state_or_already_cause_harm_are_not_extended(other):
+    """Their harm would hide the effect of a further choice."""
     growth = growth_with()
     growth.learn(0, other)
     assert growth.leads == []
 
 
-def test_one_cause_is_one_report():
-    """The same choices of another car, or the same new reason for the same harm, are no news."""
+def test_findings_with_the_same_cause_are_reported_once():
+    """The same choices of another car, or the same new reason for the same harm, are duplicates."""
     causes = Causes()
     cut_off = find("anna fault.restarts", harm=Harm.UNFINISHED, reasons=["no energy came"])
     assert causes.add(cut_off)
@@ -114,7 +113,7 @@ def test_one_cause_is_one_report():
     assert len(causes.all) == 1
 
 
-def test_fields_of_a_message_are_one_cause_if_they_need_the_same_help():
+def test_invalid_fields_of_one_message_are_one_cause_if_they_need_the_same_fault():
     """A single field is a cause of its own; with another choice, any invalid message will do."""
     causes = Causes()
     late, full = "mallory sends.confirm.hold", "mallory sends.confirm.place"
@@ -124,8 +123,8 @@ def test_fields_of_a_message_are_one_cause_if_they_need_the_same_help():
     assert causes.add(find(full, harm=Harm.UNPAID))
 
 
-def test_other_harm_and_usual_reasons_make_a_new_report():
-    """A reason that plays without harm have as well does not connect two finds."""
+def test_findings_with_different_harm_or_only_a_common_reason_are_reported_separately():
+    """A reason that harmless runs have as well does not link two findings."""
     causes = Causes()
     causes.learn(trial(reasons=["the car left"]))
     first = find("anna fault.restarts", harm=Harm.UNFINISHED, reasons=["the car left"])
@@ -134,8 +133,7 @@ def test_other_harm_and_usual_reasons_make_a_new_report():
     assert [causes.add(each) for each in (first, second, third)] == [True, True, True]
 
 
-def test_known_harm_is_no_news():
-    """Open harm of the list is neither searched nor reported again."""
+def test_known_unfixed_harm_is_not_reported_again():
     known = msgspec.structs.replace(known_harms()[0], open="a reason")
     plan = Plan.parse(known.choices)
     causes, harm = Causes([known]), set(known.harm)
@@ -143,12 +141,12 @@ def test_known_harm_is_no_news():
     assert causes.unexplained(known.scene, Plan(), harm) == (harm, set())
 
 
-def test_reasons_are_compared_without_numbers():
+def test_failure_reasons_are_compared_with_numbers_and_ids_masked():
     """Ids, amounts and times differ between plays of the same cause."""
     assert general("nothing came for 301.5 s in 8b85f2") == "nothing came for … s in …"
 
 
-def test_a_search_plays_real_agents():
+def test_search_drives_real_agents_and_is_deterministic():
     """Messages of a dishonest buyer reach an honest gate, and a second search does the same."""
 
     def searched():
@@ -162,7 +160,7 @@ def test_a_search_plays_real_agents():
     assert (received, dialogues, finds) == searched()
 
 
-def test_what_has_not_arrived_is_named():
+def test_search_lists_messages_and_values_that_never_reached_the_seller():
     """A value counts once it has reached the gate; a value that its type refuses never does."""
     search = Search("buyer at a gate", Causes())
     list(search.step())
@@ -186,8 +184,9 @@ def test_what_has_not_arrived_is_named():
         ("emulated devices", 2, {"site fault.restarts": "after 2 s"}),
     ],
 )
-def test_extras_are_served(scene, variant, choices):
-    """Visitors, the car at home and cars at real drivers get what they want, also in trouble."""
+def test_kiosk_visitors_home_cars_and_emulated_devices_suffer_no_harm_from_faults(
+    scene, variant, choices
+):
     twin, played = honest_twin(scene, variant), tried(scene, variant, Plan.parse(choices))
     assert twin.outcome.dialogues
     assert played.plan.used.keys() == choices.keys()

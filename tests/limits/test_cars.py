@@ -24,7 +24,7 @@ from vehicle_agent.errors import NothingSoldError
 
 
 @repeated(limits.KNOWN_ADVERTS, limits.ONLINE_AGENTS)
-def test_false_adverts(flood, monkeypatch) -> None:
+def test_advert_flood_is_capped_and_does_not_evict_a_known_seller(flood, monkeypatch) -> None:
     monkeypatch.setattr(directory, "ADVERTS_MAX", 100)
     monkeypatch.setattr(directory, "ONLINE_MAX", 100)
     found, honest = Directory("test"), advert()
@@ -65,7 +65,7 @@ HONEST = {
     ("role", "loss_max"), [("charger", 4_000), ("charger", 10**7), ("car_park", 10**7)]
 )
 @repeated(limits.DAILY_LOSS, limits.FAILED_ATTEMPTS, limits.FREE_ATTEMPTS, short=20)
-async def test_sellers_that_keep_the_money_on_hold(
+async def test_car_returns_to_an_honest_seller_after_few_holds_at_sellers_that_never_deliver(
     flood, town, monkeypatch, role, loss_max
 ) -> None:
     """They are the cheapest, and agree as often as they are asked. Twenty fill a whole round."""
@@ -89,8 +89,8 @@ async def test_sellers_that_keep_the_money_on_hold(
 
 
 @repeated(limits.LARGE_HOLDS, limits.OPEN_TRIALS, short=12)
-async def test_false_chargers_around_a_car_that_knows_none(flood, town) -> None:
-    """They lock a bounded sum, and no step ends as if it had brought energy."""
+async def test_fraudulent_chargers_lock_only_a_bounded_sum_of_a_new_car(flood, town) -> None:
+    """No step ends as if it had brought energy."""
     steps = (Charge(budget=15_000, energy_wh=20_000),) * 3
 
     async with town.playing(limit_s=36_000, step_s=1), AsyncExitStack() as stack:

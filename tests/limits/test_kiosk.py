@@ -38,8 +38,10 @@ def address(owner: int) -> str:
 
 @pytest.mark.parametrize("is_complete", [False, True], ids=["unfinished", "slow"])
 @repeated(limits.KIOSK_CONNECTIONS, limits.KIOSK_REQUESTS, short=100)
-async def test_forms(flood, monkeypatch, is_complete) -> None:
-    """They never end, or wait for an answer; a web server in front names their address."""
+async def test_flood_of_stalled_form_posts_does_not_block_a_visitor(
+    flood, monkeypatch, is_complete
+) -> None:
+    """The posts never end, or wait for an answer; a reverse proxy passes on their address."""
     allow_many_files()
     monkeypatch.setattr(page_server, "CONNECTIONS_MAX", 40)
     lower(monkeypatch, page_server, "KIOSK_REQUESTS", 10)
@@ -62,7 +64,9 @@ async def test_forms(flood, monkeypatch, is_complete) -> None:
 
 
 @repeated(limits.KIOSK_PRICE_QUESTIONS, limits.KIOSK_KEPT_PRICES)
-async def test_questions_about_invented_outlets(flood, monkeypatch) -> None:
+async def test_flood_of_price_requests_for_invented_outlets_does_not_block_a_real_one(
+    flood, monkeypatch
+) -> None:
     lower(monkeypatch, questions, "KIOSK_PRICE_QUESTIONS", 100)
     monkeypatch.setattr(questions, "ANSWERS_KEPT_MAX", 50)
     asked = []
@@ -87,8 +91,8 @@ async def test_questions_about_invented_outlets(flood, monkeypatch) -> None:
         assert len(answers._asked) <= 50 + 4
 
 
-async def test_questions_without_a_sale_do_not_fill_the_journal(town, monkeypatch) -> None:
-    """Each question is a dialogue, and no receipt becomes due."""
+async def test_price_requests_without_a_sale_do_not_fill_the_journal(town, monkeypatch) -> None:
+    """Each request is a negotiation, and no receipt becomes due."""
     monkeypatch.setattr(receipts, "FORGET_EVERY", 10)
     monkeypatch.setattr(receipts, "FORGET_UNPAID_EVERY", 20)
     journal = town.journals.setdefault("kiosk", MemoryJournal())
@@ -104,7 +108,7 @@ async def test_questions_without_a_sale_do_not_fill_the_journal(town, monkeypatc
 
 
 @pytest.mark.parametrize("addresses", [1, 15])
-async def test_questions_about_bays_delay_no_barrier(
+async def test_flood_of_price_requests_for_bays_does_not_delay_the_barrier_pages(
     addresses, localstripe, tmp_path, monkeypatch
 ) -> None:
     """This car park names no bays, so it is asked about invented ones. These answers wait."""
@@ -141,7 +145,9 @@ async def test_questions_about_bays_delay_no_barrier(
 
 
 @repeated(limits.KIOSK_REFUSED_PURCHASES, short=10)
-async def test_purchases_with_empty_cards(flood, town, monkeypatch) -> None:
+async def test_flood_of_purchases_with_empty_cards_is_not_all_stored_and_a_visitor_parks(
+    flood, town, monkeypatch
+) -> None:
     monkeypatch.setattr(past_sales, "REFUSED_MAX", 3)
     playing = town.playing(limit_s=10**5)
     async with playing, open_shop(town, car_park()), town_kiosk(town, "square") as at:
@@ -171,7 +177,9 @@ async def kiosk_at_cables(town, monkeypatch):
 
 
 @repeated(limits.KIOSK_UNPAID_OUTLET_S, short=2)
-async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
+async def test_repeated_purchases_without_a_car_block_an_outlet_under_a_third_of_the_time(
+    flood, town, monkeypatch
+) -> None:
     async with kiosk_at_cables(town, monkeypatch) as (shop, at):
         cards = [await at.card() for _ in range(flood.keys)]
         taken_s, start_s = 0, town.clock.story_s()
@@ -196,7 +204,7 @@ async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
     limits.BANK_CHECKS,
     short=8,
 )
-async def test_bank_pages_that_nobody_pays(
+async def test_unpaid_checkout_pages_are_capped_and_a_real_visitor_can_still_pay(
     flood, seller, localstripe, tmp_path, monkeypatch
 ) -> None:
     """Each is opened on a new phone, which then asks whether it is paid.

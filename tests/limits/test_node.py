@@ -23,8 +23,9 @@ MINUTE_US = 60_000_000
 
 
 @repeated(limits.LANE_RECORDS, limits.ROOM_RECORDS)
-def test_waiting_records(flood) -> None:
-    """A thousand connections that each send once fill the room, but only for one batch."""
+def test_flooded_admission_queue_is_capped_and_admits_an_honest_client_after_one_batch(
+    flood,
+) -> None:
     queue, record = AdmissionQueue(lane_max=50, room_max=400), pay(ANN, BEN)
     for owner in flood.owners():
         queue.admit(submission([record]), (b"%d" % owner, b"eve"))
@@ -40,7 +41,7 @@ def test_waiting_records(flood) -> None:
 
 
 @repeated(limits.ROOM_RECORDS, limits.FEW_RECORDS)
-def test_first_submissions_of_any_size(flood) -> None:
+def test_flood_of_submissions_of_any_size_leaves_room_for_small_honest_ones(flood) -> None:
     """Each names another issuer, and their sizes fall, so that they would fill the last place."""
     queue, record = AdmissionQueue(), pay(ANN, BEN)
     sizes = [100] * 600 + [8] * 3_000 + [1] * 100
@@ -55,7 +56,7 @@ def test_first_submissions_of_any_size(flood) -> None:
 
 
 @repeated(limits.ROOM_RECORDS)
-def test_refused_records_beside_a_waiting_one(flood) -> None:
+def test_rejected_records_of_a_queued_submission_count_towards_the_memory_limit(flood) -> None:
     """They cost no turn, but they stay in memory with their submission."""
     queue, record = AdmissionQueue(room_max=1_000), pay(ANN, BEN)
     for owner in flood.owners():
@@ -72,7 +73,7 @@ def test_refused_records_beside_a_waiting_one(flood) -> None:
 
 
 @repeated(limits.LANE_RECORDS)
-def test_records_in_another_issuers_name(flood) -> None:
+def test_flood_in_another_issuers_name_does_not_starve_that_issuer(flood) -> None:
     """Ann's own record is judged long before the flood's last ones."""
     queue, own = AdmissionQueue(), pay(ANN, BEN)
     for owner in flood.owners():
@@ -87,8 +88,10 @@ def test_records_in_another_issuers_name(flood) -> None:
 
 
 @repeated(limits.CONNECTION_QUESTIONS, limits.ROOM_QUESTIONS, limits.WAITING_ASKERS)
-def test_waiting_questions(flood, monkeypatch) -> None:
-    """Each question takes a whole round. The car has another address."""
+def test_query_flood_is_capped_and_a_client_from_another_address_is_answered(
+    flood, monkeypatch
+) -> None:
+    """Each query takes a whole round."""
     monkeypatch.setattr(queries, "ASKER_MAX", 100)
     monkeypatch.setattr(queries, "ROOM_MAX", 200)
     monkeypatch.setattr(queries, "WAITING_ASKERS", limits.WAITING_ASKERS._replace(most=300))
@@ -116,7 +119,7 @@ class Unread:
 
 
 @repeated(limits.UNREAD_REPLIES)
-def test_replies_that_nobody_reads(flood, monkeypatch) -> None:
+def test_unread_replies_are_capped_and_do_not_block_other_replies(flood, monkeypatch) -> None:
     monkeypatch.setattr(server, "HELD_MAX", 100)
     replies = server.ReplyQueue(router := Unread())
     replies.send([b"%d" % owner, b"verdicts"] for owner in flood.owners())
@@ -126,8 +129,8 @@ def test_replies_that_nobody_reads(flood, monkeypatch) -> None:
 
 
 @repeated(limits.NODE_CONNECTIONS, limits.AGENT_CONNECTIONS, short=100)
-async def test_connections(flood) -> None:
-    """A client from before the flood and a newcomer from the flood's own address are served."""
+async def test_connection_flood_is_capped_and_old_and_new_clients_are_served(flood) -> None:
+    """The new client has the flood's own address."""
     allow_many_files()
     limit = ZmqConnectionLimit(40)
     with zmq.Context() as context, ExitStack() as stack:
@@ -201,7 +204,9 @@ async def accepted_of(flood, send) -> int:
 
 
 @repeated(limits.FREE_ACCOUNTS, limits.STAKE, short=50)
-async def test_new_accounts(flood, tmp_path) -> None:
+async def test_account_creation_flood_is_capped_but_a_funded_payer_can_open_one(
+    flood, tmp_path
+) -> None:
     fresh = map(key, range(-1, -2 * flood.times, -1))
     async with metered(tmp_path, accounts_per_day=2 + flood.keys + 10) as endpoint:
         await fund(endpoint, flood)
@@ -214,7 +219,9 @@ async def test_new_accounts(flood, tmp_path) -> None:
 
 
 @repeated(limits.FREE_HOLDS, short=50)
-async def test_small_holds(flood, tmp_path) -> None:
+async def test_flood_of_small_holds_is_capped_but_a_funded_payer_can_open_one(
+    flood, tmp_path
+) -> None:
     async with metered(tmp_path, open_holds=10) as endpoint:
         await fund(endpoint, flood)
 
@@ -224,7 +231,9 @@ async def test_small_holds(flood, tmp_path) -> None:
 
 
 @repeated(limits.STAKED_HOLDS, short=50)
-async def test_small_holds_with_one_stake_for_hours(flood, tmp_path, monkeypatch) -> None:
+async def test_passing_one_minimum_balance_between_keys_does_not_lift_the_small_hold_limit(
+    flood, tmp_path, monkeypatch
+) -> None:
     """Eve tries once a minute. After each hold, she passes her money on to her next key."""
     monkeypatch.setattr(stakes, "STAKED_HOLDS", limits.STAKED_HOLDS._replace(most=3))
     async with metered(tmp_path, open_holds=0) as endpoint:
@@ -259,8 +268,10 @@ async def test_small_holds_with_one_stake_for_hours(flood, tmp_path, monkeypatch
 
 
 @repeated(limits.LENT_STAKES, short=50)
-async def test_holds_of_accounts_that_a_till_has_paid(flood, tmp_path, monkeypatch) -> None:
-    """Ann is the till. Ben's kiosk pays for a stay, which returns the rest to a new account."""
+async def test_accounts_funded_by_an_e_cash_till_can_open_only_a_limited_number_of_holds(
+    flood, tmp_path, monkeypatch
+) -> None:
+    """Ann is the till. Ben's kiosk pays for parking, which returns the rest to a new account."""
     monkeypatch.setattr(period_stakes, "STAKE", limits.STAKE._replace(most=1_000))
     async with metered(tmp_path, open_holds=0, accounts_per_day=2) as endpoint:
         for owner in range(flood.keys):
@@ -277,7 +288,9 @@ async def test_holds_of_accounts_that_a_till_has_paid(flood, tmp_path, monkeypat
 
 
 @repeated(limits.FREE_PAYLOAD_BYTES, short=50)
-async def test_payloads(flood, tmp_path) -> None:
+async def test_payload_flood_stops_at_the_daily_quota_but_a_funded_account_can_store(
+    flood, tmp_path
+) -> None:
     async with metered(tmp_path, payload_bytes_per_day=10_000) as endpoint:
         await fund(endpoint, flood)
 
@@ -286,7 +299,7 @@ async def test_payloads(flood, tmp_path) -> None:
 
 
 @repeated(limits.DISK_KEPT_FREE, short=50)
-async def test_payloads_on_a_small_disk(flood, tmp_path) -> None:
+async def test_payload_flood_on_a_small_disk_leaves_room_for_payments(flood, tmp_path) -> None:
     async with metered(tmp_path) as endpoint:
         endpoint.spare_bytes = 10_000
         await fund(endpoint, flood)
@@ -296,8 +309,10 @@ async def test_payloads_on_a_small_disk(flood, tmp_path) -> None:
 
 
 @repeated(limits.FULL_DISK_RECORDS, short=50)
-async def test_payments_on_a_nearly_full_disk(flood, tmp_path, monkeypatch) -> None:
-    """An account with money still pays, a seller without any closes a hold, and room ends it."""
+async def test_nearly_full_disk_limits_poor_accounts_but_still_accepts_funded_payments(
+    flood, tmp_path, monkeypatch
+) -> None:
+    """A seller without money can still close a hold, and free space lifts the limit."""
     monkeypatch.setattr(stakes, "FULL_DISK_RECORDS", limits.FULL_DISK_RECORDS._replace(most=10))
     monkeypatch.setattr(stakes, "RECOUNT_RECORDS", 1)
     async with metered(tmp_path) as endpoint:

@@ -35,12 +35,16 @@ BEN, EVE = key_of("ben"), key_of("eve")
 
 
 @given(st.binary(max_size=300), st.binary(min_size=1, max_size=300))
-def test_a_ticket_comes_off_its_frame_and_no_other_bytes_are_one(frame, ticket) -> None:
+def test_offer_ticket_detaches_from_its_frame_and_random_bytes_are_not_a_valid_ticket(
+    frame, ticket
+) -> None:
     assert detach_ticket(attach_ticket(frame, ticket)) == (frame, ticket)
     assert TicketSeal(bytes(32)).read(detach_ticket(TICKET_MARK + frame)[1]) is None
 
 
-async def test_a_ticket_is_for_its_own_buyer_dialogue_and_time(town) -> None:
+async def test_offer_ticket_is_invalid_for_another_buyer_or_negotiation_or_after_expiry(
+    town,
+) -> None:
     async with street(town, charger()) as (shop, _, strangers):
         talk = await strangers.offered(BEN, CALL)
         flipped = talk.ticket[:-1] + bytes([talk.ticket[-1] ^ 1])
@@ -58,7 +62,7 @@ async def test_a_ticket_is_for_its_own_buyer_dialogue_and_time(town) -> None:
     assert await town.entries("mill") == []
 
 
-async def test_another_seller_takes_no_ticket(town) -> None:
+async def test_offer_ticket_is_not_accepted_by_another_seller(town) -> None:
     async with street(town, charger()) as (_, anna, strangers):
         talk = await strangers.offered(BEN, CALL)
         async with open_shop(town, charger("far")) as other:
@@ -66,7 +70,7 @@ async def test_another_seller_takes_no_ticket(town) -> None:
             assert await talk.copy(connection=connection).accept() is None
 
 
-async def test_an_offer_is_accepted_once(town) -> None:
+async def test_replayed_acceptance_of_an_offer_is_ignored(town) -> None:
     """The sale is over, and the seller no longer has it in memory."""
     async with street(town, charger()) as (shop, _, strangers):
         talk = await strangers.offered(BEN, CALL)
@@ -81,7 +85,7 @@ async def test_an_offer_is_accepted_once(town) -> None:
         assert await town.entries("mill") == before
 
 
-async def test_returned_tickets_do_not_add_up_discounts(town) -> None:
+async def test_repeated_counter_offers_never_go_below_the_floor_price(town) -> None:
     site = charger(pricing=Pricing(tariff=tariff(energy=1_000), load_percent=0, floor_percent=90))
     async with street(town, site) as (_, _, strangers):
         talk = await strangers.offered(BEN, CALL)
@@ -93,7 +97,7 @@ async def test_returned_tickets_do_not_add_up_discounts(town) -> None:
     assert min(prices) >= 900
 
 
-async def test_the_journal_has_the_whole_negotiation(town) -> None:
+async def test_journal_stores_all_negotiation_messages_once_the_offer_is_accepted(town) -> None:
     async with street(town, charger()) as (shop, _, strangers):
         talk = await strangers.offered(BEN, CALL)
         await talk.ask(Counter(tariff=tariff(energy=390)))
@@ -111,7 +115,9 @@ async def test_the_journal_has_the_whole_negotiation(town) -> None:
 
 
 @pytest.mark.parametrize("has", ["credit", "a debt"])
-async def test_two_offers_do_not_share_one_credit_or_debt(town, has) -> None:
+async def test_second_offer_based_on_the_same_credit_or_debt_must_be_requested_again(
+    town, has
+) -> None:
     async with street(town, charger(outlets=OUTLETS)) as (shop, _, strangers):
         known = shop.desk._customers._known
         known[BEN.public_key.hex()] = CustomerNote(paid=10**9)
@@ -125,7 +131,7 @@ async def test_two_offers_do_not_share_one_credit_or_debt(town, has) -> None:
         assert isinstance(await strangers.agree(BEN, CALL), Confirm)
 
 
-async def test_an_acceptance_takes_the_place_of_its_repeated_call_in_a_crowd() -> None:
+async def test_under_load_only_a_peers_latest_queued_message_is_processed() -> None:
     waiting, served = WaitingFrames(), []
 
     async def process(_peer, content):
@@ -154,7 +160,7 @@ async def place_of_the_car(waiting: WaitingFrames) -> int:
 
 
 @repeated(WAITING_FRAMES)
-async def test_a_call_from_another_address_passes_a_crowd(flood) -> None:
+async def test_request_from_another_address_overtakes_a_queued_flood(flood) -> None:
     waiting = WaitingFrames()
     for owner in flood.owners():
         for connection in range(3):
@@ -168,7 +174,7 @@ def is_reserved(shop) -> bool:
     return shop.backend.site.outlets["left"].state is PlaceState.RESERVED
 
 
-async def test_a_place_is_kept_only_for_the_last_hour_before_a_late_start(town) -> None:
+async def test_outlet_booked_far_ahead_is_reserved_only_shortly_before_the_start(town) -> None:
     async with street(town, charger(), step_s=5) as (shop, anna, _):
         arrival_us = town.clock.now_us() + 7_000_000_000
         needs = msgspec.structs.replace(SMALL_CHARGE, arrival_us=arrival_us)
@@ -182,8 +188,8 @@ async def test_a_place_is_kept_only_for_the_last_hour_before_a_late_start(town) 
         await session.withdraw("it was only a test")
 
 
-async def test_a_restart_gives_no_running_charges_outlet_to_an_earlier_claim(town) -> None:
-    """A stranger has agreed on it for much later, so it was not kept yet."""
+async def test_restart_does_not_give_an_occupied_outlet_to_an_earlier_advance_booking(town) -> None:
+    """Another buyer has booked it for much later, so it was not reserved yet."""
     async with town.playing(limit_s=7_200, step_s=0.5), shopper(town) as anna:
         async with open_shop(town, MILL) as shop:
             later = msgspec.structs.replace(
@@ -200,7 +206,9 @@ async def test_a_restart_gives_no_running_charges_outlet_to_an_earlier_claim(tow
             assert (await session.result()).state is State.SETTLED
 
 
-async def test_a_restart_keeps_a_claim_a_claim_and_a_reservation_a_reservation(town) -> None:
+async def test_advance_booking_becomes_a_reservation_only_near_its_time_even_after_a_restart(
+    town,
+) -> None:
     """The free minutes of an account reach only for the last half hour before its deadline."""
     async with town.playing(limit_s=7_200, step_s=5), shopper(town) as anna:
         async with open_shop(town, MILL) as shop:
@@ -218,7 +226,7 @@ async def test_a_restart_keeps_a_claim_a_claim_and_a_reservation_a_reservation(t
             assert not sale.memory.is_only_claimed
 
 
-async def test_a_purchase_refills_the_minutes(town) -> None:
+async def test_purchase_refills_the_buyers_free_reservation_minutes(town) -> None:
     """Without minutes, the car that comes still gets its charge."""
     async with street(town, charger(), step_s=2) as (shop, anna, _):
 
@@ -257,8 +265,10 @@ class Minutes:
 
 
 @pytest.mark.parametrize(("bay", "pays_much"), [("a", True), ("b", False)])
-async def test_a_purchase_refills_the_place_that_was_kept(bay, pays_much) -> None:
-    """Also if it makes a regular of a stranger, or is made at another place."""
+async def test_purchase_refills_the_free_minutes_of_the_place_that_was_reserved(
+    bay, pays_much
+) -> None:
+    """That also holds if the buyer becomes a regular by it, or buys at another place."""
     minutes = Minutes()
     for buyer in range(20):
         assert await minutes.wait(buyer, 14 * 60)
@@ -267,7 +277,7 @@ async def test_a_purchase_refills_the_place_that_was_kept(bay, pays_much) -> Non
 
 
 @pytest.mark.parametrize("wait_s", [1, 119])
-async def test_a_reservation_costs_the_time_that_it_has_lasted(wait_s) -> None:
+async def test_reservation_uses_up_free_minutes_by_its_actual_duration(wait_s) -> None:
     """Short ones neither use up the minutes of others at once, nor get minutes for nothing."""
     minutes, kept_s = Minutes(), 0
     while await minutes.wait(kept_s, wait_s):
@@ -276,7 +286,7 @@ async def test_a_reservation_costs_the_time_that_it_has_lasted(wait_s) -> None:
     assert STRANGERS_PLACE_MINUTES.most - 15 <= kept_s / 60 <= STRANGERS_PLACE_MINUTES.most
 
 
-async def test_yesterdays_reservation_returns_none_of_todays_minutes() -> None:
+async def test_ending_yesterdays_reservation_does_not_refill_todays_free_minutes() -> None:
     minutes = Minutes()
     await minutes.clock.advance(S_PER_DAY - 1)
     assert minutes.reserve(0, 30)

@@ -63,7 +63,9 @@ async def charge_after_strangers(kerb, name, cards):
 
 
 @pytest.mark.parametrize("station", STATIONS)
-async def test_several_strangers_at_one_cable(town, monkeypatch, station):
+async def test_driver_charges_after_several_other_payers_started_and_stopped_at_its_cable(
+    town, monkeypatch, station
+):
     kind, options = STATIONS[station]
     async with open_kerb(town, monkeypatch, kind, **options) as kerb:
         sales = await charge_after_strangers(kerb, "anna", [await kerb.at.card() for _ in range(3)])
@@ -76,7 +78,9 @@ async def test_several_strangers_at_one_cable(town, monkeypatch, station):
 
 @pytest.mark.parametrize("station", ["1.6 signs", "2.0.1 takes no limits"])
 @repeated(short=2)
-async def test_a_stranger_at_each_cable(flood, town, monkeypatch, station):
+async def test_each_driver_charges_although_an_attacker_pays_first_and_stops_every_time(
+    flood, town, monkeypatch, station
+):
     kind, options = STATIONS[station]
     await town.grant("kiosk", 10 * GRANT)
     async with open_kerb(town, monkeypatch, kind, **options) as kerb:
@@ -96,10 +100,10 @@ async def test_a_stranger_at_each_cable(flood, town, monkeypatch, station):
         1, [(2, 20, 0.3), (2, 70, 0.3), (19, 20, 0.3), (24, 20, 8), (40, 90, 8), (59, 59, 8)]
     ),
 )
-async def test_a_stranger_who_stops_before_any_energy(
+async def test_driver_charges_after_another_payer_stopped_before_any_energy_flowed(
     town, monkeypatch, kind, refuses, stop_s, cable_s, start_delay_s
 ):
-    """That costs him nothing, and leaves his start in the station."""
+    """That costs the other payer nothing, and leaves its start in the station."""
     habits = {"refuses_second_order": refuses, "start_delay_s": start_delay_s}
     async with open_kerb(town, monkeypatch, type("Habits", (kind,), habits)) as kerb:
         stranger = await pay(kerb.at, "stranger")
@@ -132,14 +136,18 @@ def slow(kind):
 
 
 @pytest.mark.parametrize("kind", [OneStart16, OneStart201])
-async def test_a_station_that_can_start_again_only_after_a_while(town, monkeypatch, kind):
+async def test_station_that_is_slow_to_allow_a_second_start_is_not_taken_out_of_service(
+    town, monkeypatch, kind
+):
     async with open_kerb(town, monkeypatch, slow(kind), starts_once=False) as kerb:
         await charge_after_strangers(kerb, "anna", [await kerb.at.card()])
         assert not kerb.asked("ChangeAvailability")
 
 
 @pytest.mark.parametrize("kind", [OneStart16, OneStart201])
-async def test_a_driver_who_leaves_a_busy_station_pays_for_no_other_car(town, monkeypatch, kind):
+async def test_driver_who_unplugs_while_the_station_is_busy_does_not_pay_for_the_next_car(
+    town, monkeypatch, kind
+):
     monkeypatch.setattr("tangleway.kiosk.kiosk.CABLE_US", 180_000_000)  # to save time
     async with open_kerb(town, monkeypatch, slow(kind), starts_once=False) as kerb:
         stranger, driver = await pay(kerb.at, "stranger"), await pay(kerb.at, "driver")
@@ -158,7 +166,9 @@ async def test_a_driver_who_leaves_a_busy_station_pays_for_no_other_car(town, mo
         assert driver.sale.paid == 0
 
 
-async def test_a_busy_station_is_not_taken_for_one_that_refuses_profiles(town, monkeypatch):
+async def test_start_rejected_by_a_busy_station_is_not_taken_for_missing_profile_support(
+    town, monkeypatch
+):
     """It becomes free between the request with a profile and the one without."""
 
     class FreeInBetween(OneStart16):

@@ -44,7 +44,9 @@ def step_s(flood):
 
 
 @repeated(limits.WAITING_FRAMES, short=100)
-async def test_calls_leave_nothing_behind(flood, town, monkeypatch) -> None:
+async def test_flood_of_offer_requests_leaves_no_state_at_the_seller(
+    flood, town, monkeypatch
+) -> None:
     """An offer from before the flood can still be accepted."""
     lower(monkeypatch, crowds, "WAITING_FRAMES", 40)
     call = msgspec.structs.replace(CALL, returns_offer=True)
@@ -63,8 +65,10 @@ async def test_calls_leave_nothing_behind(flood, town, monkeypatch) -> None:
 
 
 @repeated(limits.OFFERS_TO_RELEASED_BUYERS, short=100)
-async def test_calls_of_released_buyers(flood, town, monkeypatch) -> None:
-    """They share one pool; new buyers need no room in it, and a released one finds some."""
+async def test_offers_stored_for_old_version_buyers_are_capped_and_block_no_other_buyer(
+    flood, town, monkeypatch
+) -> None:
+    """They share one pool; current buyers need no room in it, and an old one finds some."""
     lower(monkeypatch, offers, "OFFERS_TO_RELEASED_BUYERS", 20)
     async with street(town, charger()) as (shop, anna, strangers):
         (session,) = (await anna.offers(Service.CHARGE, SMALL_CHARGE)).values()
@@ -82,8 +86,10 @@ async def test_calls_of_released_buyers(flood, town, monkeypatch) -> None:
 
 
 @repeated(limits.OFFERS_TO_PARKED_CARS, short=100)
-async def test_calls_of_cars_that_claim_to_be_inside(flood, town, monkeypatch) -> None:
-    """They displace no offer to a car that is really inside, and leave no debt in memory."""
+async def test_false_claims_to_be_parked_inside_do_not_evict_a_real_cars_offer(
+    flood, town, monkeypatch
+) -> None:
+    """They leave no debt in memory."""
     lower(monkeypatch, offers, "OFFERS_TO_PARKED_CARS", 20)
     claim = Cfp(service=Service.PARK, needs=PARK, stay=b"", returns_offer=True)
     async with street(town, car_park(), step_s=step_s(flood)) as (shop, anna, strangers):
@@ -105,7 +111,9 @@ async def test_calls_of_cars_that_claim_to_be_inside(flood, town, monkeypatch) -
 
 
 @repeated(limits.BUYER_DIALOGUES, limits.SELLER_DIALOGUES, short=60)
-async def test_agreements_at_a_gate(flood, town, monkeypatch) -> None:
+async def test_unpaid_toll_agreements_are_capped_and_an_honest_car_still_passes(
+    flood, town, monkeypatch
+) -> None:
     """A toll needs no money until the car is there."""
     monkeypatch.setattr(crowds, "DIALOGUES_MAX", 30)
     async with street(town, gate()) as (shop, anna, strangers):
@@ -121,7 +129,9 @@ async def test_agreements_at_a_gate(flood, town, monkeypatch) -> None:
 
 @pytest.mark.parametrize("stay", [None, bytes(16)], ids=["plain", "with an invented stay"])
 @repeated(limits.UNFUNDED_BUYERS, short=30)
-async def test_agreements_without_money(flood, town, monkeypatch, stay) -> None:
+async def test_agreements_by_unfunded_buyers_are_capped_and_an_honest_car_still_charges(
+    flood, town, monkeypatch, stay
+) -> None:
     monkeypatch.setattr(places, "NEWCOMERS_MAX", 10)
     call = msgspec.structs.replace(CALL, stay=stay)
     async with street(town, charger()) as (shop, anna, strangers):
@@ -135,7 +145,9 @@ async def test_agreements_without_money(flood, town, monkeypatch, stay) -> None:
 
 @pytest.mark.parametrize("fee", [{}, {"reservation": 600}], ids=["no fee", "an unpaid fee"])
 @repeated(limits.ACCOUNT_PLACE_MINUTES, limits.STRANGERS_PLACE_MINUTES, short=40)
-async def test_places_kept_for_nothing(flood, town, fee) -> None:
+async def test_repeated_no_shows_reserve_outlets_only_up_to_the_free_minutes(
+    flood, town, fee
+) -> None:
     """Accounts with money agree once a minute, and never come."""
     for owner in range(flood.keys):
         await town.grant(f"stranger {owner}", 500)
@@ -155,8 +167,10 @@ async def test_places_kept_for_nothing(flood, town, fee) -> None:
 
 
 @repeated(limits.AGENT_CONNECTIONS, short=100)
-async def test_connections_beside_running_sales(flood, monkeypatch) -> None:
-    """A kiosk has several sales, from the flood's own address. Only its idle connection ends."""
+async def test_connection_flood_evicts_idle_connections_but_not_those_of_running_sales(
+    flood, monkeypatch
+) -> None:
+    """A kiosk has several sales, from the flood's own address."""
     allow_many_files()
     lower(monkeypatch, zmq_transport, "AGENT_CONNECTIONS", 40)
     async with ZmqTransport() as transport:
@@ -181,7 +195,7 @@ async def test_connections_beside_running_sales(flood, monkeypatch) -> None:
             assert list(site._connections._open.values())[:3] == sales
 
 
-async def test_a_connection_gets_its_name_even_if_its_message_is_read_first() -> None:
+async def test_connection_is_matched_to_its_peer_even_if_its_message_is_read_first() -> None:
     async with ZmqTransport() as transport:
         site = transport.listen("tcp://127.0.0.1:*", key_of("mill"))
         [monitor] = site._connections._monitors.values()
@@ -193,7 +207,9 @@ async def test_a_connection_gets_its_name_even_if_its_message_is_read_first() ->
         assert [each.peer for each in site._connections._open.values()] == [peer]
 
 
-async def test_only_money_on_hold_spares_a_connection(town, monkeypatch) -> None:
+async def test_only_connections_with_an_open_hold_are_exempt_from_eviction(
+    town, monkeypatch
+) -> None:
     asked = []
     monkeypatch.setattr(MemoryListener, "spare", lambda _, each: asked.append(each), raising=False)
     async with street(town, charger(outlets=OUTLETS)) as (shop, anna, strangers):
@@ -210,7 +226,9 @@ async def test_only_money_on_hold_spares_a_connection(town, monkeypatch) -> None
 
 
 @repeated(limits.WAITING_CANCELLATIONS, short=100)
-async def test_cancellations_of_nothing(flood, town, monkeypatch) -> None:
+async def test_flood_of_bogus_cancellations_does_not_block_charging_or_fill_the_queue(
+    flood, town, monkeypatch
+) -> None:
     lower(monkeypatch, unused_holds, "WAITING_CANCELLATIONS", 10)
     async with street(town, charger(), step_s=step_s(flood)) as (shop, anna, strangers):
         for owner in flood.owners():
@@ -221,7 +239,9 @@ async def test_cancellations_of_nothing(flood, town, monkeypatch) -> None:
 
 
 @repeated(limits.STRANGERS_LOG_LINES, short=100)
-async def test_frames_that_mean_nothing(flood, town) -> None:
+async def test_flood_of_invalid_frames_logs_few_lines_and_an_honest_car_still_charges(
+    flood, town
+) -> None:
     with capture_logs() as lines:
         async with street(town, charger(), step_s=step_s(flood)) as (_, anna, strangers):
             for owner in flood.owners():
@@ -233,7 +253,9 @@ async def test_frames_that_mean_nothing(flood, town) -> None:
 
 
 @repeated(limits.STATION_HANDSHAKES, short=100)
-async def test_silent_connections_at_the_port_for_stations(flood, monkeypatch) -> None:
+async def test_flood_of_idle_connections_on_the_ocpp_port_locks_no_station_out(
+    flood, monkeypatch
+) -> None:
     """A station from before the flood stays, and one from the flood's own address gets in."""
     allow_many_files()
     lower(monkeypatch, listener, "STATION_HANDSHAKES", 40)

@@ -61,7 +61,7 @@ async def cost_of(session):
     return session.memory.paid - session.memory.credited
 
 
-async def test_strangers_without_money_reserve_nothing(town):
+async def test_buyers_without_money_cannot_reserve_stock(town):
     async with swap_street(town) as (shop, agree, strangers):
         for number in range(20):
             talk = await strangers.offered(key(number), QUEUES)
@@ -82,7 +82,7 @@ async def test_only_buyers_with_money_join_the_queue(town):
         assert (shown.doing, shown.places_taken) == ("0 in stock, 1 waiting", 1)
 
 
-async def test_a_reservation_ends_within_a_minute_after_its_money_has_gone(town):
+async def test_reservation_ends_within_a_minute_after_the_buyers_account_is_emptied(town):
     async with swap_street(town) as (shop, agree, strangers), shopper(town, "eve") as eve:
         await strangers.agree(key_of("eve"), CALL)
         assert shop.status["stock"] == 0
@@ -92,7 +92,7 @@ async def test_a_reservation_ends_within_a_minute_after_its_money_has_gone(town)
         assert await cost_of(await agree()) == PRICE
 
 
-async def test_a_no_show_returns_its_item_and_cannot_reserve_again(town):
+async def test_no_shows_item_returns_to_stock_and_that_buyer_cannot_reserve_again(town):
     async with swap_street(town) as (shop, agree, strangers):
         await strangers.agree(key_of("eve"), CALL)
         assert shop.status["stock"] == 0
@@ -113,7 +113,7 @@ async def test_a_buyer_without_a_reservation_pays_only_if_an_item_is_left(town):
         assert await cost_of(second) == PRICE
 
 
-async def test_failures_of_a_seller_raise_alerts_and_cost_nothing(town):
+async def test_exceptions_in_shop_callbacks_raise_alerts_and_cost_the_buyer_nothing(town):
     async with swap_street(town, negotiate=fail, deliver=fail) as (shop, agree, strangers):
         talk = await strangers.offered(key(1), CALL)
         assert (await talk.ask(Counter(tariff=tariff(flat=1)))).terms.limits.amount_max == PRICE
@@ -126,7 +126,7 @@ async def test_failures_of_a_seller_raise_alerts_and_cost_nothing(town):
             assert alert.startswith(f"Swap.{name} failed with OSError('broken') in test_shop.py")
 
 
-async def test_a_failing_strategy_of_a_charger_gives_no_discount(town):
+async def test_charger_gives_no_discount_if_its_negotiation_strategy_raises(town):
     with lent_name(fail) as name:
         pricing = msgspec.structs.replace(charger().pricing, negotiate=name)
         async with street(town, charger(pricing=pricing)) as (site, _, strangers):
@@ -158,7 +158,7 @@ async def test_hung_deliveries_are_refunded_and_neither_block_nor_change_a_later
         released.set()
 
 
-async def test_a_late_negotiate_gives_no_discount_and_changes_no_state(town):
+async def test_negotiate_callback_that_times_out_gives_no_discount_and_changes_no_state(town):
     released = threading.Event()
 
     def negotiate(self, talk):
@@ -174,7 +174,7 @@ async def test_a_late_negotiate_gives_no_discount_and_changes_no_state(town):
         assert (answer.terms.limits.amount_max, shop.status["stock"]) == (PRICE, 1)
 
 
-async def test_a_seller_uses_the_sqlite_connection_that_it_has_opened_at_its_start(town):
+async def test_shop_callbacks_can_use_a_sqlite_connection_opened_at_startup(town):
     def quote(self, request):
         return self._db.execute("select price from packs").fetchone()[0]
 
@@ -189,7 +189,7 @@ async def test_a_seller_uses_the_sqlite_connection_that_it_has_opened_at_its_sta
             assert shop.status["faults"] == {}
 
 
-async def test_a_seller_keeps_what_its_slow_first_quote_has_loaded(town):
+async def test_data_loaded_by_a_timed_out_first_quote_is_kept_for_later_quotes(town):
     released = threading.Event()
 
     def quote(self, request):

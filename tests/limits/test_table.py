@@ -10,7 +10,7 @@ from tests.support.project import ROOT
 ROWS = {name: row for name, row in vars(limits).items() if isinstance(row, limits.Limit)}
 
 
-def test_each_row_has_a_test() -> None:
+def test_every_limit_in_the_table_has_a_flood_test() -> None:
     for file in Path(__file__).parent.glob("test_*.py"):
         import_module(f"tests.limits.{file.stem}")
 
@@ -18,7 +18,7 @@ def test_each_row_has_a_test() -> None:
     assert [name for name, row in ROWS.items() if row not in TESTED] == []
 
 
-def test_the_code_asks_each_row() -> None:
+def test_every_limit_in_the_table_is_used_by_the_code() -> None:
     paths = [*ROOT.glob("tangleway/**/*.py"), *ROOT.glob("*_agent/**/*.py")]
     code = "".join(path.read_text("utf-8") for path in paths)
 

@@ -22,7 +22,9 @@ from tests.support.town.town import key_of
 
 
 @repeated(limits.TILL_CONNECTION_REQUESTS, limits.TILL_PURCHASES, limits.TILL_REQUESTS, short=100)
-async def test_purchases_that_cannot_be_paid(flood, town) -> None:
+async def test_flood_of_unfunded_e_cash_purchases_is_capped_and_does_not_delay_a_car(
+    flood, town
+) -> None:
     """They arrive while the till is busy."""
     _, number = bare_token()
     fields = {"network": NETWORK, "amount": VALUE, "digest": digest_of((number,)), "valid_for": 300}
@@ -54,8 +56,8 @@ async def test_purchases_that_cannot_be_paid(flood, town) -> None:
 
 
 @repeated(short=50)
-async def test_one_paid_purchase_in_new_spellings(flood, town) -> None:
-    """A further field makes each a new request. The till signs once, and a car does not wait."""
+async def test_paid_purchase_replayed_with_extra_fields_is_signed_only_once(flood, town) -> None:
+    """The extra field makes each a new request. A car does not wait."""
     _, number = bare_token()
     sign = mock.patch.object(SecretKey, "sign", autospec=True, side_effect=SecretKey.sign)
 
@@ -83,7 +85,9 @@ async def test_one_paid_purchase_in_new_spellings(flood, town) -> None:
 
 @pytest.mark.parametrize("forged", [0, -1, None], ids=["first forged", "last forged", "spent"])
 @repeated(limits.TILL_PURCHASES, short=100)
-async def test_returns_that_are_refused(flood, town, forged) -> None:
+async def test_flood_of_forged_or_spent_redemptions_does_not_delay_a_valid_one(
+    flood, town, forged
+) -> None:
     """Each names another account, and costs no token. They arrive while the till is busy."""
     async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 3)
@@ -115,7 +119,9 @@ async def test_returns_that_are_refused(flood, town, forged) -> None:
 
 @pytest.mark.parametrize("pays_in_change", [False, True], ids=["a token", "a token in change"])
 @repeated(limits.TILL_RETURNS, short=100)
-async def test_returns_of_single_pieces_of_change(flood, town, monkeypatch, pays_in_change) -> None:
+async def test_flood_of_tiny_redemptions_is_capped_and_does_not_delay_a_cars_redemption(
+    flood, town, monkeypatch, pays_in_change
+) -> None:
     """Each is valid, and its money comes back. They arrive while the till is busy."""
     room = flood.times // 2
     monkeypatch.setattr(tills, "TILL_RETURNS", limits.TILL_RETURNS._replace(most=room))
@@ -146,7 +152,7 @@ async def test_returns_of_single_pieces_of_change(flood, town, monkeypatch, pays
     assert trip(1) in [call.args[0].account for call in redeem.call_args_list[:3]]
 
 
-async def test_a_token_that_keeps_a_place_is_not_paid_to_another_request(town) -> None:
+async def test_token_in_a_queued_redemption_cannot_be_redeemed_by_a_second_request(town) -> None:
     async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 1)
         shown = tuple(_read_token(entry) for _, entry in await tokens._all_entries())
@@ -162,7 +168,7 @@ async def test_a_token_that_keeps_a_place_is_not_paid_to_another_request(town) -
     assert (town.balance("trip 0"), town.balance("trip 1")) == (VALUE, 0)
 
 
-async def test_paid_and_refused_returns_get_no_place_before_others(town) -> None:
+async def test_repeated_paid_or_refused_redemptions_get_no_queue_priority(town) -> None:
     async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 3)
         first, second, third = (_read_token(entry) for _, entry in await tokens._all_entries())

@@ -20,7 +20,9 @@ from tests.support.town.town import GRANT
 
 
 @repeated(short=20)
-async def test_requests_for_the_id_of_a_car_that_has_a_payer(flood, town, monkeypatch) -> None:
+async def test_flood_of_link_requests_cannot_take_over_an_already_linked_car_id(
+    flood, town, monkeypatch
+) -> None:
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
     car, left = msgspec.structs.replace(TAP, is_car=True), {"seller": "mill", "place": "left"}
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
@@ -36,7 +38,7 @@ async def test_requests_for_the_id_of_a_car_that_has_a_payer(flood, town, monkey
 
 
 @repeated(short=100)
-async def test_requests_beside_a_visitor_who_links(flood) -> None:
+async def test_visitor_can_link_an_rfid_card_during_a_flood_of_link_requests(flood) -> None:
     """All of them link the visitor's id first."""
     ids = LinkedIds(MemoryJournal(), clock=ManualClock(), secret=b"s" * 32)
     ids.expect("anna", **OUTLET, daily_limit=300)
@@ -51,8 +53,10 @@ async def test_requests_beside_a_visitor_who_links(flood) -> None:
 
 
 @repeated(short=10)
-async def test_purchases_that_are_stopped_at_once(flood, town) -> None:
-    """Each is for a whole day. None moves the kiosk's money, or leaves a record on the ledger."""
+async def test_purchases_stopped_immediately_move_no_money_and_write_no_transactions(
+    flood, town
+) -> None:
+    """Each is for a whole day."""
     playing = town.playing(limit_s=10**5, step_s=1)
     async with playing, open_shop(town, SQUARE), town_kiosk(town, "square") as at:
         cards, records = [await at.card() for _ in range(flood.keys)], len(town.ledger.records)
@@ -69,8 +73,8 @@ async def test_purchases_that_are_stopped_at_once(flood, town) -> None:
 
 
 @repeated(short=10)
-async def test_purchases_that_are_stopped_once_money_has_moved(flood, town) -> None:
-    """No car comes. The kiosk gets its money back, and a visitor parks."""
+async def test_purchases_stopped_after_funding_return_the_kiosks_money(flood, town) -> None:
+    """No car comes. A visitor can still park."""
     playing = town.playing(limit_s=10**6, step_s=1)
     async with playing, open_shop(town, SQUARE), town_kiosk(town, "square") as at:
         cards = [await at.card() for _ in range(flood.keys)]
@@ -97,8 +101,8 @@ async def check_serves_visitor(at, up_to) -> None:
 
 
 @repeated(KIOSK_SHARED_FOR_EXITS, short=8)
-async def test_stays_that_are_stopped_with_the_same_money(flood, town) -> None:
-    """Nothing limits a payer to one car, as with bank cards. The account covers four stays."""
+async def test_many_stopped_parking_sessions_do_not_lock_up_the_kiosks_money(flood, town) -> None:
+    """Nothing limits a payer to one car, as with bank cards. The account covers four sessions."""
     square = msgspec.structs.replace(SQUARE, bays=flood.times + 1, exit=SENSED)
     up_to = GRANT // 4
     async with (
@@ -121,7 +125,7 @@ async def test_stays_that_are_stopped_with_the_same_money(flood, town) -> None:
 
 
 @repeated(KIOSK_SHARED_FOR_EXITS, short=6)
-async def test_ways_out_that_are_asked_for_and_not_paid(flood, town) -> None:
+async def test_repeated_unpaid_exit_requests_do_not_lock_up_the_kiosks_money(flood, town) -> None:
     """The driver says on the refused sale's page that the car has left, and takes that back."""
     square = msgspec.structs.replace(SQUARE, bays=flood.keys + 1, exit=SENSED)
     up_to = GRANT // 20

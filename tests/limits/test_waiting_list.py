@@ -25,7 +25,7 @@ async def free_outlet_behind(town, strangers, numbers):
 
 
 @repeated(WAITING_CARS, short=20)
-async def test_a_full_list_keeps_no_other_buyer_away(town, monkeypatch, flood):
+async def test_full_waiting_list_does_not_block_a_buyer_that_is_not_on_it(town, monkeypatch, flood):
     lower(monkeypatch, waiting_list, "WAITING_CARS", 10)
     async with street(town, SITE) as (shop, anna, strangers):
         await free_outlet_behind(town, strangers, flood.owners())
@@ -33,7 +33,7 @@ async def test_a_full_list_keeps_no_other_buyer_away(town, monkeypatch, flood):
         assert await charges(anna)
 
 
-async def test_a_silent_car_keeps_an_outlet_only_for_its_turn(town):
+async def test_unresponsive_waiting_car_holds_a_free_outlet_only_until_its_turn_expires(town):
     async with street(town, SITE) as (_, _, strangers):
         await free_outlet_behind(town, strangers, [1])
         assert (await strangers.offered(key(2), QUEUES)).offer is None
@@ -41,7 +41,7 @@ async def test_a_silent_car_keeps_an_outlet_only_for_its_turn(town):
         assert (await strangers.offered(key(2), QUEUES)).offer is not None
 
 
-async def test_a_car_that_only_asks_for_offers_loses_its_turn(town):
+async def test_waiting_car_that_never_accepts_its_offers_loses_its_turn(town):
     async with street(town, SITE) as (_, _, strangers):
         await free_outlet_behind(town, strangers, [1, 2])
         offers = []
@@ -53,7 +53,7 @@ async def test_a_car_that_only_asks_for_offers_loses_its_turn(town):
     assert offers[-1] is not None
 
 
-async def test_a_cable_gets_its_outlet_although_others_wait(town):
+async def test_car_already_plugged_in_gets_its_outlet_ahead_of_the_waiting_list(town):
     async with street(town, SITE) as (shop, _, strangers):
         await free_outlet_behind(town, strangers, [1])
         await shop.backend._places.see(shop.backend.site.outlets["a"], has_car=True)

@@ -40,7 +40,7 @@ async def read(name, phases_a, *, site_phases=3, total_a=None):
 
 
 @pytest.mark.parametrize("name", known_maps())
-async def test_an_oven_on_one_phase_counts(name):
+async def test_most_loaded_phase_of_the_building_determines_the_available_current(name):
     for phases_a in ((17, 3, 3), (3, 17, -3), (3, 3, 17)):
         assert await read(name, phases_a) == (FUSE_A - 17, "")
 
@@ -48,14 +48,14 @@ async def test_an_oven_on_one_phase_counts(name):
 @pytest.mark.parametrize(
     ("name", "phases_a"), [*((name, (12, 0, 0)) for name in known_maps()), ("sunspec", (12,))]
 )
-async def test_a_house_with_one_phase_counts_once(name, phases_a):
+async def test_load_of_a_single_phase_house_is_not_tripled(name, phases_a):
     assert await read(name, phases_a, site_phases=1) == (FUSE_A - 12, "")
 
 
-async def test_the_total_counts_if_the_phases_show_nothing():
+async def test_total_power_is_used_if_all_phase_readings_are_zero():
     assert await read("carlo_gavazzi_em24", (0, 0, 0), total_a=30) == (FUSE_A - 10, "")
 
 
-async def test_a_meter_for_one_phase_raises_an_alert_at_three():
+async def test_single_phase_meter_on_a_three_phase_supply_raises_an_alert():
     _, fault = await read("sunspec", (12,))
     assert fault.startswith("it reports only 1 of the supply's 3 phases")

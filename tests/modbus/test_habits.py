@@ -20,7 +20,7 @@ class LateBox(BOXES["keba"]):
         self.late = ([0.4] * 19 + [2.5]) * 50
 
 
-def test_late_answers_behind_an_adapter_are_no_values(tmp_path):
+def test_late_modbus_responses_are_not_mistaken_for_other_register_values(tmp_path):
     """Power is not taken for energy: what flowed is billed, if not in one session."""
     own = tmp_path / "keba.toml"
     own.write_text(known_map("keba").replace("pause_s = 0.5", "pause_s = 0"))
@@ -76,14 +76,14 @@ class PoorBox(BOXES["heidelberg"]):
     ],
     ids=["lacks registers", "hangs up", "function 16", "forgets"],
 )
-def test_habits_end_no_sale(family, box):
+def test_wallbox_quirks_do_not_end_the_sale(family, box):
     """A car gets all in one session, and pays it."""
     bench = sell(family, box, slice_wh=200)
     bench.check(risk_wh=50)
     assert len(bench.sold.ends) == 1
 
 
-async def test_a_serial_line_works(tmp_path):
+async def test_wallbox_charges_over_a_serial_line(tmp_path):
     """The same frames as behind an adapter, at a terminal, which has no parity."""
     own = tmp_path / "serial.toml"
     own.write_text(known_map("heidelberg").replace("[link]", '[link]\nparity = "N"'))
@@ -92,8 +92,8 @@ async def test_a_serial_line_works(tmp_path):
         assert 5_400 <= (await rig.driver.meter()).power_w <= 5_520
 
 
-async def test_a_missing_meter_sells_nothing():
-    """All bits set are no 42 950 000 kWh."""
+async def test_wallbox_whose_energy_register_is_all_ones_fails_to_open():
+    """All bits set mean "no meter", not 42 950 000 kWh."""
 
     class NoMeter(WallbeBox):
         def values(self, table):
@@ -107,8 +107,8 @@ async def test_a_missing_meter_sells_nothing():
     await rig.fake.stop()
 
 
-def test_a_box_with_a_fallback_of_its_own_says_so():
-    """It gives 6 A when nobody speaks, whatever it is told: its owner is warned, and it sells."""
+def test_wallbox_with_a_fixed_6_a_fallback_sells_with_a_warning():
+    """It gives 6 A without a controller, whatever fallback is written."""
 
     class SixAmps(BOXES["vestel"]):
         def write(self, table, address, value):
@@ -119,8 +119,8 @@ def test_a_box_with_a_fallback_of_its_own_says_so():
     assert "nothing stops the power if the agent fails" in str(bench.log)
 
 
-def test_another_program_ends_the_sale():
-    """It writes 16 A again and again: the outlet is out of service, and says why."""
+def test_wallbox_controlled_by_another_program_sells_nothing_and_logs_why():
+    """That program writes 16 A again and again."""
 
     class Controlled(BOXES["bender"]):
         def write(self, table, address, value):
@@ -141,7 +141,7 @@ OWN_IDS = {
 
 
 @pytest.mark.parametrize("habit", OWN_IDS)
-def test_an_adapter_may_number_its_answers_itself(habit):
+def test_sale_works_through_an_adapter_that_uses_its_own_transaction_ids(habit):
     class Adapter(BOXES["heidelberg"]):
         answer_id = OWN_IDS[habit]
 
@@ -150,7 +150,7 @@ def test_an_adapter_may_number_its_answers_itself(habit):
     assert len(bench.sold.ends) == 1
 
 
-def test_a_vestel_keeps_its_connection_after_a_lost_answer():
+def test_connection_to_a_vestel_wallbox_is_kept_after_a_lost_response():
     """It would refuse a new one until its watchdog has reacted (evcc-io/evcc, 5936)."""
 
     class OneConnection(BOXES["vestel"]):
@@ -164,7 +164,7 @@ def test_a_vestel_keeps_its_connection_after_a_lost_answer():
     assert len(bench.sold.ends) == 1
 
 
-def test_a_wallbe_may_split_its_energy():
+def test_wallbe_energy_split_over_two_registers_is_billed_correctly():
     """Kilowatt-hours are in 128, the rest is in 904 (evcc, `charger/wallbe.go`)."""
 
     class Split(WallbeBox):
@@ -179,7 +179,7 @@ def test_a_wallbe_may_split_its_energy():
     assert len(bench.sold.ends) == 1
 
 
-def test_a_meter_with_other_serial_settings_is_named():
+def test_meter_with_other_serial_settings_than_its_shared_line_is_reported():
     """It shares the line of a wallbox, whose speed and parity apply."""
     meter = {"map": "eastron_sdm630", "unit": 2}
     bench = sell(

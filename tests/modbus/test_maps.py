@@ -14,8 +14,7 @@ from tests.support.modbus.device import words_of
 PAGE = Path(__file__).parents[2] / "docs" / "charging/modbus.md"
 
 
-def test_maps_are_listed():
-    """Each map that comes along can be used and stands in the manual."""
+def test_each_bundled_register_map_loads_and_is_listed_in_the_manual():
     page = PAGE.read_text("utf-8")
     for kind, package in (
         (ChargerMap, "charger_agent.drivers.modbus"),
@@ -43,7 +42,7 @@ def test_maps_are_listed():
         ({"type": "f32"}, words_of("f", float("nan")), None),
     ],
 )
-def test_numbers_are_read(fields, words, number):
+def test_registers_decode_by_type_scale_word_order_and_mask(fields, words, number):
     """All bits set mean that the device has no such value: no meter shows them."""
     assert ModbusRegister(at=0, **fields).number(tuple(words)) == number
 
@@ -59,8 +58,7 @@ def test_numbers_are_read(fields, words, number):
         ({"type": "u32", "low_first": True}, 70_000, words_of("I", 70_000, low_first=True)),
     ],
 )
-def test_limits_are_rounded_down(fields, value, words):
-    """A box never gets more than was meant."""
+def test_current_limits_are_rounded_down_when_written_to_a_register(fields, value, words):
     assert WrittenRegister(at=0, **fields).words(value) == tuple(words)
 
 
@@ -74,14 +72,13 @@ def test_limits_are_rounded_down(fields, value, words):
         ({"unit": 256}, "<= 255"),
     ],
 )
-def test_wrong_options_are_named(options, reason):
-    """Nobody has to guess what is wrong."""
+def test_invalid_modbus_options_raise_an_error_with_the_reason(options, reason):
     usual = {"map": "heidelberg", "address": "127.0.0.1"}
     with pytest.raises(UnknownDriverError, match=reason):
         load_driver("modbus")(driver_setup(options=usual | options))
 
 
-def test_a_missing_package_is_named(monkeypatch):
+def test_missing_pymodbus_raises_an_error_naming_the_extra_to_install(monkeypatch):
     """Plain Tangleway has no Modbus library."""
     monkeypatch.setitem(sys.modules, "pymodbus", None)
     for name in [each for each in sys.modules if ".modbus" in each]:
@@ -90,8 +87,7 @@ def test_a_missing_package_is_named(monkeypatch):
         load_driver("modbus")
 
 
-def test_a_box_without_a_meter_needs_one_beside_it(tmp_path):
-    """What nobody counts is not sold."""
+def test_wallbox_without_a_meter_requires_an_external_one(tmp_path):
     own = tmp_path / "own.toml"
     own.write_text('title = "Own"\nstates = [{ at = 1, available = [0] }]\nlimit = { at = 2 }\n')
     options = {"map": str(own), "address": "127.0.0.1"}

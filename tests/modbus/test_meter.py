@@ -48,8 +48,8 @@ class ClockOf:
         self.story_s = outlet._clock.story_s
 
 
-def test_a_meter_beside_the_box_is_billed():
-    """The box's own register stands still, and the car pays what flowed."""
+def test_external_meter_is_used_for_billing():
+    """The wallbox's own register does not count, and the car pays for the delivered energy."""
 
     class DeadMeter(WallbeBox):
         def values(self, table):
@@ -60,7 +60,7 @@ def test_a_meter_beside_the_box_is_billed():
     bench.check(risk_wh=50)
 
 
-def test_a_controller_without_a_meter_sells_by_one_beside_it():
+def test_controller_without_a_meter_sells_with_an_external_one():
     """Its registers for state, limit and switch are those that another source names."""
     meter = {"map": "eastron_sdm630", "address": "meter"}
     bench = sell("phoenix_em_cp", PhoenixController, beside=MeterBox, meter=meter, slice_wh=200)
@@ -76,7 +76,7 @@ class EthernetEm24(MeterBox):
         return placed({at: words_of("i", value, low_first=True) for at, value in values.items()})
 
 
-def test_an_em24_with_ethernet_has_its_own_map():
+def test_ethernet_em24_sells_with_its_own_map_and_the_wrong_map_logs_a_hint():
     meter = {"map": "carlo_gavazzi_em24_e1", "address": "meter"}
     sell("wallbe", WallbeBox, beside=EthernetEm24, meter=meter, slice_wh=200).check()
 
@@ -85,7 +85,7 @@ def test_an_em24_with_ethernet_has_its_own_map():
     assert "if the meter has Ethernet, choose carlo_gavazzi_em24_e1" in str(bench.log)
 
 
-async def test_the_doctor_shows_a_reading_to_compare_with_the_display():
+async def test_doctor_command_shows_a_meter_reading_to_compare_with_the_display():
     rig = BoxRig("wallbe", WallbeBox)
     await rig.fake.start()
     checkup = Checkup(
@@ -105,8 +105,7 @@ def connection(**options):
     return BuildingMeter(settings, capacity, setup=setup, outlets_w=lambda: 0), capacity
 
 
-def test_an_unknown_map_is_named():
-    """A wallbox's register map is none of a meter."""
+def test_wallbox_map_is_refused_as_a_meter_map():
     with pytest.raises(UnknownDriverError, match="there is no register map 'heidelberg'"):
         connection(map="heidelberg", address="10.0.0.5")
 
@@ -131,7 +130,7 @@ def denied_port():
     os.close(theirs)
 
 
-async def test_a_denied_port_is_reported_as_that(denied_port):
+async def test_serial_port_without_permission_is_reported_with_the_dialout_hint(denied_port):
     link = load_map("eastron_sdm630", MeterMap).link
     line = ModbusLine(LineAddress.of(denied_port, port=502), link, clock=SystemClock())
     meter, _ = connection(map="eastron_sdm630", address=denied_port)
@@ -141,7 +140,7 @@ async def test_a_denied_port_is_reported_as_that(denied_port):
         assert f"{denied_port} is denied" in meter.fault
 
 
-def test_a_missing_port_is_reported_as_that(tmp_path):
+def test_missing_serial_port_raises_an_alert_to_plug_in_the_adapter(tmp_path):
     meter, capacity = connection(map="eastron_sdm630", address=f"{tmp_path}/ttyUSB0")
     capacity.expect_answer(CapacitySource.METER, -1)
     [alert] = connection_alerts(capacity, meter, None).values()

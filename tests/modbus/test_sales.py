@@ -30,8 +30,7 @@ class CoarseBox(BOXES["wallbe"]):
         return super().values(table) | coarse
 
 
-def test_slices_follow_the_step_of_the_meter(tmp_path):
-    """A slice that the owner has set too small for the meter does not end the sale."""
+def test_slice_smaller_than_the_meters_resolution_does_not_end_the_sale(tmp_path):
     own = tmp_path / "coarse.toml"
     wallbe = known_map("wallbe").replace(
         "low_first = true }]", "low_first = true, scale = 100 }]", 1
@@ -43,7 +42,7 @@ def test_slices_follow_the_step_of_the_meter(tmp_path):
 
 
 @pytest.mark.parametrize("family", ["keba", "heidelberg"])
-def test_what_flows_beyond_the_order_is_not_billed(family):
+def test_energy_beyond_the_order_is_not_billed(family):
     """A slow device stops late; the buyer pays what it has ordered."""
     slow = type("Slow", (BOXES[family],), {"answer_s": 0.3})
     bench = sell(family, slow, wanted_wh=300, slice_wh=200)
@@ -59,8 +58,10 @@ GAPS_S |= {"keba": (0.5, 5.0), "heidelberg": (0.1, 0.0)}
 
 @pytest.mark.parametrize("answer_s", slow_after(1, [0.0, 0.3]))
 @pytest.mark.parametrize("family", slow_after(1, GAPS_S))
-def test_two_kilowatt_hours_by_usual_settings(family, answer_s):
-    """In slices of 200 Wh or two steps of the meter, asked no faster than the family allows."""
+def test_sale_with_default_settings_uses_small_slices_and_respects_request_rate_limits(
+    family, answer_s
+):
+    """A slice is 200 Wh, or two steps of the meter."""
     box = type("Box", (BOXES[family],), {"answer_s": answer_s})
     bench = sell(family, box, wanted_wh=2_000, slice_wh=0, limit_s=1_200)
     bench.check(risk_wh=200)
@@ -73,7 +74,7 @@ def test_two_kilowatt_hours_by_usual_settings(family, answer_s):
         assert min(gaps) >= gap_s
 
 
-def test_a_device_is_read_no_more_often_than_it_declares(monkeypatch):
+def test_device_is_polled_no_more_often_than_its_driver_declares(monkeypatch):
     """Also where its driver is a plain one that asks it each time."""
     calls = []
 

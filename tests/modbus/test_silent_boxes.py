@@ -17,8 +17,8 @@ SILENT_S = 300.0
 
 
 @pytest.mark.parametrize("restarts", [False, True], ids=["agent goes on", "agent restarts"])
-def test_a_silent_box_keeps_its_share(restarts):
-    """Its car goes on, so a neighbour gets what the connection has left, and half after that."""
+def test_offline_wallbox_still_counts_against_the_sites_power_limit(restarts):
+    """Its car keeps charging, so a neighbour gets the rest of the limit, and half afterwards."""
     sums_w, neighbour_w = {False: 0, True: 0}, {False: 0, True: 0}
 
     async def fall_silent(bench):

@@ -47,8 +47,9 @@ FLOATING = {"W": 11_040, "TotWhImp": 123_456.7, "TotWhExp": 99}
 
 @pytest.mark.parametrize("start", [40_000, 50_000, 0])
 @pytest.mark.parametrize(("model", "points"), [(201, SCALED), (204, SCALED), (211, FLOATING)])
-async def test_a_meter_is_found(start, model, points):
-    """Wherever the models begin, and whether numbers are scaled or floating."""
+async def test_meter_is_discovered_at_each_base_address_with_scaled_or_float_values(
+    start, model, points
+):
     box = SunSpecMeter(SystemClock(), start=start, model=model, **points)
     async with reading(box) as values:
         energy_wh, power_w = await values()
@@ -67,28 +68,28 @@ async def test_a_meter_is_found(start, model, points):
         (213, {"W": 11_040}),
     ],
 )
-async def test_energy_that_is_not_implemented_is_no_reading(model, points):
-    """Nothing is billed by it."""
+async def test_unimplemented_energy_register_raises_an_error(model, points):
+    """Nothing is billed from it."""
     async with reading(SunSpecMeter(SystemClock(), model=model, **points)) as values:
         with pytest.raises(DriverSilentError, match="reports no energy"):
             await values()
 
 
-async def test_power_that_is_not_implemented_is_no_reading():
+async def test_unimplemented_power_register_reads_as_none():
     """The driver calculates it from the energy."""
     points = {"TotWhImp": 5, "TotWh_SF": 3}
     async with reading(SunSpecMeter(SystemClock(), **points)) as values:
         assert await values() == (5_000, None)
 
 
-async def test_a_device_without_a_meter_is_named():
+async def test_device_without_a_meter_model_raises_a_clear_error():
     """An inverter alone has other models."""
     async with reading(SunSpecMeter(SystemClock(), model=160)) as values:
         with pytest.raises(DriverRefusedError, match="none of the SunSpec models 201, 202"):
             await values()
 
 
-async def test_a_meter_that_moves_is_found_again():
+async def test_meter_is_rediscovered_after_its_register_layout_changes():
     """Inverters have a setting for the kind of numbers."""
     box = SunSpecMeter(SystemClock(), **SCALED)
     async with reading(box) as values:
@@ -99,7 +100,7 @@ async def test_a_meter_that_moves_is_found_again():
         assert await values() == (123_457, 500)
 
 
-def test_a_sale_is_billed_by_a_coarse_meter():
+def test_sale_is_billed_correctly_with_a_meter_in_100_wh_steps():
     """Its step of 100 Wh is known only from its scale factor."""
 
     class Beside(SunSpecMeter):
@@ -118,8 +119,8 @@ def test_a_sale_is_billed_by_a_coarse_meter():
     bench.check(risk_wh=200)
 
 
-async def test_the_step_of_a_meter_is_declared():
-    """Slices follow from it, and one that is too coarse bills nobody."""
+async def test_meter_resolution_comes_from_its_scale_factor_and_1_kwh_steps_are_refused():
+    """The slices follow from it."""
     meter = SunSpecMeter(SystemClock(), TotWhImp=1_234, TotWh_SF=2)
     server = SocketBox(meter)
     await server.start()
@@ -139,8 +140,7 @@ async def test_the_step_of_a_meter_is_declared():
     ("phases", "left_w"),
     [({"WphA": 100, "WphB": 400, "WphC": -50}, 100_000 - 3 * 4_000), ({}, 100_000 - 4_500)],
 )
-async def test_a_building_is_measured(phases, left_w):
-    """Its busiest phase counts, or the total if the meter reports no phases."""
+async def test_available_power_follows_the_buildings_most_loaded_phase_or_its_total(phases, left_w):
     clock = SystemClock()
     server = SocketBox(SunSpecMeter(clock, W=450, W_SF=1, **phases))
     await server.start()

@@ -16,7 +16,7 @@ def is_accepted(ids, answer_id):
     return ids.translate(False, answer_id + BODY) == CLIENTS_ID + BODY
 
 
-def test_a_late_answer_is_skipped_from_the_start():
+def test_late_response_to_an_earlier_request_is_skipped_even_on_a_new_connection():
     ids = TransactionIds()
     first, second = send(ids), send(ids)
     assert not is_accepted(ids, first)
@@ -24,14 +24,14 @@ def test_a_late_answer_is_skipped_from_the_start():
     assert not ids.are_ignored
 
 
-def test_an_answer_for_another_program_is_skipped_if_the_device_repeats_ids():
+def test_response_with_a_foreign_transaction_id_is_skipped_if_the_device_echoes_ids():
     ids = TransactionIds()
     assert all(is_accepted(ids, send(ids)) for _ in range(10_000))
     send(ids)
     assert not is_accepted(ids, CLIENTS_ID)
 
 
-def test_any_bytes_keep_their_length():
+def test_transaction_id_translation_preserves_the_length_of_any_bytes():
     chance, ids = random.Random(1), TransactionIds()
     send(ids)
     for _ in range(2_000):

@@ -59,7 +59,7 @@ EVENTS = (restart_box, restart_box_at_once, restart_agent, lose_network)
         ("webasto_next", ReservedNextBox),
     ],
 )
-def test_a_driver_may_buy_before_plugging_in(family, box):
+def test_buying_before_plugging_in_works_at_each_wallbox(family, box):
     """The free outlet is in service."""
 
     async def plug_in_late(bench):
@@ -73,7 +73,7 @@ def test_a_driver_may_buy_before_plugging_in(family, box):
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_a_free_compact_sells_again(event):
+def test_idle_amtron_compact_sells_again_after_a_restart_or_outage(event):
     """A car that has bought nothing gets nothing meanwhile."""
 
     async def scenario(bench):
@@ -88,7 +88,7 @@ def test_a_free_compact_sells_again(event):
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_a_charging_compact_sells_again(event):
+def test_charging_amtron_compact_resumes_after_a_restart_or_outage(event):
     """The car gets the rest of its order."""
 
     async def scenario(bench):
@@ -102,7 +102,7 @@ def test_a_charging_compact_sells_again(event):
     bench.check()
 
 
-def test_a_compact_pauses_if_the_agent_fails():
+def test_amtron_compact_pauses_if_the_agent_crashes():
     """Its own setting was to go on with the last current."""
     left_w = []
 
@@ -120,7 +120,7 @@ def test_a_compact_pauses_if_the_agent_fails():
     assert left_w[1] == 0
 
 
-def test_a_stored_setting_is_written_once():
+def test_persistent_fallback_register_is_written_once_despite_reconnects():
     """A connection that is often lost does not wear out the memory of the wallbox."""
     written = []
 
@@ -139,8 +139,7 @@ def test_a_stored_setting_is_written_once():
     assert written.count(FALLBACK) == 1
 
 
-def test_an_older_compact_names_what_it_lacks():
-    """It has no register for what follows a missing heartbeat, and sells."""
+def test_older_amtron_compact_without_a_fallback_register_sells_with_a_warning():
 
     class OlderCompact(AmtronCompact):
         reads_gaps = False
@@ -158,7 +157,7 @@ def test_an_older_compact_names_what_it_lacks():
     assert "nothing stops the power if the agent fails" in str(bench.log)
 
 
-def test_a_compact_with_a_fault_is_out_of_service():
+def test_faulty_amtron_compact_sells_nothing_and_logs_the_fault():
     """Its fault has the same state as a missing heartbeat, but stays."""
 
     async def break_down(bench):
@@ -171,7 +170,7 @@ def test_a_compact_with_a_fault_is_out_of_service():
 
 
 @pytest.mark.parametrize("family", BOXES)
-async def test_a_free_outlet_may_show_minus_two_watts(family):
+async def test_idle_power_reading_of_minus_two_watts_counts_as_zero(family):
     """Meters are not exact at 0, and some registers have no sign."""
     [*_, power] = load_map(family, ChargerMap, package="charger_agent.drivers.modbus").power
     kind = {"u16": "h", "u32": "i", "i32": "i", "f32": "f"}[power.type]
@@ -192,8 +191,8 @@ async def test_a_free_outlet_may_show_minus_two_watts(family):
 
 
 @pytest.mark.parametrize("event", [restart_box, lose_network])
-def test_a_compact_may_need_its_release_to_recover(event):
-    """Nobody says that "off" ends its state 6, and evcc writes "on". No power flows meanwhile."""
+def test_amtron_compact_that_needs_the_release_flag_recovers_without_free_energy(event):
+    """No source says that "off" ends its state 6, and evcc writes "on"."""
 
     class NeedsRelease(AmtronCompact):
         def write(self, table, address, value):

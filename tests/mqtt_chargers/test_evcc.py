@@ -28,14 +28,14 @@ def sell(script=None, *, habit=None, **options):
 
 
 def test_a_session_is_delivered_and_paid():
-    """A car gets what it came for, in one session; the owner is told what nobody ends."""
+    """The owner is warned that nothing stops the power if the agent fails."""
     bench = sell()
     bench.check(risk_wh=200)
     assert len(bench.sold.ends) == 1
     assert "nothing stops the power if the agent fails" in bench.log[0][2]["event"]
 
 
-def test_a_broker_may_forbid_the_limit_of_energy(monkeypatch):
+def test_sale_works_if_the_broker_denies_the_energy_limit_topic(monkeypatch):
     """Access rules that were written for an earlier release do not name that topic."""
     publish = BrokerRefusals.publish
 
@@ -50,15 +50,14 @@ def test_a_broker_may_forbid_the_limit_of_energy(monkeypatch):
     assert len(bench.sold.ends) == 1
 
 
-def test_without_total_energy_nothing_is_sold():
+def test_nothing_is_sold_if_evcc_reports_no_total_energy():
     """Power that evcc makes up from the current is not billed."""
     bench = sell(total="false")
     assert bench.sold.paid == bench.delivered_wh == 0
     assert "evcc reports no total energy" in str(bench.log)
 
 
-def test_a_person_may_take_over():
-    """Whoever sets another mode in evcc ends the sale, and what flowed is paid."""
+def test_changing_the_mode_in_evcc_ends_the_sale_and_delivered_energy_is_paid():
 
     async def meddle(bench):
         await plug_in(bench)
@@ -71,8 +70,8 @@ def test_a_person_may_take_over():
     assert bench.charger.settings["mode"] == "pv"
 
 
-def test_a_lower_limit_counts_once_the_wallbox_has_it():
-    """The program confirms it at once, and passes it on with its next interval."""
+def test_lowered_limit_frees_site_power_only_once_the_wallbox_has_applied_it():
+    """The limit is confirmed at once, but evcc passes it on with its next interval."""
     flowed_w, free_w = [], []
 
     async def lower(bench):
@@ -104,7 +103,7 @@ class Meddler(FakeEvcc):
         await super()._run_interval()
 
 
-def test_a_current_that_another_program_has_set_is_set_again():
+def test_current_changed_by_another_program_is_restored():
     """It is noticed in evcc's next message, and the car goes on as it was sold to."""
     bench = sell(habit=Meddler)
     bench.check(risk_wh=200)
@@ -136,12 +135,12 @@ def check_one_sale(bench, *, risk_wh=INTERVAL_WH + 15):
     assert len(bench.sold.ends) == 1, bench.told()
 
 
-def test_four_loadpoints_cost_no_more_than_one():
+def test_sale_completes_in_one_session_at_an_evcc_with_four_loadpoints():
     check_one_sale(sell_slowly())
 
 
 @pytest.mark.parametrize(("event", "default_mode"), [("reboot", ""), ("crash", "pv")])
-def test_a_sale_survives_a_restart(event, default_mode):
+def test_sale_survives_a_restart_of_evcc(event, default_mode):
     async def restart(bench):
         await plug_in(bench)
         await bench.flowed(300)
@@ -151,7 +150,7 @@ def test_a_sale_survives_a_restart(event, default_mode):
     check_one_sale(bench, risk_wh=2 * INTERVAL_WH)
 
 
-def test_a_sale_survives_a_long_restart_that_resets_the_cars_count():
+def test_sale_survives_a_long_evcc_restart_that_resets_its_session_energy():
     async def restart(bench):
         await plug_in(bench)
         await bench.flowed(300)
@@ -162,11 +161,11 @@ def test_a_sale_survives_a_long_restart_that_resets_the_cars_count():
 
 
 @pytest.mark.parametrize("mode", ["pv", "off"])
-def test_a_sale_survives_the_mode_of_a_known_car(mode):
+def test_sale_survives_evcc_switching_to_a_recognised_cars_default_mode(mode):
     check_one_sale(sell_slowly(car_known_after="6", car_mode=mode, car_percent="40"))
 
 
-def test_the_default_mode_gives_nothing_away_and_blocks_no_sale():
+def test_evccs_default_pv_mode_gives_no_free_energy_and_blocks_no_sale():
     async def two_cars(bench):
         await plug_in(bench)
         await bench.flowed(400)
@@ -216,12 +215,12 @@ def test_a_current_below_the_minimum_pauses_the_sale(options):
     check_one_sale(sell_slowly(lower, **options))
 
 
-def test_a_minimum_above_the_rating_is_named_before_a_sale():
+def test_minimum_current_above_the_outlets_rating_is_logged_before_a_sale():
     bench = play("evcc", cars=(100,), limit_s=10, power_w=5_520, fake={"min_current": "10"})
     assert "lower minCurrent in evcc" in str(bench.log)
 
 
-def test_a_lower_limit_does_not_wait_for_other_loadpoints():
+def test_lowered_limit_applies_at_once_without_waiting_for_other_loadpoints():
     async def lower(bench):
         await plug_in(bench)
         await bench.flowed(100)
@@ -243,7 +242,7 @@ def test_evcc_stops_by_itself_if_the_agent_fails():
     assert bench.sold.wh <= bench.delivered_wh
 
 
-def test_the_next_buyer_does_not_pay_what_the_owner_has_charged():
+def test_next_buyer_does_not_pay_for_energy_that_the_owner_charged():
     """The buyer's car is slow, so that there would be time to bill more than it gets."""
 
     async def owner_first(bench):

@@ -18,8 +18,8 @@ def test_a_session_is_delivered_and_paid():
 
 
 @pytest.mark.parametrize("clock_off", ["25", "-25"])
-def test_limits_are_dated_by_the_chargers_clock(clock_off):
-    """They live for seconds: by another clock they would be over at once, or last too long."""
+def test_limit_expiry_uses_the_chargers_clock(clock_off):
+    """Limits last for seconds: by another clock they would be over at once, or last too long."""
     play("everest", fake={"clock_off": clock_off}).check(risk_wh=5)
 
 
@@ -30,12 +30,12 @@ class OldMeter(FakeEverest):
         return super()._dataset() | {"timestamp": "2020-01-01T00:00:00.000Z"}
 
 
-def test_a_meter_may_have_a_clock_of_its_own():
-    """EVerest ends limits by another."""
+def test_sale_works_if_the_meters_clock_was_never_set():
+    """EVerest ends limits by another clock."""
     play("everest", habit=OldMeter, has_clock=False).check(risk_wh=5)
 
 
-def test_a_cable_may_come_after_the_purchase():
+def test_car_may_be_plugged_in_after_the_purchase():
     """The token comes first then, and the session is the same one."""
 
     async def late(bench):
@@ -47,7 +47,7 @@ def test_a_cable_may_come_after_the_purchase():
     assert len(bench.sold.ends) == 1
 
 
-def test_a_fault_that_passes_ends_no_sale():
+def test_transient_fault_does_not_end_the_sale():
     """EVerest pauses the transaction, and goes on by itself."""
 
     async def stumble(bench):
@@ -62,7 +62,7 @@ def test_a_fault_that_passes_ends_no_sale():
     assert len(bench.sold.ends) == 1
 
 
-def test_a_car_goes_on_after_a_restart_of_the_agent():
+def test_charge_resumes_after_an_agent_restart():
     """EVerest's transaction is the same: the car could begin no other before it was unplugged."""
 
     async def restart(bench):
@@ -74,8 +74,8 @@ def test_a_car_goes_on_after_a_restart_of_the_agent():
 
 
 @pytest.mark.parametrize("is_same_car", [True, False])
-def test_another_payer_takes_over(monkeypatch, is_same_car):
-    """The first may be a stranger who pays little, and EVerest starts only once for a cable."""
+def test_second_payer_can_charge_and_no_energy_flows_between_the_sales(monkeypatch, is_same_car):
+    """The first payer may pay very little, and EVerest starts only once for each plug-in."""
 
     async def between_the_sales(bench):
         await plug_in(bench)
@@ -93,8 +93,8 @@ def test_another_payer_takes_over(monkeypatch, is_same_car):
     assert len(bench.sold.ends) == 2
 
 
-def test_a_slow_network_delays_and_loses_nothing():
-    """A second on the way, both ways, and limits that live for ten."""
+def test_sale_completes_over_a_slow_network():
+    """Messages take a second, and limits last for ten."""
 
     class Slow(FakeEverest):
         """All that it says arrives later."""
@@ -106,8 +106,8 @@ def test_a_slow_network_delays_and_loses_nothing():
     play("everest", habit=Slow, wanted_wh=300, slice_wh=250).check(risk_wh=15)
 
 
-def test_no_transaction_goes_on_whose_sale_is_over():
-    """A car that only seemed to leave charges no longer on a token of ours."""
+def test_no_unpaid_energy_flows_after_a_car_only_seemed_to_leave():
+    """Its transaction does not continue with the site's token."""
 
     async def seem_to_leave(bench):
         await plug_in(bench)

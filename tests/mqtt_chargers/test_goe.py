@@ -18,7 +18,7 @@ def test_a_session_is_delivered_and_paid():
     assert not bench.log
 
 
-def test_whoever_charges_by_card_counts_in_the_power_of_the_site():
+def test_charge_started_by_rfid_card_counts_against_the_sites_power():
     """The site has sold nothing there, and other outlets must not get that power as well."""
     seen = []
 
@@ -90,7 +90,7 @@ class SwitchingPhases(FakeGoe):
     ],
     ids=["idle", "complete", "begins again", "waits on"],
 )
-def test_a_change_of_phases_ends_no_sale(habits):
+def test_phase_switching_does_not_end_the_sale(habits):
     """The car is still there, and goes on when the charger does."""
     bench = play("goe", habit=type("Switching", (SwitchingPhases,), habits))
     bench.check(risk_wh=10)
@@ -99,8 +99,8 @@ def test_a_change_of_phases_ends_no_sale(habits):
 
 @pytest.mark.parametrize("after_s", [3, 25])
 @pytest.mark.parametrize("habits", [{}, {"forgets": True}])
-def test_a_cable_that_is_pulled_after_a_change_of_phases_ends_the_sale(habits, after_s):
-    """Whoever comes next, if only seconds later, has bought nothing."""
+def test_unplugging_after_a_phase_switch_ends_the_sale(habits, after_s):
+    """The next car has bought nothing, even if it comes only seconds later."""
 
     async def swap(bench):
         await plug_in(bench)
@@ -173,8 +173,8 @@ NOTICED_WH = 13
 @pytest.mark.parametrize(
     "habit", [ResettingRegister, LateTotal, SmallTotal, CoarseTotal, StuckRegister]
 )
-def test_one_right_register_is_enough(habit):
-    """It has two, and firmware has spoilt each: what either counts is sold, once."""
+def test_energy_is_billed_correctly_if_one_of_the_two_registers_is_faulty(habit):
+    """Firmware versions have broken each of them."""
     bench = play("goe", habit=habit)
     bench.check(risk_wh=15)
     assert bench.delivered_wh - bench.sold.wh <= NOTICED_WH, bench.told()
@@ -187,13 +187,13 @@ class ForcedInVain(FakeGoe):
         return "success" if key == "frc" else super()._write(key, payload)
 
 
-def test_a_stop_that_is_ignored_costs_less_than_a_slice():
-    """Its energy limit ends what it does not end when it is told."""
+def test_ignored_stop_command_costs_less_than_a_slice():
+    """The charger's energy limit ends the charge instead."""
     play("goe", habit=ForcedInVain).check(risk_wh=25)
 
 
-def test_a_charger_that_hears_no_commands_any_more_is_left():
-    """After a restart of the broker it tells all and obeys nothing (issue 315): a slice at most."""
+def test_charger_that_ignores_commands_after_a_broker_restart_costs_at_most_a_slice():
+    """It still publishes its state (issue 315)."""
 
     class Deaf(FakeGoe):
         """It hears what it is told over its first connection alone."""
@@ -219,8 +219,7 @@ def test_a_charger_that_hears_no_commands_any_more_is_left():
     play("goe", restart, habit=Deaf, limit_s=1_000.0).check(wanted_wh=40)
 
 
-def test_its_owner_may_change_its_logic():
-    """Whoever sets it to eco in the app while a car charges has sold that already."""
+def test_switching_to_eco_mode_in_the_app_does_not_stall_a_running_sale():
 
     class Eco(FakeGoe):
         """It waits for cheap energy while `lmo` is 4."""
@@ -238,7 +237,7 @@ def test_its_owner_may_change_its_logic():
     play("goe", change, habit=Eco).check(risk_wh=15)
 
 
-def test_its_owner_may_end_a_sale_in_the_app():
+def test_switching_off_in_the_app_ends_and_settles_the_sale():
     """The site switches by the same key, so it leaves that key alone while a car charges."""
     states = []
 

@@ -28,7 +28,7 @@ def stop_late(bench):
     outlet.switch = switch_late
 
 
-def test_a_stranger_pays_nothing_for_the_car_before():
+def test_next_buyer_does_not_pay_for_the_previous_cars_overrun_energy():
     """The second car is slow, so that there would be time to bill more than it gets."""
 
     async def scenario(bench):
@@ -59,7 +59,7 @@ def scenario_of_orders(*arguments, **options):
     return msgspec.convert(scenario, type(site_scenario(*arguments, **options)))
 
 
-def test_tiny_orders_bring_no_free_energy():
+def test_many_tiny_orders_do_not_accumulate_free_overrun_energy():
     async def scenario(bench):
         stop_late(bench)
         await site.plug_in(bench)

@@ -14,8 +14,8 @@ async def in_session(bench):
 
 
 @KINDS
-def test_a_broker_that_restarts_and_forgets_ends_no_sale(kind):
-    """What was retained is gone, and neither limits nor pauses are heard meanwhile."""
+def test_broker_restart_that_loses_retained_messages_does_not_end_the_sale(kind):
+    """No limit or pause reaches the charger meanwhile."""
 
     async def restart(bench):
         await in_session(bench)
@@ -30,8 +30,8 @@ def test_a_broker_that_restarts_and_forgets_ends_no_sale(kind):
 
 
 @KINDS
-def test_an_unstable_network_costs_less_than_a_slice(kind):
-    """The charger is away for two seconds, again and again."""
+def test_repeated_short_disconnects_leave_less_than_a_slice_unpaid(kind):
+    """The charger is offline for two seconds, again and again."""
 
     async def flap(bench):
         await in_session(bench)
@@ -45,8 +45,7 @@ def test_an_unstable_network_costs_less_than_a_slice(kind):
 
 
 @KINDS
-def test_the_next_car_comes_unheard(kind):
-    """The first leaves while nobody hears the charger: each pays what it has got."""
+def test_car_swap_while_the_charger_is_offline_bills_only_delivered_energy(kind):
 
     async def swap(bench):
         await in_session(bench)
@@ -60,7 +59,7 @@ def test_the_next_car_comes_unheard(kind):
 
 
 @pytest.mark.parametrize("is_power_cut", [False, True])
-def test_an_everest_goes_on_after_a_long_outage(is_power_cut):
+def test_everest_sale_completes_after_a_long_outage_or_power_cut(is_power_cut):
     """After a power cut, its car has a new session, which is no sign of another car."""
 
     async def stay_away(bench):

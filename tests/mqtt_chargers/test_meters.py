@@ -137,15 +137,15 @@ def changed(dataset, change):
         ],
     ),
 )
-def test_a_meters_habit_ends_no_sale(habit):
-    """One session, whole, and paid but for a few steps of its register."""
+def test_meter_quirks_do_not_end_the_sale(habit):
+    """The sale is one session, and is paid except for a few steps of the register."""
     bench = play(habit.kind, habit=habit)
     bench.check(risk_wh=15)
     assert len(bench.sold.ends) == 1
 
 
 @pytest.mark.parametrize("kind", ["goe", "openevse", "everest"])
-def test_a_charger_that_boots_again_and_again_is_paid(kind):
+def test_energy_is_paid_although_the_charger_reboots_repeatedly(kind):
     """What has flowed is sold, whether the sale survives it or not (OpenEVSE issue 782)."""
 
     async def boot(bench):
@@ -164,8 +164,8 @@ class DeadMeter(FakeEverest):
         return changed(super()._dataset(), lambda _: 0.0) | {"power_W": {"total": 0}}
 
 
-def test_a_dead_meter_is_reported_to_the_buyer():
-    """The charger says that the car charges, and does so until this buyer gives up."""
+def test_meter_that_does_not_count_is_reported_to_the_buyer():
+    """The charger reports that the car charges, until the buyer gives up."""
     bench = play("everest", habit=DeadMeter, limit_s=900)
     assert bench.alive
     assert bench.sold.ends[0][1:] == (0, "the charger's meter is not counting")

@@ -31,8 +31,7 @@ class BusyController(FakeOpenEvse):
             await super()._answer_rapi(command)
 
 
-def test_a_question_without_an_answer_is_asked_again():
-    """No sale ends for a busy controller."""
+def test_sale_completes_although_a_busy_controller_leaves_requests_unanswered():
     play("openevse", habit=BusyController).check(risk_wh=10)
 
 
@@ -56,7 +55,7 @@ class SharedController(FakeOpenEvse):
             asking.cancel()
 
 
-def test_answers_to_others_are_left_alone():
+def test_replies_to_other_clients_requests_are_ignored():
     """Currents, temperatures and limits are neither states nor energy."""
     play("openevse", habit=SharedController).check(risk_wh=5)
 
@@ -77,7 +76,7 @@ class RestartedController(FakeOpenEvse):
         await self.link.publish(f"{self._setup.name}/rapi/out", answer)
 
 
-def test_a_register_may_begin_anew():
+def test_energy_register_reset_mid_session_is_billed_in_one_sale():
     """Both parts are billed, in one session."""
     bench = play("openevse", habit=RestartedController)
     bench.check(risk_wh=10)
@@ -94,13 +93,13 @@ class SlowNetwork(FakeOpenEvse):
         self.link.publish = delayed(self.link, setup.clock, self.late_s)
 
 
-def test_a_slow_network_delays_and_loses_nothing():
+def test_sale_completes_over_a_slow_network():
     """An energy limit that was reached meanwhile is lifted, and the car goes on."""
     play("openevse", habit=SlowNetwork, wanted_wh=300, slice_wh=250).check(risk_wh=10)
 
 
-def test_a_cable_may_come_after_the_purchase():
-    """Whoever buys from the driver's seat plugs in half a minute later."""
+def test_car_may_be_plugged_in_after_the_purchase():
+    """The driver buys from the seat, and plugs in half a minute later."""
 
     async def late(bench):
         await bench.clock.sleep(25)
@@ -122,8 +121,8 @@ def test_a_car_that_never_plugs_in_pays_nothing():
     assert bench.sold.ends[0][2] == "no cable was plugged in within 60 s"
 
 
-def test_another_program_may_claim_too():
-    """Home Assistant puts it to sleep on the same topic: it is told once more."""
+def test_charge_resumes_after_another_program_overrides_the_claim():
+    """Home Assistant disables the charger on the same topic, so the claim is sent again."""
 
     async def meddle(bench):
         await plug_in(bench)
@@ -135,8 +134,8 @@ def test_another_program_may_claim_too():
     play("openevse", meddle).check(risk_wh=5)
 
 
-def test_a_car_on_one_phase_leaves_the_building_no_more():
-    """It draws a third of what the charger counts: the rest of the connection is the building's."""
+def test_single_phase_car_counts_as_a_third_of_the_chargers_reported_power():
+    """The rest of the connection's load is the building's."""
     drawn_w = []
 
     async def watch(bench):

@@ -9,7 +9,7 @@ WANTED_WH, RISK_WH = 800, 100
 
 
 @pytest.mark.parametrize("kind", ["goe", "openevse"])
-def test_a_silent_charger_only_pauses_its_charge(kind):
+def test_charger_going_offline_only_pauses_the_sale(kind):
     async def scenario(bench):
         await bench.clock.sleep(4)
         await bench.plug()
@@ -23,7 +23,7 @@ def test_a_silent_charger_only_pauses_its_charge(kind):
     assert [state for state, *_ in bench.sold.ends] == ["settled"], bench.told()
 
 
-def test_no_buyer_pays_for_a_car_that_came_while_the_charger_was_silent():
+def test_buyer_does_not_pay_for_a_car_swapped_in_while_the_charger_was_offline():
     async def scenario(bench):
         await bench.clock.sleep(4)
         await bench.plug()
@@ -40,7 +40,7 @@ def test_no_buyer_pays_for_a_car_that_came_while_the_charger_was_silent():
     assert 0 < first_wh <= bench.left_wh, bench.told()
 
 
-def test_a_car_that_stops_drawing_pays_what_it_got():
+def test_car_that_stops_drawing_power_pays_for_the_delivered_energy():
     """The site does not blame itself for the missing power, so the first slice is not free."""
 
     async def scenario(bench):
@@ -54,7 +54,7 @@ def test_a_car_that_stops_drawing_pays_what_it_got():
     assert "delivered nothing" not in reason, bench.told()
 
 
-def test_evcc_without_its_broker_is_not_blamed_for_its_meter():
+def test_evcc_losing_its_broker_does_not_end_the_sale_as_a_meter_fault():
     """Its wallbox goes on, and the energy is billed when evcc is back."""
 
     async def scenario(bench):

@@ -30,8 +30,10 @@ NOTICED_S = 120.0
     ],
     ids=["openevse", "goe", "everest", "evcc", "modbus", "ocpp1.6", "ocpp2.0.1"],
 )
-def test_four_places_name_the_same_cause(kind, cause):
-    """One alert says what to do about it, and nothing counts as taken."""
+def test_dashboard_status_metrics_and_refusal_give_the_same_cause_for_an_offline_charger(
+    kind, cause
+):
+    """One alert gives the remedy, and no outlet counts as occupied."""
     found = {}
 
     async def switch_off(bench):

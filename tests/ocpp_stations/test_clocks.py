@@ -23,10 +23,10 @@ class NoContext(ChargePoint):
 
 
 @pytest.mark.parametrize("hours", [2, -2])
-def test_local_time_called_utc(hours):
-    """A clock shows local time and says it is UTC; nothing that it is told sets it.
+def test_sale_works_if_the_station_reports_local_time_as_utc(hours):
+    """The site cannot set that clock.
 
-    steve-community/steve issue 136, Growatt (evcc-io/evcc issue 10399).
+    See steve-community/steve issue 136, and Growatt in evcc-io/evcc issue 10399.
     """
 
     class Local(NoContext):
@@ -38,7 +38,7 @@ def test_local_time_called_utc(hours):
 
 
 @pytest.mark.parametrize("seconds", [10, -10, -3])
-def test_a_clock_some_seconds_off(seconds):
+def test_ocpp16_clock_a_few_seconds_off_does_not_interrupt_the_power(seconds):
     """A clock that is set once a day is seconds off, which 1.6 allows.
 
     Some put the start of each schedule into the past for it (evcc-io/evcc pull request 16430).
@@ -55,7 +55,7 @@ def test_a_clock_some_seconds_off(seconds):
 
 
 @pytest.mark.parametrize("seconds", [10, -10])
-def test_a_clock_of_201_some_seconds_off(seconds):
+def test_sale_works_if_an_ocpp201_clock_is_a_few_seconds_off(seconds):
     """In 2.0.1 each message shows the clock."""
 
     class Off(ChargingStation):
@@ -68,7 +68,7 @@ def test_a_clock_of_201_some_seconds_off(seconds):
 
 @pytest.mark.parametrize("kind", [ChargePoint, ChargingStation])
 @pytest.mark.parametrize("seconds", [3600, -90])
-def test_a_clock_that_is_set_while_a_car_charges(kind, seconds):
+def test_sale_works_if_the_stations_clock_is_corrected_mid_charge(kind, seconds):
     """It was wrong until a heartbeat has set it, in mid-session (1.6, 4.6)."""
 
     class Wrong(kind):
@@ -118,8 +118,8 @@ class TakesNoDate(ChargePoint):
 
 
 @pytest.mark.parametrize("kind", [MeterClock, SlowMeterClock, ReadsLocal, TakesNoDate])
-def test_a_limit_reaches_whoever_reads_dates_otherwise(kind):
-    """Where nothing flows though it may, the limit is told without that date."""
+def test_sale_works_at_stations_that_misread_or_reject_schedule_dates(kind):
+    """If no power flows although it may, the limit is sent again without a date."""
     bench = play(kind)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1

@@ -38,7 +38,7 @@ class FastCharger(ChargePoint):
     ("units", "volts", "watts"),
     [("Current,Power", 800, True), ("Current,Power", 800, False), ("Current", 400, False)],
 )
-def test_the_car_gets_the_power_of_the_site_and_no_more(units, volts, watts):
+def test_dc_charger_delivers_up_to_the_site_limit_and_no_more(units, volts, watts):
     class Fast(FastCharger):
         configuration = ChargePoint.configuration | {
             "ChargingScheduleAllowedChargingRateUnit": units

@@ -60,7 +60,7 @@ async def heartbeat(url, *, subprotocols=("ocpp1.6",), **options):
         "/CP1/CP1",
     ],
 )
-async def test_an_address_that_can_mean_one_station_is_its_own(path):
+async def test_station_is_recognised_despite_extra_slashes_case_or_encoding_in_its_url(path):
     """A slash too many, small letters, or a name that the station adds to its address again.
 
     lbbrhzn/ocpp issues 442 and 1414; 2.0.1, Part 4, 4.1: an identity knows no case.
@@ -70,14 +70,13 @@ async def test_an_address_that_can_mean_one_station_is_its_own(path):
 
 
 @pytest.mark.parametrize("offered", [["ocpp1.5", "ocpp1.6"], ["ocpp2.0.1", "ocpp1.6"]])
-async def test_one_version_in_common_is_enough(offered):
-    """A station offers all that it speaks."""
+async def test_station_offering_several_ocpp_versions_connects_with_the_common_one(offered):
     async with endpoint() as url:
         assert (await heartbeat(f"{url}/CP1", subprotocols=offered))[0] == 3
 
 
 @pytest.mark.parametrize("secret", [KEY.encode(), bytes.fromhex(KEY)], ids=["digits", "bytes"])
-async def test_a_key_is_sent_as_digits_or_bytes(secret):
+async def test_basic_auth_key_is_accepted_as_hex_digits_or_raw_bytes(secret):
     """OCA test case TC_085: HTTP Basic of security profile 1."""
     coded = base64.b64encode(b"CP1:" + secret).decode()
     async with endpoint(password=KEY) as url:
@@ -111,7 +110,7 @@ def certified(tmp_path_factory):
         "AES256-GCM-SHA384",
     ],
 )
-async def test_the_suites_that_stations_may_have_alone_are_taken(suite, certified):
+async def test_station_can_connect_with_only_one_of_the_mandatory_cipher_suites(suite, certified):
     """Those that a central system SHALL support (security whitepaper, A00.FR.317 and 318)."""
     client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     client.check_hostname, client.verify_mode = False, ssl.CERT_NONE

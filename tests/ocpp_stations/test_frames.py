@@ -101,8 +101,8 @@ class Again(ChargePoint):
 @pytest.mark.parametrize(
     "kind", [CommaTooMany, NulInTexts, NulBehind, MarkBefore, Binary, Numbers, NoPayload, Again]
 )
-def test_a_frame_is_read_as_it_is_meant(kind):
-    """The session is one, and whole."""
+def test_sale_works_despite_slightly_malformed_frames(kind):
+    """The sale is one complete session."""
     bench = play(kind)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1

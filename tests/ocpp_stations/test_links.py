@@ -22,8 +22,8 @@ async def in_session(bench, after_s=10.0):
 
 
 @KINDS
-def test_a_lost_line_is_taken_up_again(kind):
-    """The station charges on by its limits, and calls again after some seconds."""
+def test_sale_continues_after_the_station_reconnects(kind):
+    """The station keeps charging within its limits, and reconnects after some seconds."""
 
     async def cut(bench):
         await in_session(bench)
@@ -70,8 +70,8 @@ class StartsAgain(ChargePoint):
             transaction.id = answer["transactionId"]
 
 
-def test_a_start_told_twice_is_one_transaction():
-    """It gets the same id, and is paid once."""
+def test_repeated_start_transaction_is_billed_once():
+    """It gets the same transaction id."""
 
     async def cut(bench):
         await in_session(bench)
@@ -88,14 +88,14 @@ class QueuedStart(ChargePoint):
         await super().start(plug, tag)
 
 
-def test_a_start_from_the_queue_begins_the_session():
+def test_start_transaction_queued_offline_still_begins_the_session():
     """What flowed meanwhile is paid."""
     play(QueuedStart).check()
 
 
 @KINDS
-def test_what_flowed_before_a_power_cut_is_paid(kind):
-    """Half a minute later the station boots and tells the end, PowerLoss (TC_032_1)."""
+def test_energy_delivered_before_a_power_cut_is_paid(kind):
+    """The station then boots and reports the end with the reason PowerLoss (TC_032_1)."""
 
     async def cut(bench):
         await in_session(bench, 12)
@@ -105,8 +105,8 @@ def test_what_flowed_before_a_power_cut_is_paid(kind):
 
 
 @KINDS
-def test_a_transaction_may_be_lost_with_the_power(kind):
-    """The station boots and never tells its end: what was heard is paid, and the car goes on."""
+def test_sale_continues_if_the_station_forgets_its_transaction_in_a_power_cut(kind):
+    """The station boots and never reports the end; the reported energy is paid."""
 
     async def forget(bench):
         await in_session(bench, 12)
@@ -129,8 +129,7 @@ class BootsOften(ChargePoint):
         await super().greet(is_boot=True)
 
 
-def test_a_boot_is_no_end():
-    """The transaction goes on, so the session does."""
+def test_boot_notification_during_a_transaction_does_not_end_the_session():
 
     async def cut(bench):
         for _ in range(2):
@@ -142,8 +141,8 @@ def test_a_boot_is_no_end():
 
 
 @pytest.mark.parametrize("kind", [FromZero, ZeroStop])
-def test_a_restarted_agent_survives_what_its_meter_says(kind):
-    """The notes that it has kept of an odd station harm no later session."""
+def test_agent_restart_causes_no_misbilling_at_stations_with_meter_quirks(kind):
+    """The state that it has saved about such a station harms no later session."""
 
     async def restart(bench):
         await in_session(bench)
@@ -171,8 +170,7 @@ class ReplaysValues(ChargePoint):
 
 
 @pytest.mark.parametrize("kind", [Replays, ReplaysValues])
-def test_old_values_come_again(kind):
-    """A register of before is no meter that falls."""
+def test_replayed_old_meter_values_are_not_taken_for_a_falling_meter(kind):
 
     async def cut(bench):
         await in_session(bench, 15)
@@ -191,7 +189,7 @@ class FromZeroAfterBoot(ChargePoint):
         await super().boot()
 
 
-def test_a_meter_may_begin_anew_with_a_boot():
+def test_meter_reset_by_a_station_reboot_causes_no_misbilling():
     """The station boots while it charges on: what flowed before and after is paid, or it ends."""
 
     async def boot(bench):
@@ -202,8 +200,8 @@ def test_a_meter_may_begin_anew_with_a_boot():
 
 
 @KINDS
-def test_a_line_that_is_lost_again_and_again(kind):
-    """A bad mobile network: ten seconds here, five away."""
+def test_sale_completes_although_the_connection_drops_repeatedly(kind):
+    """A bad mobile network: ten seconds online, five offline."""
 
     async def flicker(bench):
         await in_session(bench, 0)
@@ -215,8 +213,8 @@ def test_a_line_that_is_lost_again_and_again(kind):
     play(kind, flicker, slice_wh=200).check()
 
 
-def test_power_is_not_counted_while_the_line_is_lost():
-    """Its limit dies meanwhile, so less has flowed than its power before and after would mean."""
+def test_energy_is_not_extrapolated_from_power_while_the_station_is_offline():
+    """Its limit expires meanwhile, so less has flowed than its power before and after suggests."""
 
     async def go_away(bench):
         await bench.until(lambda: bench.plug.delivered_wh > 40)
@@ -227,7 +225,7 @@ def test_power_is_not_counted_while_the_line_is_lost():
     assert len(bench.sold["odd"].ends) == 1
 
 
-def test_a_station_may_be_away_for_a_minute():
+def test_sale_survives_a_one_minute_station_outage():
     """A router or modem that restarts ends no session, and what its limit let flow is paid."""
 
     async def cut(bench):

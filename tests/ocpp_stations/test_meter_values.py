@@ -39,8 +39,7 @@ class BeginRegister(ChargePoint):
         return [*super().sampled(plug, context), begin]
 
 
-def test_the_register_of_now_counts():
-    """A value that tells of the transaction's begin is history."""
+def test_transaction_begin_reading_beside_the_current_one_is_ignored():
     play(BeginRegister).check()
 
 
@@ -68,13 +67,13 @@ class SessionRegister(ChargePoint):
         return said
 
 
-def test_a_main_meter_is_told_from_a_session():
-    """Values without a transaction's id that can not be the session's are not taken for it."""
+def test_main_meter_values_are_not_mixed_up_with_session_values():
+    """Values without a transaction id are ignored if they cannot be the session's."""
     play(SessionRegister, neighbour=ChargePoint).check()
 
 
-def test_values_that_count_from_zero_are_understood():
-    """A session register under a life-time start is no broken meter."""
+def test_session_relative_meter_values_after_a_lifetime_meter_start_are_billed():
+    """They do not mean that the meter is broken."""
     play(FromZero, neighbour=ChargePoint).check()
 
 
@@ -89,8 +88,7 @@ class Hertz(ChargePoint):
         return [*super().sampled(plug, context), hertz]
 
 
-def test_an_unknown_unit_costs_one_value():
-    """What stands beside the odd value counts."""
+def test_value_with_an_unknown_unit_is_skipped_and_the_others_count():
     play(Hertz).check()
 
 
@@ -102,12 +100,11 @@ class NoList(ChargePoint):
         return said | {"meterValue": said["meterValue"][0]}
 
 
-def test_one_value_without_a_list_is_a_list_of_one():
-    """What can only mean one thing is taken so."""
+def test_single_value_sent_without_a_list_is_accepted():
     play(NoList).check()
 
 
-def test_values_without_a_transaction_are_the_running_ones():
+def test_meter_values_without_a_transaction_id_count_for_the_running_transaction():
     """The field is optional."""
     play(NoTransaction).check()
 
@@ -122,7 +119,7 @@ class ZeroOnce(ChargePoint):
         return 0 if self.values_reported == 8 else super().register(plug)
 
 
-def test_one_odd_value_is_left_out():
+def test_single_zero_reading_is_ignored():
     """The next value is right again, and the session goes on."""
     play(ZeroOnce, neighbour=ChargePoint).check()
 
@@ -137,15 +134,15 @@ class Kilo(ChargePoint):
         return super().register(plug) // 1000
 
 
-def test_a_register_in_misnamed_kilowatt_hours_ends_no_sale():
+def test_register_in_kwh_mislabelled_as_wh_does_not_end_the_sale():
     """It seems dead until its first step shows its unit."""
     bench = play(Kilo, wanted_wh=2_000, limit_s=600)
     assert len(bench.sold["odd"].ends) == 1
     assert 1_000 <= bench.sold["odd"].wh <= bench.plug.delivered_wh + ROUNDING_WH
 
 
-def test_a_value_a_minute_is_no_silence():
-    """The session goes on, and is one; a slice is what flows in a minute, as it is by default."""
+def test_one_meter_value_per_minute_does_not_end_the_session():
+    """A slice is a minute's energy, as by default."""
     bench = play(Minute, slice_wh=367, limit_s=400)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1
@@ -160,14 +157,14 @@ class MinuteWatts(Minute):
 
 
 @pytest.mark.parametrize("kind", [Minute, MinuteWatts])
-def test_payment_does_not_throttle(kind):
+def test_slices_smaller_than_the_meter_interval_do_not_throttle_the_car(kind):
     """Three slices flow between two values, and the car still gets full power."""
     bench = play(kind, wanted_wh=500, slice_wh=40, limit_s=400)
     bench.check()
     assert bench.plug.ended_at_s - bench.plug.began_at_s < 1.02 * 500 * 3_600 / kind.car_w
 
 
-def test_a_car_that_vanishes_between_two_values_costs_a_slice_and_an_interval():
+def test_buyer_that_crashes_costs_at_most_a_slice_plus_one_meter_interval():
     """The power pauses five seconds after a value has shown that a slice is unpaid."""
 
     async def vanish(bench):
@@ -180,8 +177,7 @@ def test_a_car_that_vanishes_between_two_values_costs_a_slice_and_an_interval():
     assert bench.plug.delivered_wh <= bench.slice_wh + Minute.car_w * 65 / 3_600
 
 
-def test_a_stop_below_its_start_leaves_the_last_value():
-    """What was heard before is billed."""
+def test_meter_stop_below_meter_start_bills_the_last_valid_reading():
     play(ZeroStop, neighbour=ChargePoint).check(wanted_wh=150)
 
 
@@ -212,13 +208,11 @@ class MeasuresNothing(ChargingStation):
         return said
 
 
-def test_a_station_is_told_what_to_measure():
-    """What is billed is asked for."""
+def test_station_that_sends_no_meter_values_by_default_is_configured_to_send_them():
     play(MeasuresNothing).check()
 
 
-def test_a_start_needs_no_value():
-    """The first reading that comes is where the session begins."""
+def test_start_without_a_meter_value_uses_the_first_reading():
     play(NoFirstValue).check()
 
 
@@ -316,8 +310,7 @@ class HundredSteps(ChargePoint):
         HundredSteps,
     ],
 )
-def test_the_session_register_is_found_among_others(kind):
-    """Whatever stands beside it, or however it is written."""
+def test_energy_register_is_found_among_other_measurands_phases_and_units(kind):
     bench = play(kind, wanted_wh=400, slice_wh=200)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1
@@ -333,8 +326,8 @@ class NotReady(ChargePoint):
         return super().start_payload(plug, tag) | {"meterStart": 0}
 
 
-def test_a_meter_that_is_late_sells_no_life_time():
-    """The first value that can be is where the session begins, not a thousand kilowatt-hours."""
+def test_meter_reading_zero_at_the_start_does_not_bill_its_lifetime_total():
+    """The session begins with the first plausible value."""
     play(NotReady, neighbour=ChargePoint).check()
 
 
@@ -345,13 +338,12 @@ class Frozen(ChargePoint):
         return min(super().register(plug), int(plug.began_wh) + 100)
 
 
-def test_a_register_that_stops_ends_the_session():
-    """The order is complete by the reported power, and paid."""
+def test_session_with_a_frozen_register_ends_by_the_reported_power_and_is_paid():
     bench = play(Frozen)
     bench.check(wanted_wh=90)
 
 
-def test_whole_kilowatt_hours_are_no_surprise():
+def test_meter_with_whole_kwh_readings_leaves_at_most_a_slice_unpaid():
     """Start and stop are in Wh, so all is paid, or no more flows than a slice."""
     play(WholeKilowattHours, wanted_wh=400, slice_wh=200).check(wanted_wh=0)
 
@@ -363,8 +355,7 @@ class StopAsStart(ChargePoint):
         return super().stop_payload(plug, reason) | {"meterStop": int(plug.began_wh)}
 
 
-def test_a_stop_like_its_start_leaves_the_last_value():
-    """What the meter has shown in between has flowed."""
+def test_meter_stop_equal_to_meter_start_bills_the_last_valid_reading():
     play(StopAsStart, neighbour=ChargePoint).check(wanted_wh=150)
 
 
@@ -398,7 +389,7 @@ class Dead201(ChargingStation):
 
 
 @pytest.mark.parametrize("kind", slow_after(3, [DiesLater, Dead201, KiloAlone, Dead]))
-def test_a_dead_register_is_reported_to_the_buyer_and_nothing_is_estimated(kind):
+def test_register_that_stops_counting_is_reported_to_the_buyer_and_not_estimated(kind):
     """The charge goes on until this buyer gives up."""
     bench = play(kind, wanted_wh=9_000, limit_s=1_200)
     _, sold_wh, reason = bench.sold["odd"].ends[0]
@@ -423,7 +414,7 @@ class BeginsLate(ChargePoint):
         plug.car_w = 11_000
 
 
-def test_a_car_may_begin_late():
+def test_car_that_starts_drawing_power_late_does_not_end_the_sale():
     """A station that reports charging is believed for two minutes."""
     bench = play(BeginsLate, slice_wh=200)
     bench.check()
@@ -441,8 +432,7 @@ class Thousandths(ChargePoint):
         return [register | {"value": f"{plug.register_wh / 1000:.3f}"}, *others]
 
 
-def test_power_tells_in_what_a_register_counts():
-    """A thousandth of what flows is a kilowatt-hour that is called Wh."""
+def test_reported_power_reveals_a_kwh_register_mislabelled_as_wh():
     play(Thousandths).check(wanted_wh=180)
 
 
@@ -481,8 +471,7 @@ class NeverCounts(ChargingStation):
 
 
 @pytest.mark.parametrize("kind", [NewestFirst, OtherId, StationAlone, NeverCounts])
-def test_values_are_taken_for_what_they_can_only_be(kind):
-    """Whatever their order and names say."""
+def test_sale_works_with_reordered_meter_values_or_wrong_ids_in_them(kind):
     bench = play(kind)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1
@@ -536,7 +525,7 @@ class FallsSilent(ChargePoint):
 
 
 @pytest.mark.parametrize("kind", slow_after(1, [OnePhase, DiesWhole, DeadAndZero]))
-def test_a_register_that_counts_too_little_ends_no_sale(kind):
+def test_register_that_undercounts_does_not_end_the_sale(kind):
     """Only the register is billed. If it has stopped at a round value, the alert comes later."""
     bench = play(kind, wanted_wh=4_000, limit_s=280)
     assert bench.plug.delivered_wh > 4 * MINUTE_WH
@@ -546,7 +535,7 @@ def test_a_register_that_counts_too_little_ends_no_sale(kind):
         assert "have the meter and its units checked" in bench.backend.overview.faults["odd"]
 
 
-def test_a_meter_that_sends_no_more_values_costs_three_minutes_at_most():
+def test_meter_that_stops_reporting_leaves_at_most_three_minutes_of_energy_unpaid():
     bench = play(FallsSilent, wanted_wh=400, limit_s=280)
     assert bench.plug.delivered_wh - bench.sold["odd"].wh <= 3 * MINUTE_WH
 
@@ -595,8 +584,7 @@ class TwicePower(ChargePoint):
 
 
 @pytest.mark.parametrize("kind", [BelowZero, PassesTheEnd, BeginAlone, NoNumber, TwicePower])
-def test_what_can_be_understood_is_sold(kind):
-    """One session, whole."""
+def test_sale_works_despite_overflowing_nan_or_mislabelled_meter_values(kind):
     bench = play(kind)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1
@@ -621,15 +609,15 @@ class Late201(ChargingStation):
 
 
 @pytest.mark.parametrize("kind", [LateRegister, LateAlone, Late201])
-def test_a_register_may_tell_all_some_seconds_late(kind):
-    """What it has not told yet is known by power, or read after the end; the stop is late."""
+def test_sale_works_with_a_register_that_lags_by_seconds(kind):
+    """The missing energy is known from the power, or read after the end; the stop is late."""
     bench = play(kind)
     bench.check(risk_wh=MINUTE_WH / 4)
     assert len(bench.sold["odd"].ends) == 1
 
 
-def test_a_car_that_begins_late_gets_full_power():
-    """Its station says that it rests, and is believed."""
+def test_car_that_starts_drawing_power_late_gets_full_power():
+    """Its station reports SuspendedEV until then."""
 
     class Sleeper(ChargePoint):
         """The car wakes up after 25 seconds."""
@@ -664,7 +652,7 @@ class KilowattHours(ChargePoint):
         return super().register(plug) // 1_000 * 1_000
 
 
-def test_slices_follow_a_coarse_register():
+def test_slices_grow_to_fit_a_meter_with_1_kwh_steps():
     """Without that, each sale ends before the register has moved once.
 
     Two steps are at risk, and what flows until the station has stopped.

@@ -24,18 +24,17 @@ class FewKeys(ChargePoint):
         return await super().answer(action, payload)
 
 
-def test_a_station_that_does_not_tell_all_its_keys_is_used():
+def test_sale_works_at_a_station_that_does_not_list_all_configuration_keys():
     """It is asked for the few that are needed, or used without."""
     play(FewKeys).check()
 
 
-def test_a_start_is_tried_without_its_profile():
+def test_remote_start_rejected_with_a_profile_is_retried_without_it():
     """The limit comes right after the start instead."""
     play(NoProfileAtStart).check()
 
 
-def test_a_default_profile_limits_where_that_of_a_transaction_is_refused():
-    """The limit that it obeys is the one that it is told."""
+def test_default_profile_is_used_if_the_station_rejects_transaction_profiles():
     bench = play(DefaultAlone)
     bench.check()
     assert any(each.purpose == TX_DEFAULT for each in bench.plug.profiles)
@@ -49,7 +48,7 @@ class FollowsDefault(ChargePoint):
         return "Accepted" if purpose == TX else super().set_profile(payload)
 
 
-def test_an_owner_can_have_limits_sent_as_the_default():
+def test_sale_works_with_limits_configured_to_be_sent_as_default_profiles():
     play(FollowsDefault, limits="default").check()
 
 
@@ -64,10 +63,10 @@ class CoreOnce(CoreAlone):
 
 
 @pytest.mark.parametrize("kind", [CoreAlone, CoreOnce])
-def test_one_charge_is_one_transaction(kind):
-    """A station that can not pause is not stopped for a voucher that is on its way.
+def test_station_that_cannot_pause_charges_in_one_sale_and_warns_once_of_the_risk(kind):
+    """The station is not stopped for a voucher that is still in transit.
 
-    Nothing but the agent ends its power, which is said as soon as it shows that.
+    Only the agent can end its power, which is logged as soon as that is known.
     """
     bench = play(kind, wanted_wh=400, slice_wh=200)
     bench.check()
@@ -88,7 +87,7 @@ class SaysNothingOfProfiles(CoreAlone):
         return "NotImplemented" if is_unknown else await super().answer(action, payload)
 
 
-def test_a_station_without_profiles_is_believed():
+def test_station_that_rejects_profiles_is_not_asked_repeatedly_and_still_sells():
     bench = play(SaysNothingOfProfiles, wanted_wh=400, slice_wh=200)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1
@@ -102,13 +101,13 @@ class LimitAtStart(ChargePoint):
         return "Rejected" if self.plug.transaction else super().set_profile(payload)
 
 
-def test_a_limit_that_can_not_be_renewed_is_taken_back():
-    """It would end the power when it dies, so the station is only switched on and off."""
+def test_sale_works_at_a_station_that_accepts_a_profile_only_with_the_start():
+    """That limit would cut the power on expiry, so the station is only switched on and off."""
     play(LimitAtStart).check()
 
 
 @pytest.mark.parametrize("seconds", [2, 5])
-def test_slow_answers_cut_no_power(seconds):
+def test_slow_responses_to_charging_profiles_do_not_interrupt_the_power(seconds):
     """A station takes seconds to take a profile, and charges meanwhile.
 
     steve-community/steve issue 1388: a session ended for it.
@@ -140,8 +139,7 @@ class SilentLimits(ChargePoint):
         return None if is_lost else said
 
 
-def test_a_lost_answer_ends_no_session():
-    """What counts is that the station goes on."""
+def test_unanswered_charging_profile_does_not_end_the_session():
     play(SilentLimits, slice_wh=200).check()
 
 
@@ -156,8 +154,7 @@ class SilentOnce(ChargePoint):
         return None if action == "SetChargingProfile" and self.profiles_reported == 1 else said
 
 
-def test_a_station_that_was_silent_once_is_asked_again():
-    """It need not call anew before it serves somebody."""
+def test_station_that_missed_one_response_still_sells_without_reconnecting():
     play(SilentOnce, leaves_s=30).check()
 
 
@@ -202,8 +199,8 @@ class UnknownAnswers(ChargePoint):
         UnknownAnswers,
     ],
 )
-def test_what_a_station_refuses_costs_no_session(kind):
-    """What it does take is enough to sell and to stop."""
+def test_sale_works_at_stations_that_reject_some_commands(kind):
+    """The commands that they accept are enough to sell and to stop."""
     play(kind, slice_wh=200).check()
 
 
@@ -230,8 +227,8 @@ def silent(*actions):
     ],
     ids=lambda actions: "+".join(actions),
 )
-def test_an_answer_that_never_comes_is_no_refusal(actions):
-    """What the station does shows whether it was heard."""
+def test_command_that_is_obeyed_but_never_answered_does_not_end_the_sale(actions):
+    """The station's behaviour shows whether the command has arrived."""
     bench = play(silent(*actions))
     bench.check()
     assert len(bench.sold["odd"].ends) == 1
@@ -246,8 +243,7 @@ class Silent201(ChargingStation):
         return None if is_open else said
 
 
-def test_a_silent_station_of_201_does_as_it_is_told():
-    """One session, whole."""
+def test_sale_works_at_an_ocpp201_station_that_obeys_without_answering():
     bench = play(Silent201)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1
@@ -264,8 +260,7 @@ class HalfDeaf(ChargePoint):
         return said if self.calls % 2 else None
 
 
-def test_lost_answers_end_no_session():
-    """A network may lose many."""
+def test_sale_works_if_every_second_response_is_lost():
     play(HalfDeaf).check()
 
 
@@ -366,14 +361,14 @@ class RefusesAtFirst(ChargePoint):
 
 
 @pytest.mark.parametrize("kind", [ObeysLate, ObeysLateAlone, OneInTen, RefusesAtFirst])
-def test_a_limit_that_counts_late_ends_no_sale(kind):
+def test_limit_applied_late_does_not_end_the_sale(kind):
     """The car gets all in one session."""
     bench = play(kind, limit_s=300)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1
 
 
-def test_a_slow_station_delays_only_itself():
+def test_slow_station_does_not_delay_its_neighbour():
     """Each of its answers takes seven seconds; its neighbour charges without a break."""
     bench = play(Slower16, neighbour=ChargePoint)
     bench.check(risk_wh=LATE_STOP_WH)

@@ -20,8 +20,8 @@ def test_a_session_is_delivered_and_paid(kind: type[Station]) -> None:
 
 
 @KINDS
-def test_neighbours_charge_side_by_side(kind: type[Station]) -> None:
-    """Two stations of a site, whatever they speak, serve two cars at once."""
+def test_two_stations_charge_two_cars_at_once(kind: type[Station]) -> None:
+    """They may use different OCPP versions."""
     play(kind, neighbour=ChargePoint).check(risk_wh=10)
 
 
@@ -38,8 +38,7 @@ def test_two_connectors_of_a_station_serve_two_cars(kind: type[Station]) -> None
 
 
 @KINDS
-def test_a_driver_may_pull_the_cable(kind: type[Station]) -> None:
-    """Nobody has to ask: what has flowed until then is paid at once."""
+def test_unplugging_ends_the_sale_and_the_delivered_energy_is_paid(kind: type[Station]) -> None:
 
     async def pull(bench):
         await bench.until(lambda: bench.plug.transaction)
@@ -52,8 +51,9 @@ def test_a_driver_may_pull_the_cable(kind: type[Station]) -> None:
 
 @KINDS
 @pytest.mark.parametrize(("power_w", "slice_wh"), [(50_000, 200), (150_000, 600)])
-def test_direct_current_is_sold(kind: type[Station], power_w: int, slice_wh: int) -> None:
-    """A fast charger is told watts, and a car gets kilowatt-hours within a minute."""
+def test_dc_fast_charger_with_limits_in_watts_completes_a_sale(
+    kind: type[Station], power_w: int, slice_wh: int
+) -> None:
 
     class Fast(kind):
         """Direct current: limits in watts alone."""
@@ -69,7 +69,9 @@ def test_direct_current_is_sold(kind: type[Station], power_w: int, slice_wh: int
 
 @KINDS
 @pytest.mark.parametrize("volts", [207, 240, 253])
-def test_power_follows_the_voltage(kind: type[Station], volts: int) -> None:
+def test_all_energy_is_billed_at_grid_voltages_from_207_to_253_v(
+    kind: type[Station], volts: int
+) -> None:
     """A station holds a current: at 240 V an outlet of 22 kW gives 23, and all of it is sold."""
 
     class Measured(kind):
@@ -82,20 +84,21 @@ def test_power_follows_the_voltage(kind: type[Station], volts: int) -> None:
 
 
 @KINDS
-def test_a_pause_at_each_slice_costs_nothing(kind: type[Station]) -> None:
-    """What flows between the last value and a pause is sold behind it."""
+def test_pausing_after_each_small_slice_loses_no_energy_from_the_bill(kind: type[Station]) -> None:
+    """Energy that flows between the last value and a pause is billed after it."""
     play(kind, wanted_wh=500, slice_wh=20).check(risk_wh=10)
 
 
 @KINDS
-def test_a_station_is_left_in_peace(kind: type[Station]) -> None:
-    """Orders that lower no power are few, as makers expect."""
+def test_station_receives_few_commands_during_a_normal_charge(kind: type[Station]) -> None:
+    """Manufacturers expect that. Commands that lower the power are not counted."""
     assert play(kind).busiest <= ASKS_MAX
 
 
 @KINDS
-def test_a_restarted_agent_goes_on(kind: type[Station]) -> None:
-    """The site's agent loses its power in a session: what has flowed is paid once it is back."""
+def test_energy_delivered_before_an_agent_crash_is_paid_after_its_restart(
+    kind: type[Station],
+) -> None:
 
     async def restart(bench):
         await bench.until(lambda: bench.plug.transaction)
@@ -105,8 +108,8 @@ def test_a_restarted_agent_goes_on(kind: type[Station]) -> None:
     play(kind, restart).check(wanted_wh=0)
 
 
-def test_a_restarted_agent_ends_what_waits_for_it() -> None:
-    """The first event that it hears names no token, and no power flows: the car begins anew."""
+def test_ocpp201_charge_completes_after_an_agent_restart() -> None:
+    """The first event after the restart names no token, and no power flows."""
 
     async def restart(bench):
         await bench.until(lambda: bench.plug.transaction)

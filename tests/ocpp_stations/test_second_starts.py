@@ -49,7 +49,9 @@ async def check_in_service(kerb):
 
 
 @KINDS
-async def test_each_payer_gets_the_signed_values_of_one_transaction(monkeypatch, kind):
+async def test_each_payer_gets_the_signed_meter_values_of_only_their_own_transaction(
+    monkeypatch, kind
+):
     async with after_first_payer(monkeypatch, kind) as (kerb, second):
         first_began_s = kerb.station.plug.began_at_s
         await until_charging(kerb.at, second)
@@ -60,8 +62,10 @@ async def test_each_payer_gets_the_signed_values_of_one_transaction(monkeypatch,
 
 
 @KINDS
-async def test_a_station_that_is_available_before_it_notices_the_cable(monkeypatch, kind):
-    """That must not look like a new cable, for which the second payer would come too late."""
+async def test_brief_available_status_during_the_reset_is_not_taken_for_a_new_plug_in(
+    monkeypatch, kind
+):
+    """The second payer would come too late for a new plug-in."""
 
     async def report_availability(self):
         if self.is_operative:
@@ -77,7 +81,7 @@ async def test_a_station_that_is_available_before_it_notices_the_cable(monkeypat
 
 
 @KINDS
-async def test_a_station_that_reports_no_short_status(monkeypatch, kind):
+async def test_second_payer_charges_at_a_station_that_omits_short_lived_statuses(monkeypatch, kind):
     """`MinimumStatusDuration` allows that (OCPP 1.6, 9.1)."""
 
     async def report_availability(self):
@@ -90,7 +94,7 @@ async def test_a_station_that_reports_no_short_status(monkeypatch, kind):
 
 
 @KINDS
-async def test_a_car_that_comes_after_the_cable_was_pulled_gets_nothing(monkeypatch, kind):
+async def test_car_swapped_in_during_the_connector_reset_gets_no_energy(monkeypatch, kind):
     monkeypatch.setattr("tangleway.kiosk.kiosk.CABLE_US", 180_000_000)  # to save time
     async with after_first_payer(monkeypatch, kind) as (kerb, second):
         await until_out_of_service(kerb)
@@ -105,7 +109,7 @@ async def test_a_car_that_comes_after_the_cable_was_pulled_gets_nothing(monkeypa
 
 
 @KINDS
-async def test_a_payer_who_stops_meanwhile_leaves_it_in_service(monkeypatch, kind):
+async def test_connector_returns_to_service_if_the_payer_stops_during_its_reset(monkeypatch, kind):
     async with after_first_payer(monkeypatch, kind) as (kerb, second):
         await until_out_of_service(kerb)
         second.stop()
@@ -113,7 +117,9 @@ async def test_a_payer_who_stops_meanwhile_leaves_it_in_service(monkeypatch, kin
 
 
 @KINDS
-async def test_a_station_that_goes_offline_meanwhile_returns_to_service(monkeypatch, kind):
+async def test_connector_returns_to_service_if_the_station_goes_offline_during_its_reset(
+    monkeypatch, kind
+):
     async with after_first_payer(monkeypatch, kind) as (kerb, _):
         await until_out_of_service(kerb)
         kerb.station.go_dark(60)
@@ -123,7 +129,7 @@ async def test_a_station_that_goes_offline_meanwhile_returns_to_service(monkeypa
 
 
 @KINDS
-async def test_a_site_that_crashes_meanwhile_puts_it_back_into_service(monkeypatch, kind):
+async def test_connector_returns_to_service_if_the_site_crashes_during_its_reset(monkeypatch, kind):
     async with after_first_payer(monkeypatch, kind) as (kerb, _):
         await until_out_of_service(kerb)
         await kerb.crash_site()
@@ -135,7 +141,7 @@ async def test_a_site_that_crashes_meanwhile_puts_it_back_into_service(monkeypat
 
 
 @KINDS
-async def test_the_return_to_service_is_repeated(monkeypatch, kind):
+async def test_rejected_return_to_service_is_retried(monkeypatch, kind):
     async with after_first_payer(monkeypatch, kind) as (kerb, _):
         await until_out_of_service(kerb)
         kerb.station.change_availability = lambda _: {"status": "Rejected"}
@@ -148,7 +154,9 @@ async def test_the_return_to_service_is_repeated(monkeypatch, kind):
 
 @KINDS
 @pytest.mark.parametrize("answer", [{"status": "Rejected"}, "NotImplemented"])
-async def test_a_station_that_refuses_serves_the_next_cable(monkeypatch, kind, answer):
+async def test_station_that_rejects_change_availability_stays_in_service_for_the_next_car(
+    monkeypatch, kind, answer
+):
     habit = {"change_availability": lambda *_: answer}
     async with after_first_payer(monkeypatch, kind, **habit) as (kerb, second):
         await kerb.at.town.clock.sleep(120)
@@ -160,7 +168,9 @@ async def test_a_station_that_refuses_serves_the_next_cable(monkeypatch, kind, a
 
 @KINDS
 @pytest.mark.parametrize("answer", [{"status": "OK"}, None], ids=["unreadable", "no answer"])
-async def test_a_station_that_obeys_and_does_not_say_so(monkeypatch, kind, answer):
+async def test_second_payer_charges_if_change_availability_is_obeyed_without_a_valid_reply(
+    monkeypatch, kind, answer
+):
     def change_availability(self, is_operative):
         OneStart.change_availability(self, is_operative)
         return answer
@@ -171,7 +181,9 @@ async def test_a_station_that_obeys_and_does_not_say_so(monkeypatch, kind, answe
         await check_in_service(kerb)
 
 
-async def test_a_station_that_reports_the_end_of_its_charge_late(monkeypatch):
+async def test_second_payer_charges_if_the_station_reports_its_status_late_after_a_stop(
+    monkeypatch,
+):
     async def stop(self, plug, reason):
         if plug.transaction is not None:
             await self.report("StopTransaction", self.close_transaction(plug, reason))
@@ -184,8 +196,13 @@ async def test_a_station_that_reports_the_end_of_its_charge_late(monkeypatch):
 
 
 @KINDS
-async def test_a_start_that_a_stranger_has_ordered_before_the_cable(monkeypatch, kind):
-    """He has stopped and pays nothing, but the station starts for him, and is refused."""
+async def test_driver_charges_although_a_cancelled_order_has_used_up_the_stations_only_start(
+    monkeypatch, kind
+):
+    """The other payer has stopped and pays nothing.
+
+    The station still starts for it, and is refused.
+    """
     town = Town(speed=1.0)
     async with open_kerb(town, monkeypatch, kind) as kerb:
         stranger = await pay(kerb.at, "stranger")
@@ -202,7 +219,7 @@ async def test_a_start_that_a_stranger_has_ordered_before_the_cable(monkeypatch,
 
 
 @KINDS
-async def test_a_site_that_restarts_between_two_payers(monkeypatch, kind):
+async def test_second_payer_charges_after_a_site_restart_between_the_payers(monkeypatch, kind):
     async with after_first_payer(monkeypatch, kind) as (kerb, second):
         second.stop()
         await kerb.at.town.clock.sleep(30)
@@ -216,7 +233,7 @@ async def test_a_site_that_restarts_between_two_payers(monkeypatch, kind):
         await until_charging(kerb.at, driver)
 
 
-async def test_other_stations_are_never_taken_out_of_service(monkeypatch):
+async def test_stations_without_the_starts_once_option_are_never_taken_out_of_service(monkeypatch):
     town = Town(speed=1.0)
     async with open_kerb(town, monkeypatch, OneStart16, starts_once=False) as kerb:
         first, second = await pay(kerb.at, "first"), await pay(kerb.at, "second")

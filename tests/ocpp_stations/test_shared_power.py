@@ -90,7 +90,7 @@ def watched(script=None, *, site_w=SITE_W):
 
 
 @pytest.mark.parametrize("kind", [CoreAlone, RefusesAll])
-def test_a_station_without_limits_waits_for_room(kind):
+def test_station_without_power_limits_waits_until_its_full_rating_is_available(kind):
     """It counts with its full rating while it is on, so two cars charge one after the other."""
 
     async def plug_in(bench):
@@ -106,7 +106,7 @@ def test_a_station_without_limits_waits_for_room(kind):
     assert bench.sold["odd"].wh > 0
 
 
-def test_a_station_that_cannot_stop_a_car_waits_for_room():
+def test_station_that_cannot_go_below_6_a_waits_until_that_power_is_available():
     """A limit of 0 W leaves 6 A there, so it is switched off while that is not free."""
     site_w = 6_000
     bench = play(
@@ -123,7 +123,7 @@ def test_a_station_that_cannot_stop_a_car_waits_for_room():
     assert not bench.backend.status["faults"]
 
 
-def test_a_station_that_does_not_end_a_sale_keeps_its_power():
+def test_station_that_keeps_charging_after_its_sale_still_counts_against_the_site_limit():
     """Its car charges on unpaid, so there is no room for another one."""
     bench = play(
         ChargePoint, watched(), neighbour=GoesOn, neighbour_wh=50, leaves_s=40, site_w=SITE_W
@@ -132,7 +132,7 @@ def test_a_station_that_does_not_end_a_sale_keeps_its_power():
     assert bench.had_power == {"plain"}
 
 
-def test_a_limit_without_an_answer_does_not_count_as_obeyed():
+def test_unanswered_limit_does_not_free_the_stations_share_of_power():
     """A station keeps its share until the old limit has expired, and only then others get it."""
 
     async def fall_deaf(bench):

@@ -27,8 +27,8 @@ class OwnId(NoId):
 
 
 @pytest.mark.parametrize("kind", [NoId, MinusOne, OwnId])
-def test_a_stop_without_an_id_is_that_of_the_running_transaction(kind):
-    """There is only one that it can mean, and nobody waits for another end."""
+def test_stop_with_a_missing_or_wrong_id_ends_the_running_transaction(kind):
+    """It can mean only that one, so the site does not wait for another stop."""
     bench = play(kind)
     bench.check(risk_wh=STOP_WH)
     assert bench.waited_s < WAIT_S
@@ -41,8 +41,7 @@ class OwnWord(ChargePoint):
         return super().stop_payload(plug, reason) | {"reason": "Remotely"}
 
 
-def test_an_unknown_reason_stops_as_well():
-    """The stop is taken at once, and its register billed."""
+def test_stop_with_an_unknown_reason_is_accepted_and_billed():
     bench = play(OwnWord)
     bench.check(risk_wh=STOP_WH)
     assert not bench.station.refused
@@ -58,8 +57,7 @@ class Empty(ChargePoint):
         return super().stop_payload(plug, reason) | {"idTag": None, "transactionData": None}
 
 
-def test_an_empty_field_is_none():
-    """A field without a value is a field that is not there."""
+def test_empty_fields_are_treated_as_absent():
     play(Empty).check(risk_wh=STOP_WH)
 
 
@@ -85,27 +83,25 @@ class LongTag(ChargePoint):
         await self.report_state(plug, "Finishing")
 
 
-def test_a_stop_is_taken_whatever_its_tag():
-    """The tag of a stop is optional, so it can not be what a stop depends on."""
+def test_stop_with_an_overlong_id_tag_is_accepted():
+    """The tag of a stop is optional, so the stop must not depend on it."""
     bench = play(LongTag)
     bench.check(risk_wh=STOP_WH)
     assert bench.waited_s < WAIT_S
     assert not bench.station.refused
 
 
-def test_a_tag_has_no_case():
-    """It is the same tag."""
+def test_id_tags_are_case_insensitive():
     play(SmallLetters).check(risk_wh=STOP_WH)
 
 
-def test_another_tag_is_served_or_named():
-    """Either the session begins, or whoever reads the log sees which tag came instead."""
+def test_start_with_an_unexpected_id_tag_is_served_or_the_tag_is_logged():
     bench = play(OwnTag)
     bench.check(wanted_wh=0)
     assert bench.sold["odd"].wh or "REMOTE" in str(bench.log)
 
 
-def test_a_message_told_twice_counts_once():
+def test_duplicate_start_and_stop_messages_count_once():
     """The same start has the same id, the same stop is paid once."""
     play(ReportedTwice).check(risk_wh=STOP_WH)
 
@@ -165,7 +161,7 @@ class Floats(ChargePoint):
         Floats,
     ],
 )
-def test_a_start_is_taken_however_it_is_written(kind):
+def test_start_with_malformed_timestamps_or_float_values_is_accepted(kind):
     """It is about money, and what it means is clear."""
     play(kind).check(risk_wh=STOP_WH)
 
@@ -187,13 +183,13 @@ class NoNumber(ChargePoint):
 
 
 @pytest.mark.parametrize("kind", [NoRegister, NoNumber])
-def test_a_stop_without_a_register_is_followed_by_a_question(kind):
+def test_stop_without_a_meter_value_triggers_a_final_meter_reading(kind):
     """The meter is read once more, so that what flowed since its last value is sold."""
     play(kind).check(risk_wh=2)
 
 
-def test_a_stop_without_an_id_ends_no_other_session():
-    """Where two run at a station, the register tells which of them it is."""
+def test_stop_without_an_id_does_not_end_the_other_connectors_session():
+    """The register shows which of the two sessions it ends."""
 
     class Twin(NoId):
         """Two connectors."""
@@ -215,8 +211,8 @@ class RefusesToStop(CoreAlone):
         return await super().answer(action, payload)
 
 
-def test_a_station_that_does_not_stop_is_asked_until_it_does():
-    """Nobody pays for what flows after a sale, so its outlet is out of service until then."""
+def test_rejected_remote_stop_is_retried_and_the_outlet_is_faulted_meanwhile():
+    """Energy that flows after a sale is unpaid."""
     faults = []
 
     async def look(bench):

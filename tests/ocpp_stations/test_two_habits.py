@@ -97,14 +97,14 @@ PAIRS = [
     "habits",
     one_in(7, [pytest.param(pair, id=f"{pair[0].__name__}-{pair[1].__name__}") for pair in PAIRS]),
 )
-def test_two_habits_harm_no_more_than_one(habits):
+def test_sale_completes_with_two_station_quirks_combined(habits):
     """The car gets all in one sale."""
     bench = play(type("Both", habits, {}))
     bench.check(wanted_wh=180)
     assert len(bench.sold["odd"].ends) == 1
 
 
-def test_three_habits_of_one_make():
+def test_sale_completes_with_a_wrong_clock_rare_readings_and_a_coarse_kwh_register():
     """A clock an hour off, a value a minute, and a register in kWh with two digits."""
     bench = play(type("All", (TenWattHours, HourAhead, Minute), {}), slice_wh=367, limit_s=400)
     bench.check(wanted_wh=180)
@@ -211,15 +211,15 @@ class KiloHourAhead(ChargingStation):
         [OutOfOrder, Gaps, Nameless, UpdatedFirst, EndsWithoutValue, KiloHourAhead, MeterBeside],
     ),
 )
-def test_events_are_put_together_whatever_they_leave_out(kind):
-    """2.0.1: one session, whole but for what no event has told."""
+def test_sale_completes_with_incomplete_or_out_of_order_transaction_events(kind):
+    """OCPP 2.0.1: only energy that no event has reported is unpaid."""
     bench = play(kind)
     bench.check(wanted_wh=180)
     assert len(bench.sold["odd"].ends) == 1
 
 
-def test_a_queue_that_comes_newest_first_is_paid_once():
-    """2.0.1: the line is away for twenty seconds, then all comes marked `offline`."""
+def test_offline_events_arriving_newest_first_are_billed_once():
+    """OCPP 2.0.1: the connection is lost for twenty seconds, then all arrive marked `offline`."""
 
     class NewestFirst(ChargingStation):
         """What has waited is told from its end."""

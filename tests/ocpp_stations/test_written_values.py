@@ -164,14 +164,13 @@ class ReadSeldom(RegisterAlone):
         ],
     ),
 )
-def test_what_flows_is_sold_however_it_is_written(kind):
-    """One session, whole."""
+def test_energy_is_billed_correctly_in_unusual_units_and_formats(kind):
     bench = play(kind)
     bench.check()
     assert len(bench.sold["odd"].ends) == 1
 
 
-def test_a_register_that_is_read_seldom_stops_late_by_its_interval():
+def test_rarely_updated_register_overshoots_by_at_most_its_update_interval():
     play(ReadSeldom).check(risk_wh=12 * 22_000 / 3_600)
 
 
@@ -192,7 +191,7 @@ class OutsideAlone(ChargePoint):
 
 
 @pytest.mark.parametrize("kind", one_in(2, [OutsideAlone, SignedAlone]))
-def test_a_meter_that_can_not_be_read_ends_its_sale(kind):
+def test_sale_ends_if_the_station_sends_no_readable_meter_values(kind):
     """The station seems offline, so its limit expires. As it still answers, its meter is blamed."""
     bench = play(kind, limit_s=400)
     assert bench.plug.delivered_wh <= 2 * 22_000 / 60
@@ -209,8 +208,8 @@ class FirstValueLate(ChargingStation):
         return super().sampled(plug, context)
 
 
-def test_a_sale_goes_on_until_a_register_is_known():
-    """What has flowed before its first value is never paid."""
+def test_sale_continues_while_the_first_energy_reading_is_late():
+    """The energy before that reading is never paid."""
     play(FirstValueLate).check(risk_wh=22 * 22_000 / 3_600)
 
 
@@ -257,8 +256,8 @@ class Pauses(Wakes):
 
 
 @pytest.mark.parametrize("kind", [Wakes, Pauses])
-def test_a_car_may_sleep_where_a_slice_is_seconds(kind):
-    """Less power is offered while the register stands still, and the car gets all."""
+def test_car_that_pauses_drawing_power_gets_its_energy_despite_small_slices(kind):
+    """Less power is offered while the register does not move."""
     bench = play(kind, limit_s=250)
     bench.check()
     assert len(bench.sold["odd"].ends) <= 1 + (kind is Pauses)
@@ -277,6 +276,5 @@ class PowerAlone(ChargePoint):
         return super().stop_payload(plug, reason) | {"meterStop": 0}
 
 
-def test_power_alone_is_enough():
-    """What it tells is billed by the time for which it flows."""
+def test_station_that_reports_only_power_is_billed_by_integrating_it():
     play(PowerAlone).check(wanted_wh=150)

@@ -54,7 +54,7 @@ async def journal(tmp_path: Path):
 
 
 @pytest.mark.parametrize("is_released", [False, True])
-async def test_a_refund_in_january_leaves_december_as_it_was(journal, tmp_path, is_released):
+async def test_refund_in_january_does_not_change_decembers_export(journal, tmp_path, is_released):
     (records := tmp_path / "records.toml").write_text(SETTINGS)
     await save_period(journal, SQUARE)
     await sell(journal, b"a", 2 * TOKEN, "2026-12-31 23:55")
@@ -81,7 +81,7 @@ async def test_a_refund_in_january_leaves_december_as_it_was(journal, tmp_path, 
     assert len(json.loads(stays)) == 1
 
 
-async def test_the_dashboard_has_the_days_and_refunds_of_the_export(journal, tmp_path):
+async def test_dashboard_daily_sales_and_refunds_match_the_export(journal, tmp_path):
     """Each is rounded to cents; a sale in the network before does not count."""
     await save_period(journal, replace(SQUARE, network="old"))
     await sell(journal, b"o", TOKEN, "2027-01-04 00:01")
@@ -105,7 +105,7 @@ async def test_the_dashboard_has_the_days_and_refunds_of_the_export(journal, tmp
         assert book.week == (2, 3_010_000)  # The clock is set back, so the later sale counts, too.
 
 
-async def test_money_of_two_networks_is_not_added_up(journal, tmp_path):
+async def test_export_does_not_add_up_sales_of_two_networks(journal, tmp_path):
     await sell(journal, b"a", TOKEN, "2027-03-01 10:00")
     moved = replace(SQUARE, since_us=at("2027-03-02 00:00"), network="town", network_number=8)
     await save_period(journal, replace(moved, currency="EUR"))
@@ -118,7 +118,7 @@ async def test_money_of_two_networks_is_not_added_up(journal, tmp_path):
     ]
 
 
-async def test_one_table_has_all_sellers_that_the_owner_names(tmp_path):
+async def test_export_combines_several_sellers_and_refuses_mixed_currencies(tmp_path):
     """A seller that is named twice counts once, and the neighbour's sales do not count."""
     for name, letter, paid in (("mill", b"a", 1), ("square", b"b", 2), ("neighbour", b"c", 4)):
         (tmp_path / f"{name}.toml").write_text(f'name = "{name}"\njournal = "{name}.db"')
@@ -140,7 +140,7 @@ async def test_one_table_has_all_sellers_that_the_owner_names(tmp_path):
     assert "different currencies" in mixed.stderr
 
 
-async def test_the_night_of_the_clock_change_shows_both_offsets(journal, tmp_path):
+async def test_sale_across_the_daylight_saving_change_shows_both_utc_offsets(journal, tmp_path):
     await save_period(journal, SQUARE)
     await sell(journal, b"a", TOKEN, "2027-10-31 02:10+01:00", began="2027-10-31 02:20+02:00")
 
@@ -150,7 +150,7 @@ async def test_the_night_of_the_clock_change_shows_both_offsets(journal, tmp_pat
     assert run_here("sessions", "export", *wrong).returncode == 2
 
 
-async def test_a_workbook_has_days_and_the_taxes_of_tokens(journal, tmp_path):
+async def test_excel_export_has_daily_totals_with_euro_value_and_vat(journal, tmp_path):
     (records := tmp_path / "records.toml").write_text(SETTINGS + '[[taxes]]\npercentage = "25"')
     await save_period(journal, SQUARE)
     await sell(journal, b"a", 10 * TOKEN, "2027-03-01 10:00")
@@ -161,8 +161,8 @@ async def test_a_workbook_has_days_and_the_taxes_of_tokens(journal, tmp_path):
     assert [day[each] for each in ("tokens", "value in EUR", "net", "VAT 25 %")] == [10, 5, 4, 1]
 
 
-async def test_receipts_replace_a_lost_journal(tmp_path):
-    """In the export and on the dashboard; a stranger's receipts in the same folder do not count."""
+async def test_sales_are_rebuilt_from_receipts_if_the_journal_is_lost(tmp_path):
+    """That holds for export and dashboard; another seller's receipts in the folder do not count."""
     for name, text in STORED:
         put_back(text, tmp_path / name)
     site, columns = tmp_path / "mill-charger", "session,place,kWh,tokens,buyer"
@@ -189,7 +189,9 @@ async def test_receipts_replace_a_lost_journal(tmp_path):
 
 
 @pytest.mark.parametrize("is_advance", [False, True])
-async def test_what_was_given_back_survives_with_the_receipts(tmp_path, monkeypatch, is_advance):
+async def test_refunds_are_rebuilt_from_the_receipts_folder_if_the_journal_is_lost(
+    tmp_path, monkeypatch, is_advance
+):
     """Here the journal is replaced by a backup from before the sale."""
     for name, text in STORED:
         put_back(text, tmp_path / name)
@@ -233,7 +235,7 @@ async def test_what_was_given_back_survives_with_the_receipts(tmp_path, monkeypa
     assert await accounts(restored) == whole
 
 
-async def test_partners_are_not_billed_an_advance_that_came_back_whole(journal, tmp_path):
+async def test_fully_returned_advance_payment_nets_to_zero_in_the_ocpi_export(journal, tmp_path):
     (records := tmp_path / "records.toml").write_text(SETTINGS)
     entry = entry_of(sold(readings=(reading(0), reading(30, time_s=30)), paid=TOKEN))
     memory = DialogueState.decode(entry.snapshot)
@@ -244,7 +246,7 @@ async def test_partners_are_not_billed_an_advance_that_came_back_whole(journal, 
     assert [each["total_cost"]["before_taxes"] for each in cdrs] == [0.5, -0.5]
 
 
-async def test_a_running_car_park_reports_its_refund_at_once(town: Town, tmp_path):
+async def test_refund_appears_at_once_in_a_running_car_parks_sales_totals(town: Town, tmp_path):
     async with (
         town.playing(limit_s=4_000),
         open_shop(town, car_park()) as shop,
@@ -268,7 +270,9 @@ async def test_a_running_car_park_reports_its_refund_at_once(town: Town, tmp_pat
     ("line", "zone", "ended"),
     [('time_zone = "UTC"', "Etc/UTC", "2026-12-31 23:05:00"), ("", "", "2027-01-01 00:05:00")],
 )
-async def test_a_written_utc_counts_before_the_machines_zone(journal, tmp_path, line, zone, ended):
+async def test_explicit_utc_setting_overrides_the_machines_time_zone(
+    journal, tmp_path, line, zone, ended
+):
     text = SITE.format(node=5600, broker=1883, no_key="ab" * 32)
     text = text.replace("published = true,", f"published = true, {line}{line and ','}")
     (file := tmp_path / "site.toml").write_text(text)
@@ -287,7 +291,9 @@ async def test_a_written_utc_counts_before_the_machines_zone(journal, tmp_path, 
         ("gates/toll.toml", "toll"),
     ],
 )
-async def test_whole_settings_name_the_seller_and_its_zone(journal, tmp_path, example, role):
+async def test_export_takes_seller_name_network_and_time_zone_from_the_settings_file(
+    journal, tmp_path, example, role
+):
     text = (examples_folder() / example).read_text("utf-8")
     text = text.replace("[pricing]\n", '[pricing]\ntime_zone = "Asia/Tokyo"\n')
     (file := tmp_path / "site.toml").write_text(re.sub("(?m)^journal =.*", "", text), "utf-8")

@@ -20,7 +20,7 @@ AS_SHOWN = "csv:Text - txt - csv (StarCalc):59,34,76,1,,0,true,true,true"
 
 
 @pytest.mark.skipif(not shutil.which("soffice"), reason="install libreoffice-calc")
-def test_numbers_stay_numbers_and_texts_stay_texts(tmp_path: Path) -> None:
+def test_xlsx_export_keeps_numbers_and_texts_intact_in_german_libreoffice(tmp_path: Path) -> None:
     """From a CSV file, it would read 1.053 as 1053."""
     row = (dt.datetime(2027, 2, 1, 9, 30), *map(Decimal, ("1.053", "-0.003", "1.50")), 7)  # noqa: DTZ001
     table = SalesTable("sales", tuple("abcdefg"), [(*row, "=1+1", "12e345678901")], has_cents=True)

@@ -81,7 +81,7 @@ async def write_journal(town: Town, file: Path) -> SqlJournal:
     return journal
 
 
-async def test_a_packed_receipt_proves_what_all_messages_prove(sold):
+async def test_compact_receipt_proves_the_same_bill_as_the_full_one(sold):
     town, content = sold
     packed, proved = SessionReceipt.parse(content), verify_session_receipt(content, POLICY)
     messages = await town.journals["mill"].messages(proved.terms.dialogue.hex())
@@ -97,7 +97,7 @@ async def test_a_packed_receipt_proves_what_all_messages_prove(sold):
     assert verify_session_receipt(unacknowledged.encode(), POLICY).bill == proved.bill
 
 
-def test_nobody_can_change_a_packed_receipt(sold):
+def test_any_change_to_a_compact_receipt_is_rejected(sold):
     receipt = SessionReceipt.parse(sold[1])
     first, second, third, *rest = unpack_bill(receipt.readings).chunks
     later = replace(second.end, at_us=second.end.at_us + 1)
@@ -126,7 +126,7 @@ def test_nobody_can_change_a_packed_receipt(sold):
             )
 
 
-def test_a_packed_receipt_hides_nothing_behind_its_evidence(sold):
+def test_compact_receipt_with_appended_or_truncated_evidence_is_rejected(sold):
     file = msgspec.json.decode(sold[1])
     evidence = base64.b64decode(file["evidence"])
     for changed in (evidence + b"more", evidence[:-1]):
@@ -135,7 +135,7 @@ def test_a_packed_receipt_hides_nothing_behind_its_evidence(sold):
             SessionReceipt.parse(content + b"\n")
 
 
-def test_a_committed_packed_receipt_stays_valid():
+def test_golden_compact_receipt_still_verifies():
     content = (Path(__file__).parents[2] / "golden" / "packed_receipt.json").read_bytes()
     assert verify_session_receipt(content, POLICY).bill.usage.energy_wh == 5_000
 
@@ -154,7 +154,7 @@ async def test_both_sides_archive_a_sale_when_they_have_its_receipt(tmp_path):
         assert [rows(tmp_path / name, table) for table in PARTS] == [0, 0, 0]
 
 
-async def test_an_archive_has_the_same_sale_also_after_a_refund(sold, tmp_path):
+async def test_archived_sale_reads_back_unchanged_even_after_a_refund(sold, tmp_path):
     journal = await write_journal(sold[0], tmp_path / "journal.db")
     (entry,) = await journal.sessions()
     dialogue = entry.dialogue
@@ -184,7 +184,7 @@ async def test_an_archive_has_the_same_sale_also_after_a_refund(sold, tmp_path):
         read_sessions(tmp_path / "journal.db")
 
 
-async def test_a_sale_keeps_everything_until_it_has_its_receipt(sold, tmp_path):
+async def test_sale_is_not_archived_until_it_has_its_receipt(sold, tmp_path):
     journal = await write_journal(sold[0], tmp_path / "journal.db")
     for state in ("due", "gone"):
         for name in await journal.notes("receipt/"):
@@ -214,7 +214,9 @@ def results(run: Path, capsys: pytest.CaptureFixture[str]) -> list[object]:
     return [capsys.readouterr().out, *map(read_sessions, sorted(run.glob("*/journal.db")))]
 
 
-def test_the_command_shrinks_the_first_release_and_changes_no_result(old_run, capsys):
+def test_shrink_command_compacts_old_journals_and_receipts_without_changing_results(
+    old_run, capsys
+):
     before = results(old_run, capsys)
     times = {file: file.stat().st_mtime_ns for file in old_run.glob("*/receipts/*")}
     assert all(file.stat().st_size > 4_096 for file in times)
@@ -232,7 +234,7 @@ def test_the_command_shrinks_the_first_release_and_changes_no_result(old_run, ca
     assert all(file.stat().st_size <= 4_096 for file in times)
 
 
-def test_an_interrupted_command_loses_nothing_and_continues(old_run, capsys, monkeypatch):
+def test_interrupted_shrink_command_loses_nothing_and_can_be_rerun(old_run, capsys, monkeypatch):
     before, site = results(old_run, capsys), old_run / "mill-charger"
 
     def fail(*_):
@@ -248,7 +250,7 @@ def test_an_interrupted_command_loses_nothing_and_continues(old_run, capsys, mon
     assert results(old_run, capsys) == before
 
 
-def test_the_command_leaves_a_running_agent_alone(old_run, capsys):
+def test_shrink_command_refuses_the_journal_of_a_running_agent(old_run, capsys):
     site = old_run / "mill-charger"
     with closing(ProcessLock(site / "journal.db.seller.lock")):
         assert run_command(["sessions", "shrink", "--data", str(site)]) != 0
@@ -276,7 +278,7 @@ async def test_a_site_shrinks_an_old_journal_when_it_starts(old_run):
 
 
 @pytest.mark.slow
-def test_a_year_of_sales_is_small_and_a_start_fetches_few_rows(tmp_path):
+def test_year_of_sales_takes_under_10_kb_each_and_startup_reads_few_rows(tmp_path):
     """The next sale's receipt is issued only after all the start's work in the background."""
     assert year_of_sales.build(tmp_path) < year_of_sales.SALES * 10_000
 

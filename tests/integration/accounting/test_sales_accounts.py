@@ -42,10 +42,9 @@ def exported(capsys: pytest.CaptureFixture[str], *arguments: object) -> list[dic
     return list(csv.DictReader(io.StringIO(capsys.readouterr().out)))
 
 
-async def test_the_dashboard_has_the_same_sums(
+async def test_dashboard_totals_equal_the_export_totals(
     site: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Sales and sum of today, as a seller tells them, are the total of the day."""
     journal = await SqlJournal.open(site.parent / "sold.db")
     book = SalesBook(journal, SystemClock())
     await book.load()
@@ -62,8 +61,8 @@ async def test_the_dashboard_has_the_same_sums(
     ]
 
 
-def test_a_workbook_has_sales_and_totals(site: Path) -> None:
-    """Numbers are numbers there; a settings file is asked for by the other forms alone."""
+def test_excel_export_has_sheets_for_sales_and_totals(site: Path) -> None:
+    """Its numbers are numeric cells. Only the other formats need a settings file."""
     file = site.parent / "sales.xlsx"
     export = ["sessions", "export", "--data", str(site)]
     assert run_command([*export, "--format", "xlsx", "-o", str(file)]) == 0
@@ -78,7 +77,9 @@ def test_a_workbook_has_sales_and_totals(site: Path) -> None:
     assert run_command([*export, "--format", "ocpi"]) == 2
 
 
-def test_days_are_those_of_this_machine(site: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """A range without sales has a head alone."""
+def test_since_and_until_filter_the_exported_sales(
+    site: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """A range without sales gives only the header."""
     assert exported(capsys, "--data", site, "--until", "2020-01-01") == []
     assert len(exported(capsys, "--data", site, "--since", "2020-01-01")) == 2

@@ -103,7 +103,9 @@ async def draw_sales(journal, chance, change):
 
 
 @pytest.mark.seeds(0, 1)
-async def test_any_period_has_the_same_count_and_sum_everywhere(journal, tmp_path, seed):
+async def test_dashboard_list_and_export_agree_on_count_and_sum_for_any_period(
+    journal, tmp_path, seed
+):
     chance, data = Random(seed), tmp_path / "seller.toml"
     change = dt.date.fromisoformat(CLOCK_CHANGES[seed % 2])
     booked = await draw_sales(journal, chance, change)
@@ -137,7 +139,7 @@ async def charge(journal, number, who, ended):
     await events.save(sale)
 
 
-async def test_keys_browse_and_find_past_sales_whose_names_stay_text(journal, tmp_path):
+async def test_dashboard_browses_and_searches_past_sales_and_escapes_their_names(journal, tmp_path):
     hostile, data = "[red]\x1b[2J\u202e[/]", tmp_path / "seller.toml"
     await save_period(journal, replace(SQUARE, currency="EUR"))
     await charge(journal, 1, "Flat 1", "2027-01-05 10:00")
@@ -171,7 +173,7 @@ async def test_keys_browse_and_find_past_sales_whose_names_stay_text(journal, tm
     assert "until 2027-01-07: 3 sales for 6.00 €" in table
 
 
-async def test_a_seller_on_another_machine_says_what_its_list_lacks(tmp_path):
+async def test_dashboard_without_the_sellers_journal_notes_that_its_list_is_incomplete(tmp_path):
     (data := tmp_path / "seller.toml").write_text(SETTINGS)
     app = dashboard(data, at("2027-01-13 12:00"))
     async with app.run_test(size=(120, 24)):
@@ -179,7 +181,7 @@ async def test_a_seller_on_another_machine_says_what_its_list_lacks(tmp_path):
 
 
 @pytest.mark.parametrize("outcome", ["1.00 € will be refunded automatically", ""])
-async def test_a_refunded_parking_session_has_the_reason_of_the_command_that_was_paid(
+async def test_refund_reason_comes_from_the_staff_command_that_actually_paid_it(
     journal, tmp_path, outcome
 ):
     await save_period(journal, replace(SQUARE, currency="EUR"))
@@ -202,7 +204,7 @@ async def test_a_refunded_parking_session_has_the_reason_of_the_command_that_was
     assert (row["refunded_at"], row["refund_reason"]) == ("2027-01-07T09:30:01+01:00", "barrier")
 
 
-async def test_a_refund_from_the_list_reaches_the_site_and_all_sums(tmp_path):
+async def test_refund_made_in_the_dashboard_reaches_the_site_and_all_totals(tmp_path):
     with year_of_sales.running_site(tmp_path), using_currency(TOKENS):
         await year_of_sales.buy(tmp_path, [2_000])
         app = dashboard(tmp_path, time.time_ns() // 1_000)

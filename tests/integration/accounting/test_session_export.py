@@ -44,8 +44,10 @@ def export(run: Path, form: str, *more: str) -> int:
     )
 
 
-def test_records_are_written(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Each form has the sessions it is about; the facts say how many."""
+def test_ocpi_and_apds_exports_validate_against_their_schemas(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Each format has its own kind of session, and the summary gives the count."""
     for form, schema in (("ocpi", CDR), ("apds", PARKING_SESSION)):
         file = run / f"{form}.json"
         assert export(run, form, "-o", str(file), "--json") == 0
@@ -64,8 +66,10 @@ def exported(run: Path, capsys: pytest.CaptureFixture[str], *more: str) -> tuple
     return json.loads(capsys.readouterr().out), json.loads(file.read_text("utf-8"))
 
 
-async def test_a_range_of_days(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Both days count whole, by the end of a session; days the wrong way round are refused."""
+async def test_date_range_is_inclusive_and_a_reversed_range_is_refused(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """A session counts by its end."""
     ended = dt.datetime.fromtimestamp(sold().closed_at_us / 1e6, dt.UTC).date()
     before, day, after = (str(ended + dt.timedelta(days=each)) for each in (-1, 0, 1))
     _, [record] = exported(run, capsys, "--since", day, "--until", day)
@@ -76,10 +80,9 @@ async def test_a_range_of_days(run: Path, capsys: pytest.CaptureFixture[str]) ->
     assert "--until is before --since" in capsys.readouterr().err
 
 
-async def test_what_a_journal_has_let_go(
+async def test_pruned_session_is_exported_from_its_receipt_or_reported_as_missing(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """A receipt tells the same session; what has none either is named as missing."""
     for name, text in STORED:
         put_back(text, tmp_path / name)
     settings = SETTINGS.replace("outlets.mill-1", "outlets.left")
@@ -111,10 +114,9 @@ def with_signed(value: SignedValue) -> bytes:
     return receipt.encode()
 
 
-def test_signed_values_come_from_the_receipts(
+def test_signed_meter_values_are_exported_from_receipts_and_forgeries_are_rejected(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """What the meter has signed is checked and passed on; a forged value spoils a receipt."""
     genuine = genuine_value()
     folder = run / "charger" / "receipts"
     folder.mkdir()
@@ -133,8 +135,9 @@ def test_signed_values_come_from_the_receipts(
         _check_signed_values(with_signed(altered))
 
 
-def test_wrong_input_is_named(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """No journal, and settings that lack what is needed: one sentence each."""
+def test_missing_journal_or_invalid_settings_exit_with_2_and_an_explanation(
+    run: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (run / "empty").mkdir()
     settings = ["--settings", str(run / "records.toml")]
     verb = ["sessions", "export", "--format", "ocpi", "--data"]

@@ -82,8 +82,8 @@ async def overpaid(town: Town, buyer: str, seller: str) -> tuple[int, int]:
     return GRANT - town.balance(buyer) - given, max(slices)
 
 
-async def test_a_car_that_spends_twice_gets_nothing(town: Town) -> None:
-    """Neither power nor a way is given for money that is gone, and the seller loses nothing."""
+async def test_double_spending_car_gets_no_energy_and_no_crossing(town: Town) -> None:
+    """The seller loses nothing."""
     thief = car("mallory", itinerary=(*CHARGE, *THROUGH_THE_GATE), place="square")
     await play(
         town,
@@ -104,10 +104,10 @@ async def test_a_car_that_spends_twice_gets_nothing(town: Town) -> None:
     assert "SEQUENCE_USED" in tolls[0][0].reason
 
 
-async def test_a_seller_that_does_not_look_is_robbed(
+async def test_seller_that_skips_hold_verification_loses_more_than_a_slice(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The planted fault: whoever takes a hold on trust delivers for nothing."""
+    """An injected bug, to show that the check is needed."""
 
     async def believed(self: LedgerChecks, hold: bytes, until_us: int) -> Hold | None:
         found = await memories(town, "mill")
@@ -134,7 +134,7 @@ async def test_a_seller_that_does_not_look_is_robbed(
 
 @pytest.mark.parametrize("behaviour", ["stops_paying", "replays_vouchers"])
 @pytest.mark.parametrize("service", ["charge", "park"])
-async def test_a_car_that_does_not_pay_is_stopped_within_a_slice(
+async def test_non_paying_car_costs_the_seller_at_most_one_slice(
     town: Town, behaviour: str, service: str
 ) -> None:
     """The seller ends the delivery, and fetches what it has good vouchers for.
@@ -180,10 +180,10 @@ async def check_bought_out(town: Town, found: list[tuple[Entry, DialogueState]])
     assert parked.paid == first.paid + entry.paid
 
 
-async def test_a_car_that_settles_first_is_caught(town: Town) -> None:
-    """The ledger's rule lets a payer close its hold; the seller stops, proves it, and bars the key.
+async def test_buyer_that_settles_its_own_hold_early_is_detected_and_blocked(town: Town) -> None:
+    """The ledger lets a payer close its hold; the seller stops, proves it, and bars the key.
 
-    What was vouched for until then is lost, but not a slice more; the car gets nothing again.
+    The vouchers until then are lost, but not a slice more.
     """
     await play(
         town,
@@ -206,10 +206,10 @@ async def test_a_car_that_settles_first_is_caught(town: Town) -> None:
     await unpaid(town, "mill")
 
 
-async def test_a_seller_that_does_not_watch_its_hold_loses_the_whole_session(
+async def test_seller_that_does_not_monitor_the_hold_keeps_delivering_unpaid(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The planted fault: whoever does not look at the hold delivers to the end for nothing."""
+    """An injected bug, to show that the check is needed."""
 
     async def never(self: LedgerChecks, hold: bytes) -> bool:
         return False
@@ -225,10 +225,10 @@ async def test_a_seller_that_does_not_watch_its_hold_loses_the_whole_session(
     assert memory.vouched > settles_first.VOUCHERS + 2
 
 
-async def test_a_seller_that_counts_bad_vouchers_is_robbed(
+async def test_seller_that_skips_voucher_checks_loses_more_than_a_slice(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The planted fault: whoever does not check what a voucher pays delivers for nothing."""
+    """An injected bug, to show that the check is needed."""
     monkeypatch.setattr(SellerDialogue, "_check_voucher", lambda *_: None)
     await play(
         town,
@@ -241,8 +241,10 @@ async def test_a_seller_that_counts_bad_vouchers_is_robbed(
 
 
 @pytest.mark.parametrize("behaviour", ["over_reads", "forges_bills"])
-async def test_a_bill_that_can_not_be_is_not_paid(town: Town, behaviour: str) -> None:
-    """The car stops and says why; what it loses is one slice at most, of a forged price nothing."""
+async def test_car_stops_paying_for_an_implausible_or_forged_bill(
+    town: Town, behaviour: str
+) -> None:
+    """It gives the reason, and loses at most one slice, or nothing for a forged price."""
     shop = charger("mill", position_m=MILL, outlets=(STRONG,), site_power_w=150_000)
     await play(
         town,
@@ -257,10 +259,10 @@ async def test_a_bill_that_can_not_be_is_not_paid(town: Town, behaviour: str) ->
     assert not [hold for hold in town.ledger.holds.values() if hold.open]
 
 
-async def test_a_car_that_believes_any_meter_is_robbed(
+async def test_car_that_skips_the_meter_plausibility_check_overpays_by_more_than_a_slice(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The planted fault: a buyer that does not hold the meter against its demand pays for it."""
+    """An injected bug, to show that the check is needed."""
     monkeypatch.setattr(buyer, "check_demand", lambda *_, **__: None)
     shop = charger("mill", position_m=MILL, outlets=(STRONG,), site_power_w=150_000)
     await play(
@@ -272,7 +274,7 @@ async def test_a_car_that_believes_any_meter_is_robbed(
     assert lost > one_slice
 
 
-async def test_a_hold_that_is_kept_comes_back_at_its_end(town: Town) -> None:
+async def test_buyer_reclaims_a_hold_that_the_seller_never_releases(town: Town) -> None:
     """Whatever the seller does not do, the buyer has its money again when the hold ends."""
     await play(
         town,
@@ -286,8 +288,8 @@ async def test_a_hold_that_is_kept_comes_back_at_its_end(town: Town) -> None:
     assert Kind.RECLAIM in town.ledger.kinds()
 
 
-async def test_a_gate_that_denies_is_paid_once(town: Town) -> None:
-    """The car has the ledger's word for one payment, and does not pay again."""
+async def test_gate_that_denies_the_payment_is_not_paid_twice(town: Town) -> None:
+    """The ledger proves the first payment."""
     await play(
         town,
         (gate("gate"), "toll", "denies_payment"),
@@ -312,10 +314,10 @@ def messages_by_buyer(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
     return counts
 
 
-async def test_a_flood_of_calls_keeps_nobody_from_charging(
+async def test_honest_car_charges_during_a_flood_of_requests(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """An honest car is served in the middle of a flood, and nothing of the flood is saved."""
+    """Nothing of the flood is saved."""
     callers = messages_by_buyer(monkeypatch)
     await play(
         town,
@@ -330,10 +332,10 @@ async def test_a_flood_of_calls_keeps_nobody_from_charging(
     await town.check_books("anna", "mill")
 
 
-async def test_a_stranger_costs_nobody_anything(
+async def test_attacker_sending_arbitrary_messages_costs_honest_agents_nothing(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whatever it sends to whom, an honest car charges and passes, and all books agree."""
+    """An honest car still charges and passes the gate, and all accounts agree."""
     stranger = StrangerSettings(
         name="mallory", network="town", key_file="unused", ledger=LEDGER, lasts_s=30, rate_hz=50
     )
@@ -352,10 +354,11 @@ async def test_a_stranger_costs_nobody_anything(
     await town.check_books("anna", "mill", "gate")
 
 
-def test_every_behaviour_is_played() -> None:
-    """No adversary is listed that this file does not hold against honest agents.
+def test_every_adversary_behaviour_is_covered_by_a_test_or_scenario() -> None:
+    """This file runs each listed adversary against honest agents.
 
-    `test_simulation` plays those who deal in data, and `test_thief_in_simulation` the thieves.
+    The exceptions are the data cheats, in `test_simulation`, and the thieves, in
+    `test_thief_in_simulation`.
     """
     thieves = (Path(__file__).parents[2] / "trading").glob("*thief.toml")
     places = (Path(__file__), find_scenario("air_and_bays"), *thieves)

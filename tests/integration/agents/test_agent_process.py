@@ -98,8 +98,7 @@ async def ending(agents: Agents) -> tuple[int, list[str]]:
     return code, agents.said()
 
 
-async def test_an_agent_says_that_it_is_ready_and_ends(street: Street) -> None:
-    """One line says ready; an agent that ends by itself ends its process with code 0."""
+async def test_agent_prints_a_ready_line_and_exits_with_0_when_done(street: Street) -> None:
     agents = street.start(street.config("north", then="end"))
     assert await line(agents) == {"event": "ready", "name": "north"}
     facts = await line(agents)
@@ -109,8 +108,7 @@ async def test_an_agent_says_that_it_is_ready_and_ends(street: Street) -> None:
     assert all(json.loads(each)["agent"] == "north" for each in said), said
 
 
-async def test_each_start_has_another_boot_and_chance(street: Street) -> None:
-    """A second start counts on, and does not repeat the names that chance made in the first."""
+async def test_each_start_has_a_higher_boot_number_and_different_randomness(street: Street) -> None:
     found = []
     for _ in range(2):
         agents = street.start(street.config("north", then="end"))
@@ -122,8 +120,9 @@ async def test_each_start_has_another_boot_and_chance(street: Street) -> None:
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGTERM, 0), (signal.SIGINT, 130)])
-async def test_signals_end_it_cleanly(street: Street, number: signal.Signals, code: int) -> None:
-    """SIGTERM and Ctrl+C end the agents; whoever watches is told at once that they are offline."""
+async def test_sigterm_and_sigint_stop_the_agent_cleanly_and_publish_it_as_offline(
+    street: Street, number: signal.Signals, code: int
+) -> None:
     agents = street.start(street.config("north"))
     await line(agents)
     await line(agents)
@@ -159,8 +158,10 @@ async def test_several_agents_share_a_process(street: Street) -> None:
         ("fail", 1, "the toy stopped because of a bug: "),
     ],
 )
-async def test_a_failure_is_told(street: Street, then: str, code: int, sentence: str) -> None:
-    """An agent that fails ends its process, others in it too, with a sentence and a code."""
+async def test_failing_agent_ends_its_process_with_an_exit_code_and_one_message(
+    street: Street, then: str, code: int, sentence: str
+) -> None:
+    """Other agents in the process end too."""
     agents = street.start(street.config("good"), street.config("bad", then=then))
     found, said = await ending(agents)
     assert found == code
@@ -170,8 +171,8 @@ async def test_a_failure_is_told(street: Street, then: str, code: int, sentence:
         assert "a toy broke" in failed[0]["exception"]
 
 
-async def test_wrong_input_is_told(street: Street) -> None:
-    """A key that is not known, a missing key file, another network: code 2, and the sentence."""
+async def test_invalid_settings_exit_with_2_and_an_explanation(street: Street) -> None:
+    """The cases are an unknown key, a missing key file and the wrong network."""
     unknown = street.config("north")
     unknown.write_text(unknown.read_text().replace("[broker]", "[brokr]"))
     keyless = street.config("south")
@@ -194,8 +195,7 @@ async def sentence(street: Street, config: Path) -> str:
     return f"{code}: {reported[0]['reason']}"
 
 
-async def test_a_port_in_use_is_told(street: Street) -> None:
-    """A seller whose port is taken ends with code 3 and names the port."""
+async def test_port_in_use_exits_with_3_and_names_the_port(street: Street) -> None:
     agents = street.start(street.config("first"))
     await line(agents)
     endpoint = (await line(agents))["endpoint"]
@@ -204,8 +204,7 @@ async def test_a_port_in_use_is_told(street: Street) -> None:
     )
 
 
-async def test_a_broker_away_is_no_reason_not_to_start(street: Street) -> None:
-    """Without its broker an agent starts, says so in its log, and works."""
+async def test_agent_starts_and_logs_a_warning_if_the_broker_is_offline(street: Street) -> None:
     offline = f"mqtt://127.0.0.1:{free_port()}"
     agents = street.start(street.config("north", broker=offline))
     assert (await line(agents))["event"] == "ready"
@@ -216,8 +215,7 @@ async def test_a_broker_away_is_no_reason_not_to_start(street: Street) -> None:
     assert (await ending(agents))[0] == 0
 
 
-async def test_an_agent_without_settings_shows_how(street: Street) -> None:
-    """Without `--config` the usage is shown, with code 2."""
+async def test_agent_without_config_prints_its_usage_and_exits_with_2(street: Street) -> None:
     code, said = await ending(street.start())
     assert code == 2
     assert "--config" in said[-1]

@@ -84,8 +84,7 @@ async def journal(request: pytest.FixtureRequest, path: Path) -> AsyncIterator[J
     await opened.close()
 
 
-async def test_keeps_a_dialogue(journal: Journal) -> None:
-    """What was saved is read back equal; a later save of the same dialogue replaces it."""
+async def test_saved_session_is_read_back_and_a_later_save_replaces_it(journal: Journal) -> None:
     await journal.save(entry(2))
     await journal.save(entry(1, state="confirmed"))
     await journal.save(entry(1))
@@ -95,8 +94,9 @@ async def test_keeps_a_dialogue(journal: Journal) -> None:
     assert [found.state for found in await journal.sessions()] == ["settled", "delivering"]
 
 
-async def test_keeps_what_belongs_to_it(journal: Journal) -> None:
-    """Messages stay as first said; a later chunk or voucher replaces the one in its place."""
+async def test_first_message_is_kept_but_later_bill_lines_and_vouchers_replace_earlier_ones(
+    journal: Journal,
+) -> None:
     said = JournalMessage(way="heard", number=1, performative="cfp", frame=b"\x00first")
     again = JournalMessage(way="heard", number=1, performative="cfp", frame=b"forged later")
     answer = JournalMessage(way="sent", number=1, performative="propose", frame=b"")
@@ -112,13 +112,11 @@ async def test_keeps_what_belongs_to_it(journal: Journal) -> None:
     assert await journal.messages("of nobody") == []
 
 
-async def test_counts_boots(journal: Journal) -> None:
-    """Each start has a higher number."""
+async def test_boot_number_increases_with_each_call(journal: Journal) -> None:
     assert [await journal.boot_number() for _ in range(3)] == [1, 2, 3]
 
 
-async def test_counts_boots_over_restarts(path: Path) -> None:
-    """The number goes on where the last start has left it."""
+async def test_boot_number_continues_after_reopening(path: Path) -> None:
     for expected in (1, 2, 3):
         journal = await SqlJournal.open(path)
         assert await journal.boot_number() == expected
@@ -126,8 +124,9 @@ async def test_counts_boots_over_restarts(path: Path) -> None:
 
 
 @pytest.mark.parametrize(("is_scenario", "expected"), [(False, 2), (True, 1)])
-async def test_is_durable(path: Path, *, is_scenario: bool, expected: int) -> None:
-    """The file has a write-ahead log, and syncs at each commit, except in scenarios."""
+async def test_journal_uses_wal_and_syncs_each_commit_except_in_scenarios(
+    path: Path, *, is_scenario: bool, expected: int
+) -> None:
     journal = await SqlJournal.open(path, is_story=is_scenario)
     mode, synchronous = await journal._run(
         lambda: [
@@ -157,8 +156,7 @@ asyncio.run(main())
 """
 
 
-async def test_survives_a_kill(path: Path) -> None:
-    """After SIGKILL in the middle of writing, all that was acknowledged is there, and whole."""
+async def test_acknowledged_saves_survive_sigkill_during_writing(path: Path) -> None:
     writer = await asyncio.create_subprocess_exec(
         sys.executable, "-c", WRITER, str(path), str(Path(__file__).parent),
         stdout=asyncio.subprocess.PIPE,
@@ -180,8 +178,7 @@ async def test_survives_a_kill(path: Path) -> None:
     await journal.close()
 
 
-async def test_is_read_by_others(path: Path) -> None:
-    """A journal is read while its agent works and after its end, and is not changed by it."""
+async def test_journal_can_be_read_without_changes_while_open_and_after_closing(path: Path) -> None:
     journal = await SqlJournal.open(path)
     await journal.save(entry(1))
     assert read_sessions(path) == [entry(1)]
@@ -193,8 +190,7 @@ async def test_is_read_by_others(path: Path) -> None:
     assert content_of(path) == before
 
 
-async def test_names_a_missing_file(path: Path) -> None:
-    """A journal that is not there is named, and not made by looking for it."""
+async def test_missing_journal_raises_an_error_and_is_not_created(path: Path) -> None:
     with pytest.raises(JournalUnavailableError, match="unable to open database file"):
         read_sessions(path)
     assert content_of(path) is None
@@ -203,8 +199,8 @@ async def test_names_a_missing_file(path: Path) -> None:
 
 
 @pytest.mark.parametrize("where", [0, 30, sql_journal.PAGE_SIZE])
-async def test_names_damage(path: Path, where: int) -> None:
-    """A file that is not what was written is refused, and stays as it was for a repair."""
+async def test_damaged_journal_is_refused_and_left_unchanged(path: Path, where: int) -> None:
+    """So it can still be repaired."""
     journal = await SqlJournal.open(path)
     await journal.save(entry())
     await journal.close()
@@ -214,10 +210,9 @@ async def test_names_damage(path: Path, where: int) -> None:
     assert content_of(path) == damaged
 
 
-async def test_a_large_journal_is_checked_while_it_is_used(
+async def test_large_journal_is_checked_in_the_background_and_refuses_saves_if_damaged(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It opens at once; when damage is found, it takes nothing more and says so."""
     journal = await SqlJournal.open(path)
     await journal.save(entry(), messages=[
         JournalMessage(way="sent", number=number, performative="meter", frame=bytes(3_000))
@@ -240,10 +235,9 @@ async def test_a_large_journal_is_checked_while_it_is_used(
     await journal.close()
 
 
-async def test_damage_counts_though_the_check_can_not_go_on(
+async def test_damage_in_one_table_is_reported_even_if_the_next_cannot_be_checked(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What was found in one table stands when the next one can not be read."""
 
     def is_consistent(connection: Connection, part: str) -> bool:
         if part != sql_journal.METADATA.sorted_tables[0].name:
@@ -260,8 +254,7 @@ async def test_damage_counts_though_the_check_can_not_go_on(
     await journal.close()
 
 
-async def test_names_damaged_rows(path: Path) -> None:
-    """A row whose texts are no JSON is damage, not a crash."""
+async def test_row_with_invalid_json_raises_a_damage_error(path: Path) -> None:
     journal = await SqlJournal.open(path)
     await journal.save(entry())
     await journal.close()
@@ -271,8 +264,7 @@ async def test_names_damaged_rows(path: Path) -> None:
         read_sessions(path)
 
 
-async def test_refuses_a_newer_version(path: Path) -> None:
-    """A journal of a newer program is refused instead of misread."""
+async def test_journal_of_a_newer_schema_version_is_refused(path: Path) -> None:
     await (await SqlJournal.open(path)).close()
     with closing(sqlite3.connect(path)) as connection, connection:
         connection.execute("PRAGMA user_version = 4")
@@ -280,8 +272,7 @@ async def test_refuses_a_newer_version(path: Path) -> None:
         await SqlJournal.open(path)
 
 
-async def test_a_failed_save_keeps_nothing(path: Path) -> None:
-    """When one part can not be kept, no part is, and the journal goes on."""
+async def test_failed_save_is_rolled_back_and_the_journal_stays_usable(path: Path) -> None:
     journal = await SqlJournal.open(path)
     await journal.save(entry(1))
     with closing(sqlite3.connect(path)) as connection, connection:
@@ -298,8 +289,8 @@ async def test_a_failed_save_keeps_nothing(path: Path) -> None:
     await journal.close()
 
 
-async def test_saves_that_wait_become_one_transaction(path: Path) -> None:
-    """Many saves wait for the disk only a few times; closing the journal waits for all of them."""
+async def test_concurrent_saves_are_batched_into_few_commits(path: Path) -> None:
+    """Closing the journal waits for all of them."""
     journal, commits = await SqlJournal.open(path), list[None]()
     event.listen(journal._engine, "commit", lambda _: commits.append(None))
     saves = [asyncio.create_task(journal.save(entry(number))) for number in range(50)]
@@ -310,8 +301,7 @@ async def test_saves_that_wait_become_one_transaction(path: Path) -> None:
     assert read_sessions(path) == [entry(number) for number in range(50)]
 
 
-async def test_a_save_that_fails_takes_no_other_along(path: Path) -> None:
-    """Of the saves in one transaction, only the impossible one fails."""
+async def test_failing_save_does_not_fail_the_others_in_its_batch(path: Path) -> None:
     journal = await SqlJournal.open(path)
     saves = [journal.save(entry(number, billed=2 ** (60 + number))) for number in range(5)]
     outcomes = await asyncio.gather(*saves, return_exceptions=True)
@@ -320,8 +310,8 @@ async def test_a_save_that_fails_takes_no_other_along(path: Path) -> None:
     await journal.close()
 
 
-async def test_a_closed_journal_says_so(path: Path) -> None:
-    """Saving after closing is refused by name; closing twice is nothing."""
+async def test_saving_to_a_closed_journal_raises_an_error(path: Path) -> None:
+    """Closing twice is harmless."""
     journal = await SqlJournal.open(path)
     await journal.close()
     await journal.close()
@@ -329,8 +319,9 @@ async def test_a_closed_journal_says_so(path: Path) -> None:
         await journal.save(entry())
 
 
-async def test_a_copy_is_a_journal(path: Path, tmp_path: Path) -> None:
-    """A closed journal is one file: its copy opens elsewhere."""
+async def test_closed_journal_is_a_single_file_whose_copy_is_readable(
+    path: Path, tmp_path: Path
+) -> None:
     journal = await SqlJournal.open(path)
     await journal.save(entry())
     await journal.close()
@@ -339,8 +330,9 @@ async def test_a_copy_is_a_journal(path: Path, tmp_path: Path) -> None:
     assert read_sessions(tmp_path / "copy.db") == [entry()]
 
 
-async def test_notes_are_kept_under_names(journal: Journal) -> None:
-    """A note is replaced, forgotten, and found by the beginning of its name alone."""
+async def test_key_value_notes_can_be_replaced_deleted_and_listed_by_prefix(
+    journal: Journal,
+) -> None:
     await journal.note("trip/1", b"one")
     await journal.note("trip/2", b"two")
     await journal.note("trip_3", b"no trip: an underscore is no wildcard")
@@ -352,16 +344,18 @@ async def test_notes_are_kept_under_names(journal: Journal) -> None:
     assert list(await journal.notes("")) == ["trip/2", "trip_3"]
 
 
-async def test_a_note_is_made_with_its_dialogue(journal: Journal) -> None:
-    """Both are there, and one dialogue is found by its id."""
+async def test_session_and_its_notes_are_saved_in_one_call(journal: Journal) -> None:
+    """The session is then found by its id."""
     await journal.save(entry(1), notes={"receipt/1": b"due"})
     assert await journal.notes("receipt/") == {"receipt/1": b"due"}
     assert await journal.session(entry(1).dialogue) == entry(1)
     assert await journal.session("ff" * 16) is None
 
 
-async def test_old_dialogues_are_forgotten(journal: Journal) -> None:
-    """Those that ended longest ago go with all they had; what is open or spared stays."""
+async def test_oldest_ended_sessions_are_pruned_but_open_and_exempt_ones_stay(
+    journal: Journal,
+) -> None:
+    """Their messages, bill lines, vouchers and notes are deleted with them."""
     for number in range(1, 7):
         each = entry(number, ended=number != 2, quantity=0)
         note = {f"receipt/{each.dialogue}": b"kept"}
@@ -386,8 +380,7 @@ def moment_us(year: int, month: int = 1) -> int:
     return round(dt.datetime(year, month, 1, tzinfo=dt.UTC).timestamp()) * 1_000_000
 
 
-async def test_refused_calls_take_no_business_away(journal: Journal) -> None:
-    """However many there are: what was sold, paid or owed is no refused call."""
+async def test_pruning_refused_requests_never_deletes_sales_or_debts(journal: Journal) -> None:
     sold = [
         entry(1, ended=True, state="settled", paid=1, quantity=0),
         entry(2, ended=True, state="released", paid=0),
@@ -407,8 +400,8 @@ async def test_refused_calls_take_no_business_away(journal: Journal) -> None:
     assert await journal.notes("forgotten/") == {}
 
 
-async def test_what_debtors_have_bought(journal: Journal) -> None:
-    """Paid and unpaid, since the one may make the other good; nobody else's."""
+async def test_debtors_sales_lists_paid_and_unpaid_sales_of_debtors_only(journal: Journal) -> None:
+    """A paid sale may settle an unpaid one."""
     ann, ben = {"partner": "aa" * 32}, {"partner": "bb" * 32}
     sales = [
         entry(1, ended=True, state="unpaid", paid=0, quantity=0, **ann),
@@ -424,8 +417,10 @@ async def test_what_debtors_have_bought(journal: Journal) -> None:
     assert await journal.debtors_sales() == [sales[0], sales[2]]
 
 
-async def test_sales_are_kept_for_years(journal: Journal) -> None:
-    """Whole calendar years, counted from the latest sale; the journal knows what has gone."""
+async def test_sales_older_than_the_retention_years_are_deleted_and_counted(
+    journal: Journal,
+) -> None:
+    """Whole calendar years are kept, counted from the latest sale."""
     years = {2015: 1, 2016: 2, 2017: 3, 2026: 4}
     for year, number in years.items():
         at_us = moment_us(year, 12)
@@ -439,8 +434,8 @@ async def test_sales_are_kept_for_years(journal: Journal) -> None:
     assert msgspec.json.decode(noted) == {"count": 2, "until_us": moment_us(2016, 12)}
 
 
-async def test_a_session_is_found_by_its_beginning(journal: Journal) -> None:
-    """Also by the whole of it, and by nothing."""
+async def test_sessions_are_found_by_id_prefix(journal: Journal) -> None:
+    """The prefix may be the whole id, or empty."""
     for number in (0x10, 0x11, 0x20):
         await journal.save(entry(number))
     assert await journal.sessions_beginning(f"{1:031x}") == [entry(0x10), entry(0x11)]
@@ -449,8 +444,7 @@ async def test_a_session_is_found_by_its_beginning(journal: Journal) -> None:
     assert await journal.sessions_beginning("f") == []
 
 
-async def test_questions_are_answered_by_an_index(path: Path) -> None:
-    """No size of the journal makes them slower: nothing is scanned or sorted."""
+async def test_queries_use_indexes_instead_of_table_scans(path: Path) -> None:
     journal = await SqlJournal.open(path)
     asked = []
     event.listen(journal._engine, "before_cursor_execute", lambda *call: asked.append(call[2:4]))
@@ -472,7 +466,9 @@ async def test_questions_are_answered_by_an_index(path: Path) -> None:
     await journal.close()
 
 
-async def test_unusual_notes_are_found_by_the_beginning_of_their_names(path: Path) -> None:
+async def test_notes_other_than_lists_notes_with_the_prefix_and_a_different_value(
+    path: Path,
+) -> None:
     journal = await SqlJournal.open(path)
     for name in ("receipt/b", "receipt/a", "old/receipt/c", "Receipt/d"):
         await journal.note(name, b"due")
@@ -482,8 +478,7 @@ async def test_unusual_notes_are_found_by_the_beginning_of_their_names(path: Pat
     assert found == ["receipt/a", "receipt/b"]
 
 
-async def test_notes_survive_the_program(path: Path) -> None:
-    """Who opens the file again finds them."""
+async def test_notes_persist_after_reopening(path: Path) -> None:
     journal = await SqlJournal.open(path)
     await journal.note("progress", b"3")
     await journal.close()
@@ -492,7 +487,7 @@ async def test_notes_survive_the_program(path: Path) -> None:
     await again.close()
 
 
-async def test_streamed_sales_come_once_although_they_share_their_times(journal):
+async def test_paged_sales_stream_yields_each_sale_once_despite_equal_timestamps(journal):
     sold = [entry(n, ended=True, paid=5, changed_at_us=10**15 + n // 3) for n in range(10)]
     for each in [*sold, entry(10, ended=True), entry(11, paid=5)]:
         await journal.save(each)

@@ -82,8 +82,10 @@ async def charged(anna: Shopper) -> BuyerSession:
 
 
 @pytest.mark.parametrize("offline_s", [1, 200])
-async def test_a_lost_toll_is_paid_once(town: Town, offline_s: int) -> None:
-    """While it is valid the same record comes back; later the buyer signs it anew."""
+async def test_toll_payment_lost_by_the_node_is_paid_exactly_once(
+    town: Town, offline_s: int
+) -> None:
+    """While it is valid, the same record is resubmitted; later, the buyer signs it again."""
     async with town.playing(limit_s=2_000), open_shop(town, gate()), shopper(town) as anna:
         session = await paid(anna)
         lose(town)
@@ -95,12 +97,12 @@ async def test_a_lost_toll_is_paid_once(town: Town, offline_s: int) -> None:
     assert (town.balance("anna"), town.balance("gate")) == (GRANT - TOLL, GRANT + TOLL)
 
 
-async def test_a_number_that_was_used_since_lets_the_buyer_pay(
+async def test_buyer_repays_a_lost_toll_once_its_sequence_number_is_finally_used_up(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Once a quorum stands by another record with it, the old one can not come back.
+    """Once another record with that number is final, the old one cannot return.
 
-    The node has pruned what is older.
+    The node has pruned older records.
     """
     history, first = town.ledger.history, len(town.ledger.records)
 
@@ -127,7 +129,7 @@ async def test_a_number_that_was_used_since_lets_the_buyer_pay(
 
 
 async def test_a_lost_toll_is_booked_as_lost_until_its_buyer_pays_again(town: Town) -> None:
-    """The buyer is not there; when it is back, it pays."""
+    """The buyer is offline, and pays when it is back."""
     async with town.playing(limit_s=4_000), open_shop(town, gate()):
         async with shopper(town) as anna:
             await paid(anna)
@@ -146,10 +148,9 @@ async def test_a_lost_toll_is_booked_as_lost_until_its_buyer_pays_again(town: To
     assert town.balance("gate") == GRANT + TOLL
 
 
-async def test_a_long_account_is_read_from_its_end(
+async def test_search_for_a_repeated_payment_reads_only_the_newest_account_history(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Who looks for a payment that was made again asks for nothing that is older than the lost."""
     monkeypatch.setattr("tangleway.runtime.ledger.questions.PAGE", 1)
     last_history, seen = town.ledger.last_history, set()
 
@@ -177,8 +178,7 @@ async def test_a_long_account_is_read_from_its_end(
     assert seen == {len(town.ledger.records) - 1}
 
 
-async def test_a_lost_charge_comes_back(town: Town) -> None:
-    """Its hold and the last voucher over it, in both journals."""
+async def test_lost_hold_and_settlement_of_a_charge_are_resubmitted(town: Town) -> None:
     async with town.playing(limit_s=2_000), open_shop(town, charger()), shopper(town) as anna:
         session = await charged(anna)
         lose(town)
@@ -190,7 +190,7 @@ async def test_a_lost_charge_comes_back(town: Town) -> None:
     assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
 
 
-async def test_a_seller_brings_back_the_lost_hold_of_a_buyer_that_has_gone(town: Town) -> None:
+async def test_seller_resubmits_the_lost_hold_of_a_buyer_that_is_offline(town: Town) -> None:
     async with town.playing(limit_s=2_000), open_shop(town, charger()):
         async with shopper(town) as anna:
             cost = (await charged(anna)).memory.paid
@@ -201,8 +201,8 @@ async def test_a_seller_brings_back_the_lost_hold_of_a_buyer_that_has_gone(town:
     assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
 
 
-async def test_a_charge_whose_hold_has_ended_is_paid_by_transfer(town: Town) -> None:
-    """Both journals name the transaction that stands in its place."""
+async def test_lost_charge_payment_whose_hold_has_expired_is_paid_by_transfer(town: Town) -> None:
+    """Both journals name the transaction that replaces it."""
     async with town.playing(limit_s=9_000), open_shop(town, charger()), shopper(town) as anna:
         session = await charged(anna)
         lose(town)
@@ -218,8 +218,8 @@ async def test_a_charge_whose_hold_has_ended_is_paid_by_transfer(town: Town) -> 
     assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
 
 
-async def test_a_buyer_that_ends_at_once_pays_first(town: Town) -> None:
-    """Its payment names a record that nobody brings back, and the buyer has nothing else to do."""
+async def test_short_lived_buyer_repays_a_lost_payment_before_it_exits(town: Town) -> None:
+    """Its payment refers to a record that is never resubmitted, and it has nothing else to do."""
     async with town.playing(limit_s=2_000), open_shop(town, charger()):
         async with shopper(town) as anna:
             await anna.runtime.wallet_of(key_of("gate")).void(0)
@@ -234,8 +234,8 @@ async def test_a_buyer_that_ends_at_once_pays_first(town: Town) -> None:
 
 
 @pytest.mark.parametrize("offline_s", [1, 100_000])
-async def test_a_lost_refund_is_given_once(town: Town, offline_s: int) -> None:
-    """While it is valid the same record comes back; later the seller signs it anew."""
+async def test_refund_lost_by_the_node_is_paid_exactly_once(town: Town, offline_s: int) -> None:
+    """While it is valid, the same record is resubmitted; later, the seller signs it again."""
     async with town.playing(limit_s=200), open_shop(town, gate()), shopper(town) as anna:
         await paid(anna)
     town.ledger.final_size = len(town.ledger.records)
@@ -264,8 +264,8 @@ async def test_a_lost_refund_is_given_once(town: Town, offline_s: int) -> None:
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
 
 
-async def test_a_refund_that_was_lost_with_another_record_is_given_once(town: Town) -> None:
-    """Until that record's number is used again, the refund can come back by anybody's hand."""
+async def test_refund_lost_together_with_an_earlier_transaction_is_paid_once(town: Town) -> None:
+    """Until that transaction's sequence number is used again, anyone can resubmit the refund."""
     async with town.playing(limit_s=200), open_shop(town, gate()), shopper(town) as anna:
         await paid(anna)
     town.ledger.final_size = len(town.ledger.records)
@@ -289,7 +289,7 @@ async def test_a_refund_that_was_lost_with_another_record_is_given_once(town: To
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
 
 
-async def test_a_lost_payment_is_not_refunded(town: Town) -> None:
+async def test_refund_is_refused_for_a_payment_that_the_ledger_has_lost(town: Town) -> None:
     """The buyer has its money already."""
     async with town.playing(limit_s=200), open_shop(town, gate()), shopper(town) as anna:
         await paid(anna)
@@ -309,8 +309,7 @@ async def test_a_lost_payment_is_not_refunded(town: Town) -> None:
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
 
 
-async def test_a_lost_credit_note_comes_back(town: Town) -> None:
-    """The gate did not open, and the disk has taken what gave the toll back."""
+async def test_lost_refund_for_a_stuck_barrier_is_resubmitted(town: Town) -> None:
 
     async def jam(*_: object) -> None:
         raise DeviceFailedError("the barrier is stuck")

@@ -22,8 +22,9 @@ from tests.support.town.shops import (
 from tests.support.town.town import GRANT, Town
 
 
-async def test_a_whole_charge(town: Town) -> None:
-    """Energy flows against vouchers, one SETTLE pays all of it, and the outlet is free again."""
+async def test_charge_is_paid_by_one_hold_and_one_settlement_and_frees_the_outlet(
+    town: Town,
+) -> None:
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         assert await session.begin(22_000)
@@ -39,8 +40,7 @@ async def test_a_whole_charge(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_whole_stay_with_overstay(town: Town) -> None:
-    """Booked time and overstay are billed, and the way out opens when all is paid."""
+async def test_parking_bills_booked_time_plus_overstay_and_frees_the_bay(town: Town) -> None:
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.PARK, PARK)
         assert await session.begin(0)
@@ -58,8 +58,7 @@ async def test_a_whole_stay_with_overstay(town: Town) -> None:
     await town.check_books("anna", "square")
 
 
-async def test_a_whole_toll(town: Town) -> None:
-    """One TRANSFER pays, and the gate opens when it is on the ledger."""
+async def test_toll_is_paid_by_one_transfer_and_opens_the_gate(town: Town) -> None:
     async with town.playing(), open_shop(town, gate()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.TOLL, Needs())
         await session.pay()
@@ -90,8 +89,9 @@ async def test_a_counter_offer_brings_the_price_down(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_two_sellers_compete(town: Town) -> None:
-    """Both offer, one is taken, and the other's place was never kept from anybody."""
+async def test_buyer_takes_one_of_two_offers_and_the_other_seller_reserves_nothing(
+    town: Town,
+) -> None:
     async with (
         town.playing(),
         open_shop(town, charger("mill")),
@@ -113,8 +113,9 @@ async def test_two_sellers_compete(town: Town) -> None:
     await town.check_books("anna", "mill", "port")
 
 
-async def test_an_outlet_is_promised_once(town: Town) -> None:
-    """Of two cars that take the same offer, the second is told so and nothing of it is held."""
+async def test_second_buyer_accepting_the_same_outlet_is_cancelled_without_a_hold(
+    town: Town,
+) -> None:
     async with (
         town.playing(),
         open_shop(town, charger()),
@@ -132,8 +133,7 @@ async def test_an_outlet_is_promised_once(town: Town) -> None:
     await town.check_books("anna", "mill", "port")
 
 
-async def test_a_place_is_kept_and_given_free_again(town: Town) -> None:
-    """A car that does not come loses its place, and the next one gets it."""
+async def test_reserved_outlet_is_released_if_the_car_does_not_arrive(town: Town) -> None:
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         assert await anna.offers(Service.CHARGE, CHARGE) == {}
@@ -149,7 +149,7 @@ async def test_a_place_is_kept_and_given_free_again(town: Town) -> None:
 
 
 async def test_a_buyer_without_funds_is_refused(town: Town) -> None:
-    """The ledger says no, at once nothing is at stake, and the outlet is free for others."""
+    """The ledger rejects the hold at once, and the outlet is free for others."""
     await town.grant("poor", 10)
 
     async with (
@@ -169,7 +169,7 @@ async def test_a_buyer_without_funds_is_refused(town: Town) -> None:
     assert town.ledger.kinds() == [Kind.DATA], "its number is used up: no hold comes later"
 
 
-async def test_a_car_that_can_not_pay_its_toll_is_recorded_and_refused(town: Town) -> None:
+async def test_car_that_cannot_pay_its_toll_is_refused_and_recorded_as_unpaid(town: Town) -> None:
     """The gate stays shut, both sides end unpaid, and nothing has moved."""
     await town.grant("poor", 10)
 
@@ -187,7 +187,7 @@ async def test_a_car_that_can_not_pay_its_toll_is_recorded_and_refused(town: Tow
     assert (entry.state, entry.paid, entry.billed) == ("unpaid", 0, 0)
 
 
-async def test_a_buyer_that_stops_vouching_costs_one_slice_at_most(
+async def test_buyer_that_stops_sending_vouchers_costs_the_seller_at_most_one_slice(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The seller pauses within the slice, ends in time, and gets what the best voucher pays."""
@@ -215,10 +215,10 @@ async def test_a_buyer_that_stops_vouching_costs_one_slice_at_most(
     await town.check_books("anna", "mill")
 
 
-async def test_a_stay_that_is_no_longer_paid_costs_one_slice_at_most(
+async def test_parked_car_that_stops_paying_costs_the_seller_at_most_one_slice(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Time can not be stopped, but it is not counted while no voucher comes."""
+    """Time cannot be stopped, but it is not counted while no voucher comes."""
     signing = BuyerSession._sign_voucher
 
     async def sign_three(purchase: BuyerSession, command: SignVoucher) -> None:
@@ -238,8 +238,9 @@ async def test_a_stay_that_is_no_longer_paid_costs_one_slice_at_most(
     await town.check_books("anna", "square")
 
 
-async def test_many_cars_at_one_site(town: Town) -> None:
-    """Cars that charge side by side each pay for their own."""
+async def test_several_cars_charge_and_park_and_all_accounts_agree_with_the_ledger(
+    town: Town,
+) -> None:
     for name in ("a", "b", "c"):
         await town.grant(name)
 

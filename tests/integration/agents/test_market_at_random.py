@@ -110,8 +110,9 @@ async def idle(town: Town) -> None:
 
 
 @pytest.mark.seeds(*slow_after(1, range(12)))
-async def test_a_town_in_bad_weather(seed: int) -> None:
-    """Each dialogue ends, both sides and the ledger tell the same, and no slice is exceeded."""
+async def test_random_faults_keep_accounts_consistent_and_losses_within_one_slice(
+    seed: int,
+) -> None:
     town = await Town.of(*NAMES)
     weather = Weather(town, seed)
 

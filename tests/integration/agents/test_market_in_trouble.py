@@ -31,8 +31,10 @@ async def delivered(town: Town, session: BuyerSession, energy_wh: int) -> None:
 
 
 @pytest.mark.parametrize("offline", [1, 5, 40])
-async def test_a_node_that_is_away_for_a_while_costs_nothing(town: Town, offline: int) -> None:
-    """Requests that are not answered are asked again, wherever in the session they fall."""
+async def test_session_settles_normally_despite_short_node_outages(
+    town: Town, offline: int
+) -> None:
+    """Unanswered requests are retried, at any point of the session."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         town.ledger.offline = offline
@@ -47,8 +49,8 @@ async def test_a_node_that_is_away_for_a_while_costs_nothing(town: Town, offline
     await town.check_books("anna", "mill")
 
 
-async def test_lost_answers_pay_once(town: Town) -> None:
-    """Where the ledger has acted and its answer was lost, asking again finds what happened."""
+async def test_lost_ledger_responses_cause_no_double_payment(town: Town) -> None:
+    """The retry finds the transaction that was already accepted."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         town.ledger.lost_answers = 2
@@ -61,8 +63,7 @@ async def test_lost_answers_pay_once(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_hold_whose_answer_never_came_is_followed_up(town: Town) -> None:
-    """The dialogue does not end as if nothing were at stake: the seller gives the hold back."""
+async def test_hold_accepted_without_a_response_is_released_by_the_seller(town: Town) -> None:
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         town.ledger.lost_hold = 150
@@ -74,8 +75,8 @@ async def test_a_hold_whose_answer_never_came_is_followed_up(town: Town) -> None
     await town.check_books("anna", "mill")
 
 
-async def test_a_hold_that_never_came_to_the_ledger_ends_the_dialogue(town: Town) -> None:
-    """When the node is back and does not know the hold, its number is given to something else."""
+async def test_hold_that_never_reached_the_ledger_fails_the_session(town: Town) -> None:
+    """When the node is back and does not know the hold, its sequence number is used up."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         town.ledger.dropped_hold = 150
@@ -87,11 +88,8 @@ async def test_a_hold_that_never_came_to_the_ledger_ends_the_dialogue(town: Town
     await town.check_books("anna", "mill")
 
 
-async def test_a_hold_that_nobody_closes_is_reclaimed(town: Town) -> None:
-    """The seller vanishes for good after the start; when the hold has expired, the buyer takes it.
-
-    Money comes back without the seller, and not before its time.
-    """
+async def test_buyer_reclaims_the_expired_hold_of_a_vanished_seller(town: Town) -> None:
+    """It needs no help from the seller, and cannot do so before the expiry."""
     async with town.playing(), shopper(town) as anna:
         async with open_shop(town, charger()):
             session = await delivering(town, anna, Service.CHARGE, CHARGE)
@@ -104,11 +102,10 @@ async def test_a_hold_that_nobody_closes_is_reclaimed(town: Town) -> None:
 
 
 @pytest.mark.parametrize("port", [0, 1])
-async def test_a_seller_restarted_in_the_middle_gets_its_money(town: Town, port: int) -> None:
-    """The last reading in its journal counts, all of it is vouched for and paid, once.
-
-    It does not matter whether it comes back on the port where it was.
-    """
+async def test_seller_restarted_mid_session_is_paid_once_for_its_last_saved_reading(
+    town: Town, port: int
+) -> None:
+    """It may come back on the same port or on another."""
     async with town.playing(limit_s=60), shopper(town) as anna:
         async with open_shop(town, charger()) as shop:
             session = await delivering(town, anna, Service.CHARGE, CHARGE)
@@ -123,8 +120,7 @@ async def test_a_seller_restarted_in_the_middle_gets_its_money(town: Town, port:
     await town.check_books("anna", "mill")
 
 
-async def test_a_promise_outlives_a_restart_of_the_seller(town: Town) -> None:
-    """An outlet that was confirmed is kept for its car, and for nobody else."""
+async def test_outlet_reservation_survives_a_seller_restart(town: Town) -> None:
     async with town.playing(), shopper(town) as anna:
         async with open_shop(town, charger()):
             session = await anna.agree(Service.CHARGE, CHARGE)
@@ -139,7 +135,7 @@ async def test_a_promise_outlives_a_restart_of_the_seller(town: Town) -> None:
 
 
 async def test_a_car_is_let_out_after_a_restart_of_the_car_park(town: Town) -> None:
-    """Its stay goes on in the same agreement, and the way out opens when all of it is paid."""
+    """Its parking session continues in the same agreement, and the exit opens once it is paid."""
     async with town.playing(), shopper(town) as anna:
         async with open_shop(town, car_park()):
             session = await delivering(town, anna, Service.PARK, PARK)
@@ -161,7 +157,9 @@ async def test_a_car_is_let_out_after_a_restart_of_the_car_park(town: Town) -> N
 
 
 @pytest.mark.parametrize("crash_after", ["confirmed", "holding", "started", "vouchers"])
-async def test_a_restarted_buyer_closes_what_it_left_open(town: Town, crash_after: str) -> None:
+async def test_restarted_buyer_settles_or_cancels_its_open_session(
+    town: Town, crash_after: str
+) -> None:
     """Whatever was open is paid, released or cancelled, and nothing stays on hold."""
 
     async def run() -> None:
@@ -202,7 +200,7 @@ async def test_a_restarted_buyer_closes_what_it_left_open(town: Town, crash_afte
 
 
 async def test_a_toll_whose_gate_is_restarted_is_paid_once(town: Town) -> None:
-    """The gate submits the same transfer again; the way opens when the ledger has it."""
+    """The gate submits the same transfer again, and opens when the ledger has it."""
     async with town.playing(), shopper(town) as anna:
         async with open_shop(town, gate()) as shop:
             session = await anna.agree(Service.TOLL, Needs())
@@ -235,7 +233,7 @@ class BrokenJournal(MemoryJournal):
 
 
 async def test_a_buyer_whose_journal_fails_ends_with_that_error(town: Town) -> None:
-    """Nothing goes on that is not written down, and nobody waits for ever."""
+    """Nothing continues without being stored, and nothing hangs."""
     town.journals["anna"] = BrokenJournal()
 
     async def scenario() -> None:
@@ -250,7 +248,7 @@ async def test_a_buyer_whose_journal_fails_ends_with_that_error(town: Town) -> N
 
 
 async def test_a_seller_whose_journal_fails_ends_with_that_error(town: Town) -> None:
-    """The desk is no longer served, and the buyer's dialogue ends by its deadlines."""
+    """The seller stops serving, and the buyer's negotiation ends by its timeouts."""
     town.journals["mill"] = journal = BrokenJournal()
     journal.left = 0  # A seller's first entry is the acceptance.
 

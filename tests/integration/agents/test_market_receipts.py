@@ -54,8 +54,7 @@ async def test_both_sides_keep_the_receipt_of_a_charge(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_toll_leaves_its_receipt(town: Town) -> None:
-    """Its terms are its bill."""
+async def test_toll_produces_a_receipt_for_both_sides(town: Town) -> None:
     async with town.playing(), open_shop(town, gate()), shopper(town) as anna:
         session = await anna.agree(Service.TOLL, Needs())
         await session.pay()
@@ -65,7 +64,7 @@ async def test_a_toll_leaves_its_receipt(town: Town) -> None:
             assert int(found.ledger.record["amount"]) == TOLL
 
 
-async def test_a_hold_that_was_given_back_leaves_its_receipt(town: Town) -> None:
+async def test_released_hold_produces_a_receipt_for_both_sides(town: Town) -> None:
     """The payer can show that the payee has released it."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
@@ -76,7 +75,7 @@ async def test_a_hold_that_was_given_back_leaves_its_receipt(town: Town) -> None
             assert (await kept(town, name)).ledger.record["kind"] == Kind.RELEASE
 
 
-async def test_a_hold_that_was_taken_back_leaves_its_receipt(town: Town) -> None:
+async def test_reclaimed_hold_produces_a_receipt_for_the_buyer(town: Town) -> None:
     """The payer has reclaimed it; the seller has vanished."""
     async with town.playing(limit_s=20_000), shopper(town) as anna:
         async with open_shop(town, charger()):
@@ -86,8 +85,7 @@ async def test_a_hold_that_was_taken_back_leaves_its_receipt(town: Town) -> None
         assert (await kept(town, "anna")).ledger.record["kind"] == Kind.RECLAIM
 
 
-async def test_sessions_without_a_payment_leave_none(town: Town) -> None:
-    """A rejected offer proves nothing."""
+async def test_rejected_offer_produces_no_receipt(town: Town) -> None:
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
         (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
         await session.reject("too dear")
@@ -97,8 +95,8 @@ async def test_sessions_without_a_payment_leave_none(town: Town) -> None:
     assert town.receipts["anna"].kept == town.receipts["mill"].kept == {}
 
 
-async def test_a_receipt_that_is_not_final_yet_is_asked_for_again(town: Town) -> None:
-    """The customer waits for nothing; the receipt comes when the quorum has signed."""
+async def test_receipt_is_fetched_later_if_the_payment_is_not_yet_final(town: Town) -> None:
+    """The customer does not wait for it."""
     town.ledger.final_size = 1
 
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
@@ -110,8 +108,7 @@ async def test_a_receipt_that_is_not_final_yet_is_asked_for_again(town: Town) ->
         assert (await kept(town, "anna")).terms == session.terms
 
 
-async def test_a_restart_forgets_no_receipt(town: Town) -> None:
-    """Both sides go away without it, and get it when they come back."""
+async def test_pending_receipts_are_fetched_after_a_restart(town: Town) -> None:
     town.ledger.final_size = 1
 
     async def first() -> None:
@@ -129,8 +126,8 @@ async def test_a_restart_forgets_no_receipt(town: Town) -> None:
     await town.play(second())
 
 
-async def test_a_node_that_has_pruned_it_says_so(town: Town) -> None:
-    """Then nobody asks again, and the journal knows why there is no receipt."""
+async def test_receipt_of_a_pruned_transaction_is_marked_as_unavailable(town: Town) -> None:
+    """It is not requested again, and the journal stores the reason."""
     town.ledger.final_size = 1
 
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
@@ -140,8 +137,10 @@ async def test_a_node_that_has_pruned_it_says_so(town: Town) -> None:
         assert gone.reason == "the node has pruned this transaction"
 
 
-async def test_a_session_whose_words_are_lost_has_no_receipt(town: Town) -> None:
-    """The journal says so, instead of asking for ever."""
+async def test_receipt_is_marked_as_unavailable_if_the_sessions_messages_are_lost(
+    town: Town,
+) -> None:
+    """It is not requested forever."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
         session = await charged(anna)
         town.journals["anna"]._messages[session.memory.dialogue.hex()].clear()
@@ -152,8 +151,7 @@ async def test_a_session_whose_words_are_lost_has_no_receipt(town: Town) -> None
         )
 
 
-async def test_old_dialogues_go_and_paid_ones_stay(town: Town) -> None:
-    """A car keeps what it has paid for, and a seller what it has sold, with all receipts."""
+async def test_journal_pruning_keeps_paid_sessions_and_their_receipts(town: Town) -> None:
 
     async def scenario(kept_max: int) -> None:
         kept = {"dialogues_kept": kept_max}
@@ -171,8 +169,8 @@ async def test_old_dialogues_go_and_paid_ones_stay(town: Town) -> None:
     assert len(await town.journals["anna"].notes(RECEIPT_NOTE)) == 4
 
 
-async def test_a_large_settlement_is_done_when_it_is_final(town: Town) -> None:
-    """Both sides wait for the quorum; what is smaller than the limit does not wait."""
+async def test_settlement_above_the_threshold_waits_for_finality(town: Town) -> None:
+    """Both sides wait for the quorum."""
     town.ledger.final_size = 1
 
     async with (
@@ -197,7 +195,7 @@ async def test_a_large_settlement_is_done_when_it_is_final(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_settlement_below_the_limit_does_not_wait(town: Town) -> None:
+async def test_settlement_below_the_threshold_does_not_wait_for_finality(town: Town) -> None:
     """It is durable, and that is enough."""
     town.ledger.final_size = 1
     some = msgspec.structs.replace(LEDGER, final_from=1_000_000)
@@ -213,8 +211,8 @@ async def test_a_settlement_below_the_limit_does_not_wait(town: Town) -> None:
     assert (await note(town, "anna")).finality is PaymentFinality.DURABLE
 
 
-async def test_nobody_waits_for_finality_for_ever(town: Town) -> None:
-    """After its time a settlement counts as it is; why it is not final is kept, and looked at."""
+async def test_waiting_for_finality_times_out_and_the_receipt_is_fetched_later(town: Town) -> None:
+    """The journal stores why the payment is not final."""
     town.ledger.final_size = 1
 
     async def first() -> None:
@@ -238,8 +236,7 @@ async def test_nobody_waits_for_finality_for_ever(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_crash_while_it_waits_loses_nothing(town: Town) -> None:
-    """A seller that dies while its settlement is not final yet ends it when it is back."""
+async def test_seller_crash_while_waiting_for_finality_still_settles_once(town: Town) -> None:
     town.ledger.final_size = 1
 
     async with town.playing(), shopper(town) as anna:
@@ -258,7 +255,7 @@ async def test_a_crash_while_it_waits_loses_nothing(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_toll_never_waits(town: Town) -> None:
+async def test_toll_never_waits_for_finality(town: Town) -> None:
     """The gate opens when the payment is durable, however large it is."""
     town.ledger.final_size = 1
 

@@ -21,8 +21,8 @@ exec "$2" -m tests.integration.agents.silent_names "$1"
 """Runs the trial with a network and a name server of its own, given a folder and Python."""
 
 
-def test_a_name_that_nobody_resolves_holds_up_nobody_else(tmp_path: Path) -> None:
-    """A second node or a seller may be gone together with its name."""
+def test_hanging_dns_lookup_does_not_delay_other_connections(tmp_path: Path) -> None:
+    """A second node or a seller may be offline together with its DNS name."""
     if os.geteuid() != 0 or not (shutil.which("unshare") and shutil.which("ip")):
         pytest.skip("needs root, unshare and ip")
     words = ["unshare", "--mount", "--net", "sh", "-c", ALONE, "sh", str(tmp_path), sys.executable]

@@ -31,7 +31,7 @@ def drop_all_packets(connection):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs socket filters")
-async def test_a_car_that_sends_into_a_dead_connection_makes_a_new_one_within_seconds():
+async def test_car_reconnects_quickly_if_its_connection_silently_drops_packets():
     writers = []
 
     async def copy(reader, writer):
@@ -70,7 +70,7 @@ async def test_a_car_that_sends_into_a_dead_connection_makes_a_new_one_within_se
 
 
 @pytest.mark.parametrize("host", ["0.0.0.0", GONE], ids=["joined now", "joined with 0.3.0"])
-async def test_a_seller_advertises_the_address_that_its_machine_has_now(host, monkeypatch):
+async def test_seller_readvertises_when_its_ip_address_changes(host, monkeypatch):
     present, adverts = [None], []
     monkeypatch.setattr(seller_sockets, "ADDRESS_INTERVAL_S", 0.01)
     monkeypatch.setattr(seller_sockets, "host_towards", lambda _: present[0])

@@ -21,8 +21,8 @@ class BreakdownError(Exception):
     """A car's program dies."""
 
 
-async def test_a_car_that_does_not_come_has_bought_the_reservation(town: Town) -> None:
-    """The deposit is settled when the time is over; both books and both receipts say so."""
+async def test_no_show_pays_the_reservation_fee_from_its_deposit(town: Town) -> None:
+    """Both journals and both receipts agree on it."""
     async with town.playing(), open_shop(town, RESERVED) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         assert town.ledger.kinds() == [Kind.HOLD]
@@ -45,7 +45,7 @@ async def test_a_car_that_does_not_come_has_bought_the_reservation(town: Town) -
         assert verify_session_receipt(content, POLICY).bill.usage.reserved_s > 0
 
 
-async def test_a_car_that_says_nothing_more_has_bought_it_too(town: Town) -> None:
+async def test_no_show_that_never_cancels_pays_the_reservation_fee_too(town: Town) -> None:
     """A car that has broken down does not even cancel: the seller's own deadline brings the money.
 
     That is so after a restart of its own as well. When the car comes back, it learns from the
@@ -74,8 +74,8 @@ async def test_a_car_that_says_nothing_more_has_bought_it_too(town: Town) -> Non
     assert (entry.state, entry.reason) == (State.SETTLED, "the buyer did not come in time")
 
 
-async def test_who_comes_pays_for_what_was_kept_and_delivered(town: Town) -> None:
-    """The deposit is void, the reservation stands in the bill, and one SETTLE pays all."""
+async def test_car_that_arrives_pays_reservation_and_energy_in_one_settlement(town: Town) -> None:
+    """The deposit is released."""
     async with town.playing(), open_shop(town, RESERVED) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
         await town.clock.sleep(1)
@@ -102,7 +102,7 @@ async def test_a_free_reservation_locks_no_money(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_seller_that_closes_gives_a_deposit_back(town: Town) -> None:
+async def test_seller_that_shuts_down_releases_the_reservation_deposit(town: Town) -> None:
     """It has broken its promise, so the reservation is not due."""
     async with town.playing(), open_shop(town, RESERVED) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
@@ -114,8 +114,7 @@ async def test_a_seller_that_closes_gives_a_deposit_back(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_bay_is_kept_for_a_deposit_too(town: Town) -> None:
-    """All sellers on hold do the same; a car park without a reservation fee asks for none."""
+async def test_car_park_without_a_reservation_fee_takes_no_deposit(town: Town) -> None:
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.PARK, PARK)
         assert session.memory.deposit is None

@@ -285,13 +285,15 @@ def check(name: str, numbers: Collection[int]) -> None:
 
 
 @pytest.mark.parametrize(("name", "count"), slow_after(1, [("one_charge", 12), ("commute", 5)]))
-def test_a_failed_question_harms_nobody(name: str, count: int) -> None:
-    """A seeded sample of the questions."""
+def test_single_failed_ledger_request_causes_no_loss(name: str, count: int) -> None:
+    """The failing requests are a seeded sample."""
     check(name, Random(name).sample(range(len(questions_of(name))), count))
 
 
 @pytest.mark.seeds(3)
-def test_a_question_may_fail_at_any_place_of_any_scenario(seed: int) -> None:
+def test_failed_ledger_request_at_a_random_point_of_a_random_scenario_causes_no_loss(
+    seed: int,
+) -> None:
     # Unlike with `choice`, a new scenario seldom changes what a seed plays.
     name = min(simulated_scenarios(), key=lambda each: Random(f"{each} {seed}").random())
     check(name, Random(seed).sample(sorted(numbers_to_fail(questions_of(name))), 4))

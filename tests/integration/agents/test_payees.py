@@ -51,11 +51,12 @@ def voucher(site: NodeSite, hold_id: bytes, amount: int) -> Records:
     )
 
 
-async def test_only_the_payee_is_believed(tmp_path: Path) -> None:
-    """Under a fresh key, the payer's or a stranger's a SETTLE is refused, under the payee's taken.
+async def test_settlement_is_accepted_only_over_the_payees_connection_if_configured(
+    tmp_path: Path,
+) -> None:
+    """A SETTLE is refused under a fresh key, the payer's or a third party's.
 
-    Whoever connects under the payee's public key without its secret gets no connection at all:
-    that is CURVE's.
+    With the payee's public key but not its secret, CURVE allows no connection at all.
     """
     async with (
         running_node(tmp_path, settle_by_payee=True) as site,
@@ -72,8 +73,7 @@ async def test_only_the_payee_is_believed(tmp_path: Path) -> None:
         assert (await payer.account(BEN.public_key)).balance == 40
 
 
-async def test_a_node_asks_nobody_unless_told_to(tmp_path: Path) -> None:
-    """As the ledger's rules have it, a good SETTLE is taken from any connection."""
+async def test_settlement_is_accepted_from_any_connection_by_default(tmp_path: Path) -> None:
     async with running_node(tmp_path) as site, client_of(site, CLEO) as anybody:
         held = await open_hold(site, anybody)
         (answer,) = await anybody.submit(voucher(site, held, 1))

@@ -52,7 +52,7 @@ def connect(transport, count):
     return [transport.connect(listener.endpoint, SELLER.public_key) for _ in range(count)]
 
 
-async def test_the_limit_grows_with_the_agents():
+async def test_socket_limit_grows_with_the_number_of_agents():
     async with ZmqTransport() as transport:
         with pytest.raises(zmq.ZMQError) as raised:
             connect(transport, 400)
@@ -64,7 +64,7 @@ async def test_the_limit_grows_with_the_agents():
 
 
 @pytest.mark.parametrize(("files", "listeners"), [(8_000, 1), (300, 1), (300, 200)])
-def test_a_process_without_sockets_says_so_and_ends(files, listeners):
+def test_process_that_runs_out_of_sockets_exits_with_3_and_a_clear_message(files, listeners):
     command = [sys.executable, "-c", GREEDY_AGENTS, str(files), str(listeners)]
     done = subprocess.run(
         command, capture_output=True, text=True, timeout=3 * PATIENCE_S, check=False

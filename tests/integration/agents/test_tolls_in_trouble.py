@@ -90,8 +90,8 @@ def trusting(offline: OfflineSettings = TRUSTING) -> TollSettings:
     return gate("gate", offline=offline)
 
 
-async def test_a_gate_that_breaks_after_the_money_gives_it_back(town: Town) -> None:
-    """A credit note names the toll, both books have it, and the car takes another way."""
+async def test_toll_is_refunded_if_the_barrier_fails_after_the_payment(town: Town) -> None:
+    """A credit note names the toll, both journals have it, and the car takes another route."""
     shop = gate("gate", gate=BarrierSettings(driver=f"{__name__}:BrokenGate"))
     await run(town, (shop, "toll"), driver("anna"))
     assert town.balance("anna") == town.balance("gate") == GRANT
@@ -105,8 +105,8 @@ async def test_a_gate_that_breaks_after_the_money_gives_it_back(town: Town) -> N
     assert town.ledger.kinds() == [Kind.TRANSFER, Kind.TRANSFER]
 
 
-async def test_a_gate_without_a_link_opens_and_is_paid_later(town: Town) -> None:
-    """The car passes within seconds; its payment comes to the ledger by whoever has a link."""
+async def test_offline_gate_opens_on_trust_and_is_paid_later(town: Town) -> None:
+    """The car passes within seconds; the first party that is online submits the payment."""
     cut_off(town, {"gate"}, until_s=60)
     await run(town, (trusting(), "toll"), driver("anna"))
     ((state, memory),) = await tolls(town, "gate")
@@ -117,8 +117,7 @@ async def test_a_gate_without_a_link_opens_and_is_paid_later(town: Town) -> None
     await town.check_books("anna", "gate")
 
 
-async def test_a_gate_without_trust_stays_shut_without_a_link(town: Town) -> None:
-    """Without the setting nobody passes before the ledger has shown the payment."""
+async def test_offline_gate_grants_no_credit_unless_configured(town: Town) -> None:
     cut_off(town, {"gate"}, until_s=60)
     await run(town, (gate("gate"), "toll"), driver("anna"))
     for _, memory in await tolls(town, "gate"):
@@ -126,10 +125,10 @@ async def test_a_gate_without_trust_stays_shut_without_a_link(town: Town) -> Non
     await town.check_books("anna", "gate")
 
 
-async def test_exposure_is_bounded(town: Town) -> None:
-    """Three cars that spend their money twice come to a gate without a link: two tolls are lost.
+async def test_offline_gate_loses_at_most_its_credit_limit_to_double_spenders(town: Town) -> None:
+    """Three double spenders come to an offline gate, which loses two tolls.
 
-    No more than the setting says, and who owes is not let through again.
+    That is the configured limit, and a debtor does not pass again.
     """
     cut_off(town, {"gate"}, until_s=60)
     thieves = [driver(name) for name in ("anna", "ben", "carla")]
@@ -142,10 +141,10 @@ async def test_exposure_is_bounded(town: Town) -> None:
     assert town.balance("gate") == GRANT
 
 
-async def test_a_gate_that_keeps_no_book_is_robbed(
+async def test_offline_gate_that_skips_its_credit_check_loses_more_than_its_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The planted fault: without the book every thief passes."""
+    """An injected bug, to show that the check is needed."""
     monkeypatch.setattr(TrustBook, "trust_or_refuse", lambda *_: None)
     cut_off(town, {"gate"}, until_s=60)
     thieves = [driver(name) for name in ("anna", "ben", "carla")]
@@ -169,8 +168,8 @@ async def test_a_pulled_cable_ends_the_session(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_a_meter_that_begins_at_zero_ends_the_session(town: Town) -> None:
-    """What was vouched for before is paid, what can not be believed is not billed."""
+async def test_meter_reset_to_zero_ends_and_settles_the_session(town: Town) -> None:
+    """The vouchers until then are paid; implausible readings are not billed."""
     reset = OutletSettings(name="left", options={"reset_at_s": 300.0, "energy_wh": 40_000})
     await run(
         town,

@@ -54,15 +54,14 @@ async def still_serves(transport: ZmqTransport, listener: Listener, greeting: by
             return received
 
 
-async def test_without_encryption_nothing_arrives(transport: ZmqTransport) -> None:
-    """A peer that does not speak CURVE is not heard at all."""
+async def test_unencrypted_peers_messages_are_not_received(transport: ZmqTransport) -> None:
     listener = transport.listen("tcp://127.0.0.1:*", SELLER)
     async with stranger(listener.endpoint, encrypted=False) as socket:
         await socket.send(b"hello in plain text")
         assert await still_serves(transport, listener, b"hi") == [b"hi"]
 
 
-async def test_large_frames_do_not_arrive(transport: ZmqTransport) -> None:
+async def test_oversized_frames_are_not_received(transport: ZmqTransport) -> None:
     """A peer that sends more than the limit is cut off; the largest allowed frame arrives."""
     listener = transport.listen("tcp://127.0.0.1:*", SELLER)
     async with stranger(listener.endpoint, encrypted=True) as socket:
@@ -72,8 +71,7 @@ async def test_large_frames_do_not_arrive(transport: ZmqTransport) -> None:
         assert await still_serves(transport, listener, b"hi") == [b"hi"]
 
 
-async def test_messages_in_parts_are_left_alone(transport: ZmqTransport) -> None:
-    """Frames in several parts are not of this transport and are not handed on."""
+async def test_multipart_messages_are_ignored(transport: ZmqTransport) -> None:
     listener = transport.listen("tcp://127.0.0.1:*", SELLER)
     async with stranger(listener.endpoint, encrypted=True) as socket:
         await socket.send_multipart([b"a", b"b", b"c"])
@@ -82,8 +80,7 @@ async def test_messages_in_parts_are_left_alone(transport: ZmqTransport) -> None
         assert await still_serves(transport, listener, b"hi") == [b"hi"]
 
 
-async def test_a_flood_leaves_others_their_turn(transport: ZmqTransport) -> None:
-    """While one peer sends without end, other tasks of the agent go on, and other peers too."""
+async def test_flooding_peer_does_not_starve_other_peers_or_tasks(transport: ZmqTransport) -> None:
     listener = transport.listen("tcp://127.0.0.1:*", SELLER)
     turns = 0
 
@@ -108,7 +105,8 @@ async def test_a_flood_leaves_others_their_turn(transport: ZmqTransport) -> None
     assert turns >= (len(received) + 1_000) // 64
 
 
-async def test_an_address_of_another_machine_is_named(transport: ZmqTransport) -> None:
-    """Listening at an address that this machine does not have is refused in one sentence."""
+async def test_listening_on_a_non_local_address_raises_a_clear_error(
+    transport: ZmqTransport,
+) -> None:
     with pytest.raises(EndpointError, match=r"cannot listen at .*: .*: use an address of this"):
         transport.listen("tcp://192.0.2.1:6000", SELLER)

@@ -51,7 +51,7 @@ async def pay(*, is_final=False, timeout_s=PATIENCE_S):
         return (await client.account(SHOP)).balance
 
 
-async def test_a_town_whose_validator_is_lost_serves_once_any_machine_accepts_the_copy(
+async def test_network_without_its_validator_serves_only_after_accept_copy_on_any_machine(
     start, postgres_server, server_program
 ):
     server_program("mosquitto")
@@ -87,7 +87,7 @@ async def test_a_town_whose_validator_is_lost_serves_once_any_machine_accepts_th
 
 
 @pytest.mark.slow
-async def test_a_single_machine_continues_from_its_validator_by_the_alerts_command(start):
+async def test_command_in_the_alert_recovers_a_restored_node_from_its_validator(start):
     await do("ledger", "new", "street", "--port", machine_ports(), "--validator", "city")
     validator, node = (
         start("validator", "street/city/validator.toml"),
@@ -111,7 +111,7 @@ async def test_a_single_machine_continues_from_its_validator_by_the_alerts_comma
     assert await pay(is_final=True) == 3
 
 
-async def test_a_validator_that_is_restored_for_a_rollback_waits_for_nobody(start):
+async def test_restored_validator_is_marked_as_a_copy_unless_accept_copy_is_given(start):
     await do(
         "ledger",
         "new",

@@ -94,13 +94,15 @@ def contents(folder: Path) -> dict[Path, bytes]:
     return {file: file.read_bytes() for file in folder.rglob("*") if file.is_file()}
 
 
-def test_a_cars_file_does_not_stop_the_backup_of_its_folder(street: Shop) -> None:
+def test_backup_of_a_folder_succeeds_although_its_car_has_no_journal(street: Shop) -> None:
     (street.folder / "car.toml").write_text('card = "anna.toml"\nsellers = []\nto_percent = 80\n')
     assert "not included: the journal of the car" in street.do("tangleway backup . -o ../b")
     assert "anna.toml" in refusal(street, "tangleway backup car.toml -o ../c", 2)
 
 
-def test_a_treasurer_and_a_car_come_back_on_another_machine(street, tmp_path, monkeypatch):
+def test_treasury_folder_and_car_journal_are_restored_on_another_machine(
+    street, tmp_path, monkeypatch
+):
     desk, cars = street.folder / "desk", street.folder / "cars"
     for folder in (desk, cars):
         folder.mkdir()
@@ -131,7 +133,7 @@ def test_a_treasurer_and_a_car_come_back_on_another_machine(street, tmp_path, mo
     street.do("tangleway backup ../new -o ../b")
 
 
-def test_the_folder_that_three_machines_came_from_is_the_treasurers(street):
+def test_backup_of_a_three_machine_networks_source_folder_includes_the_treasury_key(street):
     hosts = " ".join(f"--host 127.0.0.{number}" for number in (1, 2, 3))
     street.do(f"tangleway ledger new town {hosts}")
     street.do("tangleway backup town -o ../b")
@@ -141,7 +143,7 @@ def test_the_folder_that_three_machines_came_from_is_the_treasurers(street):
     assert (street.folder.parent / "new/treasury.key").read_bytes() == key
 
 
-def test_a_password_in_shared_memory_is_copied_into_an_existing_backup(street: Shop) -> None:
+def test_password_file_on_another_file_system_is_backed_up_and_restored(street: Shop) -> None:
     settings, new = street.folder / "square.toml", street.folder.parent / "new"
     street.do("tangleway backup square.toml -o ../b")
     with tempfile.TemporaryDirectory(dir=SHARED_MEMORY) as memory:
@@ -157,7 +159,9 @@ def test_a_password_in_shared_memory_is_copied_into_an_existing_backup(street: S
     assert Path(moved).read_text() == "sesame"
 
 
-def test_the_suggested_backup_includes_a_kiosk_without_an_address(street: Shop) -> None:
+def test_suggested_backup_command_includes_a_kiosk_whose_settings_lack_an_address(
+    street: Shop,
+) -> None:
     (street.folder / "kiosk.toml").write_text('card = "secret"\nsellers = ["square"]\n')
     (data := street.folder / "kiosk-data").mkdir()
     write_key(data / "kiosk.key", KeyPair.generate())
@@ -168,7 +172,7 @@ def test_the_suggested_backup_includes_a_kiosk_without_an_address(street: Shop) 
     assert "copied   kiosk-data/journal.db" in street.do(command)
 
 
-def test_a_restore_moves_paths_and_keeps_everything_else(street: Shop) -> None:
+def test_restore_to_a_new_folder_rewrites_only_the_paths_in_settings_files(street: Shop) -> None:
     old, new = street.folder, street.folder.parent / "Tom's"
     text = 'a = "{0}/a"  # was "{1}"\nb = ["{1}2", "mqtt://b?password_file={0}/b"]\n'
     (old / "notes.toml").write_text(text.format(old, old))
@@ -181,8 +185,8 @@ def test_a_restore_moves_paths_and_keeps_everything_else(street: Shop) -> None:
     assert (new / "broken.toml").read_bytes() == b"a = \r\n"
 
 
-def test_a_backup_says_what_it_lacks(street: Shop) -> None:
-    """A lost key stays in the backup, and comes back from there."""
+def test_backup_reports_missing_files_and_keeps_their_earlier_copies(street: Shop) -> None:
+    """The lost key can be restored from there."""
     key = street.key("square.key")
     assert "not included: the ledger at tcp://" in street.do("tangleway backup square.toml -o ../b")
     (street.folder / "square.key").unlink()
@@ -200,7 +204,9 @@ def test_a_backup_says_what_it_lacks(street: Shop) -> None:
     ("mishap", "code", "words"),
     [("key", 4, "is not the key"), ("older", 4, "is older"), ("damage", 5, "is damaged")],
 )
-def test_a_good_backup_is_not_spoilt(street: Shop, mishap: str, code: int, words: str) -> None:
+def test_good_backup_is_not_overwritten_with_a_wrong_key_or_an_older_or_damaged_journal(
+    street: Shop, mishap: str, code: int, words: str
+) -> None:
     journal, backup = street.folder / "journal.db", street.folder.parent / "b"
     street.do("tangleway backup square.toml -o ../b")
     before = contents(backup / "files")
@@ -217,7 +223,9 @@ def test_a_good_backup_is_not_spoilt(street: Shop, mishap: str, code: int, words
     assert contents(backup / "files") == before
 
 
-def test_a_backup_leads_nowhere_else(street: Shop) -> None:
+def test_restore_refuses_path_traversal_and_backup_refuses_an_unrelated_folder(
+    street: Shop,
+) -> None:
     street.do("tangleway backup square.toml -o ../b")
     manifest = street.folder.parent / "b/backup.json"
     written = json.loads(manifest.read_text())
@@ -228,7 +236,9 @@ def test_a_backup_leads_nowhere_else(street: Shop) -> None:
     assert "has other files" in refusal(street, "tangleway backup square.toml -o street", 2)
 
 
-def test_the_unit_copies_everything_and_a_newer_ledger_is_not_given_up(street: Shop) -> None:
+def test_systemd_backup_is_complete_and_restore_refuses_to_discard_a_newer_ledger(
+    street: Shop,
+) -> None:
     unit = (ROOT / "deployment/tangleway-backup.service").read_text()
     (command,) = re.findall(r"ExecStart=/opt/tangleway/bin/(.*)", unit)
     command = command.replace("/var/lib/tangleway", ".").replace("/var/backups/tangleway", "..")
@@ -251,8 +261,9 @@ def test_the_unit_copies_everything_and_a_newer_ledger_is_not_given_up(street: S
     assert street.ask("tangleway ledger supply street")["circulating"] == 0
 
 
-async def test_a_seller_on_a_shared_ledger_is_found_from_another_machine(street: Shop) -> None:
-    """It is online at first, and then it has paid since the backup."""
+async def test_restore_is_refused_if_the_seller_is_online_or_has_paid_since_the_backup(
+    street: Shop,
+) -> None:
     settings = load(street.folder / "square.toml", AgentSettings, is_part=True)
     await asyncio.to_thread(street.start, START_NODE)
     credit = f"tangleway ledger credit street {address_of(street.key('square.key'))} 5"
@@ -277,7 +288,7 @@ async def test_a_seller_on_a_shared_ledger_is_found_from_another_machine(street:
     assert "later payments on the ledger: 1" in await asyncio.to_thread(refusal, street, restore, 4)
 
 
-def test_an_interrupted_change_of_a_key_loses_nothing(
+def test_interrupted_key_rotation_can_be_resumed_without_losing_money(
     street: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     street.start(START_NODE)
@@ -309,7 +320,7 @@ def test_an_interrupted_change_of_a_key_loses_nothing(
     assert street.ask(f"tangleway wallet show --key-file square.key {show}")["balance"] == 8 * TOKEN
 
 
-def test_a_network_moves_away_from_a_thief_who_was_first(street: Shop) -> None:
+def test_ledger_move_recovers_a_network_whose_stolen_treasury_key_was_rotated(street: Shop) -> None:
     """The thief has taken the treasury with the owner's own command, and has paid a friend."""
     street.start(START_NODE)
     honest, friend = address_of(street.key("square.key")), address_of(KeyPair.generate().public_key)
@@ -331,7 +342,7 @@ def test_a_network_moves_away_from_a_thief_who_was_first(street: Shop) -> None:
     assert supply["address"] == address_of(street.key("new/treasury.key"))
 
 
-def test_a_backup_is_private_and_follows_no_link(street: Shop) -> None:
+def test_backup_files_are_owner_only_and_symlinks_are_refused(street: Shop) -> None:
     street.do("tangleway backup square.toml -o ../b")
     street.do("tangleway restore ../b --to ../new")
     backup, new = street.folder.parent / "b", street.folder.parent / "new"
@@ -344,7 +355,7 @@ def test_a_backup_is_private_and_follows_no_link(street: Shop) -> None:
     assert "is a link" in refusal(street, "tangleway backup square.toml -o ../b", 5)
 
 
-def test_the_owner_is_warned_of_a_thiefs_successors(street: Shop) -> None:
+def test_owner_is_warned_if_a_thief_has_named_a_successor_key(street: Shop) -> None:
     """As the treasury's successor he names a customer, whose money the move must not drop."""
     street.start(START_NODE)
     street.do(f"tangleway ledger credit street {address_of(street.key('square.key'))} 5")
@@ -385,7 +396,7 @@ async def announce(shop: Shop, key: KeyPair, successor: bytes) -> None:
     assert answer.is_accepted
 
 
-def test_the_treasury_is_followed_and_moved_on_a_pruned_node(street: Shop) -> None:
+def test_treasury_key_rotation_and_ledger_move_work_on_a_pruned_node(street: Shop) -> None:
     """After the pruning, the node no longer has the first announcement, but a thief's second."""
     folder, honest = street.folder / "street", address_of(street.key("square.key"))
     for file in (folder / "policy.toml", folder / "node/policy.toml"):
@@ -417,7 +428,7 @@ async def pay_often(shop: Shop, count: int) -> None:
         await fund(client, read_key(shop.folder / treasury), grants, now_us=SystemClock().now_us())
 
 
-def test_a_ledger_on_postgresql_comes_back_as_restore_says(
+def test_postgresql_ledger_is_recovered_by_following_the_restore_instructions(
     street: Shop, postgres_server: PostgresServer
 ) -> None:
     settings = street.folder / "street/node/node.toml"

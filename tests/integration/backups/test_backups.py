@@ -29,8 +29,8 @@ async def pay(site: NodeSite, count: int, *, first: int = 0) -> None:
         assert {one.verdict for one in await client.submit(records)} == {Verdict.ACCEPTED}
 
 
-async def test_a_backup_under_load_is_whole(tmp_path: Path) -> None:
-    """Taken again and again, each has all that was accepted when it began, and passes the audit."""
+async def test_backup_taken_under_load_is_complete_and_passes_the_audit(tmp_path: Path) -> None:
+    """Each one has all transactions that were accepted when it began."""
     async with running_node(tmp_path) as site:
         paid, kept = 0, tmp_path / "kept"
 
@@ -53,8 +53,8 @@ async def test_a_backup_under_load_is_whole(tmp_path: Path) -> None:
         await asyncio.gather(paying, return_exceptions=True)
 
 
-async def test_a_lost_disk_is_restored(tmp_path: Path) -> None:
-    """The node goes on where the backup ends; the same bytes again change nothing."""
+async def test_node_continues_from_its_backup_after_losing_its_disk(tmp_path: Path) -> None:
+    """A repeated backup adds nothing."""
     kept = tmp_path / "kept"
     async with running_node(tmp_path) as site:
         await pay(site, 3)
@@ -69,8 +69,7 @@ async def test_a_lost_disk_is_restored(tmp_path: Path) -> None:
         await pay(site, 1, first=3)
 
 
-async def test_who_is_ahead_is_said(tmp_path: Path) -> None:
-    """Neither a newer ledger is replaced by an older one, nor a newer backup."""
+async def test_older_data_cannot_overwrite_a_newer_ledger_or_backup(tmp_path: Path) -> None:
     old, new = tmp_path / "old", tmp_path / "new"
     async with running_node(tmp_path) as site:
         await reported("ledger", "backup", site.folder, "-o", old)
@@ -88,10 +87,10 @@ async def test_who_is_ahead_is_said(tmp_path: Path) -> None:
     assert "has no backup" in str(said["complaint"])
 
 
-async def test_a_ledger_moves_to_a_server_and_back(
+async def test_ledger_moves_to_postgresql_and_back_through_backups(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:
-    """By a backup each time, with the same money."""
+    """Balances stay the same."""
     async with running_node(tmp_path) as site:
         await pay(site, 3)
         await asyncio.to_thread(site.end, signal.SIGTERM)

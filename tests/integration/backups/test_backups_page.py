@@ -94,7 +94,9 @@ def cards(shop: Shop) -> dict[str, int]:
     return shop.ask("tangleway kiosk cards kiosk.toml")
 
 
-def test_a_card_buys_after_each_step_of_the_page(tmp_path: Path) -> None:
+def test_prepaid_card_still_buys_after_each_documented_restore_and_key_rotation(
+    tmp_path: Path,
+) -> None:
     thief = encode_address(KeyPair.generate().public_key, network="pilot")
     backup, new = tmp_path / "backup/mill", tmp_path / "new"
     meant = {"/mnt/backup/mill": str(backup), "/srv/mill": str(new), "pilot1…": thief}
@@ -158,7 +160,7 @@ def test_a_card_buys_after_each_step_of_the_page(tmp_path: Path) -> None:
         assert (refused.returncode, "leave out --card" in refused.stderr) == (2, True)
 
 
-def test_a_copy_of_a_shared_journal_is_whole(tmp_path: Path) -> None:
+def test_documented_journal_copy_includes_data_in_the_write_ahead_log(tmp_path: Path) -> None:
     """Its site was killed, so its latest data is in the write-ahead log."""
     with new_shop(tmp_path / "shop") as shop:
         with closing(sqlite3.connect(shop.folder / "journal.db")) as killed:
@@ -168,7 +170,9 @@ def test_a_copy_of_a_shared_journal_is_whole(tmp_path: Path) -> None:
             assert copy.execute("SELECT count(*) FROM cars").fetchone() == (0,)
 
 
-def test_a_wallet_gets_another_password(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_documented_command_changes_the_wallet_password(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     cheap, file = Cost(operations=1, memory_bytes=8192), tmp_path / "wallet.json"
     wallet = OpenWallet("pilot", Seed.from_words(WORDS))
     create_keystore(file, wallet, b"the old one", cost=cheap)
@@ -193,7 +197,7 @@ def answer_twice(heading: str, meant: dict[str, str], password: str) -> None:
     subprocess.run(words, input=typed, check=True, start_new_session=True, timeout=60)
 
 
-def test_a_station_gets_another_password(tmp_path: Path) -> None:
+def test_documented_command_changes_a_station_password(tmp_path: Path) -> None:
     file = tmp_path / "cp1"
     file.touch(0o600)
     with new_shop(tmp_path / "shop") as shop:
@@ -202,7 +206,7 @@ def test_a_station_gets_another_password(tmp_path: Path) -> None:
     assert file.stat().st_mode & 0o777 == 0o600
 
 
-def test_a_broker_gets_another_password(
+def test_documented_command_changes_the_broker_password(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
     file = tmp_path / "passwords"
@@ -218,7 +222,7 @@ def test_a_broker_gets_another_password(
     assert (user, base64.b64decode(digest)) == ("mill:", expected)
 
 
-def test_a_database_gets_another_password(
+def test_documented_command_changes_the_database_password(
     postgres_server: PostgresServer, server_program: Callable[[str], Path]
 ) -> None:
     with postgres_server.connect("public") as connection:
@@ -239,7 +243,7 @@ def test_a_database_gets_another_password(
         psycopg.connect(remote, password="old")
 
 
-async def test_open_sales_are_only_given_up_on_request(tmp_path: Path) -> None:
+async def test_key_rotation_with_open_sales_is_refused_unless_forced(tmp_path: Path) -> None:
     """The site is killed during a charge. Its kiosk is started as systemd would start it."""
     unit = (ROOT / "deployment/tangleway@kiosk.service.d/command.conf").read_text()
     (command,) = re.findall(r"ExecStart=/opt/tangleway/bin/(.*)", unit)

@@ -64,7 +64,7 @@ def restored_programs(monkeypatch, *paths):
         return sorted(subject for subject, _ in steps)
 
 
-def test_a_town_with_its_validator_and_gate(monkeypatch):
+def test_commands_printed_by_restore_start_network_validator_and_gate(monkeypatch):
     Path("site.toml").unlink()
     do(f"ledger new street --currency EUR --port {four_ports()} --validator city")
     gate = "tangleway toll --name bridge --price 1 --location 48.1,11.5 --join street"
@@ -74,7 +74,7 @@ def test_a_town_with_its_validator_and_gate(monkeypatch):
     assert restored_programs(monkeypatch, ".") == ["agent", "network", "validator"]
 
 
-def test_a_node_without_a_broker(monkeypatch):
+def test_command_printed_by_restore_starts_a_node_without_a_broker(monkeypatch):
     do(f"ledger new street --port {four_ports()}")
     Path("street/node/invitation.toml").unlink()
     with running("tangleway node street/node/node.toml"):
@@ -82,7 +82,9 @@ def test_a_node_without_a_broker(monkeypatch):
     assert restored_programs(monkeypatch, "street/node") == ["node"]
 
 
-def test_a_seller_with_its_own_ledger_and_kiosk(tmp_path, monkeypatch):
+def test_commands_printed_by_restore_start_a_seller_with_own_ledger_and_kiosk(
+    tmp_path, monkeypatch
+):
     shop = Shop(tmp_path / "shop")
     monkeypatch.chdir(shop.folder)
     with running(START_SITE):
@@ -92,7 +94,7 @@ def test_a_seller_with_its_own_ledger_and_kiosk(tmp_path, monkeypatch):
     assert restored_programs(monkeypatch, ".") == ["kiosk", "site"]
 
 
-def test_a_whole_site(monkeypatch):
+def test_command_printed_by_restore_starts_a_whole_site(monkeypatch):
     Owner(Path("mill"), log=None).create()
     with running("tangleway site run mill"):
         pass

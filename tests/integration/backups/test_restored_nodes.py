@@ -19,8 +19,10 @@ from tests.support.processes.node_process import ANN, BEN, CLEO, END_S, NodeSite
 HOUR_US = 3_600_000_000
 
 
-async def test_a_node_from_yesterdays_backup(tmp_path: Path) -> None:
-    """The number that has paid Ben never pays Cleo: a validator knows what the copy forgot."""
+async def test_node_restored_from_an_old_backup_exits_before_allowing_a_double_spend(
+    tmp_path: Path,
+) -> None:
+    """A validator has the transaction that the backup lacks."""
     site = NodeSite(tmp_path)
     write_policy(tmp_path / "policy.toml", policy_of(["city"], quorum=1))
     site.prepare(policy_file="policy.toml")
@@ -49,7 +51,9 @@ async def test_a_node_from_yesterdays_backup(tmp_path: Path) -> None:
         assert "is an old copy: it ends at 1 transactions, but this node has signed 2" in site.log
 
 
-async def test_a_log_that_was_put_back_below_its_snapshots(tmp_path: Path) -> None:
+async def test_log_older_than_its_snapshots_is_treated_as_an_unconfirmed_copy(
+    tmp_path: Path,
+) -> None:
     """As on a database server: the node asks its validators before it accepts anything."""
     site, files = NodeSite(tmp_path), ("log.sqlite", "checkpoints.sqlite")
     policy = replace(policy_of(["city"], quorum=1), snapshot_every=2)
@@ -74,8 +78,10 @@ async def test_a_log_that_was_put_back_below_its_snapshots(tmp_path: Path) -> No
     site.end(signal.SIGTERM)
 
 
-async def test_a_lone_node_from_yesterdays_backup(tmp_path: Path) -> None:
-    """Nobody cosigns it, but who has paid there yesterday pays no more, and says why."""
+async def test_client_refuses_to_pay_at_a_node_without_validators_that_was_rolled_back(
+    tmp_path: Path,
+) -> None:
+    """The client has paid there before the restore."""
     site = NodeSite(tmp_path)
     site.prepare()
     site.start()
@@ -105,7 +111,7 @@ def copy_checkpoints_first(data: Path, copy: Path) -> None:
     shutil.copytree(data, copy, ignore=shutil.ignore_patterns("checkpoints.*"), dirs_exist_ok=True)
 
 
-async def test_a_copy_of_a_running_node_is_whole(tmp_path: Path) -> None:
+async def test_file_copy_of_a_running_node_passes_the_audit(tmp_path: Path) -> None:
     """It has all that was accepted when the copy began, if no checkpoint is newer than the log."""
     async with running_node(tmp_path) as site, site.client() as client:
         reported = 0
@@ -129,8 +135,10 @@ async def test_a_copy_of_a_running_node_is_whole(tmp_path: Path) -> None:
         await asyncio.gather(paying, return_exceptions=True)
 
 
-async def test_an_empty_folder_in_an_older_network(tmp_path: Path) -> None:
-    """The disk may not be mounted: whoever has a validator asks it before anybody is paid."""
+async def test_node_with_an_empty_folder_in_an_old_network_waits_for_a_validator(
+    tmp_path: Path,
+) -> None:
+    """Its disk may not be mounted."""
     site = NodeSite(tmp_path)
     write_policy(tmp_path / "policy.toml", policy_of(["city"], quorum=1))
     site.prepare(policy_file="policy.toml", founded_us=now_us() - 2 * HOUR_US)
@@ -147,8 +155,10 @@ async def test_an_empty_folder_in_an_older_network(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("ahead_us", "way"), [(HOUR_US, "ahead"), (-HOUR_US, "back")])
-def test_a_node_whose_clock_was_set(tmp_path: Path, ahead_us: int, way: str) -> None:
-    """It does not start by a time that the machine's other clock contradicts."""
+def test_node_refuses_to_start_after_its_clock_jumped_by_an_hour(
+    tmp_path: Path, ahead_us: int, way: str
+) -> None:
+    """The machine's uptime contradicts the time."""
     if is_synchronised():
         pytest.skip("a time server keeps this machine's clock right, so the node believes it")
     site = NodeSite(tmp_path)

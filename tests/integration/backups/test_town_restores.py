@@ -41,7 +41,7 @@ def play(monkeypatch, server_program):
         pytest.param(False, ("kept", "kept", "restored"), marks=pytest.mark.slow),
     ],
 )
-async def test_a_town_is_restored_on_other_addresses_as_printed(
+async def test_printed_restore_steps_bring_a_network_back_on_new_addresses(
     play, postgres_server, is_old, fates
 ):
     plan = RestorePlan(

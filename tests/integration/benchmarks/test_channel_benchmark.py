@@ -5,7 +5,7 @@ from tangleway.lab.benchmarks.channel_tape import Tape
 from tangleway.runtime import MemoryBroker, MemoryLink
 
 
-def test_it_tells_how_late_messages_are() -> None:
+def test_channel_benchmark_reports_latency_percentiles_and_no_losses() -> None:
     """Readers that decode messages later receive the same, and miss none."""
     load = channels._Load("few", 50, 3, reading=1)
     received = channels._measure(load, f"tcp://127.0.0.1:{channels._free_port()}", 1.0)
@@ -16,8 +16,7 @@ def test_it_tells_how_late_messages_are() -> None:
     )
 
 
-async def test_a_tape_is_read_later_with_its_times() -> None:
-    """What was said passes on in order, once, and as of when it came."""
+async def test_recorded_messages_are_replayed_once_in_order_with_their_arrival_times() -> None:
     received = []
     async with MemoryLink(MemoryBroker()) as link:
         tape = Tape(link)

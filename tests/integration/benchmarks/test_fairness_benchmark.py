@@ -10,8 +10,10 @@ from tangleway.lab.benchmarks.options import Options
 
 
 @pytest.mark.slow
-def test_every_flood_has_its_figures(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Latency beside the victim alone, how much was offered, and memory; nothing is left behind."""
+def test_benchmark_reports_latency_offered_load_and_memory_for_each_flood_kind(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It leaves no files behind."""
     tried = (FloodKind.SINGLES, FloodKind.PAYLOADS, FloodKind.DEAF_READERS)
     monkeypatch.setattr(fairness, "QUICK_KINDS", tried)
     monkeypatch.setattr(fairness, "QUICK_S", 0.1)

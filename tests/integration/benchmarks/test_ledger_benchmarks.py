@@ -22,28 +22,28 @@ def named(results: list[Result], folder: Path) -> dict[str, float]:
 
 
 @pytest.mark.slow
-def test_a_ledger_grows(options: Options, tmp_path: Path) -> None:
-    """Rate, memory and space are taken around both sizes."""
+def test_growth_benchmark_reports_rate_memory_and_disk_use(
+    options: Options, tmp_path: Path
+) -> None:
+    """They are measured around both ledger sizes."""
     found = named(growth.run(options, young=1_000, grown=30_000), tmp_path)
     assert list(found) == ["growth.rate_ratio", "growth.resident_mb", "growth.disk_bytes"]
     assert found["growth.rate_ratio"] > 0
     assert 256 < found["growth.disk_bytes"] < 2_000
 
 
-def test_a_history_is_judged(
+def test_verify_benchmark_reports_the_audit_rate(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The rate is that of the audit which the command makes."""
     monkeypatch.setattr(stored, "AUDITED_QUICK", 1_000)
     found = named(stored.run_verify(options), tmp_path)
     assert list(found) == ["verify.rate"]
     assert found["verify.rate"] > 0
 
 
-def test_a_killed_node_serves_again(
+def test_restart_benchmark_reports_recovery_time_beside_an_empty_node(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It stands beside a node that has nothing to read."""
     monkeypatch.setattr(stored, "KILLED_WITH_QUICK", 1_000)
     results = stored.run_restart(options)
     assert results[0].peer is not None
@@ -52,7 +52,7 @@ def test_a_killed_node_serves_again(
 
 
 @pytest.mark.slow
-def test_transfers_become_durable_and_final(
+def test_latency_benchmark_reports_durable_and_final_percentiles(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Four validators follow a node, and three of them make each transfer final."""
@@ -67,10 +67,9 @@ def test_transfers_become_durable_and_final(
     assert 0 < found["node.durable_p50_ms"] < found["node.final_p50_ms"]
 
 
-def test_the_parts_of_a_transfer(
+def test_breakdown_benchmark_lists_the_nodes_steps_slowest_first(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each step of the node has its time, the largest first."""
     monkeypatch.setattr(parts, "BATCHES", 2)
     found = named(parts.run(options), tmp_path)
     assert {"parts.signatures", "parts.rules", "parts.log", "parts.index"} <= set(found)
@@ -92,10 +91,10 @@ def scenario(*, settle: str = "3.0", code: str = "0") -> str:
     return SCENARIO.replace("SETTLE", settle).replace("CODE", code)
 
 
-def test_a_scenario_measures_tolls(
+def test_toll_benchmark_reports_the_latencies_from_the_scenario_result(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The figures are those of the scenario's own result, beside its settlements."""
+    """They are compared with its settlements."""
     monkeypatch.setattr(toll, "_COMMAND", scenario())
     results = toll.run(options)
     assert [result.ratio for result in results] == [10.0, 10.0, None]
@@ -113,10 +112,9 @@ def test_a_scenario_measures_tolls(
         (scenario(settle="None"), "The scenario commute measured no settle_p99."),
     ],
 )
-def test_a_scenario_that_failed_is_no_figure(
+def test_toll_benchmark_raises_if_its_scenario_fails_or_lacks_a_measurement(
     options: Options, monkeypatch: pytest.MonkeyPatch, command: str, sentence: str
 ) -> None:
-    """A broken invariant, or a missing time, ends the measurement."""
     monkeypatch.setattr(toll, "_COMMAND", command)
     with pytest.raises(toll.ScenarioFailedError, match=sentence):
         toll.run(options)

@@ -12,10 +12,9 @@ from tangleway.lab.benchmarks.running import running_node
 from tangleway.lab.benchmarks.traffic import TOGETHER, Traffic
 
 
-def test_every_figure_stands_beside_what_it_is_built_of(
+def test_node_benchmark_reports_all_figures_with_their_baselines_and_progress(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """All names with unit and peer, and progress from the first step to the last."""
     for amount, few in {
         "TRANSFERS_QUICK": TOGETHER,
         "SINGLY_QUICK": TOGETHER,
@@ -54,8 +53,7 @@ def test_every_figure_stands_beside_what_it_is_built_of(
     assert list(tmp_path.iterdir()) == [], "nothing is left behind"
 
 
-def test_a_refused_record_ends_the_measurement(tmp_path: Path) -> None:
-    """Only accepted records count: whatever else the node says is an error."""
+def test_benchmark_fails_if_the_node_rejects_a_transaction(tmp_path: Path) -> None:
     traffic = Traffic()
     with running_node(tmp_path, traffic, engine="sodium") as load:
         assert isinstance(load, LoadGenerator)

@@ -31,8 +31,7 @@ class Absent:
         yield float
 
 
-def test_what_peers_are_given_is_signed() -> None:
-    """Payments are numbered account by account, and their signatures are good."""
+def test_payments_given_to_comparison_systems_are_sequenced_and_validly_signed() -> None:
     given = list(payments(Traffic(), ACCOUNTS + 2))
     assert [one.payer for one in given] == [*range(ACCOUNTS), 0, 1]
     assert [one.sequence for one in given[-3:]] == [0, 1, 1]
@@ -44,8 +43,9 @@ def test_what_peers_are_given_is_signed() -> None:
     [NodeOnPostgresql(), Postgresql(), SignedPostgresql(), Sqlite(), Redis(), Anvil()],
     ids=lambda one: one.name,
 )
-def test_a_peer_pays(peer: PeerSystem, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whoever is installed pays for a moment, and is gone afterwards."""
+def test_each_installed_comparison_system_processes_payments(
+    peer: PeerSystem, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(postgresql, "PAYMENTS_EACH", 8)
     try:
         # Not pytest's folder: a server that root may not run has to come through.
@@ -56,8 +56,9 @@ def test_a_peer_pays(peer: PeerSystem, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.slow
-def test_peers_stand_beside_our_node(tmp_path: Path) -> None:
-    """Each figure has our node's in the same runs; who is absent is named, and has none."""
+def test_benchmark_compares_each_system_with_our_node_and_skips_missing_ones(
+    tmp_path: Path,
+) -> None:
     received: list[str] = []
     options = Options(
         runs=1,
@@ -74,7 +75,7 @@ def test_peers_stand_beside_our_node(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_missing_program_is_named(tmp_path: Path) -> None:
+def test_program_lookup_searches_extra_folders_and_raises_if_not_installed(tmp_path: Path) -> None:
     """A program is looked for in the path, then where distributions hide it."""
     hidden = tmp_path / "9" / "tangleway-nothing"
     hidden.parent.mkdir()

@@ -9,8 +9,10 @@ from tangleway.runtime.settings import BrokerSettings
 from tests.support.patience import until
 
 
-async def test_a_cancelled_connection_ends_quietly(caplog: pytest.LogCaptureFixture) -> None:
-    """No traceback is logged when the broker later closes that connection."""
+async def test_cancelled_connection_attempt_logs_no_traceback(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    """The broker closes that connection later."""
     asked: asyncio.Future[asyncio.StreamWriter] = asyncio.get_running_loop().create_future()
 
     async def stay_silent(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

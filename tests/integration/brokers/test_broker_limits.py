@@ -12,8 +12,9 @@ CONNECT = b"\x10\x10\x00\x04MQTT\x04\x02\x00\x3c\x00\x04loud"
 """The client `loud` says who it is."""
 
 
-async def test_silent_clients_make_room(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As many as the broker takes are cut after a while, and somebody who speaks comes in."""
+async def test_clients_that_never_send_connect_are_dropped_to_free_their_slots(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(broker_module, "CONNECT_S", 0.5)
     monkeypatch.setattr(broker_module, "CONNECTIONS_MAX", 3)
     async with embedded_broker() as url:
@@ -29,8 +30,8 @@ async def test_silent_clients_make_room(monkeypatch: pytest.MonkeyPatch) -> None
             writer.close()
 
 
-async def test_a_packet_beyond_measure_is_not_read() -> None:
-    """Who announces 50 MB is cut before sending them; a client that stays within limits goes on."""
+async def test_client_announcing_an_oversized_packet_is_disconnected() -> None:
+    """It is cut off before it sends the 50 MB; other clients are not affected."""
     async with embedded_broker() as url:
         place = BrokerSettings(url=url)
         async with aiomqtt.Client(place.host, place.port) as other:

@@ -38,8 +38,9 @@ async def new_link(
             yield lambda: link_to(url)
 
 
-async def test_passes_on_what_is_told(new_link: Callable[[], Link]) -> None:
-    """What is told reaches those who listen to the topic, and nobody else."""
+async def test_published_message_reaches_only_matching_subscribers(
+    new_link: Callable[[], Link],
+) -> None:
     one, other = Ear(), Ear()
     async with new_link() as listener, new_link() as speaker:
         listener.listen("a/+/c", one)
@@ -54,8 +55,9 @@ async def test_passes_on_what_is_told(new_link: Callable[[], Link]) -> None:
     assert other.heard == []
 
 
-async def test_keeps_what_is_kept(new_link: Callable[[], Link]) -> None:
-    """What is kept is heard by whoever comes later, the newest only, until it is ended."""
+async def test_late_subscriber_gets_the_latest_retained_message_until_it_is_cleared(
+    new_link: Callable[[], Link],
+) -> None:
     early, late, last = Ear(), Ear(), Ear()
     async with new_link() as speaker:
         speaker.listen("kept/+", early)
@@ -76,8 +78,10 @@ async def test_keeps_what_is_kept(new_link: Callable[[], Link]) -> None:
     assert {topic for topic, _ in last.heard} == {"kept/b"}
 
 
-async def test_an_ended_subscription_hears_nothing(new_link: Callable[[], Link]) -> None:
-    """Another function with the same subscription still does, and it can begin again."""
+async def test_unsubscribed_callback_receives_no_more_messages(
+    new_link: Callable[[], Link],
+) -> None:
+    """Another callback on the same topic still does, and the first can subscribe again."""
     ended, other = Ear(), Ear()
     async with new_link() as listener:
         for ear in (ended, other):
@@ -99,8 +103,9 @@ async def test_an_ended_subscription_hears_nothing(new_link: Callable[[], Link])
         await ended.until("a/b", b"3")
 
 
-async def test_leaving_says_all_and_leaves_no_will(new_link: Callable[[], Link]) -> None:
-    """What was kept just before the end of the block is still said, and the will is not."""
+async def test_clean_disconnect_flushes_retained_messages_and_sends_no_last_will(
+    new_link: Callable[[], Link],
+) -> None:
     ear = Ear()
     async with new_link() as listener:
         listener.listen("+", ear)
@@ -118,8 +123,7 @@ async def test_leaving_says_all_and_leaves_no_will(new_link: Callable[[], Link])
     assert ("state", b"vanished") not in ear.heard
 
 
-async def test_a_broker_may_come_late_and_go() -> None:
-    """A link waits for its broker, and after a restart says and hears all anew by itself."""
+async def test_link_resubscribes_and_republishes_when_the_broker_starts_or_restarts() -> None:
     port, ear = free_port(), Ear()
     async with link_to(f"mqtt://127.0.0.1:{port}") as link:
         link.listen("+", ear)
@@ -132,10 +136,9 @@ async def test_a_broker_may_come_late_and_go() -> None:
                 assert link.is_up
 
 
-async def test_a_vanished_agent_leaves_its_will(
+async def test_broken_connection_makes_the_broker_publish_and_retain_the_last_will(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
-    """When a link breaks without leave, the broker publishes and keeps the will."""
     ear, late = Ear(), Ear()
     async with mosquitto(server_program("mosquitto"), tmp_path, free_port()) as url:
         async with link_to(url) as listener:
@@ -152,8 +155,7 @@ async def test_a_vanished_agent_leaves_its_will(
             await late.until("state", b"vanished")
 
 
-async def test_telling_never_waits_for_a_broker() -> None:
-    """With the broker away, telling and keeping return at once, and only the newest is kept."""
+async def test_publishing_does_not_block_while_the_broker_is_offline() -> None:
     async with link_to(f"mqtt://127.0.0.1:{free_port()}") as link:
         for number in range(100_000):
             link.publish("news", number.to_bytes(4, "big"))
@@ -161,8 +163,7 @@ async def test_telling_never_waits_for_a_broker() -> None:
         assert not link.is_up
 
 
-async def test_changes_of_the_broker_are_logged_once() -> None:
-    """Going and coming are one line each, without the password, however often it is tried."""
+async def test_broker_disconnect_and_reconnect_are_each_logged_once_without_the_password() -> None:
     port, ear = free_port(), Ear()
     with structlog.testing.capture_logs() as lines:
         async with link_to(f"mqtt://ada:secret@127.0.0.1:{port}") as link:
@@ -180,8 +181,8 @@ async def test_changes_of_the_broker_are_logged_once() -> None:
     assert {line["broker"] for line in lines} == {f"127.0.0.1:{port}"}
 
 
-async def test_a_broker_port_in_use_is_named() -> None:
-    """A second broker at a port is refused in one sentence; the first goes on."""
+async def test_embedded_broker_on_a_used_port_raises_a_clear_error() -> None:
+    """The first broker keeps working."""
     ear = Ear()
     async with embedded_broker() as url:
         port = int(url.rsplit(":", 1)[1])
@@ -196,8 +197,7 @@ async def test_a_broker_port_in_use_is_named() -> None:
             await ear.until("kept", b"x")
 
 
-async def test_what_is_kept_goes_to_its_subscribers() -> None:
-    """Our own broker hands a kept message to who asked for its topic, once, and to nobody else."""
+async def test_embedded_broker_sends_a_retained_message_once_and_only_to_its_subscribers() -> None:
     async with embedded_broker() as url, asyncio.timeout(PATIENCE_S):
         place = BrokerSettings(url=url)
         async with aiomqtt.Client(place.host, place.port) as first:

@@ -76,7 +76,7 @@ def refusals(lines) -> list[tuple[str, str]]:
 
 
 @pytest.mark.parametrize("request_", ["retain", "publish", "listen"])
-async def test_a_topic_that_closes_the_connection_is_left_out(request_: str) -> None:
+async def test_topic_that_makes_the_broker_disconnect_is_logged_and_skipped(request_: str) -> None:
     with capture_logs() as lines:
         async with closing_broker(b"homeassistant/") as url, link_to(url) as link:
             ear = Ear()
@@ -96,7 +96,9 @@ async def test_a_topic_that_closes_the_connection_is_left_out(request_: str) -> 
     assert sum("lost" in line["event"] for line in lines) <= 4
 
 
-async def test_a_message_that_mosquitto_drops_is_named(strict_mosquitto: str) -> None:
+async def test_message_denied_by_mosquitto_is_logged_with_user_and_topic(
+    strict_mosquitto: str,
+) -> None:
     with capture_logs() as lines:
         async with link_to(strict_mosquitto) as link:
             link.retain("open/a", b"1")
@@ -105,7 +107,7 @@ async def test_a_message_that_mosquitto_drops_is_named(strict_mosquitto: str) ->
     assert refusals(lines) == [("anna", "tangleway/advert")]
 
 
-async def test_the_fault_of_a_device_names_user_and_topic(strict_mosquitto: str) -> None:
+async def test_device_link_error_names_the_denied_user_and_topic(strict_mosquitto: str) -> None:
     link = device_link_to(strict_mosquitto)
     link.listen("box/state")
     async with link:
@@ -116,7 +118,7 @@ async def test_the_fault_of_a_device_names_user_and_topic(strict_mosquitto: str)
             await link.send("box/do", "on")
 
 
-async def test_a_subscription_that_closes_the_connection_of_a_device_is_named() -> None:
+async def test_device_subscription_that_makes_the_broker_disconnect_is_reported() -> None:
     with capture_logs() as lines:
         async with closing_broker(b"box/") as url:
             link = device_link_to(url)
@@ -127,7 +129,7 @@ async def test_a_subscription_that_closes_the_connection_of_a_device_is_named() 
                     await link.wait_up(0.01)
 
 
-async def test_pauses_grow_while_connections_break_at_once() -> None:
+async def test_reconnect_backoff_grows_while_connections_fail_immediately() -> None:
     pauses_s = []
 
     class Clock:
@@ -147,7 +149,7 @@ async def test_pauses_grow_while_connections_break_at_once() -> None:
     assert sum(pauses_s) > 10
 
 
-def test_a_broker_that_is_stopped_before_it_runs_ends() -> None:
+def test_broker_thread_stopped_before_it_starts_terminates() -> None:
     thread = _BrokerThread(0)
     thread.stop()
     thread.start()
@@ -170,7 +172,9 @@ async def test_the_embedded_broker_refuses_mqtt5_at_once(password: str) -> None:
 
 
 @pytest.mark.parametrize(("error", "version"), [("timed out", 5), ("Operation timed out", 4)])
-async def test_only_a_broker_that_was_reached_can_lack_mqtt5(error: str, version: int) -> None:
+async def test_link_falls_back_from_mqtt5_only_if_the_broker_was_reachable(
+    error: str, version: int
+) -> None:
     """After a power cut, an agent may start before the broker's computer."""
     link = link_to("mqtt://127.0.0.1:1")  # It is never opened.
     link._record_disconnected(aiomqtt.MqttError(error))

@@ -52,8 +52,7 @@ def is_done(message: DeviceMessage) -> bool:
     return message.topic == "device/done"
 
 
-async def test_asks_and_is_answered(url: str) -> None:
-    """A command reaches the device once and not retained, and its answer comes back."""
+async def test_command_is_sent_once_unretained_and_its_reply_is_returned(url: str) -> None:
     link = link_to(url)
     link.listen("device/done", lambda message: None)
     async with echoing_device(url) as received, link:
@@ -66,10 +65,10 @@ async def test_asks_and_is_answered(url: str) -> None:
     assert not any(message.retain for message in received)
 
 
-async def test_commands_die_at_brokers_that_can(
+async def test_commands_carry_an_expiry_if_the_broker_supports_it(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
-    """The broker forgets a command in time; where it does not know how, the link says so."""
+    """Otherwise the link's `expires` is false."""
     async with embedded_broker() as url, link_to(url) as link:
         await link.wait_up(PATIENCE_S)
         assert not link.expires
@@ -87,8 +86,7 @@ async def test_commands_die_at_brokers_that_can(
             assert 0 < vars(command.properties)["MessageExpiryInterval"] <= 600
 
 
-async def test_nothing_is_sent_to_a_broker_that_is_away() -> None:
-    """Sending, asking and waiting fail at once, and what was to be sent is never sent later."""
+async def test_commands_fail_at_once_and_are_not_queued_while_the_broker_is_offline() -> None:
     port = free_port()
     offline = f"the broker 127.0.0.1:{port} is offline, so the device gets no commands"
     async with link_to(f"mqtt://127.0.0.1:{port}") as link:
@@ -108,10 +106,9 @@ async def test_nothing_is_sent_to_a_broker_that_is_away() -> None:
     assert [message.payload for message in received] == [b"new"]
 
 
-async def test_a_loss_is_told_and_ends_the_waiting(
+async def test_connection_loss_fails_pending_receives_and_reconnect_reruns_the_greeting(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
-    """Who waits for an answer hears of the loss at once; after it the device is greeted again."""
     greetings, losses = asyncio.Semaphore(0), list[str]()
     async with mosquitto(server_program("mosquitto"), tmp_path, free_port()) as url:
         link = link_to(url)
@@ -134,8 +131,7 @@ async def test_a_loss_is_told_and_ends_the_waiting(
                 await link.wait_up(PATIENCE_S)
 
 
-async def test_retained_news_are_marked(url: str) -> None:
-    """What the broker had kept is told apart from what is said now."""
+async def test_retained_messages_are_flagged_as_retained(url: str) -> None:
     received: list[DeviceMessage] = []
     stirred = asyncio.Event()
 
@@ -158,10 +154,10 @@ async def test_retained_news_are_marked(url: str) -> None:
     assert received[-1] == DeviceMessage("device/state", b"new", is_retained=False)
 
 
-async def test_who_notices_a_loss_first_waits_for_the_next_link(
+async def test_after_a_failed_send_wait_up_waits_for_the_new_connection(
     server_program: Callable[[str], Path],
 ) -> None:
-    """A restart that a command notices first is waited for, not taken for a link that is up."""
+    """The command notices the broker's restart before the link does."""
     with MosquittoServer(server_program("mosquitto")) as broker:
         async with link_to(broker.url) as link:
             await link.wait_up(PATIENCE_S)

@@ -75,8 +75,8 @@ def cut(link: BrokerLink) -> None:
     connection.shutdown(socket.SHUT_RDWR)
 
 
-async def test_sellers_are_found_and_forgotten(url: str) -> None:
-    """A seller is found by early and late buyers, and is gone when it has left."""
+async def test_seller_is_discovered_while_online_and_disappears_when_it_leaves(url: str) -> None:
+    """That holds for buyers that start before and after it."""
     async with AsyncExitStack() as stack:
         early = await stack.enter_async_context(member(url, role="vehicle"))
         async with member(url, role="charger") as seller:
@@ -91,8 +91,7 @@ async def test_sellers_are_found_and_forgotten(url: str) -> None:
         assert await last.discovery.find("charger", 0.5) == []
 
 
-async def test_a_cut_seller_comes_back(url: str) -> None:
-    """A seller whose link breaks may be hidden for a moment, and is found again by itself."""
+async def test_seller_is_rediscovered_after_its_connection_breaks(url: str) -> None:
     async with member(url, role="vehicle") as buyer, member(url, role="charger") as seller:
         await seller.sell()
         [before] = await buyer.discovery.find("charger", PATIENCE_S)
@@ -106,8 +105,7 @@ async def test_a_cut_seller_comes_back(url: str) -> None:
         assert after.boot == before.boot
 
 
-async def test_a_restarted_seller_is_believed(url: str) -> None:
-    """After a crash, the next start's advert is taken, whatever the old will says."""
+async def test_restarted_sellers_advert_is_not_removed_by_its_old_last_will(url: str) -> None:
     async with member(url, role="vehicle") as buyer, member(url, role="charger", boot=1) as old:
         await old.sell()
         await buyer.until(lambda found: [each.boot for each in found] == [1])
@@ -121,10 +119,9 @@ async def test_a_restarted_seller_is_believed(url: str) -> None:
             assert [each.boot for each in await buyer.until(bool)] == [2]
 
 
-async def test_a_broker_that_forgets_is_told_again(
+async def test_seller_readvertises_after_a_broker_restart_loses_retained_messages(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
-    """After a restart of a broker that has lost all, sellers are found by new buyers."""
     port, program = free_port(), server_program("mosquitto")
     async with AsyncExitStack() as stack:
         url = f"mqtt://127.0.0.1:{port}"
@@ -136,8 +133,7 @@ async def test_a_broker_that_forgets_is_told_again(
                 assert advert.public_key == SELLER.public_key
 
 
-async def test_telemetry_is_watched(url: str) -> None:
-    """A watcher hears states and telemetry of all agents of the network."""
+async def test_watcher_receives_agent_states_and_telemetry(url: str) -> None:
     received: dict[str, object] = {}
     async with member(url, role="charger") as seller, asyncio.timeout(PATIENCE_S):
         seller.telemetry.state("2 of 4 free")

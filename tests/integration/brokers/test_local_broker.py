@@ -30,8 +30,9 @@ def is_installed(
     return found is not None
 
 
-async def test_it_serves_within_its_block(is_installed: bool) -> None:
-    """Afterwards the port is free again."""
+async def test_broker_serves_inside_its_context_and_frees_its_port_afterwards(
+    is_installed: bool,
+) -> None:
     port = free_port()
     async with local_broker(port) as url:
         place = BrokerSettings(url=url)
@@ -45,7 +46,7 @@ async def test_it_serves_within_its_block(is_installed: bool) -> None:
     assert (broker_limit() is None) is is_installed
 
 
-async def test_it_ends_with_a_process_that_is_killed(is_installed: bool) -> None:
+async def test_broker_stops_when_its_parent_process_is_killed(is_installed: bool) -> None:
     """Otherwise the next start finds its port in use."""
     port = free_port()
     program = (
@@ -109,8 +110,9 @@ async def test_a_port_in_use_is_refused(is_installed: bool) -> None:
             pass
 
 
-def test_the_built_in_broker_says_what_it_carries(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A small town needs no warning."""
+def test_built_in_broker_warns_about_its_capacity_only_for_many_cars(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(broker_choice, "_mosquitto_path", lambda: None)
     assert broker_limit(cars=3) is None
     assert broker_limit(cars=200) == (
@@ -119,7 +121,7 @@ def test_the_built_in_broker_says_what_it_carries(monkeypatch: pytest.MonkeyPatc
 
 
 @pytest.mark.parametrize("is_built_in", [True, False])
-async def test_a_broker_with_a_password_admits_nobody_else(
+async def test_broker_with_a_password_rejects_anonymous_and_wrong_logins(
     is_built_in, server_program, monkeypatch
 ):
     program = None if is_built_in else str(server_program("mosquitto"))
@@ -154,7 +156,9 @@ async def test_the_built_in_broker_replaces_a_mosquitto_that_cannot_start(confin
         assert (await anext(client.messages)).payload == b"hello"
 
 
-async def test_a_shared_broker_shows_mosquittos_message_and_the_remedy(confined_mosquitto):
+async def test_shared_broker_that_cannot_start_reports_mosquittos_error_and_the_remedy(
+    confined_mosquitto,
+):
     with pytest.raises(BrokerUnavailableError, match=r"Unable to open config.*AppArmor.*--broker"):
         async with local_broker(free_port(), is_shared=True):
             pass

@@ -44,8 +44,8 @@ async def flowing(purchase: RunningPurchase, energy_wh: int = 1) -> None:
             return
 
 
-async def test_each_pays_for_its_own_car(mill: Mill) -> None:
-    """The neighbour has plugged in first; nobody gets the other's power or bill."""
+async def test_two_buyers_at_one_station_each_pay_for_their_own_outlet(mill: Mill) -> None:
+    """The neighbour has plugged in first."""
     await mill.plug(1)
     await mill.plug(2)
     async with mill.buyer(mill.card()) as anna, mill.buyer(mill.card()) as ben:
@@ -75,8 +75,7 @@ async def test_power_flows_within_seconds_of_plugging_in(mill: Mill) -> None:
     assert mill.station.all("began", outlet=1) == []
 
 
-async def test_at_most_buys_what_it_pays_for(mill: Mill) -> None:
-    """An order that is more expensive than its limit is delivered as far as the money lasts."""
+async def test_charge_stops_at_the_buyers_maximum_amount(mill: Mill) -> None:
     await mill.plug(2)
     at_most = 200 * ENERGY_PRICE // 1_000
     async with mill.buyer(mill.card()) as anna:
@@ -86,8 +85,9 @@ async def test_at_most_buys_what_it_pays_for(mill: Mill) -> None:
     assert result.reason == "the agreed amount is reached"
 
 
-async def test_a_full_car_ends_the_charge(mill: Mill, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nobody has said how much fits into it."""
+async def test_charge_without_a_requested_energy_ends_when_the_car_is_full(
+    mill: Mill, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(purchases, "FULL_S", 5.0)
     monkeypatch.setattr(outlet_meter, "PAUSES_S", 1e6)  # Simulated time may run fast.
     await mill.plug(2, needs=150)
@@ -96,8 +96,8 @@ async def test_a_full_car_ends_the_charge(mill: Mill, monkeypatch: pytest.Monkey
     assert (result.energy_wh, result.reason) == (pytest.approx(150, abs=2), purchases.CAR_IS_FULL)
 
 
-async def test_who_drives_off_pays_for_nobody_else(mill: Mill) -> None:
-    """Somebody plugs in at the same outlet: nothing flows until that one has bought."""
+async def test_buyer_who_unplugs_does_not_pay_for_the_next_car(mill: Mill) -> None:
+    """No energy flows at that outlet until the next driver has bought."""
     await mill.plug(2)
     async with mill.buyer(mill.card()) as anna, mill.buyer(mill.card()) as ben:
         purchase = await anna.buy(await anna.ask(PurchaseOrder(seller=mill.name, place="2")))
@@ -111,8 +111,8 @@ async def test_who_drives_off_pays_for_nobody_else(mill: Mill) -> None:
         assert his.energy_wh == pytest.approx(100, abs=60)
 
 
-async def test_the_same_order_goes_on_after_a_crash(mill: Mill) -> None:
-    """What was delivered is paid once, and only the rest is bought."""
+async def test_repeating_an_order_after_a_crash_buys_only_the_remaining_energy(mill: Mill) -> None:
+    """The energy delivered before is paid once."""
     await mill.plug(2)
     card, order = mill.card(), PurchaseOrder(seller=mill.name, place="2", energy_wh=500)
 
@@ -136,7 +136,7 @@ async def test_the_same_order_goes_on_after_a_crash(mill: Mill) -> None:
     assert mill.charged_wh(2) == pytest.approx(500, abs=60 + SLICE_WH)
 
 
-async def test_a_site_of_an_earlier_version_is_asked_until_it_offers_the_outlet(
+async def test_buyer_repeats_its_request_until_an_old_site_offers_the_wanted_outlet(
     mill: Mill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It ignores the field, and offers its strongest free outlet: each call gets another one."""
@@ -149,8 +149,8 @@ async def test_a_site_of_an_earlier_version_is_asked_until_it_offers_the_outlet(
             await anna.decline(offer, "only a look")
 
 
-async def test_an_agent_of_an_earlier_version_never_charges_the_neighbour(mill: Mill) -> None:
-    """It names no outlet, and gets one without a cable."""
+async def test_old_agent_that_names_no_outlet_is_not_given_the_neighbours(mill: Mill) -> None:
+    """It gets an outlet without a cable."""
     await mill.plug(1)
     async with BuyerSessions.open(mill.street.car) as sessions:
         (advert,) = await mill.street.car.discovery.find("charger", within_s=PATIENCE_S)
@@ -167,10 +167,10 @@ async def test_an_agent_of_an_earlier_version_never_charges_the_neighbour(mill: 
     assert mill.station.all("began", outlet=1) == []
 
 
-async def test_a_person_is_asked_whose_car_it_is(
+async def test_buy_command_asks_whether_the_plugged_in_car_is_the_users(
     real_mill: Mill, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A cable is in: with a no nothing is bought; after a yes Ctrl+C ends the charge and pays."""
+    """With a no, nothing is bought; after a yes, Ctrl+C ends the charge and pays."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     write_card(tmp_path / "anna.toml", real_mill.card())
     words = ("buy", real_mill.name, "--outlet", "2", "--card", str(tmp_path / "anna.toml"))
@@ -198,10 +198,10 @@ async def test_a_person_is_asked_whose_car_it_is(
     assert "Receipt: " in reported
 
 
-async def test_a_wrong_car_is_paid_for_no_longer_than_said(
+async def test_charge_stops_if_the_user_never_confirms_that_the_right_car_is_charging(
     mill: Mill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Somebody says yes by mistake, and then nothing more."""
+    """The user has first claimed the cable by mistake."""
 
     async def answer(question: str, *, usual: bool) -> bool:
         if "yours" not in question:

@@ -21,8 +21,10 @@ SHORT_HOLD_S = 3
 """A test waits for this hold to end. On a busy machine, one second has not got it to the node."""
 
 
-async def test_money_on_hold_comes_back_on_the_other_device(tmp_path: Path) -> None:
-    """It has bought nothing with the card before, or has."""
+async def test_expired_hold_of_a_lost_device_is_reclaimed_by_the_cards_other_device(
+    tmp_path: Path,
+) -> None:
+    """The other device may or may not have used the card before."""
     phone, laptop = tmp_path / "phone", tmp_path / "laptop"
     with live_node(tmp_path / "node") as node:
         async with embedded_broker() as broker:
@@ -34,7 +36,9 @@ async def test_money_on_hold_comes_back_on_the_other_device(tmp_path: Path) -> N
                         pass
 
 
-async def test_a_kiosk_on_an_old_journal_states_what_it_lacks(tmp_path: Path) -> None:
+async def test_kiosk_on_an_outdated_journal_records_the_payments_it_has_missed(
+    tmp_path: Path,
+) -> None:
     """It sells again, but stops as soon as the other copy pays."""
     with live_node(tmp_path / "node") as node:
         async with embedded_broker() as broker:

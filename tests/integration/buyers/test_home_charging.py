@@ -97,7 +97,7 @@ async def living_car(mill, program, **changes):
 async def test_a_car_charges_when_it_is_plugged_in_at_home(
     mill: Mill, server_program: Callable[[str], Path]
 ) -> None:
-    """It buys what is missing, at its own outlet."""
+    """It buys the missing energy, at its own outlet."""
     await mill.plug(1)
     async with living_car(mill, server_program("mosquitto_pub")) as car:
         await car.say(charge=50, plugged="on")
@@ -110,10 +110,9 @@ async def test_a_car_charges_when_it_is_plugged_in_at_home(
     assert mill.station.all("began", outlet=1) == []
 
 
-async def test_a_killed_agent_spends_no_more_than_its_owner_allows(
+async def test_restarted_agent_resumes_the_charge_within_the_same_spending_limit(
     mill: Mill, server_program: Callable[[str], Path]
 ) -> None:
-    """The next start goes on with the same charge, up to the same limit."""
     program, at_most = server_program("mosquitto_pub"), 400 * ENERGY_PRICE // 1_000
     await mill.plug(2)
     await Car(mill, program, None).say(plugged="on")
@@ -128,7 +127,7 @@ async def test_a_killed_agent_spends_no_more_than_its_owner_allows(
         assert at_most // 2 < sum(await car.paid()) <= at_most
 
 
-async def test_a_car_that_is_not_there_pays_for_nobody(
+async def test_car_with_stale_plugged_in_data_stops_paying_for_a_guests_car(
     mill: Mill, server_program: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Yesterday's data is still at the broker, and a guest stands at the outlet."""

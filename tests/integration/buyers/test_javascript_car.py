@@ -87,7 +87,7 @@ def check_each_others_receipts(car, said):
     assert re.search(r"paid .*", said)[0] in verified.stdout
 
 
-def test_it_pays_a_toll(car):
+def test_javascript_client_pays_a_toll(car):
     settings = (ROOT / "examples/gates/toll.toml").read_text().partition("[gate]")[0]
     with selling(car, "toll", settings):
         assert "raise --up-to" in node("buy.mjs", "card.toml", "bridge", "--up-to", "0.2").stderr
@@ -96,14 +96,14 @@ def test_it_pays_a_toll(car):
         check_each_others_receipts(car, done.stdout)
 
 
-def test_it_pays_a_charge(car):
+def test_javascript_client_pays_a_charge(car):
     with selling(car, "charger", (car / "charger.toml").read_text()):
         done = node("buy.mjs", "card.toml", "site", "--wh", "10")
         assert "paid 0.03 tokens for 10 Wh" in done.stdout, done.stderr
         check_each_others_receipts(car, done.stdout)
 
 
-def test_it_stops_a_charge_at_prices_that_follow_the_clock(car):
+def test_javascript_client_stops_a_time_of_use_charge_on_ctrl_c_with_a_valid_receipt(car):
     hours = ", ".join(
         f"{{ from_hour = {at}, until_hour = {at + 1}, percent = 50 }}" for at in range(0, 24, 2)
     )
@@ -188,7 +188,7 @@ def verdicts(car, contents, policy=POLICY):
 
 
 @pytest.mark.parametrize("number", [1, 2, 3])
-def test_it_calculates_the_same_bills(car, number):
+def test_javascript_verifier_calculates_the_same_bills_as_python(car, number):
     chance, contents, expected = random.Random(number), [], []
     for _ in range(12):
         terms = random_terms(chance, has_schedule=number == 3)
@@ -202,7 +202,7 @@ def test_it_calculates_the_same_bills(car, number):
 
 
 @pytest.mark.parametrize("number", [1, 2, 3])
-def test_it_refuses_altered_terms_bills_and_payments(car, number):
+def test_javascript_verifier_rejects_altered_terms_bills_and_payments(car, number):
     chance = random.Random(number)
     terms = random_terms(chance, has_schedule=number == 3)
     bill, other_bill = random_bill(chance, terms), random_bill(chance, terms)
@@ -234,19 +234,19 @@ def test_it_refuses_altered_terms_bills_and_payments(car, number):
 
 
 @pytest.mark.parametrize(("quorum", "words"), [(3, "valid: paid"), (4, "invalid: too few")])
-def test_each_end_of_a_session_is_valid_with_a_quorum(car, quorum, words):
+def test_javascript_verifier_accepts_each_receipt_kind_only_with_a_quorum(car, quorum, words):
     ends = (sessions.SETTLED, sessions.RELEASED, sessions.RECLAIMED, sessions.PASSED)
     policy = Policy(POLICY.log, POLICY.validators, quorum=quorum)
     said = verdicts(car, [each.encode() for each in ends], policy)
     assert [each[: len(words)] for each in said] == [words] * len(ends)
 
 
-def test_the_manual_has_the_dictionary():
+def test_receipt_format_page_contains_the_compression_dictionary():
     page = (ROOT / "docs/formats/receipt-format.md").read_text("utf-8")
     assert f"``` {USUAL_WORDS} ```" in " ".join(page.split())
 
 
-def test_the_tested_packages_are_those_of_the_example():
+def test_tests_use_the_same_npm_package_versions_as_the_example():
     example, tested = (
         json.loads((ROOT / folder / "package.json").read_text())["dependencies"]
         for folder in ("examples/javascript_car", "tests/foreign")

@@ -124,7 +124,7 @@ def running_site(folder: Path) -> Iterator["subprocess.Popen[str]"]:
 
 
 @pytest.mark.parametrize("command", SYSTEMS)
-def test_a_driver_buys_and_an_owner_watches(command, tmp_path, monkeypatch):
+def test_buyer_and_owner_commands_work_without_unix_apis(command, tmp_path, monkeypatch):
     folder = tmp_path / "Müller's 充电"
     folder.mkdir()
     data, card = folder / "data", folder / "card.toml"
@@ -164,7 +164,9 @@ def test_a_driver_buys_and_an_owner_watches(command, tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("system", "verb"), [("win32", "node"), ("win32", "charger"), ("darwin", "bench")]
 )
-def test_a_program_that_needs_linux_says_so(system, verb, monkeypatch, capsys):
+def test_linux_only_command_exits_with_an_explanation_on_other_systems(
+    system, verb, monkeypatch, capsys
+):
     monkeypatch.setattr(sys, "platform", system)
     assert run_command([verb]) == 2
     assert capsys.readouterr().err.startswith(f"tangleway: `tangleway {verb}` needs Linux: run it")

@@ -125,8 +125,8 @@ def reach(site: NodeSite) -> tuple[str, ...]:
     return "--node", site.ready["endpoint"], "--node-key", NODE_PAIR.public_key.hex()
 
 
-async def test_sending_and_looking_back(script: Script, site: NodeSite) -> None:
-    """A payment is durable when it is printed; history and balances tell the same afterwards."""
+async def test_sent_payment_appears_in_balances_and_history(script: Script, site: NodeSite) -> None:
+    """It is durable when it is printed."""
     at = reach(site)
     paid = script.facts("send", own(1), "0.125", *at)
     async with site.client() as client:
@@ -156,10 +156,10 @@ async def test_sending_and_looking_back(script: Script, site: NodeSite) -> None:
     script.check_secrets()
 
 
-async def test_a_stolen_key_is_emptied_into_a_new_one(
+async def test_send_all_moves_a_compromised_keys_balance_to_a_new_key(
     script: Script, site: NodeSite, home: Path
 ) -> None:
-    """As the manual says: a new key with its address, then all money of the old one goes there."""
+    """These are the manual's steps."""
     old, new = home / "old.key", home / "new.key"
     write_key(old, ANN)
     write_key(new, KeyPair.generate())
@@ -172,8 +172,9 @@ async def test_a_stolen_key_is_emptied_into_a_new_one(
         assert (await client.account(read_key(new).public_key)).balance > 0
 
 
-async def test_refusals(script: Script, site: NodeSite, home: Path) -> None:
-    """Whatever refuses has its exit code and one sentence, and moves nothing."""
+async def test_refused_commands_exit_with_an_explanation_and_move_no_money(
+    script: Script, site: NodeSite, home: Path
+) -> None:
     at = reach(site)
     stranger = encode_address(BEN.public_key, network="city")
     too_much = script.complaint("send", own(1), "0.6", *at, code=4)
@@ -194,8 +195,8 @@ async def test_refusals(script: Script, site: NodeSite, home: Path) -> None:
     script.check_secrets()
 
 
-def test_a_node_that_is_away(script: Script) -> None:
-    """Without a node the exit code is 3; whoever waits is told what for."""
+def test_send_exits_with_3_if_the_node_is_unreachable(script: Script) -> None:
+    """It first prints what it is waiting for."""
     done = script.run("send", own(1), "0.1", *NOWHERE, code=3)
     waiting, sentence = done.stderr.splitlines()
     assert waiting == f"tangleway: waiting for the node at {NOWHERE[1]} …"
@@ -203,8 +204,7 @@ def test_a_node_that_is_away(script: Script) -> None:
     script.check_secrets()
 
 
-def test_ctrl_c_while_paying(script: Script) -> None:
-    """Whoever interrupts a payment is told to look before paying again."""
+def test_ctrl_c_during_a_payment_warns_to_check_before_paying_again(script: Script) -> None:
     with on_a_terminal("wallet", "send", own(1), "0.1", *NOWHERE) as typist:
         typist.wait_for("waiting for the node")
         typist.interrupt()
@@ -213,8 +213,7 @@ def test_ctrl_c_while_paying(script: Script) -> None:
     assert "Traceback" not in shown
 
 
-async def test_a_trip_on_a_fresh_account(site: NodeSite) -> None:
-    """A vehicle takes the next fresh account, is funded, pays its trip and is swept."""
+async def test_each_trip_funds_pays_from_and_sweeps_a_fresh_account(site: NodeSite) -> None:
     async with site.client() as client:
         teller = Teller(client, network="street")
         for trip in (1, 2):
@@ -231,8 +230,9 @@ async def test_a_trip_on_a_fresh_account(site: NodeSite) -> None:
         assert (await client.account(BEN.public_key)).balance == 140_000
 
 
-def test_a_key_for_an_agent(script: Script, home: Path) -> None:
-    """The key file is its owner's alone and holds the account that was shown."""
+def test_exported_key_file_is_owner_only_and_matches_the_shown_account(
+    script: Script, home: Path
+) -> None:
     target = home / "vehicle.key"
     shown = script.facts("show", "--index", "2", "--key-file", str(target))
     assert stat.S_IMODE(target.stat().st_mode) == 0o600
@@ -240,8 +240,10 @@ def test_a_key_for_an_agent(script: Script, home: Path) -> None:
     script.check_secrets()
 
 
-def test_a_password_by_descriptor(script: Script, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A script may hand the password over on a descriptor, where no file and no variable has it."""
+def test_password_can_be_read_from_a_file_descriptor(
+    script: Script, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It is then in no file and no environment variable."""
     monkeypatch.delenv("TANGLEWAY_WALLET_PASSWORD")
     receiving, sending = os.pipe()
     try:
@@ -259,8 +261,9 @@ def test_a_password_by_descriptor(script: Script, monkeypatch: pytest.MonkeyPatc
     assert (done.stdout, done.stderr) == (f"{own(0)}\n", "")
 
 
-def test_a_new_wallet_at_a_terminal(home: Path) -> None:
-    """A person chooses a password unseen, writes the words down, and can restore from them."""
+def test_interactive_new_wallet_hides_the_password_and_its_seed_words_restore_it(
+    home: Path,
+) -> None:
     with on_a_terminal("wallet", "new", "--words", "12", "--json") as typist:
         typist.answer("new password of the wallet: ", PASSWORD)
         typist.answer("again: ", PASSWORD)
@@ -280,8 +283,7 @@ def test_a_new_wallet_at_a_terminal(home: Path) -> None:
     assert stat.S_IMODE((home / "tangleway" / "wallet.json").stat().st_mode) == 0o600
 
 
-def test_words_that_were_not_written_down(home: Path) -> None:
-    """Whoever does not say yes has no wallet."""
+def test_no_wallet_is_created_unless_the_seed_words_are_confirmed(home: Path) -> None:
     with on_a_terminal("wallet", "new", "--password-file", str(home / "password")) as typist:
         typist.answer("all of them: ", "later")
         typist.wait_for("no wallet was created")
@@ -289,8 +291,7 @@ def test_words_that_were_not_written_down(home: Path) -> None:
     assert not (home / "tangleway" / "wallet.json").exists()
 
 
-def test_ctrl_c_at_the_prompt(home: Path) -> None:
-    """Interrupted before the words are written down, nothing is left behind."""
+def test_ctrl_c_at_the_seed_words_prompt_leaves_no_files(home: Path) -> None:
     with on_a_terminal("wallet", "new", "--password-file", str(home / "password")) as typist:
         typist.wait_for("all of them: ")
         typist.process.send_signal(2)

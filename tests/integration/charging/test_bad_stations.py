@@ -181,8 +181,8 @@ FAULTS201 = [
 
 
 @pytest.mark.parametrize("kind", ["ocpp16", "ocpp201"])
-async def test_frames_that_are_no_message(kind: str) -> None:
-    """Each is answered with an error under the id -1, and the connection stays."""
+async def test_malformed_frames_get_a_call_error_and_the_connection_stays_open(kind: str) -> None:
+    """The error has the id -1."""
     async with line(kind) as station:
         before = station.session()
         for what, frame in NO_MESSAGES:
@@ -196,8 +196,10 @@ async def test_frames_that_are_no_message(kind: str) -> None:
 @pytest.mark.parametrize(
     ("kind", "faults"), [("ocpp16", FAULTS16), ("ocpp201", FAULTS201)], ids=["1.6", "2.0.1"]
 )
-async def test_bad_calls(kind: str, faults: list[tuple[str, str, str]]) -> None:
-    """Each is answered with the error that the specification names, under its own id."""
+async def test_invalid_calls_get_the_error_code_from_the_ocpp_specification(
+    kind: str, faults: list[tuple[str, str, str]]
+) -> None:
+    """Each error has the id of its call."""
     async with line(kind) as station:
         before = station.session()
         for what, frame, code in faults:
@@ -219,8 +221,8 @@ ODD201 = [
 """Events of 2.0.1 that no schema allows."""
 
 
-async def test_events_are_always_answered() -> None:
-    """Whatever is in them: an error would bring them again."""
+async def test_invalid_transaction_events_are_still_acknowledged() -> None:
+    """An error would make the station send them again."""
     async with line("ocpp201") as station:
         for event in ODD201:
             kind, *_ = await station.answer_to(call("TransactionEvent", event))
@@ -228,7 +230,7 @@ async def test_events_are_always_answered() -> None:
             assert await station.works()
 
 
-async def test_what_is_odd_and_allowed() -> None:
+async def test_unusual_but_valid_frames_are_accepted() -> None:
     """A null for no payload, a frame in pieces, in bytes or at the limit, an id used before."""
 
     async def pieces() -> AsyncIterator[str]:
@@ -254,24 +256,26 @@ async def test_what_is_odd_and_allowed() -> None:
 
 
 @pytest.mark.parametrize("kind", ["ocpp16", "ocpp201"])
-async def test_answers_that_nobody_asked_for(kind: str) -> None:
-    """They are not answered themselves: the next thing heard is the heartbeat's answer."""
+async def test_unsolicited_call_results_and_errors_are_ignored(kind: str) -> None:
+    """The next frame received is the heartbeat's answer."""
     async with line(kind) as station:
         for frame in ('[3,"nobody",{}]', '[4,"nobody","GenericError","",{}]', '[3,"nobody",7]'):
             await station.socket.send(frame)
             assert await station.works(), frame
 
 
-async def test_other_kinds_of_messages_are_ignored_in_16() -> None:
-    """1.6 says so; 2.0.1 has an error for them."""
+async def test_unknown_message_type_is_ignored_in_ocpp16() -> None:
+    """OCPP 1.6 requires this; 2.0.1 has an error for it."""
     async with line("ocpp16") as station:
         await station.socket.send('[7,"1","Heartbeat",{}]')
         assert await station.works()
 
 
 @pytest.mark.parametrize("kind", ["ocpp16", "ocpp201"])
-async def test_oversized_frames_close(kind: str) -> None:
-    """A frame over the limit closes the connection with 1009; the station may come again."""
+async def test_oversized_frame_closes_the_connection_and_the_station_can_reconnect(
+    kind: str,
+) -> None:
+    """The close code is 1009."""
     async with line(kind) as station:
         await station.socket.send(json.dumps([2, "1", "Heartbeat", {"x": "y" * FRAME_SIZE_MAX}]))
         with pytest.raises(ConnectionClosed) as closed:
@@ -285,8 +289,7 @@ async def test_oversized_frames_close(kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", ["ocpp16", "ocpp201"])
-async def test_strangers_and_other_versions(kind: str) -> None:
-    """An unknown station gets 404; one of another version gets a bare handshake, and is closed."""
+async def test_unknown_station_gets_404_and_a_wrong_ocpp_version_is_disconnected(kind: str) -> None:
     async with line(kind) as station:
         protocols = [Subprotocol(station.protocol)]
         with pytest.raises(InvalidStatus) as refused:
@@ -303,7 +306,7 @@ async def test_strangers_and_other_versions(kind: str) -> None:
         assert await station.works(), "the one before is not disturbed"
 
 
-async def test_a_station_that_names_no_version_speaks_ocpp16() -> None:
+async def test_station_without_a_subprotocol_is_treated_as_ocpp16() -> None:
     async with (
         line("ocpp16") as station,
         connect(station.driver.listener.url + "CP1", proxy=None) as socket,
@@ -311,8 +314,10 @@ async def test_a_station_that_names_no_version_speaks_ocpp16() -> None:
         assert await Line(station.driver, station.protocol, socket).works()
 
 
-async def test_peers_that_speak_no_websocket(caplog: pytest.LogCaptureFixture) -> None:
-    """Each is answered or cut off, told in a sentence, and disturbs nobody."""
+async def test_non_websocket_requests_are_rejected_and_logged_without_traceback(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    """The connected station is not disturbed."""
     requests = (
         b"\x16\x03\x01\x02\x00\x01\r\n\r\n",
         b"GET /ocpp/CP1 HTTP/1.1\r\nHost: x\r\n\r\n",
@@ -332,8 +337,7 @@ async def test_peers_that_speak_no_websocket(caplog: pytest.LogCaptureFixture) -
     assert all(each.exc_info is None for each in caplog.records)
 
 
-async def test_many_reconnects_at_once() -> None:
-    """The newest connection serves, and nothing is left of the others."""
+async def test_latest_connection_works_after_many_concurrent_reconnects() -> None:
     async with line("ocpp16") as station:
         url = station.driver.listener.url + "CP1"
 
@@ -347,8 +351,8 @@ async def test_many_reconnects_at_once() -> None:
             assert await Line(station.driver, station.protocol, last).works()
 
 
-async def test_the_same_start_again_and_again() -> None:
-    """Under the same id or a new one, on this connection or the next: one transaction."""
+async def test_repeated_start_transaction_creates_only_one_transaction() -> None:
+    """The message id and the connection may be the same or new."""
     async with line("ocpp16") as station:
         frame = call("StartTransaction", START16)
         first = await station.answer_to(frame)
@@ -363,8 +367,8 @@ async def test_the_same_start_again_and_again() -> None:
         assert energy_wh == 0
 
 
-async def test_the_same_piece_again_and_out_of_order() -> None:
-    """A repeated or late piece moves no register; the newest number counts."""
+async def test_duplicate_and_out_of_order_transaction_events_do_not_change_the_meter() -> None:
+    """The highest sequence number counts."""
 
     def piece(number: int, energy_wh: int) -> str:
         value = [{"timestamp": NOW, "sampledValue": [{"value": energy_wh}]}]
@@ -386,8 +390,7 @@ async def test_the_same_piece_again_and_out_of_order() -> None:
         assert station.driver._connector.meter.distrust_reason == ""
 
 
-async def test_a_reconnect_while_a_call_is_open() -> None:
-    """A call that was open on the old connection ends, and the new connection serves."""
+async def test_reconnect_fails_the_pending_call_and_the_new_connection_works() -> None:
     async with line("ocpp16") as station:
         asking = asyncio.create_task(
             station.driver._station.connection.call("GetConfiguration", {})

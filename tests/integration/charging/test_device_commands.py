@@ -36,8 +36,9 @@ def write_site(folder: Path, *, driver: str = "simulated", options: str = "{}") 
     return file
 
 
-def test_a_simulated_site_is_well(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """The table says so, the document too, and the exit code is 0."""
+def test_doctor_command_passes_a_simulated_site_and_exits_with_0(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     site = str(write_site(tmp_path))
     assert run_command(["doctor", "charger", "--config", site]) == 0
     assert "ok      meter" in capsys.readouterr().out
@@ -53,12 +54,11 @@ def test_a_simulated_site_is_well(tmp_path: Path, capsys: pytest.CaptureFixture[
     assert "one_charge" in outlet["stories"]
 
 
-def test_a_charger_that_is_away_ends_with_3(
+def test_doctor_command_exits_with_3_if_the_charger_is_offline(
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """One line says what is away, and no scenario can be played."""
     monkeypatch.setattr("charger_agent.drivers.mqtt_device.OPEN_S", 0.2)
     broker = f"mqtt://127.0.0.1:{free_port()}"
     site = write_site(
@@ -71,8 +71,9 @@ def test_a_charger_that_is_away_ends_with_3(
     assert "is offline" in document["outlets"][0]["checks"][0]["text"]
 
 
-def test_fakes_are_listed_and_unknown_ones_refused(capsys: pytest.CaptureFixture[str]) -> None:
-    """Without a name all are listed; a wrong name or option is answered with the right ones."""
+def test_fake_command_lists_emulators_and_refuses_unknown_names_and_options(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert run_command(["fake"]) == 0
     assert "openevse" in capsys.readouterr().out
     assert run_command(["fake", "toaster"]) == 2
@@ -83,8 +84,9 @@ def test_fakes_are_listed_and_unknown_ones_refused(capsys: pytest.CaptureFixture
 
 
 @pytest.mark.parametrize("device", ["openevse", "goe", "everest", "evcc"])
-def test_a_fake_says_where_it_is_and_obeys(device: str, server: MosquittoServer) -> None:
-    """It prints one line with where it is, takes lines, and ends by SIGTERM."""
+def test_emulated_device_prints_its_address_reads_commands_and_stops_on_sigterm(
+    device: str, server: MosquittoServer
+) -> None:
     command = [COMMAND, "fake", device, "--broker", server.url]
     with forked_process.start(
         command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
@@ -103,8 +105,8 @@ def test_a_fake_says_where_it_is_and_obeys(device: str, server: MosquittoServer)
         assert process.wait() == 143
 
 
-def test_a_fake_needs_nobody_who_types() -> None:
-    """With `/dev/null` as standard input, as under systemd, it lives on without a traceback."""
+def test_emulated_device_keeps_running_without_standard_input() -> None:
+    """Under systemd, its standard input is `/dev/null`."""
     address = f"mqtt://127.0.0.1:{free_port()}"
     words = [COMMAND, "fake", "openevse", "--broker", address]
     process = forked_process.start(

@@ -32,8 +32,10 @@ def new_checkup(kind: str, url: str) -> Checkup:
     [("ocpp16", "ocpp1.6", "OCPP 1.6J"), ("ocpp201", "ocpp2.0.1", "OCPP 2.0.1")],
     ids=["1.6", "2.0.1"],
 )
-async def test_a_station_passes_but_for_its_clock(kind: str, protocol: str, name: str) -> None:
-    """Every check is made and measured; a clock that is an hour ahead is told."""
+async def test_doctor_reports_only_the_wrong_clock_of_an_otherwise_healthy_station(
+    kind: str, protocol: str, name: str
+) -> None:
+    """The clock is an hour ahead."""
     url = f"ws://127.0.0.1:{free_port()}/ocpp"
     checkup = new_checkup(kind, url)
     options = {"clock_offset_s": 3_600}
@@ -48,8 +50,9 @@ async def test_a_station_passes_but_for_its_clock(kind: str, protocol: str, name
     assert {"meter", "limit", "limit_dies", "reconnect", "fallback"} <= checks.keys()
 
 
-async def test_a_station_that_does_not_call_is_away(monkeypatch: pytest.MonkeyPatch) -> None:
-    """It is said after a while, and what to see to."""
+async def test_doctor_reports_a_station_that_never_connects_as_offline(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(charger, "ARRIVE_S", 0.01)
     found = await new_checkup("ocpp16", "ws://127.0.0.1:0/ocpp").run()
     assert found.is_away

@@ -26,8 +26,8 @@ def driver(url: str, notes: DriverNotes, **options: object) -> OcppCharger:
     return charger
 
 
-async def test_a_transaction_that_stands_still_is_ended_after_a_restart() -> None:
-    """It says nothing of itself any more, and would keep its EVSE for ever."""
+async def test_idle_transaction_left_by_a_killed_agent_is_ended_after_the_restart() -> None:
+    """It sends no more events, and would occupy its EVSE forever."""
     url, notes = f"ws://127.0.0.1:{free_port()}/ocpp", MemoryNotes()
     first = driver(url, notes)
     await first.open()
@@ -53,8 +53,8 @@ async def test_a_transaction_that_stands_still_is_ended_after_a_restart() -> Non
         await again.close()
 
 
-async def test_a_back_end_judges_its_own_customers() -> None:
-    """Its card charges while the outlet is not ours to sell; one that it blocks is stopped."""
+async def test_forwarded_backend_authorises_or_blocks_its_own_rfid_cards() -> None:
+    """While its customer charges, the outlet is not for sale."""
     url = f"ws://127.0.0.1:{free_port()}/ocpp"
     async with central("ocpp2.0.1") as theirs, AsyncExitStack() as stack:
         charger = driver(url, MemoryNotes(), forward=theirs.url)

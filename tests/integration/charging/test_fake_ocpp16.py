@@ -48,8 +48,10 @@ async def start(office: Central, **changes: Any) -> Any:
 
 
 @pytest.mark.parametrize("plugs_first", [True, False])
-async def test_a_whole_charge(office: Central, plugs_first: bool) -> None:
-    """Plugged before or after the start: one transaction, metered, ended by the car."""
+async def test_remotely_started_charge_is_one_metered_transaction_ended_by_unplugging(
+    office: Central, plugs_first: bool
+) -> None:
+    """The car may be plugged in before or after the start."""
     async with fake_station("ocpp1.6", office.url, options={"energy_wh": 1_234}) as station:
         if plugs_first:
             await office.event_log.status(1, "Available")
@@ -77,8 +79,7 @@ async def start_anyway(office: Central) -> None:
     assert answer.status == "Accepted"
 
 
-async def test_limits_die_by_themselves(office: Central) -> None:
-    """A transaction's profile ends with its duration; the default is what is left."""
+async def test_expired_tx_profile_falls_back_to_the_default_profile(office: Central) -> None:
     options = {"sample_s": 0, "connection_timeout_s": 7_200}
     async with fake_station("ocpp1.6", office.url, options=options) as station:
         office_station = await start(office)
@@ -102,8 +103,9 @@ async def test_limits_die_by_themselves(office: Central) -> None:
         assert outlet.energy_wh <= (9_000 * 240 + 5_000 * (elapsed_s - 240)) / 3_600 + 50
 
 
-async def test_offline_messages_come_in_order(office: Central) -> None:
-    """A charge that ran and ended without a link is told whole, in order, with its own times."""
+async def test_messages_queued_offline_are_sent_in_order_with_their_own_timestamps(
+    office: Central,
+) -> None:
     async with fake_station("ocpp1.6", office.url, options={"sample_s": 120}) as station:
         await start(office)
         station.plug_in(1, 11_000)
@@ -125,8 +127,9 @@ async def test_offline_messages_come_in_order(office: Central) -> None:
     assert len(office.event_log.all("BootNotification")) == 1
 
 
-async def test_a_lost_acknowledgement_repeats_the_start(office: Central) -> None:
-    """The station says exactly the same again when it never heard the answer."""
+async def test_start_transaction_is_resent_unchanged_if_its_response_is_lost(
+    office: Central,
+) -> None:
     async with fake_station("ocpp1.6", office.url) as station:
         await start(office)
         station.link.lose_answer("StartTransaction")
@@ -135,8 +138,8 @@ async def test_a_lost_acknowledgement_repeats_the_start(office: Central) -> None
         assert first == second
 
 
-async def test_an_error_lets_it_try_again_and_then_go_on(office: Central) -> None:
-    """Three attempts, then the message is dropped and the next one goes."""
+async def test_failed_message_is_tried_three_times_and_then_dropped(office: Central) -> None:
+    """The next message is sent afterwards."""
 
     def fail(**_: object) -> None:
         raise RuntimeError("no")
@@ -151,8 +154,9 @@ async def test_an_error_lets_it_try_again_and_then_go_on(office: Central) -> Non
         assert [each.action for each in station.link.dropped] == ["StartTransaction"]
 
 
-async def test_a_power_cut_stops_with_its_reason(office: Central) -> None:
-    """When the mains come back the station boots anew and stops what was going on."""
+async def test_station_reboots_after_a_power_cut_and_stops_with_reason_power_loss(
+    office: Central,
+) -> None:
     async with fake_station("ocpp1.6", office.url) as station:
         await start(office)
         station.plug_in(1, 11_000)
@@ -166,8 +170,8 @@ async def test_a_power_cut_stops_with_its_reason(office: Central) -> None:
         assert len(office.event_log.all("BootNotification")) == 2
 
 
-async def test_a_reservation_keeps_others_away(office: Central) -> None:
-    """Only its own id tag starts, the start names it; nobody coming sets the connector free."""
+async def test_reservation_admits_only_its_id_tag_and_expires_if_unused(office: Central) -> None:
+    """The start names the reservation."""
     async with fake_station("ocpp1.6", office.url) as station:
         await office.event_log.status(1, "Available")
         office_station = office.stations["CP1"]
@@ -194,8 +198,9 @@ async def test_a_reservation_keeps_others_away(office: Central) -> None:
         ("soft", "SoftReset"), ("energy", "Other"), ("invalid", "DeAuthorized"),
     ],
 )  # fmt: skip
-async def test_stop_reasons(office: Central, happens: str, reason: str) -> None:
-    """Each end of a transaction says why."""
+async def test_stop_transaction_carries_the_matching_reason_for_each_cause(
+    office: Central, happens: str, reason: str
+) -> None:
     limit_wh = 200 if happens == "energy" else 0
     async with fake_station(
         "ocpp1.6", office.url, options={"energy_limit_wh": limit_wh}
@@ -228,8 +233,7 @@ async def test_stop_reasons(office: Central, happens: str, reason: str) -> None:
             await office.event_log.status(1, "Finishing")
 
 
-async def test_its_clock_can_be_wrong(office: Central) -> None:
-    """A station that takes local time for UTC says so in all its dates; one stays in 1970."""
+async def test_clock_options_produce_offset_or_1970_timestamps(office: Central) -> None:
     dates = []
     for habit in ({"clock_offset_s": 3_600}, {"clock_settable": "false"}, {}):
         office.event_log.said.clear()
@@ -240,8 +244,7 @@ async def test_its_clock_can_be_wrong(office: Central) -> None:
     assert late > right
 
 
-async def test_what_a_person_types(office: Central) -> None:
-    """A card charges and ends it; words by connector do what they say."""
+async def test_typed_plug_tap_and_unplug_commands_start_and_stop_a_charge(office: Central) -> None:
     async with fake_station("ocpp1.6", office.url) as station:
         await office.event_log.status(2, "Available")
         await station.controls["plug"].act(["2", "7000"])
@@ -255,8 +258,9 @@ async def test_what_a_person_types(office: Central) -> None:
         await office.event_log.status(2, "Available")
 
 
-async def test_configuration(office: Central) -> None:
-    """Keys are told, unknown ones named, changes obeyed, secrets kept."""
+async def test_configuration_keys_can_be_read_and_changed_but_the_secret_is_hidden(
+    office: Central,
+) -> None:
     async with fake_station("ocpp1.6", office.url) as station:
         await office.event_log.status(1, "Available")
         office_station = office.stations["CP1"]

@@ -54,7 +54,9 @@ async def ended(office: Central) -> dict[str, Any]:
     return last()[-1]
 
 
-async def test_it_sends_no_more_than_real_firmware(office: Central) -> None:
+async def test_transaction_events_omit_the_optional_fields_that_real_firmware_omits(
+    office: Central,
+) -> None:
     async with fake_station("ocpp2.0.1", office.url) as station:
         station.plug_in(1, 11_000)
         await start(office)
@@ -73,8 +75,10 @@ async def test_it_sends_no_more_than_real_firmware(office: Central) -> None:
 
 
 @pytest.mark.parametrize("plugs_first", [True, False])
-async def test_a_whole_charge(office: Central, plugs_first: bool) -> None:
-    """Plugged before or after the start: one transaction, metered, ended by the car."""
+async def test_remotely_started_charge_is_one_metered_transaction_ended_by_unplugging(
+    office: Central, plugs_first: bool
+) -> None:
+    """The car may be plugged in before or after the start."""
     async with fake_station("ocpp2.0.1", office.url, options={"energy_wh": 1_234}) as station:
         if plugs_first:
             station.plug_in(1, 11_000, needs_wh=550)
@@ -104,8 +108,9 @@ async def test_a_whole_charge(office: Central, plugs_first: bool) -> None:
     )
 
 
-async def test_a_transaction_may_begin_with_the_cable(office: Central) -> None:
-    """With TxStartPoint and TxStopPoint EVConnected it lasts as long as the cable is in."""
+async def test_transaction_spans_the_whole_plug_in_with_ev_connected_start_and_stop_points(
+    office: Central,
+) -> None:
     points = {"start_points": "EVConnected", "stop_points": "EVConnected"}
     async with fake_station("ocpp2.0.1", office.url, options={"sample_s": 0, **points}) as station:
         await office.event_log.heard("StatusNotification", 2)
@@ -131,8 +136,7 @@ async def test_a_transaction_may_begin_with_the_cable(office: Central) -> None:
     ]
 
 
-async def test_what_happened_offline_says_so(office: Central) -> None:
-    """Events from the time without a link are marked, numbered on, and counted as queued."""
+async def test_events_queued_offline_are_flagged_and_numbered_without_gaps(office: Central) -> None:
     async with fake_station("ocpp2.0.1", office.url, options={"sample_s": 120}) as station:
         await start(office)
         station.plug_in(1, 11_000)
@@ -151,8 +155,9 @@ async def test_what_happened_offline_says_so(office: Central) -> None:
     assert sorted(set(numbers)) == list(range(max(numbers) + 1))
 
 
-async def test_a_lost_answer_repeats_the_event(office: Central) -> None:
-    """The station says exactly the same again, under the same number."""
+async def test_transaction_event_is_resent_unchanged_if_its_response_is_lost(
+    office: Central,
+) -> None:
     async with fake_station("ocpp2.0.1", office.url) as station:
         await start(office)
         station.link.lose_answer("TransactionEvent")
@@ -173,10 +178,9 @@ async def test_a_lost_answer_repeats_the_event(office: Central) -> None:
         ("power", "PowerLoss", {}),
     ],
 )
-async def test_stop_reasons(
+async def test_ended_event_carries_the_matching_stopped_reason_for_each_cause(
     office: Central, happens: str, reason: str, options: dict[str, object]
 ) -> None:
-    """Each end of a transaction says why, above all those of a prepaid charge."""
     async with fake_station(
         "ocpp2.0.1", office.url, options={"sample_s": 60, **options}
     ) as station:
@@ -205,8 +209,9 @@ async def test_stop_reasons(
             assert last["meterValue"][0]["sampledValue"][0]["value"] >= 200
 
 
-async def test_profiles_and_what_is_wrong_with_them(office: Central) -> None:
-    """A transaction's profile bounds it at once; one for another transaction is refused."""
+async def test_tx_profile_limits_power_but_one_for_another_transaction_is_rejected(
+    office: Central,
+) -> None:
     async with fake_station("ocpp2.0.1", office.url, options={"sample_s": 0}) as station:
         office_station = await start(office)
         station.plug_in(1, 22_000)
@@ -233,8 +238,7 @@ async def test_profiles_and_what_is_wrong_with_them(office: Central) -> None:
         assert station.connectors[1].outlet.power_w == 7_000
 
 
-async def test_reservations_end(office: Central) -> None:
-    """Nobody comes: the station says that the reservation has expired."""
+async def test_unused_reservation_is_reported_as_expired(office: Central) -> None:
     async with fake_station("ocpp2.0.1", office.url) as station:
         await office.event_log.heard("StatusNotification", 2)
         request = call.ReserveNow(9, station.time.now(), TOKEN, evse_id=2)
@@ -244,8 +248,9 @@ async def test_reservations_end(office: Central) -> None:
         await office.event_log.status(2, "Available")
 
 
-async def test_variables(office: Central) -> None:
-    """Variables are told in any spelling, unknown ones named, changes obeyed, secrets kept."""
+async def test_variables_can_be_read_case_insensitively_and_set_but_the_password_is_hidden(
+    office: Central,
+) -> None:
     secret = "0123456789abcdef"
     async with fake_station("ocpp2.0.1", office.url, options={"password": secret}) as station:
         await office.event_log.heard("StatusNotification", 2)
@@ -280,8 +285,7 @@ async def test_variables(office: Central) -> None:
 
 
 @pytest.mark.heavy
-async def test_refusal_is_printed_once() -> None:
-    """A refused station says so, and says it again only if the reason changes."""
+async def test_repeated_connection_refusal_is_printed_only_when_its_reason_changes() -> None:
     statuses = [404, 404]
     lines: asyncio.Queue[str] = asyncio.Queue()
 
@@ -299,7 +303,7 @@ async def test_refusal_is_printed_once() -> None:
             running.cancel()
 
 
-async def test_a_station_reports_that_nothing_listens() -> None:
+async def test_station_reports_that_it_cannot_connect_if_no_server_listens() -> None:
     lines: asyncio.Queue[str] = asyncio.Queue()
     setup = fake_setup(f"ws://127.0.0.1:{free_port()}", name="CP1", clock=SystemClock())
     async with asyncio.TaskGroup() as tasks:

@@ -130,8 +130,9 @@ async def settled(scene: Scene, *, slice_wh: int = SLICE_WH) -> list[Entry]:
 @pytest.mark.parametrize(
     "plugs_first", slow_after(1, [False, True]), ids=["plugs-later", "plugged"]
 )
-async def test_a_whole_session(scene: Scene, plugs_first: bool) -> None:
-    """Negotiated, started, metered, paid per slice, stopped by the car, settled."""
+async def test_session_at_a_third_party_station_is_paid_slice_by_slice_and_settled(
+    scene: Scene, plugs_first: bool
+) -> None:
     if plugs_first:
         scene.station.tell("plug", watts=CAR_W)
     driving = scene.street.start_driving()
@@ -145,8 +146,7 @@ async def test_a_whole_session(scene: Scene, plugs_first: bool) -> None:
 
 
 @pytest.mark.parametrize("scene", slow_after(1, VERSIONS), indirect=True, ids=["ocpp16", "ocpp201"])
-async def test_the_cable_is_pulled(scene: Scene) -> None:
-    """The car leaves in the middle and comes back: each time it pays what it has got, no more."""
+async def test_car_that_unplugs_and_returns_pays_for_each_session_separately(scene: Scene) -> None:
     scene.station.tell("plug", watts=CAR_W)
     driving = scene.street.start_driving()
     await scene.street.delivered(200)
@@ -161,8 +161,9 @@ async def test_the_cable_is_pulled(scene: Scene) -> None:
 
 
 @pytest.mark.slow
-async def test_the_link_is_cut(scene: Scene) -> None:
-    """Nothing flows unpaid while nobody hears the station, and what flowed is paid once."""
+async def test_station_pauses_while_its_connection_is_cut_and_energy_is_paid_once(
+    scene: Scene,
+) -> None:
     scene.station.tell("plug", watts=CAR_W)
     driving = scene.street.start_driving()
     await scene.street.delivered(200)
@@ -175,8 +176,7 @@ async def test_the_link_is_cut(scene: Scene) -> None:
 
 
 @pytest.mark.slow
-async def test_the_start_is_not_acknowledged(scene: Scene) -> None:
-    """The start comes again: it is the same transaction, and it is paid once."""
+async def test_start_resent_after_a_lost_acknowledgement_is_one_sale(scene: Scene) -> None:
     scene.station.tell("lose", action=scene.version.start)
     scene.station.tell("plug", watts=CAR_W)
     await scene.street.start_driving()
@@ -185,8 +185,7 @@ async def test_the_start_is_not_acknowledged(scene: Scene) -> None:
 
 
 @pytest.mark.slow
-async def test_the_credit_runs_out(scene: Scene) -> None:
-    """The car has agreed to less than it takes: the station is stopped for that reason."""
+async def test_station_is_stopped_when_the_buyers_credit_runs_out(scene: Scene) -> None:
     scene.station.tell("plug", watts=CAR_W)
     credit = 300 * ENERGY_PRICE // 1_000
     await scene.street.buy_for(credit, Needs(energy_wh=1_000, power_w_max=CAR_W))
@@ -201,8 +200,9 @@ async def test_the_credit_runs_out(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("scene", VERSIONS[1:], indirect=True, ids=["ocpp201"])
-async def test_the_station_has_limits_of_its_own(scene: Scene) -> None:
-    """It ends for want of credit, then at a most of energy: what has flowed is paid each time."""
+async def test_sessions_ended_by_the_stations_own_credit_or_energy_limit_are_paid(
+    scene: Scene,
+) -> None:
     reasons = {"LocalOutOfCredit": "credit", "EnergyLimitReached": "energy"}
     first, second = reasons
     scene.station.tell("limit", wh=150, reason=first)
@@ -221,7 +221,7 @@ def is_16(scene: Scene) -> bool:
     return scene.version.driver == "ocpp16"
 
 
-async def test_a_station_of_a_third_make(
+async def test_station_built_on_the_python_ocpp_library_completes_a_paid_session(
     bank: Bank, tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
     """The Python library `ocpp` as a charge point: without units, reservations or power values.

@@ -45,8 +45,8 @@ async def billed_wh(rig: MqttRig, story_s: float) -> tuple[int, float]:
 
 
 @pytest.mark.parametrize("firmware", FIRMWARES)
-async def test_openevse_stops_when_it_is_told(firmware: str, url: str) -> None:
-    """Not its limit service either gives power after the end of a sale."""
+async def test_openevse_delivers_no_energy_after_being_disabled(firmware: str, url: str) -> None:
+    """Its limit service does not switch the power on again either."""
     rig = new_rig("openevse", url, f"stop {firmware}", fake_options={"firmware": firmware})
     async with on_bench(rig):
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
@@ -58,7 +58,7 @@ async def test_openevse_stops_when_it_is_told(firmware: str, url: str) -> None:
 
 
 @pytest.mark.parametrize("firmware", FIRMWARES)
-async def test_openevse_goes_on_after_a_limit_was_reached(firmware: str, url: str) -> None:
+async def test_openevse_resumes_when_an_expired_limit_is_renewed(firmware: str, url: str) -> None:
     """A renewal that came late interrupts the power, not the sale, nor the next one."""
     rig = new_rig("openevse", url, f"late {firmware}", fake_options={"firmware": firmware})
     async with on_bench(rig):
@@ -77,8 +77,10 @@ async def test_openevse_goes_on_after_a_limit_was_reached(firmware: str, url: st
 
 @pytest.mark.parametrize("is_threephase", ["true", "false"])
 @pytest.mark.parametrize("counts", ["1", "3"])
-async def test_openevse_bills_three_phases(is_threephase: str, counts: str, url: str) -> None:
-    """It measures one; whatever gateway and controller make of that, the bill is right."""
+async def test_openevse_bills_all_three_phases_although_it_measures_one(
+    is_threephase: str, counts: str, url: str
+) -> None:
+    """That holds for each setting of gateway and controller."""
     fake_options = {"phases": "3", "is_threephase": is_threephase, "counts": counts}
     test = f"phases {is_threephase} {counts}"
     rig = new_rig(
@@ -97,7 +99,7 @@ async def test_openevse_bills_three_phases(is_threephase: str, counts: str, url:
 @pytest.mark.parametrize(
     "fault", ["stuck relay", "relay closure fault", "pp shorted", "pp missing", "eeprom failure"]
 )
-async def test_openevse_names_each_fault(fault: str, url: str) -> None:
+async def test_each_openevse_fault_is_reported_as_faulted(fault: str, url: str) -> None:
     """Also those that newer controllers have."""
     async with on_bench(new_rig("openevse", url, fault)) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
@@ -107,7 +109,7 @@ async def test_openevse_names_each_fault(fault: str, url: str) -> None:
         assert status.fault
 
 
-async def test_openevse_that_is_too_old_is_refused(url: str) -> None:
+async def test_openevse_with_too_old_firmware_is_refused(url: str) -> None:
     """Its gateway would never answer a limit; the error says what to do."""
     rig = new_rig("openevse", url, "old", fake_options={"firmware": "4.2.2"})
     async with fake_alive(rig):
@@ -116,8 +118,8 @@ async def test_openevse_that_is_too_old_is_refused(url: str) -> None:
 
 
 @pytest.mark.parametrize("latches", ["true", "false"])
-async def test_everest_offers_a_free_outlet(latches: str, url: str) -> None:
-    """Nothing tells its state without a car: it is asked, or its heartbeat is enough."""
+async def test_everest_without_a_car_is_reported_as_available(latches: str, url: str) -> None:
+    """It publishes no state without a car, so the driver asks, or relies on its heartbeat."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("charger_agent.drivers.everest.ANSWER_S", 0.5)
         rig = new_rig("everest", url, f"free {latches}", fake_options={"latches": latches})
@@ -130,7 +132,7 @@ async def test_everest_offers_a_free_outlet(latches: str, url: str) -> None:
                 await rig.unplug()
 
 
-async def test_everest_sells_once_to_a_car_that_stays(url: str) -> None:
+async def test_everest_needs_a_replug_before_a_second_sale_to_the_same_car(url: str) -> None:
     """Its state `Finished` ends with the cable; until then, a start asks for a replug."""
     async with on_bench(new_rig("everest", url, "stays")) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
@@ -145,8 +147,9 @@ async def test_everest_sells_once_to_a_car_that_stays(url: str) -> None:
         assert_about(await rig.energy_wh_in(60), power_w=rig.power_w_max, story_s=60)
 
 
-async def test_everest_tells_faults_of_before(url: str) -> None:
-    """A fault that is older than the agent counts too, and its end is heard."""
+async def test_everest_fault_from_before_the_agent_started_is_reported_until_repaired(
+    url: str,
+) -> None:
     async with fake_alive(new_rig("everest", url, "faulted")) as rig:
         await obey("fault ac_rcd/DC", rig.fake.controls)
         await rig.driver.open()
@@ -157,7 +160,7 @@ async def test_everest_tells_faults_of_before(url: str) -> None:
         await rig.driver.close()
 
 
-async def test_everest_without_a_module_for_errors_works(url: str) -> None:
+async def test_everest_without_its_error_module_still_charges(url: str) -> None:
     """It is logged, and a fault ends the sale as a pause that lasts."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("charger_agent.drivers.everest.ERRORS_S", 0.1)
@@ -168,8 +171,7 @@ async def test_everest_without_a_module_for_errors_works(url: str) -> None:
             assert_about(await rig.energy_wh_in(60), power_w=rig.power_w_max, story_s=60)
 
 
-async def test_go_e_that_knows_nothing_of_itself_is_faulted(url: str) -> None:
-    """Its keys are null at an internal error."""
+async def test_go_e_with_an_internal_error_and_null_values_is_reported_as_faulted(url: str) -> None:
     async with on_bench(new_rig("goe", url, "null")) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         await obey("fault internal error", rig.fake.controls)
@@ -183,7 +185,9 @@ async def test_go_e_that_knows_nothing_of_itself_is_faulted(url: str) -> None:
     ("power_w_max", "limit_w"),
     [(11_040, 11_040), (11_040, 4_200), (3_680, 3_600), (3_680, 1_400)],
 )
-async def test_go_e_of_11_kw_takes_every_limit(power_w_max: int, limit_w: int, url: str) -> None:
+async def test_small_go_e_follows_each_power_limit_within_its_16_a_maximum(
+    power_w_max: int, limit_w: int, url: str
+) -> None:
     """It refuses more than 16 A, also on the one phase of an outlet too weak for three."""
     rig = new_rig("goe", url, f"small {power_w_max} {limit_w}", power_w_max=power_w_max)
     async with on_bench(rig):
@@ -191,8 +195,8 @@ async def test_go_e_of_11_kw_takes_every_limit(power_w_max: int, limit_w: int, u
         assert 0.85 * limit_w <= rig.fake.outlet.power_w <= limit_w
 
 
-async def test_go_e_on_three_phases_gives_none_more_than_its_part(url: str) -> None:
-    """With less than 6 A on each it waits: all of it on one wire could be too much there."""
+async def test_three_phase_go_e_pauses_if_the_limit_is_below_6_a_per_phase(url: str) -> None:
+    """All of the power on one phase could overload that phase."""
     async with on_bench(new_rig("goe", url, "little", power_w_max=11_040)) as rig:
         await rig.charge(rig.power_w_max, limit_w=4_000)
         assert rig.fake.outlet.power_w == 0
@@ -201,8 +205,9 @@ async def test_go_e_on_three_phases_gives_none_more_than_its_part(url: str) -> N
 @pytest.mark.parametrize(
     ("reported_w", "is_on", "shown"), [(-120, True, 0), (0, True, 22_080), (22_080, False, 0)]
 )
-async def test_go_e_tells_odd_powers(reported_w: int, is_on: bool, shown: int, url: str) -> None:
-    """Below zero at the start, none at all, or the last one for ever: none is passed on."""
+async def test_go_e_negative_zero_or_stale_power_readings_are_corrected(
+    reported_w: int, is_on: bool, shown: int, url: str
+) -> None:
     async with on_bench(new_rig("goe", url, f"power {reported_w}")) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         await rig.energy_wh_in(60)
@@ -218,8 +223,8 @@ async def test_go_e_tells_odd_powers(reported_w: int, is_on: bool, shown: int, u
         assert (await rig.driver.meter()).power_w == pytest.approx(shown, rel=0.02)
 
 
-async def test_go_e_is_told_little(url: str) -> None:
-    """Each write goes to its flash: a renewal moves the energy limit, and nothing else."""
+async def test_go_e_limit_renewal_writes_only_the_energy_limit(url: str) -> None:
+    """Each write goes to its flash memory."""
     async with on_bench(new_rig("goe", url, "flash")) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         written, write = [], rig.fake._write

@@ -60,10 +60,9 @@ async def recovered(rig: MqttRig) -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_without_agent_or_wifi_the_device_ends_what_is_unpaid(
+async def test_charger_cut_off_from_the_agent_stops_by_itself_at_its_last_limit(
     kind: str, server: MosquittoServer
 ) -> None:
-    """At full power everything but the charger dies: no more flows than the limit still allowed."""
     async with on_bench(impatient(new_rig(kind, server.url, kind))) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=LIFE_S)
         await rig.wait(10)
@@ -75,8 +74,10 @@ async def test_without_agent_or_wifi_the_device_ends_what_is_unpaid(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_broker_restart_is_survived(kind: str, server: MosquittoServer) -> None:
-    """Calls fail meanwhile, and afterwards the session goes on as it was, limit and all."""
+async def test_session_and_limit_survive_a_broker_restart(
+    kind: str, server: MosquittoServer
+) -> None:
+    """Calls fail meanwhile."""
     async with on_bench(impatient(new_rig(kind, server.url, kind, waits=True))) as rig:
         half_w = rig.power_w_max // 2
         await rig.charge(rig.power_w_max, limit_w=half_w)
@@ -100,8 +101,9 @@ async def test_a_broker_restart_is_survived(kind: str, server: MosquittoServer) 
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_what_was_to_be_enabled_in_vain_stays_off(kind: str, server: MosquittoServer) -> None:
-    """A start that failed is not made up for when the link is back: nobody waits for it."""
+async def test_enable_that_failed_offline_is_not_applied_after_the_reconnect(
+    kind: str, server: MosquittoServer
+) -> None:
     async with on_bench(impatient(new_rig(kind, server.url, kind, waits=True))) as rig:
         await rig.plug_in(rig.power_w_max)
         if session := session_of(rig.driver):
@@ -117,8 +119,7 @@ async def test_what_was_to_be_enabled_in_vain_stays_off(kind: str, server: Mosqu
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_device_that_boots_is_told_anew(kind: str, server: MosquittoServer) -> None:
-    """It has forgotten what it was told; within the next call it obeys again."""
+async def test_rebooted_charger_gets_its_limit_again(kind: str, server: MosquittoServer) -> None:
     async with on_bench(impatient(new_rig(kind, server.url, kind, waits=True))) as rig:
         half_w = rig.power_w_max // 2
         await rig.charge(rig.power_w_max, limit_w=half_w)
@@ -134,7 +135,9 @@ async def test_a_device_that_boots_is_told_anew(kind: str, server: MosquittoServ
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_register_that_jumps_is_not_counted(kind: str, server: MosquittoServer) -> None:
+async def test_implausible_jump_of_the_energy_register_is_not_counted(
+    kind: str, server: MosquittoServer
+) -> None:
     """The reading is refused, and the next one goes on from the last true one."""
     async with on_bench(new_rig(kind, server.url, kind)) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
@@ -149,10 +152,10 @@ async def test_a_register_that_jumps_is_not_counted(kind: str, server: Mosquitto
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_register_that_begins_anew_is_gone_on_with(
+async def test_energy_register_reset_to_zero_mid_session_adds_no_false_energy(
     kind: str, server: MosquittoServer
 ) -> None:
-    """Controllers restart in a session and tell nobody: both parts count, and nothing else."""
+    """Controllers restart in a session without notice. The energy before and after counts."""
     async with on_bench(new_rig(kind, server.url, kind)) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         await rig.wait(60)
@@ -166,8 +169,9 @@ async def test_a_register_that_begins_anew_is_gone_on_with(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_garbage_is_left_alone(kind: str, server: MosquittoServer) -> None:
-    """Whatever a stranger says on the device's topics, the driver goes on."""
+async def test_driver_still_charges_after_malformed_mqtt_messages(
+    kind: str, server: MosquittoServer
+) -> None:
     rig = new_rig(kind, server.url, kind)
     topics = {
         "openevse": [f"{rig.name}/{each}" for each in ("state", "config", "rapi/out")],
@@ -188,8 +192,7 @@ async def test_garbage_is_left_alone(kind: str, server: MosquittoServer) -> None
         assert await rig.energy_wh_in(60) > 0
 
 
-async def test_go_e_without_a_pulse_is_not_there(server: MosquittoServer) -> None:
-    """What the broker has kept of a charger that is gone says nothing."""
+async def test_go_e_with_only_retained_messages_counts_as_offline(server: MosquittoServer) -> None:
     rig = new_rig("goe", server.url, "retained")
     broker, name = BrokerSettings(url=server.url), rig.name
     kept = {"car": 2, "eto": 5_000, "wh": 5_000, "rbt": 99_000, "mcc": True, "mcr": False}
@@ -203,7 +206,7 @@ async def test_go_e_without_a_pulse_is_not_there(server: MosquittoServer) -> Non
             await rig.driver.open()
 
 
-async def test_go_e_that_takes_no_commands_is_refused(server: MosquittoServer) -> None:
+async def test_go_e_in_read_only_mode_is_refused(server: MosquittoServer) -> None:
     """Writing has to be allowed in its app, and the error says where."""
     rig = new_rig("goe", server.url, "readonly")
     assert isinstance(rig.fake, FakeGoe)
@@ -216,7 +219,7 @@ async def test_go_e_that_takes_no_commands_is_refused(server: MosquittoServer) -
 
 @pytest.mark.parametrize("off_s", [-1_800_000_000, 3_600])
 async def test_everest_with_a_wrong_clock_is_refused(off_s: int, server: MosquittoServer) -> None:
-    """In 1970, or an hour ahead, its limits would end at a wrong time, unless that is known."""
+    """Its limits would end at a wrong time, unless the offset is known."""
     rig = new_rig("everest", server.url, f"clock {off_s}")
     assert isinstance(rig.fake, FakeEverest)
     rig.fake._clock_off_us = off_s * 1_000_000
@@ -226,7 +229,7 @@ async def test_everest_with_a_wrong_clock_is_refused(off_s: int, server: Mosquit
 
 
 async def test_openevse_stays_off_after_a_power_cut(server: MosquittoServer) -> None:
-    """Its claim is gone and nobody claims anew: the default that the driver has set counts."""
+    """Its claim is lost and not renewed, so the default that the driver has set applies."""
     rig = impatient(new_rig("openevse", server.url, "power cut"))
     assert isinstance(rig.fake, FakeOpenEvse)
     async with fake_alive(rig):
@@ -239,7 +242,9 @@ async def test_openevse_stays_off_after_a_power_cut(server: MosquittoServer) -> 
         assert rig.fake.outlet.power_w == 0
 
 
-async def test_everest_shows_what_it_costs_and_why_it_ended(server: MosquittoServer) -> None:
+async def test_everest_receives_the_session_cost_and_the_stop_reason(
+    server: MosquittoServer,
+) -> None:
     """The display gets the pieces with both readings, and the transaction a reason."""
     rig = new_rig("everest", server.url, "cost")
     async with on_bench(rig):
@@ -269,7 +274,7 @@ async def test_everest_shows_what_it_costs_and_why_it_ended(server: MosquittoSer
         ]
 
 
-async def test_everest_ignores_a_dataset_that_comes_late(server: MosquittoServer) -> None:
+async def test_everest_driver_ignores_a_stale_meter_reading(server: MosquittoServer) -> None:
     """An old reading that is repeated neither counts nor breaks the session."""
     rig = new_rig("everest", server.url, "late")
     async with on_bench(rig):

@@ -55,10 +55,10 @@ async def kill_agent(rig: MqttRig) -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_car_that_comes_in_a_pause_is_another_one(
+async def test_car_swap_during_a_pause_is_reported_as_unplugged(
     kind: str, server: MosquittoServer
 ) -> None:
-    """The first leaves while its power waits for money: the driver says so when the next is in."""
+    """The first car leaves while its power waits for a payment."""
     async with on_bench(new_rig(kind, server.url, kind)) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=LIFE_S)
         await rig.driver.enable(False)
@@ -69,8 +69,10 @@ async def test_a_car_that_comes_in_a_pause_is_another_one(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_no_car_after_the_first_charges_free(kind: str, server: MosquittoServer) -> None:
-    """The agent is killed at full power: one limit flows for that car, nothing for the next."""
+async def test_cars_plugged_in_after_the_agent_was_killed_get_no_energy(
+    kind: str, server: MosquittoServer
+) -> None:
+    """The car that was charging gets at most its last limit."""
     async with fake_alive(new_rig(kind, server.url, kind)) as rig:
         await rig.driver.open()
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=LIFE_S)
@@ -83,8 +85,10 @@ async def test_no_car_after_the_first_charges_free(kind: str, server: MosquittoS
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_the_next_car_has_bought_nothing(kind: str, server: MosquittoServer) -> None:
-    """A car leaves in the middle of its sale; who plugs in then gets power once he has paid."""
+async def test_next_car_gets_no_energy_until_it_has_its_own_sale(
+    kind: str, server: MosquittoServer
+) -> None:
+    """The first car leaves in the middle of its sale."""
     async with on_bench(new_rig(kind, server.url, kind)) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         await rig.unplug()
@@ -98,10 +102,9 @@ async def test_the_next_car_has_bought_nothing(kind: str, server: MosquittoServe
 
 
 @pytest.mark.parametrize("kind", ["goe", "everest"])
-async def test_a_car_that_comes_unheard_has_bought_nothing(
+async def test_car_swapped_in_while_the_charger_is_offline_gets_no_energy(
     kind: str, server: MosquittoServer
 ) -> None:
-    """The Wi-Fi is away while cars change: the sale of the first does not go on with the second."""
     async with on_bench(impatient(new_rig(kind, server.url, kind, waits=True))) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         rig.clock.move_to(rig.clock.story_s() + 30)
@@ -120,8 +123,10 @@ async def test_a_car_that_comes_unheard_has_bought_nothing(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_person_who_stops_it_is_respected(kind: str, server: MosquittoServer) -> None:
-    """The sale ends for that reason, and nothing flows that nobody would pay for afterwards."""
+async def test_manual_stop_at_the_charger_ends_the_sale_and_is_not_overridden(
+    kind: str, server: MosquittoServer
+) -> None:
+    """No unpaid energy flows afterwards."""
     async with on_bench(new_rig(kind, server.url, kind)) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         await obey(OFF_BY_HAND[kind], rig.fake.controls)
@@ -146,8 +151,10 @@ async def test_a_person_who_stops_it_is_respected(kind: str, server: MosquittoSe
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_an_owner_who_charges_is_left_alone(kind: str, server: MosquittoServer) -> None:
-    """Between two sales his car gets its power, and the outlet says why it sells nothing."""
+async def test_owners_manual_charge_is_not_interrupted_and_blocks_sales(
+    kind: str, server: MosquittoServer
+) -> None:
+    """The outlet's fault gives the reason."""
     async with on_bench(new_rig(kind, server.url, kind)) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         await rig.driver.enable(False)
@@ -165,8 +172,10 @@ async def test_an_owner_who_charges_is_left_alone(kind: str, server: MosquittoSe
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_an_owner_finds_his_charger_usable(kind: str, server: MosquittoServer) -> None:
-    """Once the agent has ended in order, his own means work as before, and no old limit ends it."""
+async def test_owner_can_charge_manually_after_the_agent_has_shut_down(
+    kind: str, server: MosquittoServer
+) -> None:
+    """No old limit ends that charge."""
     async with fake_alive(new_rig(kind, server.url, kind)) as rig:
         await rig.driver.open()
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
@@ -182,8 +191,10 @@ async def test_an_owner_finds_his_charger_usable(kind: str, server: MosquittoSer
 
 
 @pytest.mark.parametrize("kind", ["openevse", "goe"])
-async def test_a_private_charger_is_handed_back(kind: str, server: MosquittoServer) -> None:
-    """Who has said so finds it open again, also when the agent had crashed in between."""
+async def test_hands_back_option_restores_free_charging_when_the_agent_stops(
+    kind: str, server: MosquittoServer
+) -> None:
+    """That also holds if the agent has crashed in between."""
     async with fake_alive(new_rig(kind, server.url, kind, hands_back=True)) as rig:
         await obey(f"plug {rig.power_w_max}", rig.fake.controls)
         found_w = rig.fake.outlet.power_w
@@ -199,8 +210,10 @@ async def test_a_private_charger_is_handed_back(kind: str, server: MosquittoServ
         assert await given_wh(rig, 3_600) == pytest.approx(found_w)
 
 
-async def test_a_device_that_gives_nothing_ends_the_sale(server: MosquittoServer) -> None:
-    """EVerest pauses a car that wants power: it is told again, then the outlet says why."""
+async def test_everest_that_keeps_pausing_the_charge_ends_the_sale_with_a_fault(
+    server: MosquittoServer,
+) -> None:
+    """The limit is sent again first."""
     async with on_bench(new_rig("everest", server.url, "paused")) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=3_600)
         rig.fake._enforce = lambda power_w: None

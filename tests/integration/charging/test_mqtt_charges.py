@@ -151,8 +151,7 @@ def at(*kinds: str) -> pytest.MarkDecorator:
 
 
 @at("goe")
-async def test_the_broker_restarts_in_a_session(scene: Scene) -> None:
-    """Negotiated, started, metered, paid per slice, stopped, settled: the restart ends nothing."""
+async def test_broker_restart_does_not_end_a_paid_session(scene: Scene) -> None:
     driving = scene.street.start_driving()
     await scene.street.delivered(ENERGY_WH // 2)
     scene.broker.stop()
@@ -165,8 +164,7 @@ async def test_the_broker_restarts_in_a_session(scene: Scene) -> None:
 
 
 @at("goe")
-async def test_the_link_is_cut(scene: Scene) -> None:
-    """Nothing flows unpaid while nobody hears the charger, and what flowed is paid once."""
+async def test_offline_charger_stops_within_a_slice_and_energy_is_paid_once(scene: Scene) -> None:
     driving = scene.street.start_driving()
     await scene.street.delivered(ENERGY_WH // 2)
     scene.charger.link.allow(False)
@@ -178,7 +176,9 @@ async def test_the_link_is_cut(scene: Scene) -> None:
 
 
 @at("everest")
-async def test_the_credit_runs_out(scene: Scene) -> None:
+async def test_sale_ends_at_the_agreed_amount_without_ending_everests_transaction(
+    scene: Scene,
+) -> None:
     """The car has agreed to less than it takes: EVerest is paused, so that it can buy more."""
     credit = 300 * ENERGY_PRICE // 1_000
     await scene.street.buy_for(credit, Needs(energy_wh=1_000, power_w_max=CAR_W))
@@ -190,7 +190,7 @@ async def test_the_credit_runs_out(scene: Scene) -> None:
 
 
 @at("openevse")
-async def test_a_person_ends_a_sale_at_the_charger(scene: Scene) -> None:
+async def test_manual_stop_at_the_charger_ends_and_settles_the_sale(scene: Scene) -> None:
     """What flowed until then is paid, and neither time nor energy is sold afterwards."""
     by_hand = {FakeOpenEvse: "hand off", FakeGoe: "app off", FakeEverest: "card"}
     needs = Needs(energy_wh=ENDLESS_WH, power_w_max=CAR_W)

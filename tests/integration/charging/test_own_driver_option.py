@@ -40,8 +40,8 @@ def run_web_example(tmp_path, line, *arguments):
     return run_pytest(*driver, *arguments, folder=str(folder))
 
 
-def test_the_example_passes_the_suite() -> None:
-    """The fictional serial charger passes with its bench, all tests of the suite and no others."""
+def test_serial_example_driver_passes_the_conformance_suite() -> None:
+    """It uses its own rig, and only the suite's tests run."""
     done = run_pytest("--driver", EXAMPLE, "--driver-rig", "rig:Rig", folder=FOLDER)
     assert done.returncode == 0, done.stdout
     assert "29 passed, 1 skipped" in done.stdout
@@ -54,14 +54,14 @@ def test_the_example_passes_the_suite() -> None:
 
 
 @pytest.mark.parametrize("step_wh", slow_after(2, [100, 1, 10]))
-def test_the_web_example_passes_the_suite(tmp_path, step_wh) -> None:
+def test_http_example_driver_passes_the_conformance_suite(tmp_path, step_wh) -> None:
     """Its wallbox cannot end a limit, so it is not tried without a connection."""
     done = run_web_example(tmp_path, f"meter_step_wh = {step_wh}")
     assert done.returncode == 0, done.stdout
     assert "28 passed, 2 skipped" in done.stdout
 
 
-def test_a_driver_that_mixes_up_its_seconds_fails(tmp_path) -> None:
+def test_driver_that_confuses_real_and_simulated_seconds_fails_the_suite(tmp_path) -> None:
     mistake = (
         "async def _expire_limit(self, s): await super()._expire_limit(s * self._setup.clock.speed)"
     )
@@ -70,8 +70,8 @@ def test_a_driver_that_mixes_up_its_seconds_fails(tmp_path) -> None:
     assert "valid_for_s is simulated time" in done.stdout
 
 
-def test_a_gate_passes_the_suite() -> None:
-    """The suite of gates runs on a gate's driver, named as a pilot names its own."""
+def test_gate_driver_passes_the_gate_conformance_suite() -> None:
+    """It is named like a third-party driver."""
     done = run_pytest(
         *("--driver", "parking_agent.drivers.tasmota:TasmotaGate"),
         *("--driver-rig", "tests.support.drivers.relay_rig:TasmotaBench"),
@@ -80,8 +80,7 @@ def test_a_gate_passes_the_suite() -> None:
     assert "12 passed" in done.stdout
 
 
-def test_what_is_wrong_is_said() -> None:
-    """A driver or a file that is not there ends the run in one sentence."""
+def test_missing_driver_or_options_file_gives_a_one_line_error() -> None:
     done = run_pytest("--driver", EXAMPLE, "--driver-options", "/no/file.toml", folder=FOLDER)
     assert done.returncode != 0
     assert "ERROR: cannot read /no/file.toml" in done.stdout + done.stderr
@@ -91,16 +90,16 @@ def test_what_is_wrong_is_said() -> None:
         find_class("tangleway.lab.driver_suite.own_driver:POWER_W_MAX")
 
 
-def test_without_hands_it_is_skipped_with_the_reason() -> None:
-    """A real device wants a car plugged in; where nobody can be asked that test does not pass."""
+def test_suite_test_that_needs_a_person_is_skipped_with_the_reason() -> None:
+    """A real device needs a car to be plugged in."""
     done = run_pytest("--driver", "simulated", "-k", "unplugging", "-rs")
     assert done.returncode == 0
     assert "please plug a car in that takes 11000 W" in done.stdout
     assert "passed" not in done.stdout
 
 
-def test_a_forgotten_class_is_said_in_one_sentence() -> None:
-    """No traceback, and no warning of a setting that a pilot's folder does not have."""
+def test_driver_name_without_a_class_gives_a_short_error_without_traceback() -> None:
+    """There is no warning about a pytest setting that the user's folder lacks."""
     done = run_pytest("--driver", "serial_charger", folder=FOLDER)
     reported = done.stdout + done.stderr
     assert done.returncode == 4

@@ -54,7 +54,7 @@ def wallbox():
         server.shutdown()
 
 
-def test_the_pages_driver_passes_the_doctor_and_sells(tmp_path, wallbox):
+def test_example_driver_from_the_docs_passes_the_doctor_and_sells_a_charge(tmp_path, wallbox):
     page = (ROOT / "docs/charging/own-driver.md").read_text("utf-8")
     [driver] = [block for language, block in FENCE.findall(page) if language == "python"]
     assert len(driver.splitlines()) <= 30

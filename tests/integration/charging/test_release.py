@@ -77,7 +77,9 @@ async def release(file, name="CP1"):
 
 
 @VERSIONS
-async def test_the_doctor_undoes_its_changes(tmp_path, driver, protocol):
+async def test_doctor_command_restores_the_stations_settings_and_profiles(
+    tmp_path, driver, protocol
+):
     async with site_and_station(tmp_path, driver, protocol) as (file, station):
         station.plug_in(1, 22_000)
         found = await check_up(load(file, ChargerSettings), SystemClock(speed=SPEED))
@@ -86,7 +88,7 @@ async def test_the_doctor_undoes_its_changes(tmp_path, driver, protocol):
         assert (station.values, station.profiles) == station.found
 
 
-async def test_the_doctor_answers_a_late_status_before_it_hangs_up():
+async def test_doctor_command_answers_a_late_status_notification_before_disconnecting():
     """MicroOcpp would wait for that answer until its next reboot."""
     async with open_driver() as charger, point_at(charger) as point:
         await charger.arrive()
@@ -98,7 +100,7 @@ async def test_the_doctor_answers_a_late_status_before_it_hangs_up():
         hanging_up.cancel()
 
 
-async def test_an_interrupted_doctor_undoes_its_changes(tmp_path):
+async def test_interrupted_doctor_command_restores_the_station_and_ends_its_charge(tmp_path):
     async with site_and_station(tmp_path, "ocpp16", "ocpp1.6") as (file, station):
         station.plug_in(1, 22_000)
         doctor = asyncio.create_task(check_up(load(file, ChargerSettings), SystemClock()))
@@ -109,7 +111,7 @@ async def test_an_interrupted_doctor_undoes_its_changes(tmp_path):
         assert station.connectors[1].transaction is None
 
 
-async def test_the_doctor_promises_no_expiry_where_limits_are_unknown(tmp_path):
+async def test_doctor_command_warns_if_the_station_does_not_implement_charging_profiles(tmp_path):
     def refuse(_):
         asked.append(1)
         raise RefusedCallError("NotImplemented", "")
@@ -125,7 +127,9 @@ async def test_the_doctor_promises_no_expiry_where_limits_are_unknown(tmp_path):
 
 
 @VERSIONS
-async def test_release_restores_what_the_site_has_saved(tmp_path, driver, protocol):
+async def test_site_release_restores_the_stations_original_settings_and_profiles(
+    tmp_path, driver, protocol
+):
     async with site_and_station(tmp_path, driver, protocol) as (file, station):
         for _ in range(2):  # The second start must not save its own values as the old ones.
             journal = await SqlJournal.open(tmp_path / "journal.db")
@@ -143,7 +147,7 @@ async def test_release_restores_what_the_site_has_saved(tmp_path, driver, protoc
         assert (station.values, station.profiles) == station.found
 
 
-async def test_a_station_that_keeps_its_back_end_keeps_its_limits_and_rules(tmp_path):
+async def test_station_forwarded_to_its_own_backend_keeps_its_profiles_and_settings(tmp_path):
     async with site_and_station(tmp_path, "ocpp16", "ocpp1.6") as (file, station):
         async with central("ocpp1.6") as theirs:
             text = file.read_text().replace("listen =", f'forward = "{theirs.url}", listen =')
@@ -161,7 +165,7 @@ async def test_a_station_that_keeps_its_back_end_keeps_its_limits_and_rules(tmp_
         }
 
 
-async def test_release_cures_a_station_of_an_earlier_release(tmp_path):
+async def test_site_release_clears_profiles_left_by_an_earlier_version(tmp_path):
     async with site_and_station(tmp_path, "ocpp16", "ocpp1.6") as (file, station):
         install(station, 0, number=3000, purpose="ChargePointMaxProfile", limit_w=44_000)
         install(station, 1, number=2001, purpose="TxDefaultProfile", limit_w=0)

@@ -70,8 +70,7 @@ async def site(tmp_path: Path) -> AsyncIterator[Site]:
     await driver.close()
 
 
-async def test_a_station_that_trusts_the_certificate_comes_in(site: Site) -> None:
-    """With its password, and with nothing else."""
+async def test_station_connects_over_tls_only_with_the_right_password(site: Site) -> None:
     assert site.url.startswith("wss://")
     assert (await site.beat()).startswith('[3,"1",')
     with pytest.raises(InvalidStatus) as refused:
@@ -79,8 +78,9 @@ async def test_a_station_that_trusts_the_certificate_comes_in(site: Site) -> Non
     assert refused.value.response.status_code == 401
 
 
-async def test_who_does_not_encrypt_or_trust_stays_out(site: Site) -> None:
-    """A plain connection gets no answer, and whoever does not know the certificate hangs up."""
+async def test_plaintext_or_untrusting_clients_fail_without_disturbing_the_server(
+    site: Site,
+) -> None:
     with pytest.raises((InvalidHandshake, OSError)):
         await connect(site.url.replace("wss:", "ws:"), proxy=None)
     with pytest.raises(ssl.SSLCertVerificationError):
@@ -88,8 +88,8 @@ async def test_who_does_not_encrypt_or_trust_stays_out(site: Site) -> None:
     assert (await site.beat()).startswith('[3,"1",'), "it serves as before"
 
 
-def test_the_mandatory_cipher_suites_are_taken(tmp_path: Path) -> None:
-    """Also those with plain RSA, which a station may have alone (2.0.1, A00.FR.317 and 318)."""
+def test_cipher_suites_mandated_by_ocpp_are_enabled(tmp_path: Path) -> None:
+    """That includes plain RSA, which may be all that a station has (2.0.1, A00.FR.317 and 318)."""
     certificate, key = make_certificate(tmp_path)
     names = {
         each["name"]
@@ -105,8 +105,8 @@ def test_the_mandatory_cipher_suites_are_taken(tmp_path: Path) -> None:
     } <= names
 
 
-def test_a_certificate_that_can_not_be_used_is_one_sentence(tmp_path: Path) -> None:
-    """None, one that is away, one that is no certificate, a plain address with one."""
+def test_missing_or_invalid_certificate_options_raise_a_clear_error(tmp_path: Path) -> None:
+    """It is not set, missing, invalid, without its key, or set for a plain address."""
     certificate, _ = make_certificate(tmp_path)
     wrong: list[dict[str, object]] = [
         {},
@@ -129,7 +129,7 @@ async def test_a_renewed_certificate_is_served_without_a_restart(site, tmp_path)
     await site.beat()
 
 
-async def test_expiry_and_a_failed_renewal_raise_alerts(tmp_path):
+async def test_certificate_expiry_and_a_failed_renewal_raise_alerts(tmp_path):
     certificate, key = make_certificate(tmp_path, days=15, age_days=75)
     old_key = key.read_bytes()
     served = ServerCertificate(str(certificate), str(key), structlog.get_logger())
@@ -159,7 +159,7 @@ def test_a_short_lived_certificate_alerts_only_after_its_renewal_was_due(tmp_pat
     assert "expires on" in alert(0.8)
 
 
-def test_the_expiry_agrees_with_a_library_and_damage_is_a_value_error(tmp_path):
+def test_parsed_validity_matches_the_cryptography_library_and_damage_raises_value_error(tmp_path):
     chance = Random(1)
     for _ in range(40):
         pem = make_certificate(tmp_path, days=chance.randrange(20_000))[0].read_bytes()
@@ -208,7 +208,7 @@ async def test_a_failed_handshake_is_logged_with_its_cause(
     assert cause in await failure_of(act, site.url, caplog)
 
 
-async def test_tls_at_a_plain_port_is_named(caplog):
+async def test_tls_handshake_on_a_plaintext_port_is_logged_as_such(caplog):
     driver = load_driver("ocpp16")(setup(listen="ws://127.0.0.1:0/ocpp"))
     await driver.open()
     try:

@@ -16,10 +16,10 @@ WANTED_WH = 6 * STEP_WH
 """What the car can pay for. [Wh]"""
 
 
-async def test_a_simulator_charges_and_is_paid(
+async def test_third_party_charge_point_simulator_completes_a_paid_session(
     bank: Bank, tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
-    """It is started and stopped from afar, and what its meter has counted is paid for."""
+    """It is started and stopped remotely, and its meter's energy is paid."""
     listen = f"ws://127.0.0.1:{free_port()}/ocpp"
     outlet = OutletSettings(
         name="CP1-1",

@@ -16,10 +16,9 @@ from tests.support.processes.node_process import NODE_PAIR, running_node
 
 
 @pytest.mark.parametrize("when", ["was asked before", "is asked then"])
-async def test_a_node_that_publishes_elsewhere_when_it_is_back(
+async def test_feed_reconnects_to_a_node_that_restarts_with_a_new_publish_port(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, when: str
 ) -> None:
-    """Its events are heard again without anybody opening the viewer anew."""
     received: list[Observation] = []
     may_ask, ask = asyncio.Event(), LedgerFeed._request_state
 

@@ -73,8 +73,9 @@ def recording(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-def test_a_run_that_is_over_is_shown_whole(recording: Path, tmp_path: Path) -> None:
-    """Who looks too late sees all that there was, at its end."""
+def test_dashboard_of_a_finished_run_opens_at_the_end_of_the_replay(
+    recording: Path, tmp_path: Path
+) -> None:
     runner = subprocess.Popen([sys.executable, "-c", ""])
     runner.wait()
     card = RunCard(
@@ -110,10 +111,9 @@ def send(typist: Typist, number: signal.Signals) -> None:
     ],
     ids=["q", "ctrl+c", "SIGTERM", "SIGHUP", "SIGINT"],
 )
-def test_it_ends_in_order(
+def test_quit_keys_and_signals_restore_the_terminal_and_set_the_exit_code(
     end: Callable[[Typist, Any], None], what: object, code: int, recording: Path, tmp_path: Path
 ) -> None:
-    """Keys and signals leave the terminal as it was found."""
     with on_a_screen("dashboard", "--replay", str(recording), state=tmp_path) as typist:
         before = termios.tcgetattr(typist.screen)
         typist.wait_for("REPLAY x1")
@@ -127,8 +127,9 @@ def test_it_ends_in_order(
     assert "Traceback" not in seen
 
 
-def test_a_terminal_that_has_gone(recording: Path, tmp_path: Path) -> None:
-    """No process stays behind that waits for ever to write to it."""
+def test_dashboard_exits_on_sighup_even_if_its_terminal_no_longer_reads(
+    recording: Path, tmp_path: Path
+) -> None:
     arguments = ("dashboard", "--replay", str(recording))
     program = (sys.executable, "-c", DEAF)
     with on_a_screen(*arguments, state=tmp_path, program=program) as typist:
@@ -138,8 +139,10 @@ def test_a_terminal_that_has_gone(recording: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("place", ["ReplayViewer.tick", "ReplayViewer.run", "XTermParser.tick"])
-def test_a_fault_of_its_own(recording: Path, tmp_path: Path, place: str) -> None:
-    """It ends with 1, says where the trace is, and no variable is shown or kept."""
+def test_dashboard_crash_restores_the_terminal_and_writes_a_log_without_secrets(
+    recording: Path, tmp_path: Path, place: str
+) -> None:
+    """It exits with 1, and shows or stores no variable."""
     arguments = ("dashboard", "--replay", str(recording))
     program = (sys.executable, "-c", FAULT.replace("ReplayViewer.tick", place))
     with on_a_screen(*arguments, state=tmp_path, program=program) as typist:
@@ -154,15 +157,17 @@ def test_a_fault_of_its_own(recording: Path, tmp_path: Path, place: str) -> None
     assert SECRET not in seen + trace.read_text()
 
 
-def test_bytes_that_are_not_utf_8_are_harmless(recording: Path, tmp_path: Path) -> None:
+def test_dashboard_survives_input_that_is_not_utf_8(recording: Path, tmp_path: Path) -> None:
     with on_a_screen("dashboard", "--replay", str(recording), state=tmp_path) as typist:
         typist.wait_for("REPLAY x1")
         os.write(typist.screen, b"\xe4\xff\x1b[M#\xc3\x84)")
         typist.wait_for("REPLAY x2")
 
 
-def test_an_old_console_that_vanishes_without_a_signal(recording: Path, tmp_path: Path) -> None:
-    """It has Latin-1 and 16 colours."""
+def test_dashboard_runs_on_a_latin1_console_and_exits_when_it_closes(
+    recording: Path, tmp_path: Path
+) -> None:
+    """The console has 16 colours, and closes without a signal."""
     screen, line = pty.openpty()
     old = {"TERM": "linux", "COLORTERM": "", "PYTHONIOENCODING": "latin-1"}
     with subprocess.Popen(
@@ -183,7 +188,9 @@ def test_an_old_console_that_vanishes_without_a_signal(recording: Path, tmp_path
             process.kill()
 
 
-def test_it_starts_if_textual_moves_its_private_parser(recording: Path, tmp_path: Path) -> None:
+def test_dashboard_starts_even_if_textuals_private_parser_module_is_missing(
+    recording: Path, tmp_path: Path
+) -> None:
     code = (
         "import sys, textual.app, textual.drivers.linux_driver\n"
         "sys.modules['textual._xterm_parser'] = None\n"

@@ -50,7 +50,7 @@ itinerary = [
 """
 
 
-async def test_it_shows_the_purchases_and_the_car_without_money_that_it_has_missed(tmp_path):
+async def test_dashboard_opened_mid_run_shows_earlier_purchases_and_warnings(tmp_path):
     (file := tmp_path / "tolls.toml").write_text(SCENARIO)
     folder, result_file = tmp_path / "run", tmp_path / "result.json"
     options = ("--headless", "--data", folder, "--json", result_file)

@@ -12,8 +12,8 @@ DRAWN, LEFT = "\x1b[?1049h", "\x1b[?1049l"
 """What a terminal is told when a picture begins, and when it is as before."""
 
 
-async def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
-    """After `q` lines tell how it goes on, and Ctrl+C stops every process."""
+async def test_run_continues_after_its_dashboard_is_closed(tmp_path: Path) -> None:
+    """Ctrl+C then stops every process."""
     folder = tmp_path / "run"
     with on_a_screen("run", "one_charge", "--data", str(folder), state=tmp_path) as typist:
         before = typist.wait_for(DRAWN)
@@ -30,10 +30,12 @@ async def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
     assert f"stopped; data and logs: {folder}" in seen
 
 
-async def test_a_run_that_has_ended_leaves_its_page(tmp_path: Path, monkeypatch) -> None:
-    """It is there while the end is still looked at, also for who closes the terminal then.
+async def test_finished_run_writes_its_html_report_while_the_dashboard_is_still_open(
+    tmp_path: Path, monkeypatch
+) -> None:
+    """So the report exists even if the terminal is closed then.
 
-    The shell does not find `tangleway`, so the page names it by its path.
+    The shell does not find `tangleway`, so the report names it by its path.
     """
     folder = tmp_path / "run"
     monkeypatch.setenv("PATH", os.defpath)
@@ -48,8 +50,8 @@ async def test_a_run_that_has_ended_leaves_its_page(tmp_path: Path, monkeypatch)
     assert "<code>bin/tangleway receipt verify" in page.read_text()
 
 
-def test_a_key_kills_a_process_and_nothing_is_lost(tmp_path: Path) -> None:
-    """The charger's process ends in the middle of a charge; the last card says who died."""
+def test_run_still_succeeds_after_the_dashboards_kill_key_kills_a_process(tmp_path: Path) -> None:
+    """The charger's process ends in the middle of a charge; the last screen names it."""
     folder = tmp_path / "run"
     with on_a_screen("run", "one_charge", "--data", str(folder), state=tmp_path) as typist:
         typist.wait_for("signed for")

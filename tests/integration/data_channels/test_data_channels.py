@@ -47,8 +47,9 @@ async def link_to(url: str) -> AsyncIterator[BrokerLink]:
         yield link
 
 
-async def test_the_ledger_bears_witness(broker: str, tmp_path: Path) -> None:
-    """A reader proves offline what it was sent, and by whom, with the node's receipt."""
+async def test_subscriber_can_prove_received_messages_offline_with_ledger_receipts(
+    broker: str, tmp_path: Path
+) -> None:
     channel, kept = Channel("street", "air", ANN.public_key), tmp_path / "air.jsonl"
     received: list[bytes] = []
     subscriber = Subscriber(
@@ -88,8 +89,10 @@ async def test_the_ledger_bears_witness(broker: str, tmp_path: Path) -> None:
     assert verify_evidence(channel, read_evidence(kept), policy=stranger).on_ledger == 0
 
 
-async def test_a_publisher_without_an_account_is_told(broker: str, tmp_path: Path) -> None:
-    """Its messages go out all the same, and the slices wait."""
+async def test_publisher_without_an_account_gets_an_error_until_it_is_funded(
+    broker: str, tmp_path: Path
+) -> None:
+    """Its messages are still sent, and the slices wait."""
     async with running_node(tmp_path) as site, site.client() as ledger, link_to(broker) as link:
         channel = Channel("street", "air", BEN.public_key)
         commitments = Commitments(
@@ -104,8 +107,9 @@ async def test_a_publisher_without_an_account_is_told(broker: str, tmp_path: Pat
         assert commitments.complaint == ""
 
 
-async def test_neighbours_read_plain_topics(broker: str, tmp_path: Path) -> None:
-    """A reader says an opened channel again on his own broker, for clients that know nothing."""
+async def test_subscribe_command_republishes_a_channel_as_a_plain_retained_mqtt_topic(
+    broker: str, tmp_path: Path
+) -> None:
     key_pair, received = KeyPair.generate(), list[bytes]()
     async with embedded_broker() as home, link_to(home) as neighbour, link_to(broker) as link:
         neighbour.listen("home/air", lambda _topic, payload: received.append(payload))
@@ -134,10 +138,9 @@ async def test_neighbours_read_plain_topics(broker: str, tmp_path: Path) -> None
     assert set(received) == {b"PM2.5 7"}
 
 
-async def test_a_broker_that_restarts_loses_no_key(
+async def test_subscriber_still_decrypts_messages_after_a_broker_restart(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
-    """Who has a slice's key opens what is said in it after the broker has come back."""
     key_pair, received = KeyPair.generate(), list[bytes]()
     city = (Reader(name="city", key=ANN.public_key.hex()),)
     with MosquittoServer(server_program("mosquitto")) as server:
@@ -174,8 +177,9 @@ async def test_a_broker_that_restarts_loses_no_key(
 
 
 @pytest.mark.parametrize("carrier", slow_after(1, ["mqtt", "zmq"]))
-async def test_by_command(broker: str, tmp_path: Path, carrier: str) -> None:
-    """A shell publishes, another reads and keeps, and an auditor checks it."""
+async def test_publish_subscribe_and_verify_commands_work_end_to_end(
+    broker: str, tmp_path: Path, carrier: str
+) -> None:
     key_pair = KeyPair.generate()
     write_key(tmp_path / "air.key", key_pair)
     at = ("--mqtt", broker) if carrier == "mqtt" else ("--zmq", "tcp://127.0.0.1:*")
@@ -218,8 +222,9 @@ async def test_by_command(broker: str, tmp_path: Path, carrier: str) -> None:
 @pytest.mark.parametrize(
     "place", slow_after(1, [{"publish": "tcp://127.0.0.1:*"}, {}]), ids=["zmq", "mqtt"]
 )
-async def test_messages_are_sold(broker: str, tmp_path: Path, place: dict[str, str]) -> None:
-    """A sensor sells its readings by command, and who buys them reads and pays."""
+async def test_sell_and_buy_commands_deliver_paid_sensor_readings(
+    broker: str, tmp_path: Path, place: dict[str, str]
+) -> None:
     async with running_node(tmp_path) as site, site.client() as ledger:
         (paid,) = await ledger.submit(site.pay(ANN, BEN, sequence=0))  # a seller has an account
         assert paid.is_accepted

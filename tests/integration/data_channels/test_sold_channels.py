@@ -122,8 +122,9 @@ class Town:
 
 
 @pytest.mark.parametrize("count", slow_after(1, [1_000, 10_000]))
-async def test_who_pays_reads(tmp_path: Path, count: int) -> None:
-    """Who pays reads all of them, nobody else any, and each cheat is proved to a stranger."""
+async def test_only_paying_subscribers_can_read_and_cheating_publishers_are_provable(
+    tmp_path: Path, count: int
+) -> None:
     received: dict[str, list[bytes]] = {name: [] for name in (*BUYERS, "frida", "gustav")}
     eves: list[bytes] = []
     async with running_node(tmp_path) as node, node.client() as ledger, embedded_broker() as broker:

@@ -45,7 +45,7 @@ def promtool(server_program, *words, text=None):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_each_rule_fires_for_its_problem_only(server_program, tmp_path):
+def test_each_prometheus_alert_rule_fires_only_for_its_own_problem(server_program, tmp_path):
     series = OTHER_SERIES | {
         f'tangleway_{name}_watts{{instance="{site}"}}': power_w
         for site, powers_w in SITES.items()
@@ -74,7 +74,7 @@ async def test_the_rules_read_metrics_that_exist():
     assert set(re.findall(r"tangleway_\w+", RULES.read_text())) <= served
 
 
-def test_a_sites_metrics_follow_the_conventions(server_program):
+def test_site_metrics_follow_prometheus_conventions(server_program):
     news = {
         "outlets": {"1": "occupied", "2": "free"},
         "power_w": {"1": 11_000, "2": 0},

@@ -53,18 +53,18 @@ def python(tmp_path):
 
 
 @pytest.mark.slow
-def test_the_demo_sells_each_service(python, tmp_path):
+def test_demo_sells_charging_parking_and_tolls_without_the_add_on_packages(python, tmp_path):
     python("-m", "tangleway", "demo", "--headless", "--json", "result.json", "--data", "run")
     result = json.loads((tmp_path / "result.json").read_text())
     assert {row["service"] for row in result["sessions"]} == {"charge", "park", "toll"}
     assert all(finding["ok"] for finding in result["invariants"])
 
 
-def test_the_simulated_demo_passes(python, tmp_path):
+def test_simulated_demo_passes_without_the_add_on_packages(python, tmp_path):
     python("-m", "tangleway", "simulate", "demo", "--json", "result.json")
     assert json.loads((tmp_path / "result.json").read_text())["ok"]
 
 
-def test_only_the_commands_of_add_ons_are_missing(python):
+def test_without_the_add_on_packages_only_their_own_commands_are_missing(python):
     missing = python("-c", LOAD_VERBS).splitlines()
     assert {verb for verb in missing if verb.split()[0] not in SITE_TOOLS} == OF_EXTRAS

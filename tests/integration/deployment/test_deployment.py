@@ -26,8 +26,7 @@ PLACED = "/opt/tangleway/bin/tangleway"
 """Where the units expect the command."""
 
 
-def test_units_are_sound(tmp_path: Path) -> None:
-    """Systemd itself finds nothing to complain of."""
+def test_systemd_units_pass_systemd_analyze_verify(tmp_path: Path) -> None:
     program = shutil.which("systemd-analyze")
     if program is None:
         pytest.skip("systemd-analyze is not installed")
@@ -45,8 +44,7 @@ def test_units_are_sound(tmp_path: Path) -> None:
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_no_key_gets_into_an_image() -> None:
-    """Docker is given the packages and what describes them, nothing that lies beside them."""
+def test_docker_context_includes_only_sources_so_no_key_gets_into_an_image() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
     packages = project["tool"]["hatch"]["build"]["targets"]["wheel"]["packages"]
     ignored = [
@@ -60,7 +58,7 @@ def test_no_key_gets_into_an_image() -> None:
 
 
 @pytest.mark.parametrize("file", ["Dockerfile", "tangleway@.service"])
-def test_a_read_only_installation_gets_bytecode_and_modbus(file):
+def test_deployment_installs_with_precompiled_bytecode_and_the_modbus_extra(file):
     text = re.sub(r"\\\n#?", "", (DEPLOYMENT / file).read_text("utf-8"))
     [options] = re.findall(r"uv sync ([^&\n]*)", text)
     assert "--compile-bytecode" in options
@@ -68,7 +66,7 @@ def test_a_read_only_installation_gets_bytecode_and_modbus(file):
 
 
 @pytest.mark.parametrize("file", ["Dockerfile", "tangleway@.service", "tangleway-site@.service"])
-def test_a_service_may_open_a_serial_port(file):
+def test_deployed_services_are_in_the_dialout_group_for_serial_ports(file):
     text = (DEPLOYMENT / file).read_text("utf-8")
     assert re.search("^(SupplementaryGroups=|RUN useradd .*--groups )dialout", text, re.MULTILINE)
 
@@ -80,8 +78,7 @@ def compose() -> dict[str, Any]:
     return found
 
 
-def test_every_service_tells_its_health() -> None:
-    """And none fills the disk with its log."""
+def test_every_compose_service_has_a_healthcheck_log_rotation_and_restart_policy() -> None:
     for name, service in compose()["services"].items():
         assert service["healthcheck"]["test"][0] == "CMD", name
         assert service["logging"]["driver"] == "local", name  # rotated by itself
@@ -89,7 +86,7 @@ def test_every_service_tells_its_health() -> None:
 
 
 @pytest.mark.parametrize("empty", ["POSTGRES_PASSWORD", "NODE_KEY", None])
-def test_no_network_starts_with_an_empty_password_or_key(empty):
+def test_compose_stack_refuses_to_start_with_an_empty_password_or_node_key(empty):
     services = compose()["services"]
     for node in ("node", "second-node"):
         assert services[node]["depends_on"] == {"database": {"condition": "service_healthy"}}
@@ -125,8 +122,10 @@ def composed_broker(tmp_path: Path, server_program: Callable[[str], Path]) -> It
             process.terminate()
 
 
-async def test_the_composed_broker_admits_its_users_alone(composed_broker: int) -> None:
-    """Whoever could publish there would command the devices."""
+async def test_compose_broker_listens_on_localhost_and_rejects_anonymous_clients(
+    composed_broker: int,
+) -> None:
+    """Any client that could publish there could command the devices."""
     broker = compose()["services"]["broker"]
     assert broker["ports"] == ["127.0.0.1:1883:1883"]
     assert "./mosquitto.conf:/mosquitto/config/mosquitto.conf:ro" in broker["volumes"]
@@ -151,8 +150,10 @@ def running(service: dict[str, Any], places: dict[str, str]) -> Iterator[subproc
             process.terminate()
 
 
-def test_two_nodes_serve_as_composed(tmp_path: Path, postgres_server: PostgresServer) -> None:
-    """One serves, the other waits; the check is content, and when both are gone it is not."""
+def test_compose_nodes_run_as_active_and_standby_and_pass_the_healthcheck(
+    tmp_path: Path, postgres_server: PostgresServer
+) -> None:
+    """The healthcheck fails once both have stopped."""
     assert run_here("ledger", "new", "street", "--folder", str(tmp_path / "street")).returncode == 0
     services, store = compose()["services"], store_of(postgres_server)
     ports = {name: free_port() for name in ("node", "second-node")}

@@ -115,7 +115,7 @@ def written(folder: Path, bank: Bank, broker: str, *, name: str, more: str) -> P
     return config
 
 
-async def test_an_earlier_car_buys_at_a_site_of_today(
+async def test_car_of_an_earlier_version_buys_at_a_current_site(
     bank: Bank, tmp_path: Path, sources: Path
 ) -> None:
     """It names no outlet, and gets its energy at one of two."""
@@ -150,7 +150,7 @@ async def test_an_earlier_car_buys_at_a_site_of_today(
         assert full_price * 3 // 4 < earned == sale.paid <= full_price, "cars bargain a little"
 
 
-async def test_todays_buyer_charges_at_an_earlier_site(
+async def test_current_buyer_charges_at_a_site_of_an_earlier_version(
     bank: Bank, tmp_path: Path, sources: Path
 ) -> None:
     """The site ignores the outlet that is named, so it is asked until it offers the right one."""
@@ -176,7 +176,7 @@ async def test_todays_buyer_charges_at_an_earlier_site(
     assert result.paid == pytest.approx(result.energy_wh * ENERGY_PRICE // 1_000, abs=2)
 
 
-async def test_todays_car_charges_at_an_earlier_site(
+async def test_current_car_charges_at_a_site_of_an_earlier_version(
     bank: Bank, tmp_path: Path, sources: Path
 ) -> None:
     """The site's state has no position, so the car reads its advert."""

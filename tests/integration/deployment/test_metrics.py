@@ -51,8 +51,8 @@ async def submit_all(site: NodeSite) -> None:
         assert [answer.verdict for answer in answers] == expected
 
 
-async def test_the_figures_are_those_of_what_was_submitted(tmp_path: Path) -> None:
-    """Under load and behind it; validators tell how far they are, and the node, too."""
+async def test_node_and_validator_metrics_match_the_submitted_transactions(tmp_path: Path) -> None:
+    """They are read under load and afterwards."""
     total = SUBMISSIONS * RECORDS
     policy_file = put_policy(tmp_path, policy_of())
     async with (
@@ -99,10 +99,9 @@ async def test_the_figures_are_those_of_what_was_submitted(tmp_path: Path) -> No
     assert reported["tangleway_disk_bytes:log.sqlite-wal"] > total * 256
 
 
-async def test_a_port_in_use_ends_the_start(
+async def test_metrics_port_in_use_exits_with_3(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The second process says which one in a sentence, and ends with exit code 3."""
     other = tmp_path / "other"
     other.mkdir()
     async with running_node(tmp_path) as site:
@@ -115,10 +114,9 @@ async def test_a_port_in_use_ends_the_start(
         assert await asyncio.to_thread(site.end, signal.SIGTERM) == 0
 
 
-async def test_a_bad_address_ends_the_start(
+async def test_invalid_metrics_address_exits_with_2_and_names_the_setting(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is named with the setting, and the exit code says that the input is wrong."""
     monkeypatch.setenv("TANGLEWAY_METRICS_BIND", "9464")
     site = NodeSite(tmp_path)
     site.prepare()
@@ -126,10 +124,9 @@ async def test_a_bad_address_ends_the_start(
     assert (code, said.startswith("metrics.bind is '9464', which is not an address")) == (2, True)
 
 
-async def test_nobody_is_served_who_did_not_ask(
+async def test_metrics_are_not_served_unless_configured(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Without the setting there is no port."""
     monkeypatch.delenv("TANGLEWAY_METRICS_BIND")
     async with running_node(tmp_path) as site:
         assert "metrics" not in site.ready

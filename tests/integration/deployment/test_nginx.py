@@ -61,7 +61,9 @@ async def statuses(method, address, *, times, tls):
         return Counter(await asyncio.gather(*(status(session) for _ in range(times))))
 
 
-async def test_honest_clients_pass_while_another_address_is_limited(tmp_path, server_program):
+async def test_nginx_rate_limits_a_flooding_address_while_other_clients_are_served(
+    tmp_path, server_program
+):
     async with (
         open_street(tmp_path, server_program, has_kiosk=False) as street,
         nginx(server_program("nginx"), tmp_path, street.ports) as (kiosk, ocpp, tls),

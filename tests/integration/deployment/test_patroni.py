@@ -151,7 +151,7 @@ async def lose_primary(cluster: Cluster, server: int, paying, failure: signal.Si
 
 
 @pytest.mark.parametrize("failure", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "frozen"])
-async def test_a_lost_primary_rejoins_and_replaces_the_next_one(
+async def test_patroni_fails_over_twice_without_losing_payments(
     tmp_path, server_program, monkeypatch, failure
 ) -> None:
     monkeypatch.setenv("PGPASSWORD", PASSWORD)

@@ -76,7 +76,7 @@ async def money(street: Street) -> tuple[int, int]:
 
 
 @pytest.mark.parametrize(("way_in", "way_out"), [("tasmota", "shelly"), ("shelly", "tasmota")])
-async def test_a_paid_stay(
+async def test_entry_relay_opens_after_the_hold_and_exit_relay_after_the_payment(
     bank: Bank,
     broker: MosquittoServer,
     tmp_path: Path,
@@ -84,7 +84,7 @@ async def test_a_paid_stay(
     way_in: str,
     way_out: str,
 ) -> None:
-    """The way in opens for money set aside, the way out for money paid, a lost Wi-Fi later."""
+    """The exit opens once its lost Wi-Fi is back."""
     monkeypatch.setattr("parking_agent.barrier_connections.RETRY_DELAY_S", 0.1)
     async with (
         relay(way_in, "entry", broker.url) as (entry, entry_settings),
@@ -125,8 +125,9 @@ async def test_a_paid_stay(
 
 
 @pytest.mark.parametrize("kind", ["tasmota", "shelly"])
-async def test_a_paid_toll(bank: Bank, broker: MosquittoServer, tmp_path: Path, kind: str) -> None:
-    """The gate opens once, and when it does the toll is on the ledger."""
+async def test_toll_relay_opens_once_after_the_payment_is_on_the_ledger(
+    bank: Bank, broker: MosquittoServer, tmp_path: Path, kind: str
+) -> None:
     async with (
         relay(kind, "toll", broker.url) as (relay_there, settings),
         street_with(

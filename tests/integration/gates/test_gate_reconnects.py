@@ -78,10 +78,10 @@ async def works_again(rig: RelayRig) -> None:
 
 
 @KINDS
-async def test_a_broker_that_restarts_moves_nothing(kind: str, broker: Broker) -> None:
-    """Garage doors opened when a broker came back (Tasmota #3922, GarageQTPi #3): not this one.
+async def test_broker_restart_does_not_move_the_barrier(kind: str, broker: Broker) -> None:
+    """Garage doors have opened when a broker came back (Tasmota #3922, GarageQTPi #3).
 
-    While it is away a pulse fails at once and is never made up for.
+    While the broker is offline, a pulse fails at once and is never sent later.
     """
     async with asyncio.timeout(PATIENCE_S):
         started = broker.running()
@@ -107,8 +107,10 @@ async def test_a_broker_that_restarts_moves_nothing(kind: str, broker: Broker) -
 
 
 @KINDS
-async def test_an_agent_that_restarts_moves_nothing(kind: str, broker: Broker) -> None:
-    """A pulse that runs is neither cut nor begun anew; a short one after it shortens nothing."""
+async def test_agent_restart_neither_interrupts_nor_repeats_a_running_pulse(
+    kind: str, broker: Broker
+) -> None:
+    """A short pulse after it does not shorten it."""
     async with broker.running():
         rig = RelayRig(kind, broker.url)
         async with on_bench(rig):
@@ -126,7 +128,7 @@ async def test_an_agent_that_restarts_moves_nothing(kind: str, broker: Broker) -
 
 @KINDS
 @pytest.mark.parametrize("opens_on_fault", [False, True], ids=["entry", "exit"])
-async def test_a_device_that_comes_back_moves_nothing(
+async def test_relay_reconnect_does_not_move_the_barrier(
     kind: str, broker: Broker, *, opens_on_fault: bool
 ) -> None:
     """Neither a lost Wi-Fi nor a pulse that nobody answered moves it once the device is back.
@@ -155,8 +157,10 @@ async def test_a_device_that_comes_back_moves_nothing(
 
 
 @KINDS
-async def test_a_kept_command_is_refused(kind: str, broker: Broker) -> None:
-    """A retained command moves a relay at each reconnect ("ghost switching"): say where it lies."""
+async def test_driver_refuses_to_start_while_a_relay_command_is_retained(
+    kind: str, broker: Broker
+) -> None:
+    """A retained command moves a relay at each reconnect ("ghost switching")."""
     topic, payload = COMMAND[kind]
     async with broker.running():
         rig = RelayRig(kind, broker.url)
@@ -183,8 +187,9 @@ async def shut_again(rig: RelayRig) -> None:
 
 
 @KINDS
-async def test_a_gate_that_stands_open_is_named(kind: str, broker: Broker) -> None:
-    """What no timer will end is no pulse: the driver does not work with such a gate."""
+async def test_driver_refuses_to_start_if_the_relay_is_permanently_switched_on(
+    kind: str, broker: Broker
+) -> None:
     async with broker.running():
         rig = RelayRig(kind, broker.url)
         async with on_bench(rig):
@@ -196,8 +201,9 @@ async def test_a_gate_that_stands_open_is_named(kind: str, broker: Broker) -> No
 
 
 @KINDS
-async def test_a_device_that_is_not_there_is_named(kind: str, broker: Broker) -> None:
-    """Opening ends in one sentence where nobody answers, and where there is no broker."""
+async def test_opening_the_driver_raises_an_error_if_the_relay_does_not_answer(
+    kind: str, broker: Broker
+) -> None:
     rig = RelayRig(kind, broker.url, options={"answer_s": 0.1})
     async with broker.running():
         with pytest.raises(DriverSilentError, match="gate 'bench': no answer on"):

@@ -87,8 +87,9 @@ async def seal_of(page):
 
 
 @needs_browser
-async def test_no_other_page_or_phone_spends(mill: Mill, tmp_path: Path) -> None:
-    """Not even with a form that was copied from the phone that has a card."""
+async def test_cross_site_or_copied_forms_cannot_spend_a_prepaid_card(
+    mill: Mill, tmp_path: Path
+) -> None:
     settings, seal = kiosk_settings(mill, tmp_path), ""
     outlet = f"{settings.address}/at/mill/2"
 
@@ -138,7 +139,9 @@ async def kiosk_process(config):
             process.kill()
 
 
-async def test_a_killed_kiosk_takes_what_was_delivered(real_mill: Mill, tmp_path: Path) -> None:
+async def test_killed_and_restarted_kiosk_bills_only_the_delivered_energy(
+    real_mill: Mill, tmp_path: Path
+) -> None:
     """From the command line, as an operator sets it up; the phone is a plain HTTP client."""
     settings, config = kiosk_settings(real_mill, tmp_path), tmp_path / "kiosk.toml"
     config.write_text(dump(settings), "utf-8")
@@ -183,7 +186,9 @@ async def test_a_killed_kiosk_takes_what_was_delivered(real_mill: Mill, tmp_path
 
 
 @needs_browser
-async def test_a_card_at_the_reader_pays_after_it_was_linked(mill: Mill, tmp_path: Path) -> None:
+async def test_rfid_card_pays_once_it_is_linked_to_a_prepaid_card(
+    mill: Mill, tmp_path: Path
+) -> None:
     """The site passes its id to the kiosk; the station may start once the id is linked."""
     settings = kiosk_settings(mill, tmp_path)
     async with running_kiosk(mill, settings), browser(tmp_path) as page:

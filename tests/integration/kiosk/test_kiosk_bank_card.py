@@ -28,14 +28,14 @@ ADDRESS = 'address = "https://charge.example"'
 
 
 @needs_browser
-async def test_a_stranger_pays_by_bank_card(
+async def test_visitor_pays_by_bank_card_in_a_browser_and_the_export_matches_the_receipt(
     mill: Mill,
     tmp_path: Path,
     localstripe: str,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The kiosk's strict rules allow the way to another site's payment page and back."""
+    """The kiosk's security headers allow the redirect to the payment page and back."""
     monkeypatch.setattr("tangleway.kiosk.bank.stripe.USUAL_MINIMUM", 1)
     monkeypatch.setattr("tests.support.kiosk.stripe_checkout.MINIMUM", 1)
     card = msgspec.structs.replace(mill.card(), currency="EUR")

@@ -90,8 +90,10 @@ async def square(
         yield Square(bank, broker, tmp_path, agents[0], name=f"square@{key[:16]}")
 
 
-async def test_each_visitor_pays_for_their_own_stay(square: Square, tmp_path: Path) -> None:
-    """The first page shows the price; the way out opens for the one who has paid."""
+async def test_each_visitor_pays_for_their_own_parking_session(
+    square: Square, tmp_path: Path
+) -> None:
+    """The first page shows the price; the exit opens for the visitor who has paid."""
     settings = kiosk_settings(square, tmp_path)
     async with (
         running_kiosk(square, settings),
@@ -128,8 +130,10 @@ async def test_each_visitor_pays_for_their_own_stay(square: Square, tmp_path: Pa
             assert await phone.balance() == 10 * TOKEN - round(float(paid) * TOKEN)
 
 
-async def test_a_killed_kiosk_locks_nobody_in(square: Square, tmp_path: Path) -> None:
-    """The next start takes what was parked until then; the rest is paid at the exit, once."""
+async def test_car_can_pay_and_exit_after_the_kiosk_was_killed(
+    square: Square, tmp_path: Path
+) -> None:
+    """The restart bills the time until then; the rest is paid at the exit, once."""
     settings = kiosk_settings(square, tmp_path)
     async with phone_of(settings) as anna:
         async with running_kiosk(square, settings):
@@ -160,7 +164,7 @@ async def test_a_killed_kiosk_locks_nobody_in(square: Square, tmp_path: Path) ->
             assert "Park for up to" in await anna.load("/at/square")
 
 
-async def test_a_refund_is_shown_on_the_page_of_the_stay(
+async def test_refund_is_shown_on_the_parking_sessions_page(
     square: Square, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The operator refunds it, and the card has the money as soon as that is final."""
@@ -184,7 +188,7 @@ async def test_a_refund_is_shown_on_the_page_of_the_stay(
         assert await anna.balance() == 10 * TOKEN
 
 
-async def test_two_cards_pay_a_debt_above_the_balance_of_one(
+async def test_second_prepaid_card_can_be_merged_into_the_first_to_pay_the_exit(
     square: Square, tmp_path: Path
 ) -> None:
     """The second card's tokens are moved onto the one with which the driver has entered."""
@@ -213,7 +217,7 @@ async def test_two_cards_pay_a_debt_above_the_balance_of_one(
 async def test_a_car_that_staff_let_out_owes_nothing(
     square: Square, tmp_path: Path, *, is_forgotten: bool
 ) -> None:
-    """Its driver comes again later, when the car park may no longer know the first stay."""
+    """Its driver returns later, when the car park may have forgotten the first session."""
     settings, seller = kiosk_settings(square, tmp_path), square.agent._backend
     async with phone_of(settings) as anna:
         async with running_kiosk(square, settings):
@@ -239,7 +243,7 @@ async def test_a_car_that_staff_let_out_owes_nothing(
 async def test_an_empty_card_opens_the_exit_if_nothing_is_due(
     square: Square, tmp_path: Path
 ) -> None:
-    """Its driver has paid the most that a stay costs before the kiosk stopped."""
+    """Its driver has paid the maximum parking fee before the kiosk stopped."""
     settings = kiosk_settings(square, tmp_path)
     async with phone_of(settings) as anna:
         async with running_kiosk(square, settings):

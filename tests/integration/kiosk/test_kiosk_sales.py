@@ -130,7 +130,7 @@ async def counter(mill, money, *lost):
             yield Counter(kiosk, cards, card)
 
 
-async def test_lost_answers_cost_nobody_anything(
+async def test_lost_payment_service_responses_cause_no_wrong_charge(
     mill: Mill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without an answer to the reservation nothing is bought; a capture is repeated."""
@@ -153,8 +153,10 @@ async def test_lost_answers_cost_nobody_anything(
         )
 
 
-async def test_nothing_is_bought_that_was_not_shown(mill: Mill) -> None:
-    """Neither more expensive, nor for a car that came later, nor twice, nor without money."""
+async def test_purchase_is_refused_if_price_or_car_changed_and_is_never_made_twice(
+    mill: Mill,
+) -> None:
+    """It is also refused for an unknown payer, or one that pays for another charge."""
     await mill.plug(2)
     async with counter(mill, mill.card()) as at:
         shown = await at.kiosk.quote("mill", "2")
@@ -186,7 +188,7 @@ async def link_to(at, ids, hold_up):
     assert await ids.link(at.card, **place, read_us=read_us)
 
 
-async def test_a_card_at_the_reader_pays_for_no_old_cable(
+async def test_rfid_tap_does_not_pay_for_a_car_plugged_in_long_before(
     mill: Mill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its owner has not plugged in yet, and the neighbour has not paid yet."""
@@ -239,7 +241,9 @@ async def readers_at(at, mill):
             yield ids
 
 
-async def test_a_station_that_does_not_ask_sells_once_for_each_tap(either_mill: Mill) -> None:
+async def test_station_that_starts_without_authorize_sells_once_per_rfid_tap(
+    either_mill: Mill,
+) -> None:
     """It starts for an unknown card, or has done so while it was offline."""
     mill, tag = either_mill, "04656B82EB2CDD"
     async with counter(mill, mill.card()) as at, readers_at(at, mill) as ids:
@@ -260,7 +264,7 @@ async def test_a_station_that_does_not_ask_sells_once_for_each_tap(either_mill: 
     assert tag.encode() not in journals.upper()
 
 
-async def test_an_old_tap_pays_for_no_later_car(
+async def test_rfid_tap_reported_late_does_not_pay_for_a_later_car(
     mill: Mill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """While the station was offline, it refused the card, and the next driver plugged in."""
@@ -292,10 +296,10 @@ async def test_an_old_tap_pays_for_no_later_car(
         assert await at.spent() == 0
 
 
-async def test_a_question_and_a_start_are_one_tap(
+async def test_authorize_and_start_with_the_same_card_count_as_one_tap(
     mill: Mill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A station that only the agent may start hears that a card is unknown, and begins anyway."""
+    """A station that only the agent may start gets "unknown card", and starts anyway."""
     monkeypatch.setattr(card_starts.CardStarts, "_may_start_itself", False)
     async with counter(mill, mill.card()) as at, readers_at(at, mill) as ids:
 
@@ -311,8 +315,7 @@ async def test_a_question_and_a_start_are_one_tap(
         assert await at.spent() == 0
 
 
-async def test_a_kiosk_that_breaks_off_takes_what_was_delivered(mill: Mill) -> None:
-    """The next start looks after it, before anybody buys there again."""
+async def test_kiosk_restarted_during_a_charge_bills_only_the_delivered_energy(mill: Mill) -> None:
     await mill.plug(2)
     money = mill.card()
     async with counter(mill, money) as at:

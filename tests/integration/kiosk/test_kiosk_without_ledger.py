@@ -15,8 +15,7 @@ from tests.support.patience import beside, until
 from tests.support.processes.servers import PATIENCE_S, free_port, live_node
 
 
-async def test_a_kiosk_waits_for_its_ledger(tmp_path: Path) -> None:
-    """Until then, its page says that it cannot sell."""
+async def test_kiosk_serves_503_until_its_ledger_is_online(tmp_path: Path) -> None:
     folder, port, ready = tmp_path / "node", free_port(), asyncio.Event()
     async with embedded_broker() as broker:
         with live_node(folder) as node:

@@ -46,8 +46,9 @@ async def worked(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("place", [".", "data", "city", "auditor/data"])
-def test_every_operators_ledger_is_right(town: Path, place: str) -> None:
-    """The node's ledger passes, and so does each validator's own."""
+def test_ledgers_of_the_node_and_of_each_validator_pass_verification(
+    town: Path, place: str
+) -> None:
     code, found = checked("ledger", "verify", town / place, "--policy", town / "policy.toml")
     assert (code, found["ok"], found["position"]) == (0, True, None)
     assert found["reason"] == f"{PAYMENTS + 1} transactions are valid"
@@ -59,8 +60,9 @@ def copied(town: Path, tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize("position", [0, 1, 2, 5])
-def test_a_flipped_bit_is_found(town: Path, tmp_path: Path, position: int) -> None:
-    """The first record that was changed is named."""
+def test_verification_reports_the_position_of_a_flipped_bit(
+    town: Path, tmp_path: Path, position: int
+) -> None:
     data = copied(town, tmp_path)
     with closing(sqlite3.connect(data / "log.sqlite")) as file, file:
         [(first, records)] = file.execute(
@@ -74,8 +76,8 @@ def test_a_flipped_bit_is_found(town: Path, tmp_path: Path, position: int) -> No
     assert (code, found["ok"], found["position"]) == (6, False, position)
 
 
-def test_a_log_cut_short_is_found(town: Path, tmp_path: Path) -> None:
-    """What is missing behind the end shows by what was signed."""
+def test_verification_detects_a_truncated_log(town: Path, tmp_path: Path) -> None:
+    """The signed checkpoints show that entries are missing."""
     data = copied(town, tmp_path)
     with closing(sqlite3.connect(data / "log.sqlite")) as file, file:
         file.execute("DELETE FROM batch WHERE first = (SELECT max(first) FROM batch)")
@@ -84,8 +86,9 @@ def test_a_log_cut_short_is_found(town: Path, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("column", ["role", "note", "digest"])
-def test_an_altered_checkpoint_is_found(town: Path, tmp_path: Path, column: str) -> None:
-    """What was signed is guarded as well as what it was signed over."""
+def test_verification_detects_an_altered_checkpoint(
+    town: Path, tmp_path: Path, column: str
+) -> None:
     data = copied(town, tmp_path)
     with closing(sqlite3.connect(data / "checkpoints.sqlite")) as file, file:
         [(value,)] = file.execute(f"SELECT {column} FROM checkpoint WHERE role = 'final'")
@@ -96,8 +99,10 @@ def test_an_altered_checkpoint_is_found(town: Path, tmp_path: Path, column: str)
     assert "checkpoints.sqlite is damaged" in found["reason"]
 
 
-def test_a_receipt_is_carried_elsewhere(town: Path, tmp_path: Path) -> None:
-    """The receipt is made from the disk, verified by the policy alone, and small."""
+def test_exported_receipt_verifies_with_only_the_policy_and_fails_if_altered(
+    town: Path, tmp_path: Path
+) -> None:
+    """It is smaller than 4 KiB."""
     transaction = (town / "id").read_text()
     file = tmp_path / "payment.receipt"
     assert tangleway("receipt", "get", transaction, "--data", town, "-o", file)[0] == 0
@@ -109,8 +114,9 @@ def test_a_receipt_is_carried_elsewhere(town: Path, tmp_path: Path) -> None:
     assert (code, found["ok"], found["position"]) == (6, False, None)
 
 
-def test_a_receipt_for_other_judges_is_refused(town: Path, tmp_path: Path) -> None:
-    """Who trusts others than those who signed gets no proof."""
+def test_receipt_fails_verification_under_a_policy_with_other_validators(
+    town: Path, tmp_path: Path
+) -> None:
     file, policy = tmp_path / "receipt", tmp_path / "policy.toml"
     write_policy(policy, policy_of(("toll", "operator"), quorum=1))
     tangleway("receipt", "get", (town / "id").read_text(), "--data", town / "data", "-o", file)
@@ -118,8 +124,7 @@ def test_a_receipt_for_other_judges_is_refused(town: Path, tmp_path: Path) -> No
     assert (code, found["ok"]) == (6, False)
 
 
-def test_a_ledger_says_what_it_holds(town: Path) -> None:
-    """Facts are told as they stand on the disk."""
+def test_ledger_info_prints_record_count_finality_and_network(town: Path) -> None:
     code, output, _ = tangleway("ledger", "info", town / "data", "--json")
     facts = json.loads(output)
     assert code == 0
@@ -135,8 +140,9 @@ def test_a_ledger_says_what_it_holds(town: Path) -> None:
         (("receipt", "verify", "nowhere", "--policy", "nowhere"), "this file does not exist"),
     ],
 )
-def test_mistakes_are_named(words: tuple[str, ...], said: str) -> None:
-    """What is given wrong is said in one sentence, with exit code 2."""
+def test_missing_ledger_or_file_exits_with_2_and_an_explanation(
+    words: tuple[str, ...], said: str
+) -> None:
     code, output, complaint = tangleway(*words)
     assert (code, output) == (2, "")
     assert said in complaint

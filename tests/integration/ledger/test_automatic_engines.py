@@ -44,7 +44,7 @@ def full_cache():
     assert start_compiler(is_watched=False).wait() == 0
 
 
-def test_a_large_batch_gets_the_same_verdicts_from_the_cache_and_leaves_numba_as_it_was():
+def test_large_batch_uses_the_cached_compiled_engine_with_identical_verdicts():
     forbid_compiling = "import numba.core.compiler as c; c.compile_extra = None"
     engine, cache, _, verdicts = run_script(forbid_compiling)
     assert (engine, cache) == ("kernels", os.environ.get("NUMBA_CACHE_DIR", ""))
@@ -53,18 +53,18 @@ def test_a_large_batch_gets_the_same_verdicts_from_the_cache_and_leaves_numba_as
 
 
 @pytest.mark.parametrize(("before", "size"), [("", 4_096), ("lc.use_judging('numpy')", 8_192)])
-def test_a_small_job_or_a_choice_does_not_load_numba(before, size):
+def test_small_batch_or_explicit_numpy_engine_does_not_load_numba(before, size):
     assert run_script(before, size)[:2] == ["numpy", None]
 
 
-def test_an_unusable_cache_leaves_the_plain_engines(monkeypatch):
+def test_unusable_cache_folder_falls_back_to_the_numpy_engine(monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", os.devnull)
     engine, cache, reason, _ = run_script()
     assert (engine, cache) == ("numpy", None)
     assert "point XDG_CACHE_HOME" in reason
 
 
-def test_the_first_run_starts_the_compiler_and_ends_before_it(tmp_path, monkeypatch):
+def test_first_run_starts_background_compilation_without_waiting_for_it(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     lock = find_folder() / "lock"
     os.mkfifo(lock)  # The compiler waits here until this test opens the other end.
@@ -105,7 +105,7 @@ def cache_copy(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize("pattern", ["*/*.nbc", "*/*.nbi", "digests.json"])
 @pytest.mark.parametrize("damage", [zero_a_block, lambda file: file.write_bytes(b""), os.unlink])
-def test_any_damage_is_noticed_before_loading(cache_copy, pattern, damage):
+def test_damaged_compile_cache_is_detected_before_loading(cache_copy, pattern, damage):
     recorded = (cache_copy / "digests.json").read_text()
     files = (file for file in cache_copy.glob(pattern) if file.name in recorded + "digests.json")
     damage(next(files))
@@ -113,7 +113,7 @@ def test_any_damage_is_noticed_before_loading(cache_copy, pattern, damage):
 
 
 @pytest.mark.parametrize("program", slow_after(1, ["script", "node"]))
-def test_damaged_machine_code_is_rebuilt_while_the_plain_engine_runs(cache_copy, program):
+def test_damaged_compile_cache_is_rebuilt_while_the_numpy_engine_runs(cache_copy, program):
     zero_a_block(max(cache_copy.glob("kernels_*/tables.*.nbc"), key=os.path.getsize))
     if program == "node":
         done = subprocess.run([sys.executable, "-c", NODE], capture_output=True, check=True)

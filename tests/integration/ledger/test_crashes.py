@@ -20,8 +20,9 @@ ROUNDS = 2
 @pytest.mark.parametrize(
     ("rounds", "validators", "engine"), slow_after(1, [(ROUNDS, 2, "sodium"), (30, 3, "auto")])
 )
-def test_kills_lose_nothing(tmp_path: Path, rounds: int, validators: int, engine: str) -> None:
-    """Node and validator are killed and come back, and everything that was told is still true."""
+def test_killing_node_and_validators_loses_no_acknowledged_transaction(
+    tmp_path: Path, rounds: int, validators: int, engine: str
+) -> None:
     received = []
     report = run(
         rounds=rounds,
@@ -41,8 +42,8 @@ def test_kills_lose_nothing(tmp_path: Path, rounds: int, validators: int, engine
     assert received[-1] == (rounds, rounds, "done")
 
 
-def test_the_short_seed_is_worth_it() -> None:
-    """The few rounds kill the node and a validator, and wait for no index."""
+def test_seed_of_the_short_crash_test_kills_both_node_and_validator() -> None:
+    """Each round has a different moment, and none waits for the index."""
     kills = list(islice(planned_kills(SHORT_SEED, ["city", "operator"]), ROUNDS))
     assert len({kill.victim == "node" for kill in kills}) == 2
     assert len({kill.moment for kill in kills} - {Moment.INDEX}) == ROUNDS

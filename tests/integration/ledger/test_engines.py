@@ -34,8 +34,10 @@ def engine_line(site: NodeSite) -> dict[str, str]:
 
 @pytest.mark.usefixtures("compiled")
 @pytest.mark.parametrize("engine", ["auto", "lanes"])
-async def test_a_node_verifies_in_lanes(tmp_path: Path, engine: str) -> None:
-    """What is compiled is loaded before the node serves; it takes good signatures, and no bad."""
+async def test_node_with_the_compiled_engine_accepts_valid_and_rejects_forged_signatures(
+    tmp_path: Path, engine: str
+) -> None:
+    """The compiled code is loaded before the node serves."""
     async with running_node(tmp_path, engine=engine) as site, site.client() as client:
         assert engine_line(site)["name"] == "lanes"
         forged = site.pay(ANN, BEN, sequence=0).copy()
@@ -46,7 +48,7 @@ async def test_a_node_verifies_in_lanes(tmp_path: Path, engine: str) -> None:
 
 @pytest.mark.skipif(HAS_NUMBA, reason="`make plain` runs this")
 async def test_a_node_without_numba_starts_with_libsodium(tmp_path: Path) -> None:
-    """Settings may name lanes all the same: the node takes payments, and says what to install."""
+    """Even if its settings name `lanes`, the node accepts payments and logs what to install."""
     async with running_node(tmp_path, engine="lanes") as site, site.client() as client:
         line = engine_line(site)
         assert (line["name"], line["level"]) == ("sodium", "warning")
@@ -56,10 +58,10 @@ async def test_a_node_without_numba_starts_with_libsodium(tmp_path: Path) -> Non
 
 
 @needs_numba
-async def test_a_node_serves_while_lanes_are_compiled(
+async def test_node_accepts_payments_while_its_fast_engine_is_still_compiling(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Where nothing is compiled yet libsodium verifies, and the node's end is not put off."""
+    """Meanwhile libsodium verifies, and the node's shutdown is not delayed."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     async with running_node(tmp_path, engine="auto") as site, site.client() as client:
         [paid] = await client.submit(site.pay(ANN, BEN, sequence=0))
@@ -68,10 +70,10 @@ async def test_a_node_serves_while_lanes_are_compiled(
 
 
 @needs_numba
-async def test_a_node_that_can_not_have_its_engine_does_not_start(
+async def test_node_that_requires_the_compiled_engine_refuses_a_world_writable_cache(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Lanes by name, and no private place for compiled code: exit code 2, and what to do."""
+    """It exits with 2 and gives the remedy."""
     cache = tmp_path / "cache"
     cache.mkdir()
     (cache / "tangleway").mkdir()

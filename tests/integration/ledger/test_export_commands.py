@@ -36,8 +36,9 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("form", ["records", "jsonl", "tiles"])
-def test_a_ledger_is_carried_elsewhere(folder: Path, tmp_path: Path, form: str) -> None:
-    """Exported, imported and judged again, in each form."""
+def test_exported_ledger_imports_and_verifies_in_each_format(
+    folder: Path, tmp_path: Path, form: str
+) -> None:
     code, output, complaint = tangleway(
         "ledger", "export", folder, "-o", tmp_path / "out" / form, "--format", form, "--json"
     )
@@ -60,8 +61,7 @@ def test_a_ledger_is_carried_elsewhere(folder: Path, tmp_path: Path, form: str) 
     assert json.loads(output)["ok"] is True
 
 
-def test_lines_are_printed(folder: Path) -> None:
-    """Nothing but lines goes to standard output."""
+def test_jsonl_export_prints_only_the_requested_range_to_stdout(folder: Path) -> None:
     code, output, complaint = tangleway(
         *("ledger", "export", folder, "-o", "-", "--format", "jsonl", "--from", "1", "--to", "4")
     )
@@ -69,8 +69,9 @@ def test_lines_are_printed(folder: Path) -> None:
     assert [json.loads(line)["position"] for line in output.splitlines()] == [1, 2, 3]
 
 
-def test_people_are_told_what_was_written(folder: Path, tmp_path: Path) -> None:
-    """Facts stand one below the other; the file is one NumPy buffer."""
+def test_records_export_prints_a_summary_and_is_readable_with_numpy(
+    folder: Path, tmp_path: Path
+) -> None:
     code, output, _ = tangleway(
         "ledger", "export", folder / "data", "-o", tmp_path / "f", "--format", "records"
     )
@@ -90,8 +91,9 @@ def test_people_are_told_what_was_written(folder: Path, tmp_path: Path) -> None:
         (("-o", "genesis/x", "--format", "jsonl"), 2, "cannot be created"),
     ],
 )
-def test_mistakes_are_named(folder: Path, words: tuple[str, ...], code: int, said: str) -> None:
-    """One sentence says what is wrong, and nothing is written."""
+def test_invalid_export_options_exit_with_an_explanation_and_write_nothing(
+    folder: Path, words: tuple[str, ...], code: int, said: str
+) -> None:
     before = sorted(folder.iterdir())
     placed = (folder / word if word in ("x", "genesis/x") else word for word in words)
     found, output, complaint = tangleway("ledger", "export", folder / "data", *placed)
@@ -147,10 +149,9 @@ def started(*words: object) -> subprocess.Popen[bytes]:
 
 
 @pytest.mark.parametrize("written", [1, 600_000])
-def test_a_killed_import_leaves_nothing_that_looks_whole(
+def test_killed_import_leaves_no_seemingly_complete_ledger_and_can_be_repeated(
     folder: Path, exported: Path, tmp_path: Path, written: int
 ) -> None:
-    """Killed in the middle, there is no directory; imported again, all of it is there."""
     data, part = tmp_path / "new", tmp_path / "new.part"
     words = ("ledger", "import", exported, "--data", data, "--genesis", folder / "genesis")
     with started(*words) as process:
@@ -181,10 +182,9 @@ def size(part: Path) -> int:
 
 
 @pytest.mark.parametrize("form", ["records", "tiles"])
-def test_a_killed_export_leaves_what_was_there(
+def test_killed_export_leaves_no_seemingly_complete_output_and_can_be_repeated(
     folder: Path, exported: Path, tmp_path: Path, form: str
 ) -> None:
-    """Killed in the middle, an export is the old one, or none, and can be made again."""
     path = tmp_path / "out"
     words = ("ledger", "export", folder / "big", "-o", path, "--format", form)
     with started(*words) as process:

@@ -84,10 +84,10 @@ def judge(source: Path, scratch: Path, name: str, chosen: Iterator[int]) -> tupl
 
 @pytest.mark.seeds(4)
 @pytest.mark.parametrize(("state", "name"), FILES)
-def test_a_flipped_bit_is_named_or_has_no_meaning(
+def test_flipped_bit_in_stored_files_is_detected_or_changes_no_data(
     towns: dict[str, Path], tmp_path: Path, state: str, name: str, seed: int
 ) -> None:
-    """Bits of every page are flipped; where none is named, all that is read back is the same."""
+    """Bits of every page are flipped."""
     source = towns[state]
     size = (source / name).stat().st_size
     named, meaningless = judge(source, tmp_path / "copy", name, places(size, seed))
@@ -96,17 +96,16 @@ def test_a_flipped_bit_is_named_or_has_no_meaning(
         assert named
 
 
-def test_many_bits_are_flipped(towns: dict[str, Path]) -> None:
-    """The sample is dense enough to say something."""
+def test_bit_flip_sample_has_at_least_180_positions(towns: dict[str, Path]) -> None:
     sizes = [(towns[state] / name).stat().st_size for state, name in FILES]
     assert sum(len(list(places(size))) for size in sizes) >= 180
 
 
 @pytest.mark.parametrize("column", ["first", "at_us", "length", "digest", "records"])
-def test_a_value_of_another_kind_is_named(
+def test_log_column_with_a_wrong_type_or_value_is_detected(
     towns: dict[str, Path], tmp_path: Path, column: str
 ) -> None:
-    """What a flipped bit of a row's head makes of a value: nothing, a number, or text."""
+    """A flipped bit in a row's header can turn a value into NULL, a number or text."""
     expected = content(towns["closed"])
     named = 0
     for value in (None, 7, -1, 1 << 62, 0.5, "text", b""):

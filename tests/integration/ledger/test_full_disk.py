@@ -86,7 +86,7 @@ async def fill_and_prune(disk: Path) -> None:
             site.end(signal.SIGKILL)
 
 
-def test_payloads_leave_room_and_a_full_disk_is_pruned(tmp_path: Path) -> None:
+def test_payloads_cannot_fill_the_disk_and_a_full_disk_can_be_pruned(tmp_path: Path) -> None:
     mounted = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs -o size=64m tmpfs "$0" && exec "$@"']
     mounted.append(str(tmp_path))
     if not shutil.which("unshare") or subprocess.run([*mounted, "true"], check=False).returncode:

@@ -36,8 +36,8 @@ asyncio.run(work())
 
 
 @pytest.mark.parametrize("lines", [9, 33, 70])
-def test_killed_while_pruning_it_opens_whole(tmp_path: Path, lines: int) -> None:
-    """All that was told is there behind the beginning, checks against the chain, and goes on."""
+def test_log_killed_while_pruning_reopens_intact(tmp_path: Path, lines: int) -> None:
+    """All acknowledged entries after the pruned ones are present, and match the hash chain."""
     path = tmp_path / "log.sqlite"
     size, first = worked(path, lines)
     with closing(LocalLog(path)) as log:

@@ -71,8 +71,10 @@ def opened(url: str, note: Path | None = None) -> PostgresDatabase:
     return open_for_writing(parse_store(url, schema="street"), note=note)
 
 
-async def test_a_replica_that_lags_ends_the_node(servers: DatabasePair) -> None:
-    """What it has not confirmed is told to nobody; once it is back, the record is there."""
+async def test_write_fails_if_the_synchronous_replica_does_not_confirm_it(
+    servers: DatabasePair,
+) -> None:
+    """The write is not acknowledged; once the replica is back, the record is there."""
     store = servers.store("street")
     with closing(PostgresLog(opened(store))) as log:
         await log.append(entry(0))
@@ -90,10 +92,10 @@ async def test_a_replica_that_lags_ends_the_node(servers: DatabasePair) -> None:
         await log.append(entry(2))
 
 
-async def test_a_commit_whose_wait_is_cancelled_does_not_count(
+async def test_commit_whose_replica_wait_is_cancelled_counts_as_failed(
     servers: DatabasePair, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """PostgreSQL calls it done and warns; if the replica never gets it, nobody was told of it."""
+    """PostgreSQL reports success with a warning, but the replica may never get it."""
     monkeypatch.setattr("tangleway.node.store.postgres_lag.LAG_S_MAX", PATIENCE_S)
     store = servers.store("street")
     with closing(PostgresLog(opened(store))) as log:
@@ -128,7 +130,7 @@ def frozen_session(database: PostgresDatabase) -> Iterator[None]:
 
 
 @pytest.mark.parametrize("call", ["one batch", "several batches", "check", "standby"])
-async def test_a_frozen_server_ends_each_call(
+async def test_every_database_call_times_out_on_a_frozen_server(
     postgres_server: PostgresServer, monkeypatch: pytest.MonkeyPatch, call: str
 ) -> None:
     database = opened(f"{postgres_server.url}&schema=frozen_{call.split()[0]}")
@@ -144,7 +146,7 @@ async def test_a_frozen_server_ends_each_call(
             calls[call]()
 
 
-def test_maintenance_may_take_longer(
+def test_maintenance_queries_get_an_extended_deadline(
     postgres_server: PostgresServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with closing(opened(f"{postgres_server.url}&schema=maintained")) as database:
@@ -153,7 +155,7 @@ def test_maintenance_may_take_longer(
             assert database.session.execute(text("SELECT 1 FROM pg_sleep(0.5)")).scalar() == 1
 
 
-async def test_the_manuals_steps_replace_a_lost_primary(servers: DatabasePair) -> None:
+async def test_documented_steps_replace_a_lost_postgresql_primary(servers: DatabasePair) -> None:
     """The replica is a later copy, so it has the primary's setting for synchronous replicas."""
     page = (ROOT / "docs/operating/postgresql.md").read_text("utf-8")
     promotion, protection = re.findall("```sql\n(.*?)```", page, re.DOTALL)[-2:]
@@ -179,8 +181,10 @@ async def test_the_manuals_steps_replace_a_lost_primary(servers: DatabasePair) -
             await log.append(entry(2 * size + 1))
 
 
-async def test_without_a_primary_there_is_a_sentence(servers: DatabasePair) -> None:
-    """Each server says what it is; who only reads goes on at the replica."""
+async def test_opening_for_writing_without_a_primary_fails_but_reading_works(
+    servers: DatabasePair,
+) -> None:
+    """The error gives each server's role."""
     with closing(PostgresLog(opened(servers.store("street")))) as log:
         await log.append(entry(0))
     servers.lose_primary()
@@ -198,10 +202,10 @@ async def test_without_a_primary_there_is_a_sentence(servers: DatabasePair) -> N
         assert log.size == 1
 
 
-async def test_a_primary_that_was_replaced_is_refused(
+async def test_old_primary_is_refused_after_a_replica_was_promoted(
     servers: DatabasePair, tmp_path: Path
 ) -> None:
-    """It takes writes when it is back, but the promoted one has more; alone it is too old."""
+    """It accepts writes when it is back, but lacks the newer transactions."""
     note = tmp_path / "timeline"
     old = servers.primary
     opened(servers.store("street"), note).close()
@@ -215,8 +219,9 @@ async def test_a_primary_that_was_replaced_is_refused(
         opened(servers.store("street"), note)
 
 
-async def test_a_role_that_may_only_read_is_told_so(postgres_server: PostgresServer) -> None:
-    """A right that is missing is a matter of settings."""
+async def test_read_only_database_role_raises_an_error_with_the_remedy(
+    postgres_server: PostgresServer,
+) -> None:
     url = f"{postgres_server.url}&schema=street&options=-cdefault_transaction_read_only%3Don"
     with pytest.raises(StoreError, match="only lets this role read: set default_transaction"):
         opened(url)
@@ -239,8 +244,10 @@ def small_disk(folder: Path, size: str) -> Iterator[Path]:
         subprocess.run(["umount", folder], check=True)
 
 
-async def test_a_disk_that_fills_ends_the_node(postgres_server: PostgresServer) -> None:
-    """Nothing is half-written; with room again the log goes on."""
+async def test_full_database_disk_fails_the_write_and_the_log_recovers_afterwards(
+    postgres_server: PostgresServer,
+) -> None:
+    """Nothing is half-written."""
     schema = postgres_server.schema()
     url = f"{postgres_server.url}&schema={schema}"
     many = RECORD * 1_000
@@ -276,10 +283,10 @@ def move(connection: "psycopg.Connection[tuple[object, ...]]", schema: str, plac
     connection.execute(f'ALTER TABLE "{name}".batch SET TABLESPACE {place}'.encode())
 
 
-async def test_a_promoted_replica_may_have_forgotten_payments(
+async def test_ledger_is_marked_as_possibly_incomplete_after_a_replica_promotion(
     servers: DatabasePair, tmp_path: Path
 ) -> None:
-    """So the node asks its validators before it goes on, but not for the same server again."""
+    """The node then asks its validators before it continues, once for each promotion."""
     store = servers.store("street")
     for is_promoted in (False, False, True, False):
         if is_promoted:
@@ -291,7 +298,7 @@ async def test_a_promoted_replica_may_have_forgotten_payments(
             directory.confirm_latest()
 
 
-async def test_two_servers_without_a_synchronous_replica_are_named(
+async def test_missing_synchronous_replication_logs_a_warning(
     servers: DatabasePair, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Also when the setting is changed while the node runs."""
@@ -306,10 +313,10 @@ async def test_two_servers_without_a_synchronous_replica_are_named(
     assert logs[0]["event"] == "no synchronous replica"
 
 
-async def test_time_limits_of_an_administrator_are_for_others(
+async def test_node_sessions_override_the_administrators_postgresql_timeouts(
     postgres_server: PostgresServer,
 ) -> None:
-    """Neither an idle session nor a reader who waits or pauses is ended, or called damage."""
+    """Otherwise an idle session or a waiting reader would be ended."""
     schema = postgres_server.schema()
     url = f"{postgres_server.url}&schema={schema}"
     limits = ("statement", "lock", "idle_session", "idle_in_transaction_session")
@@ -331,8 +338,10 @@ async def test_time_limits_of_an_administrator_are_for_others(
             connection.execute("ALTER ROLE CURRENT_USER RESET ALL")
 
 
-async def test_a_cancelled_read_is_no_damage(postgres_server: PostgresServer) -> None:
-    """Whoever restored a copy because of it would lose payments."""
+async def test_cancelled_read_is_reported_as_unavailable_not_as_damage(
+    postgres_server: PostgresServer,
+) -> None:
+    """An operator who restored a backup because of it would lose payments."""
     schema = postgres_server.schema()
     url = f"{postgres_server.url}&schema={schema}"
     with closing(PostgresLog(opened(url))) as log:

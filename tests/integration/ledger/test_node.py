@@ -41,8 +41,7 @@ from tests.support.processes.node_process import (
 E = TypeVar("E")
 
 
-async def test_money_is_paid_held_and_settled(tmp_path: Path) -> None:
-    """A transfer, a hold, a voucher settled by its payee and evidence, all with checked tips."""
+async def test_node_accepts_transfer_hold_settlement_and_data_transactions(tmp_path: Path) -> None:
     terms = hashlib.sha256(b"terms").digest()
     async with running_node(tmp_path) as site, site.client() as client:
         (paid,) = await client.submit(
@@ -90,7 +89,9 @@ async def test_money_is_paid_held_and_settled(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-async def test_a_signal_ends_it_cleanly(tmp_path: Path, number: signal.Signals) -> None:
+async def test_signal_stops_the_node_cleanly_with_exit_code_0(
+    tmp_path: Path, number: signal.Signals
+) -> None:
     """Exit code 0, one line on standard output, JSON lines beside it, and no key in them."""
     async with running_node(tmp_path) as site:
         assert site.ready["event"] == "ready"
@@ -112,8 +113,9 @@ async def submit_for_ever(client: LedgerClient, records: Sequence[Records]) -> d
     return positions
 
 
-async def test_a_kill_loses_and_doubles_nothing(tmp_path: Path) -> None:
-    """Killed again and again under load, every accepted record has one place and keeps it."""
+async def test_killing_the_node_under_load_loses_and_duplicates_no_transaction(
+    tmp_path: Path,
+) -> None:
     async with running_node(tmp_path) as site, site.client() as client:
         payers = [KeyPair.from_seed(bytes([20 + number]) * 32) for number in range(4)]
         await client.submit(
@@ -144,10 +146,9 @@ async def until(events: AsyncIterator[Event], kind: type[E]) -> E:
     raise AssertionError("the events ended")
 
 
-async def test_subscribers_hear_of_everything_or_that_something_is_missing(
+async def test_subscribers_get_events_in_order_and_a_lost_events_notice_after_a_restart(
     tmp_path: Path,
 ) -> None:
-    """Accepted records come in order without a gap; a restart is told as lost events."""
     async with (
         running_node(tmp_path) as site,
         site.client() as client,
@@ -164,7 +165,7 @@ async def test_subscribers_hear_of_everything_or_that_something_is_missing(
 
 
 async def test_a_slow_subscriber_does_not_hold_up_the_node(tmp_path: Path) -> None:
-    """Whoever subscribes and reads nothing costs the others nothing, and later sees the gap."""
+    """A subscriber that reads nothing later sees the gap."""
     async with (
         running_node(tmp_path) as site,
         site.client() as client,
@@ -239,10 +240,10 @@ def ruin_log(site: NodeSite) -> None:
     ],
     ids=["settings", "key", "genesis", "log"],
 )
-async def test_what_is_wrong_at_the_start_is_said_in_one_sentence(
+async def test_bad_settings_key_genesis_or_log_stop_the_start_with_a_clear_error(
     tmp_path: Path, ruin: Callable[[NodeSite], None], code: int, words: str
 ) -> None:
-    """The exit code tells whose fault it is, and nothing is served."""
+    """The exit code shows the kind of problem."""
     async with running_node(tmp_path) as site:
         async with site.client() as client:
             await client.submit(site.pay(ANN, BEN, sequence=0))
@@ -253,8 +254,10 @@ async def test_what_is_wrong_at_the_start_is_said_in_one_sentence(
     assert words in message
 
 
-async def test_a_full_disk_stops_it_and_nothing_is_half_done(tmp_path: Path) -> None:
-    """Exit code 3; nobody hears of the batch, and with room it is done as if for the first time."""
+async def test_full_disk_stops_the_node_and_the_batch_is_accepted_after_a_restart(
+    tmp_path: Path,
+) -> None:
+    """The exit code is 3, and the batch is not acknowledged before."""
     async with running_node(tmp_path) as site, site.client() as client:
         await client.submit(site.pay(ANN, BEN, sequence=0))
         assert site.process is not None
@@ -277,8 +280,9 @@ def limit_file_size(process: int, size: int) -> None:
     resource.prlimit(process, resource.RLIMIT_FSIZE, (size, size))
 
 
-async def test_a_wrong_key_is_named(tmp_path: Path) -> None:
-    """A client with another key gets no answer and a sentence that says which setting to check."""
+async def test_client_with_the_wrong_node_key_gets_an_error_naming_that_setting(
+    tmp_path: Path,
+) -> None:
     async with running_node(tmp_path) as site:
         client = LedgerClient(site.ready["endpoint"], node_key=BEN.public_key, timeout_s=0.5)
         silence = pytest.raises(NodeSilentError, match="check that node_key is that node's")
@@ -287,7 +291,7 @@ async def test_a_wrong_key_is_named(tmp_path: Path) -> None:
                 await client.info()
 
 
-async def test_the_log_is_read_when_the_node_has_ended(tmp_path: Path) -> None:
+async def test_log_of_a_stopped_node_can_be_read_from_its_folder(tmp_path: Path) -> None:
     """An auditor finds the very records in order, with their time, in the node's own directory."""
     async with running_node(tmp_path) as site:
         async with site.client() as client:

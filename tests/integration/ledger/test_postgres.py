@@ -24,7 +24,7 @@ from tests.support.processes.postgres_server import PASSWORD, PostgresServer, st
 from tests.support.shares import slow_after
 
 
-async def test_a_kill_loses_nothing_and_the_audit_passes(
+async def test_killing_node_and_validator_loses_nothing_and_the_audit_passes(
     tmp_path: Path, postgres_server: PostgresServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Node and validator are killed, come back with all they had, and each ledger is sound."""
@@ -76,10 +76,10 @@ async def submit_all(
             promised[id_of(record)] = answer.position
 
 
-async def test_a_server_that_goes_down_stops_the_node_and_loses_nothing(
+async def test_database_crash_stops_the_node_and_loses_no_acknowledged_transaction(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
-    """Under load the server dies as if by power; the node says so, and all it promised is there."""
+    """The server dies under load, as in a power cut."""
     with PostgresServer(server_program("postgres").resolve().parent) as server:
         store = store_of(server)
         async with running_node(tmp_path, store=store) as site:
@@ -123,7 +123,7 @@ def ended(site: NodeSite) -> int:
     return code
 
 
-async def test_a_second_node_in_the_schema_is_refused(
+async def test_second_node_on_the_same_database_schema_is_refused(
     tmp_path: Path, postgres_server: PostgresServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Another directory does not help: the sentence names the process that works there."""
@@ -141,10 +141,10 @@ async def test_a_second_node_in_the_schema_is_refused(
         assert answer.verdict is Verdict.ACCEPTED
 
 
-async def test_an_idle_node_that_loses_its_schema_ends(
+async def test_idle_node_exits_when_it_loses_its_database_lock(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:
-    """Another one may have it by now: nothing is answered any more, though nothing was written."""
+    """Another node may hold the lock by now."""
     async with running_node(tmp_path, store=store_of(postgres_server)) as site:
         with postgres_server.connect("public") as connection:
             connection.execute(
@@ -154,10 +154,10 @@ async def test_an_idle_node_that_loses_its_schema_ends(
         assert "is offline" in site.log
 
 
-async def test_a_password_is_told_to_nobody(
+async def test_database_password_appears_in_no_log_file_or_error(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:
-    """Neither the log, nor an error, the note, or the process list has it; a wrong one is named."""
+    """A wrong password is reported as such."""
     schema = postgres_server.schema().replace(" ", "%20").replace('"', "%22")
     store = postgres_server.tcp_url.replace("@", f":{PASSWORD}@") + f"?schema={schema}"
     async with running_node(tmp_path, store=store) as site:
@@ -174,10 +174,10 @@ async def test_a_password_is_told_to_nobody(
 
 
 @pytest.mark.parametrize("form", slow_after(1, ["records", "jsonl", "tiles"]))
-async def test_a_ledger_leaves_the_server(
+async def test_postgresql_ledger_can_be_exported_and_continued_in_sqlite_files(
     tmp_path: Path, postgres_server: PostgresServer, form: str
 ) -> None:
-    """Exported while its node works, and taken into files, it goes on there with the same money."""
+    """It is exported while its node runs, and the balances stay the same."""
     out, stored = tmp_path / "out", tmp_path / "files"
     async with running_node(tmp_path, store=store_of(postgres_server)) as site:
         async with site.client() as client:

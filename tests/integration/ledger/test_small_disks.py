@@ -153,8 +153,9 @@ async def check_answers(client: LedgerClient, town: Town, first: int) -> None:
     assert (await client.account(BEN.public_key)).balance == COUNT
 
 
-async def test_a_town_goes_on_when_its_past_is_pruned(tmp_path: Path) -> None:
-    """Honest answers, restarts, and finality by a newcomer who joined from a snapshot."""
+async def test_pruned_network_survives_restarts_and_a_new_validator_joins_from_a_snapshot(
+    tmp_path: Path,
+) -> None:
     async with town(tmp_path) as place:
         site, running = place.site, place.running
         await asyncio.to_thread(site.end, signal.SIGTERM)
@@ -186,8 +187,10 @@ async def test_a_town_goes_on_when_its_past_is_pruned(tmp_path: Path) -> None:
         assert not any(one.alarms() for one in running.values())
 
 
-async def test_who_may_not_join_is_told_so(tmp_path: Path) -> None:
-    """A validator from the genesis ends at a node that has pruned it; old parents still pass."""
+async def test_validator_starting_from_genesis_at_a_pruned_node_is_advised_to_use_a_snapshot(
+    tmp_path: Path,
+) -> None:
+    """Transactions with old parents are still accepted."""
     async with town(tmp_path) as place:
         site, running = place.site, place.running
         newcomer = running[NEW] = Validator(NEW, tmp_path / NEW)

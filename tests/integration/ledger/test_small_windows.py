@@ -35,8 +35,10 @@ async def pay_on_old_parents(site: NodeSite) -> None:
         assert last.position == 1_601
 
 
-async def test_a_small_window_locks_no_ledger(tmp_path: Path) -> None:
-    """The node opens its ledger again, and a validator that judges it all at once signs it."""
+async def test_too_small_window_setting_is_raised_with_a_warning_so_the_ledger_reopens(
+    tmp_path: Path,
+) -> None:
+    """A validator that checks the whole ledger at once still signs it."""
     policy = put_policy(tmp_path, policy_of(("city",), quorum=1))
     limits = LimitSettings(window=WINDOW)
     async with running_node(tmp_path, policy_file=policy, limits=limits) as site:

@@ -15,17 +15,18 @@ from tests.support.processes.node_process import ANN, BEN, NodeSite
 from tests.support.processes.postgres_server import PostgresServer, store_of
 
 
-async def test_a_killed_node_is_replaced(tmp_path: Path, postgres_server: PostgresServer) -> None:
+async def test_standby_replaces_a_killed_node_without_losing_payments(
+    tmp_path: Path, postgres_server: PostgresServer
+) -> None:
     """Under load, there and back: no payment is lost or doubled, no size has two roots."""
     found = await take_over(tmp_path, store_of(postgres_server), rounds=2)
     assert len(found.waits_s) == 2
     assert found.is_good, found
 
 
-async def test_a_lost_primary_is_replaced(
+async def test_nodes_continue_on_the_promoted_replica_without_losing_payments(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
-    """Nodes go on at the replica that was promoted, with every payment that was accepted."""
     with DatabasePair(server_program("postgres").resolve().parent) as servers:
         found = await promote(tmp_path, servers, "street", rounds=2)
     assert len(found.waits_s) == 2
@@ -33,7 +34,7 @@ async def test_a_lost_primary_is_replaced(
 
 
 @pytest.mark.slow
-async def test_killed_nodes_are_replaced_quickly(
+async def test_standby_takes_over_within_five_seconds(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:
     """The next payment is durable within five seconds."""
@@ -42,10 +43,9 @@ async def test_killed_nodes_are_replaced_quickly(
     assert found.is_good, found
 
 
-async def test_a_node_that_slept_ends_for_good(
+async def test_frozen_node_is_replaced_and_exits_when_it_wakes_up(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:
-    """One that stands still is replaced; when it goes on it answers nobody and says why."""
     pair = Pair(tmp_path, store_of(postgres_server))
     slept = pair.sites[0]
     try:
@@ -66,8 +66,7 @@ async def test_a_node_that_slept_ends_for_good(
         await asyncio.to_thread(pair.end)
 
 
-async def test_a_standby_needs_a_server(tmp_path: Path) -> None:
-    """Without one it says so."""
+async def test_standby_without_a_database_store_exits_with_2(tmp_path: Path) -> None:
     site = NodeSite(tmp_path)
     site.prepare(standby=True)
     code, said = await asyncio.to_thread(site.fail)

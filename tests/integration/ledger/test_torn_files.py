@@ -99,8 +99,8 @@ def trial(
 
 
 @pytest.mark.parametrize(("trial", "name"), FILES, indirect=["trial"])
-def test_a_file_cut_short_is_named(trial: Trial, name: str) -> None:
-    """A file that ends too early is recognised, wherever it was cut."""
+def test_truncated_ledger_file_is_detected(trial: Trial, name: str) -> None:
+    """That holds wherever it was cut."""
     whole = (trial.source / name).read_bytes()
     for length in range(0, len(whole), len(whole) // CUTS):
         trial.try_out(partial(put, name=name, content=whole[:length]), f"{name} cut at {length}")
@@ -108,8 +108,7 @@ def test_a_file_cut_short_is_named(trial: Trial, name: str) -> None:
 
 
 @pytest.mark.parametrize(("trial", "name"), FILES, indirect=["trial"])
-def test_a_zeroed_page_is_named(trial: Trial, name: str) -> None:
-    """A page that the disk has lost is recognised, or was not needed for anything served."""
+def test_zeroed_page_in_a_ledger_file_is_detected_or_harmless(trial: Trial, name: str) -> None:
     whole = (trial.source / name).read_bytes()
     for start in range(0, len(whole), PAGE):
         zeroed = whole[:start] + bytes(len(whole[start : start + PAGE])) + whole[start + PAGE :]
@@ -118,8 +117,9 @@ def test_a_zeroed_page_is_named(trial: Trial, name: str) -> None:
 
 
 @pytest.mark.parametrize(("trial", "name"), FILES, indirect=["trial"])
-def test_a_file_of_another_kind_is_named(trial: Trial, name: str) -> None:
-    """Text, an empty file, another database, no file at all: none is taken for the ledger's."""
+def test_ledger_file_that_is_missing_empty_or_of_another_kind_is_detected(
+    trial: Trial, name: str
+) -> None:
     other = "log.sqlite" if name == "checkpoints.sqlite" else "checkpoints.sqlite"
     trial.try_out(partial(put, name=name, content=b"hello " * 3_000), f"{name} is text")
     trial.try_out(partial(put, name=name, content=b""), f"{name} is empty")
@@ -129,8 +129,7 @@ def test_a_file_of_another_kind_is_named(trial: Trial, name: str) -> None:
 
 
 @pytest.mark.parametrize("trial", ["closed", "killed"], indirect=True)
-def test_a_log_written_ahead_for_another_ledger_is_named(trial: Trial, tmp_path: Path) -> None:
-    """The write-ahead log of another database does not slip into this one."""
+def test_write_ahead_log_of_another_ledger_is_detected(trial: Trial, tmp_path: Path) -> None:
     other = Town()
     for _ in range(9):
         other.batch(other.pay(9))
@@ -140,8 +139,8 @@ def test_a_log_written_ahead_for_another_ledger_is_named(trial: Trial, tmp_path:
 
 
 @pytest.mark.parametrize("trial", ["closed"], indirect=True)
-def test_nothing_is_made_in_the_place_of_what_is_lost(trial: Trial) -> None:
-    """Who is refused once is refused again: no new file hides that the old one is gone."""
+def test_missing_log_or_checkpoint_file_is_never_silently_recreated(trial: Trial) -> None:
+    """The second start is refused like the first."""
     for name, error in (
         ("checkpoints.sqlite", CheckpointDamagedError),
         ("log.sqlite", LogDamagedError),
@@ -155,8 +154,7 @@ def test_nothing_is_made_in_the_place_of_what_is_lost(trial: Trial) -> None:
 
 @pytest.mark.parametrize("trial", ["closed"], indirect=True)
 @pytest.mark.parametrize("size", [0, 100, PAGE, 3 * PAGE])
-def test_a_damaged_index_is_made_anew(trial: Trial, size: int) -> None:
-    """The index holds nothing of its own: whatever became of it, the same ledger is served."""
+def test_damaged_index_is_rebuilt_and_serves_the_same_ledger(trial: Trial, size: int) -> None:
     copy = damaged(trial.source, trial.scratch, lambda _data: None)
     asyncio.run(served(copy, trial.town))
     with closing(Index(copy / "index.sqlite")):
@@ -168,8 +166,8 @@ def test_a_damaged_index_is_made_anew(trial: Trial, size: int) -> None:
         assert verified(copy).ok
 
 
-def test_a_signature_half_written_is_undone(left: dict[str, Path], tmp_path: Path) -> None:
-    """Killed while it wrote a checkpoint, an owner knows the one before, and so does the audit."""
+def test_half_written_checkpoint_is_rolled_back(left: dict[str, Path], tmp_path: Path) -> None:
+    """The audit passes without changing any file."""
     copy = damaged(left["closed"], tmp_path / "copy", lambda _data: None)
     with closing(sqlite3.connect(copy / "checkpoints.sqlite", isolation_level=None)) as file:
         file.execute("PRAGMA cache_size = 1")

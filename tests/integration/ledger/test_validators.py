@@ -40,8 +40,8 @@ from tests.support.processes.node_process import (
 )
 
 
-async def test_operators_make_it_final(tmp_path: Path) -> None:
-    """Three of four agree; a receipt of it convinces somebody who knows the policy alone."""
+async def test_payment_is_final_once_three_of_four_validators_have_signed(tmp_path: Path) -> None:
+    """Its receipt verifies with only the policy."""
     policy = policy_of()
     async with (
         running_node(tmp_path, policy_file=put_policy(tmp_path, policy)) as site,
@@ -63,7 +63,9 @@ async def test_operators_make_it_final(tmp_path: Path) -> None:
             assert one.alarms() == []
 
 
-async def test_a_killed_validator_comes_back(tmp_path: Path) -> None:
+async def test_finality_stalls_without_a_quorum_and_resumes_when_a_validator_restarts(
+    tmp_path: Path,
+) -> None:
     """Finality goes on without one of four, waits for a second one, and goes on with it."""
     async with (
         running_node(tmp_path, policy_file=put_policy(tmp_path, policy_of())) as site,
@@ -84,8 +86,10 @@ async def test_a_killed_validator_comes_back(tmp_path: Path) -> None:
         assert not any(one.alarms() for one in running.values())
 
 
-async def test_a_liar_is_shown(tmp_path: Path) -> None:
-    """A validator that cosigns another tree is refused by name, and everybody hears of it."""
+async def test_validator_signing_a_different_tree_is_refused_and_raises_an_alarm(
+    tmp_path: Path,
+) -> None:
+    """The alarm names the validator."""
     async with (
         running_node(tmp_path, policy_file=put_policy(tmp_path, policy_of())) as site,
         site.client() as client,
@@ -130,7 +134,7 @@ def forge(site: NodeSite, position: int) -> None:
         path.unlink()
 
 
-async def test_a_lying_log_is_refused(tmp_path: Path) -> None:
+async def test_validators_raise_an_alarm_and_do_not_sign_a_tampered_log(tmp_path: Path) -> None:
     """A new validator names the altered record, one that knew the log before the tree."""
     policy = policy_of(("city", "auditor"), quorum=1)
     async with (
@@ -160,8 +164,7 @@ async def test_a_lying_log_is_refused(tmp_path: Path) -> None:
                 assert (await client.checkpoint()).final_size == 0
 
 
-async def test_a_forked_log_is_refused(tmp_path: Path) -> None:
-    """A node that shows another history gets no signature; with the true one all goes on."""
+async def test_validators_refuse_a_forked_log_and_resume_with_the_true_one(tmp_path: Path) -> None:
     policy = put_policy(tmp_path, policy_of(quorum=4))  # Each must have seen the true history.
     data, true = tmp_path / "data", tmp_path / "true"
     async with (
@@ -211,8 +214,9 @@ async def pay(
             assert (await client.checkpoint()).final_size == 0
 
 
-async def test_what_was_signed_is_compared_at_the_start(tmp_path: Path) -> None:
-    """A node whose log was altered behind its checkpoint does not serve it."""
+async def test_node_refuses_to_start_if_its_log_differs_from_its_signed_checkpoint(
+    tmp_path: Path,
+) -> None:
     async with running_node(tmp_path) as site:
         async with site.client() as client:
             for number in range(3):
@@ -227,8 +231,7 @@ async def test_what_was_signed_is_compared_at_the_start(tmp_path: Path) -> None:
         assert "first 4 transactions differ from the signed ones" in said
 
 
-def test_a_policy_of_strangers_proves_nothing() -> None:
-    """Whoever trusts another log does not take a checkpoint of this one."""
+def test_unsigned_checkpoint_fails_verification_under_another_policy() -> None:
     other = Policy(
         log_key("street", BEN.public_key), (validator_key("city", key_of("city").public_key),), 1
     )

@@ -32,7 +32,7 @@ def complaint(*arguments: str, code: int) -> str:
     return line
 
 
-def test_scenario_with_an_unknown_key(tmp_path: Path) -> None:
+def test_unknown_scenario_key_exits_with_2_and_suggests_the_right_one(tmp_path: Path) -> None:
     """The sentence names the file, the key and what is allowed; no folder is made."""
     scenario = tmp_path / "mine.toml"
     scenario.write_text(ONE_CHARGE.replace("seed = 1", "sed = 1"))
@@ -42,14 +42,14 @@ def test_scenario_with_an_unknown_key(tmp_path: Path) -> None:
     assert not (tmp_path / "run").exists()
 
 
-def test_no_such_scenario() -> None:
-    """A wrong name gets a suggestion."""
+def test_unknown_scenario_name_gets_a_suggestion() -> None:
     line = complaint("run", "one_charg", code=2)
     assert "did you mean one_charge?" in line
 
 
-def test_port_in_use(tmp_path: Path, taken_port: int) -> None:
-    """A port that the scenario fixes and somebody else has is named; no folder is made."""
+def test_port_in_use_exits_with_3_before_creating_the_data_folder(
+    tmp_path: Path, taken_port: int
+) -> None:
     scenario = tmp_path / "mine.toml"
     network = f'name = "one-charge"\nledger_port = {taken_port}'
     scenario.write_text(ONE_CHARGE.replace('name = "one-charge"', network))
@@ -58,8 +58,7 @@ def test_port_in_use(tmp_path: Path, taken_port: int) -> None:
     assert not (tmp_path / "run").exists()
 
 
-def test_broker_away(tmp_path: Path) -> None:
-    """A broker that does not answer is told before anything is written or started."""
+def test_unreachable_broker_exits_with_3_before_anything_is_written(tmp_path: Path) -> None:
     target, folder = tmp_path / "result.json", tmp_path / "run"
     line = complaint(
         *("run", "one_charge", "--headless", "--broker", "mqtt://127.0.0.1:1"),
@@ -72,35 +71,31 @@ def test_broker_away(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("url", ["http://127.0.0.1:1", "mqtt://"])
-def test_no_broker_address(url: str) -> None:
-    """An address that is no broker's is wrong input."""
+def test_invalid_broker_url_exits_with_2_and_shows_the_format(url: str) -> None:
     assert "mqtt://host:port" in complaint("run", "one_charge", "--broker", url, code=2)
 
 
-def test_folder_with_other_data(tmp_path: Path) -> None:
-    """Data that is there already is left alone."""
+def test_non_empty_data_folder_is_refused_and_left_untouched(tmp_path: Path) -> None:
     (tmp_path / "precious").write_text("")
     line = complaint("run", "one_charge", "--data", str(tmp_path), code=2)
     assert "is not empty" in line
     assert [path.name for path in tmp_path.iterdir()] == ["precious"]
 
 
-def test_result_that_can_not_be_written(tmp_path: Path) -> None:
-    """A place where no result can go is told before the scenario has cost a minute."""
+def test_unwritable_result_path_is_reported_before_the_run_starts(tmp_path: Path) -> None:
     target = tmp_path / "none" / "result.json"
     line = complaint("run", "one_charge", "--json", str(target), code=2)
     assert f"{target.parent} is not a folder, so result.json can" in line
 
 
 @pytest.mark.parametrize("scenario", ["real_people", "two_nodes"])
-def test_a_scenario_that_no_simulation_can_play(scenario: str) -> None:
+def test_simulate_refuses_a_scenario_that_needs_real_processes(scenario: str) -> None:
     """It is refused before the first seed."""
     assert "run this scenario with tangleway run" in complaint("simulate", scenario, code=2)
 
 
 @pytest.mark.parametrize("verb", ["vehicle", "charger", "parking", "toll", "node"])
-def test_settings_file_that_is_not_there(verb: str, tmp_path: Path) -> None:
-    """An agent without its settings says which file it looked for."""
+def test_missing_settings_file_exits_with_2_and_names_the_file(verb: str, tmp_path: Path) -> None:
     done = run_here(verb, "--config", str(tmp_path / "none.toml"))
     assert done.returncode == 2
     last_line = done.stderr.splitlines()[-1]
@@ -119,8 +114,7 @@ def test_settings_file_that_is_not_there(verb: str, tmp_path: Path) -> None:
         ("doctor charger --confg x", "doctor charger "),
     ],
 )
-def test_wrong_usage(arguments: str, verb: str) -> None:
-    """Wrong words are one sentence and exit code 2, with the help that tells how it goes."""
+def test_usage_error_exits_with_2_and_points_to_the_help(arguments: str, verb: str) -> None:
     assert complaint(*arguments.split(), code=2).endswith(f"; see tangleway {verb}--help")
 
 
@@ -134,8 +128,7 @@ SHELL = {
 
 
 @pytest.mark.parametrize("case", SHELL)
-def test_streams_that_lead_nowhere(case: str) -> None:
-    """A closed, full or abandoned stream ends no command in a trace."""
+def test_closed_or_full_standard_streams_cause_no_traceback(case: str) -> None:
     line, code, said = SHELL[case]
     path = f"{Path(COMMAND).parent}{os.pathsep}{os.environ['PATH']}"
     done = subprocess.run(

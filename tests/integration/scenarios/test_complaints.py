@@ -115,8 +115,7 @@ def failures(findings: tuple[Finding, ...]) -> list[str]:
 
 
 @pytest.mark.parametrize("name", COMPLAINTS)
-def test_what_must_hold_holds(name: str) -> None:
-    """The scenario comes to what it must, on its own seed."""
+def test_each_complaint_scenario_meets_its_expectations_on_its_default_seed(name: str) -> None:
     scenario = scenario_of(name)
     outcome = simulate(scenario, scenario.seed)
     assert not failures(outcome.findings), "\n".join(outcome.told)
@@ -124,15 +123,15 @@ def test_what_must_hold_holds(name: str) -> None:
 
 @pytest.mark.parametrize("seed", [1])
 @pytest.mark.parametrize("name", slow_after(1, COMPLAINTS))
-def test_invariants_hold_whenever_it_strikes(name: str, seed: int) -> None:
-    """On any seed the books agree, though what the scenario must show may not come about."""
+def test_invariants_of_each_complaint_scenario_hold_on_another_seed(name: str, seed: int) -> None:
+    """The scenario's own expected outcome need not occur then."""
     scenario = with_few(scenario_of(name)) if name == "villains" else scenario_of(name)
     scenario = msgspec.structs.replace(scenario, must=Must())
     assert not failures(simulate(scenario, seed).findings)
 
 
 @pytest.mark.parametrize(("name", "where", "what", "spoilt", "found"), slow_after(1, PLANTED))
-def test_a_planted_fault_is_found(
+def test_scenario_checks_detect_an_injected_bug(
     monkeypatch: pytest.MonkeyPatch,
     name: str,
     where: object,
@@ -140,15 +139,13 @@ def test_a_planted_fault_is_found(
     spoilt: object,
     found: str,
 ) -> None:
-    """Where an agent leaves out what the scenario is about, its checks say so."""
     scenario = with_few(scenario_of(name), "hasty") if name == "villains" else scenario_of(name)
     monkeypatch.setattr(where, what, spoilt)
     outcome = simulate(scenario, scenario.seed)
     assert found in {each.name for each in outcome.findings if not each.ok}
 
 
-def test_what_a_scenario_must_show_can_be_missed() -> None:
-    """Ends and reasons that did not come about are named."""
+def test_unmet_scenario_expectations_are_reported_as_failures() -> None:
     must = Must(ends={State.NO_SHOW: 3}, reasons=("it rained",))
     scenario = msgspec.structs.replace(scenario_of("one_charge"), must=must)
     assert failures(simulate(scenario, 1).findings) == [
@@ -158,8 +155,8 @@ def test_what_a_scenario_must_show_can_be_missed() -> None:
 
 
 @pytest.mark.slow
-async def test_villains_live(tmp_path: Path) -> None:
-    """The same actors as real processes on real sockets: honest books agree, nobody falls over."""
+async def test_adversary_scenario_keeps_its_invariants_with_real_processes(tmp_path: Path) -> None:
+    """No process dies."""
     reported: list[RunEvent] = []
     options = RunOptions(name="villains", folder=tmp_path / "run")
     result = await run_scenario(with_few(scenario_of("villains")), options, reported.append)
@@ -168,14 +165,14 @@ async def test_villains_live(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-async def test_power_cut_live(tmp_path: Path) -> None:
+async def test_power_cut_scenario_keeps_its_invariants_with_real_processes(tmp_path: Path) -> None:
     """A charger that is killed with SIGKILL in mid-session comes back, and bills it once."""
     options = RunOptions(name="power_cut", folder=tmp_path / "run")
     result = await run_scenario(scenario_of("power_cut"), options, lambda _: None)
     assert [each.detail for each in result.invariants if not each.ok] == []
 
 
-async def test_a_live_run_refuses_what_it_can_not_do(tmp_path: Path) -> None:
+async def test_live_run_refuses_a_fault_that_only_works_in_simulation(tmp_path: Path) -> None:
     """Before anything starts, it names the fault and the command that can play it."""
     options = RunOptions(name="link_lost", folder=tmp_path / "run")
     words = r"fault\[0\].cut: this only works in a simulation: run it with tangleway simulate"

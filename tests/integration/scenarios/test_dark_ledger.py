@@ -25,14 +25,16 @@ def scenario() -> Scenario:
 
 
 @pytest.mark.parametrize("seed", slow_after(1, [7, 43, 420]))
-def test_whoever_delivered_before_an_outage_is_paid_after_it(scenario: Scenario, seed: int) -> None:
+def test_sellers_are_paid_after_a_ledger_outage_for_what_they_delivered_before(
+    scenario: Scenario, seed: int
+) -> None:
     """After a minute, and after holds have ended; snapshots get their quorum on an old disk too."""
     assert not failures(simulate(scenario, seed))
 
 
 @pytest.mark.parametrize("name", slow_after(1, PLANTS))
-def test_a_planted_fault_is_found(scenario: Scenario, name: str) -> None:
-    """Each costs a seller its money, or keeps snapshots from counting."""
+def test_outage_checks_detect_injected_bugs(scenario: Scenario, name: str) -> None:
+    """Each bug costs a seller its money, or keeps snapshots from being signed."""
     plant = Plant(**{name: True})
     assert any(
         each.startswith(("paid_after_outages", "snapshots_signed"))
@@ -42,7 +44,7 @@ def test_a_planted_fault_is_found(scenario: Scenario, name: str) -> None:
 
 
 @pytest.mark.parametrize("is_planted", [False, True])
-def test_forged_signatures_leave_room_for_a_late_validator(is_planted: bool) -> None:
+def test_forged_signatures_do_not_crowd_out_a_late_validators_signature(is_planted: bool) -> None:
     scenario = load_scenario(Path(__file__).with_name("late_validator.toml"))
     outcome = simulate(scenario, 1, plant=Plant(keeps_made_up_lines=is_planted))
     (finding,) = (each for each in outcome.findings if each.name == "snapshots_signed")

@@ -63,7 +63,9 @@ def has_lanes(name: str, folder: Path) -> bool:
 
 
 @pytest.mark.slow
-def test_four_operators(tmp_path: Path) -> None:
+def test_finality_continues_when_one_of_four_validators_is_killed_and_one_lies(
+    tmp_path: Path,
+) -> None:
     """One is killed, one lies, finality goes on with three, and each can prove it alone.
 
     The auditor verifies signatures by other code than all others, and comes to the same.
@@ -134,8 +136,9 @@ def check_receipt(transaction: str, folder: Path, elsewhere: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_quorum_that_stands_no_death(tmp_path: Path) -> None:
-    """Where both have to agree, one that is dead stops finality; the run says so, and ends."""
+def test_finality_stops_and_the_run_fails_if_one_of_two_required_validators_dies(
+    tmp_path: Path,
+) -> None:
     scenario = tmp_path / "both.toml"
     scenario.write_text(find_scenario("one_charge").read_text("utf-8") + TWO_MUST_AGREE)
     result, said = played(str(scenario), tmp_path, code=6)

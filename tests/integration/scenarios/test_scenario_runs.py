@@ -86,7 +86,7 @@ def check_session_receipt(run: Path, agent: str, dialogue: str) -> None:
 
 
 @pytest.mark.slow
-def test_air_and_bays(tmp_path: Path) -> None:
+def test_air_and_bays_scenario_sells_sensor_data_and_keeps_its_invariants(tmp_path: Path) -> None:
     """Sensors sell to cars and to a city, each a process, and the report says what it was worth."""
     result, printed = played("air_and_bays", tmp_path)
     assert all(finding["ok"] for finding in result["invariants"])
@@ -96,7 +96,7 @@ def test_air_and_bays(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(540)  # The scenario's own time limit is 420 s.
-def test_real_people(tmp_path: Path) -> None:
+def test_real_people_scenario_completes_while_each_process_is_killed_once(tmp_path: Path) -> None:
     """Cars charge by phone, card, car id and request, while each process is killed once."""
     result, _ = played("real_people", tmp_path, within_s=480)
     assert {row["buyer"] for row in result["sessions"] if row["paid"]} == {"kiosk", "anna"}
@@ -105,8 +105,7 @@ def test_real_people(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_commute(tmp_path: Path) -> None:
-    """Cars charge, park and pay tolls, each agent in a process of its own."""
+def test_commute_scenario_sells_charging_parking_and_tolls_in_ten_processes(tmp_path: Path) -> None:
     result, printed = played("commute", tmp_path)
     assert {row["service"] for row in result["sessions"]} == {"charge", "park", "toll"}
     assert all(finding["ok"] for finding in result["invariants"])
@@ -130,7 +129,7 @@ def test_commute(tmp_path: Path) -> None:
     )
 
 
-def test_morning(tmp_path: Path) -> None:
+def test_morning_scenario_makes_all_payments_final_with_three_validators(tmp_path: Path) -> None:
     """Cars haggle, three operators sign, and each payment becomes final."""
     result, printed = played("morning", tmp_path)
     assert all(finding["ok"] for finding in result["invariants"])
@@ -141,8 +140,8 @@ def test_morning(tmp_path: Path) -> None:
     assert "nothing missing" in printed
 
 
-def test_one_charge_while_the_node_is_killed(tmp_path: Path) -> None:
-    """One car hears two chargers and charges at one; the node dies meanwhile, the books agree."""
+def test_one_charge_scenario_succeeds_although_the_node_is_killed(tmp_path: Path) -> None:
+    """One car gets offers from two chargers, and charges at one."""
     target, folder = tmp_path / "result.json", tmp_path / "run"
     arguments = ("--headless", "--report", str(target.with_suffix(".html")), "--data", str(folder))
     with running_command("run", "one_charge", *arguments) as process:
@@ -183,8 +182,9 @@ def check_result(result: dict[str, Any]) -> None:
 
 
 @pytest.mark.slow
-def test_two_nodes(tmp_path: Path, server_program: Callable[[str], Path]) -> None:
-    """The active node is killed, then the database's primary; all is paid, and proved by files."""
+def test_two_nodes_scenario_survives_killing_the_active_node_and_the_database_primary(
+    tmp_path: Path, server_program: Callable[[str], Path]
+) -> None:
     server_program("postgres")
     result, _ = played("two_nodes", tmp_path)
     assert all(finding["ok"] for finding in result["invariants"])
@@ -196,15 +196,16 @@ def test_two_nodes(tmp_path: Path, server_program: Callable[[str], Path]) -> Non
 
 
 @pytest.mark.slow
-def test_a_town_goes_on_without_the_nodes_operator(tmp_path: Path) -> None:
+def test_lost_operator_scenario_continues_after_a_node_takeover(tmp_path: Path) -> None:
     result, _ = played("lost_operator", tmp_path)
     assert all(finding["ok"] for finding in result["invariants"])
     verified = run_here("ledger", "verify", str(tmp_path / "run"))
     assert (verified.returncode, "the policy was changed" in verified.stdout) == (0, True)
 
 
-def test_two_nodes_need_a_database(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where no PostgreSQL is installed a sentence says what to do."""
+def test_missing_postgresql_raises_an_error_with_the_install_command(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("scenarios.run.database_pair.FOLDERS", str(tmp_path))
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(DatabaseMissingError, match="apt-get install postgresql") as caught:
@@ -212,8 +213,7 @@ def test_two_nodes_need_a_database(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert caught.value.exit_code == 3
 
 
-def test_stopped_from_outside(tmp_path: Path) -> None:
-    """A signal stops everything in order, leaves no process behind and no result."""
+def test_sigterm_stops_all_processes_of_a_run_and_writes_no_result(tmp_path: Path) -> None:
     target, folder = tmp_path / "result.json", tmp_path / "run"
     arguments = ("--headless", "--json", str(target), "--data", str(folder))
     with running_command("run", "one_charge", *arguments) as process:
@@ -226,8 +226,7 @@ def test_stopped_from_outside(tmp_path: Path) -> None:
     assert not target.exists()
 
 
-def test_killed_from_outside(tmp_path: Path) -> None:
-    """Even a runner that is killed, and can stop nothing, leaves no process behind."""
+def test_sigkill_of_the_runner_leaves_no_process_behind(tmp_path: Path) -> None:
     folder = tmp_path / "run"
     with running_command("run", "one_charge", "--headless", "--data", str(folder)) as process:
         read_until(process, "anna is ready")

@@ -60,8 +60,8 @@ def town() -> Scenario:
     )
 
 
-def test_four_operators_hold_in_simulation() -> None:
-    """One is killed and one lies; the simulated scenario gets the live one's result."""
+def test_four_validator_scenario_survives_a_killed_and_a_lying_validator() -> None:
+    """The simulation gets the same result as the live run."""
     outcome = simulate(load_scenario(find_scenario("four_operators")), 21)
     assert not failures(outcome), "\n".join(outcome.told)
     details = {each.name: each.detail for each in outcome.findings}
@@ -70,7 +70,9 @@ def test_four_operators_hold_in_simulation() -> None:
     assert "not tested" not in details["finality_went_on"] + details["lies_are_refused"]
 
 
-def test_engines_agree_in_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_alternating_signature_engines_produce_the_same_signed_ledger(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Node and validators verify by turns in lanes and with libsodium, and sign the same trees."""
     run([sys.executable, "-m", "ledger_core.engines.compiled_code"], check=False)
     try:
@@ -92,8 +94,8 @@ def test_engines_agree_in_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
     assert min(verified[lanes.verify], verified[verify_by_sodium]) > 50
 
 
-def test_a_lie_at_the_very_end_is_tried() -> None:
-    """The scenario waits for a liar that begins when all cars are done."""
+def test_false_signature_after_the_last_car_has_finished_is_still_refused() -> None:
+    """The scenario waits for the lying validator."""
     scenario = load_scenario(find_scenario("one_charge"))
     city = load_scenario(find_scenario("four_operators"))
     late = [
@@ -108,7 +110,7 @@ def test_a_lie_at_the_very_end_is_tried() -> None:
 
 
 @pytest.mark.parametrize("seed", slow_after(1, [1, 2, 3]))
-def test_crashing_validators_sign_one_history(town: Scenario, seed: int) -> None:
+def test_crashing_validators_never_sign_two_different_histories(town: Scenario, seed: int) -> None:
     """Whenever they crash: one tree for each size, nothing forgotten, and all is final at last."""
     outcome = simulate(town, seed)
     assert not failures(outcome), "\n".join(outcome.told)
@@ -116,8 +118,10 @@ def test_crashing_validators_sign_one_history(town: Scenario, seed: int) -> None
 
 
 @pytest.mark.parametrize("seed", slow_after(1, [7, 8, 11]))
-def test_wrong_days_and_old_copies_cost_nothing(town: Scenario, seed: int) -> None:
-    """Clocks are off by days, disks are those of an earlier time, the node's with most others'."""
+def test_clocks_off_by_days_and_rolled_back_disks_violate_no_invariant(
+    town: Scenario, seed: int
+) -> None:
+    """The node's disk is rolled back together with most others."""
     outcome = simulate(msgspec.structs.replace(town, trouble=YESTERDAY), seed)
     assert not failures(outcome), "\n".join(outcome.told)
 
@@ -125,7 +129,7 @@ def test_wrong_days_and_old_copies_cost_nothing(town: Scenario, seed: int) -> No
 @pytest.mark.parametrize(
     ("parents", "at_s"), slow_after(1, [("final", 9.0), ("final", 17.0), ("any", 17.0)])
 )
-def test_seconds_that_nobody_has_signed_cost_no_seller(
+def test_losing_transactions_that_no_validator_has_signed_costs_sellers_nothing(
     town: Scenario, monkeypatch: pytest.MonkeyPatch, parents: str, at_s: float
 ) -> None:
     """All validators are cut off, and 20 s are lost with a disk: cars pay when they start again.
@@ -162,7 +166,7 @@ def test_seconds_that_nobody_has_signed_cost_no_seller(
     assert all("so it was repeated" in each.reason for each in found if each.reason)
 
 
-def test_a_node_that_believes_any_copy_is_found(town: Scenario) -> None:
+def test_invariant_checks_detect_a_node_that_trusts_an_outdated_copy(town: Scenario) -> None:
     """A history is lost that its validators have signed, with payments that were final."""
     scenario = msgspec.structs.replace(town, trouble=YESTERDAY)
     outcome = simulate(scenario, 7, plant=Plant(believes_copies=True))
@@ -170,15 +174,17 @@ def test_a_node_that_believes_any_copy_is_found(town: Scenario) -> None:
     assert {"final_is_true", "signed_is_true", "no_verdict_missing"} <= found
 
 
-def test_a_signature_that_leaves_before_it_is_synced_is_found(town: Scenario) -> None:
-    """A validator whose disk says "synced" too early forgets what it signed; some seed shows it."""
+def test_invariant_checks_detect_a_validator_that_sends_signatures_before_syncing(
+    town: Scenario,
+) -> None:
+    """Its disk reports "synced" too early, so it forgets what it has signed."""
     plant = Plant(signs_before_sync=True)
     found = [failures(simulate(town, seed, plant=plant)) for seed in (1, 2)]
     assert any(line.startswith("signatures_kept") for lines in found for line in lines)
 
 
-def test_a_false_node_costs_time_and_no_money() -> None:
-    """Silent, late, in disorder or with another history for one validator: nobody is cheated."""
+def test_dishonest_node_causes_delays_but_no_loss_of_money() -> None:
+    """It is silent, late, out of order, or shows one validator another history."""
     scenario = load_scenario(find_scenario("false_node"))
     outcome = simulate(scenario, scenario.seed)
     assert not failures(outcome), "\n".join(outcome.told)
@@ -186,8 +192,8 @@ def test_a_false_node_costs_time_and_no_money() -> None:
     assert "false signatures by node refused" in details["lies_are_refused"]
 
 
-def test_a_validator_that_signs_unseen_is_found() -> None:
-    """Who signs whatever the log has signed stands by the fork that it was shown."""
+def test_invariant_checks_detect_a_validator_that_signs_without_verifying() -> None:
+    """It signs the fork that it was shown."""
     scenario = load_scenario(find_scenario("false_node"))
     forks = tuple(fault for fault in scenario.fault if fault.node == "forks")
     short = msgspec.structs.replace(

@@ -54,8 +54,7 @@ def town() -> Scenario:
     return msgspec.structs.replace(scenario, trouble=TROUBLE, time_limit_s=900.0, must=Must())
 
 
-def test_the_demo_holds_in_simulation() -> None:
-    """Without trouble the simulated demo comes to what the live one must come to."""
+def test_simulated_commute_scenario_passes_all_checks_without_faults() -> None:
     outcome = simulate(load_scenario(find_scenario("commute")), 7)
     assert not failures(outcome)
     assert outcome.told == ()
@@ -63,7 +62,7 @@ def test_the_demo_holds_in_simulation() -> None:
     assert {"must_charge", "must_park", "must_toll"} <= {each.name for each in outcome.findings}
 
 
-def test_a_node_that_is_away_for_long_costs_no_seller() -> None:
+def test_long_node_outage_leaves_no_seller_unpaid() -> None:
     """Both charges end meanwhile, and are paid in full when it is back."""
     scenario = load_scenario(find_scenario("node_restored"))
     fault = msgspec.structs.replace(scenario.fault[0], at_s=420, away_s=60_000)
@@ -73,8 +72,8 @@ def test_a_node_that_is_away_for_long_costs_no_seller() -> None:
     assert "at most 0 remained unpaid" in details["delivery_within_one_slice"]
 
 
-def test_a_town_sells_what_it_knows() -> None:
-    """Cars park by data that they have paid for, a cheat is seen through, and all books agree."""
+def test_simulated_data_market_passes_its_checks_and_parking_data_pays_off() -> None:
+    """Cars park by data that they have paid for, a cheat is detected, and all accounts agree."""
     outcome = simulate(load_scenario(find_scenario("air_and_bays")), 5, is_pictured=True)
     assert not failures(outcome)
     assert outcome.picture is not None
@@ -90,8 +89,8 @@ def test_a_town_sells_what_it_knows() -> None:
 
 @pytest.mark.slow
 @pytest.mark.seeds(1)
-def test_channels_hold_in_trouble(seed: int) -> None:
-    """Keys go to who pays and open what is said, whoever crashes or is cut off meanwhile."""
+def test_paid_data_channels_keep_their_invariants_under_random_faults(seed: int) -> None:
+    """Paying readers get keys that decrypt the messages, despite crashes and cut links."""
     scenario = load_scenario(find_scenario("air_and_bays"))
     trouble = msgspec.structs.replace(TROUBLE, over_s=2_400, blackouts=0, clock_jumps=0)
     outcome = simulate(
@@ -102,16 +101,16 @@ def test_channels_hold_in_trouble(seed: int) -> None:
     assert {"keys_for_money", "slices_have_one_key", "paid_messages_open"} <= checks
 
 
-def test_a_feeder_is_never_overbooked() -> None:
-    """Sites draw what is there, whoever crashes, and the page says so."""
+def test_shared_feeder_never_exceeds_its_power_limit() -> None:
+    """That holds despite crashes, and the report says so."""
     outcome = simulate(load_scenario(find_scenario("short_feeder")), 1, is_pictured=True)
     assert not failures(outcome)
     assert outcome.picture is not None
     assert "never above the limit" in page_of(outcome.picture)
 
 
-def test_a_world_that_has_ended_leaves_memory() -> None:
-    """Nothing keeps a world alive, or a hunt would fill the machine."""
+def test_finished_simulation_is_garbage_collected() -> None:
+    """Otherwise a search over many seeds would fill the machine's memory."""
     earlier = [each for each in gc.get_objects() if type(each) is World]  # of other tests
     assert not failures(simulate(load_scenario(find_scenario("one_charge")), 1))
     gc.collect()
@@ -119,31 +118,34 @@ def test_a_world_that_has_ended_leaves_memory() -> None:
 
 
 @pytest.mark.seeds(*slow_after(1, [1, 2, 3]))
-def test_a_town_in_trouble_keeps_its_books(town: Scenario, seed: int) -> None:
-    """Crashes, cuts, storms and wrong clocks cost nobody a token."""
+def test_accounts_stay_consistent_under_crashes_outages_and_wrong_clocks(
+    town: Scenario, seed: int
+) -> None:
     outcome = simulate(town, seed)
     assert not failures(outcome), "\n".join(outcome.told)
     assert len(outcome.told) == 30
 
 
 @pytest.mark.parametrize("seed", slow_after(1, [3, 7, 10, 11]))
-def test_clocks_wrong_by_an_hour_cost_nothing_and_end(town: Scenario, seed: int) -> None:
-    """While somebody's clock is always wrong by up to an hour, no token is lost and all ends."""
+def test_clocks_off_by_up_to_an_hour_lose_no_money_and_all_sessions_end(
+    town: Scenario, seed: int
+) -> None:
     wrong = TroubleTable(over_s=1_500, wrong_hours=25, storms=2)
     assert not failures(simulate(msgspec.structs.replace(town, trouble=wrong), seed))
 
 
 @pytest.mark.slow
 @pytest.mark.seeds(152, 174990660)  # Idle time that nobody saw coming; a lost last voucher.
-def test_the_mixed_city_keeps_its_books(seed: int) -> None:
-    """Fifty cars in an hour in which everything goes wrong: all that must hold does."""
+def test_fifty_car_scenario_with_mixed_faults_keeps_all_invariants(seed: int) -> None:
     outcome = simulate(load_scenario(find_scenario("mixed_faults")), seed)
     assert not failures(outcome), "\n".join(outcome.told)
     assert outcome.virtual_s > 60
 
 
-def test_a_seed_gives_one_run_whoever_plays_it(town: Scenario, tmp_path: Path) -> None:
-    """Alone, again, in a worker and beside others: the same digest, another for another seed."""
+def test_same_seed_gives_the_same_digest_in_any_worker_process(
+    town: Scenario, tmp_path: Path
+) -> None:
+    """Another seed gives another digest."""
     file = tmp_path / "town.toml"
     text = find_scenario("commute").read_text("utf-8").split("[must]")[0]
     file.write_text(text + "\n[trouble]\nover_s = 1200\nagent_crashes = 3\nstorms = 2\n", "utf-8")
@@ -159,8 +161,8 @@ def test_a_seed_gives_one_run_whoever_plays_it(town: Scenario, tmp_path: Path) -
 
 
 @pytest.mark.parametrize("name", slow_after(1, PLANTS))
-def test_a_planted_fault_is_found(town: Scenario, name: str) -> None:
-    """Each mistake of a program breaks an invariant in some seed that holds without it."""
+def test_each_injected_bug_violates_an_invariant_for_some_seed(town: Scenario, name: str) -> None:
+    """That seed passes without the bug."""
     plant = Plant(**{name: True})
     for seed in PLANTS[name]:
         if failures(simulate(town, seed, plant=plant)):
@@ -169,8 +171,7 @@ def test_a_planted_fault_is_found(town: Scenario, name: str) -> None:
     pytest.fail(f"no seed has found the fault {name}")
 
 
-def test_the_command_writes_its_document(tmp_path: Path) -> None:
-    """`tangleway simulate --json` writes the shape that others read."""
+def test_simulate_command_writes_its_json_result(tmp_path: Path) -> None:
     target = tmp_path / "result.json"
     done = run_here("simulate", "commute", "--seeds", "1..3", "--jobs", "2", "--json", target)
     assert done.returncode == 0, done.stderr
@@ -185,8 +186,8 @@ def test_the_command_writes_its_document(tmp_path: Path) -> None:
     assert document["wall_s"] > 0
 
 
-def test_a_failed_seed_ends_with_six_and_says_how_to_repeat_it(tmp_path: Path) -> None:
-    """What does not hold is named, in the report and in the document, with the command."""
+def test_failed_seed_exits_with_6_and_prints_the_command_to_reproduce_it(tmp_path: Path) -> None:
+    """Report and JSON result name the failed invariant."""
     file = tmp_path / "greedy.toml"
     text = find_scenario("commute").read_text("utf-8").split("[must]")[0]
     file.write_text(text + "\n[must]\ncharge = 999\n", "utf-8")
@@ -200,8 +201,8 @@ def test_a_failed_seed_ends_with_six_and_says_how_to_repeat_it(tmp_path: Path) -
     assert document["failures"][0]["seed"] == 5
 
 
-def test_a_stopped_hunt_goes_on(tmp_path: Path) -> None:
-    """What was played is not played again; a result that is no such thing is replaced."""
+def test_interrupted_multi_seed_run_resumes_from_its_result_file(tmp_path: Path) -> None:
+    """A result file that is damaged or does not match is replaced."""
     hunt = ("simulate", "one_charge", "--seeds", "1..4", "--jobs", "1", "--json")
     whole, target = tmp_path / "whole.json", tmp_path / "seeds.json"
     assert run_here(*hunt, whole).returncode == 0
@@ -222,8 +223,8 @@ def test_a_stopped_hunt_goes_on(tmp_path: Path) -> None:
         assert json.loads(target.read_text("utf-8"))["digests"] == document["digests"]
 
 
-def test_a_hunt_writes_one_document_into_a_pipe(tmp_path: Path) -> None:
-    """Nothing is read from it first, which would wait for ever."""
+def test_multi_seed_run_can_write_its_json_result_into_a_named_pipe(tmp_path: Path) -> None:
+    """The pipe is not read first, which would block forever."""
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
     descriptor = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)
@@ -236,8 +237,7 @@ def test_a_hunt_writes_one_document_into_a_pipe(tmp_path: Path) -> None:
     assert pipe.is_fifo()
 
 
-async def test_a_hunt_that_is_killed_leaves_what_it_has(tmp_path: Path) -> None:
-    """Its result says that it is not done, and which seeds are."""
+async def test_killed_multi_seed_run_leaves_a_partial_result(tmp_path: Path) -> None:
     target = tmp_path / "seeds.json"
     hunt = ("simulate", "one_charge", "--seeds", "1..5000", "--json", str(target))
     with running_command(*hunt):
@@ -247,8 +247,7 @@ async def test_a_hunt_that_is_killed_leaves_what_it_has(tmp_path: Path) -> None:
     assert 0 < len(left["digests"]) < 5000
 
 
-def test_a_worker_ends_with_who_has_started_it() -> None:
-    """Also when that is killed and can say nothing: it does not play on for nobody."""
+def test_worker_exits_when_its_parent_is_killed() -> None:
     starts_one = (
         "from scenarios import find_scenario; from scenarios.simulation import Worker;"
         "worker = Worker(find_scenario('rush_hour')); print(worker._process.pid, flush=True);"
@@ -264,16 +263,14 @@ def test_a_worker_ends_with_who_has_started_it() -> None:
 
 
 @pytest.mark.parametrize("seeds", ["5", "5..", "b..c", "9..1", "1..99999999"])
-def test_wrong_seeds_are_named(seeds: str) -> None:
-    """What is no range of seeds is refused before anything is played."""
+def test_invalid_seed_range_exits_with_2_before_running(seeds: str) -> None:
     done = run_here("simulate", "commute", "--seeds", seeds)
     assert done.returncode == 2
     assert f"--seeds {seeds}" in done.stderr
     assert done.stdout == ""
 
 
-def test_a_trace_tells_a_dialogue_from_both_sides(town: Scenario) -> None:
-    """Each message stands there as sent and as heard, in the order of time, and both ends."""
+def test_trace_shows_both_sides_of_a_negotiation_in_time_order(town: Scenario) -> None:
     reported = simulate(msgspec.structs.replace(town, trouble=TroubleTable()), 1, trace="").told
     starts = [place for place, line in enumerate(reported) if line.startswith("negotiation ")]
     first = reported[starts[0] + 1 : starts[1]]
@@ -285,7 +282,9 @@ def test_a_trace_tells_a_dialogue_from_both_sides(town: Scenario) -> None:
     assert sum("billed" in line for line in first) == 2
 
 
-def test_a_dash_prints_the_document_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_json_dash_prints_only_the_json_to_stdout(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """`--json -` makes no file of that name; what people read goes to standard error."""
     monkeypatch.chdir(tmp_path)
     done = run_here("simulate", "one_charge", "--json", "-")
@@ -295,7 +294,7 @@ def test_a_dash_prints_the_document_alone(tmp_path: Path, monkeypatch: pytest.Mo
     assert not list(tmp_path.iterdir())
 
 
-def test_a_scenario_with_sensors_repeats_its_digest() -> None:
+def test_scenario_with_sensors_is_deterministic() -> None:
     scenario = load_scenario(find_scenario("air_and_bays"))
     first, second = simulate(scenario, 1), simulate(scenario, 1)
     assert first.ok

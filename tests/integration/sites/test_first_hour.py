@@ -42,8 +42,8 @@ def node_of(folder: Path) -> int:
 
 
 @pytest.mark.skipif(not Path("/proc").is_dir(), reason="processes are looked up in /proc")
-async def test_one_command_serves_stations_while_the_node_is_killed(tmp_path: Path) -> None:
-    """It says where they call, answers them, and goes on when the node dies; then it ends."""
+async def test_site_keeps_serving_stations_and_restarts_its_killed_node(tmp_path: Path) -> None:
+    """The node ends with the site."""
     folder = tmp_path / "data"
     with site("--config", str(config(tmp_path)), "--with-ledger", "--data", str(folder)) as process:
         ledger = said(process, "ledger")
@@ -65,7 +65,9 @@ async def test_one_command_serves_stations_while_the_node_is_killed(tmp_path: Pa
         node_of(folder)
 
 
-def test_the_readmes_commands_find_a_site_by_its_settings(tmp_path: Path) -> None:
+def test_status_and_export_commands_find_the_sites_data_from_its_settings_file(
+    tmp_path: Path,
+) -> None:
     """The site has its own ledger in any folder, and its settings name no key of a node."""
     file = config(tmp_path)
     file.write_text(re.sub(r"node_key = .*", "", file.read_text("utf-8")), "utf-8")
@@ -93,7 +95,9 @@ def _other_node(folder: Path, first: int) -> int:
     return 0 if found == first else found
 
 
-async def test_a_site_without_any_node_serves_its_stations(tmp_path: Path) -> None:
+async def test_site_serves_its_stations_while_the_ledger_node_is_unreachable(
+    tmp_path: Path,
+) -> None:
     """It waits for the node as long as it takes, and answers stations meanwhile."""
     file = config(tmp_path)
     write_key(tmp_path / "charger.key", KeyPair.generate())
@@ -102,8 +106,7 @@ async def test_a_site_without_any_node_serves_its_stations(tmp_path: Path) -> No
         assert (await beat(url))[0] == 3
 
 
-def test_a_port_in_use_is_one_sentence(tmp_path: Path) -> None:
-    """Exit code 3, and nothing is left running."""
+def test_port_in_use_exits_with_3_and_a_one_line_explanation(tmp_path: Path) -> None:
     file = config(tmp_path)
     port = int(file.read_text("utf-8").split("ws://127.0.0.1:")[1].split("/")[0])
     with socket.create_server(("127.0.0.1", port)):
@@ -118,8 +121,9 @@ def test_a_port_in_use_is_one_sentence(tmp_path: Path) -> None:
     assert "choose another port" in done.stderr.splitlines()[-1]
 
 
-async def test_a_new_ledger_is_ready_for_a_toll(tmp_path: Path) -> None:
-    """A toll vouches for two earlier records: the gate's first token is the second, once."""
+async def test_new_ledger_funds_the_gate_once_so_the_first_toll_has_two_parent_transactions(
+    tmp_path: Path,
+) -> None:
     with live_node(tmp_path) as node:
         write_key(tmp_path / "treasury.key", node.treasury)
         owner = KeyPair.generate()

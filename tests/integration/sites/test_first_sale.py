@@ -49,7 +49,7 @@ def status(folder: Path) -> dict[str, Any]:
 def test_an_emulated_station_sells_its_first_charge(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The screen says what was earned, and what is wrong once the station is off."""
+    """The status shows the earnings, and an alert once the station is off."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     assert run_command("example", "ocpp16", "--to", str(tmp_path / "site")).returncode == 0
     file, data = tmp_path / "site" / "charger.toml", tmp_path / "data"

@@ -70,7 +70,9 @@ def has_in_memory(process, text):
     return False
 
 
-def test_parts_share_only_code_and_a_restart_is_a_new_program(owner, tmp_path, monkeypatch):
+def test_forked_processes_share_no_secrets_or_files_and_a_killed_one_restarts(
+    owner, tmp_path, monkeypatch
+):
     secret = secrets.token_hex()
     monkeypatch.setenv("PYTHONPATH", ".", prepend=os.pathsep)  # That is not the site's folder.
     (owner.folder / "secrets.py").write_text("PASSWORD = 'not a standard module'")
@@ -107,7 +109,7 @@ def test_parts_share_only_code_and_a_restart_is_a_new_program(owner, tmp_path, m
     ("number", "code"),
     [(signal.SIGTERM, 0), pytest.param(signal.SIGINT, 130, marks=pytest.mark.slow)],
 )
-def test_a_signal_to_server_and_command_stops_the_parts_in_order(owner, number, code):
+def test_signal_to_fork_server_and_command_shuts_all_processes_down_cleanly(owner, number, code):
     parts = start(owner)
     with all_gone([server := server_of(owner), *parts.values()]):
         os.kill(server, number)

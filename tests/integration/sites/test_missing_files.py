@@ -58,7 +58,7 @@ def start(file: Path) -> str:
 @pytest.mark.parametrize(
     "name", ["charger.key", "node.key", "treasury.key", "genesis.bin", "ledger"]
 )
-def test_a_missing_file_is_named_and_not_replaced(site: Path, name: str) -> None:
+def test_missing_key_or_ledger_stops_the_start_and_is_not_recreated(site: Path, name: str) -> None:
     lost = site.parent / "data" / name
     shutil.move(lost, site.parent / "away")
 
@@ -71,14 +71,14 @@ def test_a_missing_file_is_named_and_not_replaced(site: Path, name: str) -> None
     assert start(site) == ""
 
 
-def test_the_treasury_may_be_kept_elsewhere(site: Path) -> None:
+def test_site_starts_without_the_treasury_key_if_a_gone_marker_exists(site: Path) -> None:
     treasury = site.parent / "data/treasury.key"
     treasury.rename(treasury.with_name("treasury.key.gone"))
     assert [start(site), start(site)] == ["", ""]
     assert not treasury.exists()
 
 
-def test_a_marker_allows_one_new_key(site: Path) -> None:
+def test_gone_marker_file_allows_creating_a_new_key_once(site: Path) -> None:
     key = site.parent / "data/charger.key"
     key.rename(key.with_name("charger.key.gone"))
     assert start(site) == ""
@@ -86,12 +86,12 @@ def test_a_marker_allows_one_new_key(site: Path) -> None:
     assert "is missing" in start(site)
 
 
-def test_a_key_entered_in_the_settings_is_not_ignored(site: Path) -> None:
+def test_configured_key_that_differs_from_the_sites_key_is_reported_at_startup(site: Path) -> None:
     write_key(site.parent / "charger.key", KeyPair.generate())
     assert f"tangleway key site {site} --new-key {site.parent}/charger.key" in start(site)
 
 
-def test_the_owners_node_settings_stay(site: Path) -> None:
+def test_owners_edits_of_the_node_settings_survive_a_restart(site: Path) -> None:
     """They stay even if the site's own settings change."""
     node = site.parent / "data/node.toml"
     node.write_text(node.read_text().split("[")[0] + '[prune]\nage_s = "2 h"\n')
@@ -103,13 +103,13 @@ def test_the_owners_node_settings_stay(site: Path) -> None:
     assert (settings.prune.age_s, settings.publish) == (7_200, local_ledger.EVENTS)
 
 
-def test_a_start_without_data_uses_the_last_folder(site: Path) -> None:
+def test_start_without_the_data_option_uses_the_previous_folder(site: Path) -> None:
     assert run_here("charger", site, "--with-ledger").returncode == 0
     assert not (site.parent / "state").exists()
     assert site_folder(site) == site.parent / "data"
 
 
-def test_a_journal_without_its_log_is_missing(tmp_path: Path) -> None:
+def test_journal_copied_without_its_wal_file_counts_as_missing(tmp_path: Path) -> None:
     """A running program has its tables in `journal.db-wal`, which `cp journal.db` leaves behind."""
     journal, copy = tmp_path / "journal.db", tmp_path / "copy.db"
     with closing(sqlite3.connect(journal)) as running:
@@ -123,20 +123,20 @@ def test_a_journal_without_its_log_is_missing(tmp_path: Path) -> None:
         require_journal(copy, although="it had sales")
 
 
-def test_a_node_does_not_replace_its_lost_ledger(tmp_path: Path) -> None:
+def test_node_refuses_to_create_a_new_ledger_if_its_old_one_is_missing(tmp_path: Path) -> None:
     note_place(tmp_path / "data", tmp_path / "node.key")
     with pytest.raises(NoLedgerError, match="although this node has had one: bring it back"):
         check_place(tmp_path / "data", tmp_path / "node.key")
 
 
-def test_no_new_key_is_advised_beside_data(tmp_path: Path) -> None:
+def test_missing_key_error_advises_a_restore_not_a_new_key_if_data_exists(tmp_path: Path) -> None:
     with pytest.raises(KeyFileError, match="bring it back from your backup") as caught:
         read_key(tmp_path / "site.key", needed_by=tmp_path)
     assert "openssl" not in str(caught.value)
 
 
-def test_the_folder_of_an_earlier_release_is_found(site: Path) -> None:
-    """It has no notes. A car park beside it shares its node, and has lost its key."""
+def test_data_folder_of_an_earlier_release_is_found(site: Path) -> None:
+    """It has no marker files. A car park beside it shares its node, and has lost its key."""
     folder, park = site.parent / "data", site.with_name("park.toml")
     for file in (folder / "started.toml", site.with_name("charger.toml.data")):
         file.unlink()
@@ -146,14 +146,14 @@ def test_the_folder_of_an_earlier_release_is_found(site: Path) -> None:
     assert (site_folder(site), site_folder(park)) == (folder, None)
 
 
-def test_an_upgraded_site_starts_without_the_treasury(site: Path) -> None:
+def test_upgraded_site_starts_without_the_treasury_key(site: Path) -> None:
     for name in ("treasury.key", "started.toml"):
         (site.parent / "data" / name).unlink()
     assert [start(site), start(site)] == ["", ""]
     assert not (site.parent / "data/treasury.key").exists()
 
 
-def test_a_first_start_accepts_the_journal_of_a_shared_ledger(site: Path) -> None:
+def test_first_start_with_an_own_ledger_accepts_an_existing_journal(site: Path) -> None:
     folder = site.parent / "data"
     (folder / "journal.db").rename(site.parent / "kept.db")
     shutil.rmtree(folder)
@@ -162,7 +162,7 @@ def test_a_first_start_accepts_the_journal_of_a_shared_ledger(site: Path) -> Non
     assert start(site) == ""
 
 
-def test_another_kind_of_seller_gets_its_first_key(site: Path) -> None:
+def test_charger_can_start_for_the_first_time_in_a_car_parks_data_folder(site: Path) -> None:
     folder = site.parent / "data"
     (folder / "started.toml").unlink()
     (folder / "charger.key").rename(folder / "car_park.key")

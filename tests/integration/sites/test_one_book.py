@@ -97,7 +97,7 @@ def after_the_recording(released):
     return dt.datetime.fromisoformat(released["sales"][-1]["ended"] + "Z") + dt.timedelta(minutes=9)
 
 
-def test_a_released_site_keeps_both_receipts_no_1_and_goes_on_with_one_series(
+def test_upgraded_site_keeps_old_receipt_numbers_and_continues_in_one_series(
     owner, released, set_clock
 ):
     def check_unchanged():
@@ -126,7 +126,7 @@ def test_a_released_site_keeps_both_receipts_no_1_and_goes_on_with_one_series(
 
 
 @pytest.mark.slow
-def test_a_lost_book_stops_the_start_and_a_rebuilt_one_replaces_no_backup(
+def test_missing_receipt_database_stops_the_start_and_its_rebuild_overwrites_no_backup(
     owner, released, set_clock
 ):
     set_clock(after_the_recording(released))
@@ -159,7 +159,7 @@ def test_a_lost_book_stops_the_start_and_a_rebuilt_one_replaces_no_backup(
 
 @pytest.mark.usefixtures("released")
 @pytest.mark.parametrize("name", slow_after(1, ["data", "data/kiosk"]))
-def test_a_lost_folder_stops_the_start_and_stays_in_the_backup(owner, name):
+def test_missing_data_folder_stops_the_start_and_is_restorable_from_the_backup(owner, name):
     sales = owner.sales()
     owner.do("backup -o ../backup")
 
@@ -175,7 +175,7 @@ def test_a_lost_folder_stops_the_start_and_stays_in_the_backup(owner, name):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("released")
-def test_a_site_begins_anew_on_purpose_with_a_new_series(owner):
+def test_deliberately_reset_site_starts_a_new_receipt_series(owner):
     shutil.rmtree(owner.folder / "data")
     (owner.folder / "data.gone").touch()
 
@@ -303,7 +303,7 @@ def kill_all(owner):
 
 
 @pytest.mark.timeout(900)
-def test_documents_and_bills_agree_after_refunds_a_crash_a_new_rate_and_a_restore(
+def test_receipts_and_bills_agree_after_refunds_a_crash_a_vat_change_and_a_restore(
     owner, tmp_path, set_clock
 ):
     chance, customers = random.Random(1), Customers(owner)

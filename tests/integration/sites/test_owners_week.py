@@ -175,7 +175,7 @@ def uptime_and_failed_starts(site):
 
 
 @pytest.mark.timeout(900)
-def test_staff_get_through_an_ordinary_week(tmp_path):
+def test_routine_staff_tasks_work_through_the_command_line(tmp_path):
     with (
         alert_phone() as (address, notifications),
         staffed_site(tmp_path / "mill", notify=address) as site,

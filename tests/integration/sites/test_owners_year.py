@@ -232,7 +232,9 @@ def play_the_year(folder: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_year_ends_with_equal_books(tmp_path: Path) -> None:
+def test_accounts_reconcile_after_a_year_with_upgrade_restores_and_stolen_keys(
+    tmp_path: Path,
+) -> None:
     released_sources(RELEASE, tmp_path / "sources")
 
     (tmp_path / "disk").mkdir()

@@ -43,7 +43,7 @@ class LaggingMeter:
         wait_for(shows, f"a car with {amperes} A")
 
 
-def test_a_car_follows_the_building_without_a_pause(tmp_path, server):
+def test_charging_power_follows_a_lagging_building_meter_without_pausing(tmp_path, server):
     with owner_in(tmp_path) as owner:
         owner.create()
         options = f'broker = "{server.url}", topic = "house/meter"'

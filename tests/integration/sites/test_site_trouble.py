@@ -102,7 +102,7 @@ def a_reboot_after_quiet_days(owner, machine):
     until_notified(owner, "Ended: date")
 
 
-def test_trouble_of_the_machine_reaches_the_phone(owner, machine, tmp_path):
+def test_full_disk_crash_loop_and_reboot_send_notifications(owner, machine, tmp_path):
     owner.start(env=machine)
 
     the_disk_fills_up(owner, tmp_path / "free_mb")
@@ -110,7 +110,7 @@ def test_trouble_of_the_machine_reaches_the_phone(owner, machine, tmp_path):
     a_reboot_after_quiet_days(owner, machine)
 
 
-def test_a_lost_address_is_named_and_posted_once(owner, machine):
+def test_unavailable_listen_address_stops_the_site_and_is_notified_once(owner, machine):
     owner.edit("^emulated = .*", "")
     owner.edit("ws://127.0.0.1", "ws://127.0.0.2")
 
@@ -158,7 +158,7 @@ def station_at(url):
     thread.join()
 
 
-def test_commands_follow_what_the_station_says(owner):
+def test_staff_commands_use_the_stations_connector_ids_and_report_its_rejections(owner):
     owner.edit("^emulated = .*", "")
     owner.edit("ocpp16", "ocpp201")
     owner.start()

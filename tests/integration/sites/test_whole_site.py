@@ -53,8 +53,8 @@ def process_ids(owner):
     return {name: int(number) for name, number in found}
 
 
-def test_the_first_page_leads_to_a_receipt_with_vat(owner, tmp_path):
-    """All its commands run as they stand."""
+def test_commands_of_the_first_site_guide_lead_to_a_receipt_with_vat(owner, tmp_path):
+    """They run exactly as written."""
 
     def follow(heading):
         return [typed(each, owner.folder) for each in page_commands("start/first-site.md", heading)]
@@ -88,7 +88,7 @@ def test_the_first_page_leads_to_a_receipt_with_vat(owner, tmp_path):
     assert "site run harbour" in typed(real_site, owner.folder)
 
 
-def test_a_growing_site_keeps_its_sales_and_a_running_charge_its_price(owner):
+def test_reconfigured_site_keeps_its_sales_and_a_running_charge_keeps_its_price(owner):
     owner.create()
     owner.start()
     owner.begin_long_charge("1")
@@ -132,7 +132,7 @@ def test_a_growing_site_keeps_its_sales_and_a_running_charge_its_price(owner):
     assert len(owner.sales()) == 5
 
 
-def test_the_site_sells_again_after_each_part_was_killed(owner):
+def test_site_sells_again_after_each_of_its_processes_was_killed(owner):
     owner.create()
     owner.edit(r"^# (\[car_park]|bays|pricing\.)", r"\1")
     owner.start()
@@ -177,7 +177,7 @@ def test_a_backup_brings_back_the_whole_site(owner, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_site_takes_its_sales_and_cards_to_a_networks_ledger(owner, tmp_path):
+def test_site_keeps_its_sales_and_prepaid_cards_after_joining_a_network(owner, tmp_path):
     owner.create()
     owner.start()
     owner.charge()
@@ -217,7 +217,7 @@ def test_a_site_takes_its_sales_and_cards_to_a_networks_ledger(owner, tmp_path):
             node.terminate()
 
 
-def test_a_released_site_runs_unchanged_and_after_the_move(owner, tmp_path):
+def test_site_of_an_earlier_release_works_before_and_after_migrating_to_site_run(owner, tmp_path):
     """Its kiosk is not in `customers.txt`, as after an upgrade from an early release."""
     start = "tangleway charger charger.toml --with-ledger --data store"
     with new_shop(owner.folder) as shop:
@@ -269,8 +269,8 @@ def test_a_released_site_runs_unchanged_and_after_the_move(owner, tmp_path):
     assert not (owner.folder / "data").exists()
 
 
-def test_the_units_command_starts_a_site():
-    """Root's test becomes the user nobody if it can, to whom pytest's own folders are closed."""
+def test_systemd_units_command_starts_a_site():
+    """As root, the test runs as the user nobody, who cannot read pytest's own folders."""
     unit = (ROOT / "deployment" / "tangleway-site@.service").read_text()
     user = {"user": "nobody", "group": "nogroup", "extra_groups": []} if not os.geteuid() else {}
     try:
@@ -294,7 +294,7 @@ def test_the_units_command_starts_a_site():
 
 
 @pytest.mark.slow
-def test_a_site_that_leaves_with_ledger_keeps_its_journal(owner):
+def test_site_keeps_its_journal_when_it_stops_using_the_with_ledger_option(owner):
     with new_shop(owner.folder) as shop:
         shop.start(START_SITE)
         shop.stop()

@@ -20,8 +20,9 @@ from tests.support.processes.servers import PATIENCE_S, live_node
 from vehicle_agent import VehicleSettings
 
 
-async def test_all_tokens_become_money(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """What the car had before it bought tokens is on its account again."""
+async def test_cash_in_returns_all_e_cash_to_the_cars_account(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     with live_node(tmp_path / "node") as node, (tmp_path / "errors").open("w") as errors:
         async with embedded_broker() as broker:
             till = settings(tmp_path, "till", 'value = "0.05"\n', node=node, broker=broker)

@@ -11,8 +11,8 @@ from tangleway.extras.till.messages import TEXT
 from tests.support.processes.foreign_station import FOLDER, foreign_package
 
 
-def test_a_stranger_knows_our_tokens_and_we_know_his() -> None:
-    """It verifies one of ours, and the till signs one of its own."""
+def test_blind_signatures_interoperate_with_an_independent_rfc_9474_library() -> None:
+    """It verifies one of our tokens, and the till signs one of its own."""
     secret = SecretKey.derive(b"a till")
     draft = Draft.derive(secret.public, b"a secret", text=TEXT)
     ours = {

@@ -10,8 +10,7 @@ CRASHES = TroubleTable(over_s=2_400, agent_crashes=30, node_crashes=2, cuts=4, s
 """Every agent dies twice in the scenario's forty minutes, the till included."""
 
 
-def test_no_crash_loses_a_token() -> None:
-    """All money is where the books say, whoever died in the middle of what."""
+def test_crashes_during_e_cash_trips_lose_no_money() -> None:
     scenario = msgspec.structs.replace(
         load_scenario(find_scenario("quiet_streets")),
         trouble=CRASHES,
@@ -22,8 +21,7 @@ def test_no_crash_loses_a_token() -> None:
     assert outcome.ok, [each for each in outcome.findings if not each.ok]
 
 
-def test_an_observer_of_everything_can_only_guess() -> None:
-    """He finds all trips that cars have paid themselves, and over a till what chance gives."""
+def test_global_observer_links_direct_trips_but_e_cash_trips_only_near_chance_level() -> None:
     direct, till = simulate(load_scenario(find_scenario("quiet_streets")), 3).linked
     assert (direct.trips, direct.linked) == (6, 6)
     assert till.has_broker

@@ -7,8 +7,8 @@ from scenarios.schema.loading import INCLUDED_SCENARIOS
 from tests.support.processes.running_command import run_command
 
 
-def test_a_scenario_on_fresh_accounts(tmp_path: Path) -> None:
-    """The charger sees a stranger, all money is back at the end, and everybody's books agree."""
+def test_car_paying_from_a_fresh_account_settles_with_a_valid_receipt(tmp_path: Path) -> None:
+    """The charger sees an unknown account, and all invariants hold."""
     reported = (INCLUDED_SCENARIOS / "one_charge.toml").read_text("utf-8")
     scenario, target = tmp_path / "fresh.toml", tmp_path / "result.json"
     scenario.write_text(

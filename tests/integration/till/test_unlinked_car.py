@@ -17,8 +17,10 @@ from tests.support.processes.servers import NETWORK, live_node
 from vehicle_agent import VehicleSettings
 
 
-async def test_it_leaves_no_trace(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its chance is its own, the broker hears nothing, and no connection asks for both accounts."""
+async def test_e_cash_car_reveals_its_identity_to_neither_broker_nor_node(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its randomness is its own, it publishes nothing, and no connection asks for both accounts."""
     asked = defaultdict(set)
     account, last_history = LedgerClient.account, LedgerClient.last_history
 
@@ -55,7 +57,9 @@ async def test_it_leaves_no_trace(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         assert (client._key_pair is None) == bool(keys & trips)
 
 
-async def test_a_card_has_no_till_and_so_connects_with_its_key(tmp_path: Path) -> None:
+async def test_card_buyer_without_e_cash_connects_to_the_node_with_its_own_key(
+    tmp_path: Path,
+) -> None:
     with live_node(tmp_path / "node") as node:
         async with embedded_broker() as broker:
             card = card_of(await Bank.open(node), broker, tmp_path)

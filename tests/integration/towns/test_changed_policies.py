@@ -62,7 +62,7 @@ def verdict(receipt: str, policy: str) -> int:
     return run_command(["receipt", "verify", receipt, "--policy", policy])
 
 
-def test_old_receipts_survive_a_new_key_and_another_validator(
+def test_old_receipts_stay_valid_after_a_new_node_key_and_an_added_validator(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Each step is one command; the change counts once the validators have signed it."""
@@ -95,10 +95,9 @@ def test_old_receipts_survive_a_new_key_and_another_validator(
     assert "the policy was changed after the first 2 transactions" in capsys.readouterr().out
 
 
-def test_a_sites_own_ledger_becomes_a_shared_one(
+def test_sites_own_ledger_can_add_a_validator_and_issue_valid_receipts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """What it has sold stays, and from then on somebody else judges it as well."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("TANGLEWAY_ENGINE", "sodium")
     with site("--config", str(config(tmp_path)), "--with-ledger", "--data", "data") as process:

@@ -111,7 +111,7 @@ def own_state(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
 
-def test_from_the_price_to_the_months_table(tmp_path):
+def test_euro_amounts_agree_across_prices_receipts_exports_and_monthly_totals(tmp_path):
     site = Site.written(tmp_path, price="0.49 EUR", more='currency = "EUR"\n')
     records, anna, member = (tmp_path / name for name in ("records.toml", "anna.toml", "ben.toml"))
     records.write_text(RECORDS, "utf-8")
@@ -171,7 +171,7 @@ def test_from_the_price_to_the_months_table(tmp_path):
     assert Decimal(month["EUR"]) + Decimal(rounding["EUR"]) == Decimal(balance)
 
 
-def test_an_existing_network_gets_a_currency(tmp_path):
+def test_existing_network_can_be_given_a_currency_once(tmp_path):
     """Its old cards learn the currency from the node."""
     site, card = Site.written(tmp_path, price="0.49"), tmp_path / "card.toml"
     with ExitStack() as stack:
@@ -189,14 +189,14 @@ def test_an_existing_network_gets_a_currency(tmp_path):
     assert "EUR" in table("--data", site.data / "journal.db")[0]
 
 
-def test_a_new_network_names_its_currency_to_node_and_agents(tmp_path):
+def test_new_network_writes_its_currency_into_node_and_agent_settings(tmp_path):
     shown("ledger", "new", "street", "--currency", "EUR", "--folder", tmp_path / "street")
     for name in ("agents.toml", "node/node.toml"):
         assert 'currency = "EUR"' in (tmp_path / "street" / name).read_text()
     assert "like EUR" in shown("ledger", "new", "x", "--currency", "Euro", code=2)
 
 
-def test_a_scenario_in_euros(tmp_path):
+def test_report_of_a_scenario_priced_in_euros_shows_euros(tmp_path):
     text = scenarios.find_scenario("demo").read_text("utf-8")
     scenario, page = tmp_path / "euros.toml", tmp_path / "page.html"
     text = re.sub(r'price = "([\d.]+)"', r'price = "\1 EUR"', text)

@@ -108,7 +108,7 @@ def serve_own_customers(mill):
     wait_for(lambda: len(mill.sales()) > count, "the member's sale")
 
 
-def test_it_needs_neither_credit_nor_the_town_and_has_one_book(town, mill):
+def test_joined_site_sells_on_both_ledgers_with_one_receipt_series_and_works_offline(town, mill):
     join(town)
     mill.start()
     sell_and_refund_on_both_ledgers(town, mill)
@@ -133,7 +133,9 @@ def test_it_needs_neither_credit_nor_the_town_and_has_one_book(town, mill):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("stopped", ["node", "broker"])
-def test_it_starts_and_sells_without_one_half_of_the_town(town, mill, server_program, stopped):
+def test_joined_site_starts_and_sells_while_the_towns_node_or_broker_is_down(
+    town, mill, server_program, stopped
+):
     with MosquittoServer(server_program("mosquitto")) as broker, ExitStack() as repair:
         join(town, options=f"--broker {broker.url}")
         mill.start()
@@ -153,7 +155,7 @@ def test_it_starts_and_sells_without_one_half_of_the_town(town, mill, server_pro
 
 
 @pytest.mark.slow
-def test_both_ledgers_survive_a_new_key_a_restore_and_a_takeover(town, mill):
+def test_site_sells_on_both_ledgers_after_key_rotation_restore_and_node_takeover(town, mill):
     join(town, "city")
     mill.start()
     earlier = [sell_to_a_visitor(mill), sell_to_anna(town, mill)]
@@ -178,7 +180,7 @@ def test_both_ledgers_survive_a_new_key_a_restore_and_a_takeover(town, mill):
 
 
 @pytest.mark.slow
-def test_both_ledgers_survive_a_corrected_clock(town, mill, tmp_path):
+def test_site_sells_on_both_ledgers_after_its_clock_is_corrected(town, mill, tmp_path):
     (tmp_path / "clock").mkdir()
     (tmp_path / "clock/sitecustomize.py").write_text(SLOW_CLOCK)
     join(town)
@@ -193,7 +195,7 @@ def test_both_ledgers_survive_a_corrected_clock(town, mill, tmp_path):
 
 
 @pytest.mark.slow
-def test_a_charger_with_its_own_key_file_keeps_its_files(town, mill):
+def test_joined_site_with_its_own_key_file_creates_no_second_key_or_journal(town, mill):
     join(town)
     mill.do("key new mill.key")
     mill.edit(r'^name = "mill".*', 'name = "mill"\nkey_file = "mill.key"')
@@ -206,7 +208,9 @@ def test_a_charger_with_its_own_key_file_keeps_its_files(town, mill):
 
 
 @pytest.mark.slow
-def test_a_released_kiosk_moves_with_its_credit_and_its_refunds(town, mill, tmp_path):
+def test_kiosk_of_an_earlier_release_keeps_its_credit_and_refunds_after_the_upgrade(
+    town, mill, tmp_path
+):
     released = released_sources("7744058d", tmp_path / "sources")
     mill.edit(r"^site_voltage_v .*\n", "")  # That release does not know the key.
     join(town)

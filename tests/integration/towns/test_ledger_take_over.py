@@ -100,7 +100,7 @@ async def pay_finally(client, count=1):
     return payment
 
 
-async def test_a_takeover_from_a_pruned_copy_needs_the_longest_log_and_one_successor(operators):
+async def test_takeover_needs_the_longest_log_and_validators_sign_only_one_successor(operators):
     await operators.found("city", "energy", "toll")
     follower = NetworkFollower(Path("street/policy.toml"))
     async with new_client() as client, follower.leading(client):
@@ -159,7 +159,7 @@ async def test_a_payment_that_only_the_old_node_has_becomes_final_at_the_new_one
         assert (await client.transaction(payment.id)).position == payment.position
 
 
-async def test_after_a_restore_the_payments_of_all_remaining_devices_return(operators):
+async def test_connected_clients_resubmit_payments_lost_in_a_node_restore(operators):
     await operators.found("city")
     keys = [KeyPair.generate() for _ in range(5)]
     async with AsyncExitStack() as stack:

@@ -93,7 +93,7 @@ def found_the_town(town):
 
 
 @pytest.mark.slow
-def test_all_devices_follow_two_takeovers(town):
+def test_cars_and_sellers_keep_working_after_two_node_takeovers(town):
     found_the_town(town)
     town.stop("harbour")
     a_validator_joins(town)
@@ -117,7 +117,7 @@ def test_all_devices_follow_two_takeovers(town):
     assert town.facts("status mill/invitation.toml")["ledger"]["ordered_by"] == "energy"
 
 
-def test_a_car_pays_three_owners_who_each_see_their_own_business(town):
+def test_car_pays_three_sellers_and_each_owners_status_shows_only_their_own(town):
     found_the_town(town)
     street = town.facts("status street")
     assert street["ledger"]["ordered_by"] == "founder"

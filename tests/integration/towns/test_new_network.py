@@ -17,7 +17,9 @@ from tests.support.processes.servers import two_ports
 PROGRAM = (sys.executable, "-m", "tangleway")
 
 
-def test_from_nothing_to_a_final_payment(tmp_path, capsys, monkeypatch):
+def test_newly_created_network_starts_from_its_files_and_processes_payments(
+    tmp_path, capsys, monkeypatch
+):
     """Node and validators start from the files alone; an agent's first tokens become final."""
     monkeypatch.chdir(tmp_path)
     port = two_ports()
@@ -63,7 +65,9 @@ def test_from_nothing_to_a_final_payment(tmp_path, capsys, monkeypatch):
         (["there"], "there exists: name another folder"),
     ],
 )
-def test_what_can_be_no_network(arguments, reason, tmp_path, capsys, monkeypatch):
+def test_ledger_new_refuses_invalid_names_quorums_and_existing_folders(
+    arguments, reason, tmp_path, capsys, monkeypatch
+):
     """One sentence says why, and nothing is left behind."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "there").mkdir()
@@ -72,8 +76,7 @@ def test_what_can_be_no_network(arguments, reason, tmp_path, capsys, monkeypatch
     assert [each.name for each in tmp_path.iterdir()] == ["there"]
 
 
-def test_a_key_file_names_no_network(tmp_path, capsys):
-    """Who pays from a key says for which network."""
+def test_paying_from_a_key_file_requires_the_network_option(tmp_path, capsys):
     where = ["--node", "tcp://127.0.0.1:1", "--node-key", "00" * 32, "--key-file", "any.key"]
     assert run_command(["wallet", "send", "street1", "1", *where]) == 2
     assert "a key file names no network: add --network" in capsys.readouterr().err

@@ -28,7 +28,7 @@ wal_keep_size = 1GB
 """
 
 
-def test_a_former_primary_is_rewound_on_a_copy(server_program):
+def test_former_primary_is_rewound_on_a_copy_of_its_data_folder(server_program):
     """PostgreSQL refuses root, so `play` runs in a process of another user."""
     programs = server_program("postgres").resolve().parent
     with tempfile.TemporaryDirectory() as name:
@@ -120,7 +120,7 @@ def play(town, programs):
 
 
 @pytest.mark.parametrize("left", [("", ".next"), (".old", ".next"), (".old", "")])
-def test_an_exchange_that_a_power_cut_has_interrupted_is_finished(tmp_path, left):
+def test_database_folder_swap_interrupted_by_a_power_cut_is_completed(tmp_path, left):
     for ending, content in zip(left, ("old", "new"), strict=True):
         (tmp_path / f"postgresql{ending}" / content).mkdir(parents=True)
     replica_copy.ReplicaCopy(tmp_path, None, programs=Path()).tidy()

@@ -33,7 +33,7 @@ def alerts_of(folder):
     return "\n".join(f"{each['subject']}: {each['text']}" for each in alerts)
 
 
-def test_a_gate_that_cars_cannot_reach_and_that_then_dies(town):
+def test_unreachable_and_then_dead_gate_raises_alerts_that_end_when_it_is_removed(town):
     with alert_phone() as (address, notifications), socket.socket() as closed:
 
         def until_notified(start):

@@ -87,7 +87,7 @@ def start_gate(start, town="street"):
     return gate
 
 
-async def test_the_town_pays_again_after_the_primarys_machine_is_killed(
+async def test_payments_resume_after_the_database_primarys_machine_is_killed(
     machines, start, server_program
 ):
     for program in ("etcd", "patroni", "postgres"):
@@ -163,7 +163,7 @@ async def restore_town(machines, number, backup, *, store=""):
 
 
 @pytest.mark.slow
-async def test_a_paused_primary_that_wakes_after_its_successors_loss_erases_nothing(
+async def test_outdated_primary_waking_after_its_successor_died_erases_no_payment(
     machines, server_program
 ):
     for program in ("etcd", "patroni", "postgres"):
@@ -244,7 +244,7 @@ async def test_a_leader_whose_promotion_fails_is_replaced(machines, server_progr
 
 
 @pytest.mark.slow
-async def test_a_converted_town_serves_old_cards_after_a_node_has_frozen(
+async def test_network_converted_to_three_machines_serves_old_cards_after_a_node_freezes(
     machines, start, postgres_server
 ):
     await do(
@@ -305,7 +305,9 @@ async def freeze_serving_node(machines):
 
 
 @pytest.mark.slow
-async def test_what_one_machine_is_told_survives_its_loss(machines, start, postgres_server):
+async def test_settings_changed_on_one_machine_survive_the_loss_of_that_machine(
+    machines, start, postgres_server
+):
     await do(f"ledger new street {machines.options} --store", store_of(postgres_server))
     machines.start(1)
     await until(lambda: machines.brokers() == [1])
@@ -348,7 +350,7 @@ async def test_what_one_machine_is_told_survives_its_loss(machines, start, postg
     await do("ledger verify single")
 
 
-async def test_a_machine_on_another_operators_database_is_restored_as_printed(
+async def test_printed_restore_steps_work_for_a_machine_with_an_external_database(
     machines, postgres_server
 ):
     await do(f"ledger new street {machines.options} --store", store_of(postgres_server))

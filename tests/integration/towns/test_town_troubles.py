@@ -13,7 +13,7 @@ from tests.support.project import ROOT
 @pytest.mark.slow  # Each seed takes three minutes of real time, so only `make search` plays them.
 @pytest.mark.seeds(0)
 @pytest.mark.timeout(1_200)
-def test_random_troubles_of_three_machines_lose_nothing(seed, server_program):
+def test_random_failures_of_three_machines_lose_no_payment(seed, server_program):
     for program in ("etcd", "patroni", "postgres", "mosquitto"):
         server_program(program)
     if not wired_machines.is_possible():
@@ -32,6 +32,6 @@ def test_random_troubles_of_three_machines_lose_nothing(seed, server_program):
         ((0, 1, 2, 2), ["payment 2 is doubled"]),
     ],
 )
-def test_the_judge_notices_a_planted_fault(numbers, found):
+def test_log_checker_detects_lost_moved_and_duplicated_payments(numbers, found):
     log = b"".join(payee(each).ljust(RECORD_BYTES, b"\0") for each in numbers)
     assert faults({0: 0, 1: 1}, 3, log) == found

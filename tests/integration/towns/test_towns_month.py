@@ -100,7 +100,7 @@ def take_over_while_the_old_node_answers(month, monkeypatch):
 
 
 @pytest.mark.slow
-def test_the_statement_agrees_with_the_sellers_and_the_supply(town, monkeypatch):
+def test_treasury_statement_agrees_with_seller_exports_and_the_token_supply(town, monkeypatch):
     town.found("city")
     town.type(GATE)
     town.type(CAR_PARK)
@@ -152,7 +152,7 @@ def test_the_statement_agrees_with_the_sellers_and_the_supply(town, monkeypatch)
 
 
 @pytest.mark.slow
-def test_members_take_a_new_password_and_others_lose_the_broker(town):
+def test_after_a_broker_password_change_sellers_follow_and_cards_need_renewal(town):
     town.found()
     town.type(GATE)
     town.type("ledger card street 5 -o anna.toml --name Anna")

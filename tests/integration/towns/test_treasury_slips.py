@@ -33,7 +33,7 @@ class Terminal(io.StringIO):
         return True
 
 
-def test_slips_issue_nothing_and_each_top_up_is_listed(town, monkeypatch):
+def test_large_top_ups_need_confirmation_and_each_top_up_is_listed(town, monkeypatch):
     town.type("ledger card street 20 -o ben.toml --name Ben")
     refused = attempt("ledger credit street Ben all")
     assert (refused.returncode, "whole treasury" in refused.stderr) == (2, True)
@@ -56,7 +56,7 @@ def test_slips_issue_nothing_and_each_top_up_is_listed(town, monkeypatch):
     assert re.search(f"Ben .* {reference}", town.type("ledger statement street --top-ups"))
 
 
-def test_credit_for_a_name_never_goes_to_a_replaced_key(town):
+def test_top_up_by_account_name_never_goes_to_a_replaced_key(town):
     def address(gate):
         return town.facts(f"wallet address --key-file {gate}/toll.key --network street")["address"]
 
