@@ -9,7 +9,7 @@ EXCEPTIONS = {
         "test_year_of_sales_takes_under_10_kb_each_and_startup_reads_few_rows",
         "test_standby_takes_over_within_five_seconds",
         "test_payments_become_final_during_a_flood",
-        "test_rate_and_memory_stay_flat",
+        "test_throughput_and_memory_stay_flat_up_to_three_million_transactions",
         "test_reading_the_sales_history_takes_time_linear_in_the_number_of_sales_returned",
         "test_node_memory_stops_growing_after_five_minutes_of_a_flood",
         "test_fast_validators_match_the_reference_rules_over_many_more_examples",
@@ -23,9 +23,9 @@ EXCEPTIONS = {
     ),
     "They install the project or compile its engines once more": (
         "test_scenario_runs_without_numba_installed",
-        "test_all_verdicts_with_every_index_checked",
-        "test_an_index_outside_is_noticed",
-        "test_no_layout_differs_from_libsodium",
+        "test_simd_verifier_tests_pass_with_bounds_checks_enabled",
+        "test_bounds_check_raises_on_an_out_of_range_index",
+        "test_verifier_matches_libsodium_on_other_cpu_instruction_sets",
     ),
     "They play a scenario in real time that every check simulates": (
         "test_air_and_bays_scenario_sells_sensor_data_and_keeps_its_invariants",

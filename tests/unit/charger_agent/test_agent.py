@@ -15,8 +15,7 @@ from tests.support.town.town import Town, key_of
 pytestmark = pytest.mark.heavy
 
 
-async def test_is_found_sells_and_winds_up(town: Town) -> None:
-    """Told to stop in the middle of a charge, it ends the delivery, gets its money, and goes."""
+async def test_charger_is_discovered_sells_and_settles_its_session_on_shutdown(town: Town) -> None:
     async with (
         town.playing(limit_s=30),
         shopper(town) as anna,
@@ -39,8 +38,7 @@ async def test_is_found_sells_and_winds_up(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
-async def test_calls_that_come_while_it_closes_are_not_answered(town: Town) -> None:
-    """Nobody is promised anything by a site that goes."""
+async def test_requests_during_shutdown_get_no_offer(town: Town) -> None:
     async with town.playing(), shopper(town) as anna, town.runtime(charger(), "charger") as runtime:
         serving = asyncio.create_task(ChargerAgent(charger(), runtime).run())
         adverts = await anna.runtime.discovery.find("charger", within_s=5)
@@ -65,7 +63,7 @@ class Schedule:
         """Say nothing."""
 
 
-async def test_the_operators_schedule_goes_by_the_ledgers_time(town: Town) -> None:
+async def test_grid_operators_schedule_uses_ledger_time_not_the_local_clock(town: Town) -> None:
     """A site whose clock is an hour ahead would else draw too much for an hour."""
     settings = charger(operator=OperatorSettings(driver=f"{__name__}:Schedule"))
     async with town.playing(), town.runtime(settings, "charger") as runtime:
@@ -75,7 +73,7 @@ async def test_the_operators_schedule_goes_by_the_ledgers_time(town: Town) -> No
 
 
 async def test_a_port_in_use_is_an_error(town: Town) -> None:
-    """The agent ends with it, and has not made itself known."""
+    """The agent exits without having published an advert."""
     settings = charger(listen="tcp://127.0.0.1:41234")
     async with (
         MemoryTransport(town.network) as other,

@@ -56,8 +56,8 @@ def verdicts(found: OutletCheckup) -> dict[str, CheckVerdict]:
     return {check.name: check.verdict for check in found.checks}
 
 
-async def test_a_good_one_passes_and_is_measured() -> None:
-    """It obeys a limit, lets it die, and is off again afterwards."""
+async def test_working_charger_passes_and_its_limit_expiry_is_measured() -> None:
+    """It obeys a limit, lets it expire, and is off again afterwards."""
     driver = load_driver("simulated")(setup())
     found = await look_over(driver)
     assert verdicts(found) == {
@@ -77,7 +77,9 @@ async def test_a_good_one_passes_and_is_measured() -> None:
     assert not (await driver.status()).enabled
 
 
-async def test_a_meter_that_stands_still_fails(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_meter_that_counts_nothing_under_load_fails_the_check(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Power flows and nothing is counted: nobody would pay."""
     monkeypatch.setattr("charger_agent.commissioning.WATCH_S", 0.05)
     found = await look_over(Stuck(setup()))
@@ -86,8 +88,7 @@ async def test_a_meter_that_stands_still_fails(monkeypatch: pytest.MonkeyPatch) 
     assert "counts nothing" in meter.text
 
 
-async def test_without_a_car_no_limit_is_measured() -> None:
-    """Nothing can flow, and it says what to do."""
+async def test_limit_check_is_skipped_without_a_car() -> None:
     found = await look_over(load_driver("simulated")(setup()), with_car=False)
     [limit] = [check for check in found.checks if check.name == "limit"]
     assert (limit.verdict, limit.text) == (
@@ -136,29 +137,28 @@ class Calling(SimulatedCharger):
         raise DriverSilentError("it has not called: see to its network")
 
 
-async def test_one_that_does_not_call_is_away() -> None:
+async def test_charger_that_never_connects_is_reported_unreachable() -> None:
     """It is waited for; then the driver is closed again."""
     found = await look_over(Calling(setup()), with_car=False)
     assert verdicts(found) == {"reach": CheckVerdict.AWAY}
 
 
-async def test_one_that_is_away_is_away() -> None:
-    """Nothing else is tried, and nothing has failed."""
+async def test_offline_charger_is_reported_unreachable_not_failed() -> None:
+    """No other check is run."""
     found = await look_over(Offline(setup()), with_car=False)
     assert verdicts(found) == {"reach": CheckVerdict.AWAY}
     assert found.is_away
     assert not found.has_failed
 
 
-async def test_one_that_does_not_obey_fails() -> None:
-    """The power stays, and that is said of both checks."""
+async def test_charger_that_ignores_limits_fails_both_limit_checks() -> None:
     found = await look_over(Stubborn(setup()))
     assert verdicts(found)["limit"] is CheckVerdict.FAILED
     assert verdicts(found)["limit_dies"] is CheckVerdict.FAILED
     assert found.has_failed
 
 
-async def test_what_a_device_tells_is_judged_and_shown() -> None:
+async def test_device_clock_reconnect_and_fallback_are_checked_and_reported() -> None:
     """A clock in 1970 fails, a fallback is quoted, a reconnect is measured."""
     found = await look_over(Talkative(setup()), with_car=False)
     assert verdicts(found)["clock"] is CheckVerdict.FAILED
@@ -176,8 +176,8 @@ class Obedient(SimulatedCharger):
     fail_safe = FailSafe(dies_by=LimitExpiry.AGENT, then="goes on", after_power_cut="is off")
 
 
-async def test_a_limit_that_the_agent_ends_is_marked_as_its_doing() -> None:
-    """What was measured holds only while the agent lives: a warning, not `ok`."""
+async def test_limit_that_only_the_agent_can_end_gets_a_warning() -> None:
+    """What was measured holds only while the agent runs."""
     found = await look_over(Obedient(setup()))
     checks = {check.name: check for check in found.checks}
     assert checks["limit_dies"].verdict is CheckVerdict.WARNING
@@ -189,8 +189,8 @@ async def test_a_limit_that_the_agent_ends_is_marked_as_its_doing() -> None:
     assert not found.has_failed
 
 
-async def test_a_wrong_connection_is_found() -> None:
-    """Before any outlet is looked at: whoever mistypes the grid operator learns it here."""
+async def test_invalid_grid_operator_driver_options_raise_an_error() -> None:
+    """This is checked before any outlet."""
     operator = OperatorSettings(driver="shelly", options={"prefixx": "box"})
     with pytest.raises(UnknownDriverError, match="its options are wrong"):
         await check_up(charger(operator=operator), SystemClock())
@@ -259,7 +259,7 @@ class KeepsLimitsFor10S(SimulatedCharger):
         ),
     ],
 )
-async def test_a_site_says_which_limits_it_cannot_keep(
+async def test_checkup_reports_site_limits_that_an_outlet_cannot_meet(
     changes: dict[str, Any],
     outlet: dict[str, Any],
     verdict: CheckVerdict | None,

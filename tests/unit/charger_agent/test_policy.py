@@ -50,14 +50,14 @@ PRICING = Pricing(
         (1, 20.99, 900_000),
     ],
 )
-def test_energy_follows_load_and_hour(load: float, hour: float, price: int) -> None:
-    """A busy site and a dear hour make energy more expensive, and nothing else."""
+def test_energy_price_depends_on_site_load_and_hour(load: float, hour: float, price: int) -> None:
+    """Other prices stay the same."""
     tariff = present_tariff(PRICING, load=load, at_s=hour * 3_600)
     assert tariff.price(ElementKind.ENERGY) == price
     assert tariff.price(ElementKind.PARKING_TIME) == 6_000_000
 
 
-def test_a_scenario_may_begin_at_any_hour() -> None:
+def test_hourly_prices_start_from_the_configured_first_hour() -> None:
     """Second 0 is the first hour of the scenario."""
     pricing = msgspec.structs.replace(PRICING, first_hour=16)
     prices = [
@@ -71,7 +71,7 @@ def asked(energy: int, **changes: Any) -> Tariff:
     return Tariff(elements=(Element(kind=ElementKind.ENERGY, price=energy),), **changes)
 
 
-def test_limits_cover_the_session() -> None:
+def test_session_limits_cover_energy_time_power_and_cost_with_a_margin() -> None:
     """Energy, time for a slow car, and a tenth more power and money than are expected."""
     limits = session_limits(
         Needs(energy_wh=10_000, power_w_max=20_000),
@@ -95,8 +95,9 @@ def test_limits_cover_the_session() -> None:
         (Needs(energy_wh=1_000), 0, False),
     ],
 )
-def test_what_can_be_sold(needs: Needs, cap: int | None, is_sold: bool) -> None:
-    """Nothing is offered for nothing; what a buyer can spend limits what is delivered."""
+def test_offer_needs_positive_energy_and_is_capped_by_the_buyers_budget(
+    needs: Needs, cap: int | None, is_sold: bool
+) -> None:
     limits = session_limits(
         needs, asked(400_000), power_w_max=11_000, idle_s=0, reserved_s=0, amount_cap=cap
     )
@@ -104,8 +105,7 @@ def test_what_can_be_sold(needs: Needs, cap: int | None, is_sold: bool) -> None:
     assert limits is None or limits.amount_max == (cap or 440_000)
 
 
-def test_a_minimum_must_fit_under_the_cap() -> None:
-    """A buyer that can not even pay the minimum gets no offer."""
+def test_no_offer_if_the_minimum_price_exceeds_the_buyers_budget() -> None:
     tariff = asked(1, minimum=500)
     limits = session_limits(
         Needs(energy_wh=1), tariff, power_w_max=1, idle_s=0, reserved_s=0, amount_cap=499
@@ -114,23 +114,26 @@ def test_a_minimum_must_fit_under_the_cap() -> None:
 
 
 @pytest.mark.parametrize(("slice_wh", "worth"), [(500, 200_000), (1, 400), (50_000, 1_000_000)])
-def test_a_slice_has_a_worth(slice_wh: int, worth: int) -> None:
-    """It follows the price of energy and never exceeds the whole."""
+def test_slice_value_follows_the_energy_price_and_is_capped_by_the_total(
+    slice_wh: int, worth: int
+) -> None:
     limits = Limits(amount_max=1_000_000)
     assert slice_worth(BASE, limits, slice_wh=slice_wh) == worth
     assert slice_worth(asked(0), limits, slice_wh=slice_wh) == 1
 
 
 @pytest.mark.parametrize(("said_wh", "slice_wh"), [(0, 2_000), (20, 2_000), (3_000, 3_000)])
-def test_a_slice_has_two_steps_of_the_meter(said_wh: int, slice_wh: int) -> None:
-    """Also where its owner has set less: within a step nobody sees what flows."""
+def test_slice_covers_at_least_two_steps_of_the_meters_resolution(
+    said_wh: int, slice_wh: int
+) -> None:
+    """Even if the owner has set less, because energy within a step is invisible."""
     limits = Limits(amount_max=10**9, power_w_max=11_000, energy_wh_max=10_000)
     worth = agreed_slice(BASE, limits, slice_wh=said_wh, meter_step_wh=1_000)
     assert worth == slice_worth(BASE, limits, slice_wh=slice_wh)
 
 
-def test_a_limit_lives_as_long_as_the_device_keeps_it() -> None:
-    """A quarter of a slice, or the shortest that the device can: that is at risk, too."""
+def test_limit_lasts_a_quarter_slice_or_the_devices_minimum_duration() -> None:
+    """The energy of that time is at risk, too."""
     terms = Terms(
         dialogue=bytes(16),
         service=Service.CHARGE,
@@ -150,8 +153,7 @@ def test_a_limit_lives_as_long_as_the_device_keeps_it() -> None:
     assert at_risk(150_000, slice_wh=200, life_s=10.0, is_bounded=False).total_wh is None
 
 
-def test_energy_goes_by_the_clock_of_the_place() -> None:
-    """The evening is that of the time zone, whenever the site was started."""
+def test_energy_price_follows_the_sites_time_zone_not_its_start_time() -> None:
     pricing = msgspec.structs.replace(PRICING, time_zone="Europe/Berlin")
     half_past_five = dt.datetime(2026, 7, 1, 15, 30, tzinfo=dt.UTC)
     tariffs = [
@@ -163,8 +165,7 @@ def test_energy_goes_by_the_clock_of_the_place() -> None:
     assert evening != present_tariff(PRICING, load=0, at_s=0)
 
 
-def test_a_published_tariff_of_energy_stands_still() -> None:
-    """A full site asks for the same, and yields to nobody."""
+def test_published_tariff_is_fixed_regardless_of_load_or_bargaining() -> None:
     pricing = Pricing(tariff=PRICING.tariff, published=True)
     assert (pricing.floor_percent, pricing.load_percent, pricing.moves) == (100, 0, {})
     assert present_tariff(pricing, load=1, at_s=0) == PRICING.tariff

@@ -42,8 +42,9 @@ def read(folder: Path, text: str) -> ChargerSettings:
     return load(path, ChargerSettings, environment={})
 
 
-def test_a_file_becomes_a_site(tmp_path: Path) -> None:
-    """Outlets, prices and the drivers' own tables are there."""
+def test_settings_file_yields_a_site_with_its_outlets_prices_and_driver_options(
+    tmp_path: Path,
+) -> None:
     settings = read(tmp_path, FILE)
     site = settings.new_site()
     assert [(each.name, each.power_w_max) for each in site.outlets.values()] == [
@@ -54,8 +55,8 @@ def test_a_file_becomes_a_site(tmp_path: Path) -> None:
     assert settings.pricing.floor_percent == 85
 
 
-def test_a_slice_is_energy_or_money(tmp_path: Path) -> None:
-    """Money wins where it is given, and never exceeds the whole."""
+def test_slice_is_set_in_energy_or_money_and_capped_by_the_total(tmp_path: Path) -> None:
+    """Money takes precedence."""
     settings = read(tmp_path, FILE)
     tariff, limits = settings.pricing.tariff, Limits(amount_max=1_000_000)
     assert settings.slice_of(tariff, limits) == 200_000
@@ -76,8 +77,8 @@ power_w_max = "50 kW"
 """
 
 
-def test_circuits_form_a_tree(tmp_path: Path) -> None:
-    """Each limit hangs on another one or on the connection; without any, all share one."""
+def test_circuits_are_read_as_a_tree_of_shared_limits(tmp_path: Path) -> None:
+    """Without circuits, all outlets share the connection's limit."""
     assert read(tmp_path, FILE).limit == SharedLimit(power_w=60_000, outlets=("left", "right"))
     text = FILE.replace('name = "left"', 'name = "left"\ncircuit = "row"') + CIRCUITS
     row = SharedLimit(name="row", power_w=40_000, outlets=("left",))
@@ -113,8 +114,9 @@ def test_circuits_form_a_tree(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_a_wrong_tree_is_refused(tmp_path: Path, changes: dict[str, str], sentence: str) -> None:
-    """The sentence names what hangs wrong."""
+def test_invalid_circuit_tree_is_refused_naming_the_mistake(
+    tmp_path: Path, changes: dict[str, str], sentence: str
+) -> None:
     text = FILE.replace('name = "left"', 'name = "left"\ncircuit = "row"') + CIRCUITS
     for old, new in changes.items():
         assert old in text
@@ -134,13 +136,16 @@ def test_a_wrong_tree_is_refused(tmp_path: Path, changes: dict[str, str], senten
         ("price = 400_000", "price = -1", "price must be between 0 and"),
     ],
 )
-def test_a_wrong_file_is_refused(tmp_path: Path, old: str, new: str, sentence: str) -> None:
-    """The sentence names the key."""
+def test_invalid_settings_file_is_refused_naming_the_key(
+    tmp_path: Path, old: str, new: str, sentence: str
+) -> None:
     with pytest.raises(SettingsError, match=sentence):
         read(tmp_path, FILE.replace(old, new))
 
 
-def test_a_slice_follows_the_outlet_and_its_device(tmp_path: Path) -> None:
+def test_default_slice_size_depends_on_outlet_power_and_minimum_limit_duration(
+    tmp_path: Path,
+) -> None:
     """Without `slice_wh` it is a minute of power, or what the device can keep; with it, that."""
     settings = read(tmp_path, FILE)
     tariff = settings.pricing.tariff
@@ -157,15 +162,14 @@ def test_a_slice_follows_the_outlet_and_its_device(tmp_path: Path) -> None:
         assert said.slice_of(tariff, limits, shortest_limit_s=shortest_s) == 80_000
 
 
-def test_a_strong_outlet_cuts_a_small_sale_into_slices(tmp_path: Path) -> None:
-    """A meter that lies is found out before a car's whole charge is billed."""
+def test_small_sale_at_a_high_power_outlet_is_still_split_into_slices(tmp_path: Path) -> None:
+    """A false meter is detected before a car's whole charge is billed."""
     settings = read(tmp_path, FILE)
     limits = Limits(amount_max=10**9, power_w_max=500_000, energy_wh_max=5_000)
     assert settings.slice_of(settings.pricing.tariff, limits) == 625 * 400
 
 
-def test_prices_and_powers_are_written_as_people_do(tmp_path: Path) -> None:
-    """Tokens, kilowatts and kilowatt-hours in a real file, and the price as it is shown."""
+def test_prices_and_powers_accept_decimal_commas_and_units(tmp_path: Path) -> None:
     text = FILE.replace("price = 400_000", 'price = "0,42"')
     text = text.replace("site_power_w = 60_000", 'site_power_w = "60 kW"\nslice_wh = "0.2 kWh"')
     text = text.replace("power_w_max = 50_000", 'power_w_max = "50 kW"')
@@ -175,7 +179,7 @@ def test_prices_and_powers_are_written_as_people_do(tmp_path: Path) -> None:
     assert settings.outlets[0].power_w_max == 50_000
 
 
-def test_a_price_typed_in_tokens_is_told(tmp_path: Path) -> None:
+def test_tiny_integer_price_probably_meant_as_tokens_gets_a_warning(tmp_path: Path) -> None:
     """`price = 3` gives energy away, and so does a session that costs 5 at most: both are named."""
     for wrong, key in (("price = 3", "price"), ("price = 400_000 }]\ntariff.maximum = 5 #", "max")):
         settings = read(tmp_path, FILE.replace("price = 400_000", wrong))

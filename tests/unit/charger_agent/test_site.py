@@ -20,8 +20,7 @@ def picture(outlet: Outlet) -> tuple[OutletState, bytes, float, str]:
     return outlet.state, outlet.dialogue, outlet.until_s, outlet.fault
 
 
-def test_the_usual_course(outlet: Outlet) -> None:
-    """Free, reserved, occupied, free."""
+def test_outlet_goes_from_free_to_reserved_to_occupied_to_free(outlet: Outlet) -> None:
     outlet.reserve(ADA, until_s=900)
     assert picture(outlet) == (OutletState.RESERVED, ADA, 900, "")
     outlet.occupy(ADA)
@@ -30,8 +29,9 @@ def test_the_usual_course(outlet: Outlet) -> None:
     assert picture(outlet) == (OutletState.FREE, b"", float("inf"), "")
 
 
-def test_repeats_change_nothing(outlet: Outlet) -> None:
-    """A repeated promise moves its time, a repeated start changes nothing."""
+def test_repeated_reserve_moves_the_deadline_and_repeated_occupy_changes_nothing(
+    outlet: Outlet,
+) -> None:
     outlet.reserve(ADA, until_s=900)
     outlet.reserve(ADA, until_s=950)
     assert outlet.until_s == 950
@@ -41,8 +41,7 @@ def test_repeats_change_nothing(outlet: Outlet) -> None:
     assert picture(outlet) == before
 
 
-def test_a_car_may_come_without_a_promise(outlet: Outlet) -> None:
-    """A free outlet can be occupied at once."""
+def test_free_outlet_can_be_occupied_without_a_reservation(outlet: Outlet) -> None:
     outlet.occupy(ADA)
     assert picture(outlet)[:2] == (OutletState.OCCUPIED, ADA)
 
@@ -55,8 +54,9 @@ def test_a_car_may_come_without_a_promise(outlet: Outlet) -> None:
         (lambda outlet: outlet.break_down("wet"), r"faulted \(wet\)"),
     ],
 )
-def test_a_promise_is_kept(outlet: Outlet, prepare: Callable[[Outlet], object], why: str) -> None:
-    """Nobody else gets an outlet that is promised, occupied or broken."""
+def test_reserved_occupied_or_faulted_outlet_is_refused_to_others(
+    outlet: Outlet, prepare: Callable[[Outlet], object], why: str
+) -> None:
     prepare(outlet)
     before = picture(outlet)
     with pytest.raises(OutletTakenError, match=f"'left' is {why}"):
@@ -76,8 +76,7 @@ def test_an_occupied_outlet_is_not_reserved_again(outlet: Outlet) -> None:
     assert outlet.state is OutletState.OCCUPIED
 
 
-def test_a_no_show_is_released(outlet: Outlet) -> None:
-    """When its time is over, a promise ends, and not before."""
+def test_reservation_expires_exactly_at_its_deadline(outlet: Outlet) -> None:
     outlet.reserve(ADA, until_s=900)
     assert outlet.expire(899.9) is None
     assert outlet.expire(900) == ADA
@@ -86,15 +85,13 @@ def test_a_no_show_is_released(outlet: Outlet) -> None:
 
 
 def test_an_occupied_outlet_does_not_expire(outlet: Outlet) -> None:
-    """Who came in time stays."""
     outlet.reserve(ADA, until_s=900)
     outlet.occupy(ADA)
     assert outlet.expire(10_000) is None
     assert outlet.dialogue == ADA
 
 
-def test_a_fault_ends_whatever_is(outlet: Outlet) -> None:
-    """A broken outlet is nobody's until it is repaired."""
+def test_fault_evicts_the_session_and_repair_frees_the_outlet(outlet: Outlet) -> None:
     outlet.repair()
     assert outlet.break_down("wet") is None
     outlet.repair()
@@ -117,8 +114,9 @@ def test_a_fault_ends_whatever_is(outlet: Outlet) -> None:
         ({"a": 5, "b": 5}, 0, {"a": 0, "b": 0}),
     ],
 )
-def test_power_is_shared(demands_w: dict[str, int], limit_w: int, shares_w: dict[str, int]) -> None:
-    """Everybody gets the same, but nobody more than it asks for."""
+def test_power_is_shared_equally_up_to_each_demand(
+    demands_w: dict[str, int], limit_w: int, shares_w: dict[str, int]
+) -> None:
     assert share_power(demands_w, limit_w=limit_w) == shares_w
 
 
@@ -133,8 +131,7 @@ def site() -> Site:
     return Site(outlets, power_w_max=60_000)
 
 
-def test_new_demands_change_all_allotments(site: Site) -> None:
-    """A car that comes takes from the others, one that leaves gives back."""
+def test_changed_demand_redistributes_power_among_all_outlets(site: Site) -> None:
     site.demand("fast-a", 80_000)
     assert site.allotments_w() == {"fast-a": 50_000}
     site.demand("fast-b", 40_000)
@@ -145,7 +142,7 @@ def test_new_demands_change_all_allotments(site: Site) -> None:
     assert site.allotments_w() == {"fast-a": 0, "fast-b": 40_000, "slow": 7_000}
 
 
-def test_a_resting_car_yields_its_power_only_while_others_lack_some(site: Site) -> None:
+def test_idle_car_yields_its_power_only_while_others_need_more(site: Site) -> None:
     site.demand("fast-a", 50_000)
     site.demand("slow", 7_000)
     site.resting = frozenset({"fast-a"})
@@ -154,8 +151,7 @@ def test_a_resting_car_yields_its_power_only_while_others_lack_some(site: Site) 
     assert site.allotments_w() == {"fast-a": 4_140, "fast-b": 40_000, "slow": 7_000}
 
 
-def test_dialogues_find_their_outlets(site: Site) -> None:
-    """Each dialogue has one outlet at most; nobody has none."""
+def test_outlet_is_looked_up_by_session_id(site: Site) -> None:
     site.outlets["slow"].reserve(ADA, until_s=10)
     outlet = site.outlet_of(ADA)
     assert outlet is not None
@@ -164,8 +160,7 @@ def test_dialogues_find_their_outlets(site: Site) -> None:
     assert site.outlet_of(b"") is None
 
 
-def test_no_shows_are_released(site: Site) -> None:
-    """The site names the dialogues that missed their time."""
+def test_site_expires_overdue_reservations_and_returns_their_sessions(site: Site) -> None:
     site.outlets["slow"].reserve(ADA, until_s=10)
     site.outlets["fast-a"].reserve(BOB, until_s=20)
     assert site.occupancy == pytest.approx(2 / 3)
@@ -174,7 +169,7 @@ def test_no_shows_are_released(site: Site) -> None:
     assert site.outlet_of(BOB) is not None
 
 
-def test_where_there_is_too_little_for_all_the_last_wait() -> None:
+def test_latest_arrivals_wait_if_power_is_too_low_for_all() -> None:
     """A guaranteed minimum that is shared by four would charge nobody."""
     names = ("a", "b", "c", "d")
     outlets = tuple(Outlet(name, power_w_max=11_000, power_w_min=4_140) for name in names)
@@ -190,7 +185,7 @@ def test_where_there_is_too_little_for_all_the_last_wait() -> None:
     assert site.allotments_w() == {"a": 4_200, "d": 0, "b": 0, "c": 0}
 
 
-def test_a_car_that_charges_later_waits_also_where_power_is_only_switched() -> None:
+def test_deferred_car_also_waits_at_an_on_off_outlet() -> None:
     """Its outlet is off until the cheaper hours, and then it gets all or nothing."""
     site = Site((Outlet("left", power_w_max=22_000),), power_w_max=22_000)
     site.demand("left", 11_000)

@@ -16,7 +16,7 @@ def clock():
     return clock
 
 
-def test_the_back_off_grows_to_five_minutes_until_a_sale_succeeds(clock):
+def test_outlet_retry_back_off_grows_to_five_minutes_and_resets_after_a_good_sale(clock):
     suspicions, waits_s = Suspicions(clock), []
     for attempt in range(6):
         if attempt == 5:
@@ -29,7 +29,7 @@ def test_the_back_off_grows_to_five_minutes_until_a_sale_succeeds(clock):
 
 
 @pytest.mark.parametrize(("after_s", "alert"), [(59, "refused"), (60, "")])
-def test_only_energy_in_a_test_ends_an_alert(clock, after_s, alert):
+def test_alert_ends_only_if_energy_flows_after_the_back_off(clock, after_s, alert):
     suspicions = Suspicions(clock)
     suspicions.suspect("a", TroubleKind.START, "refused")
     clock.now_s += after_s
@@ -37,7 +37,7 @@ def test_only_energy_in_a_test_ends_an_alert(clock, after_s, alert):
     assert suspicions.alert("a") == alert
 
 
-async def test_an_overload_outlasts_a_reboot_and_a_restart_but_not_its_cable(clock):
+async def test_overload_record_survives_reboot_and_restart_but_not_unplugging(clock):
     before, notes = Suspicions(clock), MemoryNotes()
     before.record_overload("a", is_proven=True)
     before.test_now("a")
@@ -52,7 +52,7 @@ async def test_an_overload_outlasts_a_reboot_and_a_restart_but_not_its_cable(clo
     assert (after.needs_rating("a"), await notes.notes("")) == (False, {})
 
 
-def test_an_unproven_overload_is_tested_soon_only_once(clock):
+def test_unproven_overload_is_retested_after_five_minutes_then_after_an_hour(clock):
     suspicions = Suspicions(clock)
     for wait_s in (300, 3_600):
         suspicions.record_overload("a", is_proven=False)
@@ -69,7 +69,7 @@ def test_an_unproven_overload_is_tested_soon_only_once(clock):
         (["GroundFailure", "", "a fault", "OverCurrentFailure", ""], True),
     ],
 )
-def test_a_second_electrical_fault_blocks_a_cable(clock, faults, is_blocked):
+def test_second_electrical_fault_blocks_the_plugged_in_car(clock, faults, is_blocked):
     suspicions = Suspicions(clock)
     for fault in faults:
         suspicions.record_status("a", fault, is_electrical=names_electrical_fault(fault))

@@ -18,8 +18,7 @@ from ledger_core import SUPPLY_MAX, TOKEN, AmountError, format_amount, parse_amo
         ("1000000000", SUPPLY_MAX),
     ],
 )
-def test_text_is_read(text: str, amount: int) -> None:
-    """What people write becomes base units, digit by digit."""
+def test_decimal_text_is_parsed_into_base_units(text: str, amount: int) -> None:
     assert parse_amount(text) == amount
 
 
@@ -42,15 +41,13 @@ def test_text_is_read(text: str, amount: int) -> None:
         "1 2",
     ],
 )
-def test_what_is_no_amount_is_refused(text: str) -> None:
-    """Anything but plain digits is refused by name, and the sentence shows how to write it."""
+def test_malformed_amount_is_refused_with_an_example(text: str) -> None:
     with pytest.raises(AmountError, match=r"at most six decimals, like 1\.25"):
         parse_amount(text)
 
 
 @pytest.mark.parametrize("text", ["1000000000.000001", "9999999999.999999"])
-def test_more_than_any_supply_is_refused(text: str) -> None:
-    """No amount exceeds the largest supply."""
+def test_amount_above_the_maximum_supply_is_refused(text: str) -> None:
     with pytest.raises(AmountError, match="give at most 1000000000"):
         parse_amount(text)
 
@@ -59,12 +56,12 @@ def test_more_than_any_supply_is_refused(text: str) -> None:
     ("amount", "text"),
     [(0, "0"), (1, "0.000001"), (TOKEN, "1"), (1_500_000, "1.5"), (-250_000, "-0.25")],
 )
-def test_amounts_are_written(amount: int, text: str) -> None:
-    """Needless zeros are left out, and a difference keeps its sign."""
+def test_amounts_are_formatted_with_their_sign_and_no_trailing_zeros(
+    amount: int, text: str
+) -> None:
     assert format_amount(amount) == text
 
 
 @given(st.integers(0, SUPPLY_MAX))
-def test_written_amounts_are_read_back(amount: int) -> None:
-    """Every amount survives the way to text and back."""
+def test_formatted_amount_parses_back_to_the_same_value(amount: int) -> None:
     assert parse_amount(format_amount(amount)) == amount

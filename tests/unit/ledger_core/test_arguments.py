@@ -19,7 +19,7 @@ def hold(signer=ALICE, **changes):
     return core.hold(signer, **COMMON | fields | changes)
 
 
-def test_ids_and_fields_can_be_passed_back():
+def test_ids_and_fields_returned_by_the_library_are_accepted_as_arguments():
     ledger, held = core.Ledger(FIRST), hold()
     [hold_id] = core.record_ids(held)
     ledger.apply(held, at=held["issued_at"])
@@ -55,6 +55,6 @@ def test_ids_and_fields_can_be_passed_back():
         (lambda: core.Frontier().append(bytes(32)), "pass a list"),
     ],
 )
-def test_a_wrong_type_is_explained(call, words):
+def test_argument_of_a_wrong_type_raises_an_explanatory_error(call, words):
     with pytest.raises(core.InputError, match=words):
         call()

@@ -21,11 +21,11 @@ EURO, CROWN = Currency("EUR"), Currency("SEK")
     ("amount", "text"),
     [(0, "0.00"), (4_999, "0.00"), (5_000, "0.01"), (19_471_780, "19.47"), (-5_000, "-0.01")],
 )
-def test_sums_have_two_decimals(amount, text):
+def test_sums_are_rounded_to_two_decimals(amount, text):
     assert (EURO.format_sum(amount), CROWN.format_sum(amount)) == (f"{text} €", f"{text} SEK")
 
 
-def test_a_tiny_difference_has_no_sign():
+def test_negative_amount_that_rounds_to_zero_has_no_minus_sign():
     assert EURO.format_sum(-1) == "0.00 €"
 
 
@@ -42,7 +42,7 @@ def test_tokens_are_not_rounded():
 
 
 @given(st.lists(st.integers(-(10**7), 10**8), max_size=8))
-def test_rounded_parts_add_up(parts):
+def test_rounded_line_amounts_add_up_to_the_rounded_total(parts):
     shares = EURO.round_parts(parts)
     assert sum(shares) == EURO.round(sum(parts))
     for share, part in zip(shares, parts, strict=True):
@@ -51,12 +51,12 @@ def test_rounded_parts_add_up(parts):
 
 
 @pytest.mark.parametrize("text", ["1.25", "1.25 EUR", "1,25 €", "€1.25", "eur 1.25", " 1,25€ "])
-def test_amounts_are_read_as_people_write_them(text):
+def test_amounts_parse_with_symbol_currency_code_or_decimal_comma(text):
     assert EURO.parse(text) == 1_250_000
 
 
 @pytest.mark.parametrize("text", ["1.25 USD", "1,250", "-1", "1.25 kWh", "", "EUR", "€ 1 €"])
-def test_other_money_and_doubtful_numbers_are_refused(text):
+def test_foreign_currencies_and_ambiguous_numbers_are_refused(text):
     with pytest.raises(AmountError) as refusal:
         EURO.parse(text)
     assert "token" not in str(refusal.value)
@@ -64,13 +64,13 @@ def test_other_money_and_doubtful_numbers_are_refused(text):
 
 @pytest.mark.heavy
 @given(st.integers(0, SUPPLY_MAX))
-def test_what_is_shown_can_be_read(amount):
+def test_formatted_sum_parses_back_to_the_rounded_amount(amount):
     assert EURO.parse(EURO.format_sum(amount)) == EURO.round(amount)
 
 
 @pytest.mark.heavy
 @given(st.text("0123456789.,€EURusd -", max_size=12))
-def test_any_text_is_read_or_refused(text):
+def test_any_text_parses_to_a_valid_amount_or_raises_amount_error(text):
     try:
         amount = EURO.parse(text)
     except AmountError:
@@ -79,13 +79,13 @@ def test_any_text_is_read_or_refused(text):
 
 
 @pytest.mark.parametrize("code", ["eur", "EURO", "JPY", "", "ABC"])
-def test_a_currency_needs_a_code_and_cents(code):
+def test_invalid_currency_code_or_currency_without_cents_is_refused(code):
     with pytest.raises(AmountError, match="like EUR"):
         Currency(code)
     assert Currency.announced(code) == TOKENS
 
 
-def test_blocks_of_several_agents_may_overlap():
+def test_overlapping_currency_contexts_keep_the_currency_until_the_last_exits():
     first, second = using_currency(EURO), using_currency(EURO)
     first.__enter__()
     second.__enter__()

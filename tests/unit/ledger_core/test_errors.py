@@ -29,8 +29,9 @@ from ledger_core import (
         (CheckFailedError, 6),
     ],
 )
-def test_exit_codes_are_those_of_the_documents(error: type[TanglewayError], exit_code: int) -> None:
-    """Each branch of the tree has its exit code, and keeps its sentence."""
+def test_each_error_class_has_its_documented_exit_code(
+    error: type[TanglewayError], exit_code: int
+) -> None:
     assert error.exit_code == exit_code
     assert issubclass(error, TanglewayError)
     assert str(error("The broker is away: start it.")) == "The broker is away: start it."
@@ -47,13 +48,11 @@ def test_exit_codes_are_those_of_the_documents(error: type[TanglewayError], exit
         RecordFieldError,
     ],
 )
-def test_leaves_blame_the_input(error: type[TanglewayError]) -> None:
-    """What this package raises is always about what it was given."""
+def test_all_specific_ledger_errors_are_input_errors(error: type[TanglewayError]) -> None:
     assert issubclass(error, InputError)
     assert error.exit_code == 2
 
 
-def test_what_is_away_may_say_when_to_come_back() -> None:
-    """The time to try again is kept, and unknown unless given."""
+def test_unavailable_error_carries_an_optional_retry_delay() -> None:
     assert UnavailableError("Busy: try again.", retry_after_s=0.5).retry_after_s == 0.5
     assert UnavailableError("Away: start it.").retry_after_s is None

@@ -24,8 +24,7 @@ NO_ACCOUNTS = {
 """Keys that can not be accounts, and why."""
 
 
-def test_seed_decides_both_halves() -> None:
-    """RFC 8032's first test: the seed gives this public key and this signature."""
+def test_seed_gives_the_public_key_and_signature_of_the_rfc_8032_vector() -> None:
     seed = "9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60"
     pair = KeyPair.from_seed(bytes.fromhex(seed))
     assert pair.public_key.hex() == (
@@ -35,23 +34,20 @@ def test_seed_decides_both_halves() -> None:
     assert pair.seed.hex() == seed
 
 
-def test_generated_pairs_differ() -> None:
-    """Every new pair is another one, and works."""
+def test_generated_key_pairs_differ_and_can_sign() -> None:
     one, other = KeyPair.generate(), KeyPair.generate()
     assert one != other
     assert is_account_key(one.public_key)
     assert bindings.crypto_sign_open(one.sign(b"hello") + b"hello", one.public_key) == b"hello"
 
 
-def test_pairs_are_compared_by_identity() -> None:
-    """Two objects with the same seed are the same pair; other things are not."""
+def test_key_pairs_with_the_same_seed_are_equal() -> None:
     assert KeyPair.from_seed(PAIR.seed) == PAIR
     assert len({PAIR, KeyPair.from_seed(PAIR.seed)}) == 1
     assert PAIR.public_key != PAIR
 
 
-def test_secret_is_never_shown() -> None:
-    """Whatever is printed names the public half alone."""
+def test_repr_and_str_never_show_the_secret_seed() -> None:
     for text in (repr(PAIR), str(PAIR), f"{PAIR}"):
         assert PAIR.public_key.hex() in text
         assert PAIR.seed.hex() not in text
@@ -59,8 +55,7 @@ def test_secret_is_never_shown() -> None:
 
 
 @pytest.mark.parametrize("size", [0, 31, 33, 64])
-def test_keys_of_another_length_are_refused(size: int) -> None:
-    """A seed or key that is too short or too long is refused by name."""
+def test_seed_or_key_of_the_wrong_length_is_refused(size: int) -> None:
     with pytest.raises(KeyFormatError, match=f"A seed must have 32 bytes, not {size}"):
         KeyPair.from_seed(bytes(size))
     with pytest.raises(KeyFormatError, match=f"A public key must have 32 bytes, not {size}"):
@@ -70,20 +65,18 @@ def test_keys_of_another_length_are_refused(size: int) -> None:
 
 
 @pytest.mark.parametrize("key", NO_ACCOUNTS.values(), ids=NO_ACCOUNTS.keys())
-def test_doubtful_keys_are_no_accounts(key: bytes) -> None:
-    """Keys outside the prime-order subgroup, or written in another way, are told apart."""
+def test_non_canonical_or_non_prime_order_keys_are_not_valid_accounts(key: bytes) -> None:
     assert not is_account_key(key)
 
 
-def test_key_with_a_small_part_is_no_account() -> None:
+def test_key_with_a_small_order_component_is_not_a_valid_account() -> None:
     """A good key plus a point of order 8 is on the curve, and still outside the subgroup."""
     mixed = bindings.crypto_core_ed25519_add(PAIR.public_key, NO_ACCOUNTS["order 8"])
     assert is_account_key(PAIR.public_key)
     assert not is_account_key(mixed)
 
 
-def test_curve_keys_belong_together() -> None:
-    """Both sides of a connection compute the same secret from each other's identities."""
+def test_derived_curve25519_keys_give_both_sides_the_same_shared_secret() -> None:
     other = KeyPair.from_seed(bytes(32))
     shared = bindings.crypto_scalarmult(PAIR.curve_secret_key(), curve_public_key(other.public_key))
     assert shared == bindings.crypto_scalarmult(
@@ -95,7 +88,7 @@ def test_curve_keys_belong_together() -> None:
 
 
 @pytest.mark.heavy
-def test_a_curve_key_leads_back_to_its_account() -> None:
+def test_curve25519_key_maps_back_to_its_account_key() -> None:
     for number in range(500):
         account = KeyPair.from_seed(b"%32d" % number).public_key
         curve_key = curve_public_key(account)
@@ -106,11 +99,10 @@ def test_a_curve_key_leads_back_to_its_account() -> None:
         assert accounts_of_curve_key(curve_key[:-1] + bytes([curve_key[-1] | 128])) == accounts
 
 
-def test_the_curve_key_without_a_point_has_no_account() -> None:
+def test_curve25519_key_without_an_ed25519_point_maps_to_no_account() -> None:
     assert accounts_of_curve_key((2**255 - 20).to_bytes(32, "little")) == ()
 
 
-def test_what_is_no_key_has_no_curve_key() -> None:
-    """Bytes that are no good point are refused by name."""
+def test_invalid_ed25519_key_cannot_be_converted_to_curve25519() -> None:
     with pytest.raises(KeyFormatError, match="is not an Ed25519 public key"):
         curve_public_key(bytes([2]) + bytes(31))

@@ -28,14 +28,12 @@ def test_buffer_is_read_without_copying() -> None:
 
 
 @pytest.mark.parametrize("data", [b"", bytearray(), memoryview(b"")])
-def test_nothing_is_no_record(data: bytes | bytearray | memoryview) -> None:
-    """An empty buffer holds no record and is no error."""
+def test_empty_buffer_parses_to_zero_records(data: bytes | bytearray | memoryview) -> None:
     assert parse_records(data).shape == (0,)
 
 
 @pytest.mark.parametrize("size", [1, 255, 257, 511])
-def test_record_cut_short_is_refused(size: int) -> None:
-    """Bytes that are not whole records are refused by name."""
+def test_truncated_record_is_refused(size: int) -> None:
     with pytest.raises(MalformedRecordError, match=f"^{size} bytes are not a whole number"):
         parse_records(bytes(size))
 
@@ -49,7 +47,7 @@ def test_integers_are_little_endian() -> None:
     assert data[136:144] == bytes([5, 0, 0, 0, 0, 0, 0, 0])
 
 
-def test_id_is_the_leaf_hash() -> None:
+def test_transaction_id_is_the_merkle_leaf_hash_of_its_record() -> None:
     """The id is SHA-256 over a zero byte and the whole record, the signature included."""
     data = bytes(range(256)) + bytes(256)
     expected = [sha256(b"\0" + data[i : i + 256]).digest() for i in (0, 256)]
@@ -59,27 +57,24 @@ def test_id_is_the_leaf_hash() -> None:
     assert record_ids(parse_records(data)[1]).tobytes() == expected[1]
 
 
-def test_no_records_have_no_ids() -> None:
-    """The shapes hold for an empty batch, too."""
+def test_empty_batch_gives_empty_id_arrays_of_the_right_shape() -> None:
     assert record_ids(parse_records(b"")).shape == (0, 32)
     assert signed_parts(parse_records(b"")).shape == (0, SIGNED_SIZE)
 
 
-def test_records_apart_in_memory_are_read() -> None:
-    """A slice with steps gives the same as its copy."""
+def test_strided_record_arrays_give_the_same_ids_as_a_copy() -> None:
     records = parse_records(bytes(range(256)) * 4)
     assert record_ids(records[::2]).tolist() == record_ids(records[::2].copy()).tolist()
     assert signed_parts(records[::2]).tolist() == [list(range(SIGNED_SIZE))] * 2
 
 
-def test_other_arrays_are_refused() -> None:
-    """Bytes that nobody has parsed are no records."""
+def test_unparsed_byte_array_is_refused() -> None:
     with pytest.raises(BatchError, match="parse them first"):
         record_rows(np.zeros((2, 256), np.uint8))
 
 
-def test_rows_become_bytes() -> None:
-    """Each row is one object, even rows without any byte in them."""
+def test_each_array_row_converts_to_one_bytes_object() -> None:
+    """Even rows of length zero."""
     assert row_bytes(np.array([[65, 66], [67, 68]], np.uint8)) == [b"AB", b"CD"]
     assert row_bytes(np.zeros((2, 0), np.uint8)) == [b"", b""]
     assert row_bytes(np.zeros((0, 4), np.uint8)) == []

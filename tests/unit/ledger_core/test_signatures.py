@@ -79,14 +79,12 @@ def signed(count: int, width: int = 192) -> tuple[Bytes, Bytes, Bytes]:
 
 
 @pytest.mark.parametrize("width", [0, 1, 63, 192, 1000])
-def test_messages_of_any_length(width: int) -> None:
-    """The length of the messages does not matter, not even none at all."""
+def test_signatures_verify_for_messages_of_any_length(width: int) -> None:
     keys, messages, signatures = signed(3, width)
     assert verify_batch(keys, messages, signatures).tolist() == [True] * 3
 
 
-def test_empty_batch() -> None:
-    """No signatures have no verdicts."""
+def test_empty_batch_returns_no_verdicts() -> None:
     keys, messages, signatures = signed(0)
     good = verify_batch(keys, messages, signatures)
     assert good.shape == (0,)
@@ -96,8 +94,8 @@ def test_empty_batch() -> None:
 @pytest.mark.parametrize(
     "count", [1, CHUNK, THREADS * CHUNK - 1, THREADS * CHUNK, THREADS * CHUNK + 1, 5 * CHUNK - 7]
 )
-def test_each_row_has_its_own_verdict(count: int) -> None:
-    """Whether checked here or on threads, exactly the bad rows are found, in their places."""
+def test_exactly_the_bad_signatures_are_flagged_at_any_batch_size(count: int) -> None:
+    """With or without threads."""
     keys, messages, signatures = signed(count)
     bad = np.arange(count) % 37 == 5
     bad[-1] = True
@@ -105,8 +103,8 @@ def test_each_row_has_its_own_verdict(count: int) -> None:
     assert verify_batch(keys, messages, signatures).tolist() == (~bad).tolist()
 
 
-def test_arrays_apart_in_memory_are_verified() -> None:
-    """Columns of a structured array are strided; they give the same verdicts."""
+def test_strided_arrays_are_verified_correctly() -> None:
+    """Columns of a structured array are strided."""
     keys, messages, signatures = signed(8)
     wide = np.zeros((8, 288), np.uint8)
     wide[:, :32], wide[:, 32:224], wide[:, 224:] = keys, messages, signatures
@@ -126,15 +124,14 @@ def test_arrays_apart_in_memory_are_verified() -> None:
         lambda keys, messages, signatures: (keys[0, 0], messages, signatures),
     ],
 )
-def test_other_shapes_are_refused(
+def test_arrays_of_mismatched_shape_or_type_are_refused(
     spoil: Callable[[Bytes, Bytes, Bytes], tuple[Bytes, Bytes, Bytes]],
 ) -> None:
-    """Arrays that do not fit together are refused by name."""
     with pytest.raises(BatchError, match="give one row for each signature"):
         verify_batch(*spoil(*signed(4)))
 
 
-def test_s_has_one_way_to_be_written() -> None:
+def test_malleable_signature_with_non_canonical_s_is_rejected() -> None:
     """S plus the group's order verifies by the equation, and is refused."""
     message, pair = b"pay", PAIRS[0]
     signature = pair.sign(message)
@@ -145,8 +142,7 @@ def test_s_has_one_way_to_be_written() -> None:
 
 
 @pytest.mark.parametrize("point", SMALL_ORDER, ids=lambda point: point.hex()[:8])
-def test_points_of_small_order_verify_nothing(point: bytes) -> None:
-    """Neither as a key nor as R does a point of small order pass, whatever S is."""
+def test_small_order_point_as_key_or_r_is_rejected(point: bytes) -> None:
     signature = PAIRS[0].sign(b"pay")
     assert not verify_one(point, b"pay", point + bytes(32))
     assert not verify_one(point, b"pay", signature)
@@ -160,8 +156,9 @@ def test_points_of_small_order_verify_nothing(point: bytes) -> None:
     place=st.integers(0, 32 + 5 + 64 - 1),
     bit=st.integers(0, 7),
 )
-def test_any_changed_bit_is_judged_as_libsodium_does(number: int, place: int, bit: int) -> None:
-    """Whichever bit of key, message or signature changes, the verdict is libsodium's own."""
+def test_any_flipped_bit_gets_the_same_verdict_as_from_libsodium(
+    number: int, place: int, bit: int
+) -> None:
     pair = PAIRS[number]
     whole = bytearray(pair.public_key + b"hello" + pair.sign(b"hello"))
     whole[place] ^= 1 << bit
@@ -170,15 +167,17 @@ def test_any_changed_bit_is_judged_as_libsodium_does(number: int, place: int, bi
 
 
 @pytest.mark.parametrize(("key_size", "signature_size"), [(31, 64), (32, 63), (32, 65), (0, 0)])
-def test_a_single_signature_has_its_length(key_size: int, signature_size: int) -> None:
-    """What is no key or no signature is refused before libsodium sees it."""
+def test_key_or_signature_of_the_wrong_length_is_refused(
+    key_size: int, signature_size: int
+) -> None:
+    """That happens before libsodium is called."""
     with pytest.raises(BatchError, match="Expected a key of 32 and a signature of 64 bytes"):
         verify_signature(bytes(key_size), b"hello", bytes(signature_size))
 
 
 @needs_vectors
-def test_speccheck() -> None:
-    """The twelve edge cases on which libraries differ: libsodium's row of the published table."""
+def test_speccheck_edge_cases_match_libsodiums_published_results() -> None:
+    """These are the twelve edge cases on which libraries differ."""
     cases = read_vectors("ed25519_speccheck.json")
     assert isinstance(cases, list)
     fields = ("pub_key", "message", "signature")
@@ -187,8 +186,8 @@ def test_speccheck() -> None:
 
 
 @needs_vectors
-def test_wycheproof() -> None:
-    """Every case gets its published result; signatures of another length can not even be given."""
+def test_wycheproof_vectors_give_their_published_results() -> None:
+    """Signatures of another length cannot even be passed in."""
     found = read_vectors("ed25519_wycheproof.json")
     assert isinstance(found, dict)
     checked = 0
@@ -249,7 +248,7 @@ def unable(
     raise EngineError("No vectors here.")
 
 
-def test_libsodium_verifies_until_somebody_chooses() -> None:
+def test_libsodium_is_the_default_engine() -> None:
     """Nothing is loaded by itself."""
     engines = Engines(unable)
     assert engines.choice.name == "sodium"
@@ -257,8 +256,8 @@ def test_libsodium_verifies_until_somebody_chooses() -> None:
 
 
 @pytest.mark.parametrize("name", ["lanes", "auto"])
-def test_lanes_are_used_where_they_run(name: EngineName) -> None:
-    """By name or by themselves, lanes verify, and hear how often they are rechecked."""
+def test_simd_engine_is_used_with_its_settings_where_supported(name: EngineName) -> None:
+    """Whether chosen by name or by "auto"."""
     lanes = FakeLanes()
     engines = Engines(lanes.open)
     assert engines.use(name, recheck_every=9, table_bytes=99).name == "lanes"
@@ -267,16 +266,15 @@ def test_lanes_are_used_where_they_run(name: EngineName) -> None:
     assert (lanes.calls, lanes.recheck_every, lanes.table_bytes) == (2, 9, 99)
 
 
-def test_auto_is_libsodium_where_lanes_do_not_run() -> None:
-    """And says why."""
+def test_auto_falls_back_to_libsodium_with_a_reason_if_simd_is_unsupported() -> None:
     engines = Engines(unable)
     choice = engines.use("auto")
     assert (choice.name, choice.reason) == ("sodium", "No vectors here.")
     assert engines.verify(*BATCH).tolist() == [True]
 
 
-def test_lanes_by_name_fail_where_they_do_not_run() -> None:
-    """Who asked for lanes hears that there are none, and nothing changed."""
+def test_explicitly_choosing_an_unsupported_simd_engine_raises() -> None:
+    """The engine in use does not change."""
     engines = Engines(unable)
     before = engines.choice
     with pytest.raises(EngineError, match="No vectors here"):
@@ -284,8 +282,8 @@ def test_lanes_by_name_fail_where_they_do_not_run() -> None:
     assert engines.choice == before
 
 
-def test_lanes_that_are_not_installed_are_replaced_with_a_warning() -> None:
-    """A program that names lanes still runs without Numba, and hears what to install."""
+def test_missing_numba_falls_back_to_libsodium_with_a_warning() -> None:
+    """The warning names what to install."""
 
     def not_installed(**_settings: object) -> OpenedLanes:
         raise EngineMissingError(ModuleNotFoundError("No module named 'numba'"))
@@ -296,7 +294,7 @@ def test_lanes_that_are_not_installed_are_replaced_with_a_warning() -> None:
     assert engines.verify(*BATCH).tolist() == [True]
 
 
-def test_one_difference_ends_the_lanes_for_good() -> None:
+def test_one_mismatch_with_libsodium_disables_the_simd_engine_permanently() -> None:
     """The alarm is raised once, libsodium verifies, and no choice brings the lanes back."""
     lanes, alarms = FakeLanes(), list[str]()
     engines = Engines(lanes.open)
@@ -313,8 +311,7 @@ def test_one_difference_ends_the_lanes_for_good() -> None:
         engines.use("lanes")
 
 
-def test_libsodium_can_be_chosen_again() -> None:
-    """A choice is no way of no return while nothing differed."""
+def test_engine_can_be_switched_back_to_libsodium() -> None:
     lanes = FakeLanes()
     engines = Engines(lanes.open)
     engines.use("lanes")
@@ -323,7 +320,7 @@ def test_libsodium_can_be_chosen_again() -> None:
     assert lanes.calls == 0
 
 
-def test_nobody_loads_numba_who_did_not_choose() -> None:
+def test_numba_is_not_imported_unless_the_simd_engine_is_chosen() -> None:
     """Verifying with libsodium, and even importing the lanes' package, leaves numba alone."""
     code = (
         "import sys, numpy, ledger_core, ledger_core.engines.lanes\n"
@@ -367,8 +364,7 @@ def rows_of(messages: list[bytes], signed: list[bytes]) -> tuple[Bytes, Bytes, B
     )
 
 
-def test_a_good_signature_is_verified_once() -> None:
-    """What was found good is known; what is new in a batch is verified."""
+def test_valid_signature_is_cached_and_verified_only_once() -> None:
     counting = Counting()
     verify = Remembering(counting, counting.verify_one)
     assert verify(*rows_of([b"a", b"b"], [b"a", b"b"])).tolist() == [True, True]
@@ -376,8 +372,7 @@ def test_a_good_signature_is_verified_once() -> None:
     assert counting.count == 3
 
 
-def test_a_false_signature_stays_false() -> None:
-    """A signature that belongs to another message is verified each time, and is false."""
+def test_invalid_signature_is_not_cached_and_is_rejected_every_time() -> None:
     counting = Counting()
     verify = Remembering(counting, counting.verify_one)
     assert verify(*rows_of([b"a", b"b"], [b"a", b"a"])).tolist() == [True, False]
@@ -385,8 +380,7 @@ def test_a_false_signature_stays_false() -> None:
     assert counting.count == 4
 
 
-def test_large_batches_are_passed_on() -> None:
-    """A batch beyond the limit is verified as it is."""
+def test_large_batches_bypass_the_signature_cache() -> None:
     counting = Counting()
     verify = Remembering(counting, counting.verify_one)
     messages = [bytes([number]) for number in range(REMEMBERED_ROWS_MAX + 1)]
@@ -395,8 +389,7 @@ def test_large_batches_are_passed_on() -> None:
     assert counting.count == 2 * (REMEMBERED_ROWS_MAX + 1)
 
 
-def test_remembering_ends_with_its_block() -> None:
-    """Inside and behind the block the verdicts are the same."""
+def test_verdicts_are_the_same_inside_and_after_the_caching_context() -> None:
     batch = rows_of([b"a", b"b"], [b"a", b"a"])
     with remembered_signatures():
         assert verify_batch(*batch).tolist() == [True, False]
@@ -404,8 +397,7 @@ def test_remembering_ends_with_its_block() -> None:
     assert verify_batch(*batch).tolist() == [True, False]
 
 
-def test_single_signatures_and_batches_share_what_is_known() -> None:
-    """What was found good alone is known in a batch, and the other way round."""
+def test_single_and_batch_verification_share_one_cache() -> None:
     counting = Counting()
     verify = Remembering(counting, counting.verify_one)
     assert verify.verify_one(SIGNER.public_key, b"a", SIGNER.sign(b"a"))
@@ -419,8 +411,7 @@ def test_single_signatures_and_batches_share_what_is_known() -> None:
     assert counting.count == 4
 
 
-def test_what_was_signed_here_is_known_and_what_was_changed_is_not() -> None:
-    """A signature made in the block counts as verified, over its own bytes and no others."""
+def test_cache_of_locally_made_signatures_accepts_no_altered_message_or_signature() -> None:
     with remembered_signatures():
         signature = SIGNER.sign(b"a")
         assert verify_signature(SIGNER.public_key, b"a", signature)

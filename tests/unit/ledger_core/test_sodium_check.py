@@ -15,19 +15,19 @@ D = -121665 * pow(121666, -1, P) % P
 ORDER = 2**252 + 27742317777372353535851937790883648493
 
 
-def test_the_installed_one_follows_the_rule():
+def test_installed_libsodium_passes_the_strictness_check():
     check_libsodium()
 
 
 @pytest.mark.parametrize("reason", INVALID)
-def test_each_case_satisfies_the_bare_equation(reason):
+def test_each_invalid_test_signature_satisfies_the_plain_ed25519_equation(reason):
     """Otherwise any library would refuse it, and the check would find nothing."""
     key, signature = (bytes.fromhex(text) for text in INVALID[reason])
     assert is_solution(key, MESSAGE, signature)
 
 
 @pytest.mark.parametrize("reason", INVALID)
-def test_a_node_does_not_start_with_an_old_one(reason):
+def test_libsodium_that_accepts_an_invalid_signature_is_refused_at_startup(reason):
     accepted = tuple(bytes.fromhex(text) for text in INVALID[reason])
     with (
         verified_by(lambda key, _, signature: (key, signature) == accepted),

@@ -44,16 +44,15 @@ def changed(**fields: int) -> Records:
     return record
 
 
-def test_genesis_mints_the_supply() -> None:
-    """A good record says what it brings into being, also as an array of one."""
+def test_genesis_transaction_yields_network_recipient_and_supply() -> None:
+    """Also as an array of one."""
     for record in (GENESIS, GENESIS.reshape(1)):
         founding = read_genesis(record)
         assert (founding.id, founding.network) == (GENESIS_ID, NETWORK)
         assert (founding.target, founding.supply) == (PAYER.public_key, SUPPLY)
 
 
-def test_largest_supply_is_allowed() -> None:
-    """The limit itself is no offence."""
+def test_genesis_with_the_maximum_supply_is_accepted() -> None:
     assert read_genesis(founded(amount=SUPPLY_MAX)).supply == SUPPLY_MAX
 
 
@@ -73,10 +72,10 @@ def test_largest_supply_is_allowed() -> None:
     ],
 )
 @pytest.mark.parametrize("made", [PlainLedger, Ledger])
-def test_others_can_not_begin_a_ledger(
+def test_invalid_genesis_transaction_is_refused_with_its_reason(
     made: type[PlainLedger] | type[Ledger], record: Records, reason: str
 ) -> None:
-    """Each fault is named, by both implementations."""
+    """By both implementations."""
     with pytest.raises(
         GenesisError,
         match=rf"cannot start a ledger \({reason}\): use the network's own genesis transaction.",
@@ -84,21 +83,18 @@ def test_others_can_not_begin_a_ledger(
         made(record)
 
 
-def test_one_record_begins_a_ledger() -> None:
-    """Neither none nor two do."""
+def test_zero_or_two_genesis_transactions_are_refused() -> None:
     for count in (0, 2):
         with pytest.raises(GenesisError, match=f"one genesis transaction, not {count}"):
             read_genesis(np.stack([GENESIS] * 2)[:count])
 
 
-def test_bytes_begin_no_ledger() -> None:
-    """What nobody has parsed is refused as such."""
+def test_unparsed_bytes_are_refused_as_a_genesis_transaction() -> None:
     with pytest.raises(BatchError, match="dtype RECORD"):
         read_genesis(np.zeros(256, np.uint8))
 
 
-def test_facts_of_the_state() -> None:
-    """After the history, totals are those of its holds."""
+def test_state_reports_supply_totals_and_size_after_a_history() -> None:
     state = PlainLedger(GENESIS, closed_holds=1)
     for record in HISTORY.values():
         apply_one(state, record, START_US)
@@ -108,8 +104,7 @@ def test_facts_of_the_state() -> None:
     assert state.size == 1 + len(HISTORY)
 
 
-def test_one_record_at_a_time() -> None:
-    """Two records at once are refused, and nothing happens."""
+def test_apply_one_refuses_two_transactions_and_changes_nothing() -> None:
     state = PlainLedger(GENESIS)
     with pytest.raises(BatchError, match="one transaction, not 2"):
         apply_one(
@@ -120,19 +115,16 @@ def test_one_record_at_a_time() -> None:
     assert state.size == 1
 
 
-def test_record_of_an_array_is_applied() -> None:
-    """A row of a batch is a record."""
+def test_apply_one_accepts_a_row_of_a_batch_array() -> None:
     state = PlainLedger(GENESIS)
     batch = np.stack([OfferConditions().data(), OfferConditions(sequence=1).data()])
     assert [apply_one(state, record, START_US) for record in batch] == [0, 0]
 
 
 @pytest.mark.parametrize("at", [0, TIME_MAX_US - 1])
-def test_possible_times(at: int) -> None:
-    """The first and the last instant are times."""
+def test_earliest_and_latest_timestamps_are_valid(at: int) -> None:
     check_time(at)
 
 
-def test_empty_archive_knows_nothing() -> None:
-    """Without an archive what is old is unknown."""
+def test_empty_archive_reports_every_id_as_unknown() -> None:
     assert EmptyArchive().positions(np.zeros((3, 32), np.uint8)).tolist() == [-1] * 3

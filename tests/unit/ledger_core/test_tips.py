@@ -33,19 +33,18 @@ def drawn(pool: TipPool, times: int = 300, at: int = 0) -> Counter[frozenset[byt
     return Counter(frozenset(pool.choose(random, at=at)) for _ in range(times))
 
 
-def test_empty_ledger_offers_the_genesis_twice() -> None:
-    """Directly after the genesis there is nothing else to name."""
+def test_empty_ledger_offers_the_genesis_as_both_parents() -> None:
     assert TipPool(GENESIS_ID).choose(Random(1), at=5) == (GENESIS_ID, GENESIS_ID)
 
 
-def test_one_record_is_offered_with_the_genesis() -> None:
+def test_only_transaction_is_paired_with_the_genesis_as_parents() -> None:
     """The two parents differ as soon as they can."""
     pool = TipPool(GENESIS_ID)
     [only] = add(pool, record(0, 0))
     assert drawn(pool, times=20) == {frozenset([only, GENESIS_ID]): 20}
 
 
-def test_choice_is_uniform() -> None:
+def test_tip_pairs_are_chosen_uniformly() -> None:
     """Each pair of different issuers comes up about as often."""
     pool = TipPool(GENESIS_ID)
     add(pool, *(record(issuer, 0) for issuer in range(3)))
@@ -54,8 +53,8 @@ def test_choice_is_uniform() -> None:
     assert all(800 < count < 1_200 for count in chosen.values())
 
 
-def test_approved_records_are_not_offered() -> None:
-    """What was named as a parent is no tip any more, in the same batch or later."""
+def test_transaction_already_named_as_a_parent_is_no_longer_a_tip() -> None:
+    """Whether it was named in the same batch or later."""
     pool = TipPool(GENESIS_ID)
     first, second = add(pool, record(0, 0), record(1, 0))
     [third] = add(pool, record(2, 0, first, second))
@@ -65,21 +64,20 @@ def test_approved_records_are_not_offered() -> None:
     assert drawn(pool) == {frozenset(ids[1:]): 300}
 
 
-def test_same_issuer_is_better_than_no_tip() -> None:
-    """Two tips of one issuer are offered where there are no others."""
+def test_two_tips_of_one_issuer_are_paired_if_there_are_no_others() -> None:
     pool = TipPool(GENESIS_ID)
     ids = add(pool, record(0, 0), record(0, 1))
     assert drawn(pool, times=50) == {frozenset(ids): 50}
 
 
-def test_a_rare_other_issuer_is_found() -> None:
+def test_single_tip_of_another_issuer_is_always_chosen_as_partner() -> None:
     """One foreign tip among very many of one issuer is still the partner of each of those."""
     pool = TipPool(GENESIS_ID)
     *_, foreign = add(pool, *(record(0, number) for number in range(200)), record(1, 0))
     assert all(foreign in pair for pair in drawn(pool, times=50))
 
 
-def test_old_tips_are_forgotten() -> None:
+def test_tips_beyond_the_maximum_age_are_no_longer_offered() -> None:
     """A tip is offered up to its age, and not beyond, while there are younger ones."""
     pool = TipPool(GENESIS_ID)
     old = add(pool, record(0, 0), record(1, 0))
@@ -88,16 +86,16 @@ def test_old_tips_are_forgotten() -> None:
     assert drawn(pool, at=AGE_MAX_US + 1) == {frozenset(young): 300}
 
 
-def test_idle_ledger_offers_its_latest_records() -> None:
-    """Where all tips are too old, the latest record and the latest of another issuer stand in."""
+def test_idle_ledger_offers_its_latest_transactions_as_parents() -> None:
+    """If all tips are too old, it offers the latest one and the latest of another issuer."""
     pool = TipPool(GENESIS_ID)
     first, _, last = add(pool, record(1, 0), record(0, 0), record(0, 1))
     assert pool.choose(Random(1), at=10 * AGE_MAX_US) == (last, first)
     assert len(pool) == 0
 
 
-def test_tip_without_another_is_paired_with_a_recent_record() -> None:
-    """A single tip gets the latest record of another issuer, approved or not, as its partner."""
+def test_lone_tip_is_paired_with_a_recent_transaction_of_another_issuer() -> None:
+    """Whether or not that one is approved."""
     pool = TipPool(GENESIS_ID)
     first, second = add(pool, record(0, 0), record(1, 0))
     [tip] = add(pool, record(1, 1, first, second))
@@ -105,8 +103,7 @@ def test_tip_without_another_is_paired_with_a_recent_record() -> None:
 
 
 @pytest.mark.parametrize("at_once", [1, 7, 50])
-def test_memory_is_bounded(at_once: int) -> None:
-    """However many records come, approved or not, at most so many are kept."""
+def test_tip_pool_never_exceeds_its_capacity(at_once: int) -> None:
     pool = TipPool(GENESIS_ID, capacity=4)
     for start in range(0, 100, at_once):
         latest = add(pool, *(record(0, start + number) for number in range(at_once)))[-1]
@@ -118,16 +115,14 @@ def test_memory_is_bounded(at_once: int) -> None:
     assert len(pool._places) == len(pool._tips) == len(pool)
 
 
-def test_nothing_is_added() -> None:
-    """A batch in which nothing was accepted changes nothing."""
+def test_adding_an_empty_batch_changes_nothing() -> None:
     pool = TipPool(GENESIS_ID)
     none = np.stack([record(0, 0)])[:0]
     pool.add(none, record_ids(none), at=0)
     assert len(pool) == 0
 
 
-def test_a_large_batch_drives_all_others_out() -> None:
-    """As many new tips as there is room for are the pool, whichever way they came in."""
+def test_large_batch_evicts_old_tips_just_like_single_additions() -> None:
     old, new = [record(0, number) for number in range(3)], [record(1, n) for n in range(6)]
     at_once, one_by_one = (TipPool(GENESIS_ID, capacity=4) for _ in range(2))
     for pool in (at_once, one_by_one):

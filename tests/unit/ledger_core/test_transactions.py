@@ -55,8 +55,7 @@ EMPTY = {
 
 
 @pytest.mark.parametrize("kind", list(EMPTY), ids=lambda kind: kind.name)
-def test_every_field_has_its_value(kind: Kind) -> None:
-    """Each builder writes what it was given, and zeros into fields that its kind does not use."""
+def test_builders_write_the_given_fields_and_zero_the_unused_ones(kind: Kind) -> None:
     record = built()[kind]
     amount, sequence, digest = EMPTY[kind]
     assert record.shape == ()
@@ -72,7 +71,7 @@ def test_every_field_has_its_value(kind: Kind) -> None:
     assert record["digest"].tobytes() == digest
 
 
-def test_all_are_signed() -> None:
+def test_every_builder_signs_its_transaction() -> None:
     """The signature covers everything before it, and a builder's array may be written to."""
     records = np.stack(list(built().values()))
     assert verify_batch(records["issuer"], signed_parts(records), records["signature"]).all()
@@ -83,8 +82,7 @@ def test_all_are_signed() -> None:
     ).any()
 
 
-def test_genesis_names_no_parents() -> None:
-    """The first record has nothing before it."""
+def test_genesis_transaction_has_no_parents() -> None:
     record = genesis(PAIR, network=7, target=TARGET, amount=9, issued_at=5)
     assert record["kind"] == Kind.GENESIS
     assert record["parent_a"].tobytes() + record["parent_b"].tobytes() == ZERO + ZERO
@@ -165,7 +163,9 @@ def test_genesis_names_no_parents() -> None:
         ),
     ],
 )
-def test_what_does_not_fit_is_refused(build: Callable[[], Records], message: str) -> None:
-    """A value outside its field is refused by name, with what would fit."""
+def test_value_that_does_not_fit_its_field_is_refused_by_name(
+    build: Callable[[], Records], message: str
+) -> None:
+    """The error states what would fit."""
     with pytest.raises(RecordFieldError, match=message):
         build()

@@ -163,15 +163,15 @@ ROWS: list[tuple[Verdict, str, Records]] = [
 @pytest.mark.parametrize(
     "record", [pytest.param(row[2], id=row[1]) for row in ROWS if row[0] == Verdict.ACCEPTED]
 )
-def test_good_records_are_accepted(subject: Subject, record: Records) -> None:
-    """Each stands behind the history, and no token is made or lost."""
+def test_valid_transactions_are_accepted_and_conserve_the_supply(
+    subject: Subject, record: Records
+) -> None:
     assert subject.apply([record], NOW_US) == [Verdict.ACCEPTED]
     assert subject.view.position(id_of(record)) == len(HISTORY) + 1
     assert subject.view.balances_total + subject.view.holds_total == subject.view.supply
 
 
-def test_others_get_their_verdict(subject: Subject) -> None:
-    """A refused record changes nothing."""
+def test_invalid_transactions_get_their_verdict_and_change_nothing(subject: Subject) -> None:
     before = Snapshot(subject.view)
     for verdict, why, record in ROWS:
         if verdict != Verdict.ACCEPTED:
@@ -179,13 +179,12 @@ def test_others_get_their_verdict(subject: Subject) -> None:
             assert Snapshot(subject.view).facts == before.facts, why
 
 
-def test_every_verdict_has_a_row() -> None:
-    """Whatever the ledger can say stands in the table above."""
+def test_every_ledger_verdict_has_a_test_case() -> None:
     assert {verdict for verdict, _, _ in ROWS} == set(Verdict) - set(ENDPOINT)
 
 
-def test_numbers_are_fixed() -> None:
-    """Numbers go over the wire: they count from 0 in order of precedence, the door's last."""
+def test_verdict_codes_are_stable_and_in_order_of_precedence() -> None:
+    """They are sent over the wire. They count from 0, and the endpoint's come last."""
     assert [verdict.value for verdict in Verdict] == list(range(23))
     assert [verdict for verdict, _ in RULES] == list(Verdict)[2:-4]
     assert list(Verdict)[-4:] == ENDPOINT
@@ -218,8 +217,7 @@ REPAIRS: list[tuple[Verdict, dict[str, object]]] = [
 """The verdicts that it gets one after the other, and what repairs the fault."""
 
 
-def test_first_broken_rule_decides(subject: Subject) -> None:
-    """A record with many faults hears of them in order of precedence."""
+def test_transaction_with_many_faults_gets_the_verdict_of_the_first_rule(subject: Subject) -> None:
     charge_request, forging = WORST, True
     for verdict, repair in REPAIRS:
         record = forged(charge_request.transfer(), 1) if forging else charge_request.transfer()

@@ -18,8 +18,7 @@ from tests.support.town.shops import TOLL, car_park, gate
 from tests.support.town.town import Town
 
 
-async def test_a_car_park_sells(town: Town) -> None:
-    """It says how many bays it has; a car inside is billed and let out when it closes."""
+async def test_car_park_advertises_its_bays_and_settles_a_session_on_shutdown(town: Town) -> None:
     async with (
         town.playing(),
         shopper(town) as anna,
@@ -38,7 +37,7 @@ async def test_a_car_park_sells(town: Town) -> None:
     await town.check_books("anna", "square")
 
 
-async def test_a_car_park_lacks_its_network_only_without_both_broker_and_node(town: Town) -> None:
+async def test_car_park_counts_as_offline_only_if_both_broker_and_node_are_down(town: Town) -> None:
     async with town.playing(), town.runtime(car_park(), "car_park") as runtime:
         agent, link = ParkingAgent(car_park(), runtime), runtime.discovery._link
         serving = asyncio.create_task(agent.run())
@@ -57,7 +56,7 @@ async def test_a_car_park_lacks_its_network_only_without_both_broker_and_node(to
 async def test_a_car_park_is_ready_only_when_its_barriers_are_connected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The agent says "ready" as soon as its household is open and its node has answered."""
+    """The agent reports "ready" as soon as its devices are open and its node has answered."""
     connected: list[SimulatedGate] = []
 
     async def connect_slowly(barrier: SimulatedGate) -> None:
@@ -76,8 +75,7 @@ async def test_a_car_park_is_ready_only_when_its_barriers_are_connected(
         assert len(connected) == 2
 
 
-async def test_a_toll_gate_sells(town: Town) -> None:
-    """It says what it asks for."""
+async def test_toll_gate_advertises_its_prices_and_collects_a_toll(town: Town) -> None:
     async with town.playing(), shopper(town) as anna, town.runtime(gate(), "toll") as runtime:
         serving = asyncio.create_task(TollAgent(gate(), runtime).run())
         (advert,) = await anna.runtime.discovery.find("toll", within_s=5)

@@ -65,8 +65,7 @@ class Ways:
             self.way.gates[lane].vehicle_comes()
 
 
-async def test_opens_where_the_car_stands() -> None:
-    """For that lane's own time, and no other barrier moves."""
+async def test_only_the_lane_with_a_car_opens_for_its_configured_time() -> None:
     ways = Ways(is_exit=False)
     await ways.way.open()
     ways.stands("south")
@@ -79,7 +78,7 @@ async def test_opens_where_the_car_stands() -> None:
     assert await ways.open_lanes() == set()
 
 
-async def test_two_cars_before_two_entries_both_get_in() -> None:
+async def test_two_cars_at_two_entries_each_get_their_barrier_opened() -> None:
     """One barrier for each that has agreed, never the same one twice."""
     ways = Ways(is_exit=False)
     ways.stands("north", "south")
@@ -89,8 +88,7 @@ async def test_two_cars_before_two_entries_both_get_in() -> None:
     assert await ways.open_lanes() == {"north", "south"}
 
 
-async def test_a_stranger_before_the_other_entry_stays_outside() -> None:
-    """The lane opens that the car was told to take, however long somebody else waits."""
+async def test_only_the_assigned_entry_opens_while_another_car_waits_at_the_other() -> None:
     for reported in ("north", "south"):
         ways = Ways(is_exit=False)
         ways.stands("north", "south")
@@ -98,24 +96,23 @@ async def test_a_stranger_before_the_other_entry_stays_outside() -> None:
         assert await ways.open_lanes() == {reported}
 
 
-async def test_a_driver_who_takes_the_other_entry_gets_in() -> None:
-    """It opens after a few seconds if nobody else stands anywhere."""
+async def test_car_at_the_wrong_entry_gets_in_if_no_other_car_waits() -> None:
+    """The barrier opens after a few seconds."""
     ways = Ways(is_exit=False)
     ways.stands("south")
     await ways.play(ways.way.pulse_open(5, lane="north"))
     assert await ways.open_lanes() == {"south"}
 
 
-async def test_who_has_paid_gets_out_wherever_it_stands() -> None:
-    """Nobody can tell two cars apart, so both barriers open."""
+async def test_payment_opens_every_exit_lane_with_a_waiting_car() -> None:
+    """The sensors cannot tell two cars apart."""
     ways = Ways(is_exit=True)
     ways.stands("north", "south")
     await ways.play(ways.way.pulse_open(5))
     assert await ways.open_lanes() == {"north", "south"}
 
 
-async def test_an_exit_opens_for_a_car_that_no_sensor_sees() -> None:
-    """After the sensors had their time; an entry stays shut, and says what to do."""
+async def test_undetected_car_opens_the_exits_after_a_timeout_but_no_entry() -> None:
     ways = Ways(is_exit=True)
     opening = asyncio.create_task(ways.way.pulse_open(5))
     await ways.clock.advance(DETECTION_TIMEOUT_S - 1)
@@ -128,16 +125,14 @@ async def test_an_exit_opens_for_a_car_that_no_sensor_sees() -> None:
     assert await ways.open_lanes() == set()
 
 
-async def test_a_sensor_that_knows_nothing_keeps_nobody_out() -> None:
-    """The car that no other lane sees must stand there."""
+async def test_entry_with_a_blind_sensor_opens_if_no_other_lane_detects_a_car() -> None:
     ways = Ways(is_exit=False)
     ways.way.gates["south"].is_blind = True
     await ways.play(ways.way.pulse_open(5))
     assert await ways.open_lanes() == {"south"}
 
 
-async def test_one_lane_that_is_faulted_stops_no_other() -> None:
-    """Only when all are, the way is."""
+async def test_entry_is_faulted_only_when_all_of_its_lanes_are() -> None:
     ways = Ways(is_exit=False)
     assert not await ways.way.vehicle_present()
     for name in ("north", "south"):
@@ -147,7 +142,7 @@ async def test_one_lane_that_is_faulted_stops_no_other() -> None:
         await ways.way.vehicle_present()
 
 
-def test_lanes_without_sensors_are_refused() -> None:
+def test_multiple_lanes_without_vehicle_sensors_are_refused() -> None:
     """Nobody could know which barrier to open."""
     relay = BarrierSettings(driver="tasmota", options={"topic": "a"})
     ports = DevicePorts(clock=ManualClock(), random=random.Random(1))
@@ -155,14 +150,12 @@ def test_lanes_without_sensors_are_refused() -> None:
         join_barriers({"a": relay, "b": relay}, ports, is_exit=False)
 
 
-def test_one_barrier_is_no_lane() -> None:
-    """It is driven as ever."""
+def test_single_barrier_is_not_wrapped_in_a_lane_group() -> None:
     ports = DevicePorts(clock=ManualClock(), random=random.Random(1))
     assert not isinstance(join_barriers({"entry": LIGHT}, ports, is_exit=False), Lanes)
 
 
-async def test_lanes_share_bays_and_books() -> None:
-    """Two cars come in by two lanes and leave by two others: one count, one set of bays."""
+async def test_all_lanes_share_one_set_of_bays_and_one_car_count() -> None:
     lanes = {
         "entries": {"north": LIGHT, "south": LIGHT},
         "exits": {"street": LIGHT, "square": LIGHT},
@@ -212,8 +205,7 @@ class MuteRelay:
         return Position.UNKNOWN
 
 
-async def test_a_car_that_has_driven_on_was_let_through() -> None:
-    """The sensor tells what the relay did not; a car that stays there was not let through."""
+async def test_unacknowledged_opening_succeeds_only_if_the_sensor_sees_the_car_pass() -> None:
     clock = ManualClock()
     await let_through(MuteRelay(obeys=True), pulse_s=5, clock=clock)
     waiting = asyncio.ensure_future(let_through(MuteRelay(obeys=False), pulse_s=5, clock=clock))
@@ -224,7 +216,7 @@ async def test_a_car_that_has_driven_on_was_let_through() -> None:
         await waiting
 
 
-async def test_the_fault_of_an_unconnected_barrier_is_its_latest() -> None:
+async def test_unconnected_barrier_reports_its_latest_connection_error() -> None:
     class LateRelay:
         reason = "the broker is offline"
 
@@ -247,7 +239,7 @@ async def test_the_fault_of_an_unconnected_barrier_is_its_latest() -> None:
     ("names", "event"),
     [(["north", "south"], "a lane does not work"), (["south"], "a gate does not work")],
 )
-async def test_a_faulty_barrier_is_logged_once_with_its_released_event(names, event) -> None:
+async def test_faulty_barrier_is_logged_once_under_a_stable_event_name(names, event) -> None:
     async def refuse() -> None:
         raise DriverFaultedError("the relay refuses its settings")
 

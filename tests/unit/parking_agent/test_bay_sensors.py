@@ -91,8 +91,8 @@ async def street() -> AsyncIterator[Street]:
     await asyncio.gather(watching, return_exceptions=True)
 
 
-async def test_a_bay_with_a_car_is_sold_to_who_names_it(street: Street) -> None:
-    """Whoever names none gets one without a car."""
+async def test_occupied_bay_is_sold_only_to_a_buyer_that_names_it(street: Street) -> None:
+    """A buyer that names none gets an empty bay."""
     await street.stand("bay-1")
     assert street.place(ANNA) == "bay-2"
     _, terms = street.ask(ANNA, "bay-1")
@@ -105,8 +105,8 @@ async def test_a_bay_with_a_car_is_sold_to_who_names_it(street: Street) -> None:
     assert street.place(BEN) == "every bay has a car: name the one where yours is"
 
 
-async def test_after_a_stay_the_bay_is_its_buyers_until_the_car_has_left(street: Street) -> None:
-    """The books have the bay free before the car drives off."""
+async def test_bay_stays_tied_to_its_last_buyer_until_the_car_has_left(street: Street) -> None:
+    """The session ends before the car drives off."""
     await street.stand("bay-1")
     memory, terms = street.ask(ANNA, "bay-1")
     assert isinstance(terms, Terms)
@@ -126,10 +126,10 @@ async def test_after_a_stay_the_bay_is_its_buyers_until_the_car_has_left(street:
 
 
 @pytest.mark.parametrize("says_it_leaves", [True, False])
-async def test_a_stranger_s_short_stay_keeps_no_driver_from_buying(
+async def test_short_remote_purchase_by_another_account_does_not_lock_out_the_driver(
     street: Street, *, says_it_leaves: bool
 ) -> None:
-    """Ben is far away, buys for Anna's car, and ends his stay or just stops paying."""
+    """Ben is far away, buys for Anna's car, and ends his session or just stops paying."""
     await street.stand("bay-1")
     for who in (BEN, ANNA):
         memory, terms = street.ask(who, "bay-1")
@@ -149,14 +149,13 @@ async def test_a_stranger_s_short_stay_keeps_no_driver_from_buying(
         await street.clock.advance(11)
 
 
-async def test_a_silent_sensor_changes_nothing(street: Street) -> None:
-    """What it has said last holds until it speaks again."""
+async def test_bay_stays_occupied_while_its_sensor_is_silent(street: Street) -> None:
     await street.stand("bay-1")
     await street.stand("bay-1", has_car=None)
     assert street.place(ANNA) == "bay-2"
 
 
-async def test_a_bay_that_may_have_a_car_is_offered_last(street: Street) -> None:
+async def test_bay_with_a_silent_sensor_is_offered_last(street: Street) -> None:
     """An old "free" does not outlast its sensor, but a failed gateway stops no sales."""
     await street.stand("bay-1", has_car=None)
     assert [street.place(ANNA), street.place(BEN)] == ["bay-2", "bay-2"]
@@ -182,7 +181,7 @@ async def parked_for(street: Street, time_s: int) -> tuple[DialogueState, Terms]
 
 
 async def test_the_bill_ends_when_the_sensor_sees_the_car_leave(street: Street) -> None:
-    """The next car there is not taken for it. If it is inside after all, it pays the rest."""
+    """The next car there is not mistaken for it. If it is still inside, it pays the rest."""
     memory, terms = await parked_for(street, 60)
     await street.stand("bay-1", has_car=False)
     await street.clock.advance(BAY_LEFT_S)
@@ -205,7 +204,7 @@ async def test_the_bill_ends_when_the_sensor_sees_the_car_leave(street: Street) 
     assert memory.paid + rest == pytest.approx(terms.tariff.cost(Usage(time_s=314)), abs=2)
 
 
-async def test_the_bill_ends_although_the_sensor_fails_until_the_next_car(street: Street) -> None:
+async def test_billing_stops_at_departure_even_if_the_sensor_then_fails(street: Street) -> None:
     _, terms = await parked_for(street, 60)
     await street.stand("bay-1", has_car=False)
     await street.stand("bay-1", has_car=None)
@@ -224,7 +223,9 @@ async def test_a_car_that_drives_from_its_bay_to_the_exit_pays_once(street: Stre
 
 
 @pytest.mark.parametrize(("sees", "time_s"), [(False, BAY_LEFT_S / 2), (None, 60)])
-async def test_a_short_move_or_a_silent_sensor_ends_no_bill(street: Street, sees, time_s) -> None:
+async def test_billing_continues_through_a_brief_move_or_a_silent_sensor(
+    street: Street, sees, time_s
+) -> None:
     _, terms = await parked_for(street, 20)
     await street.stand("bay-1", has_car=sees)
     await street.clock.advance(time_s)

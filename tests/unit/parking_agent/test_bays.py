@@ -14,8 +14,7 @@ def car_park() -> CarPark:
     return CarPark((Bay("bay-1"), Bay("bay-2")))
 
 
-def test_the_usual_course(car_park: CarPark) -> None:
-    """Free, reserved, occupied, free."""
+def test_bay_goes_from_free_to_reserved_to_occupied_to_free(car_park: CarPark) -> None:
     bay = car_park.bays["bay-1"]
     bay.reserve(ADA, until_s=900)
     bay.reserve(ADA, until_s=950)
@@ -29,16 +28,14 @@ def test_the_usual_course(car_park: CarPark) -> None:
     assert car_park.bay_of(ADA) is None
 
 
-def test_occupancy(car_park: CarPark) -> None:
-    """Reserved and occupied bays both count as taken."""
+def test_occupancy_counts_reserved_and_occupied_bays(car_park: CarPark) -> None:
     car_park.bays["bay-1"].reserve(ADA, until_s=1)
     assert car_park.occupancy == 0.5
     car_park.bays["bay-2"].occupy(BOB)
     assert car_park.occupancy == 1
 
 
-def test_a_promise_is_kept(car_park: CarPark) -> None:
-    """Nobody else gets a bay that is promised or occupied, and nothing changes."""
+def test_reserved_or_occupied_bay_is_refused_to_others(car_park: CarPark) -> None:
     reserved, occupied = car_park.bays.values()
     reserved.reserve(ADA, until_s=1)
     occupied.occupy(BOB)
@@ -54,8 +51,7 @@ def test_a_promise_is_kept(car_park: CarPark) -> None:
         occupied.reserve(BOB, until_s=2)
 
 
-def test_no_shows_are_released(car_park: CarPark) -> None:
-    """When its time is over a promise ends; who came in time stays."""
+def test_reservation_expires_at_its_deadline_unless_the_car_arrived(car_park: CarPark) -> None:
     first, second = car_park.bays.values()
     first.reserve(ADA, until_s=900)
     second.reserve(BOB, until_s=900)
@@ -71,8 +67,7 @@ def test_no_shows_are_released(car_park: CarPark) -> None:
     [(99, 0, 0), (100, 0, 0), (100.9, 0, 0), (159.9, 59, 0), (160, 60, 0), (160.5, 60, 0),
      (161, 60, 1), (200, 60, 40)],
 )  # fmt: skip
-def test_overstay_is_idle_time(at_s: float, time_s: int, idle_s: int) -> None:
-    """Seconds count as service until the booked ones are over."""
+def test_time_beyond_the_booking_counts_as_idle_time(at_s: float, time_s: int, idle_s: int) -> None:
     stay = Stay(started_s=100, booked_s=59.5, reserved_s=12.7)
     reading = stay.reading(at_s=at_s, at_us=7)
     assert reading == Reading(at_us=7, time_s=time_s, idle_s=idle_s, reserved_s=12)
@@ -80,8 +75,7 @@ def test_overstay_is_idle_time(at_s: float, time_s: int, idle_s: int) -> None:
     assert stay.is_over(at_s) == (at_s >= 160)
 
 
-def test_registers_never_fall() -> None:
-    """A clock set back changes nothing."""
+def test_clock_set_back_does_not_reduce_the_counted_time() -> None:
     stay = Stay(started_s=0, booked_s=60)
     later = stay.reading(at_s=90, at_us=1)
     assert stay.reading(at_s=30, at_us=1) == later

@@ -35,7 +35,7 @@ def listed(park: SensedPark) -> list[tuple[str, str]]:
     return [(line.bay, line.text) for line in park.backend.to_check]
 
 
-async def test_a_miscount_is_listed_and_stops_no_bill(park: SensedPark) -> None:
+async def test_unexplained_exit_is_listed_for_staff_and_billing_continues(park: SensedPark) -> None:
     running, ended = await miscounted(park, 1, 2)
     await park.backend.free(ended, State.FAILED)
     owed, billed_s = park.backend.status["owed"], (await park.backend.read(running)).time_s
@@ -49,7 +49,7 @@ async def test_a_miscount_is_listed_and_stops_no_bill(park: SensedPark) -> None:
     }
 
 
-async def test_the_list_survives_a_restart_until_staff_name_the_car() -> None:
+async def test_unexplained_exit_stays_listed_across_a_restart_until_staff_name_the_car() -> None:
     journal = MemoryJournal()
     before, park = SensedPark(journal), SensedPark(journal)
     await before.backend.open()
@@ -63,7 +63,7 @@ async def test_the_list_survives_a_restart_until_staff_name_the_car() -> None:
     await park.backend.close()
 
 
-async def test_gate_show_prints_the_list(park: SensedPark) -> None:
+async def test_gate_show_command_lists_unpaid_cars_and_unexplained_exits(park: SensedPark) -> None:
     (terms,) = await miscounted(park, 1)
     await park.backend.free(terms, State.FAILED)
     await park.clock.advance(DAY_S)
@@ -80,7 +80,9 @@ async def test_gate_show_prints_the_list(park: SensedPark) -> None:
     assert missing.endswith("  a car has left without ending a parking session")
 
 
-async def test_a_miscount_that_no_car_can_explain_is_listed_for_a_day(park: SensedPark) -> None:
+async def test_unexplained_exit_from_an_empty_car_park_is_listed_for_a_day(
+    park: SensedPark,
+) -> None:
     await miscounted(park)
     await look(park)
     assert len(listed(park)) == 1
@@ -89,7 +91,7 @@ async def test_a_miscount_that_no_car_can_explain_is_listed_for_a_day(park: Sens
     assert listed(park) == []
 
 
-async def test_each_miscount_frees_the_bay_of_one_overdue_car(park: SensedPark) -> None:
+async def test_each_unexplained_exit_frees_the_bay_of_one_overdue_car(park: SensedPark) -> None:
     first, second = await miscounted(park, 1, 2)
     for terms in (first, second):
         await park.backend.free(terms, State.FAILED)
@@ -131,7 +133,7 @@ async def unknown_car_asks(park: SensedPark, time_s: int) -> tuple[DialogueState
 
 
 @pytest.mark.parametrize("signs", [True, False])
-async def test_an_unknown_car_counts_only_once_it_has_signed(
+async def test_unknown_car_occupies_a_bay_only_once_it_has_signed_a_voucher(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch, *, signs: bool
 ) -> None:
     """Otherwise, accounts from far away could fill all bays with debtors for nothing."""
@@ -156,7 +158,9 @@ async def debtor_pays(park: SensedPark) -> tuple[DialogueState, Terms]:
 
 
 @pytest.mark.parametrize(("state", "paid"), [(State.UNPAID, 1), (State.RELEASED, 0)])
-async def test_a_debt_stays_until_it_is_paid(park: SensedPark, state: State, paid: int) -> None:
+async def test_debt_remains_after_a_token_payment_or_an_aborted_one(
+    park: SensedPark, state: State, paid: int
+) -> None:
     """The buyer closes its hold itself with one base unit, or breaks off before the first bill."""
     memory, terms = await debtor_pays(park)
     memory.paid = paid
@@ -164,7 +168,7 @@ async def test_a_debt_stays_until_it_is_paid(park: SensedPark, state: State, pai
     assert park.backend.status["owed"] > 5 * DAY_PRICE
 
 
-async def test_a_voucher_pays_no_debt_while_the_ledger_may_refuse_it(
+async def test_unsettled_voucher_opens_the_exit_only_after_the_wait_for_the_node_ends(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     memory, terms = await debtor_pays(park)
@@ -176,7 +180,7 @@ async def test_a_voucher_pays_no_debt_while_the_ledger_may_refuse_it(
     assert await park.asks_to_leave(terms, 4, stay=terms.dialogue) == WAY_IS_FREE
 
 
-async def test_taking_back_a_tap_gives_no_free_exit() -> None:
+async def test_retracting_a_claim_to_have_left_gives_no_free_exit() -> None:
     """The exit has no sensor. Days later the driver begins to pay, breaks off, and asks again."""
     park = Park()
     await park.backend.open()
@@ -193,7 +197,7 @@ async def test_taking_back_a_tap_gives_no_free_exit() -> None:
     assert again.tariff.cost(Usage()) > 5 * DAY_PRICE
 
 
-async def test_a_car_that_has_left_a_stuck_exit_parks_no_longer_for_free(
+async def test_free_waiting_at_a_stuck_exit_ends_when_the_car_backs_away(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def fail(_seconds: float) -> None:
@@ -215,7 +219,7 @@ async def test_a_car_that_has_left_a_stuck_exit_parks_no_longer_for_free(
 
 
 @pytest.mark.heavy
-async def test_a_stuck_exit_without_a_working_sensor_gives_only_hours_away(
+async def test_free_waiting_at_a_stuck_exit_with_a_dead_sensor_is_time_limited(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def fail(*_: float) -> None:

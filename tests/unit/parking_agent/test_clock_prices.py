@@ -58,7 +58,7 @@ def offered(seller: ParkingSeller | TollGateSeller, service: Service, needs: Nee
 @pytest.mark.parametrize(
     ("hour", "cost"), [(10, 2_800), (15, 2_800), (16, 4_400), (17, 3_000), (23, 3_000)]
 )
-async def test_a_stay_costs_what_its_hour_says(hour: int, cost: int) -> None:
+async def test_parking_price_follows_the_local_time_of_day(hour: int, cost: int) -> None:
     """Two hours from an hour in UTC at which the process has just begun; evening is at five."""
     rates = (Rate(from_time="18:00", until_time="08:00", elements=(EVENING,)),)
     pricing = ParkingPricing(
@@ -75,8 +75,8 @@ async def test_a_stay_costs_what_its_hour_says(hour: int, cost: int) -> None:
         offered(seller, Service.PARK, Needs(time_s=7_201))
 
 
-async def test_a_car_without_a_record_pays_for_the_hours_that_have_passed() -> None:
-    """Whoever leaves under another account when parking is free still owes the day."""
+async def test_unknown_car_pays_for_past_chargeable_hours_even_when_parking_is_free() -> None:
+    """Leaving under another account does not avoid the day's price."""
     nothing = (Element(kind=ElementKind.TIME, price=0),)
     free = Rate(from_time="21:00", until_time="08:00", elements=nothing)
     pricing = ParkingPricing(tariff=tariff(time=1_000, parking_time=1_000), rates=(free,))
@@ -95,8 +95,8 @@ async def test_a_car_without_a_record_pays_for_the_hours_that_have_passed() -> N
 
 
 @pytest.mark.parametrize(("hour", "toll"), [(5, 1_650), (7, 1_950)])
-async def test_a_toll_costs_what_its_hour_says(hour: int, toll: int) -> None:
-    """By its own amount, not by a percentage of all."""
+async def test_toll_follows_the_time_of_day(hour: int, toll: int) -> None:
+    """Each rate has its own amount, not a percentage."""
     rate = TollRate(from_time="06:00", until_time="09:00", classes={"car": 1_950})
     pricing = TollPricing(classes={"car": 1_650}, rates=(rate,))
     seller = TollGateSeller(
@@ -106,8 +106,8 @@ async def test_a_toll_costs_what_its_hour_says(hour: int, toll: int) -> None:
     assert offered(seller, Service.TOLL, needs).limits.amount_max == toll
 
 
-async def test_the_price_of_an_hour_ends_soon_after_it() -> None:
-    """A car that names the last cheap minute passes at that price within a quarter of an hour."""
+async def test_toll_offer_expires_soon_after_the_announced_arrival() -> None:
+    """So a car that names the last cheap minute must pass within a quarter of an hour."""
     clock = clock_at(5)
     seller = TollGateSeller(gate("bridge"), ports(clock), account=bytes(32))
     arrival_us = clock.now_us() + 3_599 * 1_000_000
@@ -124,7 +124,9 @@ async def test_the_price_of_an_hour_ends_soon_after_it() -> None:
         (600, 0, 8_000, 4_200),
     ],
 )
-def test_who_stays_on_pays_one_stay(paid_s: int, paid: int, now_s: int, owed: int) -> None:
+def test_extended_parking_is_priced_as_one_continuous_session(
+    paid_s: int, paid: int, now_s: int, owed: int
+) -> None:
     """No second free twenty minutes, and no band twice."""
     parked = ParkedCar(
         stay=bytes(16),
@@ -174,8 +176,10 @@ PRICES = {
 
 @pytest.mark.parametrize("kind", PRICES)
 @pytest.mark.parametrize("hour", [9, 21])
-async def test_who_switches_off_owes_what_others_pay(kind: str, hour: int) -> None:
-    """A minute is booked, and the car stays for five days: it owes what five booked days cost."""
+async def test_car_that_goes_offline_owes_the_same_as_one_that_booked_the_whole_time(
+    kind: str, hour: int
+) -> None:
+    """A minute is booked, and the car stays for five days."""
     clock = clock_at(hour)
     settings = car_park("square", pricing=PRICES[kind])
     seller = ParkingSeller(settings, ports(clock), account=bytes(32))

@@ -13,7 +13,7 @@ class Undeclared(SimulatedGate):
     capabilities = frozenset[Capability]()
 
 
-def test_only_a_declared_lane_counts() -> None:
+def test_driver_has_lane_support_only_if_it_declares_it() -> None:
     """Calls that happen to have the right names are not used."""
     setup = GateDriverSetup(
         gate="exit",

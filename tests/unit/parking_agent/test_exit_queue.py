@@ -49,7 +49,7 @@ def play(queue, parked, event):
 @pytest.mark.parametrize(
     ("stage", "event"), [(stage, event) for stage in ExitStage for event in MOVES[stage]]
 )
-def test_each_event_leads_where_the_table_says(stage, event):
+def test_each_exit_event_follows_the_state_transition_table(stage, event):
     queue, parked = ExitQueue(pass_us=800), car_in(stage)
     queue.follow(parked)
     if stage in WITH_PASS - {ExitStage.PASSING}:
@@ -66,7 +66,7 @@ def test_each_event_leads_where_the_table_says(stage, event):
         assert not queue.requests
 
 
-def test_a_car_that_backs_off_waits_behind_the_others():
+def test_car_that_backs_off_from_the_exit_moves_to_the_end_of_the_queue():
     queue, first, second = (
         ExitQueue(800),
         car_in(ExitStage.WAITING),

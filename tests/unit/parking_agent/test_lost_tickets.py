@@ -54,7 +54,9 @@ async def seeing() -> AsyncIterator[CameraPark]:
     await park.backend.close()
 
 
-async def test_a_lost_ticket_has_a_posted_price_whatever_others_owe(park: SensedPark) -> None:
+async def test_lost_ticket_costs_the_list_price_regardless_of_other_cars_debts(
+    park: SensedPark,
+) -> None:
     assert price(park) == DAY_PRICE
     await park.backend.free(await park.enter(), State.FAILED)
     await park.clock.advance(7 * DAY_S)
@@ -66,7 +68,7 @@ async def test_a_lost_ticket_has_a_posted_price_whatever_others_owe(park: Sensed
     assert (park.exit.pulses, len(park.backend.cars)) == (1, 1)
 
 
-async def test_a_lost_ticket_needs_no_sensor() -> None:
+async def test_lost_ticket_opens_an_exit_without_a_sensor() -> None:
     park = SensedPark(exit=BarrierSettings())
     await park.backend.open()
     await park.clock.advance(DAY_S)
@@ -74,7 +76,9 @@ async def test_a_lost_ticket_needs_no_sensor() -> None:
     assert await park.exit_position() is Position.OPEN
 
 
-async def test_the_camera_knows_the_price_and_the_stay(seeing: CameraPark) -> None:
+async def test_lost_ticket_costs_the_actual_parking_time_if_the_camera_knows_the_plate(
+    seeing: CameraPark,
+) -> None:
     debtor = await seeing.parks_for_days(BEN)
     await seeing.arrives(ANNA, "entry")
     anna = await seeing.backend.note_entered()
@@ -94,7 +98,7 @@ async def test_the_camera_knows_the_price_and_the_stay(seeing: CameraPark) -> No
     assert seeing.openings() == 2
 
 
-async def test_a_stranger_who_does_not_pay_changes_nothing(seeing: CameraPark) -> None:
+async def test_unpaid_lost_ticket_does_not_affect_the_car_at_the_exit(seeing: CameraPark) -> None:
     anna = await seeing.parks(ANNA)
     await seeing.arrives(ANNA)
     (parked,) = seeing.backend.cars
@@ -118,7 +122,7 @@ async def offer_with_id(park: SensedPark, ticket: bytes) -> tuple[DialogueState,
     return memory, terms
 
 
-async def test_a_new_stay_cannot_adopt_an_unpaid_ticket(park: SensedPark) -> None:
+async def test_new_session_cannot_reuse_the_id_of_an_unpaid_lost_ticket(park: SensedPark) -> None:
     memory, entry = park.agree(7)
     _, ticket = await offer_with_id(park, entry.dialogue)
     await park.backend.deliver(ticket, 0)
@@ -128,7 +132,7 @@ async def test_a_new_stay_cannot_adopt_an_unpaid_ticket(park: SensedPark) -> Non
         await park.backend.deliver(entry, 0)
 
 
-async def test_a_ticket_cannot_replace_a_stay(park: SensedPark) -> None:
+async def test_lost_ticket_cannot_replace_a_session_with_the_same_id(park: SensedPark) -> None:
     memory, entry = park.agree(7)
     _, ticket = await offer_with_id(park, entry.dialogue)
     await park.backend.arrived(memory)
@@ -139,7 +143,9 @@ async def test_a_ticket_cannot_replace_a_stay(park: SensedPark) -> None:
     assert [car.stay for car in park.backend.cars] == [entry.dialogue]
 
 
-async def test_a_ticket_with_the_id_of_a_new_stay_blocks_no_bay(park: SensedPark) -> None:
+async def test_id_collision_between_lost_ticket_and_new_session_blocks_no_bay(
+    park: SensedPark,
+) -> None:
     memory, entry = park.agree(7)
     _, ticket = await offer_with_id(park, entry.dialogue)
     await park.backend.deliver(ticket, 0)
@@ -149,8 +155,10 @@ async def test_a_ticket_with_the_id_of_a_new_stay_blocks_no_bay(park: SensedPark
     assert park.backend.car_park.occupancy == 0
 
 
-async def test_a_ticket_cannot_take_the_id_of_a_stay_s_next_dialogue(park: SensedPark) -> None:
-    """After a restart, that dialogue's cheap time would count for the ticket."""
+async def test_session_extension_cannot_start_under_the_id_of_a_lost_ticket(
+    park: SensedPark,
+) -> None:
+    """After a restart, the extension's cheap time would count for the ticket."""
     stay = await park.enter()
     await park.backend.free(stay, State.FAILED)
     longer = await park.asks(stay, 2, Needs(time_s=3_600), stay=stay.dialogue)
@@ -161,7 +169,7 @@ async def test_a_ticket_cannot_take_the_id_of_a_stay_s_next_dialogue(park: Sense
         await park.backend.deliver(longer, 0)
 
 
-async def test_an_unpaid_ticket_opens_no_entry(seeing: CameraPark) -> None:
+async def test_unpaid_lost_ticket_does_not_open_the_entry(seeing: CameraPark) -> None:
     await seeing.parks(ANNA)
     await seeing.arrives(ANNA)
     ticket = await accept(seeing)
@@ -169,7 +177,9 @@ async def test_an_unpaid_ticket_opens_no_entry(seeing: CameraPark) -> None:
     assert "does not open" in await seeing.asks(ticket, 2, needs, stay=ticket.dialogue)
 
 
-async def test_a_ticket_locks_no_driver_in_whose_stay_was_mixed_up(seeing: CameraPark) -> None:
+async def test_lost_ticket_does_not_lock_in_a_driver_whose_session_was_swapped(
+    seeing: CameraPark,
+) -> None:
     """At the entry, each driver has paid for the other's car. Ben has lost his card."""
     anna, _ = await seeing.parks(BEN), await seeing.parks(ANNA)
     await seeing.arrives(BEN)
@@ -182,7 +192,7 @@ async def test_a_ticket_locks_no_driver_in_whose_stay_was_mixed_up(seeing: Camer
     assert seeing.openings() == 2
 
 
-async def test_an_unused_ticket_ends_no_stay(seeing: CameraPark) -> None:
+async def test_paid_but_unused_lost_ticket_ends_no_parking_session(seeing: CameraPark) -> None:
     anna = await seeing.parks(ANNA)
     await seeing.arrives(ANNA)
     ticket = await accept(seeing)
@@ -192,7 +202,7 @@ async def test_an_unused_ticket_ends_no_stay(seeing: CameraPark) -> None:
     assert (seeing.stays, seeing.openings(), seeing.backend.faults) == ([anna.dialogue], 0, {})
 
 
-async def test_hard_passback_sells_only_to_known_cars() -> None:
+async def test_hard_anti_passback_sells_lost_tickets_only_to_recognised_cars() -> None:
     park = CameraPark(passback=Passback.HARD)
     await park.backend.open()
     await park.parks(ANNA)
@@ -208,7 +218,7 @@ async def test_hard_passback_sells_only_to_known_cars() -> None:
     await park.backend.close()
 
 
-async def test_a_restart_keeps_a_paid_ticket_and_voids_an_offer() -> None:
+async def test_restart_keeps_a_paid_lost_ticket_and_voids_an_unpaid_offer() -> None:
     journal = MemoryJournal()
     before = CameraPark(journal)
     await before.backend.open()

@@ -35,7 +35,9 @@ async def park() -> AsyncIterator[CameraPark]:
 # --- at the exit
 
 
-async def test_a_driver_who_has_promised_gets_out_after_a_mix_up(park: CameraPark) -> None:
+async def test_driver_with_deferred_payment_gets_out_although_plates_were_swapped(
+    park: CameraPark,
+) -> None:
     """At the entry, each driver has paid for the other's car. The ledger is offline now."""
     anna, _ = await park.parks(BEN), await park.parks(ANNA)
     await park.backend.free(anna, State.FAILED)
@@ -50,7 +52,9 @@ async def test_a_driver_who_has_promised_gets_out_after_a_mix_up(park: CameraPar
 
 
 @pytest.mark.parametrize("read", [ANNA, "kann1OO", "KA-NN 700", "KA-NN 10", "XKA-NN 100"])
-async def test_a_car_that_has_paid_leaves_at_once(park: CameraPark, read: str) -> None:
+async def test_exit_opens_at_once_for_a_paid_plate_even_if_slightly_misread(
+    park: CameraPark, read: str
+) -> None:
     """Even if one character is misread, and long after the payment."""
     await park.pays(await park.parks(ANNA))
     await park.waits(2 * NEXT_DRIVER_S)
@@ -88,7 +92,7 @@ async def test_in_a_queue_each_car_leaves_on_its_own_payment(park: CameraPark, s
         (ANNA, CARL, NEXT_DRIVER_S),
     ],
 )
-async def test_a_car_whose_plate_is_not_recognised_leaves_a_little_later(
+async def test_car_with_an_unrecognised_plate_is_let_out_after_a_short_delay(
     park: CameraPark, at_entry: str, at_exit: str, waits_s: float
 ) -> None:
     terms = await park.parks(at_entry)
@@ -99,7 +103,9 @@ async def test_a_car_whose_plate_is_not_recognised_leaves_a_little_later(
     assert (park.openings(), park.stays, park.backend.faults) == (1, [], {})
 
 
-async def test_a_car_that_has_backed_off_leaves_its_plate_to_no_other(park: CameraPark) -> None:
+async def test_plate_of_a_car_that_backed_off_is_not_attributed_to_the_next_car(
+    park: CameraPark,
+) -> None:
     await park.parks(BEN)
     anna = await park.parks(ANNA)
     await park.arrives(BEN)
@@ -108,7 +114,9 @@ async def test_a_car_that_has_backed_off_leaves_its_plate_to_no_other(park: Came
     assert await park.arrives(UNREAD, waits_s=NEXT_DRIVER_S + 1) == 1
 
 
-async def test_without_its_cameras_a_car_park_counts_cars(park: CameraPark) -> None:
+async def test_car_park_falls_back_to_counting_cars_when_its_cameras_are_offline(
+    park: CameraPark,
+) -> None:
     anna = await park.parks(ANNA)
     park.camera("entry").is_online = park.camera("exit").is_online = False
     ben = await park.parks(UNREAD)
@@ -128,7 +136,9 @@ async def test_a_camera_that_reads_nothing_is_reported(park: CameraPark) -> None
     assert park.backend.faults == {}
 
 
-async def test_a_second_opening_is_for_the_car_that_has_paid(park: CameraPark) -> None:
+async def test_paid_car_gets_a_second_opening_after_another_car_used_its_first(
+    park: CameraPark,
+) -> None:
     """A debtor is inside, and a car with a dirty plate has taken the first opening."""
     await park.parks_for_days(BEN)
     _, anna = await park.parks(CARL), await park.parks(ANNA)
@@ -143,7 +153,7 @@ async def test_a_second_opening_is_for_the_car_that_has_paid(park: CameraPark) -
     assert (park.openings(), sorted(park.backend.faults)) == (2, ["books"])
 
 
-async def test_a_car_that_backs_off_from_the_open_exit_puts_no_car_in_doubt(
+async def test_paid_car_that_backs_off_and_returns_flags_no_other_car_for_staff(
     park: CameraPark,
 ) -> None:
     await park.parks(BEN)
@@ -159,7 +169,9 @@ async def test_a_car_that_backs_off_from_the_open_exit_puts_no_car_in_doubt(
     assert (park.openings(), park.backend.faults) == (2, {})
 
 
-async def test_a_car_that_backs_off_from_a_relay_needs_no_staff(park: CameraPark) -> None:
+async def test_paid_car_that_backs_off_from_the_exit_gets_another_opening_on_return(
+    park: CameraPark,
+) -> None:
     ben = await park.parks_for_days(BEN)
     anna = await park.parks(ANNA)
     await park.arrives(ANNA)
@@ -189,7 +201,9 @@ async def test_drivers_who_have_paid_for_each_other_at_the_entry_get_out(park: C
     assert (park.openings(), park.stays, park.backend.faults) == (2, [], {})
 
 
-async def test_a_second_opening_shows_whose_car_has_taken_the_first(park: CameraPark) -> None:
+async def test_car_that_used_anothers_opening_is_identified_and_its_billing_ends(
+    park: CameraPark,
+) -> None:
     """Anna insists while Ben's car is in front. He leaves unpaid, and his bill ends."""
     ben, anna = await park.parks(BEN), await park.parks(ANNA)
     await park.arrives(BEN)
@@ -205,7 +219,7 @@ async def test_a_second_opening_shows_whose_car_has_taken_the_first(park: Camera
         await park.backend.read(ben)
 
 
-async def test_a_restart_forgets_no_plate() -> None:
+async def test_plates_are_still_recognised_after_a_restart() -> None:
     journal = MemoryJournal()
     before, after = CameraPark(journal), CameraPark(journal)
     await before.backend.open()
@@ -236,7 +250,9 @@ async def test_only_the_lane_of_the_car_that_has_paid_opens() -> None:
     await park.backend.close()
 
 
-async def test_staff_need_not_name_the_car_that_the_camera_sees(park: CameraPark) -> None:
+async def test_manual_exit_ends_the_session_of_the_car_that_the_camera_sees(
+    park: CameraPark,
+) -> None:
     anna, _ = await park.parks(ANNA), await park.parks(BEN)
     await park.arrives(BEN)
     await ParkingByHand(park.backend).pass_by_hand("exit", "")
@@ -245,8 +261,8 @@ async def test_staff_need_not_name_the_car_that_the_camera_sees(park: CameraPark
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", [*range(12), 20, 73, 85, 336, 380])
-async def test_all_get_out_whoever_has_paid_for_whom(seed: int) -> None:
-    """Stays are mixed up, and plates misread. In the end, staff know of each stay that goes on."""
+async def test_every_car_gets_out_despite_swapped_sessions_and_misread_plates(seed: int) -> None:
+    """In the end, every session that is still open is listed for staff."""
     park = CameraPark()
     await park.backend.open()
     chance, cars = random.Random(seed), [ANNA, BEN, CARL, "B-QW 555"]
@@ -293,7 +309,9 @@ async def test_all_get_out_whoever_has_paid_for_whom(seed: int) -> None:
 
 
 @pytest.mark.parametrize("read", [UNREAD, "NN 100", "KA-NN"])
-async def test_a_van_that_is_not_read_or_a_cut_plate(park: CameraPark, read: str) -> None:
+async def test_paid_car_gets_out_with_an_unread_or_partly_read_plate(
+    park: CameraPark, read: str
+) -> None:
     anna, _ = await park.parks(ANNA), await park.parks(BEN)
     await park.pays(anna)
     await park.waits(60)
@@ -302,7 +320,7 @@ async def test_a_van_that_is_not_read_or_a_cut_plate(park: CameraPark, read: str
 
 @pytest.mark.parametrize("plates", [(ANNA, BEN), (BEN, ANNA)], ids=["behind", "beside"])
 @pytest.mark.parametrize("apart_s", [0, 3_600])
-async def test_one_plate_that_has_paid_is_enough(
+async def test_exit_opens_if_one_of_two_plates_in_view_has_paid(
     park: CameraPark, plates: tuple[str, str], apart_s: int
 ) -> None:
     anna = await park.parks(ANNA)
@@ -316,7 +334,7 @@ async def test_one_plate_that_has_paid_is_enough(
     assert (park.stays, park.backend.faults) == ([ben.dialogue], {})
 
 
-async def test_two_cars_that_have_paid_leave_on_their_own_passes(park: CameraPark) -> None:
+async def test_two_paid_cars_read_in_one_frame_each_get_their_own_opening(park: CameraPark) -> None:
     anna, ben = await park.parks(ANNA), await park.parks(BEN)
     await park.pays(ben)
     await park.pays(anna)
@@ -328,7 +346,9 @@ async def test_two_cars_that_have_paid_leave_on_their_own_passes(park: CameraPar
     assert await park.arrives(UNREAD) == 2
 
 
-async def test_a_driver_who_asks_again_gets_out_whatever_was_read(park: CameraPark) -> None:
+async def test_paid_driver_who_asks_again_gets_out_although_another_plate_was_read(
+    park: CameraPark,
+) -> None:
     """Only the car behind was read."""
     anna = await park.parks(ANNA)
     await park.parks_for_days(BEN)
@@ -339,7 +359,9 @@ async def test_a_driver_who_asks_again_gets_out_whatever_was_read(park: CameraPa
     assert park.openings() == 1
 
 
-async def test_the_car_behind_is_read_at_the_entry(park: CameraPark) -> None:
+async def test_plate_of_the_car_behind_at_the_entry_does_not_mix_up_sessions(
+    park: CameraPark,
+) -> None:
     await park.arrives(ANNA, "entry", waits_s=20)
     await park.arrives(BEN, "entry", waits_s=5)
     anna = await park.buys()
@@ -355,8 +377,10 @@ async def test_the_car_behind_is_read_at_the_entry(park: CameraPark) -> None:
 
 
 @pytest.mark.parametrize("buys", [True, False])
-async def test_the_car_in_front_pays_for_its_own_stay(park: CameraPark, *, buys: bool) -> None:
-    """Ben pays behind Anna, and asks again. If she buys no stay, that is listed for staff."""
+async def test_car_let_in_on_the_next_drivers_payment_must_buy_a_session_or_is_listed(
+    park: CameraPark, *, buys: bool
+) -> None:
+    """Ben pays behind Anna, and asks again."""
     ben = await park.parks(ANNA)
     await park.arrives(BEN, "entry")
     await park.asks_for_entry(ben)
@@ -372,7 +396,7 @@ async def test_the_car_in_front_pays_for_its_own_stay(park: CameraPark, *, buys:
     assert await park.arrives(BEN) == 1
 
 
-async def test_two_drivers_do_not_pay_for_the_same_car(park: CameraPark) -> None:
+async def test_second_session_for_the_same_car_at_the_entry_is_refused(park: CameraPark) -> None:
     await park.arrives(ANNA, "entry")
     await park.buys()
     with pytest.raises(PassbackError, match="the car in front has a parking session already"):
@@ -380,7 +404,9 @@ async def test_two_drivers_do_not_pay_for_the_same_car(park: CameraPark) -> None
     assert (park.openings("entry"), len(park.stays)) == (1, 1)
 
 
-async def test_in_a_tight_queue_no_car_inherits_a_plate(park: CameraPark) -> None:
+async def test_unread_car_in_a_tight_queue_does_not_inherit_the_previous_plate(
+    park: CameraPark,
+) -> None:
     """The sensor sees no gap, and the second plate is dirty."""
     await park.arrives(ANNA, "entry")
     await park.buys()
@@ -400,14 +426,16 @@ async def follows(park: CameraPark, plate: str) -> None:
     await park.goes()
 
 
-async def test_a_car_that_is_recorded_as_inside_enters_and_is_listed(park: CameraPark) -> None:
+async def test_plate_recorded_as_inside_may_enter_and_its_old_session_is_listed_for_staff(
+    park: CameraPark,
+) -> None:
     earlier = await park.parks_for_days(BEN)
     again = await park.parks(BEN)
     assert park.stays == [again.dialogue]
     assert [line.session for line in park.backend.to_check] == [earlier.dialogue.hex()]
 
 
-async def test_hard_passback_sells_a_plate_no_second_stay() -> None:
+async def test_hard_anti_passback_refuses_a_second_session_for_the_same_plate() -> None:
     park = CameraPark(passback=Passback.HARD)
     await park.backend.open()
     ben = await park.parks(BEN)
@@ -418,7 +446,7 @@ async def test_hard_passback_sells_a_plate_no_second_stay() -> None:
     await park.backend.close()
 
 
-async def test_a_car_that_follows_another_is_the_only_one_in_doubt(park: CameraPark) -> None:
+async def test_only_the_tailgating_car_is_presumed_gone(park: CameraPark) -> None:
     anna, ben, carl = [await park.parks(plate) for plate in (ANNA, BEN, CARL)]
     await park.arrives(ANNA)
     await park.pays(anna)
@@ -439,7 +467,9 @@ def silence_exit_sensor(park: CameraPark) -> None:
     park.exit.vehicle_present = silent
 
 
-async def test_the_camera_stands_in_for_a_silent_sensor(park: CameraPark) -> None:
+async def test_camera_controls_the_exit_while_the_vehicle_sensor_is_silent(
+    park: CameraPark,
+) -> None:
     """A payment in a bay opens nothing, not even for another car at the exit."""
     ben, anna = await park.parks_for_days(BEN), await park.parks(ANNA)
     silence_exit_sensor(park)
@@ -451,7 +481,9 @@ async def test_the_camera_stands_in_for_a_silent_sensor(park: CameraPark) -> Non
     assert park.stays == [ben.dialogue]
 
 
-async def test_a_tight_queue_does_not_switch_the_camera_off(park: CameraPark) -> None:
+async def test_camera_still_checks_plates_after_a_tight_queue_disables_the_sensor(
+    park: CameraPark,
+) -> None:
     """The sensor sees no gap, so it is ignored in the end."""
     await park.parks_for_days(BEN)
     plates = (ANNA, CARL, "B-QW 555", "S-TU 789")
@@ -467,8 +499,10 @@ async def test_a_tight_queue_does_not_switch_the_camera_off(park: CameraPark) ->
     assert park.openings() == MISSED_MAX
 
 
-async def test_an_unread_car_needs_no_sensor_either(park: CameraPark) -> None:
-    """Its driver asks again. If that was from a bay, the stay resumes when the exit sees it."""
+async def test_unread_car_gets_out_by_asking_again_while_the_sensor_is_silent(
+    park: CameraPark,
+) -> None:
+    """If it asked from a bay, its session resumes when the exit sees it."""
     await park.parks(BEN)
     anna = await park.parks(ANNA)
     silence_exit_sensor(park)
@@ -487,7 +521,9 @@ async def test_an_unread_car_needs_no_sensor_either(park: CameraPark) -> None:
 # --- personal data, and settings
 
 
-async def test_a_plate_is_never_written_and_soon_forgotten(park: CameraPark) -> None:
+async def test_plate_is_stored_only_as_hashes_that_are_deleted_soon_after_exit(
+    park: CameraPark,
+) -> None:
     async def written() -> bytes:
         return b"".join((await park.backend._site.ports.journal.notes("")).values())
 
@@ -509,7 +545,7 @@ async def test_a_plate_is_never_written_and_soon_forgotten(park: CameraPark) -> 
     assert "NN" not in str(lines)
 
 
-def test_plates_resemble_each_other_despite_one_mistake() -> None:
+def test_plate_hashes_match_despite_one_misread_character() -> None:
     chance, characters = random.Random(1), string.ascii_uppercase + string.digits
 
     def plate(text: str, key: bytes = b"k") -> Plate | None:
@@ -526,7 +562,7 @@ def test_plates_resemble_each_other_despite_one_mistake() -> None:
     assert [plate(text) for text in ("", "A-1", "?" * 7, "A" * 17)] == [None] * 4
 
 
-def test_cameras_that_cannot_work_are_refused() -> None:
+def test_camera_without_a_sensor_or_at_only_some_barriers_is_refused() -> None:
     with pytest.raises(ValueError, match="barrier 'exit' has no camera, although others have one"):
         car_park(entry=BARRIER, exit=BarrierSettings(driver=LOOP_GATE))
     with pytest.raises(InputError, match="'entry' has a camera but no vehicle sensor"):

@@ -66,8 +66,9 @@ async def site() -> Site:
     return site
 
 
-async def test_lets_one_car_through(site: Site) -> None:
-    """The barrier opens for its pulse, and the order is noted with who, when and why."""
+async def test_open_command_lets_one_car_through_and_is_logged_with_user_and_reason(
+    site: Site,
+) -> None:
     before_us = site.clock.now_us()
     assert "crossing is free in an emergency" in await site.order(
         Verb.OPEN, "gate", reason="no battery"
@@ -91,8 +92,9 @@ async def test_lets_one_car_through(site: Site) -> None:
     assert noted["outcome"].startswith("gate opens for one car")
 
 
-async def test_a_fire_opens_all_until_it_is_over(site: Site) -> None:
-    """Barriers stay open for hours, nothing is sold; then the site sells and they close."""
+async def test_emergency_opening_holds_all_barriers_open_and_stops_sales_until_resume(
+    site: Site,
+) -> None:
     assert "all barriers are open" in await site.order(Verb.OPEN, ALL_BARRIERS)
     for _ in range(200):
         await site.clock.advance(30)
@@ -106,8 +108,8 @@ async def test_a_fire_opens_all_until_it_is_over(site: Site) -> None:
     assert await site.position() is Position.CLOSED
 
 
-async def test_nothing_but_resume_ends_a_fire(site: Site) -> None:
-    """Whoever wants to keep others out shuts no barrier before people who flee."""
+async def test_close_command_is_refused_during_an_emergency_opening(site: Site) -> None:
+    """No barrier may close in front of people who flee."""
     await site.order(Verb.OPEN, ALL_BARRIERS)
     assert "run `tangleway gate resume` first" in await site.order(Verb.CLOSE, reason="fire")
     await site.clock.advance(70)
@@ -117,8 +119,9 @@ async def test_nothing_but_resume_ends_a_fire(site: Site) -> None:
 
 
 @pytest.mark.parametrize(("verb", "barrier"), [(Verb.OPEN, ALL_BARRIERS), (Verb.CLOSE, "")])
-async def test_a_restart_changes_nothing(site: Site, verb: Verb, barrier: str) -> None:
-    """What was ordered holds until it is taken back."""
+async def test_emergency_opening_and_closure_survive_a_restart(
+    site: Site, verb: Verb, barrier: str
+) -> None:
     await site.order(verb, barrier, reason="flood")
     await site.hand.close()
     again = Site(site.journal)
@@ -132,10 +135,10 @@ async def test_a_restart_changes_nothing(site: Site, verb: Verb, barrier: str) -
     assert again.offers()
 
 
-async def test_a_barrier_that_does_not_open_in_a_fire_is_told_and_tried(
+async def test_barrier_that_fails_to_open_in_an_emergency_is_reported_and_retried(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Somebody has to go there, and knows so at once."""
+    """Staff learn at once that they must go there."""
 
     async def silent(seconds: float) -> None:
         raise DriverSilentError("the relay has no power")
@@ -152,10 +155,9 @@ async def test_a_barrier_that_does_not_open_in_a_fire_is_told_and_tried(
     assert (site.hand.held.faults, await site.position()) == ({}, Position.OPEN)
 
 
-async def test_a_driver_that_hangs_stops_no_order(
+async def test_command_returns_and_names_the_barrier_if_its_driver_hangs(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is said which barrier does not answer."""
 
     async def hangs(seconds: float) -> None:
         await asyncio.get_running_loop().create_future()
@@ -164,10 +166,9 @@ async def test_a_driver_that_hangs_stops_no_order(
     assert "gate: its driver does not answer" in await site.order(Verb.OPEN, ALL_BARRIERS)
 
 
-async def test_a_journal_that_is_full_stops_no_order(
+async def test_open_command_works_although_the_journal_is_full(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The barrier opens all the same."""
 
     async def full(name: str, value: bytes | None) -> None:
         raise UnavailableError("the disk is full")
@@ -177,10 +178,9 @@ async def test_a_journal_that_is_full_stops_no_order(
     assert await site.position() is Position.OPEN
 
 
-async def test_a_journal_that_can_not_be_read_is_told(
+async def test_show_command_reports_an_unreadable_journal(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whoever asks how the site stands learns why it can not say so."""
 
     async def broken(beginning: str) -> dict[str, bytes]:
         raise UnavailableError("the disk is gone")
@@ -190,22 +190,19 @@ async def test_a_journal_that_can_not_be_read_is_told(
     assert (reply["exit_code"], reply["text"]) == (UnavailableError.exit_code, "the disk is gone")
 
 
-async def test_a_slip_of_the_finger_moves_nothing(site: Site) -> None:
-    """It says which barriers there are."""
+async def test_mistyped_barrier_name_opens_nothing_and_lists_the_valid_names(site: Site) -> None:
     text = await site.order(Verb.OPEN, "exti", reason="no battery")
     assert text == "there is no barrier 'exti': choose gate or all"
     assert await site.position() is Position.CLOSED
 
 
 @pytest.mark.parametrize("question", [b"", b"{}", b'{"verb":"explode"}', b"\xff", b"[" * 5_000])
-async def test_what_is_no_order_is_refused(site: Site, question: bytes) -> None:
-    """In one sentence, and nothing is noted."""
+async def test_malformed_command_is_refused_and_not_recorded(site: Site, question: bytes) -> None:
     reply = json.loads(await site.hand.answer(question, NOBODY))
     assert (reply["exit_code"], reply["text"][:15]) == (2, "invalid command")
     assert not await site.journal.notes("order/")
 
 
-async def test_money_needs_the_node(site: Site) -> None:
-    """Before it has answered for the first time, nothing can be given back."""
+async def test_refund_is_refused_until_the_node_has_answered(site: Site) -> None:
     text = await site.order(Verb.REFUND, who="3f9a12c4", reason="stuck")
     assert text == "the node has not answered yet: start it, or try again later"

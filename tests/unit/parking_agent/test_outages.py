@@ -27,7 +27,7 @@ async def restarted(before: Park, after: Park, *, online_s: float, offline_s: fl
 
 
 @pytest.mark.parametrize(("online_h", "billed_s"), [(0, OUTAGE_BILLED_S), (3, 0)])
-async def test_an_outage_adds_no_overstay_and_little_booked_time(
+async def test_car_park_outage_bills_no_overstay_and_only_a_little_booked_time(
     online_h: int, billed_s: int
 ) -> None:
     journal = MemoryJournal()
@@ -46,7 +46,7 @@ async def test_an_outage_adds_no_overstay_and_little_booked_time(
     assert again.backend.status["owed"] == after.backend.status["owed"]
 
 
-async def test_a_pass_outlasts_an_outage() -> None:
+async def test_paid_exit_pass_survives_a_car_park_outage() -> None:
     journal = MemoryJournal()
     before, after = SensedPark(journal), SensedPark(journal)
     await before.backend.open()
@@ -55,7 +55,7 @@ async def test_a_pass_outlasts_an_outage() -> None:
     assert await after.comes(waits_s=30) == 1
 
 
-async def test_a_start_that_waits_for_the_node_is_an_outage_too() -> None:
+async def test_time_spent_waiting_for_the_node_at_startup_is_not_billed() -> None:
     journal = MemoryJournal()
     before, after = Park(journal=journal), Park(journal=journal)
     await before.backend.open()
@@ -70,7 +70,7 @@ async def test_a_start_that_waits_for_the_node_is_an_outage_too() -> None:
 
 
 @pytest.mark.parametrize("lacks_network", [True, False])
-async def test_the_time_without_a_network_is_free(*, lacks_network: bool) -> None:
+async def test_parking_time_during_a_network_outage_is_not_billed(*, lacks_network: bool) -> None:
     """The first interval is billed: nobody knows when in it the network has failed."""
 
     async def answer() -> bool:
@@ -93,7 +93,7 @@ async def test_the_time_without_a_network_is_free(*, lacks_network: bool) -> Non
 
 
 @pytest.mark.parametrize("step_s", [1, 900, HOUR_S])
-async def test_many_bills_cost_as_much_as_one(step_s: int) -> None:
+async def test_session_split_into_many_bills_costs_the_same_as_one_bill(step_s: int) -> None:
     """Agreements end at odd times, and the next ones begin minutes later."""
     elements = (
         Element(kind=ElementKind.FLAT, price=100),

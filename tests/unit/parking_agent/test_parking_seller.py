@@ -31,8 +31,7 @@ async def park() -> Park:
     return park
 
 
-async def test_offers_free_bays_only(park: Park) -> None:
-    """One after the other, each a little more expensive, then none."""
+async def test_offers_free_bays_at_rising_prices_until_the_car_park_is_full(park: Park) -> None:
     _, first = park.agree(1)
     _, second = park.agree(2)
     assert (first.place, second.place) == ("bay-1", "bay-2")
@@ -56,14 +55,15 @@ async def test_offers_free_bays_only(park: Park) -> None:
         ),
     ],
 )
-async def test_declines_with_a_reason(park: Park, service: Service, needs: Needs, why: str) -> None:
-    """What is not sold here, for nothing, or in a far future, is not offered."""
+async def test_wrong_service_empty_or_far_future_request_is_declined_with_a_reason(
+    park: Park, service: Service, needs: Needs, why: str
+) -> None:
     memory = memory_of(service, needs)
     assert park.backend.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
-async def test_callers_at_the_same_time_are_offered_different_places(park: Park) -> None:
-    """As long as there are enough; who bargains stays with its own."""
+async def test_simultaneous_buyers_are_offered_different_bays(park: Park) -> None:
+    """This holds while there are enough. A buyer keeps its bay in a counter-offer."""
     places, memories = [], [memory_of(Service.PARK, NEEDS, number) for number in (1, 2, 3)]
     for memory in memories:
         terms = agreed(memory, park.backend.offer_or_refuse(memory, call_of(memory), None))
@@ -73,8 +73,7 @@ async def test_callers_at_the_same_time_are_offered_different_places(park: Park)
     assert agreed(memories[1], again).place == places[1]
 
 
-async def test_a_counter_offer_moves_the_offered_price(park: Park) -> None:
-    """Down to the floor."""
+async def test_counter_offer_lowers_the_price_no_further_than_the_floor(park: Park) -> None:
     memory = memory_of(Service.PARK, NEEDS)
     agreed(memory, park.backend.offer_or_refuse(memory, call_of(memory), None))
     terms = agreed(
@@ -83,8 +82,7 @@ async def test_a_counter_offer_moves_the_offered_price(park: Park) -> None:
     assert terms.tariff == tariff(time=540, parking_time=1_080)
 
 
-async def test_the_way_in_opens_for_its_car_only(park: Park) -> None:
-    """It is shut before the money is on hold, open when it is, and shut again by itself."""
+async def test_entry_opens_only_once_money_is_on_hold_and_closes_again(park: Park) -> None:
     memory, terms = park.agree()
     assert await park.backend._entry.position() is Position.CLOSED
     await park.backend.arrived(memory)
@@ -96,8 +94,7 @@ async def test_the_way_in_opens_for_its_car_only(park: Park) -> None:
     assert await park.backend._entry.position() is Position.CLOSED
 
 
-async def test_time_is_counted_booked_then_overstayed(park: Park) -> None:
-    """Every second once."""
+async def test_time_counts_as_booked_first_and_then_as_overstay(park: Park) -> None:
     terms = await park.enter()
     reading = await park.run(3_000, terms)
     assert reading.time_s == pytest.approx(3_000, abs=1)
@@ -106,8 +103,7 @@ async def test_time_is_counted_booked_then_overstayed(park: Park) -> None:
     assert reading.idle_s == pytest.approx(300, abs=1)
 
 
-async def test_time_that_nobody_looked_at_counts_once(park: Park) -> None:
-    """The car stood there while the car park was asleep."""
+async def test_time_between_distant_readings_is_counted_exactly_once(park: Park) -> None:
     terms = await park.enter()
     await park.run(100, terms)
     await park.pass_time(3_000)
@@ -117,8 +113,7 @@ async def test_time_that_nobody_looked_at_counts_once(park: Park) -> None:
     assert after.since(reading).time_s == pytest.approx(100, abs=1)
 
 
-async def test_a_reservation_is_billed_and_covered() -> None:
-    """The time between promise and start stands in the registers, and in the hold."""
+async def test_reserved_time_is_billed_and_covered_by_the_hold() -> None:
     pricing = ParkingPricing(tariff=tariff(time=600, parking_time=600, reservation=3_600))
     park = Park(pricing=pricing)
     memory, terms = park.agree()
@@ -133,7 +128,7 @@ async def test_a_reservation_is_billed_and_covered() -> None:
     assert terms.limits.amount_max >= (600 + 300 + kept_s) * 1.1 - 1
 
 
-async def test_a_pause_counts_nothing(park: Park) -> None:
+async def test_no_time_is_billed_while_the_session_is_paused(park: Park) -> None:
     """While a voucher is missing, the time is the car park's loss."""
     terms = await park.enter()
     await park.pass_time(60)
@@ -155,7 +150,7 @@ async def test_a_pause_counts_nothing(park: Park) -> None:
         (State.FAILED, Position.CLOSED, 1),
     ],
 )
-async def test_the_way_out_opens_when_all_is_paid(
+async def test_exit_opens_only_when_everything_is_paid(
     park: Park, state: State, position: Position, unpaid: int
 ) -> None:
     """A car that owes something stays inside, is counted, and keeps its bay."""
@@ -170,8 +165,7 @@ async def test_the_way_out_opens_when_all_is_paid(
 
 
 @pytest.mark.parametrize("state", [State.SETTLED, State.RELEASED])
-async def test_who_has_signed_for_a_part_stays_and_owes_the_rest(park: Park, state: State) -> None:
-    """One voucher, or none, opens no way out: the rest is a debt, with which it gets out."""
+async def test_partly_paid_car_stays_inside_and_owes_the_rest(park: Park, state: State) -> None:
     terms = await park.enter()
     memory = park.backend._site.sales.open(terms.dialogue).memory
     opening = await park.backend.read(terms)
@@ -185,8 +179,10 @@ async def test_who_has_signed_for_a_part_stays_and_owes_the_rest(park: Park, sta
     assert park.backend.status["owed"] == pytest.approx(HOUR_PRICE / 2 - memory.paid, abs=2)
 
 
-async def test_a_car_that_never_came_in_opens_nothing(park: Park) -> None:
-    """It came, was not let in, and its bay is free."""
+async def test_released_session_of_a_car_that_never_entered_does_not_open_the_exit(
+    park: Park,
+) -> None:
+    """Its bay is free again."""
     memory, terms = park.agree()
     await park.backend.arrived(memory)
     await park.backend.free(terms, State.RELEASED)
@@ -195,16 +191,15 @@ async def test_a_car_that_never_came_in_opens_nothing(park: Park) -> None:
     assert park.backend.car_park.occupancy == 0
 
 
-async def test_a_way_in_that_is_broken_takes_no_car() -> None:
-    """The car is told before any money is at stake."""
+async def test_faulted_entry_refuses_an_arriving_car() -> None:
+    """That happens before any money is at stake."""
     park = Park(entry=BarrierSettings(options={"fault_at_s": 0.0}))
     memory, _ = park.agree()
     with pytest.raises(DriverFaultedError):
         await park.backend.arrived(memory)
 
 
-async def test_a_late_car_finds_its_bay_given_away(park: Park) -> None:
-    """A promise whose time is long over is given to others."""
+async def test_expired_reservation_is_given_to_another_car(park: Park) -> None:
     memory, terms = park.agree(1)
     park.agree(2)
     await park.clock.advance((terms.start_by_us - park.clock.now_us()) / 1e6 + 60)
@@ -213,7 +208,7 @@ async def test_a_late_car_finds_its_bay_given_away(park: Park) -> None:
         await park.backend.arrived(memory)
 
 
-async def test_a_car_inside_stays_inside_over_a_restart(park: Park) -> None:
+async def test_parked_cars_session_and_bay_survive_a_restart(park: Park) -> None:
     """Its registers go on, its bay is kept, and it is let out when it has paid."""
     memory, terms = park.agree()
     await park.backend.arrived(memory)
@@ -231,8 +226,9 @@ async def test_a_car_inside_stays_inside_over_a_restart(park: Park) -> None:
 
 
 @pytest.mark.parametrize("is_named", [True, False])
-async def test_a_restart_lets_nobody_in_who_is_inside(*, is_named: bool) -> None:
-    """What was agreed with a car inside goes on with its stay: no barrier, no second bay."""
+async def test_session_extension_after_a_restart_opens_no_entry_and_takes_no_second_bay(
+    *, is_named: bool
+) -> None:
     journal = MemoryJournal()
     park = Park(journal=journal)
     await park.backend.open()
@@ -255,8 +251,7 @@ async def test_a_restart_lets_nobody_in_who_is_inside(*, is_named: bool) -> None
     assert new.backend.car_park.occupancy == 0.5
 
 
-async def test_a_place_that_is_no_longer_there(park: Park) -> None:
-    """Settings that were changed between two starts end no agent."""
+async def test_restart_tolerates_a_bay_that_was_removed_from_the_settings(park: Park) -> None:
     park.agree(1)
     memory, terms = park.agree(2)
     new = Park(bays=1)
@@ -266,8 +261,7 @@ async def test_a_place_that_is_no_longer_there(park: Park) -> None:
     assert new.backend.car_park.occupancy == 0
 
 
-async def test_a_car_that_is_inside_does_not_come_in_again() -> None:
-    """Where the rule is hard; where it is soft it comes in and is counted."""
+async def test_second_entry_is_refused_by_hard_and_counted_by_soft_anti_passback() -> None:
     for rule in Passback:
         park = Park(passback=rule)
         first = await park.enter(1)
@@ -282,8 +276,8 @@ async def test_a_car_that_is_inside_does_not_come_in_again() -> None:
         assert park.backend.status["inside"] == 1
 
 
-async def test_a_deposit_of_a_car_that_never_came_opens_nothing(park: Park) -> None:
-    """It has paid for a reservation alone, and its bay is free."""
+async def test_settled_reservation_of_a_no_show_does_not_open_the_exit(park: Park) -> None:
+    """Its bay is free again."""
     _, terms = park.agree()
     await park.backend.free(terms, State.SETTLED)
     assert await park.exit_position() is Position.CLOSED
@@ -314,8 +308,7 @@ async def test_time_between_an_offer_and_its_start_is_owed(park: Park) -> None:
     assert parked.paid + park.backend.owed(parked) == pytest.approx(HOUR_PRICE, rel=0.05)
 
 
-async def test_a_driver_who_was_too_slow_gets_out(park: Park) -> None:
-    """The exit has closed before the car: it opens once more, and not for whoever asks later."""
+async def test_exit_reopens_once_for_a_driver_who_missed_the_opening(park: Park) -> None:
     terms = await park.enter()
     await park.backend.free(terms, State.SETTLED)
     await park.pass_time(60)
@@ -332,8 +325,10 @@ async def test_a_driver_who_was_too_slow_gets_out(park: Park) -> None:
 
 
 @pytest.mark.parametrize("stay", [b"", bytes(16), None])
-async def test_no_stay_that_a_buyer_invents_hides_its_debt(park: Park, stay: bytes | None) -> None:
-    """The car park knows the account, so its car is not a stranger's, which owes a day at most."""
+async def test_buyer_cannot_hide_its_debt_behind_a_made_up_session_id(
+    park: Park, stay: bytes | None
+) -> None:
+    """The account is known, so the cap of one day for unknown cars does not apply."""
     terms = await park.enter()
     await park.backend.free(terms, State.FAILED)
     await park.pass_time(5 * 86_400)
@@ -345,8 +340,8 @@ async def test_no_stay_that_a_buyer_invents_hides_its_debt(park: Park, stay: byt
     assert way_out.tariff.cost(Usage()) > 4 * 24 * 2 * HOUR_PRICE
 
 
-async def test_a_car_that_never_came_in_buys_its_way_out() -> None:
-    """Soft lets it out for the time since it may have come, and reports it; hard asks a person."""
+async def test_car_without_an_entry_can_pay_to_exit_only_under_soft_anti_passback() -> None:
+    """It pays for the time since it may have come, and is reported."""
     for rule in Passback:
         park = Park(passback=rule)
         await park.backend.open()
@@ -368,8 +363,9 @@ async def test_a_car_that_never_came_in_buys_its_way_out() -> None:
 
 
 @pytest.mark.parametrize("opens_on_fault", [True, False])
-async def test_nobody_is_locked_in_by_our_own_fault(*, opens_on_fault: bool) -> None:
-    """Where the car park did not fetch its money, the way out opens if the settings say so."""
+async def test_exit_opens_after_the_sellers_own_failure_to_collect_if_so_configured(
+    *, opens_on_fault: bool
+) -> None:
     park = Park(exit=BarrierSettings(opens_on_fault=opens_on_fault))
     terms = await park.enter()
     await park.backend.free(terms, State.RECLAIMED)
@@ -378,8 +374,7 @@ async def test_nobody_is_locked_in_by_our_own_fault(*, opens_on_fault: bool) -> 
     assert park.backend.status["unpaid"] == int(not opens_on_fault)
 
 
-async def test_gates_that_fail_are_counted() -> None:
-    """A watcher sees that somebody must go there."""
+async def test_barrier_faults_are_counted_in_the_status() -> None:
     park = Park(exit=BarrierSettings(options={"fault_at_s": 0.0}))
     terms = await park.enter()
     with pytest.raises(DriverFaultedError):
@@ -388,8 +383,10 @@ async def test_gates_that_fail_are_counted() -> None:
 
 
 @pytest.mark.parametrize("opens_on_fault", [True, False])
-async def test_who_has_paid_gets_out_once_the_barrier_obeys(*, opens_on_fault: bool) -> None:
-    """A relay that is away for a minute locks nobody in, however the barrier is wired."""
+async def test_exit_is_retried_for_a_paid_car_until_the_relay_is_back(
+    *, opens_on_fault: bool
+) -> None:
+    """The relay is offline for a minute. The barrier's wiring does not matter."""
     park = Park(exit=BarrierSettings(opens_on_fault=opens_on_fault))
     terms = await park.enter()
     gate = park.backend._exit
@@ -408,8 +405,8 @@ async def test_who_has_paid_gets_out_once_the_barrier_obeys(*, opens_on_fault: b
     await park.backend.close()
 
 
-async def test_a_gate_that_is_away_at_the_start_is_out_of_service() -> None:
-    """After a power cut a relay's Wi-Fi may come later than the agent; the site says so."""
+async def test_entry_offline_at_startup_is_out_of_service_until_it_connects() -> None:
+    """After a power cut, a relay's Wi-Fi may come up later than the agent."""
     park = Park()
     gate = park.backend._entry
     attempts: list[str] = []
@@ -435,8 +432,8 @@ async def test_a_gate_that_is_away_at_the_start_is_out_of_service() -> None:
     await park.backend.close()
 
 
-async def test_a_bay_behind_a_dead_barrier_is_sold_to_nobody(park: Park) -> None:
-    """The buyer hears why; who is inside may still pay its way out."""
+async def test_no_bay_is_sold_while_the_entry_is_out_of_service(park: Park) -> None:
+    """The buyer gets the reason. Cars inside can still pay."""
     terms = await park.enter()
     park.backend._entry.outage = "gate 'entry': nothing answered: see to its power"  # type: ignore[attr-defined]
     memory = memory_of(Service.PARK, NEEDS, 2)

@@ -47,7 +47,7 @@ def gantry(tmp_path):
     return Gantry(tmp_path / "ring.plates")
 
 
-async def test_a_paid_plate_and_an_old_one_leave_no_trace_in_the_file(gantry):
+async def test_paid_and_expired_plates_are_erased_from_the_file(gantry):
     await gantry.see(PLATE, NEIGHBOUR, "", "?")
     await gantry.pay("mtw1o")
     await gantry.see(after_s=29 * 86_400)
@@ -58,7 +58,7 @@ async def test_a_paid_plate_and_an_old_one_leave_no_trace_in_the_file(gantry):
     assert NEIGHBOUR.encode() not in file.read_bytes()
 
 
-async def test_a_payment_clears_only_the_nearest_crossing_around_its_time(gantry):
+async def test_payment_clears_only_the_crossing_nearest_to_its_time(gantry):
     for after_s in (0, 40, 40, 200):
         await gantry.see(PLATE, after_s=after_s)
     await gantry.pay(PLATE, ago_s=3_600)
@@ -67,7 +67,7 @@ async def test_a_payment_clears_only_the_nearest_crossing_around_its_time(gantry
     assert gantry.unpaid == [(PLATE, 280)]
 
 
-async def test_a_payment_before_the_camera_counts_once(gantry):
+async def test_payment_ahead_of_the_camera_reading_clears_only_one_crossing(gantry):
     await gantry.pay(PLATE)
     await gantry.see(PLATE, after_s=5)
     await gantry.see(PLATE, after_s=200)
@@ -88,7 +88,7 @@ async def test_a_damaged_file_and_a_dead_camera_are_reported_and_no_crossing_is_
     assert (gantry.unpaid, gantry.matching.faults) == ([(NEIGHBOUR, 0)], {})
 
 
-def test_the_hash_is_that_of_the_protocols_example():
+def test_plate_hash_matches_the_protocols_example():
     assert plate_hash("B-OS 123", payer=PAYER, at_us=1).hex() == "9129b9cbc4d66f4d0e16efb194010716"
 
 
@@ -100,13 +100,13 @@ CYRILLIC = "\u0421\u0410 1234 \u0412\u041e"
     ("typed", "read"),
     [("IKY-1234", GREEK), (GREEK, GREEK), (GREEK, "IKY1234"), ("CA1234BO", CYRILLIC.lower())],
 )
-async def test_greek_and_cyrillic_letters_match_their_latin_twins(gantry, typed, read):
+async def test_greek_and_cyrillic_plates_match_their_latin_lookalikes(gantry, typed, read):
     await gantry.see(read)
     await gantry.pay(typed)
     assert gantry.unpaid == []
 
 
-def test_a_barrier_knows_a_plate_in_both_alphabets_and_from_an_earlier_release():
+def test_plate_matches_across_alphabets_and_with_hashes_from_an_earlier_release():
     greek = Plate.of_text(GREEK, key=b"k")
     assert greek == Plate.of_text("IKY 1234", key=b"k")
     saved = hmac.digest(b"k", f"plate {GREEK.replace(' ', '')}".encode(), "sha256")[:HASH_SIZE]

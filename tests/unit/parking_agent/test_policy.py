@@ -41,21 +41,20 @@ PRICING = ParkingPricing(tariff=tariff(1_000, 3_000, flat=50), hours=(RUSH,))
         (-1, 9, (50, 1_000, 3_000)),
     ],
 )
-def test_time_follows_occupancy_and_hour(
+def test_parking_price_depends_on_occupancy_and_hour(
     occupancy: float, hour: float, prices: tuple[int, int, int]
 ) -> None:
-    """A full park and a busy hour make time and overstay more expensive, the flat fee stays."""
+    """Time and overstay change; the flat fee does not."""
     offered = parking_tariff(PRICING, occupancy=occupancy, at_s=hour * 3_600)
     assert tuple(element.price for element in offered.elements) == prices
 
 
-def test_overstay_is_never_cheaper() -> None:
-    """A tariff that rewards overstaying is refused."""
+def test_tariff_with_overstay_cheaper_than_booked_time_is_refused() -> None:
     with pytest.raises(ValueError, match=r'"parking_time", price = "0\.001"'):
         ParkingPricing(tariff=tariff(1_000, 999))
 
 
-def test_limits_cover_stay_and_overstay() -> None:
+def test_spending_limit_covers_booked_time_overstay_and_a_margin() -> None:
     """Two booked hours, half an hour more, and a tenth of money above it."""
     limits = stay_limits(
         Needs(time_s=7_200), tariff(1_000, 3_000), overstay_s=1_800, reserved_s=900
@@ -67,8 +66,10 @@ def test_limits_cover_stay_and_overstay() -> None:
     ("time_s", "cap", "amount_max"),
     [(7_200, 3_000, 3_000), (7_200, 2_000, 2_000), (7_200, 1_999, None), (0, None, None)],
 )
-def test_what_can_be_sold(time_s: int, cap: int | None, amount_max: int | None) -> None:
-    """A buyer must be able to pay for what it books; overstay may exceed what it can spend."""
+def test_offer_requires_a_budget_that_covers_the_booked_time(
+    time_s: int, cap: int | None, amount_max: int | None
+) -> None:
+    """Overstay may exceed the budget."""
     limits = stay_limits(
         Needs(time_s=time_s),
         tariff(1_000, 3_000),
@@ -80,8 +81,9 @@ def test_what_can_be_sold(time_s: int, cap: int | None, amount_max: int | None) 
 
 
 @pytest.mark.parametrize(("slice_s", "worth"), [(600, 500), (1, 1), (86_400, 9_000)])
-def test_a_slice_has_a_worth(slice_s: int, worth: int) -> None:
-    """It follows the more expensive of the two times and never exceeds the whole."""
+def test_slice_value_follows_the_higher_time_price_and_is_capped_by_the_total(
+    slice_s: int, worth: int
+) -> None:
     limits = Limits(amount_max=9_000)
     assert slice_worth(tariff(1_000, 3_000), limits, slice_s=slice_s) == worth
 
@@ -93,15 +95,14 @@ TOLL = TollPricing(classes={"car": 1_000, "truck": 4_001}, hours=(RUSH,))
     ("vehicle_class", "hour", "price"),
     [("car", 0, 1_000), ("car", 8, 2_000), ("truck", 0, 4_001), ("truck", 8, 8_002)],
 )
-def test_tolls_follow_class_and_hour(vehicle_class: str, hour: int, price: int) -> None:
+def test_toll_depends_on_vehicle_class_and_hour(vehicle_class: str, hour: int, price: int) -> None:
     """One flat price for each, and exactly that as the limit."""
     offered = toll_tariff(TOLL, vehicle_class=vehicle_class, at_s=hour * 3_600)
     assert offered == Tariff(elements=(Element(kind=ElementKind.FLAT, price=price),))
     assert toll_limits(offered) == Limits(amount_max=price)
 
 
-def test_an_unknown_class_can_not_pass() -> None:
-    """What has no price is not let through for nothing."""
+def test_unknown_vehicle_class_has_no_toll_and_empty_pricing_is_refused() -> None:
     assert toll_tariff(TOLL, vehicle_class="tank", at_s=0) is None
     with pytest.raises(
         ValueError, match="a toll gate needs a price for at least one vehicle class"

@@ -102,7 +102,9 @@ tariff = { elements = [{ kind = "time", price = "1", step = 1800, whole_stay = t
         ("2026-03-02 20:00", 10 * 60, 3.0),
     ],
 )
-def test_zweibruecken_garage(tmp_path: Path, arrival: str, minutes: float, cost: float) -> None:
+def test_zweibruecken_garage_tariff_with_period_caps_gives_its_published_prices(
+    tmp_path: Path, arrival: str, minutes: float, cost: float
+) -> None:
     """Half hours, 3.00 at most until 13:00, until the evening, and for the night.
 
     Source: https://www.parkhaus-zw.de/preise/. A half hour that has begun before 13:00 is served
@@ -138,7 +140,9 @@ rates = [
         ("2019-04-10 21:00", 600, 0.0),
     ],
 )
-def test_dresden_streets(tmp_path: Path, arrival: str, minutes: float, cost: float) -> None:
+def test_dresden_street_tariff_with_a_daily_cap_gives_its_published_prices(
+    tmp_path: Path, arrival: str, minutes: float, cost: float
+) -> None:
     """Twenty minutes each, 6.00 a day, the night free.
 
     Sources: dnn.de, April 2019 (prices); saechsische.de, July 2021 (free from 20 to 8 o'clock, as
@@ -196,7 +200,9 @@ elements = [
         ("2026-03-02 19:00", 600, 2.0),
     ],
 )
-def test_great_western_hospital(tmp_path: Path, arrival: str, minutes: float, cost: float) -> None:
+def test_great_western_hospital_banded_tariff_gives_its_published_prices(
+    tmp_path: Path, arrival: str, minutes: float, cost: float
+) -> None:
     """Twenty minutes free, then bands up to a day; another tariff in the evening.
 
     Source: gwh.nhs.uk, parking charges. The page does not say when the evening is; here it is from
@@ -251,7 +257,9 @@ rates = [
         ("2026-03-01 10:00", 600, 3.0),
     ],
 )
-def test_stoke_john_street(tmp_path: Path, arrival: str, minutes: float, cost: float) -> None:
+def test_stoke_tariff_by_arrival_time_gives_its_published_prices(
+    tmp_path: Path, arrival: str, minutes: float, cost: float
+) -> None:
     """Bands by day, a price for the day and for the evening by the hour of arrival, Sundays.
 
     Source: stokeontrentcitycentre.co.uk, John Street multi-storey. Whoever could buy a cheaper
@@ -296,7 +304,9 @@ rates = [
         ("2026-05-05 10:00", 120, 5.8),
     ],
 )
-def test_manchester_zone_2(tmp_path: Path, arrival: str, minutes: float, cost: float) -> None:
+def test_manchester_street_tariff_with_free_holidays_gives_its_published_prices(
+    tmp_path: Path, arrival: str, minutes: float, cost: float
+) -> None:
     """Half hours that are not all alike, free at night and on bank holidays.
 
     Source: manchester.gov.uk, on-street parking, zone 2.
@@ -304,7 +314,7 @@ def test_manchester_zone_2(tmp_path: Path, arrival: str, minutes: float, cost: f
     assert price(site(tmp_path, MANCHESTER), arrival, minutes) == cost
 
 
-def test_manchester_sells_two_hours_and_owes_ten_minutes(tmp_path: Path) -> None:
+def test_manchester_tariff_has_a_two_hour_maximum_and_ten_minutes_of_grace(tmp_path: Path) -> None:
     """More than the longest stay is refused; ten minutes after the paid time cost nothing.
 
     Sources: manchester.gov.uk, zone 2; the ten minutes are those that English councils owe.
@@ -445,8 +455,9 @@ OTHERS = {
 
 
 @pytest.mark.parametrize("where", OTHERS)
-def test_other_published_tariffs(tmp_path: Path, where: str) -> None:
-    """What others have published is billed as well, without a line of program for any of them."""
+def test_further_real_tariffs_give_their_published_prices_from_settings_alone(
+    tmp_path: Path, where: str
+) -> None:
     lines, rates, stays = OTHERS[where]
     pricing = site(tmp_path, HOURLY.format(lines=lines, rates=rates))
     found = [(arrival, minutes, price(pricing, arrival, minutes)) for arrival, minutes, _ in stays]
@@ -487,7 +498,9 @@ def toll(pricing: TollPricing, vehicle: str, clock: str) -> float:
 @pytest.mark.parametrize(
     ("vehicle", "cost"), [("class1", 2.1), ("class2", 4.2), ("class3", 6.3), ("class4", 8.4)]
 )
-def test_mersey_tunnels(tmp_path: Path, vehicle: str, cost: float) -> None:
+def test_mersey_tunnel_tolls_by_vehicle_class_match_the_published_prices(
+    tmp_path: Path, vehicle: str, cost: float
+) -> None:
     """One price by class, day and night.
 
     Source: merseytravel.gov.uk, cash tolls of 2024.
@@ -509,7 +522,9 @@ def test_mersey_tunnels(tmp_path: Path, vehicle: str, cost: float) -> None:
         ("2017-03-04 07:00", 1.65, 4.94),
     ],
 )
-def test_elizabeth_river_tunnels(tmp_path: Path, clock: str, car: float, heavy: float) -> None:
+def test_elizabeth_river_peak_tolls_match_the_published_prices(
+    tmp_path: Path, clock: str, car: float, heavy: float
+) -> None:
     """A price by class and hour, each by its own amount; no peak at the weekend.
 
     Sources: wtkr.com, 27 December 2016 (tolls with a tag); wavy.com, December 2014 (peak hours).
@@ -518,7 +533,9 @@ def test_elizabeth_river_tunnels(tmp_path: Path, clock: str, car: float, heavy: 
     assert (toll(pricing, "car", clock), toll(pricing, "heavy", clock)) == (car, heavy)
 
 
-def test_hong_kong_western_harbour(tmp_path: Path) -> None:
+def test_hong_kong_toll_rising_every_two_minutes_matches_the_published_prices(
+    tmp_path: Path,
+) -> None:
     """A toll that rises by 2.00 each two minutes, from 7:30 to 8:08.
 
     Sources: news.rthk.hk, October 2023; std.stheadline.com, March 2023.

@@ -48,8 +48,8 @@ def gate_of(clock: BenchClock, **options: object) -> object:
     return load_driver("simulated")(setup)
 
 
-async def test_a_sensor_that_is_away_stops_nobody() -> None:
-    """The gate opens, the trouble is told once, and the sensor is found when it is back."""
+async def test_gate_works_while_its_sensor_is_offline() -> None:
+    """The outage is logged once, and the sensor is used again when it is back."""
     clock, sensor = BenchClock(), OwnSensor()
     gate = SensedGate(gate_of(clock), sensor)
     with capture_logs() as said:
@@ -72,8 +72,8 @@ async def test_a_sensor_that_is_away_stops_nobody() -> None:
     assert not sensor.is_open
 
 
-async def test_a_faulted_gate_is_told_all_the_same() -> None:
-    """Nobody pays for a way that stays shut."""
+async def test_gate_fault_is_raised_even_with_an_external_sensor() -> None:
+    """Nobody pays at a gate that stays shut."""
     gate = SensedGate(gate_of(BenchClock(), fault_at_s=0.0), OwnSensor())
     await gate.open()
     with pytest.raises(DriverFaultedError):

@@ -74,8 +74,10 @@ def chirpstack(said: list[Any]) -> Bench:
 
 
 @pytest.mark.parametrize("ahead_s", [1_800, -1.45e9], ids=["half an hour ahead", "of 1980"])
-async def test_a_wrong_clock_is_told_once(ahead_s: float, said: list[Any]) -> None:
-    """The word counts when it comes; the log names sensor, value and reason, once."""
+async def test_message_from_a_sensor_with_a_wrong_clock_is_used_and_logged_once(
+    ahead_s: float, said: list[Any]
+) -> None:
+    """It counts at its time of arrival. The log names sensor, value and reason."""
     bench = chirpstack(said)
     for occupied in (True, False, True):
         bench.uplink(occupied, ahead_s=ahead_s)
@@ -87,8 +89,10 @@ async def test_a_wrong_clock_is_told_once(ahead_s: float, said: list[Any]) -> No
     assert line["reason"] == f"it is wrong by {ahead_s:.0f} s"
 
 
-async def test_a_daily_uplink_is_no_silence(said: list[Any]) -> None:
-    """Neither after a start nor when one of them is lost; longer, and somebody has to go there."""
+async def test_sensor_with_daily_uplinks_is_reported_silent_only_after_72_hours(
+    said: list[Any],
+) -> None:
+    """So neither a start nor one lost uplink raises an alert."""
     bench = chirpstack(said)
     for _ in range(3):
         bench.clock.advance(DAY_S)
@@ -111,8 +115,8 @@ async def test_a_daily_uplink_is_no_silence(said: list[Any]) -> None:
     assert not bench.warnings
 
 
-async def test_an_old_word_replaces_no_newer_one(said: list[Any]) -> None:
-    """Radio brings them in any order."""
+async def test_older_message_does_not_overwrite_a_newer_one(said: list[Any]) -> None:
+    """Radio delivers them in any order."""
     bench = chirpstack(said)
     bench.uplink(True)
     bench.uplink(False, ahead_s=-100)
@@ -130,10 +134,9 @@ async def test_an_old_word_replaces_no_newer_one(said: list[Any]) -> None:
     ],
     ids=["version 3", "something else", "unknown value", "no codec"],
 )
-def test_what_is_left_out_is_told_once(
+def test_each_reason_for_ignoring_a_message_is_logged_once(
     document: dict[str, Any], reason: str, said: list[Any]
 ) -> None:
-    """In the log, with sensor, value and reason."""
     bench = chirpstack(said)
     for number in range(3):
         bench.receive(
@@ -145,8 +148,8 @@ def test_what_is_left_out_is_told_once(
     assert len(bench.warnings) == len(reasons)
 
 
-def test_a_kept_message_of_unknown_age_is_told_once(said: list[Any]) -> None:
-    """It may be of last year; where the options take it, it counts."""
+def test_retained_message_is_ignored_with_one_warning_unless_enabled(said: list[Any]) -> None:
+    """It may be from last year."""
     bench = Bench("mqtt", said, topic="loop")
     bench.receive(True, is_retained=True)
     bench.receive(True, is_retained=True)
@@ -160,23 +163,21 @@ def test_a_kept_message_of_unknown_age_is_told_once(said: list[Any]) -> None:
 
 
 @pytest.mark.parametrize("time", [1e308, -1e308, 10**300, "", "soon", None, [], {}, True])
-def test_a_time_that_is_none_ends_nothing(time: object, said: list[Any]) -> None:
-    """The word has just come, so it counts as just said."""
+def test_invalid_timestamp_counts_as_now(time: object, said: list[Any]) -> None:
     bench = Bench("mqtt", said, topic="loop", path="v", time_path="t", valid_for_s=300)
     bench.receive({"v": 1, "t": time})
     assert bench.sensor._was_present is True
 
 
-def test_a_word_that_comes_too_late_is_told(said: list[Any]) -> None:
-    """Its clock is behind, or it was under way for longer than it counts."""
+def test_expired_message_is_ignored_with_a_warning(said: list[Any]) -> None:
+    """The sensor's clock is behind, or the message took longer than it is valid."""
     bench = Bench("mqtt", said, topic="loop", path="v", time_path="t", valid_for_s=300)
     bench.receive({"v": 1, "t": START_S - 3_600})
     assert bench.sensor._was_present is None
     assert bench.warnings[0]["reason"].endswith("check `valid_for_s`")
 
 
-def test_a_blind_sensor_is_one_alert_with_both_numbers(said: list[Any]) -> None:
-    """The gate opens for car after car, and the sensor says that nobody is there."""
+def test_sensor_that_misses_three_cars_in_a_row_raises_one_alert(said: list[Any]) -> None:
     bench = chirpstack(said)
     bench.uplink(False)
     for _ in range(2):
@@ -191,8 +192,8 @@ def test_a_blind_sensor_is_one_alert_with_both_numbers(said: list[Any]) -> None:
     assert bench.sensor.trouble == ""
 
 
-def test_a_gate_that_is_held_open_misses_nobody(said: list[Any]) -> None:
-    """In a fire it gets the longest pulse again and again, and whoever wants drives through."""
+def test_gate_held_open_raises_no_missed_car_alert(said: list[Any]) -> None:
+    """In a fire it gets the longest pulse again and again."""
     bench = chirpstack(said)
     bench.uplink(False)
     for _ in range(20):
@@ -200,8 +201,7 @@ def test_a_gate_that_is_held_open_misses_nobody(said: list[Any]) -> None:
     assert bench.sensor.trouble == ""
 
 
-def test_vehicles_that_pass_an_open_barrier_are_one_alert(said: list[Any]) -> None:
-    """Ten come, and the gate has opened for none of them."""
+def test_ten_vehicles_passing_without_an_opening_raise_one_alert(said: list[Any]) -> None:
     bench = chirpstack(said)
     for _ in range(12):
         bench.uplink(True)
@@ -218,8 +218,8 @@ def test_vehicles_that_pass_an_open_barrier_are_one_alert(said: list[Any]) -> No
     assert bench.sensor.trouble == ""
 
 
-def test_a_sensor_that_sees_each_car_is_no_trouble(said: list[Any]) -> None:
-    """Neither one that is late by radio nor one that sees no gap in a queue."""
+def test_late_or_continuous_detections_raise_no_alert(said: list[Any]) -> None:
+    """The sensor may be delayed by radio, or see no gap in a queue."""
     bench = chirpstack(said)
     for _ in range(20):
         bench.sensor.let_through(5)
@@ -248,7 +248,9 @@ def test_a_sensor_that_sees_each_car_is_no_trouble(said: list[Any]) -> None:
         (1.0, {"present": [0], "absent": [1]}, False),
     ],
 )
-async def test_numbers_count_by_their_value(value, options, is_present, said) -> None:
+async def test_numeric_sensor_values_are_compared_by_value_not_by_format(
+    value, options, is_present, said
+) -> None:
     """ChirpStack 4 writes each number with a decimal, and cameras count cars."""
     bench = Bench("chirpstack", said, application="a", device="24e124535b316056", **options)
     bench.uplink(value)
@@ -257,7 +259,7 @@ async def test_numbers_count_by_their_value(value, options, is_present, said) ->
 
 @pytest.mark.parametrize("value", ["error", -1, None, {"a": 1}, "nan"])
 @pytest.mark.parametrize("kind", ["mqtt", "chirpstack"])
-async def test_an_unreadable_value_is_unknown_and_shown(kind, value, said) -> None:
+async def test_unreadable_value_makes_presence_unknown_and_is_reported(kind, value, said) -> None:
     """A message about the battery neither causes nor ends this."""
     bench = chirpstack(said) if kind != "mqtt" else Bench(kind, said, topic="t", path="occupied")
 

@@ -54,16 +54,16 @@ def toll(folder: Path, text: str) -> TollSettings:
     return load(path_of(folder, text), TollSettings, environment={})
 
 
-def test_a_file_becomes_a_car_park(tmp_path: Path) -> None:
-    """Bays, barriers and prices are there; an exit opens on a fault, an entry does not."""
+def test_settings_file_yields_a_car_park_with_its_bays_and_barriers(tmp_path: Path) -> None:
+    """An exit opens on a fault; an entry does not."""
     settings = parking(tmp_path, COMMON + "bays = 3\n" + LEDGER + PARKING)
     assert list(settings.new_car_park().bays) == ["bay-1", "bay-2", "bay-3"]
     assert (settings.entry.pulse_s, settings.entry.options) == (8, {"move_s": 2})
     assert (settings.entry.opens_on_fault, settings.exit.opens_on_fault) == (None, True)
 
 
-def test_a_slice_is_time_or_money(tmp_path: Path) -> None:
-    """Money wins where it is given, and never exceeds the whole."""
+def test_slice_is_set_in_time_or_money_and_capped_by_the_total(tmp_path: Path) -> None:
+    """Money takes precedence."""
     settings = parking(tmp_path, COMMON + "bays = 3\nslice_s = 900\n" + LEDGER + PARKING)
     tariff, limits = settings.pricing.tariff, Limits(amount_max=5_000)
     assert settings.slice_of(tariff, limits) == 500
@@ -72,8 +72,8 @@ def test_a_slice_is_time_or_money(tmp_path: Path) -> None:
         assert fixed.slice_of(tariff, limits) == worth
 
 
-def test_a_file_becomes_a_toll_gate(tmp_path: Path) -> None:
-    """Without a word about it, the gate is a light."""
+def test_settings_file_yields_a_toll_gate_with_its_prices(tmp_path: Path) -> None:
+    """By default, the gate is a traffic light."""
     settings = toll(tmp_path, COMMON + LEDGER + TOLL)
     assert settings.pricing.classes == {"car": 1_000, "truck": 4_000}
     assert settings.gate.options == {"move_s": 0}
@@ -91,8 +91,9 @@ def test_a_file_becomes_a_toll_gate(tmp_path: Path) -> None:
         (COMMON + "bays = 1\n" + LEDGER + PARKING.replace("= 8", "= 99"), "entry.pulse_s"),
     ],
 )
-def test_a_wrong_car_park_is_refused(tmp_path: Path, text: str, sentence: str) -> None:
-    """The sentence names the key."""
+def test_invalid_car_park_settings_are_refused_naming_the_key(
+    tmp_path: Path, text: str, sentence: str
+) -> None:
     with pytest.raises(SettingsError, match=sentence):
         parking(tmp_path, text)
 
@@ -108,14 +109,14 @@ def test_a_wrong_car_park_is_refused(tmp_path: Path, text: str, sentence: str) -
         (COMMON + "bays = 1\n" + LEDGER + TOLL, "bays is unknown"),
     ],
 )
-def test_a_wrong_toll_gate_is_refused(tmp_path: Path, text: str, sentence: str) -> None:
-    """The sentence names the key."""
+def test_invalid_toll_gate_settings_are_refused_naming_the_key(
+    tmp_path: Path, text: str, sentence: str
+) -> None:
     with pytest.raises(SettingsError, match=sentence):
         toll(tmp_path, text)
 
 
-def test_a_published_tariff_stands_still(tmp_path: Path) -> None:
-    """One setting turns haggling and surcharges off; what moves a price is said."""
+def test_published_tariff_turns_off_bargaining_and_occupancy_surcharges(tmp_path: Path) -> None:
     text = COMMON + "bays = 3\n" + LEDGER + PARKING
     usual = parking(tmp_path, text)
     assert usual.moves == {"a full park": "up to 50 % dearer", "haggling": "up to 10 % cheaper"}
@@ -128,8 +129,8 @@ def test_a_published_tariff_stands_still(tmp_path: Path) -> None:
             parking(tmp_path, wrong)
 
 
-def test_a_strange_time_zone_is_named(tmp_path: Path) -> None:
-    """Hours by no clock are refused when the car park starts, not when a car comes."""
+def test_unknown_time_zone_is_refused_by_name(tmp_path: Path) -> None:
+    """That happens at startup, not when a car comes."""
     text = COMMON + "bays = 3\n" + LEDGER + PARKING
     with pytest.raises(
         SettingsError,
@@ -139,8 +140,7 @@ def test_a_strange_time_zone_is_named(tmp_path: Path) -> None:
         parking(tmp_path, text.replace("[pricing]", '[pricing]\ntime_zone = "Berlin"'))
 
 
-def test_a_toll_of_a_strange_class_is_named(tmp_path: Path) -> None:
-    """A rate for a class that has no usual price is a slip."""
+def test_toll_rate_for_a_class_without_a_base_price_is_refused(tmp_path: Path) -> None:
     rate = '[[pricing.rates]]\nfrom_time = "05:30"\nclasses = { lorry = 5_000 }\n'
     with pytest.raises(SettingsError, match="the class 'lorry', which has no usual price"):
         toll(tmp_path, COMMON + LEDGER + TOLL + rate)

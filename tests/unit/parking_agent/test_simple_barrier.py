@@ -72,7 +72,7 @@ async def after_checks(ports, count):
         await ports.clock.advance(CHECK_INTERVAL_S)
 
 
-async def test_one_blocking_method_is_a_driver_that_never_shortens_a_pulse(ports):
+async def test_minimal_blocking_barrier_driver_works_and_no_pulse_is_shortened(ports):
     pulses = []
     settings = BarrierSettings(driver=f"{__name__}:Bare", options={"pulses": pulses})
     gate = new_gate(settings, ports, name="gate")
@@ -92,7 +92,9 @@ async def test_one_blocking_method_is_a_driver_that_never_shortens_a_pulse(ports
         (False, "reports a fault"),
     ],
 )
-async def test_a_failing_check_raises_an_alert_until_it_succeeds(ports, park_with, answer, alert):
+async def test_failing_health_check_raises_an_alert_until_it_succeeds(
+    ports, park_with, answer, alert
+):
     options = {}
     park = park_with(options)
     await park.open()
@@ -121,7 +123,9 @@ async def test_a_barrier_that_is_off_at_the_start_is_retried(ports, park_with):
 @pytest.mark.parametrize(
     ("driver", "alert"), [("Hanging", "has not answered"), ("Careless", "KeyError('url')")]
 )
-async def test_no_driver_keeps_the_site_from_opening(ports, park_with, driver, alert):
+async def test_hanging_or_crashing_driver_does_not_block_site_startup(
+    ports, park_with, driver, alert
+):
     park = park_with({}, driver)
     opening = asyncio.create_task(park.open())
     await settle()
@@ -130,7 +134,7 @@ async def test_no_driver_keeps_the_site_from_opening(ports, park_with, driver, a
     assert alert in park.faults["entry"]
 
 
-async def test_a_failed_opening_is_an_alert_until_the_next_one(ports, park_with):
+async def test_failed_opening_raises_an_alert_until_an_opening_succeeds(ports, park_with):
     options = {"raise_arm": ValueError("no")}
     park = park_with(options)
     await park.open()
@@ -144,7 +148,7 @@ async def test_a_failed_opening_is_an_alert_until_the_next_one(ports, park_with)
 
 
 @pytest.mark.parametrize("answer", [OSError("no route"), "false"])
-async def test_a_failing_sensor_is_unknown_and_stops_no_sale(park_with, answer):
+async def test_failing_sensor_reads_as_unknown_and_does_not_stop_sales(park_with, answer):
     options = {"car_waits": True}
     park = park_with(options)
     await park.open()

@@ -20,7 +20,7 @@ def positions(barrier: Barrier, *times: float) -> list[Position]:
     return [barrier.position(at_s) for at_s in times]
 
 
-def test_a_pulse_opens_and_it_closes_by_itself(barrier: Barrier) -> None:
+def test_barrier_opens_on_a_pulse_and_closes_by_itself(barrier: Barrier) -> None:
     """Up in two seconds, open until five, down by seven."""
     barrier.pulse_open(5, at_s=10)
     assert positions(barrier, 10, 11, 12, 15, 16, 17) == [
@@ -33,16 +33,14 @@ def test_a_pulse_opens_and_it_closes_by_itself(barrier: Barrier) -> None:
     ]
 
 
-def test_a_pulse_within_a_pulse_prolongs_it(barrier: Barrier) -> None:
-    """It never shortens one."""
+def test_second_pulse_extends_but_never_shortens_the_opening(barrier: Barrier) -> None:
     barrier.pulse_open(5, at_s=0)
     barrier.pulse_open(5, at_s=4)
     barrier.pulse_open(1, at_s=5)
     assert positions(barrier, 9, 10, 11) == [Position.OPEN, Position.MOVING, Position.CLOSED]
 
 
-def test_it_stays_up_over_a_vehicle(barrier: Barrier) -> None:
-    """It closes when the loop is free, not before."""
+def test_barrier_stays_open_while_a_vehicle_is_under_it(barrier: Barrier) -> None:
     barrier.pulse_open(5, at_s=0)
     barrier.vehicle_comes(at_s=4)
     assert barrier.vehicle_present()
@@ -51,29 +49,26 @@ def test_it_stays_up_over_a_vehicle(barrier: Barrier) -> None:
     assert positions(barrier, 101, 102) == [Position.MOVING, Position.CLOSED]
 
 
-def test_it_rises_again_for_a_vehicle_under_it(barrier: Barrier) -> None:
-    """A car that slips under a falling barrier is not hit."""
+def test_closing_barrier_rises_again_for_a_vehicle_under_it(barrier: Barrier) -> None:
     barrier.pulse_open(5, at_s=0)
     assert barrier.openness(6) == 0.5
     barrier.vehicle_comes(at_s=6)
     assert [barrier.openness(at_s) for at_s in (6.5, 7, 8)] == [0.75, 1, 1]
 
 
-def test_it_does_not_open_for_a_vehicle_before_it(barrier: Barrier) -> None:
-    """Who has not paid waits."""
+def test_closed_barrier_does_not_open_for_a_waiting_vehicle(barrier: Barrier) -> None:
     barrier.vehicle_comes(at_s=0)
     assert positions(barrier, 1, 60) == [Position.CLOSED, Position.CLOSED]
 
 
-def test_a_light_is_green_at_once() -> None:
+def test_traffic_light_turns_green_without_delay() -> None:
     """In free flow nothing has to move."""
     light = Barrier(started_s=0, move_s=0)
     light.pulse_open(3, at_s=1)
     assert positions(light, 1, 3.9, 4.1) == [Position.OPEN, Position.OPEN, Position.CLOSED]
 
 
-def test_a_light_stays_green_over_a_vehicle() -> None:
-    """The interlock holds for a light as well."""
+def test_traffic_light_stays_green_while_a_vehicle_is_present() -> None:
     light = Barrier(started_s=0, move_s=0)
     light.pulse_open(3, at_s=0)
     light.vehicle_comes(at_s=2)
@@ -82,8 +77,7 @@ def test_a_light_stays_green_over_a_vehicle() -> None:
     assert light.position(61.5) is Position.CLOSED
 
 
-def test_a_clock_set_back_moves_nothing(barrier: Barrier) -> None:
-    """What is open stays as open as it was."""
+def test_clock_set_back_does_not_move_the_barrier(barrier: Barrier) -> None:
     barrier.pulse_open(5, at_s=0)
     assert barrier.position(3) is Position.OPEN
     assert barrier.position(1) is Position.OPEN
@@ -105,10 +99,9 @@ def gate(clock: BenchClock, *, opens_on_fault: bool = False, **options: object) 
 @pytest.mark.parametrize(
     ("opens_on_fault", "position"), [(False, Position.CLOSED), (True, Position.OPEN)]
 )
-async def test_a_fault_leaves_it_as_the_settings_say(
+async def test_faulted_barrier_fails_open_or_closed_as_configured_and_recovers(
     *, opens_on_fault: bool, position: Position
 ) -> None:
-    """An exit lets everybody out, an entry nobody in; afterwards it works again."""
     clock = BenchClock()
     driver = gate(clock, opens_on_fault=opens_on_fault, fault_at_s=10, fault_for_s=5)
     clock.advance(10)
@@ -122,8 +115,8 @@ async def test_a_fault_leaves_it_as_the_settings_say(
     assert await driver.position() is Position.OPEN
 
 
-async def test_each_barrier_has_its_own_pace() -> None:
-    """The seed decides how much slower than stated it is, within the stated spread."""
+async def test_barrier_travel_time_varies_within_the_configured_spread() -> None:
+    """The seed decides by how much."""
     clock = BenchClock()
     driver = gate(clock, move_s=10, spread=1)
     await driver.pulse_open(60)
@@ -136,7 +129,6 @@ async def test_each_barrier_has_its_own_pace() -> None:
 @pytest.mark.parametrize(
     "options", [{"move_s": -1}, {"move_s": 31}, {"spread": 2}, {"fault_for_s": 0}, {"colour": 1}]
 )
-def test_wrong_options_are_named(options: dict[str, object]) -> None:
-    """The driver checks its own table."""
+def test_invalid_driver_options_are_refused(options: dict[str, object]) -> None:
     with pytest.raises(UnknownDriverError, match=r"cannot load the driver 'simulated' .*options"):
         gate(BenchClock(), opens_on_fault=False, **options)

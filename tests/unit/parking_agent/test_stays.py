@@ -20,8 +20,8 @@ FIRST, SECOND = b"1" * 16, b"2" * 16
 
 
 @pytest.mark.parametrize("rule", list(Passback))
-def test_in_and_out_is_well(rule: Passback) -> None:
-    """One stay after the other, also told twice, gives no complaint."""
+def test_alternating_entries_and_exits_pass_anti_passback(rule: Passback) -> None:
+    """Even if each is reported twice."""
     inside = AntiPassback(rule)
     for dialogue in (FIRST, SECOND):
         assert inside.check_entry(CAR, dialogue) == ""
@@ -35,8 +35,7 @@ def test_in_and_out_is_well(rule: Passback) -> None:
     assert inside.report == {"inside": 0, "double_entries": 0, "exits_without_entry": 0}
 
 
-def test_soft_lets_pass_and_reports() -> None:
-    """A second entry and an exit without one are told and counted, and stop nobody."""
+def test_soft_anti_passback_counts_violations_but_lets_cars_pass() -> None:
     inside = AntiPassback(Passback.SOFT)
     inside.enter(CAR, FIRST)
     assert "this car is already inside" in inside.check_entry(CAR, SECOND)
@@ -44,8 +43,7 @@ def test_soft_lets_pass_and_reports() -> None:
     assert inside.report == {"inside": 1, "double_entries": 1, "exits_without_entry": 1}
 
 
-def test_hard_refuses_and_reports() -> None:
-    """The same is an error, counted too; nothing else changes."""
+def test_hard_anti_passback_refuses_and_counts_violations() -> None:
     inside = AntiPassback(Passback.HARD)
     inside.enter(CAR, FIRST)
     with pytest.raises(PassbackError, match="this car is already inside"):
@@ -56,8 +54,7 @@ def test_hard_refuses_and_reports() -> None:
     assert inside.report == {"inside": 1, "double_entries": 1, "exits_without_entry": 1}
 
 
-def test_an_older_stay_does_not_end_a_newer_one() -> None:
-    """What was passed softly leaves once, whichever dialogue ends first."""
+def test_ending_an_older_session_does_not_end_the_cars_newer_one() -> None:
     inside = AntiPassback(Passback.SOFT)
     inside.enter(CAR, FIRST)
     inside.enter(CAR, SECOND)
@@ -81,10 +78,9 @@ def test_an_older_stay_does_not_end_a_newer_one() -> None:
         (State.UNPAID, True, False, False),
     ],
 )
-def test_the_way_out_fails_safe(
+def test_exit_opens_after_payment_or_if_configured_after_the_sellers_own_fault(
     state: State, *, lost: bool, opens_on_fault: bool, leaves: bool
 ) -> None:
-    """It opens for who has paid, and where the settings say so when the fault is ours."""
     found = may_leave(state, lost_registers=lost, opens_on_fault=opens_on_fault)
     assert found is leaves
 
@@ -116,7 +112,7 @@ def parked(number: int = 1, **changes: object) -> ParkedCar:
 @pytest.mark.parametrize(
     ("amount", "hours"), [(0, 0), (600, 1), (1_799, 2), (1_800, 3), (3_000, 4)]
 )
-def test_a_payment_covers_whole_steps(amount: int, hours: int) -> None:
+def test_payment_covers_parking_time_in_whole_billing_steps(amount: int, hours: int) -> None:
     """A started hour is paid to its end, the fourth one at the price of overstay."""
     assert covered_s(HOURLY, amount, booked_s=3 * 3_600, elapsed_s=0) == hours * 3_600
 
@@ -124,10 +120,10 @@ def test_a_payment_covers_whole_steps(amount: int, hours: int) -> None:
 @pytest.mark.parametrize(
     ("booked_s", "elapsed_s", "covered"), [(1_200, 300, 3_600), (4_000, 10, 7_200), (600, 900, 600)]
 )
-def test_a_started_step_is_covered_beyond_what_was_booked(
+def test_started_billing_step_is_covered_beyond_the_booked_time(
     booked_s: int, elapsed_s: int, covered: int
 ) -> None:
-    """Whoever agrees anew within a paid hour pays no other one; who overstays has begun another."""
+    """A new agreement within a paid hour costs no second one, but an overstay does."""
     amount = HOURLY.cost(Usage(time_s=booked_s))
     assert covered_s(HOURLY, amount, booked_s=booked_s, elapsed_s=elapsed_s) == covered
 
@@ -135,7 +131,7 @@ def test_a_started_step_is_covered_beyond_what_was_booked(
 @pytest.mark.parametrize(
     ("hours", "paid_hours", "owed"), [(0.5, 1, 0), (1.5, 1, 600), (3.5, 1, 2_400), (0.5, 0, 600)]
 )
-def test_a_debt_is_the_time_that_is_not_paid_for(hours: float, paid_hours: int, owed: int) -> None:
+def test_debt_is_the_price_of_the_unpaid_time(hours: float, paid_hours: int, owed: int) -> None:
     """Nothing within a paid hour, then each started one, and overstay at its own price."""
     car = parked(paid=600 * paid_hours, paid_until_us=paid_hours * HOUR_US)
     debt = debt_of(car, round(hours * HOUR_US), speed=1.0)
@@ -143,16 +139,16 @@ def test_a_debt_is_the_time_that_is_not_paid_for(hours: float, paid_hours: int, 
 
 
 @pytest.mark.parametrize("paid_hours", [0, 1])
-def test_a_car_in_the_books_owes_its_complete_stay(paid_hours: int) -> None:
-    """It was not forgotten, so it pays for a week what it has agreed on for a week."""
+def test_known_car_owes_for_its_whole_parking_time(paid_hours: int) -> None:
+    """It pays the agreed tariff for the full week."""
     week = HOURLY.cost(Usage(time_s=3 * 3_600, idle_s=165 * 3_600))
     car = parked(paid=600 * paid_hours, paid_until_us=paid_hours * HOUR_US)
     assert debt_of(car, 168 * HOUR_US, speed=1.0).amount == week - 600 * paid_hours
 
 
 @pytest.mark.heavy
-async def test_a_restart_knows_who_is_inside() -> None:
-    """And who has left, so that no old dialogue takes a bay; the oldest of those are forgotten."""
+async def test_parked_and_recently_departed_cars_survive_a_restart() -> None:
+    """So no old session takes a bay. The oldest departures are forgotten."""
     journal = MemoryJournal()
     book = StayBook(journal)
     await book.load(5)
@@ -169,8 +165,7 @@ async def test_a_restart_knows_who_is_inside() -> None:
     assert gone.is_out
 
 
-async def test_a_damaged_note_is_told() -> None:
-    """Nobody is let out, or kept, by a book that can not be read."""
+async def test_corrupt_parked_car_record_raises_an_error_on_load() -> None:
     journal = MemoryJournal()
     await journal.note(PARKED_NOTE + "00", b"nonsense")
     with pytest.raises(DamagedError, match="restore the journal"):

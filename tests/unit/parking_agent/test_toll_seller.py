@@ -61,8 +61,7 @@ def gate() -> TollGate:
     return gate
 
 
-def test_a_payment_lets_a_car_through(gate: TollGate) -> None:
-    """Class, price and times are kept."""
+def test_paid_crossing_is_recorded_with_class_price_and_times(gate: TollGate) -> None:
     crossing = gate.let_through(ADA, amount=5, at_us=20_100)
     assert crossing == TollCrossing(
         dialogue=ADA,
@@ -76,14 +75,12 @@ def test_a_payment_lets_a_car_through(gate: TollGate) -> None:
     assert gate.passages == (crossing,)
 
 
-def test_a_car_that_can_not_pay_is_recorded(gate: TollGate) -> None:
-    """With the reason, and without an amount."""
+def test_refused_crossing_is_recorded_with_its_reason_and_no_amount(gate: TollGate) -> None:
     crossing = gate.refuse(ADA, reason="no funds", at_us=200)
     assert (crossing.outcome, crossing.reason, crossing.amount) == (Outcome.REFUSED, "no funds", 0)
 
 
-def test_the_first_sight_counts(gate: TollGate) -> None:
-    """Seen twice, or decided twice alike, changes nothing."""
+def test_repeated_sighting_or_decision_does_not_change_a_crossing(gate: TollGate) -> None:
     assert gate.saw(ADA, vehicle_class="truck", at_us=999).seen_at_us == 100
     first = MOVES["pass"](gate)
     assert gate.let_through(ADA, amount=7, at_us=9_999) == first
@@ -91,8 +88,9 @@ def test_the_first_sight_counts(gate: TollGate) -> None:
 
 
 @pytest.mark.parametrize(("first", "second"), [("pass", "refuse"), ("refuse", "pass")])
-def test_a_decision_stands(gate: TollGate, first: str, second: str) -> None:
-    """What was paid is not refused afterwards, nor the other way round."""
+def test_passed_or_refused_crossing_cannot_be_reversed(
+    gate: TollGate, first: str, second: str
+) -> None:
     MOVES[first](gate)
     before = gate.passages
     with pytest.raises(UnknownCrossingError, match="this car was already"):
@@ -101,16 +99,16 @@ def test_a_decision_stands(gate: TollGate, first: str, second: str) -> None:
 
 
 @pytest.mark.parametrize("move", MOVES.values(), ids=MOVES)
-def test_a_car_must_have_been_seen(move: Callable[[TollGate], TollCrossing]) -> None:
-    """Nothing is decided about a car that is not there."""
+def test_deciding_on_a_car_that_has_not_arrived_raises(
+    move: Callable[[TollGate], TollCrossing],
+) -> None:
     gate = TollGate()
     with pytest.raises(UnknownCrossingError, match="no car has arrived for this negotiation yet"):
         move(gate)
     assert gate.passages == ()
 
 
-def test_memory_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The oldest crossing is forgotten first."""
+def test_oldest_crossing_is_dropped_when_the_list_is_full(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(parking_agent.gates.toll_seller, "CROSSINGS_KEPT", 2)
     gate = TollGate()
     for dialogue in (ADA, BOB, b"c" * 16):
@@ -118,8 +116,7 @@ def test_memory_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     assert [crossing.dialogue for crossing in gate.passages] == [BOB, b"c" * 16]
 
 
-def test_an_undecided_car_has_not_waited(gate: TollGate) -> None:
-    """Before the decision there is no waiting time."""
+def test_undecided_crossing_has_zero_waiting_time(gate: TollGate) -> None:
     assert gate.passages[0].wait_ms == 0
 
 
@@ -175,8 +172,8 @@ def ended(book: TrustBook, memory: DialogueState, state: State) -> None:
 ANNA, BEN, CARLA = key_of("anna"), key_of("ben"), key_of("carla")
 
 
-def test_the_bound_of_one_account_and_of_all() -> None:
-    """What would exceed a bound is not trusted, and leaves the exposure as it was."""
+def test_toll_credit_is_refused_beyond_the_per_account_or_total_limit() -> None:
+    """A refusal leaves the exposure unchanged."""
     book = TrustBook(BOUND)
     first = trusted(book, crossing(ANNA, 1))
     trusted(book, crossing(ANNA, 2))
@@ -191,8 +188,8 @@ def test_the_bound_of_one_account_and_of_all() -> None:
     trusted(book, crossing(CARLA, 4))
 
 
-def test_the_same_number_twice_is_no_payment() -> None:
-    """Of two payments of one number the ledger takes one: the second car is not let through."""
+def test_second_payment_with_the_same_sequence_number_gets_no_credit() -> None:
+    """The ledger accepts only one of the two."""
     book = TrustBook(BOUND)
     trusted(book, crossing(ANNA, 5))
     other = crossing(ANNA, 5)
@@ -203,8 +200,7 @@ def test_the_same_number_twice_is_no_payment() -> None:
     assert book.exposure == FEE
 
 
-def test_a_loss_counts_until_it_is_made_good() -> None:
-    """Who owes is not trusted; its next toll, with the arrears in it, clears it."""
+def test_unpaid_toll_blocks_further_credit_until_the_arrears_are_paid() -> None:
     book = TrustBook(BOUND)
     ended(book, trusted(book, crossing(ANNA, 1)), State.UNPAID)
     assert (book.exposure, book.lost, book.owed_by(ANNA.public_key)) == (FEE, FEE, FEE)
@@ -218,8 +214,7 @@ def test_a_loss_counts_until_it_is_made_good() -> None:
     assert book.owed_by(BEN.public_key) == 0
 
 
-def test_a_plain_toll_clears_no_debt() -> None:
-    """Only what is paid for the debt makes it good, and a toll that was given back does not."""
+def test_plain_or_refunded_toll_does_not_clear_a_debt() -> None:
     book = TrustBook(BOUND)
     ended(book, trusted(book, crossing(ANNA, 1)), State.UNPAID)
     book.close(crossing(ANNA, 2, state=State.SETTLED))
@@ -231,8 +226,7 @@ def test_a_plain_toll_clears_no_debt() -> None:
 
 
 @pytest.mark.parametrize("state", [State.CLOSING, State.UNPAID, State.SETTLED])
-def test_a_restart_forgets_nothing(state: State) -> None:
-    """The book told from the journal's dialogues is the one that was lost."""
+def test_credit_exposure_and_losses_are_rebuilt_from_the_journal(state: State) -> None:
     memory = crossing(ANNA, 1, state=state)
     memory.on_trust = True
     book = TrustBook(BOUND, [memory])
@@ -272,8 +266,8 @@ async def lane() -> Gate:
     return lane
 
 
-async def test_asks_for_the_price_of_the_class(lane: Gate) -> None:
-    """One flat price, held completely, for as long as the car may need to come."""
+async def test_offer_is_the_flat_price_of_the_vehicle_class(lane: Gate) -> None:
+    """It is held in full, for as long as the car may need to come."""
     _, terms = lane.agree()
     assert terms.tariff == tariff(flat=TOLL)
     assert terms.limits.amount_max == terms.slice_amount == TOLL
@@ -287,21 +281,20 @@ async def test_asks_for_the_price_of_the_class(lane: Gate) -> None:
         (Service.TOLL, Needs(vehicle_class="tank"), "vehicles of class 'tank' cannot pass here"),
     ],
 )
-async def test_declines_with_a_reason(lane: Gate, service: Service, needs: Needs, why: str) -> None:
-    """What is not sold here has no price."""
+async def test_wrong_service_or_vehicle_class_is_declined_with_a_reason(
+    lane: Gate, service: Service, needs: Needs, why: str
+) -> None:
     memory = memory_of(service, needs)
     assert lane.backend.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
-async def test_is_not_bargained_with(lane: Gate) -> None:
-    """A counter-offer ends the dialogue."""
+async def test_counter_offer_for_a_toll_is_refused(lane: Gate) -> None:
     memory = memory_of(Service.TOLL, Needs())
     answer = lane.backend.quote(memory, call_of(memory), counter(tariff(flat=1)))
     assert answer == "tolls are not negotiable"
 
 
-async def test_opens_when_it_is_paid(lane: Gate) -> None:
-    """The car is seen, waits before a shut gate, and is let through."""
+async def test_gate_opens_only_once_the_toll_is_paid(lane: Gate) -> None:
     memory, terms = lane.agree()
     await lane.backend.arrived(memory)
     assert await lane.position() is Position.CLOSED
@@ -315,10 +308,10 @@ async def test_opens_when_it_is_paid(lane: Gate) -> None:
     assert lane.backend.status == {"passed": 1}
 
 
-async def test_a_gate_whose_answer_is_lost_has_opened(
+async def test_crossing_counts_as_passed_if_the_gate_opened_but_its_answer_was_lost(
     lane: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The car has passed, so its toll is not given back."""
+    """So its toll is not refunded."""
     pulse = lane.backend._driver.pulse_open
 
     async def pulse_unheard(seconds: float) -> None:
@@ -344,13 +337,14 @@ async def test_a_car_that_does_not_pay_is_recorded_and_refused(lane: Gate) -> No
 
 
 async def test_a_car_that_never_came_is_not_recorded(lane: Gate) -> None:
-    """A price that nobody took leaves nothing behind."""
     _, terms = lane.agree()
     await lane.backend.free(terms, State.NO_SHOW)
     assert lane.backend.gate.passages == ()
 
 
-async def test_opens_for_a_car_that_was_seen_before_a_restart(lane: Gate) -> None:
+async def test_paid_crossing_is_recorded_once_even_if_the_arrival_was_lost_in_a_restart(
+    lane: Gate,
+) -> None:
     """The crossing is entered when the payment turns out to be durable."""
     _, terms = lane.agree()
     await lane.backend.deliver(terms, 0)
@@ -360,10 +354,9 @@ async def test_opens_for_a_car_that_was_seen_before_a_restart(lane: Gate) -> Non
 
 
 @pytest.mark.parametrize(("state", "seen"), [(State.CLOSING, 1), (State.CONFIRMED, 0)])
-async def test_a_restart_sees_the_car_that_stands_there(
+async def test_restart_restores_a_car_at_the_gate_but_not_one_still_approaching(
     lane: Gate, state: State, seen: int
 ) -> None:
-    """One that is still on its way is not there."""
     memory, _ = lane.agree()
     memory.state = state
     new = Gate()
@@ -371,8 +364,7 @@ async def test_a_restart_sees_the_car_that_stands_there(
     assert len(new.backend.gate.passages) == seen
 
 
-async def test_a_broken_gate_takes_no_money() -> None:
-    """The car is told before it pays."""
+async def test_faulted_gate_refuses_a_car_before_it_pays() -> None:
     lane = Gate(gate=BarrierSettings(options={"fault_at_s": 0.0}))
     memory, terms = lane.agree()
     with pytest.raises(DriverFaultedError):
@@ -381,8 +373,7 @@ async def test_a_broken_gate_takes_no_money() -> None:
     assert lane.backend.gate.passages[0].outcome is Outcome.REFUSED
 
 
-async def test_has_no_meter(lane: Gate) -> None:
-    """A crossing has no registers and no pauses."""
+async def test_toll_readings_count_no_time(lane: Gate) -> None:
     _, terms = lane.agree()
     await lane.backend.pause(terms)
     for reading in (await lane.backend.read(terms), await lane.backend.end(terms)):
@@ -401,7 +392,7 @@ def test_two_offers_cannot_collect_the_same_debt() -> None:
     assert book.due_from(ANNA.public_key) == FEE
 
 
-async def test_an_account_is_known_for_thirty_days_by_what_it_has_paid() -> None:
+async def test_toll_credit_is_limited_to_what_the_account_paid_in_the_last_thirty_days() -> None:
     clock, sale = ManualClock(), crossing(ANNA, 1, state=State.SETTLED)
     book = TrustBook(BOUND, known=RecentPayments(clock.now_us))
     sale.paid, sale.credited = 2 * FEE, FEE
@@ -414,7 +405,7 @@ async def test_an_account_is_known_for_thirty_days_by_what_it_has_paid() -> None
     assert "has paid here" in book.why_not(ANNA.public_key, 1).reason
 
 
-def test_a_buyer_owes_only_for_trusted_tolls_that_were_never_paid() -> None:
+def test_arrears_are_only_tolls_granted_on_credit_and_never_paid() -> None:
     lost, refused = (crossing(ANNA, number, state=State.UNPAID) for number in (1, 2))
     repaid = crossing(ANNA, 3, arrears=FEE, state=State.SETTLED)
     under_way = crossing(ANNA, 4, arrears=FEE)
@@ -432,7 +423,9 @@ def test_a_buyer_owes_only_for_trusted_tolls_that_were_never_paid() -> None:
         (0, 2.5, None, Position.CLOSED),
     ],
 )
-async def test_a_free_gate_opens_only_while_it_is_free(free_hour, arrives_h, answer, position):
+async def test_gate_opens_without_payment_only_during_toll_free_hours(
+    free_hour, arrives_h, answer, position
+):
     free = HourPrice(from_hour=free_hour, until_hour=free_hour + 1, percent=0)
     pricing = TollPricing(classes={"car": TOLL}, hours=(free,))
     lane = Gate(pricing=pricing, clock=ClockSettings(epoch_us=1))

@@ -106,7 +106,9 @@ class UnrulyBuyer:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", slow_after(5, range(20)))
-async def test_no_order_of_requests_makes_time_free(park: SensedPark, seed: int) -> None:
+async def test_no_sequence_of_buyer_requests_yields_unpaid_parking_time(
+    park: SensedPark, seed: int
+) -> None:
     buyer = UnrulyBuyer(park, await park.enter(), random.Random(seed))
     (parked,) = park.backend.cars
     for number in range(2, 250):
@@ -144,7 +146,9 @@ class UnrulyExit:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(8))
-async def test_a_faulty_exit_makes_no_later_time_free(park: SensedPark, seed: int) -> None:
+async def test_exit_fault_does_not_make_later_parking_time_free(
+    park: SensedPark, seed: int
+) -> None:
     chance = random.Random(seed)
     buyer, exit_ = UnrulyBuyer(park, await park.enter(), chance), UnrulyExit(park, chance)
     (parked,) = park.backend.cars
@@ -159,7 +163,7 @@ async def test_a_faulty_exit_makes_no_later_time_free(park: SensedPark, seed: in
             assert stayed_s - FREE_S <= paid_s + parked.promised / SECOND_PRICE
 
 
-async def test_an_unpaid_agreement_deletes_no_debt_of_another(park: SensedPark) -> None:
+async def test_abandoning_one_of_two_concurrent_agreements_erases_no_debt(park: SensedPark) -> None:
     """Both begin at once. The later one has the debt in its fee, and is dropped."""
     stay = await park.enter()
     await pays_and_stays(park, stay)
@@ -175,7 +179,7 @@ async def test_an_unpaid_agreement_deletes_no_debt_of_another(park: SensedPark) 
     assert park.backend.status["owed"] >= owed - 5
 
 
-async def test_a_request_in_the_last_moment_renews_no_pass(
+async def test_last_moment_request_does_not_renew_an_expiring_exit_pass(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It arrives during the reading of the sensor after which the pass expires."""
@@ -206,7 +210,9 @@ async def debtor_promises(park: SensedPark) -> Terms:
     return stay
 
 
-async def test_a_minute_at_the_open_exit_deletes_no_promise(park: SensedPark) -> None:
+async def test_booking_a_minute_at_the_open_exit_does_not_erase_a_deferred_payment(
+    park: SensedPark,
+) -> None:
     stay = await debtor_promises(park)
     assert await park.comes(waits_s=NEXT_DRIVER_S) > 0
     await park.pays(await books_a_minute(park, stay, 3))
@@ -214,14 +220,14 @@ async def test_a_minute_at_the_open_exit_deletes_no_promise(park: SensedPark) ->
     assert parked.paid + parked.promised >= 24 * HOUR_PRICE
 
 
-async def test_a_car_that_stays_and_pays_owes_its_promise_no_longer(park: SensedPark) -> None:
+async def test_deferred_payment_is_cleared_when_the_car_stays_and_pays(park: SensedPark) -> None:
     stay = await debtor_promises(park)
     await park.clock.advance(1)
     await pays_and_stays(park, await books_a_minute(park, stay, 3))
     assert park.backend.status["promised"] == 0
 
 
-async def test_an_exit_that_has_opened_is_no_free_bay(park: SensedPark) -> None:
+async def test_car_cannot_park_for_free_at_an_exit_that_has_opened(park: SensedPark) -> None:
     """The car books a minute at the open exit, and its sensor goes on detecting a vehicle."""
     stay = await park.enter()
     await park.comes()
@@ -231,7 +237,7 @@ async def test_an_exit_that_has_opened_is_no_free_bay(park: SensedPark) -> None:
     assert await park.asks_to_leave(stay, 3, stay=stay.dialogue) != WAY_IS_FREE
 
 
-async def test_a_promise_that_has_lost_its_pass_can_be_renewed(park: SensedPark) -> None:
+async def test_payment_can_be_deferred_again_after_its_exit_pass_expired(park: SensedPark) -> None:
     """The exit is broken, so the car returns to its bay. Later, the node is still offline."""
     with pytest.MonkeyPatch.context() as broken:
         broken.setattr(park.exit, "pulse_open", no_power)
@@ -247,8 +253,8 @@ async def test_a_promise_that_has_lost_its_pass_can_be_renewed(park: SensedPark)
     assert (park.exit.pulses, park.backend.status["promised"]) == (1, offer.tariff.cost(Usage()))
 
 
-async def test_a_promise_that_is_paid_under_the_barrier_is_not_owed_again(park: SensedPark) -> None:
-    """The node is back, and the car leaves on its promise while it pays."""
+async def test_deferred_payment_made_while_exiting_is_not_owed_again(park: SensedPark) -> None:
+    """The node is back, and the car leaves on its deferral while it pays."""
     stay = await debtor_promises(park)
     await park.clock.advance(1)
     offer = await park.asks_to_leave(stay, 3, stay=stay.dialogue)
@@ -263,7 +269,7 @@ async def test_a_promise_that_is_paid_under_the_barrier_is_not_owed_again(park: 
     assert (park.backend.cars, park.backend.status["promised"]) == ((), 0)
 
 
-async def test_a_car_in_its_bay_does_not_wait_at_the_exit_for_ever(park: SensedPark) -> None:
+async def test_car_in_its_bay_cannot_keep_renewing_a_free_exit_pass(park: SensedPark) -> None:
     """It pays while the exit is offline. Later, it drops each pass and at once asks for another."""
     stay = await park.enter()
     with pytest.MonkeyPatch.context() as offline:

@@ -50,8 +50,8 @@ def bays(seller: ParkingSeller) -> int:
     return round(seller.car_park.occupancy * 5)
 
 
-async def test_who_waits_at_the_exit_gets_out_at_once(park: SensedPark) -> None:
-    """The usual case. The stay ends when the sensor has seen the car go."""
+async def test_paying_at_the_exit_opens_it_at_once(park: SensedPark) -> None:
+    """The session ends when the sensor has seen the car go."""
     terms = await park.enter()
     await park.comes()
     await park.pays(terms)
@@ -73,7 +73,7 @@ async def backed_off() -> tuple[SensedPark, Terms]:
     return park, terms
 
 
-async def test_a_car_that_backs_off_keeps_its_pass() -> None:
+async def test_car_that_backs_off_from_the_exit_keeps_its_exit_pass() -> None:
     park, _ = await backed_off()
     await park.clock.advance(600)
     assert (park.exit.pulses, bays(park.backend), park.backend.status["owed"]) == (1, 1, 0)
@@ -82,7 +82,7 @@ async def test_a_car_that_backs_off_keeps_its_pass() -> None:
     assert (park.backend.cars, park.backend.faults) == ((), {})
 
 
-async def test_a_car_that_backs_off_for_long_pays_only_the_new_time() -> None:
+async def test_car_that_backs_off_and_parks_on_pays_only_for_the_extra_time() -> None:
     park, terms = await backed_off()
     await park.clock.advance(DAY_S)
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 1
@@ -94,7 +94,9 @@ async def test_a_car_that_backs_off_for_long_pays_only_the_new_time() -> None:
     assert parked.paid + way_out.tariff.cost(Usage()) == pytest.approx(whole, abs=3)
 
 
-async def test_a_slow_car_that_seems_to_back_off_owes_nothing_once_its_driver_says_so() -> None:
+async def test_slow_car_mistaken_as_backing_off_owes_nothing_once_its_driver_confirms_leaving() -> (
+    None
+):
     """The relay does not know that the barrier's own loop has held it open."""
     park, terms = await backed_off()
     await park.clock.advance(DAY_S)
@@ -105,7 +107,7 @@ async def test_a_slow_car_that_seems_to_back_off_owes_nothing_once_its_driver_sa
     assert (bays(park.backend), park.backend.status["promised"], park.exit.pulses) == (0, 0, 1)
 
 
-async def test_a_barrier_that_waits_for_a_slow_car_ends_its_stay() -> None:
+async def test_session_ends_when_a_slow_car_leaves_while_the_barrier_is_still_open() -> None:
     park = SensedPark(pulse_s=60)
     await park.backend.open()
     terms = await park.enter()
@@ -116,7 +118,7 @@ async def test_a_barrier_that_waits_for_a_slow_car_ends_its_stay() -> None:
     assert park.backend.cars == ()
 
 
-async def test_a_car_that_no_sensor_has_seen_leave_owes_until_its_driver_says_so(
+async def test_car_not_seen_leaving_owes_for_the_time_until_its_driver_reports_it_gone(
     park: SensedPark,
 ) -> None:
     terms = await park.enter()
@@ -128,7 +130,7 @@ async def test_a_car_that_no_sensor_has_seen_leave_owes_until_its_driver_says_so
 
 
 @pytest.mark.parametrize("is_there", [True, False])
-async def test_a_restart_at_the_open_exit_ends_the_stay_when_the_car_is_gone(
+async def test_restart_at_the_open_exit_ends_the_session_only_once_the_car_is_gone(
     *, is_there: bool
 ) -> None:
     journal = MemoryJournal()
@@ -151,7 +153,7 @@ async def test_a_restart_at_the_open_exit_ends_the_stay_when_the_car_is_gone(
 
 
 async def test_a_sensor_that_always_detects_a_car_is_ignored(park: SensedPark) -> None:
-    """Otherwise no stay would end, and one payment could open the exit again and again."""
+    """Otherwise no session would end, and one payment could open the exit repeatedly."""
     terms = await park.enter()
     await park.comes()
     await park.pays(terms)
@@ -164,7 +166,9 @@ async def test_a_sensor_that_always_detects_a_car_is_ignored(park: SensedPark) -
     assert "exit" not in park.backend.faults
 
 
-async def test_a_payment_in_a_bay_ends_no_stay(park: SensedPark) -> None:
+async def test_paying_from_the_bay_without_leaving_does_not_end_the_session(
+    park: SensedPark,
+) -> None:
     """The car stays for days, keeps its bay, and pays for all of its time when it leaves."""
     terms = await park.enter()
     await park.pays(terms)
@@ -183,8 +187,8 @@ async def test_a_payment_in_a_bay_ends_no_stay(park: SensedPark) -> None:
     assert (park.exit.pulses, park.backend.cars) == (1, ())
 
 
-async def test_who_has_paid_early_needs_no_phone_at_the_exit(park: SensedPark) -> None:
-    """There may be no reception. It owes nothing for the way, and the exit opens once."""
+async def test_exit_opens_automatically_for_a_car_that_paid_in_advance(park: SensedPark) -> None:
+    """There may be no reception. The drive to the exit is free, and the exit opens once."""
     terms = await park.enter()
     await park.pays(terms)
     await park.clock.advance(10 * 60)
@@ -194,7 +198,9 @@ async def test_who_has_paid_early_needs_no_phone_at_the_exit(park: SensedPark) -
     assert await park.comes(waits_s=LEAVE_WITHIN_S) == 1
 
 
-async def test_who_has_paid_and_stays_owes_the_time_between(park: SensedPark) -> None:
+async def test_car_that_pays_to_leave_but_stays_owes_the_time_since_its_payment(
+    park: SensedPark,
+) -> None:
     """The car park first offers an exit for nothing, then the driver books an hour instead."""
     terms = await park.enter()
     await park.pays(terms)
@@ -223,7 +229,7 @@ async def test_an_early_payment_that_fails_opens_no_exit(park: SensedPark) -> No
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 0
 
 
-async def test_a_promise_in_a_bay_is_still_to_be_paid(park: SensedPark) -> None:
+async def test_payment_deferred_from_the_bay_is_due_again_before_the_exit(park: SensedPark) -> None:
     """The ledger is back before the car is at the exit: the car park names the price again."""
     terms = await park.enter()
     await park.backend.free(terms, State.FAILED)
@@ -241,8 +247,7 @@ async def test_a_promise_in_a_bay_is_still_to_be_paid(park: SensedPark) -> None:
     assert await park.comes() == 1
 
 
-async def test_a_restart_forgets_nobody_who_has_paid() -> None:
-    """The car comes to the exit after it."""
+async def test_car_that_paid_before_a_restart_still_gets_out() -> None:
     journal = MemoryJournal()
     before = SensedPark(journal)
     await before.backend.open()
@@ -255,7 +260,7 @@ async def test_a_restart_forgets_nobody_who_has_paid() -> None:
     assert after.backend.cars == ()
 
 
-async def test_two_drivers_in_a_queue_both_get_out(park: SensedPark) -> None:
+async def test_two_queued_drivers_both_get_out_if_the_second_pays_first(park: SensedPark) -> None:
     """The second one pays first, so the exit opens for the first car; then it is the other way."""
     first, second = await park.enter(1), await park.enter(2)
     await park.comes()
@@ -270,7 +275,7 @@ async def test_two_drivers_in_a_queue_both_get_out(park: SensedPark) -> None:
     assert park.backend.cars == ()
 
 
-async def test_a_late_opening_ends_no_stay_of_another_car(
+async def test_retried_opening_does_not_end_another_paid_cars_session(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The relay fails once for the car at the exit, while another one has paid in its bay."""
@@ -310,8 +315,10 @@ async def test_two_cars_may_use_one_opening_if_both_have_paid() -> None:
     assert park.backend.cars == ()
 
 
-async def test_a_driver_at_the_exit_has_time_to_pay(park: SensedPark) -> None:
-    """Another one has paid early: the exit does not take the car in front for that one's."""
+async def test_car_at_the_exit_gets_time_to_pay_before_anothers_exit_pass_is_used(
+    park: SensedPark,
+) -> None:
+    """Another driver has paid early, and the exit must not mistake the car for theirs."""
     early, here = await park.enter(1), await park.enter(2)
     await park.pays(early)
     await park.clock.advance(60)
@@ -321,7 +328,7 @@ async def test_a_driver_at_the_exit_has_time_to_pay(park: SensedPark) -> None:
     assert [each.stay for each in park.backend.cars] == [early.dialogue]
 
 
-async def test_a_car_that_still_stands_there_gets_another_opening(park: SensedPark) -> None:
+async def test_paid_car_still_waiting_at_the_exit_gets_another_opening(park: SensedPark) -> None:
     """Even if others owe something: its sensor has not lost it since the first opening."""
     debtor, terms = await park.enter(1), await park.enter(2)
     await park.backend.free(debtor, State.FAILED)
@@ -333,7 +340,9 @@ async def test_a_car_that_still_stands_there_gets_another_opening(park: SensedPa
     assert park.exit.pulses == 2
 
 
-async def test_the_exit_opens_once_more_whatever_others_owe(park: SensedPark) -> None:
+async def test_paid_driver_gets_a_second_opening_regardless_of_other_cars_debts(
+    park: SensedPark,
+) -> None:
     """Staff are called for a third opening."""
     await park.backend.note_entered()
     await park.backend.free(await park.enter(1), State.FAILED)
@@ -348,7 +357,7 @@ async def test_the_exit_opens_once_more_whatever_others_owe(park: SensedPark) ->
     assert "exit" not in park.backend.faults
 
 
-async def test_the_exit_opens_again_right_behind_the_car_that_has_taken_the_opening() -> None:
+async def test_exit_reopens_at_once_after_another_car_used_the_paid_opening() -> None:
     """The barrier has closed behind that car, although its opening time is not over."""
     park = SensedPark(pulse_s=60)
     await park.backend.open()
@@ -361,8 +370,10 @@ async def test_the_exit_opens_again_right_behind_the_car_that_has_taken_the_open
     assert await park.comes() == 2
 
 
-async def test_who_left_with_the_opening_of_another_owes_no_more(park: SensedPark) -> None:
-    """Its driver pays from the road. Its stay ends, since one car more has left than had paid."""
+async def test_car_that_left_on_anothers_opening_and_pays_later_owes_nothing_more(
+    park: SensedPark,
+) -> None:
+    """Its driver pays from the road. One car more has left than had paid."""
     gone, terms = await park.enter(1), await park.enter(2)
     await park.comes()
     await park.pays(terms)
@@ -387,7 +398,7 @@ async def miscount(park: SensedPark) -> Terms:
 
 
 @pytest.mark.parametrize("names_stay", [True, False])
-async def test_a_car_that_is_presumed_gone_pays_and_leaves(*, names_stay: bool) -> None:
+async def test_car_wrongly_presumed_gone_can_still_pay_and_leave(*, names_stay: bool) -> None:
     """It pays what it would have paid without the miscount, even after a restart."""
     journal = MemoryJournal()
     before, park = SensedPark(journal), SensedPark(journal)
@@ -413,7 +424,9 @@ async def test_a_car_that_is_presumed_gone_pays_and_leaves(*, names_stay: bool) 
     assert park.exit.pulses == 1
 
 
-async def test_a_resumed_car_takes_another_bay_if_its_own_was_sold(park: SensedPark) -> None:
+async def test_car_wrongly_presumed_gone_gets_another_bay_if_its_own_was_sold(
+    park: SensedPark,
+) -> None:
     inside = await miscount(park)
     newcomer = await park.enter(4)
     assert newcomer.bay == inside.bay
@@ -423,7 +436,9 @@ async def test_a_resumed_car_takes_another_bay_if_its_own_was_sold(park: SensedP
     assert (longer.bay, bays(park.backend)) == (inside.bay, 2)
 
 
-async def test_a_resumed_car_in_a_full_car_park_takes_the_next_free_bay(park: SensedPark) -> None:
+async def test_car_wrongly_presumed_gone_takes_the_next_freed_bay_in_a_full_car_park(
+    park: SensedPark,
+) -> None:
     inside = await miscount(park)
     others = [await park.enter(number) for number in range(4, 9)]
     longer = await park.asks(inside, 9, Needs(time_s=3_600), stay=inside.dialogue)
@@ -435,7 +450,7 @@ async def test_a_resumed_car_in_a_full_car_park_takes_the_next_free_bay(park: Se
     assert (len(park.backend.cars), bays(park.backend)) == (5, 5)
 
 
-async def test_a_car_that_follows_without_a_payment_is_counted() -> None:
+async def test_tailgating_car_is_listed_for_staff() -> None:
     park = SensedPark(pulse_s=60)
     await park.backend.open()
     terms, _, _ = [await park.enter(number) for number in (1, 2, 3)]
@@ -449,7 +464,7 @@ async def test_a_car_that_follows_without_a_payment_is_counted() -> None:
     ]
 
 
-async def test_a_car_that_has_left_still_owes_its_time_until_then() -> None:
+async def test_car_that_tailgated_out_owes_for_its_time_up_to_the_exit() -> None:
     """It had no agreement for hours, and followed another car through the exit."""
     park = SensedPark(pulse_s=60)
     await park.backend.open()
@@ -476,8 +491,9 @@ async def test_a_car_that_has_left_still_owes_its_time_until_then() -> None:
     assert rest.tariff.cost(Usage()) == pytest.approx(24 * 2 * HOUR_PRICE, abs=100)
 
 
-async def test_a_car_that_comes_back_has_left(park: SensedPark) -> None:
-    """It asks for a new stay, and is not offered the debt of the one that is in doubt."""
+async def test_returning_car_that_may_have_left_starts_a_new_session_without_the_old_debt(
+    park: SensedPark,
+) -> None:
     gone, _, slow = [await park.enter(number) for number in (1, 2, 3)]
     await leaves_twice(park, slow, 4)
     await park.backend.free(gone, State.FAILED)
@@ -487,8 +503,10 @@ async def test_a_car_that_comes_back_has_left(park: SensedPark) -> None:
     assert (offer.tariff.cost(Usage()), len(park.backend.cars)) == (0, 1)
 
 
-async def test_a_driver_takes_back_that_the_car_has_left(park: SensedPark) -> None:
-    """The stay costs as much as without the mistake, and ends at the exit for good."""
+async def test_driver_can_retract_a_report_of_having_left_and_pays_the_full_time(
+    park: SensedPark,
+) -> None:
+    """The session then ends at the exit for good."""
     terms = await park.enter(1)
     await park.backend.free(terms, State.FAILED)
     await leaves_twice(park, await park.enter(2), 3)
@@ -508,8 +526,9 @@ async def test_a_driver_takes_back_that_the_car_has_left(park: SensedPark) -> No
     assert (park.exit.pulses, park.backend.cars) == (3, ())
 
 
-async def test_staff_confirm_that_a_car_is_gone(park: SensedPark) -> None:
-    """Its bay has another car by now, whose stay continues."""
+async def test_staff_confirming_a_departure_leaves_the_bays_new_car_untouched(
+    park: SensedPark,
+) -> None:
     await miscount(park)
     await park.enter(4)
     (line,) = park.backend.to_check
@@ -518,7 +537,7 @@ async def test_staff_confirm_that_a_car_is_gone(park: SensedPark) -> None:
 
 
 async def test_a_sensor_that_misses_cars_locks_nobody_in(park: SensedPark) -> None:
-    """Whoever asks again gets out. After some cars, the exit goes on without the sensor."""
+    """A driver who asks again gets out. After some cars, the exit ignores the sensor."""
     for number in range(1, MISSED_MAX + 1):
         terms = await park.enter(number)
         await park.pays(terms)
@@ -534,7 +553,7 @@ async def test_a_sensor_that_misses_cars_locks_nobody_in(park: SensedPark) -> No
     assert park.backend.cars == ()
 
 
-async def test_a_sensor_that_falls_silent_ends_no_stay(park: SensedPark) -> None:
+async def test_silent_exit_sensor_does_not_end_a_session(park: SensedPark) -> None:
     """The exit has never opened for the car, so its driver must still be able to pay and leave."""
 
     async def silent() -> bool:
@@ -546,7 +565,9 @@ async def test_a_sensor_that_falls_silent_ends_no_stay(park: SensedPark) -> None
     assert (park.exit.pulses, len(park.backend.cars)) == (0, 1)
 
 
-async def test_a_queue_at_the_closed_exit_is_free_for_a_while(park: SensedPark) -> None:
+async def test_waiting_in_a_queue_at_the_closed_exit_is_unbilled_for_a_limited_time(
+    park: SensedPark,
+) -> None:
     """The kiosk is down, so no driver can pay. Staff are called."""
     for number in (1, 2):
         await park.backend.free(await park.enter(number), State.FAILED)
@@ -564,7 +585,7 @@ async def test_a_queue_at_the_closed_exit_is_free_for_a_while(park: SensedPark) 
     await end_tasks(watching)
 
 
-async def test_asking_again_ends_no_stay_either(park: SensedPark) -> None:
+async def test_repeated_exit_requests_from_a_bay_do_not_end_the_session(park: SensedPark) -> None:
     """The exit opens once for nobody, and the car in its bay owes its time."""
     terms = await park.enter()
     await park.pays(terms)
@@ -576,7 +597,7 @@ async def test_asking_again_ends_no_stay_either(park: SensedPark) -> None:
     assert park.backend.status["owed"] > 20 * HOUR_PRICE
 
 
-async def test_without_a_sensor_the_exit_opens_once_more_whatever_others_owe() -> None:
+async def test_exit_without_a_sensor_reopens_once_regardless_of_other_cars_debts() -> None:
     park = SensedPark(exit=BarrierSettings())
     await park.backend.open()
     other, terms = await park.enter(1), await park.enter(2)
@@ -588,7 +609,7 @@ async def test_without_a_sensor_the_exit_opens_once_more_whatever_others_owe() -
     assert await park.exit_position() is Position.OPEN
 
 
-async def test_a_slow_payer_at_the_exit_lowers_no_debt(park: SensedPark) -> None:
+async def test_short_wait_at_the_exit_is_not_deducted_from_debts(park: SensedPark) -> None:
     await park.backend.free(await park.enter(), State.FAILED)
     watching = asyncio.create_task(park.backend.watch())
     await park.comes(waits_s=QUEUE_REPORTED_S - ONLINE_EVERY_S)
@@ -597,7 +618,7 @@ async def test_a_slow_payer_at_the_exit_lowers_no_debt(park: SensedPark) -> None
 
 
 @pytest.mark.heavy
-async def test_short_agreements_do_not_renew_a_pass_for_nothing(park: SensedPark) -> None:
+async def test_short_bookings_cannot_extend_an_exit_pass_for_free(park: SensedPark) -> None:
     """Shortly before each pass expires, the car books a minute and asks to leave at once."""
     terms = await park.enter()
     await park.pays(terms)
@@ -609,10 +630,10 @@ async def test_short_agreements_do_not_renew_a_pass_for_nothing(park: SensedPark
     assert park.clock.now_us() - parked.paid_until_us < 2 * LEAVE_WITHIN_S * 1_000_000
 
 
-async def test_a_car_that_leaves_a_broken_exit_and_books_again_owes_its_time(
+async def test_car_that_backs_off_from_a_broken_exit_and_books_again_owes_its_time(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Otherwise it would count as waiting at the exit for ever."""
+    """Otherwise it would count as waiting at the exit forever."""
 
     async def stuck(_seconds: float) -> None:
         raise DriverSilentError("no power")

@@ -26,7 +26,7 @@ def watched(**traits):
         (0, 2_300, 6, 2_300),
     ],
 )
-def test_without_a_current_power_flows_on_the_fewest_phases_that_16_a_allow(
+def test_unmetered_current_is_estimated_on_the_fewest_phases_that_16_a_allow(
     phases, power_w, current_a, load_w
 ):
     draw, _ = watched(phases=phases)
@@ -47,7 +47,7 @@ def test_without_a_current_power_flows_on_the_fewest_phases_that_16_a_allow(
         pytest.param(10_000, OutletLoad(1_005, 20_000, 200), 29, id="late enough"),
     ],
 )
-def test_an_excess_needs_proof_and_is_reported_once(limit_w, load, exceeding_a):
+def test_draw_above_the_limit_needs_meter_evidence_and_is_reported_once(limit_w, load, exceeding_a):
     draw, _ = watched()
     assert [draw.add(load, limit_w) for _ in range(2)] == [exceeding_a > 0, False]
     assert draw.exceeding_w == exceeding_a * A
@@ -60,7 +60,9 @@ def test_a_limit_in_amperes_is_judged_more_strictly_than_one_in_watts(step_w, ex
 
 
 @pytest.mark.parametrize(("after_s", "fading_a"), [(4, 32), (5, 20), (179, 20), (180, 0)])
-def test_the_last_value_counts_for_three_minutes_after_lower_limits(after_s, fading_a):
+def test_last_meter_value_stays_reserved_for_three_minutes_after_a_limit_is_lowered(
+    after_s, fading_a
+):
     draw, clock = watched()
     draw.add(OutletLoad(1_000, 20 * A, 0, 20), 32 * A)
     draw.record_limit(16 * A)
@@ -70,7 +72,9 @@ def test_the_last_value_counts_for_three_minutes_after_lower_limits(after_s, fad
 
 
 @pytest.mark.parametrize(("voltage_v", "trim_a"), [(240, 0), (253, 2)])
-def test_an_excess_that_may_be_a_high_voltage_is_trimmed_but_never_stopped(voltage_v, trim_a):
+def test_excess_explained_by_high_voltage_lowers_the_limit_but_never_stops_the_car(
+    voltage_v, trim_a
+):
     draw, clock = watched()
     for at_s in range(1_000, 1_200, 10):
         draw.add(OutletLoad(at_s, 3 * 16 * voltage_v, 3 * at_s), 16 * A)

@@ -108,7 +108,9 @@ class Garage:
         (22_000, {"ready_h": 0}, 0),
     ],
 )
-def test_a_car_starts_in_time_for_its_energy_power_and_phases(site_w, car, start_h):
+def test_planned_start_leaves_enough_time_for_the_cars_energy_power_and_phases(
+    site_w, car, start_h
+):
     garage = Garage(site_w)
     assert garage.start_h(garage.come(**car)) == start_h
     assert garage.site.waiting == ({"1"} if start_h else set())
@@ -124,7 +126,9 @@ def test_a_car_starts_in_time_for_its_energy_power_and_phases(site_w, car, start
         pytest.param(60_000, False, False, False, id="takes more than it has named"),
     ],
 )
-def test_a_car_waits_only_if_its_neighbour_leaves_room(got_wh, is_idle, is_paused, waits):
+def test_charge_is_deferred_only_if_the_other_car_leaves_enough_capacity(
+    got_wh, is_idle, is_paused, waits
+):
     garage = Garage(11_000)
     neighbour, claim = garage.come("2", ready_h=0, kwh=60), garage.site.claims["2"]
     neighbour.meter.add(got_wh)
@@ -135,7 +139,7 @@ def test_a_car_waits_only_if_its_neighbour_leaves_room(got_wh, is_idle, is_pause
 
 
 @pytest.mark.parametrize(("power_w", "needs_h"), [(11_000, 1.1), (3_667, 3.3)])
-def test_cars_of_unknown_power_show_it_one_after_the_other(power_w, needs_h):
+def test_cars_of_unknown_power_are_probed_one_at_a_time(power_w, needs_h):
     garage = Garage()
     first, _ = (garage.come(name, power_w=0) for name in "12")
     assert garage.site.waiting == {"2"}
@@ -148,7 +152,7 @@ def test_cars_of_unknown_power_show_it_one_after_the_other(power_w, needs_h):
     assert garage.site.waiting == {"1"}
 
 
-def test_a_car_waits_once_its_cable_is_proved_and_until_its_sale_ends():
+def test_charge_is_deferred_only_after_cable_verification_and_until_the_sale_ends():
     garage = Garage()
     visit = garage.come(proves=True)
     assert garage.start_h(visit) == 0
@@ -162,7 +166,7 @@ def test_a_car_waits_once_its_cable_is_proved_and_until_its_sale_ends():
     ("hour", "got_wh", "is_idle", "alerts"),
     [(11, 100, True, ["1"]), (11, 101, True, []), (11, 0, False, []), (10, 0, True, [])],
 )
-def test_a_planned_start_that_takes_nothing_is_an_alert(hour, got_wh, is_idle, alerts):
+def test_car_that_draws_nothing_at_its_planned_start_raises_an_alert(hour, got_wh, is_idle, alerts):
     garage = Garage()
     visit = garage.come()
     garage.come("2", ready_h=0)
@@ -173,7 +177,7 @@ def test_a_planned_start_that_takes_nothing_is_an_alert(hour, got_wh, is_idle, a
     assert list(garage.planner.alerts) == alerts
 
 
-def test_a_slow_car_of_unknown_phases_may_need_the_whole_connection():
+def test_slow_car_of_unknown_phases_is_planned_as_using_the_whole_connection():
     """Its 3.7 kW may be 16 A on one phase, so its 3.3 hours add to its neighbour's 1.1."""
     garage = Garage(11_000)
     slow = garage.come(power_w=0)

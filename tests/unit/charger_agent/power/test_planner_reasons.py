@@ -63,7 +63,7 @@ class PlannedSite(PowerBench):
         (TERMS, 0, SUPPLY, 2),
     ],
 )
-async def test_a_car_waits_for_its_own_prices_or_else_for_the_sites(
+async def test_start_is_planned_by_the_cars_tariff_or_else_by_the_sites_supply_prices(
     terms, ready_h, supply, start_h
 ):
     site = PlannedSite()
@@ -76,7 +76,7 @@ async def test_a_car_waits_for_its_own_prices_or_else_for_the_sites(
 
 
 @pytest.mark.parametrize("speed", [1, 2])
-async def test_a_car_starts_by_itself_when_the_price_has_fallen(speed):
+async def test_deferred_car_starts_automatically_when_the_price_falls(speed):
     site = PlannedSite(speed=speed)
     running = asyncio.create_task(site.planner.run())
     await site.clock.advance(3_220)
@@ -90,7 +90,7 @@ async def test_a_car_starts_by_itself_when_the_price_has_fallen(speed):
 
 
 @pytest.mark.parametrize("terms", [TERMS, SCHEDULED])
-async def test_a_rule_comes_before_prices_but_pauses_no_car(terms):
+async def test_custom_rule_overrides_price_planning_but_never_pauses_a_started_car(terms):
     site, waits = PlannedSite(), {"a": True}
     site.planner.rule = SimpleNamespace(decide=lambda _: waits)
     visit = site.plan(site.visit("a", terms=terms))
@@ -107,7 +107,7 @@ async def test_a_rule_comes_before_prices_but_pauses_no_car(terms):
 
 
 @pytest.mark.parametrize(("idle", "within_s"), [("", 3), ("a", 60)])
-async def test_a_trial_ends_soon_after_its_proof(idle, within_s):
+async def test_trial_charge_ends_soon_after_the_cable_is_verified(idle, within_s):
     site = PlannedSite()
     site.site.resting = idle
     visit = site.plan(site.visit("a", terms=SCHEDULED), proves=True)
@@ -130,7 +130,7 @@ async def test_a_trial_ends_soon_after_its_proof(idle, within_s):
         pytest.param(50, True, {"is_cable_proved": True}, [0, 0], id="had proved it and started"),
     ],
 )
-def test_a_car_goes_on_after_a_restart(got_wh, proves, saved, starts_h):
+def test_car_keeps_waiting_or_charging_after_a_site_restart(got_wh, proves, saved, starts_h):
     site, billed = PlannedSite(), bill(reading(0, 0), reading(got_wh, 60))
     restored = replace(memory_of(Service.CHARGE, Needs(), 1), bill=billed, **saved)
     visit = site.plan(site.visit("a", terms=SCHEDULED), proves=proves, restored=restored)
@@ -149,7 +149,7 @@ def test_a_car_goes_on_after_a_restart(got_wh, proves, saved, starts_h):
         (TERMS, 999, True, []),
     ],
 )
-def test_a_car_that_sleeps_since_its_trial_is_an_alert_after_a_restart(
+def test_car_asleep_since_its_trial_charge_raises_an_alert_after_a_restart(
     terms, got_wh, is_paused, alerts
 ):
     site, billed = PlannedSite(), bill(reading(0, 0), reading(got_wh, 600))
@@ -171,7 +171,9 @@ def test_a_car_that_sleeps_since_its_trial_is_an_alert_after_a_restart(
         (200_000, 0, 5_000, True, 80_000),
     ],
 )
-def test_what_a_car_still_needs_after_5_kwh(*, order_wh, power_w, named_wh, is_visitor, left_wh):
+def test_remaining_energy_is_estimated_from_order_expected_and_delivered_energy(
+    *, order_wh, power_w, named_wh, is_visitor, left_wh
+):
     terms = replace(TERMS, limits=replace(TERMS.limits, energy_wh_max=order_wh, amount_max=10**9))
     visit = PowerBench().visit("a", terms=terms, is_for_visitor=is_visitor, demand_w=50_000)
     visit.meter.add(5_000)
@@ -188,7 +190,7 @@ def test_what_a_car_still_needs_after_5_kwh(*, order_wh, power_w, named_wh, is_v
 @pytest.mark.parametrize(
     ("ready_h", "after_s", "waiting"), [(8, 0, "ab"), (3, 179, "b"), (3, 180, "")]
 )
-async def test_trials_are_for_cars_whose_power_matters_and_three_minutes_apart(
+async def test_trial_charges_run_only_if_the_plan_needs_them_and_three_minutes_apart(
     ready_h, after_s, waiting
 ):
     site = PlannedSite()
@@ -201,7 +203,7 @@ async def test_trials_are_for_cars_whose_power_matters_and_three_minutes_apart(
 
 
 @pytest.mark.parametrize(("power_w", "quarters"), [(8 * A, 4), (8 * 460, 6), (8 * 230, 11)])
-async def test_a_trial_at_8_a_shows_the_phases_of_a_car(power_w, quarters):
+async def test_trial_charge_at_8_a_reveals_how_many_phases_a_car_uses(power_w, quarters):
     site = PlannedSite()
     visit = await site.come("a", terms=SCHEDULED, demand_w=8 * A, power_w=power_w)
     site.plan(visit, power_w=0, proves=True)
@@ -211,7 +213,9 @@ async def test_a_trial_at_8_a_shows_the_phases_of_a_car(power_w, quarters):
 
 
 @pytest.mark.parametrize(("terms", "quarters"), [(SCHEDULED, 2), (TERMS, 4)])
-async def test_the_forecast_of_a_car_that_was_last_read_half_an_hour_ago(terms, quarters):
+async def test_forecast_deducts_energy_since_the_last_reading_only_with_scheduled_prices(
+    terms, quarters
+):
     site = PlannedSite()
     await site.clock.advance(3_600)
     site.plan(site.visit("a", terms=terms, power_w=11_000))
@@ -219,7 +223,7 @@ async def test_the_forecast_of_a_car_that_was_last_read_half_an_hour_ago(terms, 
     assert site.planner.decide().powers_w == [11_000] * quarters + [0] * (96 - quarters)
 
 
-def test_a_sale_is_planned_once_and_only_with_its_call():
+def test_sale_is_planned_only_once_and_only_if_its_request_is_known():
     site = PlannedSite()
     visit = site.plan(site.visit("a", terms=SCHEDULED))
     site.planner.add(visit, Cfp(service=Service.CHARGE, needs=Needs()), demand_w=1)
@@ -227,7 +231,7 @@ def test_a_sale_is_planned_once_and_only_with_its_call():
     assert site.site.waiting == {"a"}
 
 
-async def test_a_programs_own_loads_are_asked_for_every_five_minutes():
+async def test_custom_car_loads_are_polled_every_five_minutes():
     site = PlannedSite()
     site.planner.supply = SUPPLY
     for name in "ab":

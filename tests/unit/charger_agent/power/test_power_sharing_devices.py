@@ -53,7 +53,7 @@ class TwoOutlets(PowerSharing):
     ("limit_w", "drawn_w", "lasts_s"),
     [(0, 0, 900), (10_000, 0, 396), (10_000, 10_560, 375), (10_000, 20_000, 360), (200_000, 0, 30)],
 )
-def test_a_limit_lasts_until_its_energy_may_have_flowed(limit_w, drawn_w, lasts_s):
+def test_limit_is_valid_until_its_energy_budget_could_be_used_up(limit_w, drawn_w, lasts_s):
     assert LimitDuration(900, 1_100, 30, drawn_w).at_s(limit_w) == lasts_s
 
 
@@ -66,7 +66,7 @@ def test_a_limit_lasts_until_its_energy_may_have_flowed(limit_w, drawn_w, lasts_
         (Station, {"stepped_down_w": 16 * A}, 1_800),
     ],
 )
-async def test_the_renewal_time_depends_on_the_kind_of_device(device, traits, due_s):
+async def test_limit_renewal_time_depends_on_the_kind_of_device(device, traits, due_s):
     site = TwoOutlets(device(**traits), valid_for_s=3_600)
     await site.wait(100)
     await site.give(a=16)
@@ -103,7 +103,7 @@ async def test_a_limit_of_zero_is_sent_once_for_each_car(device):
         ({}, 90, 0, [], []),
     ],
 )
-async def test_a_change_is_sent_only_if_it_is_noticeable(
+async def test_limit_change_is_sent_only_if_large_enough_to_matter(
     *, device, traits, after_s, share_a, at_once, by_renewal
 ):
     site = TwoOutlets(device(**traits))
@@ -121,7 +121,7 @@ async def test_a_change_is_sent_only_if_it_is_noticeable(
     ("share_a", "unconfirmed_a", "steady_s"),
     [(19, 0, 80), (20, 0, 80), (21, 0, 0), (18, 0, 0), (19, 20, 0)],
 )
-async def test_a_limit_of_19_a_is_steady_while_it_is_about_the_share(
+async def test_limit_needs_no_update_while_it_is_close_to_the_outlets_share(
     share_a, unconfirmed_a, steady_s
 ):
     site = TwoOutlets(Wallbox(**STEPLESS, unconfirmed_w=unconfirmed_a * A))
@@ -132,7 +132,7 @@ async def test_a_limit_of_19_a_is_steady_while_it_is_about_the_share(
     await site.close()
 
 
-async def test_a_failed_limit_is_tried_again_only_by_its_own_sale():
+async def test_failed_limit_is_retried_only_by_its_own_session():
     site = TwoOutlets(Wallbox())
     await site.give(a=10)
     site.a.error = SILENT
@@ -162,7 +162,7 @@ async def test_a_failed_limit_is_tried_again_only_by_its_own_sale():
         (Station, {"unconfirmed_w": 7 * A}, SILENT, [7, 7, 7]),
     ],
 )
-async def test_a_failed_increase_stays_reserved_while_it_may_be_valid(
+async def test_failed_limit_increase_stays_reserved_while_the_device_may_apply_it(
     device, traits, error, reserved_a
 ):
     site = TwoOutlets(device(**traits))
@@ -179,7 +179,7 @@ async def test_a_failed_increase_stays_reserved_while_it_may_be_valid(
     ("fail_safe", "after_s", "reserved_a"),
     [(None, 89, 20), (None, 90, 10), (NEVER_EXPIRES, 90, 20)],
 )
-async def test_the_higher_of_two_unanswered_limits_counts(fail_safe, after_s, reserved_a):
+async def test_higher_of_two_unacknowledged_limits_stays_reserved(fail_safe, after_s, reserved_a):
     site = TwoOutlets(Wallbox(error=SILENT, fail_safe=fail_safe))
     await site.give(a=20)
     await site.give(a=10)
@@ -188,7 +188,7 @@ async def test_the_higher_of_two_unanswered_limits_counts(fail_safe, after_s, re
     assert site.state.unexpiring_w == ({"a": 20 * A} if fail_safe else {})
 
 
-async def test_a_non_expiring_limit_is_freed_only_by_a_much_later_answer():
+async def test_non_expiring_limit_is_released_only_when_the_device_answers_much_later():
     site = TwoOutlets(Wallbox(fail_safe=NEVER_EXPIRES))
     await site.give(a=20, b=10)
     await site.wait(129)
@@ -198,7 +198,7 @@ async def test_a_non_expiring_limit_is_freed_only_by_a_much_later_answer():
     assert site.reserved_w("a") == 0
 
 
-async def test_a_stations_report_frees_its_power():
+async def test_reserved_power_is_freed_once_the_station_reports_no_unconfirmed_limit():
     site = TwoOutlets(Station(unconfirmed_w=20 * A))
     await site.give(b=32)
     assert not site.record_answer("a")
@@ -210,7 +210,9 @@ async def test_a_stations_report_frees_its_power():
 
 
 @pytest.mark.parametrize(("stepped_down_w", "left_a"), [(None, 16), (6 * A, 6), (20 * A, 16)])
-async def test_a_station_steps_down_after_half_an_hour(stepped_down_w, left_a):
+async def test_reservation_falls_to_a_stations_step_down_limit_after_half_an_hour(
+    stepped_down_w, left_a
+):
     site = TwoOutlets(Station(stepped_down_w=stepped_down_w), valid_for_s=3_600)
     await site.give(a=16)
     for seconds, amperes in ((1_799, 16), (1, left_a)):
@@ -219,7 +221,9 @@ async def test_a_station_steps_down_after_half_an_hour(stepped_down_w, left_a):
 
 
 @pytest.mark.parametrize(("traits", "reported_a"), [({}, [8, 16]), (STEPLESS, [8, 12, 16])])
-async def test_a_slow_outlet_is_stuck_after_five_real_seconds_until_it_answers(traits, reported_a):
+async def test_unresponsive_outlet_is_reported_stuck_after_five_real_seconds_until_it_answers(
+    traits, reported_a
+):
     site = TwoOutlets(Wallbox(), Wallbox(**traits))
     await site.give(a=20, b=8)
     site.a.answers.clear()
@@ -232,7 +236,7 @@ async def test_a_slow_outlet_is_stuck_after_five_real_seconds_until_it_answers(t
     assert (site.b.reported_a, site.stuck_reports[1:]) == (reported_a, [{}])
 
 
-async def test_a_current_that_cannot_rise_yet_stays():
+async def test_limit_is_not_raised_while_another_outlet_refuses_its_decrease():
     site = TwoOutlets(Wallbox())
     await site.give(a=20, b=12)
     site.a.error = REFUSED
@@ -243,7 +247,7 @@ async def test_a_current_that_cannot_rise_yet_stays():
 @pytest.mark.parametrize(
     ("used_a", "waits", "reported_a"), [(24, False, [8, 16]), (32, True, [16])]
 )
-async def test_a_new_car_starts_with_half_of_its_share(used_a, waits, reported_a):
+async def test_new_car_starts_early_if_half_of_its_share_is_already_free(used_a, waits, reported_a):
     site = TwoOutlets(Wallbox(), Wallbox(**STEPLESS))
     await site.give(a=used_a)
     site.a.answers.clear()
@@ -256,7 +260,7 @@ async def test_a_new_car_starts_with_half_of_its_share(used_a, waits, reported_a
     assert (beginning.done(), site.b.reported_a) == (True, reported_a)
 
 
-async def test_power_is_passed_on_when_the_car_has_had_time_to_follow():
+async def test_freed_power_is_reassigned_only_after_the_car_had_time_to_ramp_down():
     site = TwoOutlets(Wallbox())
     await site.give(a=32)
     site.compare("a", 0, is_on=True, at_s=0)
@@ -285,7 +289,9 @@ async def test_fallback_power_is_reserved_and_does_not_count_as_excess():
         (Station, 30, SILENT, 20),
     ],
 )
-async def test_a_changed_limit_is_restored_after_a_crash(device, then_a, error, restored_a):
+async def test_reservation_for_a_changed_limit_is_restored_after_a_crash(
+    device, then_a, error, restored_a
+):
     notes = MemoryNotes()
     await TwoOutlets(Wallbox(), notes=notes).give(a=20)
     second, third = (TwoOutlets(device(error=error), notes=notes) for _ in range(2))
@@ -298,7 +304,7 @@ async def test_a_changed_limit_is_restored_after_a_crash(device, then_a, error, 
         assert third.reserved_w("a") == amperes * A
 
 
-async def test_after_a_crash_a_non_expiring_limit_counts_as_saved_or_as_rated():
+async def test_after_a_crash_a_non_expiring_limit_reserves_its_saved_value_or_the_rating():
     notes, devices = MemoryNotes(), [Wallbox(fail_safe=NEVER_EXPIRES) for _ in "ab"]
     await TwoOutlets(*devices, notes=notes).give(a=10)
     site = TwoOutlets(*devices, notes=notes)
@@ -308,7 +314,7 @@ async def test_after_a_crash_a_non_expiring_limit_counts_as_saved_or_as_rated():
 
 
 @pytest.mark.parametrize(("is_on", "counted_a"), [(True, 32), (False, 0)])
-def test_a_distrusted_outlet_reserves_its_rating_while_it_is_on(is_on, counted_a):
+def test_outlet_that_ignores_limits_reserves_its_rated_power_while_on(is_on, counted_a):
     site = TwoOutlets(Wallbox())
     site.compare("a", 0, is_on=is_on, at_s=0)
     site.limit_watch.distrust("a")
@@ -316,7 +322,9 @@ def test_a_distrusted_outlet_reserves_its_rating_while_it_is_on(is_on, counted_a
 
 
 @pytest.mark.parametrize(("site_a", "reports"), [(20, [{"a": 32 * A}]), (40, [])])
-async def test_only_a_fall_of_the_sites_power_is_checked_without_a_reading(site_a, reports):
+async def test_only_a_drop_in_site_capacity_triggers_a_stuck_check_without_a_reading(
+    site_a, reports
+):
     site = TwoOutlets(Wallbox())
     await site.give(a=32)
     site.a.answers.clear()
@@ -327,7 +335,7 @@ async def test_only_a_fall_of_the_sites_power_is_checked_without_a_reading(site_
     assert (site.stuck_reports, site.clock.sleepers) == (reports, 0)
 
 
-async def test_a_pending_limit_is_reserved():
+async def test_power_stays_reserved_for_a_limit_that_awaits_acknowledgement():
     site = TwoOutlets(Wallbox(fail_safe=NEVER_EXPIRES))
     await site.wait(100)
     site.a.answers.clear()
@@ -340,7 +348,7 @@ async def test_a_pending_limit_is_reserved():
     assert site.a.reported_a == [20, 10]
 
 
-async def test_a_shorter_unanswered_limit_does_not_end_a_longer_one():
+async def test_shorter_unacknowledged_limit_does_not_cut_a_longer_reservation_short():
     notes = MemoryNotes()
     site, restarted = (TwoOutlets(Wallbox(error=SILENT), notes=notes) for _ in range(2))
     await site.give(a=20)

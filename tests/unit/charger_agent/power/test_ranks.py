@@ -24,7 +24,7 @@ def patient_site(monkeypatch):
     monkeypatch.setattr("charger_agent.power.ranks.WAIT_S", 30)
 
 
-def test_power_control_does_not_wait_for_a_slow_function(monkeypatch):
+def test_power_control_does_not_wait_for_a_slow_ranking_function(monkeypatch):
     monkeypatch.setattr("charger_agent.power.ranks.WAIT_S", 0)
     monkeypatch.setattr("charger_agent.power.ranks.TIMEOUT_S", 30)
     released = threading.Event()
@@ -38,7 +38,7 @@ def test_power_control_does_not_wait_for_a_slow_function(monkeypatch):
     assert (ranks.of(bench.visits, 101), ranks.until_s) == ({"a": 1, "b": 0}, 400)
 
 
-async def test_ranks_hold_for_five_minutes():
+async def test_priority_ranks_are_recomputed_only_every_five_minutes():
     bench = PowerBench(40, sharing=RULE)
     (await bench.come("a")).meter.add(100)
     (await bench.come("b")).meter.add(200)
@@ -48,7 +48,7 @@ async def test_ranks_hold_for_five_minutes():
     assert bench.limits_a == [32, 8]
 
 
-def test_a_car_shares_the_first_rank_until_it_has_its_minimum_charge():
+def test_car_has_top_priority_until_it_has_its_minimum_charge():
     bench, ranks = PowerBench(), OwnRanks(RULE, None)
     bench.visit("a", demand_w=5_000)
     member = bench.visit("b", demand_w=5_000, minimum_wh=4_000)
@@ -58,7 +58,7 @@ def test_a_car_shares_the_first_rank_until_it_has_its_minimum_charge():
     assert ranks.of(bench.visits, 101) == {"a": 0, "b": 1}
 
 
-def test_what_the_function_knows_of_the_cars(monkeypatch):
+def test_ranking_function_receives_each_cars_times_energy_and_power(monkeypatch):
     monkeypatch.setitem(globals(), "rank", rule := mock.Mock(side_effect=[(1, 2), (1, 1.5)]))
     bench = PowerBench()
     bench.visit("a", began_at_s=40, leaves_at_s=500, demand_w=5_000).meter.add(3_000)
@@ -71,7 +71,7 @@ def test_what_the_function_knows_of_the_cars(monkeypatch):
 
 
 @pytest.mark.parametrize("answer", [None, (1, math.nan)])
-async def test_cars_share_equally_while_the_function_fails(monkeypatch, answer):
+async def test_cars_share_power_equally_while_the_ranking_function_fails(monkeypatch, answer):
     monkeypatch.setitem(globals(), "rank", rule := mock.Mock(return_value=answer))
     bench = PowerBench(sharing=RULE)
     with capture_logs() as logs:

@@ -16,7 +16,7 @@ from charger_agent.power.restart_delays import RestartDelays
         ([0, 900], 901, False),
     ],
 )
-def test_only_a_repeated_pause_delays_the_next_start(pauses_s, at_s, is_delayed):
+def test_only_a_repeatedly_paused_car_has_its_next_start_delayed(pauses_s, at_s, is_delayed):
     delays = RestartDelays()
     for each in pauses_s:
         delays.record_pause("a", each)

@@ -25,7 +25,7 @@ from tests.unit.charger_agent.power.bench import (
 
 @pytest.mark.parametrize(("site_a", "limits_a"), [(64, [32, 32]), (32, [16, 16]), (10, [10, 0])])
 @pytest.mark.parametrize("how", ["leaves", "asks for nothing", "waits"])
-async def test_two_cars_share_until_one_needs_no_power(site_a, limits_a, how):
+async def test_two_cars_share_site_power_until_one_needs_none(site_a, limits_a, how):
     bench = PowerBench(site_a)
     first, _ = await bench.come("a"), await bench.come("b")
     assert (bench.limits_a, bench.power.can_be_short) == (limits_a, site_a < 64)
@@ -41,7 +41,7 @@ async def test_two_cars_share_until_one_needs_no_power(site_a, limits_a, how):
     assert bench.limits_a == [0, min(32, site_a)]
 
 
-async def test_a_station_may_report_its_minimum_limit_late():
+async def test_minimum_limit_that_a_station_reports_late_is_respected():
     bench = PowerBench(14)
     await bench.clock.advance(1)
     first, _ = await bench.come("a"), await bench.come("b")
@@ -55,7 +55,7 @@ async def test_a_station_may_report_its_minimum_limit_late():
 
 
 @pytest.mark.parametrize(("takes_a", "limits_a"), [(16, [16, 16]), (8, [11, 21]), (0, [0, 32])])
-async def test_a_car_gets_what_its_neighbour_leaves(takes_a, limits_a):
+async def test_car_gets_the_power_that_the_other_car_does_not_use(takes_a, limits_a):
     bench = PowerBench()
     await bench.come("a")
     await bench.come("b")
@@ -64,7 +64,7 @@ async def test_a_car_gets_what_its_neighbour_leaves(takes_a, limits_a):
 
 
 @pytest.mark.parametrize(("got_wh", "turn_s"), [(999, 900), (1_000, 3_600)])
-async def test_a_turn_ends_without_a_new_message(got_wh, turn_s):
+async def test_power_rotates_to_the_waiting_car_when_the_turn_expires(got_wh, turn_s):
     bench = PowerBench(10)
     first, second = await bench.come("a"), await bench.come("b")
     second.meter.add(got_wh)
@@ -76,7 +76,7 @@ async def test_a_turn_ends_without_a_new_message(got_wh, turn_s):
 
 
 @pytest.mark.parametrize("site_a", [32, 64])
-async def test_a_full_car_is_full_until_it_charges_again_or_leaves(site_a):
+async def test_car_counts_as_full_until_it_charges_again_or_leaves(site_a):
     bench = PowerBench(site_a)
     car = await bench.come("a")
     await bench.read(0, after_s=(1, 270))
@@ -142,7 +142,7 @@ async def test_the_reason_why_a_second_car_gets_no_power_is_reported(
     ("demand_a", "awaits_voucher", "is_sites"),
     [(32, False, True), (0, False, False), (32, True, False)],
 )
-async def test_a_pause_is_the_sites_only_if_the_buyer_asks_for_power(
+async def test_pause_is_attributed_to_the_site_only_if_the_buyer_requests_power(
     demand_a, awaits_voucher, is_sites
 ):
     bench = PowerBench()
@@ -158,7 +158,9 @@ async def test_a_pause_is_the_sites_only_if_the_buyer_asks_for_power(
 @pytest.mark.parametrize(
     ("got_wh", "waiting", "is_paused"), [(1, "a", True), (0, "a", False), (1, "b", False)]
 )
-async def test_waiting_after_a_trial_is_the_sites_pause(got_wh, waiting, is_paused):
+async def test_deferral_after_a_trial_charge_counts_as_a_pause_by_the_site(
+    got_wh, waiting, is_paused
+):
     bench = PowerBench()
     car = await bench.come("a")
     car.meter.add(got_wh)
@@ -170,7 +172,7 @@ async def test_waiting_after_a_trial_is_the_sites_pause(got_wh, waiting, is_paus
 @pytest.mark.parametrize(
     ("site_a", "device", "steady_s"), [(32, Wallbox, 98), (10, Wallbox, 4), (10, Station, 98)]
 )
-async def test_a_wallbox_is_read_in_time_for_the_next_turn(site_a, device, steady_s):
+async def test_wallbox_is_polled_in_time_for_the_next_power_rotation(site_a, device, steady_s):
     bench = PowerBench(site_a, device(), limit_valid_s=100)
     await bench.come("a")
     await bench.come("b")
@@ -187,7 +189,9 @@ async def test_a_wallbox_is_read_in_time_for_the_next_turn(site_a, device, stead
         (8_000, {"speed": 600}, 300),
     ],
 )
-async def test_a_limit_lasts_for_a_quarter_of_a_slice_at_12_kw(slice_wh, site, valid_s):
+async def test_limit_is_valid_for_a_quarter_of_a_payment_slice_within_bounds(
+    slice_wh, site, valid_s
+):
     bench = PowerBench(32, Wallbox(), **site)
     bench.power.set_limit_duration(replace(TERMS, place="a", slice_amount=400 * slice_wh))
     bench.power.lengthen_limits(bench.visit("a"), order_wh=50_000)  # That is only for stations.
@@ -209,7 +213,9 @@ async def test_a_limit_lasts_for_a_quarter_of_a_slice_at_12_kw(slice_wh, site, v
         ({"is_for_visitor": True, "power_w": 16 * A, "stage": Stage.OFF}, {}, 2, 7_200),
     ],
 )
-async def test_a_stations_limit_ends_with_what_can_be_billed(car, site, left_h, valid_s):
+async def test_station_limit_expires_when_the_billable_energy_is_used_up(
+    car, site, left_h, valid_s
+):
     bench = PowerBench(**site)
     await bench.clock.advance(50)
     visit = bench.visit("a", **car)
@@ -220,7 +226,7 @@ async def test_a_stations_limit_ends_with_what_can_be_billed(car, site, left_h, 
     assert bench.a.valid_for_s == pytest.approx(valid_s)
 
 
-async def test_an_idle_car_gets_no_short_limits_for_a_small_remainder():
+async def test_idle_car_gets_no_short_lived_limits_when_little_of_its_order_remains():
     bench = PowerBench()
     bench.site.resting = {"a"}
     bench.power.lengthen_limits(bench.visit("a", is_for_visitor=True), order_wh=1)
@@ -251,7 +257,7 @@ async def test_limits_fall_ten_seconds_before_booked_capacity_ends():
     assert not bench.clock.sleepers
 
 
-async def test_a_site_with_room_for_all_follows_a_lower_total():
+async def test_site_with_ample_capacity_still_obeys_a_lowered_total_limit():
     bench = PowerBench(64)
     await bench.come("a")
     bench.power.share(site_power_w=10 * A)
@@ -263,7 +269,7 @@ async def test_a_site_with_room_for_all_follows_a_lower_total():
     ("metered", "car_phases", "sure_w"),
     [(0, 1, 9_000), (1, 1, 3_000), (1, 2, 6_000), (3, 1, 9_000)],
 )
-def test_uncertain_outlet_power_counts_as_building_load(metered, car_phases, sure_w):
+def test_only_certain_outlet_power_is_deducted_from_the_building_meter(metered, car_phases, sure_w):
     bench = PowerBench(32, Station(metered_phases=metered, load=OutletLoad(0, 1)))
     bench.visit("a", power_w=9_000).outlet.expect_car(phases=car_phases, power_w=0)
     bench.b.load = OutletLoad(0, 500)

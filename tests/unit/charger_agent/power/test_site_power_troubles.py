@@ -30,14 +30,16 @@ async def two_cars(*arguments, **options):
     ("site_a", "draws_a", "limits_a"),
     [(32, (20, 12), [16, 12]), (64, (35, 32), [32, 32]), (64, (40, 24), [32, 24])],
 )
-async def test_a_harmless_excess_only_lowers_the_neighbour(site_a, draws_a, limits_a):
+async def test_excess_draw_without_overload_only_lowers_the_other_outlets_limit(
+    site_a, draws_a, limits_a
+):
     bench = await two_cars(site_a)
     await bench.read(*draws_a, after_s=(1, 50, 5))
     bench.power.cut_power_if_distrusted("a")
     assert (bench.limits_a, bench.a.is_enabled, bench.power.alerts) == (limits_a, True, {})
 
 
-async def test_an_offender_that_leaves_its_neighbour_nothing_only_raises_an_alert():
+async def test_outlet_over_its_limit_that_starves_another_only_raises_an_alert():
     bench = await two_cars()
     await bench.read(30, 0, after_s=(1, 75))
     await bench.read(30.1, 0, after_s=(5,))
@@ -48,7 +50,9 @@ async def test_an_offender_that_leaves_its_neighbour_nothing_only_raises_an_aler
 
 
 @pytest.mark.parametrize(("draws_a", "worst"), [((20, 28), "b"), ((28, 20), "a")])
-async def test_the_worst_offender_is_stopped_and_after_an_overload_for_an_hour(draws_a, worst):
+async def test_overload_stops_the_outlet_furthest_over_its_limit_and_alerts_for_an_hour(
+    draws_a, worst
+):
     bench = await two_cars()
     await bench.read(*draws_a, after_s=(1, 75))
     assert not bench.power.alerts
@@ -66,7 +70,7 @@ async def test_the_worst_offender_is_stopped_and_after_an_overload_for_an_hour(d
     assert not bench.power.alerts
 
 
-async def test_an_excess_is_harmful_beside_an_outlet_that_may_use_its_share_unseen():
+async def test_excess_draw_raises_an_alert_if_a_silent_outlet_may_be_using_its_share():
     bench = await two_cars()
     await bench.read(16, 0)
     bench.b.answers.clear()
@@ -92,7 +96,7 @@ async def test_a_silent_outlet_keeps_its_share_until_it_answers():
     assert (bench.limits_a, bench.power.is_silent("a")) == ([12, 12], False)
 
 
-async def test_a_silent_outlet_gets_no_more_until_it_answers():
+async def test_silent_outlet_gets_no_higher_limit_until_it_answers():
     bench = await two_cars(24, Wallbox())
     bench.power.record_silence("a")
     bench.power.release(bench.visits[1])
@@ -103,7 +107,7 @@ async def test_a_silent_outlet_gets_no_more_until_it_answers():
     assert bench.limits_a == [24, 0]
 
 
-async def test_a_refused_limit_only_raises_an_alert_but_silence_is_a_fault_after_ten_real_seconds():
+async def test_refused_limit_only_alerts_but_a_silent_device_fails_after_ten_real_seconds():
     refusing, silent = (
         Wallbox(error=DriverRefusedError("no")),
         Wallbox(error=DriverSilentError("away")),
@@ -129,7 +133,7 @@ async def test_a_refused_limit_only_raises_an_alert_but_silence_is_a_fault_after
         ({"least_limit_w": 8 * A, "error": DriverSilentError("away")}, 8, True, False),
     ],
 )
-async def test_an_outlet_is_on_only_with_a_limit_that_it_can_keep(
+async def test_outlet_is_switched_on_only_with_a_limit_that_it_can_enforce(
     device, capacity_a, is_sold, is_on
 ):
     bench = PowerBench(32, Wallbox(**device))
@@ -141,13 +145,13 @@ async def test_an_outlet_is_on_only_with_a_limit_that_it_can_keep(
     await bench.power.close()
 
 
-def test_only_an_outlet_without_limits_can_be_too_strong_for_its_site():
+def test_only_an_outlet_that_cannot_be_throttled_can_be_too_powerful_for_its_site():
     bench = PowerBench(7, Wallbox(keeps_limits=False), b=Wallbox(least_limit_w=8 * A))
     assert [bench.power.never_fits(name) for name in "ab"] == [True, False]
 
 
 @pytest.mark.parametrize("is_sold", [False, True])
-async def test_a_switched_outlet_reserves_its_rating_as_soon_as_it_is_on(is_sold):
+async def test_on_off_outlet_reserves_its_rated_power_as_soon_as_it_is_on(is_sold):
     bench = PowerBench(40, Wallbox(keeps_limits=False))
     await bench.come("b")
     bench.a.unconfirmed_w = 32 * A
@@ -162,7 +166,9 @@ async def test_a_switched_outlet_reserves_its_rating_as_soon_as_it_is_on(is_sold
 @pytest.mark.parametrize(
     ("power_w", "after_s", "phases"), [(8_096, 16, 1), (8_097, 15, 1), (8_097, 16, 3)]
 )
-async def test_a_car_with_too_much_power_for_one_phase_counts_on_three(power_w, after_s, phases):
+async def test_car_drawing_too_much_for_one_phase_is_treated_as_three_phase(
+    power_w, after_s, phases
+):
     bench = PowerBench()
     await bench.clock.advance(100)
     bench.site.outlets["a"].expect_car(phases=1, power_w=0)
@@ -177,7 +183,7 @@ async def test_a_car_with_too_much_power_for_one_phase_counts_on_three(power_w, 
 @pytest.mark.parametrize(
     ("status", "fault", "left_a"), [(CONNECTED, "", 32), (CHARGING, "", 8), (CONNECTED, "dead", 8)]
 )
-async def test_after_a_restart_a_non_expiring_limit_counts_until_its_outlet_is_idle(
+async def test_after_a_restart_a_non_expiring_limit_is_reserved_until_its_outlet_is_idle(
     status, fault, left_a
 ):
     bench = PowerBench(40, Wallbox(fail_safe=NEVER_EXPIRES, reported=status))
@@ -206,7 +212,7 @@ async def watch(bench, amperes, *, energy_wh=0, after_s=(0, 5)):
 
 
 @pytest.mark.parametrize(("site", "valid_s"), [({}, 86_400), ({"meter": METER}, 60)])
-async def test_a_guest_gets_a_normal_share_until_it_leaves(site, valid_s):
+async def test_car_charging_without_a_sale_gets_a_normal_share_until_it_leaves(site, valid_s):
     bench = PowerBench(32, Station(has_guest=True), **site)
     await bench.come("b")
     await watch(bench, 0)
@@ -218,7 +224,7 @@ async def test_a_guest_gets_a_normal_share_until_it_leaves(site, valid_s):
 
 
 @pytest.mark.parametrize(("got_wh", "try_a"), [(999, 10), (1_000, 0)])
-async def test_an_idle_guest_is_probed_soon_unless_it_has_charged(got_wh, try_a):
+async def test_idle_car_without_a_sale_is_probed_soon_unless_it_has_charged(got_wh, try_a):
     bench = PowerBench(32, Station(has_guest=True))
     await bench.come("b")
     await watch(bench, 0, energy_wh=5_000)
@@ -229,7 +235,7 @@ async def test_an_idle_guest_is_probed_soon_unless_it_has_charged(got_wh, try_a)
 
 
 @pytest.mark.parametrize(("is_online", "limit_a"), [(True, 24), (False, 12)])
-async def test_an_offline_guest_gets_no_higher_limit(is_online, limit_a):
+async def test_offline_station_charging_without_a_sale_gets_no_higher_limit(is_online, limit_a):
     bench = PowerBench(24, Station(has_guest=True))
     car = await bench.come("b")
     await watch(bench, 0)
@@ -239,7 +245,7 @@ async def test_an_offline_guest_gets_no_higher_limit(is_online, limit_a):
     assert bench.limits_a == [limit_a, 0]
 
 
-async def test_a_guest_that_gets_no_limits_counts_by_its_meter():
+async def test_unthrottled_car_without_a_sale_is_counted_at_its_metered_power():
     bench = PowerBench(32, Station(has_guest=True, limits_guests=False))
     await bench.come("b")
     await watch(bench, 20)
@@ -258,14 +264,16 @@ async def test_a_guest_that_gets_no_limits_counts_by_its_meter():
         pytest.param(CHARGING, 0, replace(METER, counts_outlets=False), 8, id="not counted there"),
     ],
 )
-async def test_an_unsold_wallbox_lowers_the_share_of_its_neighbour(status, power_w, meter, left_a):
+async def test_wallbox_charging_without_a_sale_lowers_the_other_outlets_share(
+    status, power_w, meter, left_a
+):
     bench = PowerBench(40, Wallbox(power_w=power_w), meter=meter)
     await bench.power.watch_unsold("a", status)
     await bench.come("b")
     assert (bench.limits_a, bench.a.is_enabled) == ([0, left_a], True)
 
 
-async def test_an_unsold_wallbox_that_overloads_the_site_is_switched_off():
+async def test_wallbox_that_overloads_the_site_without_a_sale_is_switched_off():
     bench = PowerBench(20, Wallbox())
     for seconds in (0, 95, 5):
         assert bench.a.is_enabled
@@ -274,7 +282,7 @@ async def test_an_unsold_wallbox_that_overloads_the_site_is_switched_off():
     assert (bench.a.is_enabled, bench.a.has_news.is_set()) == (False, True)
 
 
-async def test_both_offenders_are_stopped_if_each_overloads_the_site():
+async def test_two_outlets_over_their_limits_are_both_stopped_if_each_overloads_the_site():
     bench = await two_cars(20)
     await bench.read(30, 25, after_s=(1,))
     await bench.clock.advance(95)
@@ -283,7 +291,7 @@ async def test_both_offenders_are_stopped_if_each_overloads_the_site():
     assert (list(bench.power.alerts), bench.limits_a) == (["a", "b"], [0, 0])
 
 
-async def test_the_next_car_inherits_nothing_of_a_silent_sale():
+async def test_next_car_inherits_no_state_from_a_session_whose_device_went_silent():
     bench = await two_cars(24)
     bench.site.outlets["a"].expect_car(phases=1, power_w=0)
     bench.power.record_silence("a")
@@ -295,7 +303,7 @@ async def test_the_next_car_inherits_nothing_of_a_silent_sale():
 
 
 @pytest.mark.parametrize("how", ["leaves", "falls silent"])
-async def test_an_excess_ends_with_its_meter_values(how):
+async def test_excess_draw_is_forgotten_when_the_car_leaves_or_its_meter_goes_silent(how):
     bench = await two_cars()
     await bench.read(20, 12, after_s=(1,))
     if how == "leaves":
@@ -306,7 +314,7 @@ async def test_an_excess_ends_with_its_meter_values(how):
     assert bench.limits_a == ([0, 32] if how == "leaves" else [16, 16])
 
 
-async def test_too_much_current_on_one_phase_counts_at_a_site_with_room_for_all():
+async def test_overcurrent_on_one_phase_lowers_other_limits_even_with_ample_capacity():
     bench = await two_cars(64)
     bench.a.load = OutletLoad(0, 40 * 230, 0, 40)
     bench.power.record_draw(bench.visits[0], 40 * 230)

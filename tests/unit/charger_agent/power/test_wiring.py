@@ -64,7 +64,7 @@ async def charging(site: Site, needs: Needs, demand_w: int = 22_000) -> list[Ter
     ],
     ids=["not known", "rotated", "one-phase connection", "two on one wire"],
 )
-async def test_outlets_on_one_phase_may_hang_on_one_wire(
+async def test_single_phase_outlets_share_one_phases_current_unless_they_are_rotated(
     rotations: tuple[Rotation, ...], site_phases: int, each_a: int
 ) -> None:
     """Three of 32 A fit into 22 kW, but behind one fuse of 32 A only where they are rotated."""
@@ -79,25 +79,25 @@ async def test_outlets_on_one_phase_may_hang_on_one_wire(
     ("said", "rotations", "each_w"),
     [(1, ROTATED, 4_014), (1, ("", "", ""), 2_453), (0, ROTATED, 2_453)],
 )
-async def test_a_car_on_one_phase_gets_what_its_wire_carries(
+async def test_single_phase_car_gets_the_current_that_its_grid_phase_can_carry(
     said: int, rotations: tuple[Rotation, ...], each_w: int
 ) -> None:
-    """It is offered 32 A, not a third of that; a car that has said nothing relieves no wire."""
+    """It is offered 32 A, not a third of that. Undeclared phases relieve no grid phase."""
     site = Site(outlets=outlets(3, rotations=rotations, car_phases=1), site_power_w=SITE_W)
     needs = Needs(energy_wh=50_000, power_w_max=7_360, phases=said)
     await charging(site, needs, 7_360)
     assert set(site.backend.powers_w.values()) == {each_w}
 
 
-async def test_a_car_that_uses_more_phases_than_it_says_is_found_out() -> None:
-    """Its power shows it, and the wires are safe again within a quarter of a minute."""
+async def test_car_using_more_phases_than_declared_does_not_overload_the_site() -> None:
+    """Its power reveals it, and the phases are safe again within a quarter of a minute."""
     site = Site(outlets=outlets(3, rotations=ROTATED), site_power_w=SITE_W)
     cars = await charging(site, Needs(energy_wh=50_000, power_w_max=22_000, phases=1))
     await site.run(30, *cars)
     assert sum(site.backend.powers_w.values()) <= SITE_W
 
 
-async def test_a_car_may_load_two_wires_though_it_has_named_one_phase() -> None:
+async def test_phase_is_not_overloaded_by_a_two_phase_car_that_declared_one_phase() -> None:
     """It draws 16 A on each, so nothing shows it: a neighbour on the second wire leaves room."""
     hanging = tuple(
         replace(each, options=each.options | {"car_phases": car_phases})
@@ -117,7 +117,7 @@ async def test_a_car_may_load_two_wires_though_it_has_named_one_phase() -> None:
     assert min(drawn_w.values()) >= FUSE_A * VOLTS / 2
 
 
-async def test_a_building_loads_the_same_wires() -> None:
+async def test_building_load_reduces_the_current_available_on_each_phase() -> None:
     """It draws 10 A on each phase, so a car on one phase gets 22 A there, not all that is left."""
     site = Site(outlets=outlets(1, rotations=ROTATED), site_power_w=SITE_W)
     site.backend.capacity.set(CapacitySource.METER, 22 * VOLTS * 3)
@@ -130,16 +130,16 @@ async def test_a_building_loads_the_same_wires() -> None:
 @pytest.mark.parametrize(
     ("phase_paths", "power_w"), [((), 6_000.0), (("a", "b", "c"), 15_000.0), (("a", "d"), None)]
 )
-def test_the_busiest_phase_of_a_building_decides(
+def test_building_power_is_derived_from_its_most_loaded_phase(
     phase_paths: tuple[str, ...], power_w: float | None
 ) -> None:
-    """An oven on one phase leaves less there than the sum tells."""
+    """An oven on one phase leaves less there than the sum suggests."""
     options = PowerOptions(path="sum", phase_paths=phase_paths)
     payload = b'{"sum": 6000, "a": 5000, "b": 500, "c": 500}'
     assert ReportedPower(options, structlog.get_logger()).power_w(payload) == power_w
 
 
-async def test_where_there_is_too_little_current_for_all_the_last_waits() -> None:
+async def test_last_car_waits_if_there_is_too_little_current_for_all() -> None:
     """Nobody charges with 3 A: two cars of three get 6 A and more."""
     site = Site(outlets=outlets(3), site_power_w=10_000)
     await charging(site, Needs(energy_wh=50_000, power_w_max=22_000))
@@ -156,7 +156,7 @@ async def test_where_there_is_too_little_current_for_all_the_last_waits() -> Non
         ("ab", 14_500, False, 4_833),
     ],
 )
-def test_settings_without_phases_mean_one_where_three_make_no_sense(
+def test_connection_defaults_to_single_phase_if_three_phases_are_implausible(
     names: str, site_w: int, has_meter: bool, alone_w: int
 ) -> None:
     """A charger of one phase at a house of one phase gets its power, as in the first releases."""
@@ -168,15 +168,14 @@ def test_settings_without_phases_mean_one_where_three_make_no_sense(
     assert site.backend.site.alone_w("a") == alone_w
 
 
-def test_a_weak_circuit_tells_nothing_of_the_connection() -> None:
-    """What hangs on it may take all of that, but not of what it hangs on."""
+def test_weak_circuit_is_assumed_single_phase_but_its_grid_connection_is_not() -> None:
     row = SharedLimit(name="row", power_w=3_680, outlets=("a",))
     site = SharedLimit(power_w=22_080, outlets=("b",), below=(row,))
     wires = by_wire(site, {"a": 22_080})
     assert (wires.phases, wires.below[0].phases) == (3, 1)
 
 
-async def test_a_circuit_of_one_phase_has_all_its_power_there() -> None:
+async def test_single_phase_circuit_carries_its_full_power_on_that_phase() -> None:
     """It carries 32 A on its wire, and not a third of it."""
     row = CircuitSettings(name="row", power_w_max=FUSE_A * VOLTS, phases=1)
     hanging = tuple(
@@ -200,7 +199,9 @@ def goe_setup() -> DriverSetup:
     )
 
 
-async def test_a_charger_short_of_power_keeps_its_phases(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_charger_short_of_power_does_not_switch_to_one_phase(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Six that all change to one phase would ask one wire of 32 A for 96 A."""
     charger, reported = GoE(goe_setup()), []
 
@@ -215,14 +216,16 @@ async def test_a_charger_short_of_power_keeps_its_phases(monkeypatch: pytest.Mon
     assert not {"psm", "amp"} & {key for key, _ in reported}
 
 
-def test_a_charger_that_never_has_enough_for_three_phases_has_one() -> None:
+def test_charger_that_never_has_enough_power_for_three_phases_uses_one() -> None:
     """As behind the 16 A of a house with one phase, whatever it is rated for."""
     setups = [replace(goe_setup(), carried_w=each) for each in (None, 4_140, 3_680)]
     assert [GoE(setup).phases for setup in setups] == [3, 3, 1]
 
 
-async def test_a_rise_that_is_refused_gives_no_more_power(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The energy comes first then, and the current first when it falls."""
+async def test_energy_cap_is_sent_before_a_higher_current_but_after_a_lower_one(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """So a refused increase gives no extra power."""
     charger, reported = GoE(goe_setup()), []
 
     async def write(key: str, value: int | None) -> None:
@@ -262,10 +265,9 @@ wirings = st.builds(
     st.fixed_dictionaries(dict.fromkeys("abcde", wirings)),
     st.integers(1_000, 22_080),
 )
-def test_no_wire_gets_more_than_it_carries(
+def test_shares_never_exceed_a_phase_a_circuit_or_the_total_power(
     demands_w: dict[str, int], wirings: dict[str, Wiring], power_w: int
 ) -> None:
-    """Whatever hangs where: neither a wire, nor a circuit, nor the power in all."""
     limits = SiteLimits(
         power=SharedLimit(power_w=power_w, outlets=LIMIT.outlets, below=LIMIT.below),
         wires=LIMIT,

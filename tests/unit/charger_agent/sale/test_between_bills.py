@@ -32,7 +32,9 @@ async def carried_wh(bench: Bench, who: str = "anna") -> int:
 @pytest.mark.parametrize(
     ("counts_energy_per_car", "seen_s"), [(True, 0), (True, SAVE_S), (False, SAVE_S)]
 )
-async def test_late_energy_survives_a_restart(counts_energy_per_car: bool, seen_s: int) -> None:
+async def test_energy_metered_after_the_bill_ended_is_carried_over_a_restart(
+    counts_energy_per_car: bool, seen_s: int
+) -> None:
     async with Bench(counts_energy_per_car=counts_energy_per_car) as bench:
         await charge_and_stop_late(bench, late_s=5)
         await bench.wait(seen_s)
@@ -41,7 +43,7 @@ async def test_late_energy_survives_a_restart(counts_energy_per_car: bool, seen_
         assert await carried_wh(bench) == 0
 
 
-async def test_carried_energy_is_billed_once_across_a_restart() -> None:
+async def test_carried_over_energy_is_billed_once_across_a_restart() -> None:
     async with Bench() as bench:
         await charge_and_stop_late(bench, late_s=20)
         sale = await bench.start()
@@ -62,7 +64,7 @@ async def test_energy_that_nobody_has_ordered_is_not_billed() -> None:
         assert await carried_wh(bench) == 10 * STOPS_WITHIN_S
 
 
-async def test_nobody_pays_for_a_car_that_came_during_a_restart() -> None:
+async def test_previous_buyer_is_not_billed_for_a_car_swapped_in_during_a_restart() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await charge_and_stop_late(bench, late_s=0)
         bench.device.plug_in()
@@ -73,7 +75,9 @@ async def test_nobody_pays_for_a_car_that_came_during_a_restart() -> None:
 
 
 @pytest.mark.parametrize("leaves", [False, True])
-async def test_an_outage_is_paid_although_its_sale_has_ended(leaves: bool) -> None:
+async def test_energy_delivered_during_an_outage_is_owed_although_the_sale_has_ended(
+    leaves: bool,
+) -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         sale = await bench.start()
@@ -94,7 +98,7 @@ async def test_an_outage_is_paid_although_its_sale_has_ended(leaves: bool) -> No
 
 
 @pytest.mark.parametrize(("sun", "owed_s"), [(SunSettings(surplus_w=(0,) * 24), 60), (None, 250)])
-async def test_no_debt_grows_before_ready_by_where_cars_can_wait(sun, owed_s) -> None:
+async def test_no_idle_fee_accrues_before_the_departure_time_at_a_solar_site(sun, owed_s) -> None:
     async with Bench(has_blocking_fee=True, sun=sun) as bench:
         bench.device.plug_in()
         sale = await bench.start(ready_by_us=bench.clock.now_us() + 200 * 10**6)

@@ -34,7 +34,7 @@ async def site() -> Site:
     return site
 
 
-async def test_offers_the_strongest_free_outlet(site: Site) -> None:
+async def test_offers_the_most_powerful_free_outlet(site: Site) -> None:
     """Then the next, then none."""
     _, first = site.agree(1)
     _, second = site.agree(2)
@@ -91,7 +91,7 @@ async def test_simultaneous_buyers_are_offered_different_outlets(site: Site) -> 
     assert agreed(memories[1], again).place == places[1]
 
 
-async def test_a_counter_offer_moves_the_offered_price(site: Site) -> None:
+async def test_counter_offer_above_the_price_floor_is_accepted(site: Site) -> None:
     """Down to the floor of what was offered, whatever the load is meanwhile."""
     memory = memory_of(Service.CHARGE, NEEDS)
     memory.terms = agreed(memory, site.backend.offer_or_refuse(memory, call_of(memory), None))
@@ -115,7 +115,7 @@ async def test_reserved_time_is_billed_and_covered_by_the_hold(site: Site) -> No
 
 
 async def test_an_expired_reservation_frees_its_outlet(site: Site) -> None:
-    """This holds even if its dialogue never ends. The late car gets an error."""
+    """This holds even if its negotiation never ends. The late car gets an error."""
     memory, terms = site.agree()
     await site.clock.advance((terms.start_by_us - site.clock.now_us()) / 1e6 + 60)
     _, other = site.agree(2)
@@ -124,7 +124,7 @@ async def test_an_expired_reservation_frees_its_outlet(site: Site) -> None:
         await site.backend.arrived(memory)
 
 
-async def test_two_cars_share_the_sites_power_and_one_gets_all(site: Site) -> None:
+async def test_two_cars_share_the_sites_power_and_the_remaining_one_gets_all(site: Site) -> None:
     first = await site.charge(1)
     second = await site.charge(2)
     shared = await site.run(90, first, second)
@@ -135,7 +135,7 @@ async def test_two_cars_share_the_sites_power_and_one_gets_all(site: Site) -> No
     assert alone.energy_wh == pytest.approx(22_000 / 60, rel=0.02)
 
 
-async def test_a_limit_is_not_renewed_once_all_is_delivered(
+async def test_power_limit_is_not_renewed_once_the_order_is_delivered(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A slow device would deliver unpaid energy while the limit is being sent."""
@@ -160,7 +160,7 @@ async def test_a_limit_is_not_renewed_once_all_is_delivered(
     assert 0 < renewals == len(reported_at_wh)
 
 
-async def test_a_limit_that_is_not_renewed_expires_within_a_slice(site: Site) -> None:
+async def test_unrenewed_limit_expires_before_a_payment_slice_is_delivered(site: Site) -> None:
     terms = await site.charge()
     await site.pass_time(600)
     energy_wh = (await site.backend.read(terms)).energy_wh
@@ -236,7 +236,7 @@ async def test_a_deferred_car_is_not_billed_for_its_wait(site: Site) -> None:
     assert used.energy_wh == pytest.approx(22_000 / 60, rel=0.02)
 
 
-async def test_a_car_without_a_share_is_not_billed_for_its_wait() -> None:
+async def test_car_without_a_power_share_is_not_billed_for_its_wait() -> None:
     """Behind 6 kW only one of two cars can charge on three phases, and the other one waits."""
     outlets = tuple(OutletSettings(name=name, options={"phases": 3}) for name in "ab")
     site = Site(outlets=outlets, site_power_w=6_000)
@@ -258,7 +258,7 @@ async def test_time_counts_as_idle_when_a_car_requests_no_power(site: Site) -> N
     assert (reading.time_s, reading.idle_s) == (60, 30)
 
 
-async def test_the_end_stops_the_power(site: Site) -> None:
+async def test_ending_a_session_stops_the_power_and_frees_the_outlet(site: Site) -> None:
     """The last reading is final, and asking for it again is harmless."""
     terms = await site.charge()
     await site.pass_time(60)
@@ -292,7 +292,9 @@ async def test_a_restart_restores_reservations_and_sales_but_no_offers(
     assert str(new.backend.site.outlets["left"].state) == outlet
 
 
-async def test_a_sale_at_a_closed_outlet_goes_on_after_a_restart(site: Site, tmp_path) -> None:
+async def test_running_sale_at_an_outlet_closed_by_staff_continues_after_a_restart(
+    site: Site, tmp_path
+) -> None:
     memory, terms = site.agree()
     memory.state, new = State.STARTED, Site()
     journal = await SqlJournal.open(tmp_path / "journal.db")

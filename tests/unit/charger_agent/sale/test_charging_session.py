@@ -50,7 +50,7 @@ def test_each_second_counts_as_charging_time_or_idle_time() -> None:
     assert reading == Reading(at_us=2, energy_wh=8, time_s=60, idle_s=40, reserved_s=59)
 
 
-def test_fractions_of_seconds_add_up() -> None:
+def test_fractional_seconds_accumulate_without_loss() -> None:
     stay = OutletStay(started_s=0)
     for step in range(1, 101):
         stay.advance(until_s=step * 0.3, idle=step % 2 == 0)
@@ -58,14 +58,14 @@ def test_fractions_of_seconds_add_up() -> None:
     assert reading.time_s + reading.idle_s == 30
 
 
-def test_a_clock_that_is_set_back_changes_no_register() -> None:
+def test_clock_set_back_does_not_change_the_counted_time() -> None:
     stay = OutletStay(started_s=0)
     stay.advance(until_s=10, idle=False)
     stay.advance(until_s=3, idle=True)
     assert stay.reading(energy_wh=0, at_us=0) == Reading(at_us=0, time_s=10)
 
 
-def test_registers_continue_from_the_last_reading_after_a_restart() -> None:
+def test_energy_and_time_counters_continue_from_the_last_reading_after_a_restart() -> None:
     before = Reading(at_us=1, energy_wh=50, time_s=60, idle_s=5, reserved_s=7)
     stay = OutletStay(started_s=500, reserved_s=99, before=before)
     stay.advance(until_s=502, idle=True)
@@ -136,7 +136,7 @@ def test_no_more_is_billed_than_was_ordered() -> None:
     assert (meter.energy_wh, meter.delivered_wh) == (107, 100)
 
 
-def test_an_outage_before_a_pause_is_no_meter_fault() -> None:
+def test_device_outage_before_a_pause_is_not_treated_as_a_meter_fault() -> None:
     """The device delivered nothing while it was offline, because its limit had expired."""
     meter = OutletMeter(power_w_max=POWER_W, slice_wh=SLICE_WH, at_s=0)
     for at_s, energy_wh in ((0, 0), (10, 50)):
@@ -173,7 +173,9 @@ def test_coarse_and_slow_meters_are_accepted(habit: dict[str, Any], power_w: int
 
 @pytest.mark.parametrize("power_w", [3_700, 22_000])
 @pytest.mark.parametrize("counted_s", [0, 3_000])
-def test_a_register_that_stands_still_is_dead_until_it_moves(power_w, counted_s) -> None:
+def test_meter_that_stops_counting_under_load_is_faulty_until_it_counts_again(
+    power_w, counted_s
+) -> None:
     charge = Charge(opening_wh=51_234)
     assert charge.go_on(counted_s, power_w) == ""
     charge.opening_wh, charge.counts = charge.value.energy_wh, 0.0
@@ -203,15 +205,14 @@ def test_a_charger_that_delivers_nothing_is_detected(
     assert charge.uncharged_s == pytest.approx(patience_s - BILLED_PAUSE_S, abs=2)
 
 
-def test_a_car_may_begin_late_and_pause() -> None:
-    """It charges on, and is not billed for the time without power."""
+def test_late_start_and_pauses_of_a_car_are_no_fault_and_are_not_billed() -> None:
     charge = Charge()
     for seconds, power_w in ((100, 0), (600, 11_000), (280, 0), (600, 11_000), (290, 0)):
         assert charge.go_on(seconds, power_w) == ""
     assert charge.uncharged_s == pytest.approx(100 + 280 + 290 - 3 * BILLED_PAUSE_S, abs=4)
 
 
-def test_a_share_of_zero_is_no_fault_of_the_outlet() -> None:
+def test_zero_power_share_is_not_treated_as_an_outlet_fault() -> None:
     charge = Charge()
     for second in range(1, 5_000):
         charge.meter.take(MeterValue(at_s=second, energy_wh=0, power_w=0), second)
@@ -220,7 +221,7 @@ def test_a_share_of_zero_is_no_fault_of_the_outlet() -> None:
 
 
 @pytest.mark.parametrize("energy_wh", [0, 4_999, 5_000 + STEPS_WH[0] + 100])
-def test_a_register_that_falls_or_jumps_is_rejected(energy_wh: int) -> None:
+def test_meter_value_that_falls_or_jumps_is_rejected(energy_wh: int) -> None:
     """The next value counts as if the rejected one had never come."""
     charge = Charge(opening_wh=5_000)
     with pytest.raises(DriverImplausibleError, match=r"the meter (fell|jumped)"):
@@ -229,8 +230,8 @@ def test_a_register_that_falls_or_jumps_is_rejected(energy_wh: int) -> None:
     assert charge.meter.energy_wh == charge.value.energy_wh
 
 
-def test_a_register_that_stays_implausible_is_passed_on() -> None:
-    """The dialogue then refuses that value, and ends the delivery."""
+def test_persistently_implausible_meter_value_is_finally_passed_to_the_session() -> None:
+    """The session then refuses that value, and ends the delivery."""
     charge = Charge(opening_wh=5_000)
     fallen = MeterValue(at_s=1, energy_wh=7, power_w=0)
     for _ in range(IMPLAUSIBLE_MAX):
@@ -240,12 +241,12 @@ def test_a_register_that_stays_implausible_is_passed_on() -> None:
 
 
 @pytest.mark.parametrize("number", [None, "12 Wh", math.nan, math.inf, 10**40, [1], b"1"])
-def test_a_value_that_is_no_valid_number_is_rejected(number: object) -> None:
+def test_non_numeric_or_out_of_range_meter_value_is_rejected(number: object) -> None:
     with pytest.raises(DriverImplausibleError, match="have it checked"):
         rounded_down(number, "energy", maximum=10**15)
 
 
-def test_fractions_are_rounded_down() -> None:
+def test_fractional_meter_values_are_rounded_down() -> None:
     """Some drivers report fractions, and an idle charger may report a negative power."""
     assert [rounded_down(each, "power", maximum=10) for each in (3.99, -0.5, True)] == [3, 0, 1]
 
@@ -416,7 +417,7 @@ async def test_a_no_show_cancels_the_devices_reservation(rig: Rig) -> None:
 
 
 async def test_the_display_shows_the_cost_of_the_signed_bill(rig: Rig) -> None:
-    """The cost is final once the dialogue has ended."""
+    """The cost is final once the session has ended."""
     memory, _ = rig.agree()
     pieces = [Reading(at_us=at_us, energy_wh=at_us) for at_us in (0, 100, 300)]
     chunks = (
@@ -434,7 +435,9 @@ async def test_the_display_shows_the_cost_of_the_signed_bill(rig: Rig) -> None:
     assert (final.chunks[1].from_wh, final.chunks[1].until_wh) == (100, 300)
 
 
-async def test_a_late_payment_does_not_reach_the_next_cars_session(rig: Rig) -> None:
+async def test_late_payment_is_not_shown_on_the_display_during_the_next_cars_session(
+    rig: Rig,
+) -> None:
     """The last voucher may come ten minutes after the outlet was freed."""
     late = memory_of(Service.CHARGE, Needs(energy_wh=10_000, power_w_max=22_000), 2)
     late.terms = agreed(late, rig.backend.offer_or_refuse(late, call_of(late), None))
@@ -498,7 +501,7 @@ async def test_an_outlet_is_out_of_service_only_while_its_device_is_offline(rig:
     watching.cancel()
 
 
-async def test_a_device_that_is_offline_at_the_start_is_opened_later(
+async def test_device_offline_at_startup_is_connected_later(
     monkeypatch: pytest.MonkeyPatch, rig: Rig
 ) -> None:
     """The site opens without it."""

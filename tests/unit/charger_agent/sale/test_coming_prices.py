@@ -47,16 +47,16 @@ def write(file, by_time):
 @pytest.mark.parametrize(
     ("at", "hours"), [("2027-03-27T18:00+01:00", 7), ("2027-10-30T18:00+02:00", 9)]
 )
-async def test_a_night_follows_the_clocks_of_the_site(at, hours):
+async def test_night_tariff_follows_local_time_across_daylight_saving_changes(at, hours):
     assert day_of(*site(at, **NIGHT)) == {0: 0.40, 4: 0.20, 4 + hours: 0.40}
 
 
-async def test_the_list_price_applies_where_the_file_has_none(tmp_path):
+async def test_list_price_applies_in_hours_missing_from_the_price_file(tmp_path):
     file = write(tmp_path / "p.csv", {"18:00": 100, "19:00": -500, "21:00": 0, "22:00": 0})
     assert day_of(*site(**NIGHT, **file)) == {0: 0.299, 1: 0, 2: 0.40, 3: 0.18, 5: 0.20, 12: 0.40}
 
 
-async def test_an_unreadable_or_outdated_file_is_an_alert_until_it_is_fixed(tmp_path):
+async def test_unreadable_or_outdated_price_file_raises_an_alert_until_fixed(tmp_path):
     path = tmp_path / "p.csv"
     prices, clock = site(**write(path, {"17:30": 100, "17:45": 100}))
     assert "has no price for this hour" in prices.faults["price file"]
@@ -75,16 +75,14 @@ async def test_an_unreadable_or_outdated_file_is_an_alert_until_it_is_fixed(tmp_
 
 
 @pytest.mark.parametrize("price", [84.1, 8.41])
-async def test_a_file_without_a_unit_is_an_alert_with_advice_that_a_site_can_follow(
-    tmp_path, price
-):
+async def test_price_file_without_a_unit_raises_an_alert_naming_the_setting_to_add(tmp_path, price):
     (path := tmp_path / "p.csv").write_text(f"Time,Price\n2027-01-15 18:00,{price}\n")
     alert = site(prices_file=str(path), prices_plus=0)[0].faults["price file"]
     assert "prices_unit" in alert
     assert "--" not in alert
 
 
-async def test_a_visitor_keeps_the_prices_that_were_shown(tmp_path):
+async def test_visitor_keeps_the_quoted_prices_when_the_price_file_changes(tmp_path):
     prices, clock = site(**write(tmp_path / "p.csv", {"18:00": 900, "19:00": 10, "20:00": 20}))
     shown, shown_us = prices.tariff(load=0.5), clock.now_us()
     await clock.advance(3_700)
@@ -95,14 +93,14 @@ async def test_a_visitor_keeps_the_prices_that_were_shown(tmp_path):
     assert not is_more_expensive(prices.tariff(load=0.5, shown_at_us=shown_us), shown)
 
 
-async def test_settings_refuse_a_schedule_and_wholesale_prices():
+async def test_settings_refuse_a_scheduled_tariff_and_a_price_file_without_a_markup():
     with pytest.raises(ValueError, match="use hours or prices_file"):
         pricing(tariff=site(**NIGHT)[0].tariff(load=0))
     with pytest.raises(ValueError, match="prices_plus"):
         pricing(prices_file="p.csv")
 
 
-def test_settings_warn_of_what_keeps_prices_from_following_the_clock():
+def test_settings_warn_of_options_that_conflict_with_time_of_day_prices():
     in_steps = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=400_000, step=100),))
     for word, change in {"step": {"tariff": in_steps}, "first_hour": {"first_hour": 8}}.items():
         (warning,) = settings_warnings(charger(pricing=replace(pricing(**NIGHT), **change)))
@@ -111,5 +109,5 @@ def test_settings_warn_of_what_keeps_prices_from_following_the_clock():
 
 
 @pytest.mark.parametrize("price", [-0.05, "-0.05"])
-def test_a_negative_price_of_a_price_function_is_0(price):
+def test_negative_price_from_a_price_function_is_clamped_to_zero(price):
     assert priced(energy=price) == priced(energy=0)

@@ -26,7 +26,7 @@ async def waits_for_device(bench: Bench, sale: DialogueState, time_s: int) -> bo
     return True
 
 
-async def test_a_fault_pauses_a_charge_and_costs_nothing() -> None:
+async def test_fault_pauses_a_charge_and_the_pause_is_not_billed() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         sale = await bench.start()
@@ -50,7 +50,7 @@ async def test_a_fault_pauses_a_charge_and_costs_nothing() -> None:
         assert not bench.backend.site.outlets["1"].fault
 
 
-async def test_a_car_that_came_during_a_fault_gets_nothing() -> None:
+async def test_car_plugged_in_during_a_fault_ends_the_previous_cars_session() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         sale = await bench.start()
@@ -64,7 +64,7 @@ async def test_a_car_that_came_during_a_fault_gets_nothing() -> None:
             await bench.backend.read(sale.terms)
 
 
-async def test_a_device_that_cannot_tell_cars_apart_may_fail_for_minutes() -> None:
+async def test_session_survives_a_short_outage_of_a_device_that_cannot_identify_cars() -> None:
     async with Bench(counts_energy_per_car=False) as bench:
         bench.device.plug_in()
         sale = await bench.start()
@@ -80,8 +80,8 @@ async def test_a_device_that_cannot_tell_cars_apart_may_fail_for_minutes() -> No
         assert billed_wh(sale) == 100 + 10 * 120
 
 
-async def test_the_device_decides_whether_an_outlet_is_out_of_service() -> None:
-    """The code of the end does not: a buyer may stop because of a fault, and a program may fail."""
+async def test_device_status_not_stop_reason_decides_whether_an_outlet_is_out_of_service() -> None:
+    """A buyer may stop because of a fault, and a program may fail without one."""
     for fault, why in (("too hot", StopReason.BUYER), ("", StopReason.FAULT)):
         async with Bench() as bench:
             bench.device.plug_in()
@@ -95,7 +95,7 @@ async def test_the_device_decides_whether_an_outlet_is_out_of_service() -> None:
             assert bool(bench.backend.site.outlets["1"].fault) is bool(fault)
 
 
-async def test_a_cable_in_the_last_second_charges() -> None:
+async def test_car_plugged_in_just_before_the_timeout_charges() -> None:
     async with Bench() as bench:
         sale = await bench.start()
         await bench.wait(IN_TIME_S, sale)
@@ -106,7 +106,7 @@ async def test_a_cable_in_the_last_second_charges() -> None:
         assert isinstance(bench.ask("ben"), str)
 
 
-async def test_a_cable_gets_no_power_while_a_voucher_is_missing() -> None:
+async def test_newly_plugged_car_gets_no_power_while_a_voucher_is_missing() -> None:
     async with Bench() as bench:
         sale = await bench.start()
         await bench.wait(IN_TIME_S, sale)
@@ -117,8 +117,8 @@ async def test_a_cable_gets_no_power_while_a_voucher_is_missing() -> None:
 
 
 @pytest.mark.parametrize("goes_on", [True, False])
-async def test_a_stranger_does_not_charge_on_the_bill_of_an_absent_buyer(goes_on: bool) -> None:
-    """The sale ends when its outlet is no longer kept, and the stranger can buy for itself."""
+async def test_another_car_cannot_charge_on_the_bill_of_an_absent_buyer(goes_on: bool) -> None:
+    """The sale ends with its reservation, and the other driver can buy for themselves."""
     async with Bench() as bench:
         absent = await bench.start(goes_on=goes_on)
         await bench.wait(IN_TIME_S, absent)
@@ -136,7 +136,7 @@ async def test_a_stranger_does_not_charge_on_the_bill_of_an_absent_buyer(goes_on
         assert (billed_wh(absent), billed_wh(sale)) == (0, 100)
 
 
-async def test_a_car_may_begin_late() -> None:
+async def test_car_that_starts_drawing_power_late_still_charges() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         bench.device.is_full = True
@@ -176,7 +176,9 @@ async def jump(bench: Bench, sale: DialogueState) -> bool:
 
 
 @pytest.mark.parametrize(("again_after_s", "goes_on"), [(1, False), (241, True)])
-async def test_a_meter_may_jump_once_in_four_minutes(again_after_s: int, *, goes_on: bool) -> None:
+async def test_second_meter_jump_within_four_minutes_ends_the_charge(
+    again_after_s: int, *, goes_on: bool
+) -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         sale = await bench.start()
@@ -188,7 +190,7 @@ async def test_a_meter_may_jump_once_in_four_minutes(again_after_s: int, *, goes
         assert await jump(bench, sale) is goes_on
 
 
-async def test_a_meters_jump_ends_the_charge_of_a_buyer_of_an_earlier_release() -> None:
+async def test_meter_jump_ends_the_charge_if_the_buyer_runs_an_earlier_release() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         sale = await bench.start(goes_on=False)
@@ -204,7 +206,7 @@ async def fee_of(bench: Bench, *, time_s: int = 0, **order: object) -> int:
     return sale.terms.tariff.price(ElementKind.FLAT)
 
 
-async def test_the_rest_of_an_order_costs_what_is_left_of_its_start_fee() -> None:
+async def test_resumed_order_pays_only_the_unpaid_part_of_its_start_fee() -> None:
     """A kilowatt-hour earns the fee, and a restart of the site forgets nothing."""
     async with Bench(start_fee=500) as bench:
         bench.device.plug_in()
@@ -217,7 +219,7 @@ async def test_the_rest_of_an_order_costs_what_is_left_of_its_start_fee() -> Non
 
 
 @pytest.mark.parametrize("is_unplugged", [True, False])
-async def test_a_new_cable_or_a_complete_order_means_a_full_start_fee(
+async def test_full_start_fee_applies_after_replugging_or_a_completed_order(
     *, is_unplugged: bool
 ) -> None:
     async with Bench(start_fee=500) as bench:

@@ -58,7 +58,7 @@ async def next_bill_wh(bench: Bench, who: str = "anna") -> int:
         ("kiosk", 2, 21, 0),
     ],
 )
-async def test_a_car_that_leaves_owes_late_energy_only_after_a_tiny_order(
+async def test_departed_car_owes_energy_metered_after_its_bill_only_after_a_tiny_order(
     *, who, time_s, late_wh, debt
 ):
     async with Bench() as bench:
@@ -70,7 +70,7 @@ async def test_a_car_that_leaves_owes_late_energy_only_after_a_tiny_order(
 
 
 @pytest.mark.parametrize("who", ["anna", "ben"])
-async def test_the_next_payer_of_a_car_takes_over_its_late_energy(who):
+async def test_energy_metered_after_a_bill_goes_on_the_cars_next_bill(who):
     async with Bench() as bench:
         await charge(bench)
         flow(bench, 300)
@@ -78,7 +78,7 @@ async def test_the_next_payer_of_a_car_takes_over_its_late_energy(who):
 
 
 @pytest.mark.parametrize(("who", "paid"), [("anna", (0, 500)), ("kiosk", (500, 0))])
-async def test_an_outage_is_a_debt_up_to_the_order_except_for_a_kiosk(who, paid):
+async def test_outage_energy_becomes_a_debt_capped_by_the_order_except_for_kiosk_sales(who, paid):
     """The rest of the order is 200 Wh, and 300 Wh can flow until the device has stopped."""
     async with Bench() as bench:
         bench.device.plug_in()
@@ -95,7 +95,7 @@ async def test_an_outage_is_a_debt_up_to_the_order_except_for_a_kiosk(who, paid)
         assert (await next_bill_wh(bench, "ben"), bench.debt) == paid
 
 
-async def test_pending_energy_of_the_same_car_is_billed(pending_wh):
+async def test_energy_reported_late_for_the_same_car_is_billed(pending_wh):
     async with Bench() as bench:
         await charge(bench)
         pending_wh.append(40)
@@ -104,7 +104,7 @@ async def test_pending_energy_of_the_same_car_is_billed(pending_wh):
         assert await next_bill_wh(bench) == 45
 
 
-async def test_pending_energy_of_another_car_is_not_billed(pending_wh):
+async def test_energy_reported_late_for_a_previous_car_is_not_billed(pending_wh):
     async with Bench() as bench:
         pending_wh.append(40)
         await charge(bench)
@@ -112,7 +112,7 @@ async def test_pending_energy_of_another_car_is_not_billed(pending_wh):
 
 
 @pytest.mark.parametrize(("knows_car", "late_wh"), [(True, 45), (False, 0)])
-async def test_energy_after_a_gap_counts_once_and_only_for_a_known_car(
+async def test_energy_after_a_data_gap_is_billed_once_and_only_for_a_recognised_car(
     pending_wh, knows_car, late_wh
 ):
     async with Bench(counts_energy_per_car=knows_car) as bench:

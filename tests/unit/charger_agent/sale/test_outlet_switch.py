@@ -29,7 +29,7 @@ def sale_that_is_off_for(reasons):
 
 
 @pytest.mark.parametrize("before", SETS, ids=names)
-async def test_the_power_is_on_exactly_if_there_is_no_reason(before):
+async def test_power_is_on_only_if_no_reason_to_be_off_remains(before):
     for after in SETS:
         bench, visit, switch = sale_that_is_off_for(before)
         await switch.switch(set(after))
@@ -39,7 +39,7 @@ async def test_the_power_is_on_exactly_if_there_is_no_reason(before):
 
 
 @pytest.mark.parametrize("before", SETS, ids=names)
-async def test_a_refused_order_changes_neither_stage_nor_reasons(before):
+async def test_refused_switch_command_leaves_the_switch_state_unchanged(before):
     async def refuse(_on):
         raise DriverRefusedError("no")
 
@@ -52,7 +52,7 @@ async def test_a_refused_order_changes_neither_stage_nor_reasons(before):
 
 
 @pytest.mark.parametrize("before", SETS, ids=names)
-async def test_a_share_ends_every_reason_but_a_late_voucher(before):
+async def test_sufficient_power_share_switches_on_unless_a_voucher_is_overdue(before):
     bench, visit, switch = sale_that_is_off_for(before)
     await switch.switch_on_if_share_suffices()
     assert visit.off_reasons == before & {OffReason.VOUCHER}
@@ -60,20 +60,20 @@ async def test_a_share_ends_every_reason_but_a_late_voucher(before):
 
 
 @pytest.mark.parametrize("reasons", SETS, ids=names)
-async def test_only_a_missing_share_is_retried_without_a_voucher(reasons):
+async def test_switching_on_is_retried_only_if_a_share_is_missing_and_no_voucher_is_due(reasons):
     bench, visit, switch = sale_that_is_off_for(reasons)
     await bench.power.send_first_limit(visit)
     assert switch.may_retry == (OffReason.SHARE in reasons and OffReason.VOUCHER not in reasons)
 
 
-async def test_an_outage_is_a_reason_but_sends_no_order():
+async def test_outage_marks_the_outlet_off_without_sending_a_command():
     bench, visit, switch = sale_that_is_off_for(set())
     switch.record_outage()
     assert (visit.off_reasons, visit.stage) == ({OffReason.OUTAGE}, Stage.OFF)
     assert bench.a.is_enabled
 
 
-def test_no_other_part_of_a_sale_switches():
+def test_only_the_outlet_switch_module_switches_power():
     writes = re.compile(r"\.enable\(|\.move_to\(|off_reasons(\.add|\.discard| [-|&]?= )")
     files = (ROOT / "charger_agent/sale").glob("*.py")
     assert [it.name for it in files if writes.search(it.read_text("utf-8"))] == ["outlet_switch.py"]

@@ -118,7 +118,7 @@ async def site() -> AsyncIterator[Site]:
 
 
 async def test_a_fault_in_a_session_takes_the_outlet_out_of_service(site: Site) -> None:
-    """Until the device says that it is over."""
+    """Until the device reports that the fault is over."""
     terms = await site.charge()
     site.devices["000"].fault = "ground failure"
     assert "ground failure" in str(await site.until_ended(terms))
@@ -136,7 +136,10 @@ async def test_a_fault_in_a_session_takes_the_outlet_out_of_service(site: Site) 
 async def test_an_outlet_that_delivers_nothing_is_not_sold_repeatedly(
     site: Site, log: list[Any]
 ) -> None:
-    """One line says why; the next car is served at once, the same one waits longer each time."""
+    """One log line gives the reason.
+
+    The next car is served at once; the same one waits. The wait grows each time.
+    """
     device = site.devices["000"]
     device.is_stuck = True
     idle_s = []
@@ -163,7 +166,7 @@ async def test_an_outlet_that_delivers_nothing_is_not_sold_repeatedly(
 
 
 @pytest.mark.heavy
-async def test_an_outlet_that_has_stopped_giving_power_is_tested_again_with_the_same_cable(
+async def test_outlet_that_stopped_delivering_is_offered_again_after_a_back_off(
     site: Site,
 ) -> None:
     device = site.devices["000"]
@@ -236,8 +239,8 @@ async def test_an_outlet_that_is_offline_at_arrival_is_no_longer_offered(site: S
     assert site.offer() == "no outlet is free, 1 out of service: it is away"
 
 
-async def test_a_site_waits_only_once_for_an_offline_device() -> None:
-    """Its devices are opened before it says "ready", and again when it begins to sell."""
+async def test_offline_device_delays_site_startup_only_once() -> None:
+    """Its devices are opened before it reports "ready", and again when it begins to sell."""
     site = Site(2)
     offline = site.devices["000"]
     offline.answer_s, offline.is_away = 2, True
@@ -263,7 +266,7 @@ async def test_devices_are_opened_concurrently(outlets: int) -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("outlets", [8, 250])
-async def test_a_reading_waits_only_for_its_own_device(outlets: int) -> None:
+async def test_meter_reading_waits_only_for_its_own_device(outlets: int) -> None:
     """It needs three answers (status, meter and limit), however many cars come and go."""
     site = Site(outlets, site_power_w=(outlets - 1) * 4_000)
     await site.backend.open()
@@ -329,12 +332,12 @@ LOSS = (
 )
 
 
-def test_the_warning_of_an_unlimited_loss_names_its_remedies() -> None:
+def test_warning_about_unlimited_unpaid_energy_names_its_remedies() -> None:
     settings = settings_of()
     assert unlimited_loss_warning(settings, settings.outlets[0], OBEDIENT) == LOSS
 
 
-def test_the_loss_at_risk_includes_the_slice_and_the_limits_expiry() -> None:
+def test_unpaid_energy_at_risk_covers_one_slice_and_the_time_until_the_limit_expires() -> None:
     settings = settings_of()
     assert loss_at_risk(settings, settings.outlets[0], CAREFUL) == (
         "up to 918 Wh: 734 Wh before the next payment, and 184 Wh in the 30 s until a limit"
@@ -342,7 +345,7 @@ def test_the_loss_at_risk_includes_the_slice_and_the_limits_expiry() -> None:
     )
 
 
-def test_an_agent_warns_once_of_each_outlet() -> None:
+def test_unlimited_loss_warning_is_logged_once_per_outlet() -> None:
     """A device that ends the power by itself needs no warning."""
     with capture_logs() as said:
         notice = SafetyNotice(settings_of(), structlog.get_logger())
@@ -353,8 +356,7 @@ def test_an_agent_warns_once_of_each_outlet() -> None:
     assert said == [{"event": LOSS, "log_level": "warning", "outlet": "left"}]
 
 
-def test_a_fast_scenario_has_no_real_devices() -> None:
-    """Their clocks limit nothing there."""
+def test_minimum_limit_duration_is_ignored_in_accelerated_or_simulated_runs() -> None:
     driver = Careful.__new__(Careful)
     assert shortest_limit_s(driver, speed=1.0) == 30.0
     assert shortest_limit_s(driver, speed=60.0) == 0.0
@@ -369,7 +371,7 @@ def test_a_fast_scenario_has_no_real_devices() -> None:
         ("Careful", "at_risk", CheckVerdict.SKIPPED, "up to 918 Wh"),
     ],
 )
-async def test_the_doctor_reports_the_loss_at_risk(
+async def test_doctor_command_reports_the_unpaid_energy_at_risk(
     driver: str, name: str, verdict: CheckVerdict, text: str
 ) -> None:
     """A warning is no failure, and no `ok` either."""
@@ -382,7 +384,7 @@ async def test_the_doctor_reports_the_loss_at_risk(
 
 
 @pytest.mark.heavy
-async def test_a_site_sells_although_its_saved_suspicions_are_damaged(log):
+async def test_site_still_sells_if_its_saved_outlet_fault_records_are_corrupt(log):
     await (journal := MemoryJournal()).note(CABLES_NOTE, b'{"000": {"overl')
     site = Site(journal=journal)
     await site.backend.open()
@@ -391,7 +393,9 @@ async def test_a_site_sells_although_its_saved_suspicions_are_damaged(log):
 
 
 @pytest.mark.parametrize(("error", "shown"), [(StationAwaitedError, 0), (DriverSilentError, 1)])
-async def test_the_runner_shows_no_warning_of_an_awaited_station(site, log, tmp_path, error, shown):
+async def test_scenario_runner_hides_the_warning_for_a_station_not_yet_connected(
+    site, log, tmp_path, error, shown
+):
     async def status():
         raise error("no status")
 

@@ -61,7 +61,7 @@ async def test_only_a_quick_replug_before_any_energy_continues_a_purchase(
         assert why_over(bench, first, has_charged=has_charged) is afterwards
 
 
-async def test_a_cable_that_was_pulled_during_a_fault_allows_no_replug():
+async def test_replugging_after_an_unplug_during_a_fault_does_not_continue_the_purchase():
     async with Bench() as bench:
         first = await plug_in(bench)
         bench.device.fault = "too hot"
@@ -74,7 +74,9 @@ async def test_a_cable_that_was_pulled_during_a_fault_allows_no_replug():
 
 @pytest.mark.parametrize("trouble", ["is_silent", "fault", "restart"])
 @pytest.mark.parametrize(("hours", "lasts"), [(11.9, True), (12.1, False)])
-async def test_a_wallbox_without_a_register_keeps_its_plug_in_for_a_night(trouble, hours, lasts):
+async def test_plug_in_survives_a_12_hour_gap_at_a_wallbox_without_a_session_meter(
+    trouble, hours, lasts
+):
     async with Bench(counts_energy_per_car=False) as bench:
         first = await plug_in(bench)
         await bench.wait(60)
@@ -90,7 +92,7 @@ async def test_a_wallbox_without_a_register_keeps_its_plug_in_for_a_night(troubl
         assert why_over(bench, first) is (None if lasts else Cause.OTHER_CAR_CAME)
 
 
-async def test_after_a_gap_the_cable_is_new_for_all_but_its_purchase():
+async def test_after_a_data_gap_the_car_counts_as_new_except_for_its_running_purchase():
     async with Bench(counts_energy_per_car=False) as bench:
         first = await plug_in(bench)
         await bench.wait(10, sale := await bench.start())
@@ -105,7 +107,7 @@ async def test_after_a_gap_the_cable_is_new_for_all_but_its_purchase():
         assert (car.plugged_in_s < 10, car.served_in) == (True, b"")
 
 
-async def test_a_purchase_of_0_8_0_keeps_its_plug_in_through_the_upgrade():
+async def test_purchase_from_release_0_8_0_stays_bound_to_its_plug_in_after_an_upgrade():
     record = b'{"since_us":1800000001500000,"seen_us":1800000013000000}'
     bench = Bench(counts_energy_per_car=False)
     await bench._journal.note("seen/1", record)
@@ -131,7 +133,9 @@ async def hide(bench, sale, time_s):
     ("has_register", "has_energy", "lasts"),
     [(True, True, True), (True, False, False), (False, True, False)],
 )
-async def test_after_a_night_only_a_recognised_car_charges_on(has_register, has_energy, lasts):
+async def test_after_a_12_hour_gap_only_a_recognised_car_continues_charging(
+    has_register, has_energy, lasts
+):
     async with Bench(counts_energy_per_car=has_register) as bench:
         bench.device.is_full = not has_energy
         await plug_in(bench)
@@ -142,7 +146,7 @@ async def test_after_a_night_only_a_recognised_car_charges_on(has_register, has_
 
 
 @pytest.mark.parametrize("has_energy", [False, True])
-async def test_a_driver_that_stops_naming_its_cars_energy_ends_the_sale(has_energy):
+async def test_sale_ends_if_the_device_stops_reporting_per_car_energy_after_a_gap(has_energy):
     async with Bench() as bench:
         bench.device.is_full = not has_energy
         await plug_in(bench)
@@ -153,7 +157,9 @@ async def test_a_driver_that_stops_naming_its_cars_energy_ends_the_sale(has_ener
 
 
 @pytest.mark.parametrize("is_other_car", [False, True])
-async def test_a_register_decides_after_an_outage_that_has_outlasted_a_sale(is_other_car):
+async def test_session_meter_shows_whether_the_car_changed_during_an_outage_after_a_sale(
+    is_other_car,
+):
     async with Bench() as bench:
         first = await plug_in(bench)
         await bench.wait(10, sale := await bench.start())
@@ -167,7 +173,7 @@ async def test_a_register_decides_after_an_outage_that_has_outlasted_a_sale(is_o
         assert bool(why_over(bench, first, has_charged=True)) is is_other_car
 
 
-async def test_a_charge_at_a_wallbox_without_a_register_outlasts_a_quick_restart():
+async def test_charge_at_a_wallbox_without_a_session_meter_survives_a_quick_restart():
     async with Bench(counts_energy_per_car=False) as bench:
         await plug_in(bench)
         await bench.wait(10, sale := await bench.start())
@@ -179,7 +185,7 @@ async def test_a_charge_at_a_wallbox_without_a_register_outlasts_a_quick_restart
         assert billed_wh(sale) == bench.device.total_wh == 200
 
 
-async def test_an_agreement_gives_nothing_to_a_car_that_came_before_its_start():
+async def test_car_swapped_in_between_agreement_and_start_gets_no_power():
     async with Bench() as bench:
         await plug_in(bench)
         sale = bench.ask("anna")
@@ -192,7 +198,7 @@ async def test_an_agreement_gives_nothing_to_a_car_that_came_before_its_start():
         assert not bench.device.is_on
 
 
-async def test_a_sale_that_waits_for_its_cable_names_it_before_any_energy():
+async def test_sale_reports_its_plug_in_id_as_soon_as_the_cable_is_inserted():
     async with Bench() as bench:
         bench.device.is_full = True
         await bench.wait(5, sale := await bench.start())
@@ -203,7 +209,7 @@ async def test_a_sale_that_waits_for_its_cable_names_it_before_any_energy():
         assert bench.backend.delivery_state(sale.terms).plug_in == named(bench) > 0
 
 
-async def test_a_cable_from_long_before_the_buyer_binds_no_purchase():
+async def test_purchase_is_not_bound_to_a_car_plugged_in_long_before_the_request():
     """The next driver may pay while the previous car is still being unplugged."""
     async with Bench() as bench:
         first = await plug_in(bench)

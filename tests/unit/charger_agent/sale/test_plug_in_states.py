@@ -98,21 +98,21 @@ def transitions():
     return found
 
 
-def test_evidence_always_ends_a_plug_in(transitions):
+def test_evidence_of_an_unplugged_or_changed_car_always_ends_a_plug_in(transitions):
     cases = [each for each in transitions if each.is_running and each.event in EVIDENCE]
     assert {each.event for each in cases} == set(EVIDENCE)
     for each in cases:
         assert (each.ends and each.after.why) is EVIDENCE[each.event], each
 
 
-def test_a_shorter_gap_than_the_limit_never_ends_a_plug_in(transitions):
+def test_data_gap_shorter_than_the_limit_never_ends_a_plug_in(transitions):
     for each in transitions:
         if each.ends and each.event not in EVIDENCE:
             assert each.is_after_a_night, each
             assert each.after.why is PlugInEnd.UNKNOWN_CAR, each
 
 
-def test_a_longer_gap_ends_a_plug_in_unless_the_car_is_recognised(transitions):
+def test_data_gap_beyond_the_limit_ends_a_plug_in_unless_the_car_is_recognised(transitions):
     for each in transitions:
         if not (each.is_running and each.is_after_a_night):
             continue
@@ -126,7 +126,7 @@ def test_a_longer_gap_ends_a_plug_in_unless_the_car_is_recognised(transitions):
                 assert each.ends is not is_in_time, each
 
 
-def test_an_ended_plug_in_never_returns(transitions):
+def test_ended_plug_in_never_becomes_active_again(transitions):
     for each in transitions:
         before, event, after, _ = each
         if isinstance(event, NewCable) and not each.is_running:
@@ -138,7 +138,7 @@ def test_an_ended_plug_in_never_returns(transitions):
             assert (after.why, after.replug_by_s) == (before.why, before.replug_by_s), each
 
 
-def test_the_time_for_a_replug_begins_when_the_cable_was_last_seen(transitions):
+def test_replug_window_begins_when_the_cable_was_last_seen(transitions):
     for each in transitions:
         if each.ends and isinstance(each.event, NoCable):
             seen_s = min(each.event.at_s, each.before.unseen_since_s or each.now_s)
@@ -151,7 +151,7 @@ def test_an_event_without_effect_creates_no_new_state(transitions):
     assert all(after is before for before, _, after, _ in transitions if after == before)
 
 
-def test_the_limits_are_in_real_time():
+def test_time_limits_are_in_real_time_regardless_of_simulation_speed():
     unseen = Unseen(1, 0)
     assert next_state(unseen, TimePassed(60 * NIGHT_S, False), speed=60) is unseen
     assert isinstance(next_state(unseen, TimePassed(60 * NIGHT_S + 1, False), speed=60), Over)

@@ -137,7 +137,7 @@ async def single() -> AsyncIterator[Site]:
         yield each
 
 
-async def test_a_buyer_gets_the_outlet_that_it_names_or_none(site: Site) -> None:
+async def test_buyer_gets_the_outlet_it_requests_or_a_refusal(site: Site) -> None:
     """However strong the others are."""
     assert site.place(ANNA, "2") == "2"
     assert site.place(ANNA, "3") == "there is no outlet '3' here"
@@ -156,13 +156,15 @@ async def test_a_buyer_that_names_no_outlet_gets_one_without_a_cable(site: Site)
     assert site.place(ANNA, "1") == "1"
 
 
-async def test_the_only_outlet_needs_no_name(single: Site) -> None:
+async def test_buyer_need_not_name_the_outlet_at_a_site_with_only_one(single: Site) -> None:
     """Agents of earlier versions charge there as before, also if they have plugged in first."""
     await single.plug("1")
     assert single.place(ANNA) == "1"
 
 
-async def test_after_a_sale_the_outlet_is_free_for_a_buyer_that_names_it(site: Site) -> None:
+async def test_outlet_with_a_charged_car_goes_to_another_buyer_only_if_requested_by_name(
+    site: Site,
+) -> None:
     await site.plug("2")
     await site.charge(ANNA, "2")
     assert (site.place(ANNA), site.place(BEN)) == ("2", "1")
@@ -170,10 +172,10 @@ async def test_after_a_sale_the_outlet_is_free_for_a_buyer_that_names_it(site: S
     assert site.place(BEN, "2", in_s=600).endswith("is still plugged in")
 
 
-async def test_a_kiosks_visitor_keeps_no_agent_from_its_car(
+async def test_kiosk_purchase_does_not_block_a_cars_own_agent_from_its_outlet(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """He pays from far away. But an agreement from before the car came still does not start."""
+    """The visitor pays remotely. An agreement from before the car came still does not start."""
     kiosk = key_of("kiosk").public_key
     monkeypatch.setattr(ChargingSeller, "is_own_kiosk", lambda _, account: account == kiosk)
     early, terms = site.ask(EVE, "2", in_s=600)
@@ -225,8 +227,7 @@ async def test_repeated_reservations_cannot_block_an_outlet(site: Site) -> None:
     assert site.place(ANNA) == "2"
 
 
-async def test_a_car_at_a_reserved_outlet_waits_for_half_a_minute(site: Site) -> None:
-    """The outlet was promised from afar; then somebody has plugged in."""
+async def test_remote_reservation_lapses_half_a_minute_after_a_car_plugs_in(site: Site) -> None:
     _, terms = site.ask(EVE, "2", in_s=3_600)
     assert isinstance(terms, Terms)
     assert site.backend.reserve_or_refuse(terms) is None
@@ -237,8 +238,9 @@ async def test_a_car_at_a_reserved_outlet_waits_for_half_a_minute(site: Site) ->
     assert site.place(ANNA, "2") == "2"
 
 
-async def test_nobody_pays_for_a_car_that_came_in_between(site: Site) -> None:
-    """The outlet was reserved from afar; another account pays for has charged there since."""
+async def test_reservation_cannot_start_once_another_account_pays_for_the_plugged_in_car(
+    site: Site,
+) -> None:
     memory, terms = site.ask(EVE, "2", in_s=600)
     assert isinstance(terms, Terms)
     assert site.backend.reserve_or_refuse(terms) is None
@@ -249,7 +251,7 @@ async def test_nobody_pays_for_a_car_that_came_in_between(site: Site) -> None:
         await site.backend.arrived(memory)
 
 
-async def test_after_the_cable_was_pulled_nothing_is_sold_until_it_is_in_again(
+async def test_after_unplugging_the_same_buyer_gets_no_offer_until_a_cable_is_in_again(
     single: Site,
 ) -> None:
     """An agent that goes on asking would pay for the next car; after a while it may come again."""
@@ -289,7 +291,7 @@ async def test_a_driver_who_plugs_in_late_still_charges(site: Site, outlet: str)
     assert site.place(ANNA) == outlet
 
 
-async def test_a_late_driver_who_has_charged_may_come_again(site: Site) -> None:
+async def test_driver_who_plugged_in_late_and_charged_gets_normal_offers_again(site: Site) -> None:
     """Its car is soon back, and finds free outlets like any other."""
     await site.miss(ANNA)
     await site.plug("2")
@@ -298,7 +300,7 @@ async def test_a_late_driver_who_has_charged_may_come_again(site: Site) -> None:
     assert site.place(ANNA) == "1"
 
 
-async def test_a_late_driver_pays_for_no_other_car(site: Site) -> None:
+async def test_driver_who_plugs_in_late_is_never_offered_another_cars_outlet(site: Site) -> None:
     """Neither for one that was there before, nor for one of two that have come since."""
     await site.plug("2")
     await site.miss(ANNA)
@@ -329,7 +331,7 @@ async def test_a_buyer_whose_car_has_left_pays_for_no_other_car(site: Site) -> N
     assert site.place(ANNA) == NOT_PLUGGED_IN
 
 
-async def test_an_outlet_can_be_kept_for_accounts() -> None:
+async def test_outlet_can_be_restricted_to_specific_accounts() -> None:
     """Their agents need not name it, and nobody else buys there."""
     site = Site("1", "2", journal=MemoryJournal(), outlet_2=ANNA)
     async for _ in watched(site):
@@ -341,7 +343,7 @@ async def test_an_outlet_can_be_kept_for_accounts() -> None:
         assert (site.place(ANNA), site.place(BEN)) == ("2", "1")
 
 
-async def test_an_offer_says_how_long_the_cable_has_been_in(site: Site) -> None:
+async def test_offer_states_how_long_the_cable_has_been_plugged_in(site: Site) -> None:
     """A driver can then tell whether it is their car."""
     _, terms = site.ask(ANNA, "2")
     assert isinstance(terms, Terms)

@@ -46,7 +46,9 @@ async def debt_after(bench: Bench, time_s: int) -> int:
 
 
 @pytest.mark.parametrize(("other", "time_s"), [("ben", 0), ("ben", 1), ("kiosk", 1)])
-async def test_a_tiny_sale_does_not_end_the_idle_fee(other: str, time_s: int) -> None:
+async def test_tiny_purchase_by_another_account_does_not_end_the_idle_fee(
+    other: str, time_s: int
+) -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "anna", time_s=10)
         await buy(bench, other, time_s=time_s)
@@ -55,7 +57,7 @@ async def test_a_tiny_sale_does_not_end_the_idle_fee(other: str, time_s: int) ->
         assert bench.debtors == {ANNA}
 
 
-async def test_sales_of_many_accounts_do_not_end_the_idle_fee() -> None:
+async def test_empty_purchases_by_many_accounts_do_not_end_the_idle_fee() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "anna", time_s=2)
         for number in range(2 * ACCOUNTS_MAX):
@@ -66,7 +68,7 @@ async def test_sales_of_many_accounts_do_not_end_the_idle_fee() -> None:
 
 
 @pytest.mark.parametrize("other", ["anna", "ben", "kiosk"])
-async def test_sales_for_a_full_car_do_not_pause_the_idle_fee(other: str) -> None:
+async def test_new_purchases_for_a_full_car_do_not_pause_the_idle_fee(other: str) -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "anna", time_s=1)
         bench.device.is_full = True
@@ -76,14 +78,14 @@ async def test_sales_for_a_full_car_do_not_pause_the_idle_fee(other: str) -> Non
         assert bench.debtors == {ANNA}
 
 
-async def test_a_mistaken_neighbour_owes_nothing_for_a_visitors_car() -> None:
+async def test_account_that_briefly_paid_by_mistake_owes_no_idle_fee_for_a_kiosk_car() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "kiosk", time_s=10)
         await buy(bench, "anna", time_s=1)
         assert await debt_after(bench, UNPLUG_S) == 0
 
 
-async def test_the_main_payer_owes_nothing_for_a_car_that_came_unseen() -> None:
+async def test_main_payer_owes_no_idle_fee_for_a_car_swapped_in_during_downtime() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "anna", time_s=10)
         bench.device.plug_in()
@@ -94,7 +96,7 @@ async def test_the_main_payer_owes_nothing_for_a_car_that_came_unseen() -> None:
         assert ANNA not in bench.debtors
 
 
-async def test_no_other_account_takes_over_the_energy_of_an_outage() -> None:
+async def test_outage_energy_is_never_billed_to_another_account() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         sale = await bench.start()
@@ -113,15 +115,15 @@ async def test_no_other_account_takes_over_the_energy_of_an_outage() -> None:
         assert (bench.debt, bench.debtors) == (pytest.approx(1_000, abs=10), {ANNA})
 
 
-async def test_a_sale_in_between_does_not_make_it_another_car() -> None:
+async def test_car_is_still_recognised_after_another_account_paid_for_it_in_between() -> None:
     async with Bench() as bench:
         first = await buy(bench, "anna", time_s=2)
         await buy(bench, "ben", time_s=1)
         assert bench.backend.seen_car(bench.ask("anna").terms).served_in == first.dialogue
 
 
-async def test_the_driver_starts_without_a_reservation() -> None:
-    """Strangers can use up an outlet's free minutes, after which nothing is reserved."""
+async def test_agreed_buyer_can_start_although_its_outlet_is_not_reserved() -> None:
+    """Others can use up an outlet's free minutes, after which nothing is reserved."""
     async with Bench() as bench:
         await buy(bench, "stranger", time_s=1)
         agreed = bench.ask("anna")
@@ -129,7 +131,7 @@ async def test_the_driver_starts_without_a_reservation() -> None:
         await bench.backend.arrived(agreed)
 
 
-async def test_stalls_add_up_across_sales() -> None:
+async def test_stalled_time_accumulates_across_sales() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         for expected_s in (30, 60):
             sale = await buy(bench, "anna", time_s=1)
@@ -151,7 +153,9 @@ async def stall(bench: Bench, trick: str) -> DialogueState:
 
 
 @pytest.mark.parametrize("trick", ["no voucher", "one watt", "below 6 A"])
-async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str) -> None:
+async def test_another_buyer_can_take_over_an_outlet_from_a_sale_that_delivers_no_power(
+    trick: str,
+) -> None:
     async with Bench() as bench:
         stalled = await stall(bench, trick)
         await bench.wait(PAUSED_MAX_S - 10, stalled)
@@ -171,7 +175,7 @@ async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str)
         assert billed_wh(sale) >= 50
 
 
-async def test_an_order_below_6_a_takes_no_outlet_out_of_service() -> None:
+async def test_order_below_the_6_a_minimum_does_not_take_the_outlet_out_of_service() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         bench.device.is_full = True  # No car charges with so little.
@@ -184,7 +188,7 @@ async def test_an_order_below_6_a_takes_no_outlet_out_of_service() -> None:
         assert isinstance(bench.ask("anna"), DialogueState)
 
 
-async def test_a_sale_that_resumes_before_a_takeover_keeps_its_outlet() -> None:
+async def test_stalled_sale_that_resumes_before_another_buyer_starts_keeps_its_outlet() -> None:
     async with Bench() as bench:
         stalled = await stall(bench, "no voucher")
         await bench.wait(PAUSED_MAX_S + 110, stalled)
@@ -200,7 +204,7 @@ async def fail_to_start(bench: Bench, agreed: DialogueState, *, running: Dialogu
         await starting
 
 
-async def test_a_car_that_waits_for_the_sun_is_not_pushed_out() -> None:
+async def test_car_waiting_for_solar_power_keeps_its_outlet() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         bench.device.is_full = True  # This device ignores its limit of 0.
@@ -211,7 +215,7 @@ async def test_a_car_that_waits_for_the_sun_is_not_pushed_out() -> None:
         assert bench.ask("stranger") == "outlet '1' is occupied"
 
 
-async def test_the_pauses_of_one_cable_add_up_across_sales() -> None:
+async def test_paused_time_of_one_plug_in_accumulates_across_sales() -> None:
     async with Bench() as bench:
         first = await stall(bench, "no voucher")
         await bench.wait(PAUSED_MAX_S // 2, first)
@@ -222,7 +226,7 @@ async def test_the_pauses_of_one_cable_add_up_across_sales() -> None:
         assert isinstance(bench.ask("anna"), DialogueState)
 
 
-async def test_each_refusal_of_a_taken_outlet_has_its_code() -> None:
+async def test_every_refusal_of_an_occupied_outlet_carries_the_place_taken_code() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         early = bench.ask("anna")
@@ -236,7 +240,7 @@ async def test_each_refusal_of_a_taken_outlet_has_its_code() -> None:
         assert ending_to_send(each) == ending_in(each) == Ending.PLACE_TAKEN
 
 
-async def test_a_saved_bill_without_a_buyer_is_the_payers() -> None:
+async def test_old_saved_bill_without_a_buyer_field_is_attributed_to_its_payer() -> None:
     """Earlier versions have saved the car like this."""
     async with Bench() as bench:
         await buy(bench, "anna", time_s=1)
@@ -250,7 +254,9 @@ async def test_a_saved_bill_without_a_buyer_is_the_payers() -> None:
 
 
 @pytest.mark.parametrize("is_other_car", [False, True])
-async def test_a_car_that_came_unseen_has_a_new_cable(*, is_other_car: bool) -> None:
+async def test_car_swapped_in_during_downtime_counts_as_newly_plugged_in(
+    *, is_other_car: bool
+) -> None:
     """Otherwise a visitor who waits for the end of a claim would pay for the next car."""
     async with Bench() as bench:
         await buy(bench, "stranger", time_s=10)

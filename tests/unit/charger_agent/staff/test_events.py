@@ -36,7 +36,7 @@ async def report_of(log, tmp_path, happened, *, since, until, is_running=False):
     return site_report(tmp_path / "journal.db", **period, is_running=is_running)
 
 
-async def test_a_restless_outlet_displaces_neither_commands_nor_other_outlets(log, monkeypatch):
+async def test_flapping_outlet_does_not_evict_commands_or_other_outlets_events(log, monkeypatch):
     monkeypatch.setitem(events.EVENTS_KEPT, SiteEventKind.STATE, 10)
     log.add(event(0, "command", "close"))
     log.add(event(0, "state", "free", outlet="2"))
@@ -48,7 +48,7 @@ async def test_a_restless_outlet_displaces_neither_commands_nor_other_outlets(lo
     assert [each.code for each in kept] == ["close", "free", *["faulted"] * 10]
 
 
-async def test_energy_without_a_sale_stays_on_the_list_of_a_busy_site(log):
+async def test_unsold_energy_event_stays_listed_despite_many_newer_events(log):
     log.add(event(0, "unsold", "77", energy_wh=18_400))
     for minute in range(20):
         log.add(event(minute + 1, "state", "free"))
@@ -58,7 +58,7 @@ async def test_energy_without_a_sale_stays_on_the_list_of_a_busy_site(log):
     assert event_words(first) == ("unsold", "18.40 kWh without a sale, transaction 77")
 
 
-async def test_an_attempt_that_is_reported_again_is_stored_once(log):
+async def test_charge_attempt_reported_twice_is_stored_once(log):
     for _ in range(2):
         log.add(event(0, "attempt", STARTED), once="a")
         await log.flush()
@@ -67,7 +67,7 @@ async def test_an_attempt_that_is_reported_again_is_stored_once(log):
 
 
 @pytest.mark.parametrize(("is_running", "up_minutes"), [(False, 40), (True, 60)])
-async def test_faults_and_a_stopped_site_are_downtime(log, tmp_path, is_running, up_minutes):
+async def test_faults_and_a_stopped_site_count_as_downtime(log, tmp_path, is_running, up_minutes):
     happened = [
         event(0, "run", outlet="", until_us=150 * MINUTE_US),
         event(1, "state", "free"),
@@ -82,7 +82,7 @@ async def test_faults_and_a_stopped_site_are_downtime(log, tmp_path, is_running,
     assert (report.total.known_s, report.total.up_s) == (100 * 60, up_minutes * 60)
 
 
-async def test_a_start_soon_after_a_failure_is_no_first_try(log, tmp_path):
+async def test_start_soon_after_a_failure_does_not_count_as_a_first_attempt_success(log, tmp_path):
     happened = [
         event(0, "attempt", STARTED),
         event(1, "attempt", "no_cable", text="no cable was plugged in"),

@@ -59,7 +59,7 @@ def bench(monkeypatch):
     return found
 
 
-async def test_a_short_fault_is_not_posted(bench):
+async def test_short_fault_triggers_no_notification(bench):
     bench.fail("1", "too hot")
     await bench.wait(105)
     bench.faults.clear()
@@ -68,7 +68,7 @@ async def test_a_short_fault_is_not_posted(bench):
     assert not bench.posts
 
 
-async def test_a_lasting_fault_and_its_end_are_posted_once(bench):
+async def test_lasting_fault_and_its_end_are_each_notified_once(bench):
     for name in "12":
         bench.fail(name, "=1+1 [bold]\x1b\nis offline")
     await bench.wait(600)
@@ -81,7 +81,7 @@ async def test_a_lasting_fault_and_its_end_are_posted_once(bench):
     assert bench.headers["Authorization"] == "Basic am9lOnBAc3M="
 
 
-async def test_a_fault_that_is_back_at_once_has_not_ended(bench):
+async def test_fault_that_returns_immediately_is_not_notified_as_ended(bench):
     bench.fail("kiosk", "it is down")
     await bench.wait(120)
     bench.faults.clear()
@@ -92,7 +92,7 @@ async def test_a_fault_that_is_back_at_once_has_not_ended(bench):
     assert bench.posts == ["kiosk: it is down"]
 
 
-async def test_a_receiver_that_fails_gets_its_posts_later(bench):
+async def test_failed_webhook_notifications_are_delivered_later(bench):
     bench.is_failing = True
     bench.fail("kiosk", "it is down")
     with capture_logs() as lines:
@@ -108,7 +108,7 @@ async def test_a_receiver_that_fails_gets_its_posts_later(bench):
     assert not bench.notifier.faults
 
 
-async def test_an_unsent_alert_and_an_unsent_end_survive_restarts(bench):
+async def test_unsent_alert_and_recovery_notifications_survive_restarts(bench):
     bench.fail("kiosk", "it is down")
     for notifications in (["kiosk: it is down"], ["kiosk: it is down", "Ended: kiosk: it is down"]):
         bench.is_failing = True
@@ -131,7 +131,7 @@ async def test_a_restart_neither_ends_nor_repeats_an_alert(bench):
     assert bench.posts == ["members: row 3 has no badge"]
 
 
-async def test_a_hidden_alert_is_neither_ended_nor_repeated(bench):
+async def test_temporarily_masked_alert_is_neither_ended_nor_repeated(bench):
     bench.fail("1", "too hot")
     await bench.wait(300)
     bench.faults.clear()
@@ -142,7 +142,7 @@ async def test_a_hidden_alert_is_neither_ended_nor_repeated(bench):
     assert bench.posts == ["outlet 1: too hot"]
 
 
-async def test_a_post_that_is_too_long_counts_the_rest(bench):
+async def test_overlong_notification_is_truncated_with_a_count_of_omitted_alerts(bench):
     for number in range(1_000):
         bench.fail(f"gate-{number}", f"fault {number}")
     await bench.wait(300)
@@ -161,7 +161,7 @@ async def test_a_post_that_is_too_long_counts_the_rest(bench):
         (ConnectionRefusedError(), [30, 60, *[120] * 6]),
     ],
 )
-async def test_pauses_grow_after_failed_posts_until_one_succeeds(bench, failure, pauses_s):
+async def test_webhook_retries_back_off_until_one_succeeds(bench, failure, pauses_s):
     bench.failure = failure
     for name in "12":
         bench.is_failing, bench.attempts_s = True, []

@@ -60,8 +60,7 @@ def judging(request: pytest.FixtureRequest) -> Judging:
     return NumpyJudging() if request.param == "numpy" else compiled_kernels()
 
 
-def test_parents_in_the_batch_are_not_asked_for(judging: Judging) -> None:
-    """A chain of transfers that depend on each other costs the archive nothing."""
+def test_parents_within_the_batch_need_no_archive_lookup(judging: Judging) -> None:
     archive = Archive()
     ledger = Ledger(ORIGIN, archive=archive, judging=judging)
     # The first one names the genesis twice; all others name two different parents.
@@ -70,8 +69,8 @@ def test_parents_in_the_batch_are_not_asked_for(judging: Judging) -> None:
     assert archive.asked == []
 
 
-def test_a_parent_that_is_refused_in_the_batch_is_asked_for_once(judging: Judging) -> None:
-    """What stands in the batch and is not accepted there may have been accepted long before."""
+def test_parent_refused_within_the_batch_is_looked_up_in_the_archive_once(judging: Judging) -> None:
+    """It may have been accepted long before."""
     archive = Archive()
     ledger = Ledger(ORIGIN, archive=archive, judging=judging)
     first = pay(ANN, BEN, 0, (ORIGIN_ID, ORIGIN_ID))
@@ -83,8 +82,8 @@ def test_a_parent_that_is_refused_in_the_batch_is_asked_for_once(judging: Judgin
     assert archive.asked.count(refused_id) == 1
 
 
-def test_the_archive_is_asked_three_times_at_most(judging: Judging) -> None:
-    """However many parents are unknown, and wherever they stand, questions are asked together."""
+def test_archive_is_queried_at_most_three_times_per_batch(judging: Judging) -> None:
+    """Lookups are batched, however many parents are unknown."""
     archive = Archive()
     ledger = Ledger(ORIGIN, archive=archive, judging=judging)
     refused = [pay(ANN, BEN, 7 + number, (ORIGIN_ID, ORIGIN_ID)) for number in range(20)]

@@ -29,7 +29,7 @@ BY_PAYEE = OfferConditions(pair=PAYEE, target=PAYER.public_key)
 BY_STRANGER = OfferConditions(pair=STRANGER)
 
 
-def test_income_can_be_spent_at_once(subject: Subject) -> None:
+def test_income_can_be_spent_later_in_the_same_batch(subject: Subject) -> None:
     """The payee spends what an earlier record of the batch brought, and not one unit more."""
     income = replace(PAY, amount=500).transfer()
     spend = replace(BY_PAYEE, amount=510).transfer()
@@ -43,8 +43,8 @@ def test_income_can_be_spent_at_once(subject: Subject) -> None:
     assert subject.view.balance(PAYEE.public_key) == 0
 
 
-def test_new_account_spends_in_the_batch_that_opens_it(subject: Subject) -> None:
-    """An account exists from the record on that opens it, and not before."""
+def test_new_account_can_spend_in_the_batch_that_opens_it(subject: Subject) -> None:
+    """An account exists only from the transaction that opens it."""
     opening = replace(PAY, target=STRANGER.public_key, amount=9).transfer()
     spend = replace(BY_STRANGER, amount=4).transfer()
     assert subject.apply([spend, opening, spend], NOW_US) == [Verdict.UNKNOWN_ISSUER, A, A]
@@ -52,8 +52,7 @@ def test_new_account_spends_in_the_batch_that_opens_it(subject: Subject) -> None
     assert subject.view.next_sequence(STRANGER.public_key) == 1
 
 
-def test_account_is_opened_by_a_contended_record(subject: Subject) -> None:
-    """It does not matter whether the opening itself had to wait for others."""
+def test_account_can_be_opened_with_money_received_in_the_same_batch(subject: Subject) -> None:
     income = replace(PAY, amount=300).transfer()
     opening = replace(BY_PAYEE, target=STRANGER.public_key, amount=310).transfer()
     back = replace(BY_STRANGER, target=PAYER.public_key, amount=310).transfer()
@@ -61,8 +60,7 @@ def test_account_is_opened_by_a_contended_record(subject: Subject) -> None:
     assert subject.view.balance(STRANGER.public_key) == 0
 
 
-def test_refused_opening_opens_nothing(subject: Subject) -> None:
-    """A transfer that is not covered leaves its target without an account."""
+def test_refused_transfer_does_not_open_the_target_account(subject: Subject) -> None:
     opening = replace(PAY, target=STRANGER.public_key, amount=BALANCE + 1).transfer()
     assert subject.apply([opening, BY_STRANGER.data()], NOW_US) == [
         Verdict.INSUFFICIENT_FUNDS,
@@ -71,49 +69,44 @@ def test_refused_opening_opens_nothing(subject: Subject) -> None:
     assert not subject.view.has_account(STRANGER.public_key)
 
 
-def test_double_spend_happens_once(subject: Subject) -> None:
-    """Of two records with one number the first wins, and what follows goes on from it."""
+def test_only_the_first_of_two_transfers_with_one_sequence_number_is_accepted(
+    subject: Subject,
+) -> None:
     first, second = replace(PAY, amount=1).transfer(), replace(PAY, amount=2).transfer()
     third = replace(PAY, sequence=NEXT + 1).transfer()
     assert subject.apply([first, second, third], NOW_US) == [A, USED, A]
     assert subject.view.balance(PAYER.public_key) == BALANCE - 2
 
 
-def test_gap_is_filled_too_late(subject: Subject) -> None:
-    """A record before its turn is refused even when the missing one comes in the same batch."""
+def test_sequence_gap_is_refused_even_if_filled_later_in_the_batch(subject: Subject) -> None:
     early = replace(PAY, sequence=NEXT + 1).transfer()
     assert subject.apply([early, PAY.data(), early], NOW_US) == [GAP, A, A]
 
 
-def test_refused_record_uses_no_number(subject: Subject) -> None:
-    """After an overdraft the same number is still the next one."""
+def test_refused_transaction_does_not_consume_its_sequence_number(subject: Subject) -> None:
     overdraft = replace(PAY, amount=BALANCE + 1).transfer()
     assert subject.apply([overdraft, PAY.transfer()], NOW_US) == [Verdict.INSUFFICIENT_FUNDS, A]
 
 
-def test_overdraft_by_the_sum(subject: Subject) -> None:
-    """Each fits alone; together they are too much, and the later one is refused."""
+def test_second_of_two_payments_that_together_overdraw_is_refused(subject: Subject) -> None:
     half = replace(PAY, amount=BALANCE // 2 + 1)
     batch = [half.transfer(), replace(half, sequence=NEXT + 1).hold()]
     assert subject.apply(batch, NOW_US) == [A, Verdict.INSUFFICIENT_FUNDS]
 
 
-def test_parent_in_the_same_batch(subject: Subject) -> None:
-    """An accepted record may be named by what comes after it, and only by that."""
+def test_transaction_can_name_a_parent_accepted_earlier_in_the_batch(subject: Subject) -> None:
     first = PAY.transfer()
     child = replace(BY_PAYEE, parents=(id_of(first), GENESIS_ID)).transfer()
     assert subject.apply([child, first, child], NOW_US) == [Verdict.UNKNOWN_PARENT, A, A]
 
 
-def test_parent_must_come_before(subject: Subject) -> None:
-    """Naming what comes later in the batch is naming something unknown."""
+def test_parent_that_comes_later_in_the_batch_is_unknown(subject: Subject) -> None:
     parent = PAY.data()
     child = replace(BY_PAYEE, parents=(GENESIS_ID, id_of(parent))).data()
     assert subject.apply([child, parent], NOW_US) == [Verdict.UNKNOWN_PARENT, A]
 
 
-def test_refused_record_is_no_parent(subject: Subject) -> None:
-    """What was refused in the batch is unknown, and so are its children's children."""
+def test_descendants_of_a_refused_transaction_are_refused(subject: Subject) -> None:
     refused = replace(PAY, amount=BALANCE + 1).transfer()
     child = replace(BY_PAYEE, parents=(id_of(refused), GENESIS_ID)).transfer()
     grandchild = replace(PAY, parents=(GENESIS_ID, id_of(child))).data()
@@ -124,8 +117,8 @@ def test_refused_record_is_no_parent(subject: Subject) -> None:
     ]
 
 
-def test_long_chain_after_a_refusal(subject: Subject) -> None:
-    """Far more links than the fast path follows: each record names the one before it."""
+def test_long_chain_descending_from_an_unaccepted_transaction_is_refused(subject: Subject) -> None:
+    """The chain is far longer than the fast path follows."""
     parent, batch = id_of(replace(PAY, amount=BALANCE + 1).transfer()), []
     for number in range(40):
         charge_request = replace(PAY if number % 2 else BY_PAYEE, sequence=number // 2)
@@ -134,8 +127,7 @@ def test_long_chain_after_a_refusal(subject: Subject) -> None:
     assert subject.apply(batch, NOW_US) == [Verdict.UNKNOWN_PARENT] * 40
 
 
-def test_long_chain_of_accepted_records(subject: Subject) -> None:
-    """A batch that is one thread of parents is accepted whole."""
+def test_long_parent_chain_in_one_batch_is_accepted(subject: Subject) -> None:
     parent, batch = GENESIS_ID, []
     for number in range(40):
         charge_request = replace(PAY, sequence=NEXT + number, parents=(parent, IDS["open"]))
@@ -144,8 +136,7 @@ def test_long_chain_of_accepted_records(subject: Subject) -> None:
     assert subject.apply(batch, NOW_US) == [A] * 40
 
 
-def test_hold_is_opened_and_closed_in_one_batch(subject: Subject) -> None:
-    """A hold can be settled from the record on that opens it, once."""
+def test_hold_can_be_opened_and_settled_once_in_one_batch(subject: Subject) -> None:
     opening = replace(PAY, amount=60).hold()
     voucher = replace(PAY, target=id_of(opening), amount=25, sequence=1)
     larger = replace(voucher, amount=30, sequence=2)
@@ -156,8 +147,7 @@ def test_hold_is_opened_and_closed_in_one_batch(subject: Subject) -> None:
     assert subject.view.balance(PAYEE.public_key) == 10 + 30
 
 
-def test_hold_ends_at_one_instant(subject: Subject) -> None:
-    """Until its end a hold can be settled and released, from then on it can be reclaimed."""
+def test_hold_switches_from_settleable_to_reclaimable_exactly_at_expiry(subject: Subject) -> None:
     hold = subject.view.hold(IDS["ended"])
     assert hold is not None
     reclaim = OfferConditions(target=IDS["ended"]).reclaim()
@@ -175,8 +165,7 @@ def test_hold_ends_at_one_instant(subject: Subject) -> None:
     ]
 
 
-def test_first_of_two_closings_counts(subject: Subject) -> None:
-    """Whoever comes first in the order closes the hold."""
+def test_first_of_two_transactions_closing_a_hold_wins(subject: Subject) -> None:
     settle = OfferConditions(target=IDS["open"], amount=70).settle()
     release = OfferConditions(pair=PAYEE, target=IDS["open"]).release()
     wrong = OfferConditions(target=IDS["open"]).release()
@@ -189,7 +178,7 @@ def test_first_of_two_closings_counts(subject: Subject) -> None:
     assert subject.view.balance(PAYER.public_key) == BALANCE + 100
 
 
-def test_settled_money_is_spent_at_once(subject: Subject) -> None:
+def test_money_from_a_settled_hold_can_be_spent_in_the_same_batch(subject: Subject) -> None:
     """Both sides can spend what a closing brings them."""
     settle = OfferConditions(target=IDS["open"], amount=40).settle()
     by_payee = replace(BY_PAYEE, amount=50).transfer()
@@ -204,16 +193,17 @@ def test_settled_money_is_spent_at_once(subject: Subject) -> None:
 
 
 @pytest.mark.heavy
-def test_contended_settlement_pays_who_waits(subject: Subject) -> None:
-    """Money from a hold that two records want to close can be spent in the same batch, too."""
+def test_money_from_a_hold_with_two_competing_settlements_is_spendable_in_the_batch(
+    subject: Subject,
+) -> None:
     settle = OfferConditions(target=IDS["open"], amount=40).settle()
     late = OfferConditions(target=IDS["open"], amount=50).settle()
     spend = replace(BY_PAYEE, amount=50).transfer()
     assert subject.apply([settle, late, spend], NOW_US) == [A, Verdict.HOLD_CLOSED, A]
 
 
-def test_closed_holds_are_forgotten_on_the_way(subject: Subject) -> None:
-    """With room for one, each closing makes the ledger forget the one before, at that place."""
+def test_closed_hold_is_evicted_mid_batch_by_the_next_closing(subject: Subject) -> None:
+    """The ledger has room for one closed hold."""
     again = OfferConditions(target=IDS["closed"]).reclaim()
     closing = OfferConditions(target=IDS["ended"]).reclaim()
     assert subject.apply([again, closing, again], NOW_US) == [
@@ -223,8 +213,7 @@ def test_closed_holds_are_forgotten_on_the_way(subject: Subject) -> None:
     ]
 
 
-def test_repetition_within_a_batch(subject: Subject) -> None:
-    """The same bytes twice are accepted once; a record refused before gets another chance."""
+def test_duplicate_transaction_within_a_batch_is_applied_once(subject: Subject) -> None:
     payment, release = PAY.transfer(), OfferConditions(pair=PAYEE, target=IDS["open"]).release()
     batch = [payment, payment, release, release, payment]
     assert subject.apply(batch, NOW_US) == [
@@ -237,14 +226,13 @@ def test_repetition_within_a_batch(subject: Subject) -> None:
     assert subject.view.balance(PAYER.public_key) == BALANCE - 1 + 100
 
 
-def test_bad_signatures_do_not_hold_others_up(subject: Subject) -> None:
-    """A forged record of an account changes nothing for the account's own records."""
+def test_forged_transaction_does_not_block_the_accounts_real_one(subject: Subject) -> None:
     forged = replace(PAY, amount=5).transfer()
     forged["signature"][0] ^= 1
     assert subject.apply([forged, PAY.transfer()], NOW_US) == [Verdict.BAD_SIGNATURE, A]
 
 
-def test_vouchers_do_not_wait_for_sequences(subject: Subject) -> None:
+def test_hold_settlement_is_not_blocked_by_a_sequence_gap(subject: Subject) -> None:
     """Closing a hold uses no number, so a gap of its issuer does not stop it."""
     gap = replace(PAY, sequence=NEXT + 3).transfer()
     settle = OfferConditions(target=IDS["open"], amount=1, sequence=99).settle()
@@ -252,8 +240,7 @@ def test_vouchers_do_not_wait_for_sequences(subject: Subject) -> None:
     assert subject.view.next_sequence(PAYER.public_key) == NEXT + 1
 
 
-def test_new_account_gets_the_hold_that_is_settled(subject: Subject) -> None:
-    """A hold may be the first that an account hears of; it is paid in the same batch."""
+def test_new_account_can_receive_and_spend_a_hold_in_one_batch(subject: Subject) -> None:
     opening = replace(PAY, target=STRANGER.public_key, amount=60).hold()
     settle = replace(PAY, target=id_of(opening), amount=25).settle()
     spend = replace(BY_STRANGER, amount=25).transfer()
@@ -261,8 +248,7 @@ def test_new_account_gets_the_hold_that_is_settled(subject: Subject) -> None:
     assert subject.view.balance(STRANGER.public_key) == 0
 
 
-def test_contended_hold_is_settled_in_its_batch(subject: Subject) -> None:
-    """A hold that its payer could only just afford is open for the records behind it."""
+def test_hold_funded_by_income_in_the_batch_can_be_settled_in_that_batch(subject: Subject) -> None:
     income = replace(PAY, amount=300).transfer()
     opening = replace(BY_PAYEE, target=PAYER.public_key, amount=310).hold()
     settle = OfferConditions(pair=PAYEE, target=id_of(opening), amount=300).settle()
@@ -277,8 +263,7 @@ def test_contended_hold_is_settled_in_its_batch(subject: Subject) -> None:
     assert subject.view.balance(PAYEE.public_key) == 10 + BALANCE
 
 
-def test_doubt_spreads_from_account_to_account(subject: Subject) -> None:
-    """Each of many accounts waits for another one's record, the first of which is refused."""
+def test_refusal_propagates_through_a_parent_chain_across_many_accounts(subject: Subject) -> None:
     pairs = [KeyPair.from_seed(bytes([number]) * 32) for number in range(20, 40)]
     funding = [
         replace(PAY, sequence=NEXT + number, target=pair.public_key).transfer()
@@ -294,8 +279,7 @@ def test_doubt_spreads_from_account_to_account(subject: Subject) -> None:
     assert subject.apply(batch[1:2], NOW_US) == [Verdict.UNKNOWN_PARENT]
 
 
-def test_no_records(subject: Subject) -> None:
-    """Nothing at all changes nothing."""
+def test_empty_batch_changes_nothing(subject: Subject) -> None:
     size = subject.view.size
     assert subject.apply([], NOW_US) == []
     assert subject.view.size == size
@@ -314,8 +298,9 @@ class OneArchive:
         return np.array([1 if row.tobytes() == self.known else -1 for row in ids])
 
 
-def test_evicted_parent_is_unknown_without_an_archive(fresh: type[Subject]) -> None:
-    """What has left the window is no parent any more."""
+def test_parent_outside_the_recent_window_is_unknown_without_an_archive(
+    fresh: type[Subject],
+) -> None:
     subject = fresh(window=2)
     near = (GENESIS_ID, id_of(HISTORY["payment"]))
     assert subject.apply([HISTORY["payment"]], START_US) == [A]
@@ -330,7 +315,7 @@ def test_evicted_parent_is_unknown_without_an_archive(fresh: type[Subject]) -> N
     assert subject.apply([HISTORY["payment"]], START_US) == [repeated]
 
 
-def test_window_moves_within_a_batch(fresh: type[Subject]) -> None:
+def test_recent_id_window_advances_within_a_batch(fresh: type[Subject]) -> None:
     """Each accepted record pushes the oldest id out, for the records behind it."""
     subject = fresh(window=3)
     batch = []
@@ -345,8 +330,7 @@ def test_window_moves_within_a_batch(fresh: type[Subject]) -> None:
     assert subject.apply([replace(orphan, sequence=4).data()], START_US) == [Verdict.UNKNOWN_PARENT]
 
 
-def test_archive_knows_older_parents(fresh: type[Subject]) -> None:
-    """What has left the window is asked from the archive, which decides."""
+def test_parent_outside_the_recent_window_is_looked_up_in_the_archive(fresh: type[Subject]) -> None:
     archive = OneArchive(GENESIS_ID)
     subject = fresh(window=1, archive=archive)
     first, second = OfferConditions().data(), OfferConditions(sequence=1).data()
@@ -358,8 +342,9 @@ def test_archive_knows_older_parents(fresh: type[Subject]) -> None:
     assert archive.asked
 
 
-def test_archive_knows_repetitions(fresh: type[Subject]) -> None:
-    """A record that has left the window hears from the archive that it was accepted."""
+def test_duplicate_outside_the_recent_window_is_detected_through_the_archive(
+    fresh: type[Subject],
+) -> None:
     first = OfferConditions(valid_for=5).data()
     archive = OneArchive(id_of(first))
     subject = fresh(window=1, archive=archive)
@@ -373,8 +358,7 @@ def test_archive_knows_repetitions(fresh: type[Subject]) -> None:
     assert subject.view.position(bytes(32)) is None
 
 
-def test_repeated_record_in_the_archive_is_still_a_parent(fresh: type[Subject]) -> None:
-    """A batch may repeat an archived record and name it as a parent behind that."""
+def test_resubmitted_archived_transaction_is_still_a_valid_parent(fresh: type[Subject]) -> None:
     first, second = OfferConditions().data(), OfferConditions(sequence=1).data()
     archive = OneArchive(id_of(first))
     subject = fresh(window=2, archive=archive)

@@ -25,8 +25,7 @@ from tests.support.ledger.compiled_kernels import needs_numba
 pytestmark = [pytest.mark.heavy, needs_numba]
 
 
-def test_the_folder_is_private(tmp_path: Path) -> None:
-    """It is made for the user alone, and found again."""
+def test_cache_folder_is_accessible_only_to_its_user(tmp_path: Path) -> None:
     folder = find_folder(tmp_path)
     assert folder.is_relative_to(tmp_path)
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
@@ -34,10 +33,10 @@ def test_the_folder_is_private(tmp_path: Path) -> None:
     assert not is_compiled(folder)
 
 
-def test_caches_are_looked_for_where_the_user_says(
+def test_cache_folder_follows_an_absolute_xdg_cache_home(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """XDG_CACHE_HOME names the place; a relative one counts as none, as its standard says."""
+    """A relative one is ignored, as its standard requires."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "here"))
     assert find_folder().is_relative_to(tmp_path / "here")
     monkeypatch.setenv("XDG_CACHE_HOME", "here")
@@ -46,15 +45,15 @@ def test_caches_are_looked_for_where_the_user_says(
 
 
 @pytest.mark.parametrize("mode", [0o770, 0o707, 0o777])
-def test_a_folder_open_to_others_is_not_used(tmp_path: Path, mode: int) -> None:
-    """Who can write a pickle there can run code here: so it is refused, and says what to do."""
+def test_cache_folder_writable_by_others_is_refused(tmp_path: Path, mode: int) -> None:
+    """Anyone who can write a pickle there can run code here."""
     find_folder(tmp_path).chmod(mode)
     with pytest.raises(EngineError, match=r"other users can write to .*XDG_CACHE_HOME"):
         find_folder(tmp_path)
 
 
-def test_a_place_that_others_can_give_away_is_not_used(tmp_path: Path) -> None:
-    """A folder above that is open to all is as bad: the private one could be replaced there."""
+def test_cache_folder_under_a_world_writable_parent_is_refused(tmp_path: Path) -> None:
+    """The private folder could be replaced there."""
     find_folder(tmp_path)
     (tmp_path / "tangleway").chmod(0o777)
     with pytest.raises(EngineError, match="for compiled code is not safe"):
@@ -63,8 +62,7 @@ def test_a_place_that_others_can_give_away_is_not_used(tmp_path: Path) -> None:
     assert find_folder(tmp_path).is_dir()
 
 
-def test_a_folder_behind_a_link_is_judged_where_it_is(tmp_path: Path) -> None:
-    """A link does not hide where compiled code really goes."""
+def test_symlinked_cache_folder_is_checked_at_its_target(tmp_path: Path) -> None:
     (tmp_path / "open").mkdir()
     (tmp_path / "open").chmod(0o777)
     (tmp_path / "link").symlink_to(tmp_path / "open")
@@ -72,14 +70,15 @@ def test_a_folder_behind_a_link_is_judged_where_it_is(tmp_path: Path) -> None:
         find_folder(tmp_path / "link")
 
 
-def test_a_place_that_can_not_be_made(tmp_path: Path) -> None:
-    """Where no folder can be, the sentence names it."""
+def test_cache_folder_that_cannot_be_created_raises_an_error(tmp_path: Path) -> None:
     (tmp_path / "tangleway").write_text("a file")
     with pytest.raises(EngineError, match="cannot be created for compiled code"):
         find_folder(tmp_path)
 
 
-def test_other_sources_have_another_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_compiler_options_or_cpu_use_another_cache_folder(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Numba does not see changes in files that a function calls, so the folder's name does."""
     first = find_folder(tmp_path)
     monkeypatch.setenv("NUMBA_BOUNDSCHECK", "1")
@@ -88,8 +87,9 @@ def test_other_sources_have_another_folder(tmp_path: Path, monkeypatch: pytest.M
     assert len({first, checked, find_folder(tmp_path)}) == 3
 
 
-def test_every_source_counts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """One byte in one file of the lanes makes another version."""
+def test_changed_source_file_changes_the_cache_digest(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     (tmp_path / "curve.py").write_text("a = 1")
     monkeypatch.setattr(resources, "files", lambda _package: tmp_path)
     before = compiled_code._dependency_digest()
@@ -98,8 +98,10 @@ def test_every_source_counts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     assert compiled_code._dependency_digest() != before
 
 
-def test_the_place_of_the_sources_counts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The same sources elsewhere are compiled anew, so nothing there may be called compiled yet."""
+def test_same_sources_at_another_path_change_the_cache_digest(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Sources at another path are compiled again."""
     versions = set()
     for name in ("one", "other"):
         (tmp_path / name).mkdir()
@@ -109,8 +111,7 @@ def test_the_place_of_the_sources_counts(tmp_path: Path, monkeypatch: pytest.Mon
     assert len(versions) == 2
 
 
-def test_constants_in_compiled_code_count() -> None:
-    """Whatever module a kernel takes a number from is among the sources."""
+def test_cache_digest_covers_every_module_that_kernels_import_constants_from() -> None:
     taken = set()
     for package in ("ledger_core.engines.lanes", "ledger_core.engines.kernels"):
         for source in resources.files(package).iterdir():
@@ -128,7 +129,7 @@ def test_constants_in_compiled_code_count() -> None:
         )
 
 
-def test_what_is_long_unused_is_removed(tmp_path: Path) -> None:
+def test_long_unused_cache_folders_are_removed(tmp_path: Path) -> None:
     """Folders of other versions do not pile up."""
     folder = find_folder(tmp_path)
     old, young = folder.with_name("old"), folder.with_name("young")
@@ -140,7 +141,7 @@ def test_what_is_long_unused_is_removed(tmp_path: Path) -> None:
     assert sorted(folder.parent.iterdir()) == sorted([folder, young])
 
 
-def test_the_compiler_ends_with_who_wanted_it(tmp_path: Path) -> None:
+def test_compiler_process_exits_when_its_parents_pipe_closes(tmp_path: Path) -> None:
     """A node that is killed can not stop its compiler, but closes its end of a pipe."""
     command = [sys.executable, "-m", "ledger_core.engines.compiled_code", WATCH]
     environment = {**os.environ, "XDG_CACHE_HOME": str(tmp_path)}

@@ -48,8 +48,7 @@ def test_later_batches_do_not_change_a_snapshot(ledger: Ledger) -> None:
             assert make().encode() == expected
 
 
-def test_a_thread_copies_while_accounts_change() -> None:
-    """However changes and copying overlap, the copy has each account as it was."""
+def test_copy_made_in_a_thread_is_consistent_while_accounts_change() -> None:
     accounts, random = Accounts(), Random(1)
     count = 300_000
     accounts.open(np.random.default_rng(1).integers(0, 256, (count, 32), np.uint8))
@@ -66,8 +65,7 @@ def test_a_thread_copies_while_accounts_change() -> None:
             assert (copied["next_sequence"] == moment).all()
 
 
-def test_a_copy_that_nobody_makes_costs_nothing() -> None:
-    """Once it is dropped, no earlier states are kept for it."""
+def test_dropped_snapshot_keeps_no_earlier_account_states() -> None:
     accounts = Accounts()
     accounts.open(np.eye(3, 32, dtype=np.uint8))
     frozen = accounts.frozen()

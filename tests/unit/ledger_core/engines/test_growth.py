@@ -37,8 +37,8 @@ def resident(ledger: Ledger) -> int:
     return sum(array.nbytes for array in arrays)
 
 
-def test_memory_does_not_grow_with_age(judging: Judging) -> None:
-    """Sixty batches later the books take no more bytes than after twelve."""
+def test_memory_does_not_grow_with_the_number_of_transactions(judging: Judging) -> None:
+    """After sixty batches the ledger takes no more bytes than after twelve."""
     ledger = Ledger(ORIGIN, window=2_000, closed_holds=500, judging=judging)
     good = np.ones(1_000, np.bool_)
     sizes = []
@@ -49,7 +49,7 @@ def test_memory_does_not_grow_with_age(judging: Judging) -> None:
     assert max(sizes[12:]) <= max(sizes[:12])
 
 
-def test_an_account_takes_few_bytes() -> None:
+def test_memory_per_account_stays_within_its_limit() -> None:
     """Whether the columns have just doubled or are full."""
     accounts = Accounts()
     keys = np.random.default_rng(1).integers(0, 256, (40_000, 32), dtype=np.uint8)
@@ -61,8 +61,8 @@ def test_an_account_takes_few_bytes() -> None:
 
 
 @pytest.mark.slow
-def test_rate_and_memory_stay_flat(judging: Judging) -> None:
-    """From 100,000 to three million records, past three windows, at one rate."""
+def test_throughput_and_memory_stay_flat_up_to_three_million_transactions(judging: Judging) -> None:
+    """That is past three windows."""
     ledger = Ledger(ORIGIN, judging=judging)
     good, spent = np.ones(BATCH_MAX, np.bool_), []
     batches, before = traffic(BATCH_MAX), 0

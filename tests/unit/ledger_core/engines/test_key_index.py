@@ -14,8 +14,7 @@ def keys(numbers: range) -> Words:
 
 
 @pytest.mark.parametrize("count", [1, 2, 31, 32, 33, 1_000])
-def test_full_index_finds_exactly_what_is_in(count: int) -> None:
-    """Up to its capacity every key has its row, and others have none."""
+def test_full_index_finds_all_added_keys_and_no_others(count: int) -> None:
     stored = keys(range(count))
     index = KeyIndex(count)
     index.add(stored, np.arange(count))
@@ -24,8 +23,7 @@ def test_full_index_finds_exactly_what_is_in(count: int) -> None:
     assert index.find(keys(range(count, 2 * count)), stored).tolist() == [-1] * count
 
 
-def test_keys_are_added_bit_by_bit() -> None:
-    """Keys that come later find their place beside those that were there."""
+def test_keys_added_incrementally_are_all_found() -> None:
     stored = keys(range(500))
     index = KeyIndex(500)
     for start in range(0, 500, 7):
@@ -36,7 +34,7 @@ def test_keys_are_added_bit_by_bit() -> None:
     assert index.find(stored[shuffled], stored).tolist() == shuffled.tolist()
 
 
-def test_rows_need_not_be_in_order() -> None:
+def test_keys_can_be_added_with_rows_in_any_order() -> None:
     """A key's row is what it was added with, and is found there only while it stands there."""
     stored = keys(range(10))
     index = KeyIndex(10)
@@ -46,38 +44,33 @@ def test_rows_need_not_be_in_order() -> None:
     assert index.find(keys(range(7, 8)), stored).tolist() == [-1]
 
 
-def test_nothing_is_looked_up_or_added() -> None:
-    """No keys have no rows."""
+def test_adding_or_finding_zero_keys_does_nothing() -> None:
     index, none = KeyIndex(4), keys(range(0))
     index.add(none, np.arange(0))
     assert index.find(none, keys(range(4))).shape == (0,)
     assert index.count == 0
 
 
-def test_same_key_twice_is_found_twice() -> None:
-    """A batch may ask for a key as often as it likes."""
+def test_lookup_with_a_repeated_key_returns_its_row_each_time() -> None:
     stored = keys(range(3))
     index = KeyIndex(3)
     index.add(stored, np.arange(3))
     assert index.find(stored[[1, 1, 2, 1]], stored).tolist() == [1, 1, 2, 1]
 
 
-def test_overfilling_is_a_programmer_error() -> None:
-    """An index never takes more than it was made for, and stays as it was."""
+def test_adding_beyond_capacity_raises_and_leaves_the_index_unchanged() -> None:
     index = KeyIndex(2)
     with pytest.raises(AssertionError, match="full"):
         index.add(keys(range(3)), np.arange(3))
     assert index.count == 0
 
 
-def test_bytes_are_viewed_as_words() -> None:
-    """Columns of a structured array are strided and may stand anywhere."""
+def test_strided_byte_columns_convert_to_64_bit_words_unchanged() -> None:
     wide = np.arange(2 * 40, dtype=np.uint8).reshape(2, 40)
     assert words(wide[:, 3:35]).tobytes() == wide[:, 3:35].tobytes()
 
 
-def test_a_single_key_is_found_where_many_are() -> None:
-    """One key, without arrays, has the row that it has among others."""
+def test_single_key_lookup_matches_batch_lookup() -> None:
     stored = keys(range(1_000))
     index = KeyIndex(1_000)
     index.add(stored[:900], np.arange(900))

@@ -28,8 +28,7 @@ def keys(numbers: Iterable[int]) -> Bytes:
     return np.frombuffer(b"".join(map(key, numbers)), np.uint8).reshape(-1, 32)
 
 
-def test_accounts_keep_their_rows() -> None:
-    """Ten thousand accounts, opened bit by bit, keep balance, sequence and row."""
+def test_accounts_keep_row_balance_and_sequence_as_the_table_grows() -> None:
     accounts = Accounts()
     for start in range(0, 10_000, 777):
         stop = min(start + 777, 10_000)
@@ -49,7 +48,9 @@ def test_accounts_keep_their_rows() -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("together", [1, 7, 300])
-def test_accounts_are_moved_in_small_parts(together: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_account_index_is_rehashed_incrementally(
+    together: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """However many accounts there are, opening a few never moves more than a few hundred."""
     moved = [0]
     add = KeyIndex.add
@@ -75,30 +76,27 @@ def test_accounts_are_moved_in_small_parts(together: int, monkeypatch: pytest.Mo
     assert (accounts.find(keys(range(accounts.count))) == np.arange(accounts.count)).all()
 
 
-def test_nobody_is_opened() -> None:
-    """No keys open no accounts."""
+def test_opening_zero_accounts_does_nothing() -> None:
     accounts = Accounts()
     accounts.open(keys([]))
     assert accounts.count == 0
     assert accounts.balances_total == 0
 
 
-def test_new_accounts_are_empty() -> None:
-    """An account begins with nothing and with number 0."""
+def test_new_account_has_zero_balance_and_sequence_number() -> None:
     accounts = Accounts()
     accounts.open(keys([1]))
     assert (accounts.balances[0], accounts.next_sequences[0]) == (0, 0)
 
 
-def test_only_accounts_have_keys() -> None:
-    """A row that nobody has is a programmer error."""
+def test_key_of_an_unused_row_raises_an_assertion_error() -> None:
     with pytest.raises(AssertionError, match="only accounts"):
         Accounts().key(0)
 
 
 @pytest.mark.parametrize("count", [1 << 14, (1 << 14) + 1])
-def test_an_account_takes_little_memory(count: int) -> None:
-    """Full or just doubled, the columns and their index have at most 200 bytes for each account."""
+def test_account_takes_at_most_200_bytes(count: int) -> None:
+    """Whether the columns are full or have just doubled."""
     accounts = Accounts()
     accounts.open(keys(range(count)))
     columns = (accounts.balances, accounts.next_sequences, accounts.key_words, accounts.index.slots)
@@ -129,8 +127,7 @@ def is_open(book: HoldBook, number: int) -> bool:
     return row >= 0 and book.columns.closings[row] == OPEN and book.open_hold(row) == HOLD
 
 
-def test_closed_holds_are_forgotten_in_order() -> None:
-    """The book remembers the latest closings with their numbers, and no more."""
+def test_only_the_latest_closed_holds_are_remembered() -> None:
     book = HoldBook(remembered=2)
     book.add(holds(0, 1, 2, 3))
     assert book.total == 40
@@ -146,8 +143,7 @@ def test_closed_holds_are_forgotten_in_order() -> None:
 
 
 @pytest.mark.heavy
-def test_rows_do_not_grow_with_what_was_closed() -> None:
-    """However many holds come and go, room is kept for those that are open or remembered."""
+def test_hold_table_does_not_grow_with_the_number_of_closed_holds() -> None:
     book = HoldBook(remembered=100)
     book.add(holds(0))
     sizes = set()
@@ -162,8 +158,7 @@ def test_rows_do_not_grow_with_what_was_closed() -> None:
     assert book.total == HOLD.amount
 
 
-def test_a_hold_is_closed_once() -> None:
-    """Closing one that is closed or unknown is a programmer error, and changes nothing."""
+def test_closing_a_closed_or_unknown_hold_raises_and_changes_nothing() -> None:
     book = HoldBook(remembered=2)
     book.add(holds(1, 2))
     book.close(names(1))
@@ -184,8 +179,7 @@ def ids(start: int, stop: int) -> Bytes:
 @pytest.mark.heavy
 @pytest.mark.parametrize("window", [1, 2, 3, 7, 64])
 @pytest.mark.parametrize("step", [1, 2, 5, 100])
-def test_the_last_ids_are_known(window: int, step: int) -> None:
-    """After every append the window knows the last ids and none before, whatever comes at once."""
+def test_window_contains_exactly_the_most_recent_ids(window: int, step: int) -> None:
     recent = RecentIds(window)
     for size in range(step, 300, step):
         recent.append(ids(size - step, size))
@@ -197,16 +191,14 @@ def test_the_last_ids_are_known(window: int, step: int) -> None:
             assert recent.position(ids(place, place + 1).tobytes()) == known[place]
 
 
-def test_nothing_is_appended() -> None:
-    """A batch in which nothing was accepted changes nothing."""
+def test_appending_zero_ids_changes_nothing() -> None:
     recent = RecentIds(3)
     recent.append(ids(0, 0))
     assert recent.size == 0
     assert recent.positions(ids(0, 2)).tolist() == [-1, -1]
 
 
-def test_memory_is_bounded() -> None:
-    """However many ids go through, what is kept has the size of the window."""
+def test_recent_ids_use_no_more_memory_than_their_window() -> None:
     recent = RecentIds(100)
     for start in range(0, 10_000, 50):
         recent.append(ids(start, start + 50))
@@ -214,8 +206,7 @@ def test_memory_is_bounded() -> None:
     assert recent._young.capacity == recent._old.capacity == 100
 
 
-def test_the_latest_ids_are_known_in_their_order() -> None:
-    """As many as the window has, also over the end of its ring; beyond that nobody knows."""
+def test_latest_ids_are_returned_in_order_up_to_the_window_size() -> None:
     recent = RecentIds(10)
     assert recent.latest(1) is None
     recent.append(ids(0, 7))
@@ -228,8 +219,7 @@ def test_the_latest_ids_are_known_in_their_order() -> None:
     assert recent.latest(0) is None
 
 
-def test_ids_of_before_a_snapshot_are_not_made_up() -> None:
-    """Where a ledger goes on from a size, only what came since is known."""
+def test_ids_from_before_a_snapshot_are_reported_as_unknown() -> None:
     recent = RecentIds(10, size=5)
     assert recent.latest(1) is None
     recent.append(ids(5, 6))

@@ -34,13 +34,13 @@ yoVOoSjtBQtBs1/8G4e46yveRh6eO1WW7Oa51ZdaCuA=
 """
 
 
-def test_form_is_that_of_the_specification() -> None:
+def test_proof_encoding_matches_the_specification() -> None:
     """Header, extra data, index, a hash a line, an empty line, the checkpoint."""
     assert DATA.decode() == f"{HEAD}\n{NOTE_TEXT}"
     assert LogProof.parse(DATA) == PROOF
 
 
-def test_extra_data_and_path_may_be_missing() -> None:
+def test_proof_without_extra_data_or_path_round_trips() -> None:
     """The only leaf of a tree needs neither."""
     note = cosigned(log_note(1, LEAVES[0]))
     proof = LogProof(0, (), note)
@@ -48,20 +48,17 @@ def test_extra_data_and_path_may_be_missing() -> None:
     assert LogProof.parse(proof.encode()) == proof
 
 
-def test_a_good_proof_is_verified() -> None:
-    """The leaf is in the log, whatever the extra data says."""
+def test_valid_proof_verifies_regardless_of_its_extra_data() -> None:
     for proof in (PROOF, replace(PROOF, extra=b"another")):
         assert verify_log_proof(proof, LEAVES[INDEX], POLICY).checkpoint.size == 8
 
 
-def test_another_leaf_is_not_in_the_log() -> None:
-    """The proof of one leaf proves no other."""
+def test_proof_fails_for_a_different_leaf() -> None:
     with pytest.raises(InclusionError):
         verify_log_proof(PROOF, LEAVES[4], POLICY)
 
 
-def test_the_quorum_has_to_have_signed() -> None:
-    """The log alone proves nothing."""
+def test_proof_without_a_validator_quorum_is_refused() -> None:
     with pytest.raises(QuorumError):
         verify_log_proof(replace(PROOF, note=log_note(8, ROOTS[7])), LEAVES[INDEX], POLICY)
 
@@ -88,22 +85,19 @@ def test_the_quorum_has_to_have_signed() -> None:
         ("index 5\n", "index 5\r\n", "no line with its index"),
     ],
 )
-def test_other_forms_are_refused(old: str, new: str, reason: str) -> None:
-    """A line that is spelled differently is refused with the reason."""
+def test_malformed_proof_line_is_refused_with_its_reason(old: str, new: str, reason: str) -> None:
     assert old in HEAD
     with pytest.raises(ReceiptFormatError, match=reason):
         LogProof.parse(DATA.replace(old.encode(), new.encode(), 1))
 
 
 @pytest.mark.parametrize("data", [b"", b"\n", b"c2sp.org/tlog-proof@v1"])
-def test_hardly_anything_is_refused(data: bytes) -> None:
-    """What ends before the index is refused."""
+def test_empty_or_header_only_proof_is_refused(data: bytes) -> None:
     with pytest.raises(ReceiptFormatError):
         LogProof.parse(data)
 
 
-def test_the_checkpoint_has_to_be_there() -> None:
-    """A proof that ends behind its path is no proof."""
+def test_proof_without_a_complete_checkpoint_is_refused() -> None:
     with pytest.raises(ReceiptFormatError, match="ends before its checkpoint"):
         LogProof.parse(HEAD.encode())
     for data in (HEAD + "\n", HEAD + "\n" + "tangleway/berlin\n8\n"):
@@ -111,8 +105,7 @@ def test_the_checkpoint_has_to_be_there() -> None:
             LogProof.parse(data.encode())
 
 
-def test_limits_hold_in_both_directions() -> None:
-    """Too long proofs and paths are neither written nor read."""
+def test_size_limits_apply_to_both_encoding_and_parsing() -> None:
     with pytest.raises(ReceiptFormatError, match=f"more than {PROOF_SIZE_MAX}"):
         replace(PROOF, extra=bytes(PROOF_SIZE_MAX)).encode()
     with pytest.raises(ReceiptFormatError, match=f"more than {PROOF_SIZE_MAX}"):
@@ -134,19 +127,17 @@ def test_limits_hold_in_both_directions() -> None:
     ],
     ids=["negative", "too large", "too long", "A line of the proof is not a hash of"],
 )
-def test_impossible_proofs_are_not_written(proof: LogProof) -> None:
-    """An index or path that nobody could read is refused."""
+def test_proof_with_an_invalid_index_or_path_is_not_encoded(proof: LogProof) -> None:
     with pytest.raises(ReceiptFormatError, match="take both from an inclusion proof"):
         proof.encode()
 
 
-def test_unsigned_checkpoints_are_not_written() -> None:
-    """A proof carries a checkpoint that somebody has signed."""
+def test_proof_with_an_unsigned_checkpoint_is_not_encoded() -> None:
     with pytest.raises(NoteFormatError, match="has 0 signatures"):
         replace(PROOF, note=Note(NOTE.text)).encode()
 
 
-def test_sixty_signatures_fit() -> None:
+def test_proof_with_sixty_signatures_fits_the_size_limit() -> None:
     """As many signatures as a note may have fit into a proof, with a path and some extra data."""
     lines = (NoteSignature(f"v{number}.example", bytes(4), bytes(72)) for number in range(60))
     proof = LogProof(0, (bytes(32),) * 30, Note(NOTE.text).signed_by(*lines), bytes(1_500))

@@ -11,15 +11,13 @@ from tests.support.ledger.stored_tree import LEAVES, ROOTS, numbered, rows_of, t
 EMPTY_ROOT_PUBLISHED = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 
-def test_an_empty_tree_has_its_root() -> None:
-    """The root of nothing is the hash of nothing, as RFC 6962 says."""
+def test_empty_tree_has_the_rfc_6962_empty_root() -> None:
     tree = Frontier()
     assert tree.size == 0
     assert tree.root() == EMPTY_ROOT == bytes.fromhex(EMPTY_ROOT_PUBLISHED)
 
 
-def test_published_roots_come_out() -> None:
-    """Leaf by leaf, the tree has the roots that were published for it."""
+def test_roots_match_the_published_test_vectors() -> None:
     tree = Frontier()
     for leaf, root in zip(LEAVES, ROOTS, strict=True):
         tree.append(rows_of([leaf]))
@@ -27,8 +25,7 @@ def test_published_roots_come_out() -> None:
 
 
 @pytest.mark.parametrize("batches", [[8], [1, 7], [3, 0, 5], [5, 2, 1], [4, 4]])
-def test_batches_make_no_difference(batches: list[int]) -> None:
-    """However the leaves come, the root is the same."""
+def test_root_does_not_depend_on_how_leaves_are_batched(batches: list[int]) -> None:
     tree = Frontier()
     ends = [0, *np.cumsum(batches).tolist()]
     for start, end in pairwise(ends):
@@ -37,8 +34,7 @@ def test_batches_make_no_difference(batches: list[int]) -> None:
     assert tree.root() == ROOTS[-1]
 
 
-def test_new_subtrees_are_told() -> None:
-    """Whoever stores subtrees hears of each one once, level by level."""
+def test_append_returns_each_newly_completed_subtree_once() -> None:
     tree = Frontier()
     assert [len(rows) for rows in tree.append(rows_of(LEAVES[:3]))] == [3, 1]
     leaves, pairs, fours = tree.append(rows_of(LEAVES[3:5]))
@@ -54,8 +50,9 @@ def test_new_subtrees_are_told() -> None:
     [np.zeros((2, 31), np.uint8), np.zeros(32, np.uint8), np.zeros((1, 32), np.int64)],
     ids=["short", "flat", "wide"],
 )
-def test_other_arrays_are_refused(ids: np.ndarray[tuple[int, ...], np.dtype[np.uint8]]) -> None:
-    """What are no rows of 32 bytes is refused by name, and the tree stays as it was."""
+def test_array_of_wrong_shape_or_type_is_refused_and_the_tree_is_unchanged(
+    ids: np.ndarray[tuple[int, ...], np.dtype[np.uint8]],
+) -> None:
     tree = Frontier()
     tree.append(rows_of(LEAVES[:3]))
     with pytest.raises(BatchError, match=r"ids as uint8 of shape \(n, 32\)"):
@@ -63,8 +60,7 @@ def test_other_arrays_are_refused(ids: np.ndarray[tuple[int, ...], np.dtype[np.u
     assert (tree.size, tree.root()) == (3, ROOTS[2])
 
 
-def test_a_copy_grows_alone() -> None:
-    """What is tried on a copy does not change the tree."""
+def test_appending_to_a_copy_leaves_the_original_unchanged() -> None:
     tree = tree_of(LEAVES[:5]).frontier
     twin = tree.copy()
     twin.append(rows_of(LEAVES[5:]))
@@ -73,8 +69,7 @@ def test_a_copy_grows_alone() -> None:
 
 
 @pytest.mark.parametrize("size", range(9))
-def test_what_was_written_down_goes_on(size: int) -> None:
-    """A tree that was written and read again grows to the same root."""
+def test_decoded_frontier_grows_to_the_same_root(size: int) -> None:
     before = tree_of(LEAVES[:size]).frontier
     tree = Frontier.decode(before.encode())
     assert (tree.size, tree.root()) == (size, before.root())
@@ -82,8 +77,8 @@ def test_what_was_written_down_goes_on(size: int) -> None:
     assert tree.root() == ROOTS[7]
 
 
-def test_writing_takes_little() -> None:
-    """What is written grows with the logarithm of the tree: 8 bytes and a hash for each bit."""
+def test_encoded_frontier_size_is_logarithmic_in_the_tree_size() -> None:
+    """It has 8 bytes, and a hash for each set bit of the size."""
     tree = tree_of(numbered(1_023)).frontier
     assert len(tree.encode()) == 8 + 10 * 32
     tree.append(rows_of(numbered(1)))
@@ -102,8 +97,7 @@ def test_writing_takes_little() -> None:
     ],
     ids=["empty", "short", "long", "too few", "too many", "endless"],
 )
-def test_damage_is_noticed(data: bytes) -> None:
-    """Bytes whose length is not that of their size are refused by name."""
+def test_encoded_frontier_of_the_wrong_length_is_refused(data: bytes) -> None:
     with pytest.raises(
         DamagedFrontierError, match="frontier of the Merkle tree has a wrong length"
     ):

@@ -57,8 +57,9 @@ def nodes(names: str) -> list[bytes]:
 
 
 @pytest.mark.parametrize(("leaf", "names"), INCLUSION.items())
-def test_published_inclusion(leaf: tuple[int, int], names: str) -> None:
-    """The proof is the published one, and is accepted."""
+def test_inclusion_proofs_match_the_published_vectors_and_verify(
+    leaf: tuple[int, int], names: str
+) -> None:
     index, size = leaf
     path = inclusion_proof(index, size, TREE.read)
     assert path == nodes(names)
@@ -66,8 +67,9 @@ def test_published_inclusion(leaf: tuple[int, int], names: str) -> None:
 
 
 @pytest.mark.parametrize(("sizes", "names"), CONSISTENCY.items())
-def test_published_consistency(sizes: tuple[int, int], names: str) -> None:
-    """The proof is the published one, and is accepted."""
+def test_consistency_proofs_match_the_published_vectors_and_verify(
+    sizes: tuple[int, int], names: str
+) -> None:
     old, new = sizes
     path = consistency_proof(old, new, TREE.read)
     assert path == nodes(names)
@@ -76,14 +78,12 @@ def test_published_consistency(sizes: tuple[int, int], names: str) -> None:
     )
 
 
-def test_old_roots_are_computed() -> None:
-    """The root of any earlier size follows from stored subtrees."""
+def test_roots_of_earlier_sizes_are_computed_from_stored_subtrees() -> None:
     assert [root_at(size, TREE.read) for size in range(1, 9)] == ROOTS
 
 
 @pytest.mark.parametrize(("index", "size"), [(0, 0), (8, 8), (-1, 8)])
-def test_leaves_that_there_are_not(index: int, size: int) -> None:
-    """Nobody proves or accepts a leaf outside of the tree."""
+def test_leaf_index_outside_the_tree_is_refused(index: int, size: int) -> None:
     with pytest.raises(TreeSizeError, match=f"A tree of {size} leaves has no leaf {index}"):
         inclusion_proof(index, size, TREE.read)
     with pytest.raises(InclusionError, match=f"so none at position {index}"):
@@ -91,35 +91,32 @@ def test_leaves_that_there_are_not(index: int, size: int) -> None:
 
 
 @pytest.mark.parametrize(("old", "new"), [(5, 4), (-1, 4)])
-def test_trees_do_not_shrink(old: int, new: int) -> None:
-    """Nobody proves or accepts that a tree became smaller."""
+def test_consistency_proof_for_a_shrinking_tree_is_refused(old: int, new: int) -> None:
     with pytest.raises(TreeSizeError, match=f"The old tree has {old} leaves, the new one only"):
         consistency_proof(old, new, TREE.read)
     with pytest.raises(ConsistencyError, match=f"shrank from {old} to {new}"):
         verify_consistency([], old_size=old, new_size=new, old_root=ROOTS[4], new_root=ROOTS[3])
 
 
-def test_an_empty_tree_has_no_subtrees() -> None:
+def test_reading_the_root_of_size_zero_from_subtrees_raises() -> None:
     """Its root is a constant, not something to read."""
     with pytest.raises(TreeSizeError, match="A tree of 0 leaves has no subtrees"):
         root_at(0, TREE.read)
 
 
 @pytest.mark.parametrize("path", ["b cd", "b cd efgh a", "", "cd b efgh", "b cd abcd"])
-def test_wrong_paths_prove_nothing(path: str) -> None:
+def test_wrong_inclusion_path_is_refused(path: str) -> None:
     """A path that is too short, too long, in disorder or of another node is refused."""
     with pytest.raises(InclusionError, match="position 0"):
         verify_inclusion(LEAVES[0], index=0, size=8, path=nodes(path), root=ROOTS[7])
 
 
-def test_hashes_have_one_length() -> None:
-    """A leaf that is no hash is refused, even as the only one."""
+def test_leaf_hash_of_the_wrong_length_is_refused() -> None:
     with pytest.raises(InclusionError, match="The proof for position 0 of 1 has 0 hashes"):
         verify_inclusion(b"", index=0, size=1, path=[], root=b"")
 
 
-def test_every_tree_continues_the_empty_one() -> None:
-    """Nothing is needed for that, and nothing may be given."""
+def test_every_tree_is_consistent_with_the_empty_tree_by_an_empty_proof() -> None:
     assert consistency_proof(0, 8, TREE.read) == []
     sizes = {"old_size": 0, "new_size": 8}
     verify_consistency([], **sizes, old_root=b"", new_root=ROOTS[7])
@@ -127,8 +124,7 @@ def test_every_tree_continues_the_empty_one() -> None:
         verify_consistency(nodes("a"), **sizes, old_root=b"", new_root=ROOTS[7])
 
 
-def test_two_trees_of_one_size_are_told_apart() -> None:
-    """The same size with another root is the plainest of lies."""
+def test_same_size_with_different_roots_is_inconsistent() -> None:
     with pytest.raises(ConsistencyError, match="two different trees of 8 leaves"):
         verify_consistency([], old_size=8, new_size=8, old_root=ROOTS[6], new_root=ROOTS[7])
 
@@ -138,7 +134,7 @@ def test_two_trees_of_one_size_are_told_apart() -> None:
     [(6, "ef gh"), (6, "ef gh abcd a"), (6, ""), (6, "gh ef abcd"), (4, ""), (4, "efgh a"),
      (7, "ef gh abcd")],
 )  # fmt: skip
-def test_wrong_paths_do_not_continue(old: int, path: str) -> None:
+def test_wrong_consistency_path_is_refused(old: int, path: str) -> None:
     """A path that is too short, too long, in disorder or between other sizes is refused."""
     with pytest.raises(ConsistencyError, match=f"does not begin with the earlier tree of {old}"):
         verify_consistency(

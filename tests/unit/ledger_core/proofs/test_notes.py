@@ -39,8 +39,7 @@ LINE = NoteSignature("a", bytes(4), b"b")
 @pytest.mark.parametrize(
     ("text", "vkey"), [(EXAMPLE, EXAMPLE_KEY), (NEUMANN, NEUMANN_KEY)], ids=["C2SP", "Go"]
 )
-def test_published_notes_are_good(text: str, vkey: str) -> None:
-    """A stranger's note is read, verified and written back as it was."""
+def test_published_example_notes_verify_and_round_trip(text: str, vkey: str) -> None:
     note, key = Note.parse(text.encode()), VerifierKey.parse(vkey)
     [signature] = note.signatures_of(key)
     assert key.has_signed(note.text.encode(), signature)
@@ -48,15 +47,14 @@ def test_published_notes_are_good(text: str, vkey: str) -> None:
     assert note.encode() == text.encode()
 
 
-def test_text_may_have_empty_lines() -> None:
+def test_note_text_may_contain_empty_lines() -> None:
     """The last empty line separates; those before belong to the text."""
     note = Note.parse("one\n\ntwo\n\n\n— a AAAAAGI=\n".encode())
     assert note.text == "one\n\ntwo\n\n"
     assert note.signatures == (LINE,)
 
 
-def test_other_line_ends_belong_to_the_text() -> None:
-    """What Unicode counts as a line's end is none in a note."""
+def test_unicode_line_separators_are_kept_as_note_text() -> None:
     text = "one\u2028two\u0085three\n"
     assert Note.parse(Note(text, (LINE,)).encode()).text == text
 
@@ -86,28 +84,25 @@ def test_other_line_ends_belong_to_the_text() -> None:
         "te\x00xt\n\n— a AAAAAGI=\n",
     ],
 )
-def test_other_forms_are_refused(data: str) -> None:
-    """What is not exactly in the form of the specification is refused by name."""
+def test_malformed_note_is_refused(data: str) -> None:
     with pytest.raises(NoteFormatError):
         Note.parse(data.encode())
 
 
-def test_only_utf8_is_text() -> None:
-    """Bytes that are no text are refused, a lone surrogate included."""
+def test_invalid_utf8_is_refused() -> None:
+    """That includes a lone surrogate."""
     for data in (b"\xff\n\n", "text\n\n— a AAAAAGI=\n".encode().replace(b"text", b"\xed\xa0\x80")):
         with pytest.raises(NoteFormatError, match="is not UTF-8 text"):
             Note.parse(data)
 
 
 @pytest.mark.parametrize("text", ["", "no end", "bell\a\n", "carriage\r\n"])
-def test_texts_that_can_not_be_signed(text: str) -> None:
-    """A text without its newline or with control characters is no note."""
+def test_text_without_final_newline_or_with_control_characters_is_refused(text: str) -> None:
     with pytest.raises(NoteFormatError, match="no newline at its end"):
         Note(text)
 
 
-def test_limits_hold_in_both_directions() -> None:
-    """Too many signatures and too long texts are neither written nor read."""
+def test_size_and_signature_limits_apply_to_both_encoding_and_parsing() -> None:
     most = Note("a\n", (LINE,) * SIGNATURES_MAX)
     assert Note.parse(most.encode()) == most
     with pytest.raises(NoteFormatError, match="has 65 signatures"):
@@ -121,13 +116,12 @@ def test_limits_hold_in_both_directions() -> None:
         Note.parse(b"a" * (NOTE_SIZE_MAX + 1))
 
 
-def test_a_note_needs_a_signature() -> None:
-    """A text that nobody has signed is not sent."""
+def test_unsigned_note_cannot_be_encoded() -> None:
     with pytest.raises(NoteFormatError, match="has 0 signatures"):
         Note("a\n").encode()
 
 
-def test_signatures_are_added_once() -> None:
+def test_identical_signature_line_is_added_only_once() -> None:
     """The same line twice is one line; another by the same key is another."""
     other = NoteSignature("a", bytes(4), b"c")
     note = Note("a\n").signed_by(LINE, other).signed_by(LINE)
@@ -135,8 +129,7 @@ def test_signatures_are_added_once() -> None:
     assert note.text == "a\n"
 
 
-def test_name_and_id_have_to_fit() -> None:
-    """A signature that shares only a name or only an id with a known key is a stranger's."""
+def test_signature_matches_a_key_only_if_both_name_and_key_id_match() -> None:
     key = VerifierKey.parse(EXAMPLE_KEY)
     note = Note("a\n").signed_by(
         NoteSignature(key.name, bytes(4), b"1"),
@@ -161,8 +154,9 @@ FOO = next(iter(PUBLISHED))
 
 
 @pytest.mark.parametrize(("text", "signature_type"), PUBLISHED.items())
-def test_published_keys_are_read(text: str, signature_type: SignatureType) -> None:
-    """A key of a stranger is read, and written back as it was."""
+def test_published_verifier_keys_parse_and_round_trip(
+    text: str, signature_type: SignatureType
+) -> None:
     key = VerifierKey.parse(text)
     assert key.name == text.split("+")[0]
     assert key.key_id.hex() == text.split("+")[1]
@@ -170,8 +164,8 @@ def test_published_keys_are_read(text: str, signature_type: SignatureType) -> No
     assert key.encode() == text
 
 
-def test_types_have_ids_of_their_own() -> None:
-    """One key for two types of signature has two ids, so neither passes for the other."""
+def test_same_key_has_a_different_id_for_each_signature_type() -> None:
+    """So neither type is accepted as the other."""
     public_key = KeyPair.from_seed(bytes(32)).public_key
     log, validator = (VerifierKey("a", public_key, kind) for kind in SignatureType)
     assert log.key_id != validator.key_id
@@ -196,21 +190,18 @@ def test_types_have_ids_of_their_own() -> None:
         (FOO.replace("example.com/foo", ""), "is not a valid name for a key"),
     ],
 )
-def test_other_texts_are_refused(text: str, reason: str) -> None:
-    """What is incomplete, typing error or of another type is refused by name."""
+def test_malformed_verifier_key_is_refused_with_its_reason(text: str, reason: str) -> None:
     with pytest.raises(KeyFormatError, match=reason):
         VerifierKey.parse(text)
 
 
 @pytest.mark.parametrize("public_key", [bytes(32), bytes([1]) + bytes(31), bytes(31)])
-def test_weak_keys_are_refused(public_key: bytes) -> None:
-    """A key under which anything could be signed is no key."""
+def test_weak_or_truncated_public_key_is_refused(public_key: bytes) -> None:
     with pytest.raises(KeyFormatError):
         VerifierKey("a", public_key)
 
 
-def test_only_the_very_bytes_are_signed() -> None:
-    """Another message, key or length is no signature."""
+def test_signature_verifies_only_for_its_exact_message_and_key() -> None:
     pair = KeyPair.from_seed(bytes(32))
     key = VerifierKey("a", pair.public_key)
     signature = pair.sign(b"hello")
@@ -224,8 +215,7 @@ def test_only_the_very_bytes_are_signed() -> None:
 
 
 @pytest.mark.parametrize("data", [b"", b"\x00", b"ab", bytes(range(256))])
-def test_bytes_come_back(data: bytes) -> None:
-    """What was spelled is read again."""
+def test_base64_round_trips(data: bytes) -> None:
     assert from_base64(base64_text(data)) == data
 
 
@@ -233,14 +223,13 @@ def test_bytes_come_back(data: bytes) -> None:
     "text",
     ["YQ", "YQ=", "YQ===", "YR==", "Y Q==", "YQ==\n", "=YQ=", "YQ==YQ==", "Y-Q=", "ÄQ==", "YWJjZ"],
 )
-def test_other_spellings_of_bytes_are_refused(text: str) -> None:
-    """Missing padding, stray bits, spaces, foreign letters: none of it is skipped."""
+def test_non_canonical_base64_is_refused(text: str) -> None:
+    """Missing padding, stray bits, spaces and foreign letters are not skipped."""
     assert from_base64(text) is None
 
 
 @pytest.mark.parametrize("number", [0, 1, 9, 10, 1432088532, SIZE_MAX])
-def test_numbers_are_read(number: int) -> None:
-    """A number in its usual spelling is read."""
+def test_canonical_decimal_numbers_are_parsed(number: int) -> None:
     assert from_decimal(str(number)) == number
 
 
@@ -249,20 +238,18 @@ def test_numbers_are_read(number: int) -> None:
     ["", "00", "01", "+1", "-1", "1_0", " 1", "1 ", "1.0", "0x1", "٣", "²", str(SIZE_MAX + 1),
      "9" * 5_000],
 )  # fmt: skip
-def test_other_spellings_of_numbers_are_refused(text: str) -> None:
+def test_non_canonical_or_too_large_decimal_numbers_are_refused(text: str) -> None:
     """Leading zeros, signs, foreign digits and numbers beyond the limit are refused."""
     assert from_decimal(text) is None
 
 
 @pytest.mark.parametrize("name", ["a", "tangleway/berlin", "city.example", "Straße"])
-def test_names_are_known(name: str) -> None:
-    """What has no space, plus or control character can name a key."""
+def test_key_name_without_space_plus_or_control_character_is_valid(name: str) -> None:
     assert is_name(name)
 
 
 @pytest.mark.parametrize(
     "name", ["", "a b", "a+b", "a\tb", "a\nb", "a\u00a0b", "a\u2028b", "a\x01"]
 )
-def test_other_names_are_refused(name: str) -> None:
-    """A name that would break a signature line is none."""
+def test_empty_key_name_or_one_that_would_break_a_signature_line_is_invalid(name: str) -> None:
     assert not is_name(name)

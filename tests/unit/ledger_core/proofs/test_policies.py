@@ -29,8 +29,8 @@ STRANGERS = Path(__file__).parents[3] / "golden" / "strangers"
 """A checkpoint of a real log for certificates, cosigned by four real witnesses, and their keys."""
 
 
-def test_a_real_checkpoint_is_final() -> None:
-    """What logs and witnesses of other projects signed is understood; another kind is ignored."""
+def test_real_third_party_checkpoint_verifies_against_its_witnesses() -> None:
+    """Signatures of an unknown type are ignored."""
     keys = (STRANGERS / "keys.txt").read_text("utf-8").splitlines()
     log, *witnesses = (VerifierKey.parse(key) for key in keys)
     note = Note.parse((STRANGERS / "checkpoint.txt").read_bytes())
@@ -40,7 +40,7 @@ def test_a_real_checkpoint_is_final() -> None:
     assert found.missing == ()
 
 
-def test_quorums_are_the_smallest_that_are_safe() -> None:
+def test_quorum_size_is_the_smallest_that_is_byzantine_safe() -> None:
     """The formula gives what its derivation asks for, for every number of validators."""
     for count in range(1, 40):
         liars = max(f for f in range(count) if 3 * f < count)
@@ -53,8 +53,10 @@ def test_quorums_are_the_smallest_that_are_safe() -> None:
 @pytest.mark.parametrize(
     ("count", "liars", "crashes"), [(1, 0, 0), (2, 1, 0), (3, 0, 1), (4, 1, 1), (7, 2, 2)]
 )
-def test_what_a_policy_stands_is_told(count: int, liars: int, crashes: int) -> None:
-    """Three stand a crash, four a liar."""
+def test_policy_reports_how_many_crashes_and_dishonest_validators_it_tolerates(
+    count: int, liars: int, crashes: int
+) -> None:
+    """Three validators tolerate a crash, four a dishonest one."""
     keys = tuple(
         validator_key(f"v{number}", KeyPair.from_seed(bytes([number]) * 32).public_key)
         for number in range(count)
@@ -65,8 +67,8 @@ def test_what_a_policy_stands_is_told(count: int, liars: int, crashes: int) -> N
 
 
 @pytest.mark.parametrize("names", list(combinations(NAMES, 3)), ids=" ".join)
-def test_any_quorum_makes_final(names: tuple[str, ...]) -> None:
-    """Three of the four suffice, whichever they are; the fourth is told as missing."""
+def test_any_three_of_four_validators_make_a_checkpoint_final(names: tuple[str, ...]) -> None:
+    """The fourth is reported as missing."""
     found = verify_checkpoint(cosigned(NOTE, *names), POLICY)
     assert found.checkpoint.size == 7
     assert found.signed_at_s == dict.fromkeys(names, AT_S)
@@ -74,8 +76,9 @@ def test_any_quorum_makes_final(names: tuple[str, ...]) -> None:
 
 
 @pytest.mark.parametrize("names", [(), NAMES[:1], NAMES[2:]], ids=len)
-def test_fewer_do_not(names: tuple[str, ...]) -> None:
-    """Without the quorum the error says who has signed, who has not, and how many must."""
+def test_too_few_cosignatures_raise_an_error_naming_signers_and_missing_validators(
+    names: tuple[str, ...],
+) -> None:
     note = cosigned(NOTE, *names) if names else NOTE
     with pytest.raises(QuorumError, match=f"{len(names)} of the needed 3 validators") as caught:
         verify_checkpoint(note, POLICY)
@@ -85,8 +88,8 @@ def test_fewer_do_not(names: tuple[str, ...]) -> None:
     assert set(check_checkpoint(note, POLICY).signed_at_s) == set(names)
 
 
-def test_one_validator_has_one_vote() -> None:
-    """Signing three times makes no quorum; the latest time counts."""
+def test_repeated_cosignatures_of_one_validator_count_once() -> None:
+    """The latest time counts."""
     note = NOTE.signed_by(
         *(cosign(VALIDATORS[NAMES[0]], NAMES[0], NOTE, at_s=AT_S + late) for late in (1, 2, 0))
     )
@@ -95,8 +98,8 @@ def test_one_validator_has_one_vote() -> None:
     assert check_checkpoint(note, POLICY).signed_at_s == {NAMES[0]: AT_S + 2}
 
 
-def test_strangers_have_no_vote() -> None:
-    """A stranger's signature, even under a validator's name, is as good as none."""
+def test_cosignatures_of_unknown_keys_do_not_count_toward_the_quorum() -> None:
+    """Even under a validator's name."""
     stranger = KeyPair.from_seed(bytes(32))
     note = cosigned(NOTE, *NAMES[:2]).signed_by(
         cosign(stranger, "stranger.example", NOTE, at_s=AT_S),
@@ -106,8 +109,7 @@ def test_strangers_have_no_vote() -> None:
         verify_checkpoint(note, POLICY)
 
 
-def test_a_liar_is_named() -> None:
-    """A cosignature over another tree spoils the note, and the error says whose it is."""
+def test_validator_that_cosigned_a_different_root_is_named_in_the_error() -> None:
     [lie] = cosigned(OTHER, NAMES[3]).signatures[1:]
     with pytest.raises(
         NoteSignatureError,
@@ -116,8 +118,7 @@ def test_a_liar_is_named() -> None:
         verify_checkpoint(cosigned(NOTE).signed_by(lie), POLICY)
 
 
-def test_validators_do_not_replace_the_log() -> None:
-    """Cosignatures under a text that the log did not sign are worth nothing."""
+def test_cosigned_checkpoint_without_the_logs_signature_is_refused() -> None:
     note = cosigned(Note(NOTE.text), *NAMES)
     with pytest.raises(
         NoteSignatureError, match="The checkpoint is not signed with the trusted key of the log"
@@ -125,24 +126,23 @@ def test_validators_do_not_replace_the_log() -> None:
         verify_checkpoint(note, POLICY)
 
 
-def test_without_validators_the_log_is_trusted() -> None:
-    """A policy that names nobody else takes the log's word."""
+def test_policy_without_validators_needs_only_the_logs_signature() -> None:
     policy = Policy(POLICY.log)
     assert verify_checkpoint(NOTE, policy).signed_at_s == {}
     assert (policy.liars_tolerated, policy.crashes_tolerated) == (-1, 0)
 
 
 @pytest.mark.parametrize("quorum", [-1, 0, 5])
-def test_impossible_quorums_are_refused(quorum: int) -> None:
-    """Nobody, or more than there are, is no quorum of four; the error says what is."""
+def test_quorum_below_one_or_above_the_validator_count_is_refused(quorum: int) -> None:
+    """The error suggests a valid quorum."""
     with pytest.raises(
         PolicyError, match=f"A quorum of {quorum} is impossible with 4 validators: use 3."
     ):
         replace(POLICY, quorum=quorum)
 
 
-def test_nobody_votes_twice() -> None:
-    """A name or key that stands twice is refused, the log's key included."""
+def test_policy_with_a_duplicate_name_or_key_is_refused() -> None:
+    """That includes the log's key."""
     first = POLICY.validators[0]
     for double in (
         first,
@@ -154,16 +154,15 @@ def test_nobody_votes_twice() -> None:
             Policy(POLICY.log, (*POLICY.validators, double), 4)
 
 
-def test_keys_stand_where_they_belong() -> None:
-    """A validator's key is none for the log, and the other way round."""
+def test_log_key_and_validator_keys_cannot_swap_roles() -> None:
     with pytest.raises(PolicyError, match="The log's key is a key for cosignatures"):
         Policy(POLICY.validators[0])
     with pytest.raises(PolicyError, match="tangleway/berlin is not a key for cosignatures"):
         Policy(replace(POLICY.log, public_key=LOG.public_key), (POLICY.log,), 1)
 
 
-def test_strangers_tools_can_read_it() -> None:
-    """The policy is written as tlog-policy describes: log, witnesses, one group, its quorum."""
+def test_policy_is_encoded_in_the_standard_tlog_policy_format() -> None:
+    """The order is log, witnesses, one group, its quorum."""
     log, *witnesses, group, quorum = POLICY.encode().splitlines()
     assert log == f"log {POLICY.log.encode()}"
     assert witnesses == [

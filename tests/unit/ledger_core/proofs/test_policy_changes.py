@@ -40,8 +40,8 @@ def signed(change: PolicyChange, *names: str) -> Note:
     return Note(change.text()).signed_by(*lines)
 
 
-def test_it_leads_back_and_on() -> None:
-    """Through two changes, whichever of the three policies somebody trusts."""
+def test_signed_changes_link_a_trusted_policy_to_earlier_and_later_ones() -> None:
+    """Across two changes, from the first policy or from the last."""
     notes = [signed(MEMBER_CHANGE, *NAMES[1:]), signed(KEY_CHANGE, *NAMES[:3])]
     assert policy_terms(REPLACED, notes) == (
         PolicyTerm(REPLACED),
@@ -57,8 +57,8 @@ def test_it_leads_back_and_on() -> None:
     assert not PolicyTerm(POLICY, last=100).covers(101)
 
 
-def test_a_replaced_policy_introduces_no_other_one() -> None:
-    """Its keys may be stolen. Nor does a later policy say what came before the trusted one."""
+def test_replaced_policy_cannot_authorise_another_policy() -> None:
+    """Its keys may be stolen. Nor can a later policy define what preceded the trusted one."""
     forged = Policy(log_key(NETWORK, FRESH.public_key))
     after, before = PolicyChange(5, ROOT, POLICY, forged), PolicyChange(900, ROOT, forged, REKEYED)
     real = signed(KEY_CHANGE, *NAMES[:3])
@@ -66,15 +66,15 @@ def test_a_replaced_policy_introduces_no_other_one() -> None:
         assert forged not in [term.policy for term in policy_terms(trusted, [real, note])]
 
 
-def test_too_few_lead_nowhere() -> None:
-    """Two of four, and the log beside them; copies with other signatures add up."""
+def test_policy_change_without_a_quorum_of_signatures_is_ignored() -> None:
+    """Two of four plus the log are too few. Signatures on several copies add up."""
     two = signed(KEY_CHANGE, *NAMES[:2])
     by_log = two.signed_by(sign_policy_change(LOG, POLICY.log.name, KEY_CHANGE))
     assert policy_terms(REKEYED, [by_log]) == (PolicyTerm(REKEYED),)
     assert len(policy_terms(REKEYED, [two, signed(KEY_CHANGE, NAMES[2])])) == 2
 
 
-def test_a_forged_signature_counts_for_nothing() -> None:
+def test_forged_signature_does_not_count_toward_a_policy_change() -> None:
     """Nor does one that was made under another change."""
     two, other = signed(KEY_CHANGE, *NAMES[:2]), signed(MEMBER_CHANGE, NAMES[2])
     forged = NoteSignature(NAMES[3], other.signatures[0].key_id, bytes(64))
@@ -82,8 +82,8 @@ def test_a_forged_signature_counts_for_nothing() -> None:
     assert policy_terms(REKEYED, [note]) == (PolicyTerm(REKEYED),)
 
 
-def test_where_there_are_no_validators_the_log_signs() -> None:
-    """A ledger of its own becomes a shared one."""
+def test_change_from_a_policy_without_validators_needs_the_logs_signature() -> None:
+    """A private ledger becomes a shared one."""
     alone = Policy(POLICY.log)
     change = PolicyChange(9, ROOT, alone, POLICY)
     note = signed(change, *NAMES[:3])
@@ -103,8 +103,7 @@ def test_where_there_are_no_validators_the_log_signs() -> None:
         ("new quorum 3", "new quorum 9"),
     ],
 )
-def test_it_has_one_spelling(old: str, new: str) -> None:
-    """Whatever is spelled differently is no change."""
+def test_non_canonical_policy_change_text_is_refused(old: str, new: str) -> None:
     text = KEY_CHANGE.text()
     assert PolicyChange.parse(text) == KEY_CHANGE
     assert old in text
@@ -112,16 +111,15 @@ def test_it_has_one_spelling(old: str, new: str) -> None:
         PolicyChange.parse(text.replace(old, new, 1))
 
 
-def test_nothing_changes_into_itself_or_another_network() -> None:
-    """Both are slips of whoever writes the change."""
+def test_change_to_the_same_policy_or_another_network_is_refused() -> None:
     with pytest.raises(PolicyError, match="the same"):
         PolicyChange(1, ROOT, POLICY, POLICY)
     with pytest.raises(PolicyError, match="another network"):
         PolicyChange(1, ROOT, POLICY, Policy(log_key("paris", LOG.public_key)))
 
 
-def test_an_ended_policy_does_not_speak_for_a_later_one() -> None:
-    """The same operators may stand in several: the one that counted at that size decides."""
+def test_checkpoint_is_verified_by_the_policy_in_force_at_its_size() -> None:
+    """The same operators may be part of several policies."""
     terms = (PolicyTerm(POLICY, last=100), PolicyTerm(REKEYED, first=100))
     assert check_by_terms(terms, lambda policy: (policy, 150), size_of=lambda found: found[1]) == (
         REKEYED,

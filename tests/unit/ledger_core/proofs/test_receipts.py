@@ -52,13 +52,12 @@ def extra(receipt: Receipt) -> bytes:
 @pytest.mark.parametrize(
     "receipt", [SETTLED, receipt_of("TRANSFER"), receipt_of("RELEASE", hold=HOLD)]
 )
-def test_receipts_come_back(receipt: Receipt) -> None:
-    """What was written is read again."""
+def test_receipt_survives_encoding_and_parsing(receipt: Receipt) -> None:
     assert Receipt.parse(receipt.encode()) == receipt
 
 
-def test_the_record_comes_first() -> None:
-    """A stranger finds the record in the first 256 bytes, then parts, then the seal."""
+def test_receipt_data_is_the_transaction_then_its_attachments_then_the_seal() -> None:
+    """The transaction takes the first 256 bytes."""
     data = extra(SETTLED)
     parts = [(1, HOLD), (2, TERMS), (3, BILL)]
     expected = b"".join(
@@ -69,8 +68,7 @@ def test_the_record_comes_first() -> None:
     assert extra(receipt_of("TRANSFER"))[256:-32] == b""
 
 
-def test_everything_is_sealed() -> None:
-    """The seal changes with every part of the receipt."""
+def test_seal_changes_with_every_field_of_the_receipt() -> None:
     receipts = [
         SETTLED,
         replace(SETTLED, bill=b""),
@@ -103,15 +101,15 @@ def with_extra(data: bytes) -> bytes:
         (b"\x02\x03\x01" + bytes(769), "more than 768"),
     ],
 )
-def test_other_parts_are_refused(parts: bytes, reason: str) -> None:
-    """Parts that are unknown, incomplete, doubled or out of order are refused with the reason."""
+def test_unknown_truncated_duplicate_or_misordered_attachments_are_refused(
+    parts: bytes, reason: str
+) -> None:
     with pytest.raises(ReceiptFormatError, match=reason):
         Receipt.parse(with_extra(SETTLED.record + parts + bytes(32)))
 
 
 @pytest.mark.parametrize("size", [1, 255, 287])
-def test_a_proof_without_a_record_is_no_receipt(size: int) -> None:
-    """A standard proof of something else is refused by name."""
+def test_log_proof_without_a_transaction_is_refused_as_a_receipt(size: int) -> None:
     with pytest.raises(ReceiptFormatError, match="The proof contains no transaction"):
         Receipt.parse(with_extra(bytes(size)))
 
@@ -125,14 +123,15 @@ def test_a_proof_without_a_record_is_no_receipt(size: int) -> None:
     ],
     ids=["record", "hold", "bill"],
 )
-def test_impossible_receipts_are_not_made(make: Callable[[], Receipt]) -> None:
-    """A record that is incomplete, or terms and bill that are too long, are refused by name."""
+def test_receipt_with_a_truncated_record_or_oversized_terms_cannot_be_built(
+    make: Callable[[], Receipt],
+) -> None:
     with pytest.raises(ReceiptFormatError):
         make()
 
 
-def test_a_full_receipt_is_short() -> None:
-    """All parts, three cosignatures and a tree of 2^30 records stay below 4 KiB."""
+def test_complete_receipt_stays_below_4_kib() -> None:
+    """It has all attachments, three cosignatures and a tree of 2^30 transactions."""
     note = log_note(1 << 30, bytes(32))
     receipt = replace(
         SETTLED,
@@ -147,8 +146,7 @@ def test_a_full_receipt_is_short() -> None:
 
 
 @pytest.mark.parametrize("name", ["TRANSFER", "HOLD", "DATA"])
-def test_records_bind_terms_by_their_digest(name: str) -> None:
-    """What a record commits to is bound, and nothing else."""
+def test_transaction_commits_to_its_terms_by_their_digest(name: str) -> None:
     receipt = receipt_of(name)
     assert receipt.binds_terms(TERMS)
     assert not receipt.binds_terms(BILL)
@@ -156,22 +154,20 @@ def test_records_bind_terms_by_their_digest(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["SETTLE", "RELEASE", "RECLAIM"])
-def test_closing_records_bind_terms_through_the_hold(name: str) -> None:
-    """Without the HOLD there is no way to the terms."""
+def test_transaction_closing_a_hold_commits_to_terms_only_through_that_hold(name: str) -> None:
     assert receipt_of(name, hold=HOLD).binds_terms(TERMS)
     assert not receipt_of(name, hold=HOLD).binds_terms(BILL)
     assert not receipt_of(name).binds_terms(TERMS)
 
 
-def test_only_a_settle_binds_a_bill() -> None:
-    """The bill that was paid is bound, whether or not the receipt carries it."""
+def test_only_a_settlement_commits_to_a_bill() -> None:
+    """Whether or not the receipt carries the bill."""
     assert receipt_of("SETTLE").binds_bill(BILL)
     assert not receipt_of("SETTLE").binds_bill(TERMS)
     assert not receipt_of("RELEASE").binds_bill(b"")
 
 
-def test_no_digest_binds_nothing() -> None:
-    """Zeros where a digest would stand are no commitment."""
+def test_all_zero_digest_commits_to_no_terms() -> None:
     assert not receipt_of("GENESIS").binds_terms(b"")
     assert checkpoint().text.startswith("tangleway/berlin\n7\n")
 
@@ -190,24 +186,22 @@ def logged(record: bytes, **parts: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("name", RECORDS)
-def test_good_receipts_prove_a_position(name: str) -> None:
-    """Each kind of record has receipts, without anything but the policy."""
+def test_valid_receipt_of_each_transaction_kind_proves_its_log_position(name: str) -> None:
+    """Only the policy is needed."""
     found = verify_receipt(receipt_of(name).encode(), POLICY)
     assert found.position == list(RECORDS).index(name)
     assert found.record.tobytes() == RECORDS[name].tobytes()
     assert set(found.cosigned.signed_at_s) == set(NAMES[:3])
 
 
-def test_a_session_is_proved_with_terms_and_bill() -> None:
-    """The receipt of a SETTLE carries what was agreed and what was billed."""
+def test_settlement_receipt_verifies_with_its_terms_and_bill() -> None:
     found = verify_receipt(SETTLED.encode(), POLICY)
     assert (found.receipt.terms, found.receipt.bill) == (TERMS, BILL)
     assert found.receipt.hold == HOLD
     assert int(found.record["amount"]) == 2_800_000
 
 
-def test_a_toll_is_proved_with_its_terms() -> None:
-    """The receipt of a TRANSFER carries the terms that its digest names."""
+def test_transfer_receipt_verifies_with_its_terms() -> None:
     assert verify_receipt(receipt_of("TRANSFER", terms=TERMS).encode(), POLICY).receipt.terms
 
 
@@ -243,22 +237,22 @@ def test_a_toll_is_proved_with_its_terms() -> None:
         (receipt_of("SETTLE", hold=HOLD[:-1] + b"\0"), "HOLD in the receipt is not"),
     ],
 )
-def test_what_does_not_belong_is_refused(receipt: Receipt, reason: str) -> None:
-    """HOLD, terms and bill are those that the record commits to, or the receipt is refused."""
+def test_receipt_with_a_mismatched_hold_terms_or_bill_is_refused(
+    receipt: Receipt, reason: str
+) -> None:
     with pytest.raises(ReceiptError, match=reason):
         verify_receipt(receipt.encode(), POLICY)
 
 
-def test_nobody_can_pay_in_anothers_name() -> None:
-    """Even a quorum that lies can not make up a payment: its issuer has not signed."""
+def test_receipt_for_a_payment_not_signed_by_its_issuer_is_refused() -> None:
+    """Even a dishonest quorum cannot invent a payment."""
     forged = bytearray(RECORDS["SETTLE"].tobytes())
     forged[136] ^= 1
     with pytest.raises(ReceiptError, match="record in the receipt is not signed by its issuer"):
         verify_receipt(logged(bytes(forged)), POLICY)
 
 
-def test_nobody_can_agree_in_anothers_name() -> None:
-    """A HOLD that its payer has not signed binds nobody to its terms."""
+def test_receipt_with_a_hold_not_signed_by_its_payer_is_refused() -> None:
     forged = np.frombuffer(HOLD[:192] + bytes(64), RECORDS["HOLD"].dtype)
     closing = settle(
         PAYER, network=7, parents=(bytes(32), bytes(32)), hold_id=record_ids(forged).tobytes(),
@@ -268,21 +262,19 @@ def test_nobody_can_agree_in_anothers_name() -> None:
         verify_receipt(logged(closing.tobytes(), hold=forged.tobytes()), POLICY)
 
 
-def test_another_position_is_refused() -> None:
-    """The record is where the receipt says, or nowhere."""
+def test_receipt_with_a_wrong_log_position_is_refused() -> None:
     with pytest.raises(InclusionError):
         verify_receipt(replace(SETTLED, position=4).encode(), POLICY)
 
 
-def test_the_quorum_has_to_have_signed() -> None:
+def test_receipt_without_a_validator_quorum_is_refused() -> None:
     """Two of the three that are needed are not enough."""
     note = cosigned(Note(SETTLED.note.text, SETTLED.note.signatures[:1]), *NAMES[:2])
     with pytest.raises(QuorumError):
         verify_receipt(replace(SETTLED, note=note).encode(), POLICY)
 
 
-def test_another_network_is_refused() -> None:
-    """Who trusts another log does not take this one's word."""
+def test_receipt_of_another_network_is_refused() -> None:
     policy = Policy(log_key("paris", LOG.public_key), POLICY.validators, 3)
     with pytest.raises(
         NoteSignatureError, match="not signed with the trusted key of the log tangleway/paris"
@@ -290,14 +282,12 @@ def test_another_network_is_refused() -> None:
         verify_receipt(SETTLED.encode(), policy)
 
 
-def test_strangers_may_sign_too() -> None:
-    """More signatures than the policy asks for, also by unknown keys, do no harm."""
+def test_extra_cosignature_of_an_unknown_key_does_not_invalidate_a_receipt() -> None:
     note = SETTLED.note.signed_by(cosign(PAYEE, "stranger.example", SETTLED.note, at_s=AT_S))
     assert verify_receipt(replace(SETTLED, note=note).encode(), POLICY).position == 3
 
 
-def test_damage_in_a_strangers_signature_is_seen() -> None:
-    """What no known key protects is protected by the seal."""
+def test_seal_detects_tampering_with_an_unknown_keys_cosignature() -> None:
     note = SETTLED.note.signed_by(cosign(PAYEE, "stranger.example", SETTLED.note, at_s=AT_S))
     data = replace(SETTLED, note=note).encode()
     with pytest.raises(ReceiptError, match="The receipt was changed after it was issued"):
@@ -316,14 +306,12 @@ def test_damage_in_a_strangers_signature_is_seen() -> None:
     ],
     ids=["nothing", "text", "cut", "longer", "noise", "flood"],
 )
-def test_what_is_no_receipt_is_refused(data: bytes) -> None:
-    """Whatever it is, the refusal is a failed check with its reason."""
+def test_empty_truncated_or_garbage_data_is_refused_as_a_receipt(data: bytes) -> None:
     with pytest.raises(ReceiptError):
         verify_receipt(data, POLICY)
 
 
-def test_other_logs_checkpoints_are_refused() -> None:
-    """A note of the log that is no checkpoint makes no receipt."""
+def test_receipt_whose_signed_note_is_not_a_checkpoint_is_refused() -> None:
     text = "hello\n"
     [line] = log_note(2, bytes(32)).signatures
     note = Note(text, (replace(line, signature=LOG.sign(text.encode())),))
@@ -331,8 +319,7 @@ def test_other_logs_checkpoints_are_refused() -> None:
         verify_receipt(replace(SETTLED, note=note).encode(), POLICY)
 
 
-def test_every_line_counts() -> None:
-    """A receipt with a line left out, doubled or swapped with the next is refused."""
+def test_receipt_with_any_line_dropped_doubled_or_swapped_is_refused() -> None:
     lines = SETTLED.encode().split(b"\n")
     for number, line in enumerate(lines[:-1]):
         for other in (
@@ -345,8 +332,7 @@ def test_every_line_counts() -> None:
 
 
 @pytest.mark.heavy
-def test_every_bit_counts() -> None:
-    """A receipt with a flipped bit anywhere is refused, and the reason is said."""
+def test_receipt_with_any_flipped_bit_is_refused_with_a_reason() -> None:
     data = bytearray(receipt_of("TRANSFER").encode())
     for place in range(8 * len(data)):
         data[place // 8] ^= 1 << place % 8

@@ -39,44 +39,39 @@ def signed(head: SnapshotHead, *names: str) -> Note:
     return note.signed_by(*(sign_snapshot(VALIDATORS[name], name, head) for name in names))
 
 
-def test_a_quorum_is_counted() -> None:
-    """Three of four are enough, and are named."""
+def test_snapshot_note_signed_by_a_quorum_verifies_and_lists_its_signers() -> None:
     note = Note.parse(signed(HEAD, *NAMES[1:]).encode())
     found = verify_snapshot_note(note, POLICY)
     assert (found.head, found.names, found.missing) == (HEAD, NAMES[1:], NAMES[:1])
 
 
-def test_too_few_are_named() -> None:
-    """Two of four are not enough."""
+def test_snapshot_note_below_the_quorum_is_refused_naming_missing_validators() -> None:
     with pytest.raises(QuorumError, match=NAMES[3]):
         verify_snapshot_note(signed(HEAD, *NAMES[:2]), POLICY)
     assert check_snapshot_note(signed(HEAD, *NAMES[:2]), POLICY).names == NAMES[:2]
 
 
-def test_the_log_has_to_sign() -> None:
-    """Validators alone prove nothing."""
+def test_snapshot_note_without_the_logs_signature_is_refused() -> None:
     note = signed(HEAD, *NAMES)
     with pytest.raises(NoteSignatureError, match="not signed with the trusted key of the log"):
         verify_snapshot_note(Note(note.text, note.signatures[1:]), POLICY)
 
 
-def test_a_signature_over_another_state_is_refused() -> None:
-    """A signature counts for the state that was signed, not for its neighbour."""
+def test_signature_over_a_different_ledger_state_is_refused() -> None:
     other = SnapshotHead(HEAD.origin, HEAD.size, HEAD.root, bytes(32))
     note = Note(HEAD.text(), signed(HEAD).signatures + signed(other, NAMES[0]).signatures[1:])
     with pytest.raises(NoteSignatureError, match=NAMES[0]):
         check_snapshot_note(note, POLICY)
 
 
-def test_another_log_is_refused() -> None:
-    """The policy names one log."""
+def test_snapshot_note_of_another_log_is_refused() -> None:
     other = SnapshotHead("tangleway/paris", HEAD.size, HEAD.root, HEAD.digest)
     with pytest.raises(SnapshotFormatError, match="tangleway/paris"):
         check_snapshot_note(signed(other), POLICY)
 
 
-def test_it_never_passes_for_a_checkpoint() -> None:
-    """Neither its text nor its signatures mean anything to whoever reads checkpoints."""
+def test_snapshot_note_is_never_accepted_as_a_checkpoint() -> None:
+    """Neither its text nor its signatures are."""
     note = signed(HEAD, *NAMES)
     with pytest.raises(CheckpointFormatError):
         Checkpoint.parse(note.text)
@@ -87,16 +82,14 @@ def test_it_never_passes_for_a_checkpoint() -> None:
     assert not any(note.signatures_of(key) for key in (POLICY.log, *POLICY.validators))
 
 
-def test_a_checkpoint_never_passes_for_it() -> None:
-    """A checkpoint with all its cosignatures says nothing about a state."""
+def test_checkpoint_is_never_accepted_as_a_snapshot_note() -> None:
     note = cosigned(log_note(HEAD.size, HEAD.root), *NAMES)
     with pytest.raises(SnapshotFormatError):
         SnapshotHead.parse(note.text)
     assert not any(has_signed_snapshot(note, key) for key in (POLICY.log, *POLICY.validators))
 
 
-def test_signatures_can_not_be_moved() -> None:
-    """The bare signature of one kind is none of the other, whatever id is put before it."""
+def test_snapshot_signature_cannot_be_reused_as_a_checkpoint_cosignature() -> None:
     key = POLICY.validators[0]
     line = signed(HEAD, key.name).signatures[1]
     note = Note(HEAD.text())
@@ -120,12 +113,10 @@ def test_signatures_can_not_be_moved() -> None:
         f"{network_origin(NETWORK)}\n7\n",
     ],
 )
-def test_other_spellings_are_refused(text: str) -> None:
-    """There is one way to write a note about a snapshot."""
+def test_non_canonical_snapshot_note_text_is_refused(text: str) -> None:
     with pytest.raises(SnapshotFormatError):
         SnapshotHead.parse(text)
 
 
-def test_it_is_read_as_it_was_written() -> None:
-    """The text gives the same head."""
+def test_snapshot_head_round_trips_through_text() -> None:
     assert SnapshotHead.parse(HEAD.text()) == HEAD

@@ -37,8 +37,9 @@ def snapshot(subject: Subject) -> Snapshot:
     return subject.view.snapshot(at_us=START_US, frontier=tree())
 
 
-def test_it_holds_everything(snapshot: Snapshot) -> None:
-    """Accounts, holds, size, root and time are those of the ledger."""
+def test_snapshot_contains_the_ledgers_accounts_holds_size_root_and_time(
+    snapshot: Snapshot,
+) -> None:
     assert (snapshot.size, snapshot.root) == (1 + len(HISTORY), tree().root())
     assert (snapshot.supply, snapshot.at_us) == (SUPPLY, START_US)
     rows = {row["key"].tobytes(): row for row in snapshot.accounts}
@@ -50,8 +51,7 @@ def test_it_holds_everything(snapshot: Snapshot) -> None:
     assert len(snapshot.encode()) == HEADER_SIZE + 32 + 2 * 48 + 2 * 144 + 96
 
 
-def test_it_is_read_as_it_was_written(snapshot: Snapshot) -> None:
-    """Bytes give the same snapshot, and both implementations go on from it."""
+def test_snapshot_round_trips_and_restores_both_ledger_implementations(snapshot: Snapshot) -> None:
     read = Snapshot.parse(snapshot.encode())
     assert read.encode() == snapshot.encode()
     for restored in (Ledger.restore(read), PlainLedger.restore(read)):
@@ -64,8 +64,7 @@ def test_it_is_read_as_it_was_written(snapshot: Snapshot) -> None:
         assert taken.digest() == snapshot.digest()
 
 
-def test_ids_of_before_are_known_where_they_are_given(snapshot: Snapshot) -> None:
-    """The window goes on with the latest ids that somebody has kept."""
+def test_restored_ledger_knows_the_recent_ids_passed_with_the_snapshot(snapshot: Snapshot) -> None:
     recent = np.frombuffer(b"".join([IDS["old_release"], IDS["release"]]), np.uint8).reshape(-1, 32)
     ledger = Ledger.restore(snapshot, recent=recent)
     assert ledger.position(IDS["release"]) == len(HISTORY)
@@ -76,21 +75,18 @@ def test_ids_of_before_are_known_where_they_are_given(snapshot: Snapshot) -> Non
 
 
 @pytest.mark.parametrize("length", [0, 5, HEADER_SIZE - 1, HEADER_SIZE + 31])
-def test_what_is_cut_short_is_refused(snapshot: Snapshot, length: int) -> None:
-    """A part of a snapshot is none."""
+def test_truncated_snapshot_is_refused(snapshot: Snapshot, length: int) -> None:
     with pytest.raises(SnapshotFormatError):
         Snapshot.parse(snapshot.encode()[:length])
 
 
-def test_what_has_more_is_refused(snapshot: Snapshot) -> None:
-    """Nothing may stand behind it."""
+def test_snapshot_with_trailing_bytes_is_refused(snapshot: Snapshot) -> None:
     with pytest.raises(SnapshotFormatError, match="length"):
         Snapshot.parse(snapshot.encode() + b"\0")
 
 
 @pytest.mark.heavy
-def test_another_layout_is_named(snapshot: Snapshot) -> None:
-    """A version of the future is no damage."""
+def test_snapshot_of_a_newer_version_asks_for_a_program_update(snapshot: Snapshot) -> None:
     data = bytearray(snapshot.encode())
     data[6] = 2
     with pytest.raises(SnapshotFormatError, match="update this program"):
@@ -158,17 +154,15 @@ def empty(rows: np.ndarray) -> None:
         (changed("holds", empty), "an open hold has no money or no end"),
     ],
 )
-def test_what_is_no_sound_ledger_is_refused(
+def test_snapshot_that_breaks_a_ledger_invariant_is_refused_with_its_reason(
     snapshot: Snapshot, make: Callable[[Snapshot], bytes], reason: str
 ) -> None:
-    """The sentence says what is wrong."""
     with pytest.raises(SnapshotFormatError, match=reason):
         Snapshot.parse(make(snapshot))
 
 
 @pytest.mark.heavy
-def test_every_bit_counts(snapshot: Snapshot) -> None:
-    """A changed bit is refused, or gives another digest."""
+def test_flipped_bit_is_refused_or_changes_the_snapshot_digest(snapshot: Snapshot) -> None:
     data = snapshot.encode()
     for place in range(len(data)):
         altered = bytearray(data)
@@ -180,8 +174,7 @@ def test_every_bit_counts(snapshot: Snapshot) -> None:
         assert read.digest() != snapshot.digest()
 
 
-def test_keys_rise_as_bytes_do() -> None:
-    """Keys that begin alike are told apart by what follows."""
+def test_keys_with_a_common_prefix_sort_in_byte_order() -> None:
     keys = np.random.default_rng(3).integers(0, 2, (500, 32), np.uint8)
     keys[:, :20] = 7
     order = rising_order(keys)

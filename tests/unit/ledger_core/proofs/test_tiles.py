@@ -31,18 +31,17 @@ RECORDS = np.frombuffer(bytes(range(256)) * 2 + bytes(256), RECORD)
         (Tile(63, 10**9), "tile/63/x001/x000/x000/000"),
     ],
 )
-def test_places_are_those_of_the_specification(tile: Tile, path: str) -> None:
+def test_tile_paths_match_the_specification(tile: Tile, path: str) -> None:
     """Level, index in groups of three digits, width where a tile is not full."""
     assert tile.path == path
 
 
-def test_records_lie_beside_the_tiles() -> None:
-    """The entries under a tile have the tile's number and width."""
+def test_entry_bundle_path_has_its_tiles_index_and_width() -> None:
     assert Tile(0, 1_234_067).entries_path == "tile/entries/x001/x234/067"
     assert Tile(0, 0, 5).entries_path == "tile/entries/000.p/5"
 
 
-def test_tiles_of_the_specifications_example() -> None:
+def test_tile_list_matches_the_specifications_example() -> None:
     """70,000 leaves: 273 full tiles and 112 more, one full tile above and 17 more, one on top."""
     tiles = list(tiles_between(0, 70_000))
     assert tiles[:273] == [Tile(0, index) for index in range(273)]
@@ -66,12 +65,11 @@ def test_tiles_of_the_specifications_example() -> None:
         ),
     ],
 )
-def test_growth_writes_what_is_new(old: int, new: int, paths: list[str]) -> None:
-    """Only tiles that changed are written again, level by level."""
+def test_growing_the_tree_lists_only_changed_tiles(old: int, new: int, paths: list[str]) -> None:
     assert [tile.path for tile in tiles_between(old, new)] == paths
 
 
-def test_contents_are_the_hashes_of_a_level() -> None:
+def test_tile_contains_the_hashes_of_its_tree_level() -> None:
     """A tile of level 0 holds leaves, one of level 1 the roots over full tiles below it."""
     tree = tree_of(numbered(513))
     assert tile_content(Tile(0, 2, 1), tree.read) == numbered(1, start=512)[0]
@@ -79,8 +77,7 @@ def test_contents_are_the_hashes_of_a_level() -> None:
     assert len(tile_content(Tile(0, 1), tree.read)) == 8 * 1_024
 
 
-def test_inner_nodes_are_read_from_tiles() -> None:
-    """What lies between two levels of tiles is hashed from the lower one."""
+def test_inner_node_hashes_are_computed_from_the_tile_below() -> None:
     asked = []
 
     def read_tile(tile: Tile) -> bytes:
@@ -94,14 +91,12 @@ def test_inner_nodes_are_read_from_tiles() -> None:
 
 
 @pytest.mark.parametrize(("level", "index"), [(0, 7), (1, 3), (3, 0)])
-def test_only_complete_subtrees_are_read(level: int, index: int) -> None:
-    """A subtree that the tree does not have yet is refused by name."""
+def test_reading_an_incomplete_subtree_is_refused(level: int, index: int) -> None:
     with pytest.raises(TreeSizeError, match=f"has no subtree {index} at level {level}"):
         read_from_tiles(7, lambda tile: bytes(32 * tile.width))(level, index)
 
 
-def test_records_are_bundled() -> None:
-    """Each record stands behind its length, and comes back."""
+def test_entry_bundle_of_length_prefixed_records_round_trips() -> None:
     data = entry_bundle(RECORDS)
     assert data[:2] == b"\x01\x00"
     assert data[2:258] == RECORDS[0].tobytes()
@@ -111,8 +106,7 @@ def test_records_are_bundled() -> None:
     assert len(parse_entry_bundle(b"")) == 0
 
 
-def test_other_bundles_are_refused() -> None:
-    """A bundle that is cut short, or whose entries are no records, is refused by name."""
+def test_truncated_bundle_or_one_with_a_wrong_entry_size_is_refused() -> None:
     data = entry_bundle(RECORDS)
     with pytest.raises(MalformedRecordError, match="773 bytes are not a whole number"):
         parse_entry_bundle(data[:-1])

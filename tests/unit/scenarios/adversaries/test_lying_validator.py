@@ -30,8 +30,8 @@ async def lying(path: Path) -> AsyncIterator[LyingJudge]:
             )
 
 
-async def test_it_signs_another_tree(tmp_path: Path) -> None:
-    """Honest at first; then the same size, another root, a true signature, and no trace of it."""
+async def test_lying_validator_cosigns_a_false_root_once_triggered(tmp_path: Path) -> None:
+    """The size and the signature are correct, and its store keeps the honest checkpoint."""
     key = validator_key("toll", CLEO.public_key)
     true = signed_note(payments(1))
     async with lying(tmp_path) as judge:
@@ -51,16 +51,16 @@ async def test_it_signs_another_tree(tmp_path: Path) -> None:
         assert store.read(CheckpointRole.COSIGNED) == honest
 
 
-async def test_it_lies_about_this_log_alone(tmp_path: Path) -> None:
-    """What the log has not signed is none of its business either."""
+async def test_lying_validator_still_refuses_a_checkpoint_not_signed_by_the_log(
+    tmp_path: Path,
+) -> None:
     (tmp_path / "lie").touch()
     async with lying(tmp_path) as judge:
         with pytest.raises(DivergedError, match="The node sent an invalid checkpoint"):
             judge.cosign(Note(signed_note([]).text, ()))
 
 
-def test_help(capsys: pytest.CaptureFixture[str]) -> None:
-    """Who asks is told what it is for."""
+def test_help_states_its_purpose_and_shows_an_example(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as caught:
         main(["--help"])
     assert caught.value.code == 0

@@ -17,8 +17,8 @@ def row(service: str, buyer: str, paid: int, quantity: int) -> SessionRow:
     )
 
 
-def test_the_data_counts_as_a_part_of_parking() -> None:
-    """Who has bought data pays for both, by the hour; who buys it and never parks is left out."""
+def test_cost_of_purchased_data_is_added_to_the_hourly_parking_cost() -> None:
+    """A buyer of data that never parks is left out."""
     rows = [
         row("data", "anna", 300, 1),
         row("park", "anna", 700, 1_800),
@@ -30,7 +30,6 @@ def test_the_data_counts_as_a_part_of_parking() -> None:
     assert not worth.is_worth_it
 
 
-def test_nothing_is_said_without_a_comparison() -> None:
-    """There are cars with data and cars without, or there is no verdict."""
+def test_no_result_without_parked_cars_both_with_and_without_data() -> None:
     assert data_worth([row("park", "ben", 1_500, 3_600)]) is None
     assert data_worth([row("data", "anna", 1, 1), row("park", "anna", 1, 0)]) is None

@@ -4,8 +4,7 @@ from scenarios.checks.finality import FinalityDelay, FinalityWatch
 from tests.unit.scenarios.signed_trees import POLICY, ROOT, signed
 
 
-def test_each_record_has_its_wait() -> None:
-    """A checkpoint ends the waits of all records under it, and of no other."""
+def test_finality_delay_is_measured_for_each_transaction_under_a_checkpoint() -> None:
     watch = FinalityWatch(POLICY)
     watch.accepted(0, 2, at_us=100)
     watch.accepted(2, 1, at_us=200)
@@ -17,8 +16,8 @@ def test_each_record_has_its_wait() -> None:
     assert (watch.size, watch.root, watch.waiting) == (3, ROOT, 0)
 
 
-def test_a_place_that_was_lost_waits_anew() -> None:
-    """A disk took two records before they were final; what has their places now came later."""
+def test_finality_delay_restarts_for_a_log_position_reused_after_data_loss() -> None:
+    """A disk lost two transactions before they were final."""
     watch = FinalityWatch(POLICY)
     watch.accepted(0, 3, at_us=100)
     watch.accepted(1, 1, at_us=500)
@@ -26,8 +25,7 @@ def test_a_place_that_was_lost_waits_anew() -> None:
     assert watch.waiting == 0
 
 
-def test_who_stands_by_it() -> None:
-    """The signers of the last checkpoint are known, and the last one of each."""
+def test_signers_of_the_last_checkpoint_and_each_ones_latest_size_are_tracked() -> None:
     watch = FinalityWatch(POLICY)
     watch.final(signed(2, ("city", "operator", "toll")), at_us=1)
     watch.final(signed(5, ("city", "operator", "auditor")), at_us=2)
@@ -35,8 +33,7 @@ def test_who_stands_by_it() -> None:
     assert watch.signed_last == {"city": 5, "operator": 5, "toll": 2, "auditor": 5}
 
 
-def test_what_has_no_quorum_is_not_final() -> None:
-    """Whatever the node says, two of four, a forged signature or no note end no wait."""
+def test_checkpoint_without_a_valid_quorum_makes_nothing_final() -> None:
     watch = FinalityWatch(POLICY)
     watch.accepted(0, 1, at_us=1)
     forged = signed(1).replace(b"\n1\n", b"\n2\n", 1)

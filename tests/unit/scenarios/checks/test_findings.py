@@ -78,8 +78,9 @@ def one_charge() -> Scenario:
     return load_scenario(INCLUDED_SCENARIOS / "one_charge.toml")
 
 
-def test_rows(evidence: RunEvidence) -> None:
-    """An agreement is a session, a lost offer is another dialogue."""
+def test_agreements_become_session_rows_and_rejected_offers_negotiation_rows(
+    evidence: RunEvidence,
+) -> None:
     [session], [dialogue] = rows(evidence)
     assert (session.buyer, session.seller, session.service) == ("anna", "mill", "charge")
     assert (session.delivered.quantity, session.billed, session.paid) == (50, 30, 30)
@@ -88,8 +89,9 @@ def test_rows(evidence: RunEvidence) -> None:
     assert dialogue.reason == "another offer was better"
 
 
-def test_result(evidence: RunEvidence, one_charge: Scenario) -> None:
-    """When everything holds the result says so, with the figures of the run."""
+def test_result_is_ok_and_has_the_runs_figures_when_all_invariants_hold(
+    evidence: RunEvidence, one_charge: Scenario
+) -> None:
     result = result_of(
         one_charge,
         name="one_charge",
@@ -106,23 +108,23 @@ def test_result(evidence: RunEvidence, one_charge: Scenario) -> None:
     assert result.supply.minted == 1000
 
 
-def test_scenario_that_did_not_end(evidence: RunEvidence, one_charge: Scenario) -> None:
-    """A scenario that had to be stopped is broken, whatever else holds."""
+def test_scenario_stopped_at_its_time_limit_fails(
+    evidence: RunEvidence, one_charge: Scenario
+) -> None:
     [ended, must] = scenario_findings(one_charge, evidence, in_time=False)
     assert (ended.name, ended.ok) == ("story_ended", False)
     assert "after 2 hours of simulated time, before all vehicles had arrived" in ended.detail
     assert (must.name, must.ok, must.detail) == ("must_charge", True, "1 settled, 1 expected")
 
 
-def test_too_few_sessions(one_charge: Scenario) -> None:
-    """A scenario in which nothing happened is not a success."""
+def test_scenario_with_fewer_sessions_than_required_fails(one_charge: Scenario) -> None:
     empty = RunEvidence(sides=(), records=(), accounts=(), told=TOTALS, replayed=TOTALS)
     [_, must] = scenario_findings(one_charge, empty, in_time=True)
     assert (must.ok, must.detail) == (False, "0 settled, 1 expected")
 
 
-def test_a_scenario_that_was_cut_off_says_so_first() -> None:
-    """What the cut explains is named and left out; what else is broken stays."""
+def test_cut_off_scenario_reports_that_first_and_omits_interrupted_checks() -> None:
+    """Other failures stay listed."""
     findings = (
         Finding(name="supply_conserved", ok=False, detail="the sums differ"),
         Finding(name="paid_is_billed", ok=True, detail="none"),
@@ -142,8 +144,10 @@ def test_a_scenario_that_was_cut_off_says_so_first() -> None:
     assert without_interrupted_checks(ended) == ended
 
 
-def test_a_slip_of_the_pen_is_named_where_a_scenario_fails(one_charge: Scenario) -> None:
-    """A charger of 22 W, or a budget of 6 base units, is what a person looks for."""
+def test_failed_scenario_hints_at_a_probable_unit_mistake_in_its_settings(
+    one_charge: Scenario,
+) -> None:
+    """The example is a charger of 22 W."""
     empty = RunEvidence(sides=(), records=(), accounts=(), told=TOTALS, replayed=TOTALS)
     weak = replace(one_charge.charger[0], site_power_w=22)
     scenario = replace(one_charge, charger=(weak, *one_charge.charger[1:]))

@@ -71,8 +71,7 @@ def payment(cast: Cast, amount: int) -> Records:
     )
 
 
-async def test_replay_of_an_honest_log(cast: Cast) -> None:
-    """Every record is applied anew, and the sums are those of the rules."""
+async def test_replaying_a_valid_log_reproduces_its_balances(cast: Cast) -> None:
     await keep(cast, founding(cast), payment(cast, 300))
     replay = Replay(read_log(cast.ledger_data))
     assert [record.kind for record in replay.records] == [Kind.GENESIS, Kind.TRANSFER]
@@ -81,15 +80,14 @@ async def test_replay_of_an_honest_log(cast: Cast) -> None:
     assert replay.state.balance(cast.key(cast.agents[-1]).public_key) == 300
 
 
-async def test_replay_finds_a_record_against_the_rules(cast: Cast) -> None:
-    """A log that holds what the rules forbid is found out, though its digests are right."""
+async def test_replay_finds_a_logged_transaction_that_breaks_the_rules(cast: Cast) -> None:
+    """Its digests are correct."""
     forged = payment(cast, 1001)
     await keep(cast, founding(cast), forged)
     assert Replay(read_log(cast.ledger_data)).refused == [record_ids(forged).tobytes().hex()]
 
 
-async def test_open_holds_have_a_payer(cast: Cast) -> None:
-    """A hold that nobody closed is found with its payer and amount."""
+async def test_replay_lists_open_holds_with_payer_and_amount(cast: Cast) -> None:
     first = payment(cast, 300)
     ids = [record_ids(record).tobytes() for record in (founding(cast), first)]
     held = signed(
@@ -144,8 +142,8 @@ async def journal(cast: Cast, line: Entry) -> None:
     await opened.close()
 
 
-async def test_gather(cast: Cast) -> None:
-    """Sides, accounts and sums come from where they belong; a missing journal has no dialogue."""
+async def test_evidence_is_gathered_from_journals_ledger_log_and_node_info(cast: Cast) -> None:
+    """A missing journal counts as having no negotiations."""
     await keep(cast, founding(cast), payment(cast, 300))
     await journal(cast, entry(cast))
     info = NodeInfo(
@@ -169,22 +167,21 @@ async def test_gather(cast: Cast) -> None:
     assert (figures.toll_us, figures.settle_us) == ((), (1500,))
 
 
-def test_each_measurement_counts_once(cast: Cast) -> None:
-    """Both sides may measure; the seller's figure is taken."""
+def test_latency_measured_by_both_sides_is_taken_only_from_the_seller(cast: Cast) -> None:
     toll = entry(cast, service="toll", latency_us={"toll": 20})
     charge = entry(cast, latency_us={"toll": 50, "settle": 40})
     buyer = entry(cast, role="buyer", service="toll", latency_us={"toll": 30})
     assert journal_times([toll, charge, buyer]) == JournalTimes(toll_us=(20,), settle_us=(40,))
 
 
-async def test_quiet_when_all_dialogues_have_ended(cast: Cast) -> None:
-    """Nobody waits for a seller whose dialogues have ended, or who never had one."""
+async def test_waiting_returns_when_all_sessions_have_ended(cast: Cast) -> None:
     await journal(cast, entry(cast))
     await wait_until_quiet(cast)
 
 
-async def test_waits_for_an_open_dialogue(cast: Cast, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A seller may finish what is open, but not for ever."""
+async def test_waiting_for_an_open_session_lasts_until_it_ends_or_a_timeout(
+    cast: Cast, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(gathering, "LOOK_AGAIN_S", 0.01)
     await journal(cast, entry(cast, ended=False))
     waiting = asyncio.create_task(wait_until_quiet(cast))

@@ -162,8 +162,8 @@ def with_field(**changes: object) -> Lie:
     return lambda evidence: replace(evidence, **changes)  # type: ignore[arg-type]
 
 
-def test_honest_run(honest: RunEvidence) -> None:
-    """On an honest run every invariant holds and says what it has looked at."""
+def test_all_invariants_hold_on_an_honest_run(honest: RunEvidence) -> None:
+    """Each one reports what it has checked."""
     findings = check_all(honest)
     assert [finding.detail for finding in findings if not finding.ok] == []
     assert [finding.name for finding in findings] == [check.__name__ for check in CHECKS]
@@ -174,8 +174,7 @@ def test_honest_run(honest: RunEvidence) -> None:
     assert details["every_dialogue_ended"] == "3 negotiations ended: 2 settled, 1 rejected"
 
 
-def test_empty_run() -> None:
-    """A run without a single dialogue breaks nothing."""
+def test_all_invariants_hold_on_an_empty_run() -> None:
     empty = RunEvidence(sides=(), records=(), accounts=(), told=TOTALS, replayed=TOTALS)
     assert all(finding.ok for finding in check_all(empty))
 
@@ -247,10 +246,9 @@ PLANTED: list[tuple[Callable[[RunEvidence], Finding], Lie, str]] = [
 
 
 @pytest.mark.parametrize(("check", "lie", "detail"), PLANTED)
-def test_planted_lie_is_found(
+def test_each_planted_violation_is_found_by_its_invariant(
     honest: RunEvidence, check: Callable[[RunEvidence], Finding], lie: Lie, detail: str
 ) -> None:
-    """The check that is made for it finds a lie and says where."""
     finding = check(lie(honest))
     assert not finding.ok
     assert re.search(detail, finding.detail), finding.detail
@@ -263,8 +261,8 @@ def without_records(*ids: str) -> Lie:
     )
 
 
-def test_who_counts_on_what_was_not_final_was_promised_nothing(honest: RunEvidence) -> None:
-    """A disk has taken the payment of a charge; all else is looked at as ever."""
+def test_lost_payment_that_was_never_final_violates_no_invariant(honest: RunEvidence) -> None:
+    """A disk has lost the payment of a charge; everything else is checked as usual."""
     kept = UnclosedHold(id="h1", payer=ANNA, amount=500)
     without = without_records("s1")(with_balance(0, 450)(with_balance(1, 0)(honest)))
     left = replace(without, heard=frozenset({"h1"}), open_holds=(kept,))
@@ -290,8 +288,10 @@ def on_a_trip(evidence: RunEvidence, *, back: int) -> RunEvidence:
     return with_balance(0, 1_000 - 300 - 80 + back)(replace(evidence, accounts=accounts))
 
 
-def test_accounts_of_trips_are_their_owners(honest: RunEvidence) -> None:
-    """What a car moves between its own accounts is no payment, and each balance is explained."""
+def test_transfers_to_a_cars_own_trip_accounts_do_not_count_as_payments(
+    honest: RunEvidence,
+) -> None:
+    """Each balance must still be explained."""
     for back in (30, 20):
         assert books_agree_with_ledger(on_a_trip(honest, back=back)).ok
     lost = with_balance(3, 9)(on_a_trip(honest, back=20))
@@ -299,21 +299,19 @@ def test_accounts_of_trips_are_their_owners(honest: RunEvidence) -> None:
     assert "anna has 0.000009, but its journal explains 0.00001" in finding.detail
 
 
-def test_many_faults_are_counted(honest: RunEvidence) -> None:
-    """A finding tells a few faults in full and counts the others."""
+def test_finding_lists_the_first_faults_and_counts_the_rest(honest: RunEvidence) -> None:
     open_holds = tuple(UnclosedHold(id=f"h{i}", payer=ANNA, amount=1) for i in range(9))
     finding = no_hold_left_open(replace(honest, open_holds=open_holds))
     assert finding.detail.endswith("hold h2 of anna still reserves 0.000001; and 6 more")
 
 
-def test_unpaid_slice_is_allowed(honest: RunEvidence) -> None:
+def test_one_unpaid_slice_does_not_violate_the_delivery_invariant(honest: RunEvidence) -> None:
     """A seller may lose one slice when a buyer stops paying: that is the agreed risk."""
     unpaid = with_side(1, state=State.UNPAID, paid=200)(honest)
     assert delivery_within_one_slice(unpaid).ok
 
 
-def test_an_adversary_proves_nothing_by_its_books(honest: RunEvidence) -> None:
-    """Whatever a cheat has written down, lost or left open is its own affair."""
+def test_adversarys_own_journal_is_exempt_from_the_invariants(honest: RunEvidence) -> None:
     cheats = with_field(adversaries=frozenset({"mill"}))
     for lie in (
         without_side(1),
@@ -329,8 +327,8 @@ def test_an_adversary_proves_nothing_by_its_books(honest: RunEvidence) -> None:
         assert left <= {"delivery_within_one_slice"}
 
 
-def test_who_buys_from_an_adversary_loses_a_slice_at_most(honest: RunEvidence) -> None:
-    """What a cheat itself knows to have delivered is held against it."""
+def test_buyer_may_lose_at_most_one_slice_to_an_adversary(honest: RunEvidence) -> None:
+    """The adversary's own record of the delivery counts against it."""
     cheats = with_field(adversaries=frozenset({"mill"}))
     for delivered, ok in ((200, True), (199, False)):
         finding = delivery_within_one_slice(
@@ -340,8 +338,9 @@ def test_who_buys_from_an_adversary_loses_a_slice_at_most(honest: RunEvidence) -
     assert "anna (charge d1) paid 0.0003 for a delivery worth 0.000199" in finding.detail
 
 
-def test_an_honest_side_is_held_to_its_books_with_whomever_it_sessions(honest: RunEvidence) -> None:
-    """Dealing with a cheat is no excuse: an honest journal still agrees with the ledger."""
+def test_honest_agent_is_still_checked_when_its_partner_is_an_adversary(
+    honest: RunEvidence,
+) -> None:
     cheats = with_field(adversaries=frozenset({"mill"}))
     for lie, check in (
         (with_side(0, state=State.DELIVERING), every_dialogue_ended),
@@ -353,8 +352,9 @@ def test_an_honest_side_is_held_to_its_books_with_whomever_it_sessions(honest: R
         assert not check(cheats(lie(honest)).told_by_honest).ok
 
 
-def test_a_call_that_was_brought_elsewhere_is_another_dialogue(honest: RunEvidence) -> None:
-    """The same id at another seller says nothing about the dialogue that it was taken from."""
+def test_request_replayed_to_another_seller_counts_as_a_separate_negotiation(
+    honest: RunEvidence,
+) -> None:
     replayed = Side(
         agent="gate",
         account=GATE,
@@ -368,8 +368,8 @@ def test_a_call_that_was_brought_elsewhere_is_another_dialogue(honest: RunEviden
     assert all(f.ok for f in check_all(replace(honest, sides=(*honest.sides, replayed))))
 
 
-def test_who_was_absent_loses_what_was_vouched_for_alone(honest: RunEvidence) -> None:
-    """A seller without power until its holds expired may lack its payment, not more than that."""
+def test_offline_seller_may_lose_its_unsettled_vouchers_but_no_more(honest: RunEvidence) -> None:
+    """It had no power until its holds expired."""
     lie = with_side(1, state=State.UNPAID, paid=0, transactions=("h1",))
     absent = replace(lie(honest), absent=frozenset({"mill"}))
     assert not delivery_within_one_slice(lie(honest)).ok

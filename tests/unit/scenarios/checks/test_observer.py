@@ -45,32 +45,30 @@ def linked(
     )
 
 
-def test_who_pays_for_a_trip_gives_himself_away() -> None:
-    """One payment to its account is enough, and so is one back."""
+def test_directly_funded_trip_account_is_linked_to_its_car() -> None:
+    """One payment to the account is enough, and so is one back."""
     (direct,) = linked(("anna", "a1"), ("ben", "b1"), ("a1", "anna"))
     assert direct == Linked(
         way="direct", trips=2, linked=2, cars=2, by={"a payment between the two": 2}
     )
 
 
-def test_behind_a_till_he_can_only_guess() -> None:
-    """He takes the car whose purchase came closest, which is right for one of these trips."""
+def test_observer_can_only_guess_the_car_behind_a_trip_funded_with_e_cash() -> None:
+    """It picks the car whose purchase came closest, which is right for one of these trips."""
     moves = ("anna", "till"), ("ben", "till"), ("till", "a1"), ("till", "b1"), ("a1", "mill")
     (till,) = linked(*moves, ("till", "a2"))
     assert (till.way, till.trips, till.linked, till.cars) == ("till", 3, 1, 2)
     assert till.by_guessing == 1.5
 
 
-def test_who_buys_when_a_trip_ends_gives_himself_away() -> None:
-    """What a trip gives back and what its car buys next come together, and so name both."""
+def test_buying_e_cash_right_when_a_trip_ends_links_the_trip_to_its_car() -> None:
     moves = ("anna", "till"), ("ben", "till"), ("till", "a1"), ("till", "b1")
     over = ("a1", "till"), ("anna", "till"), ("b1", "till"), ("ben", "till")
     (till,) = linked(*moves, *over, at_us=(0, 0, 500, 600, 1_000, 1_001, 2_000, 2_001))
     assert till.linked == 2
 
 
-def test_who_speaks_on_the_broker_gives_himself_away() -> None:
-    """One word of the account is enough, and so is when he comes and goes."""
+def test_content_or_timing_of_broker_messages_links_a_trip_to_its_car() -> None:
     moves = (
         ("anna", "till"),
         ("ben", "till"),
@@ -92,6 +90,5 @@ def word(agent: str, at_us: int, **fields: str) -> BrokerWord:
     return BrokerWord(at_us=at_us, agent=agent, kind="state", fields=fields)
 
 
-def test_nothing_is_said_without_trips() -> None:
-    """Cars that pay from their own account hide nothing."""
+def test_no_linkability_result_without_trip_accounts() -> None:
     assert linked(("anna", "ben")) == ()

@@ -11,7 +11,7 @@ ROOT = Path(__file__).parents[4]
 
 
 @pytest.mark.heavy
-def test_each_reason_is_one_of_today() -> None:
+def test_each_reason_in_the_wording_table_still_occurs_in_the_source() -> None:
     """A sentence that is reworded again needs its new words in the table."""
     reported = set()
     for package in ("tangleway", "charger_agent", "parking_agent", "vehicle_agent"):
@@ -41,7 +41,9 @@ def test_each_reason_is_one_of_today() -> None:
         ("no voucher came in time", "no voucher came in time"),
     ],
 )
-def test_words_of_a_release(now: str, released: str) -> None:
+def test_current_reason_text_maps_to_its_wording_in_an_earlier_release(
+    now: str, released: str
+) -> None:
     assert released_words(now) == released
 
 
@@ -57,5 +59,5 @@ def test_words_of_a_release(now: str, released: str) -> None:
         ("no stay longer than 2 h", "no stay longer than 2 h"),
     ],
 )
-def test_a_scenario_may_require_any_released_wording(now, earlier):
+def test_scenario_may_expect_a_reason_in_the_wording_of_any_release(now, earlier):
     assert any(earlier in text for text in wordings(now))

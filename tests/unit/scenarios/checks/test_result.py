@@ -73,8 +73,9 @@ def test_a_cars_income_is_counted_under_its_own_name(result: RunResult) -> None:
     assert ["mill", "anna", "energy", "5.00", "kWh", "2.60", "2.60", "settled"] in rows
 
 
-def test_shape(result: RunResult, tmp_path: Path) -> None:
-    """The document has the keys that its readers rely on, and amounts are integers."""
+def test_result_json_has_the_expected_keys_and_integer_amounts(
+    result: RunResult, tmp_path: Path
+) -> None:
     write_result(tmp_path / "r.json", result)
     found = json.loads((tmp_path / "r.json").read_text())
     assert list(found) == [
@@ -132,13 +133,15 @@ def test_shape(result: RunResult, tmp_path: Path) -> None:
     ("values", "share", "value"),
     [([], 0.5, None), ([3], 0.5, 3), ([1, 2, 3, 4], 0.5, 2), (range(1, 201), 0.99, 198)],
 )
-def test_percentile(values: list[int], share: float, value: float | None) -> None:
-    """A percentile is a value that was measured, the smallest that covers the share."""
+def test_percentile_is_the_smallest_measured_value_that_covers_the_share(
+    values: list[int], share: float, value: float | None
+) -> None:
     assert percentile(values, share) == value
 
 
-def test_replaces_an_older_result(result: RunResult, tmp_path: Path) -> None:
-    """A result of an earlier run is replaced as a whole, and no draft stays."""
+def test_new_result_replaces_the_old_file_and_leaves_no_temporary_file(
+    result: RunResult, tmp_path: Path
+) -> None:
     target = tmp_path / "r.json"
     target.write_text("old")
     write_result(target, result)
@@ -146,10 +149,9 @@ def test_replaces_an_older_result(result: RunResult, tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["r.json"]
 
 
-def test_refused_write_leaves_nothing(
+def test_failed_write_keeps_the_old_result_and_no_partial_file(
     result: RunResult, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """When the disk is full the older result stays, and no half-written one."""
     (tmp_path / "r.json").write_text("old")
 
     def refuse(_: int) -> None:
@@ -161,8 +163,9 @@ def test_refused_write_leaves_nothing(
     assert [path.read_text() for path in tmp_path.iterdir()] == ["old"]
 
 
-def test_place_is_checked_before_the_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A place where no result can be written is found before a run has cost a minute."""
+def test_unwritable_result_path_is_refused_before_the_run(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     check_result_file(tmp_path / "r.json")
     with pytest.raises(ResultFileError, match="is not a folder"):
         check_result_file(tmp_path / "none" / "r.json")
@@ -186,7 +189,9 @@ def test_place_is_checked_before_the_run(tmp_path: Path, monkeypatch: pytest.Mon
         ("supply_conserved", "expired", 9.0, False),
     ],
 )
-def test_only_lateness_is_blamed_on_a_busy_machine(result, check, state, load, is_excused):
+def test_only_timeout_failures_are_attributed_to_an_overloaded_machine(
+    result, check, state, load, is_excused
+):
     toll = UnsoldDialogueRow(dialogue="d", service="toll", buyer="a", seller="b", state=state)
     findings = tuple(Finding(name=name, ok=False, detail="") for name in check.split())
     broken = replace(result, ok=False, invariants=findings, dialogues=(toll,), load=load)

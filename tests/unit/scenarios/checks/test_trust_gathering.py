@@ -65,8 +65,7 @@ def flip(data: Path, position: int) -> None:
 
 
 @pytest.mark.heavy
-async def test_sound_store(store: Path) -> None:
-    """A store that is right has its root at the final size, and passes the audit."""
+async def test_intact_store_passes_the_audit_and_yields_its_root(store: Path) -> None:
     books = audit_store("node", store, policy=POLICY, size=SIZE)
     assert (books.is_right, books.reason) == (True, f"{SIZE} transactions are valid")
     assert len(books.root) == 64
@@ -74,8 +73,7 @@ async def test_sound_store(store: Path) -> None:
     assert audit_store("node", store, policy=POLICY, size=SIZE + 1).root == ""
 
 
-async def test_flipped_bit(store: Path) -> None:
-    """One bit altered in a store is found, and what it says is of no use."""
+async def test_store_with_a_flipped_bit_fails_the_audit_at_that_position(store: Path) -> None:
     flip(store, 3)
     books = audit_store("city", store, policy=POLICY, size=SIZE, lies=True)
     assert not books.is_right
@@ -83,8 +81,9 @@ async def test_flipped_bit(store: Path) -> None:
     assert (books.root, books.lies) == ("", True)
 
 
-async def test_receipt_elsewhere(store: Path, tmp_path: Path) -> None:
-    """A receipt proves the payment by the policy alone, and altered it does not."""
+async def test_receipt_verifies_with_only_the_policy_and_fails_once_altered(
+    store: Path, tmp_path: Path
+) -> None:
     policy_file = tmp_path / "policy.toml"
     write_policy(policy_file, POLICY)
     trial = try_receipt(store, id_of(payments(4)[3]).hex(), policy_file)
@@ -107,10 +106,9 @@ async def test_receipt_elsewhere(store: Path, tmp_path: Path) -> None:
     ],
     ids=["another log", "too few signatures"],
 )
-async def test_receipt_that_proves_nothing(
+async def test_receipt_fails_under_a_policy_with_another_log_or_a_higher_quorum(
     store: Path, tmp_path: Path, policy: Policy, words: str
 ) -> None:
-    """Who trusts others, or asks for more of them, is not convinced, and is told why."""
     policy_file = tmp_path / "policy.toml"
     write_policy(policy_file, policy)
     trial = try_receipt(store, id_of(payments(4)[3]).hex(), policy_file)
@@ -118,8 +116,9 @@ async def test_receipt_that_proves_nothing(
     assert words in trial.reason
 
 
-async def test_unknown_transaction(store: Path, tmp_path: Path) -> None:
-    """What the store does not have has no receipt."""
+async def test_transaction_missing_from_the_store_gets_no_receipt(
+    store: Path, tmp_path: Path
+) -> None:
     policy_file = tmp_path / "policy.toml"
     write_policy(policy_file, POLICY)
     stranger = KeyPair.generate().public_key.hex()

@@ -61,8 +61,8 @@ def evidence() -> TrustEvidence:
     )
 
 
-def test_all_holds(evidence: TrustEvidence) -> None:
-    """A sound run passes every check, and each says what it has seen."""
+def test_healthy_run_passes_every_trust_check(evidence: TrustEvidence) -> None:
+    """Each check reports what it has seen."""
     findings = {finding.name: finding for finding in check_trust(evidence)}
     assert list(findings) == [check.__name__ for check in TRUST_CHECKS]
     assert [finding.detail for finding in findings.values() if not finding.ok] == []
@@ -74,16 +74,17 @@ def test_all_holds(evidence: TrustEvidence) -> None:
     assert "operator restarted and caught up" in findings["validators_caught_up"].detail
 
 
-def test_what_was_not_tried_is_not_broken(evidence: TrustEvidence) -> None:
-    """On a busy machine nobody may pay while one is away: then there is nothing to judge."""
+def test_validator_outage_without_payments_is_reported_as_untested_not_failed(
+    evidence: TrustEvidence,
+) -> None:
+    """That can happen on a busy machine."""
     late = replace(evidence, waits=(FinalityDelay(5, 5 * SECOND_US, 10),))
     found = {finding.name: finding for finding in check_trust(late)}["finality_went_on"]
     assert found.ok
     assert "not tested while operator was offline: there were no payments then" in found.detail
 
 
-def test_who_was_to_lie_after_the_end_has_not_lied(evidence: TrustEvidence) -> None:
-    """The cars were done before the liar's time: that says nothing about lies."""
+def test_lie_scheduled_after_the_runs_end_is_reported_as_untested(evidence: TrustEvidence) -> None:
     early = replace(evidence, alarms=(), lies_from_us={})
     found = {finding.name: finding for finding in check_trust(early)}["lies_are_refused"]
     assert found.ok
@@ -129,17 +130,16 @@ PLANTED: list[tuple[str, str, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("check", "words", "change"), PLANTED)
-def test_planted_fault(
+def test_each_planted_fault_is_found_and_named_by_its_check(
     evidence: TrustEvidence, check: str, words: str, change: dict[str, Any]
 ) -> None:
-    """Each fault is found by its check, in words that name it."""
     broken = [one for one in check_trust(replace(evidence, **change)) if not one.ok]
     assert check in [finding.name for finding in broken]
     assert any(words in finding.detail for finding in broken)
 
 
-def test_absences_of_one_count_together(evidence: TrustEvidence) -> None:
-    """Who was away again, too briefly for any record, was away while others went on."""
+def test_several_outages_of_one_validator_are_evaluated_together(evidence: TrustEvidence) -> None:
+    """The second outage alone is too brief for any transaction."""
     brief = Outage(name="operator", from_us=100, until_us=200, wanted=True)
     twice = replace(evidence, outages=(*evidence.outages, brief))
     [went_on, *_] = check_trust(twice)
@@ -158,10 +158,9 @@ def test_absences_of_one_count_together(evidence: TrustEvidence) -> None:
         ("validators_caught_up", "operator has cosigned 4 of 9", "operator", {"signed_size": 4}),
     ],
 )
-def test_spoilt_books(
+def test_faulty_store_fails_only_the_matching_check_and_names_its_owner(
     evidence: TrustEvidence, check: str, words: str, name: str, change: dict[str, Any]
 ) -> None:
-    """What is wrong with one party's books is said by its name, and all else holds."""
     [broken] = [one for one in check_trust(spoilt(evidence, name, **change)) if not one.ok]
     assert broken.name == check
     assert words in broken.detail
@@ -177,8 +176,9 @@ def test_spoilt_books(
         ),
     ],
 )
-def test_receipt_that_fails(evidence: TrustEvidence, change: dict[str, Any], words: str) -> None:
-    """A receipt that proves nothing, or that proves too much, breaks the run."""
+def test_run_fails_if_a_receipt_is_invalid_or_an_altered_one_is_accepted(
+    evidence: TrustEvidence, change: dict[str, Any], words: str
+) -> None:
     assert evidence.receipt is not None
     trial = replace(evidence.receipt, **change)
     [broken] = [one for one in check_trust(replace(evidence, receipt=trial)) if not one.ok]
@@ -186,8 +186,7 @@ def test_receipt_that_fails(evidence: TrustEvidence, change: dict[str, Any], wor
     assert words in broken.detail
 
 
-def test_nobody_signs_while_the_node_is_away(evidence: TrustEvidence) -> None:
-    """The time in which the node itself was away does not count against its validators."""
+def test_node_downtime_is_not_counted_as_finality_delay(evidence: TrustEvidence) -> None:
     long = (*evidence.waits, FinalityDelay(8, 8 * SECOND_US, 6 * SECOND_US))
     offline = Outage(name="node", from_us=8 * SECOND_US, until_us=10 * SECOND_US)
     late = replace(evidence, waits=long)
@@ -195,8 +194,9 @@ def test_nobody_signs_while_the_node_is_away(evidence: TrustEvidence) -> None:
     assert check_trust(replace(late, outages=(*evidence.outages, offline)))[0].ok
 
 
-def test_no_quorum_while_one_is_away_and_another_lies(evidence: TrustEvidence) -> None:
-    """Time in which too few honest validators were there does not count against them."""
+def test_time_without_an_honest_quorum_is_not_counted_as_finality_delay(
+    evidence: TrustEvidence,
+) -> None:
     long = (*evidence.waits, FinalityDelay(8, 8 * SECOND_US, 7 * SECOND_US))
     offline = Outage(name="city", from_us=9 * SECOND_US, until_us=14 * SECOND_US)
     both = replace(evidence, waits=long, outages=(*evidence.outages, offline))
@@ -204,14 +204,12 @@ def test_no_quorum_while_one_is_away_and_another_lies(evidence: TrustEvidence) -
     assert not check_trust(replace(both, lies_from_us={"toll": 13 * SECOND_US}))[0].ok
 
 
-def test_a_death_that_nobody_wanted_needs_no_traffic(evidence: TrustEvidence) -> None:
-    """A validator killed by hand while nothing happens proves nothing, and is fine."""
+def test_unplanned_validator_outage_without_traffic_passes(evidence: TrustEvidence) -> None:
     killed = Outage(name="city", from_us=100 * SECOND_US, until_us=101 * SECOND_US)
     assert check_trust(replace(evidence, outages=(*evidence.outages, killed)))[0].ok
 
 
-def test_nothing_paid_and_nobody_lies(evidence: TrustEvidence) -> None:
-    """A quiet scenario has nothing to try, and says so."""
+def test_run_without_payments_or_lies_passes_all_checks(evidence: TrustEvidence) -> None:
     quiet = replace(evidence, receipt=None, alarms=(), lies_from_us={})
     honest = spoilt(quiet, "toll", lies=False, signed_size=9)
     findings = {finding.name: finding for finding in check_trust(honest)}

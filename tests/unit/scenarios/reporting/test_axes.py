@@ -18,23 +18,22 @@ from tests.unit.scenarios.reporting.pictures import BEGAN_US, S, session
         (150_000, ["0", "50k", "100k", "150k"]),
     ],
 )
-def test_linear_ticks(high: float, labels: list[str]) -> None:
-    """Ticks are round numbers that reach beyond the largest value."""
+def test_linear_ticks_are_round_numbers_that_cover_the_maximum(
+    high: float, labels: list[str]
+) -> None:
     axis = linear_axis(high)
     assert [label for _, label in axis.ticks] == labels
     assert axis.high >= high
 
 
 @pytest.mark.parametrize("high", [1e-12, 0.0, 1e18, 2.0**63])
-def test_any_height(high: float) -> None:
-    """An axis of any height has ticks and places in it."""
+def test_axis_has_two_to_eight_ticks_even_for_extreme_maxima(high: float) -> None:
     axis = linear_axis(high)
     assert 2 <= len(axis.ticks) <= 8
     assert 0 <= axis.share(high) <= 1
 
 
-def test_log_axis() -> None:
-    """Whole decades stand around the values, and a value below them at the beginning."""
+def test_log_axis_spans_whole_decades_and_clamps_lower_values() -> None:
     axis = log_axis(4.8, 38)
     assert [label for _, label in axis.ticks] == ["1", "10", "100"]
     assert axis.share(10) == pytest.approx(0.5)
@@ -54,8 +53,8 @@ def test_a_time_axis_has_round_times_and_names_the_day(long_s, first_day, ticks)
     assert list(axis.ticks) == ticks
 
 
-def test_time_begins_with_the_first_car() -> None:
-    """Not with the scenario, whose first minutes may be empty; what strikes before it counts."""
+def test_time_axis_starts_at_the_first_session_or_an_earlier_fault() -> None:
+    """The scenario's first minutes may be empty."""
     story_us = BEGAN_US - 60 * S
     assert time_span(story_us, [session()], ()) == (BEGAN_US + S, BEGAN_US + 10 * S)
     assert time_span(story_us, [session()], [BEGAN_US])[0] == BEGAN_US

@@ -14,8 +14,8 @@ from scenarios import (
 from scenarios.reporting import Chronicle, PlotPoint
 
 
-def test_moments_in_order() -> None:
-    """A kill lasts until the process is back; a death that nobody wanted is called so."""
+def test_faults_crashes_lies_and_alarms_are_listed_in_time_order() -> None:
+    """A kill lasts until the process is back. An unplanned exit is marked as such."""
     chronicle = Chronicle()
     happenings: list[RunEvent] = [
         ScenarioStepBegan("under way"),

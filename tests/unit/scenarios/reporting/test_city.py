@@ -10,32 +10,28 @@ CROSS = Streets(
 )
 
 
-def test_a_way_turns_where_the_road_does():
-    """Between two looks a car has driven round the corner, at one speed."""
+def test_vehicle_path_follows_the_road_around_a_corner():
+    """Between two samples, the car has driven round the corner at constant speed."""
     way = way_along(CROSS, "anna", [Seen(0, 50, 0), Seen(100, 100, 50)])
     assert way.points == (Seen(0, 50, 0), Seen(50, 100, 0), Seen(100, 100, 50))
 
 
-def test_on_one_road_it_goes_straight_on():
-    """No corner is put in where there is none."""
+def test_path_along_one_road_gets_no_extra_corner():
     way = way_along(CROSS, "anna", [Seen(0, 10, 0), Seen(5, 90, 0), Seen(9, 100, 0)])
     assert way.points == (Seen(0, 10, 0), Seen(5, 90, 0), Seen(9, 100, 0))
 
 
-def test_who_stands_needs_two_points():
-    """However often a standing car was seen, its first and its last moment remain."""
+def test_stationary_vehicle_keeps_only_its_first_and_last_point():
     way = way_along(CROSS, "anna", [Seen(at, 50, 0) for at in range(9)])
     assert way.points == (Seen(0, 50, 0), Seen(8, 50, 0))
 
 
-def test_beside_all_roads_it_flies():
-    """A point that no road has is joined straight: better a short cut than no way."""
+def test_point_off_all_roads_is_joined_by_a_straight_line():
     way = way_along(CROSS, "anna", [Seen(0, 20, 0), Seen(4, 20, 70)])
     assert way.points == (Seen(0, 20, 0), Seen(4, 20, 70))
 
 
-def test_the_map_of_a_scenario():
-    """Everybody who sells stands on it."""
+def test_scenario_map_contains_every_seller_and_its_roads():
     city = city_of(load_scenario(find_scenario("commute")))
     assert {shop.name: shop.kind for shop in city.shops} == {
         "mill-charger": "charger",

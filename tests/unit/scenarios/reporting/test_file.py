@@ -9,8 +9,7 @@ from scenarios.reporting import check_report_file, result_file, write_report
 from tests.unit.scenarios.reporting.pictures import picture
 
 
-def test_result_goes_beside_the_report() -> None:
-    """Unless it was said where."""
+def test_result_json_is_written_beside_the_report_by_default() -> None:
     report, json = Path("/a/f.html"), Path("/b/g.json")
     assert result_file(report, None) == Path("/a/f.json")
     assert result_file(report, json) == json
@@ -18,8 +17,9 @@ def test_result_goes_beside_the_report() -> None:
     assert result_file(None, None) is None
 
 
-def test_bad_paths(tmp_path: Path) -> None:
-    """A missing folder, a folder, and the name of the JSON beside it are refused."""
+def test_report_path_that_is_a_folder_in_a_missing_folder_or_json_is_refused(
+    tmp_path: Path,
+) -> None:
     with pytest.raises(ResultFileError, match="is not a folder"):
         check_report_file(tmp_path / "gone" / "f.html")
     with pytest.raises(ResultFileError, match="is a folder"):
@@ -29,8 +29,7 @@ def test_bad_paths(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
-def test_report_is_written_whole(tmp_path: Path) -> None:
-    """A file of that name is replaced, and nothing else is left."""
+def test_report_replaces_the_old_file_and_leaves_no_temporary_file(tmp_path: Path) -> None:
     path = tmp_path / "f.html"
     path.write_text("old")
     check_report_file(path)

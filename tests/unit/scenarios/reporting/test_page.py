@@ -61,8 +61,7 @@ def everything() -> tuple[SessionPicture, ...]:
     return (session("charge"), session("park"), session("toll"), failed)
 
 
-def test_page_stands_on_its_own() -> None:
-    """Nothing is loaded and nothing runs, and every number of the drawings is one."""
+def test_page_has_no_scripts_or_external_resources_and_only_finite_coordinates() -> None:
     faulted = Incident(
         kind="fault",
         whom="node",
@@ -79,8 +78,7 @@ def test_page_stands_on_its_own() -> None:
             assert all(math.isfinite(float(each)) for each in re.split(r"[ ,]", value) if each)
 
 
-def test_page_says_what_there_is_to_see() -> None:
-    """Each plot, the invariants, what struck, and the failed session's messages are there."""
+def test_page_shows_all_plots_checks_faults_and_failed_sessions() -> None:
     alarm = Incident(kind="alarm", whom="node", words="alarm about toll-op", from_us=BEGAN_US + S)
     words = " ".join(read(page_of(picture(*everything(), moments=(alarm,)))).words)
     for title in (
@@ -106,24 +104,21 @@ def test_page_says_what_there_is_to_see() -> None:
         assert title in words, title
 
 
-def test_broken_page_says_so_first() -> None:
-    """A broken invariant stands at the top, with its sentence, a sign and a word."""
+def test_failed_checks_appear_at_the_top_of_the_page() -> None:
     words = " ".join(read(page_of(picture(session(), ok=False))).words)
     assert words.index("1 of 1 check failed") < words.index("Who earned what")
     assert "✗" in words
     assert "✓ All" not in words
 
 
-def test_page_of_nothing() -> None:
-    """A run in which nothing happened has a page as well."""
+def test_empty_run_still_gets_a_page() -> None:
     empty = msgspec.structs.replace(picture(), records_us=(), finals=(), findings=())
     words = " ".join(read(page_of(empty)).words)
     assert "No faults, no alarms" in words
     assert "Sessions in progress" not in words
 
 
-def test_strangers_words_do_no_harm() -> None:
-    """What a stranger calls itself, or says, is shown as text."""
+def test_untrusted_names_and_messages_are_escaped() -> None:
     hostile = session("charge", state="failed", reason=HOSTILE, buyer=HOSTILE)
     moment = Incident(kind="alarm", whom=HOSTILE, words=HOSTILE, from_us=BEGAN_US)
     page = page_of(
@@ -136,8 +131,7 @@ def test_strangers_words_do_no_harm() -> None:
     assert "<script>alert(1)</script>" in "".join(reader.words)
 
 
-def test_one_journal_alone_accuses_nobody() -> None:
-    """Where a journal is not looked at, that words were not found there means nothing."""
+def test_messages_are_not_marked_lost_if_only_one_sides_journal_was_read() -> None:
     wrong = session("charge", state="unpaid", reason="the meter fell")
     (said,) = wrong.transcript
     answer = msgspec.structs.replace(said, sender="seller", sent=False, heard=True)

@@ -27,16 +27,15 @@ def picture():
     return simulate(load_scenario(find_scenario("river_town")), 7, is_pictured=True).picture
 
 
-def test_it_stands_in_one_small_file(picture):
-    """Nothing in the page is fetched from anywhere, and it goes into a mail."""
+def test_playback_page_is_one_small_self_contained_file(picture):
+    """It fits into an e-mail."""
     page = page_of(picture)
     assert len(page.encode()) < PAGE_BYTES_MAX
     assert not re.search(r"(?:src|href)=|url\(|@import|https?://(?!www\.w3\.org)", page)
     assert page.count("<script") == 2
 
 
-def test_names_stay_text(picture):
-    """A name that would end the script is written so that it can not."""
+def test_name_containing_a_script_tag_is_escaped(picture):
     name = "</script><script>alert(1)</script>"
     row = msgspec.structs.replace(picture.sessions[0].row, buyer=name)
     first = msgspec.structs.replace(picture.sessions[0], row=row)
@@ -45,21 +44,20 @@ def test_names_stay_text(picture):
     assert "alert(1)</script>" not in page
 
 
-def test_a_scenario_without_a_map_has_no_stage(picture):
-    """Whoever knows no place has nothing to play, and a report all the same."""
+def test_scenario_without_a_map_gets_a_report_without_playback(picture):
     page = page_of(msgspec.structs.replace(picture, city=PlayedCity()))
     assert 'id="stage"' not in page
     assert "Who earned what" in page
 
 
-def test_only_the_student_avoids_the_tolls(picture):
+def test_in_the_demo_every_car_but_the_students_pays_tolls(picture):
     payers = {each.row.buyer for each in picture.sessions if each.row.service == "toll"}
     assert {way.name for way in picture.ways} - payers == {"student"}
     assert picture.ok
     assert picture.warnings == ()
 
 
-def test_a_charge_is_two_entries_that_refer_to_earlier_ones(picture):
+def test_charge_appears_as_a_hold_and_a_payment_that_reference_earlier_transactions(picture):
     data = StageTimeline(picture).data()
     sale = next(each for each in data["sales"] if each["seller"] == "port-charger")
     assert [" ".join(data["entries"][index][3:]).split()[:2] for index in sale["entries"]] == [
@@ -72,20 +70,19 @@ def test_a_charge_is_two_entries_that_refer_to_earlier_ones(picture):
     assert all(0 <= max(each.parents) < at for at, each in enumerate(picture.entries[1:], 1))
 
 
-def test_a_study_begins_with_warnings_and_answers(picture):
+def test_report_shows_warnings_then_load_results_then_the_playback(picture):
     page = page_of(msgspec.structs.replace(picture, warnings=("a <b> is too low",)))
     assert page.index("a &lt;b&gt; is too low") < page.index("Load:") < page.index('id="stage"')
 
 
-def test_a_load_chart_shows_prices_that_change(picture):
+def test_load_chart_shows_the_price_only_if_it_changes(picture):
     assert {each.price for each in picture.loads["port-charger"]} == {500_000}
     assert "Its price" not in page_of(picture)
     loads = [QuarterLoad(30, 0, 44_000, 500_000), QuarterLoad(31, 3_000, 44_000, 100_000)]
     assert "Its price" in page_of(msgspec.structs.replace(picture, loads={"mill": loads}))
 
 
-def test_a_card_says_what_the_sum_is_made_of(picture):
-    """Price, start fee, and what was asked before the car haggled."""
+def test_purchase_summary_shows_asking_price_agreed_price_and_start_fee(picture):
     charge = next(one for one in picture.sessions if one.row.service == "charge")
     reported = msgspec.structs.replace(charge, price=370_000, fee=250_000, asked=410_000)
     page = page_of(msgspec.structs.replace(picture, sessions=(reported,)))
@@ -93,8 +90,8 @@ def test_a_card_says_what_the_sum_is_made_of(picture):
 
 
 @pytest.mark.skipif(PROGRAM is None, reason="chromium is not installed")
-async def test_it_plays_pauses_and_seeks(picture, tmp_path):
-    """Its counters go up while it plays, stand while it pauses, and end at what was paid."""
+async def test_playback_plays_pauses_and_seeks_in_a_browser(picture, tmp_path):
+    """Its counters rise while it plays, stop while it pauses, and end at the amount paid."""
     file = tmp_path / "page.html"
     file.write_text(page_of(without_answers(picture)), "utf-8")
     async with browser(tmp_path) as page:
@@ -114,7 +111,7 @@ async def test_it_plays_pauses_and_seeks(picture, tmp_path):
 
 
 @pytest.mark.skipif(PROGRAM is None, reason="chromium is not installed")
-async def test_it_fits_a_window_and_no_label_covers_another(picture, tmp_path):
+async def test_playback_fits_the_window_without_overlapping_labels(picture, tmp_path):
     file = tmp_path / "page.html"
     file.write_text(page_of(without_answers(picture)), "utf-8")
     async with browser(tmp_path) as page:

@@ -39,8 +39,8 @@ def page(role: Role, *messages: JournalMessage) -> JournalPage:
     return JournalPage(agent=role, entry=entry, memory=memory, messages=messages)
 
 
-def test_both_journals_make_one_scenario() -> None:
-    """What only one side has stands where it has it, and is marked."""
+def test_buyer_and_seller_journals_merge_into_one_transcript() -> None:
+    """A message that only one side has keeps its position there, and is marked."""
     buyer = page(Role.BUYER, message("sent", 0), message("heard", 0), message("sent", 1))
     seller = page(Role.SELLER, message("heard", 0), message("sent", 0), message("sent", 1))
     lines = transcript((buyer, seller))
@@ -53,8 +53,7 @@ def test_both_journals_make_one_scenario() -> None:
     assert {line.words for line in lines} == {"enough"}
 
 
-def test_one_journal_is_enough() -> None:
-    """A frame that can not be read says why."""
+def test_transcript_from_one_journal_marks_an_unreadable_frame() -> None:
     broken = JournalMessage(way="heard", number=0, performative="start", frame=b"x")
     [line] = transcript((page(Role.SELLER, broken),))
     assert (line.sender, line.sent, line.heard) == ("buyer", False, True)
@@ -62,7 +61,7 @@ def test_one_journal_is_enough() -> None:
 
 
 def test_long_transcripts_are_cut_in_the_middle() -> None:
-    """The beginning and the end are what who looks for a fault looks at."""
+    """The beginning and the end matter most for debugging."""
     said = [message("sent", number) for number in range(LINES_MAX + 10)]
     lines = transcript((page(Role.BUYER, *said),))
     assert len(lines) == LINES_MAX

@@ -5,8 +5,7 @@ from scenarios.run.events import LieBegan, ProcessFaultInjected, RunEvent
 from tangleway.supervision.events import LieFound, ProcessDied, ProcessEnded, ProcessReady
 
 
-def test_outages_are_wanted_or_not() -> None:
-    """A kill by the scenario is told from a death of its own, and an end in order is none."""
+def test_planned_kills_are_distinguished_from_crashes_and_clean_exits() -> None:
     event_log = RunEventLog()
     happenings: list[RunEvent] = [
         ProcessReady("city", 1, 0.1),
@@ -24,8 +23,7 @@ def test_outages_are_wanted_or_not() -> None:
     ]
 
 
-def test_a_restart_that_fails_is_one_outage() -> None:
-    """Who dies again before it was ready has been away all the time."""
+def test_failed_restart_counts_as_part_of_the_same_outage() -> None:
     event_log = RunEventLog()
     for at_us in (1, 2):
         event_log.take(ProcessDied("node", "exit code 3", ""), at_us)
@@ -33,8 +31,7 @@ def test_a_restart_that_fails_is_one_outage() -> None:
     assert event_log.outages == [Outage(name="node", from_us=1, until_us=9)]
 
 
-def test_how_much_of_a_time_was_lost() -> None:
-    """The common part of an outage and a wait counts; one that has no end goes on."""
+def test_outage_overlap_with_an_interval_is_computed_even_without_an_end() -> None:
     outage = Outage(name="node", from_us=10, until_us=20)
     assert [outage.covers_us(*ends) for ends in ((0, 5), (0, 15), (12, 14), (15, 90))] == [
         0,
@@ -45,8 +42,8 @@ def test_how_much_of_a_time_was_lost() -> None:
     assert Outage(name="node", from_us=10).covers_us(0, 90) == 80
 
 
-def test_alarms_are_counted_by_whom_about_whom() -> None:
-    """The first of each kind is kept in full, the others are counted."""
+def test_alarms_are_grouped_and_counted_by_reporter_and_accused() -> None:
+    """The first of each group is kept in full."""
     event_log = RunEventLog()
     for number in range(3):
         event_log.take(LieFound("node", "toll", 20 + number, f"lie {number}"), number)
@@ -57,16 +54,15 @@ def test_alarms_are_counted_by_whom_about_whom() -> None:
     )
 
 
-def test_a_lie_begins_once() -> None:
-    """The time of the first lie is kept."""
+def test_only_the_time_of_a_validators_first_lie_is_kept() -> None:
     event_log = RunEventLog()
     event_log.take(LieBegan("toll"), 5)
     event_log.take(LieBegan("toll"), 8)
     assert event_log.lies_from_us == {"toll": 5}
 
 
-def test_a_lie_is_unheard_until_somebody_raises_an_alarm() -> None:
-    """A run does not end before: what a liar was to do would not be tried."""
+def test_validators_lie_counts_as_undetected_until_an_alarm_is_raised() -> None:
+    """A run does not end before that, or the lie would go untested."""
     event_log = RunEventLog()
     assert not event_log.undetected_lies
     event_log.take(LieBegan("toll"), 5)

@@ -44,16 +44,16 @@ def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "POLL_INTERVAL_S", 0.001)
 
 
-async def test_until_all_honest_ones_have_signed() -> None:
-    """Neither a part of the ledger nor a part of the operators is the end."""
+async def test_run_waits_until_all_honest_validators_have_signed_the_whole_ledger() -> None:
     early = state(8, signed(8, tuple(HONEST)))
     few = state(9, signed(9, ("city", "toll", "auditor")))
     whole = state(9, signed(9, ("auditor", "city", "operator")))
     assert await ended(NodeSilentError("away"), early, state(9, b"?"), few, whole) == whole
 
 
-async def test_patience_ends(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What never comes is not waited for; the last word is given all the same."""
+async def test_wait_for_signatures_times_out_and_returns_the_last_state(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(module, "PATIENCE_S", 0.02)
     early = state(8, signed(8))
     assert await ended(early) == early

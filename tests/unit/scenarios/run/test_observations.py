@@ -17,8 +17,10 @@ from tangleway.supervision.events import ProcessDied
         (-9, "receipt", "signal SIGKILL"),
     ],
 )
-def test_why_a_process_has_died(code: int, last_line: str, reported: str) -> None:
-    """Its last line is told where it says why; what it did when it was killed says nothing."""
+def test_crash_report_shows_exit_code_or_signal_and_a_relevant_last_line(
+    code: int, last_line: str, reported: str
+) -> None:
+    """The last line of a killed process says nothing about the cause."""
     [changed] = observed(ProcessDied("node", describe_exit(code), last_line, code), 1)
     assert isinstance(changed, ProcessChanged)
     assert changed.text == reported

@@ -34,8 +34,8 @@ def cast_of(scenario: Scenario, folder: Path) -> Cast:
     return cast
 
 
-def test_each_operator_is_a_process(scenario: Scenario, tmp_path: Path) -> None:
-    """Three run what every operator runs, one runs a liar."""
+def test_each_validator_operator_gets_its_own_process(scenario: Scenario, tmp_path: Path) -> None:
+    """Three run the normal validator, and one runs the lying one."""
     parts = cast_of(scenario, tmp_path).validators
     assert [(part.role, part.name, part.module) for part in parts] == [
         ("validator", "city", "tangleway.node.validator"),
@@ -45,8 +45,9 @@ def test_each_operator_is_a_process(scenario: Scenario, tmp_path: Path) -> None:
     ]
 
 
-def test_operators_start_from_their_own_files(scenario: Scenario, tmp_path: Path) -> None:
-    """Settings load, name the node, and lead to a key and a store that are nobody else's."""
+def test_each_validator_gets_its_own_settings_key_and_store(
+    scenario: Scenario, tmp_path: Path
+) -> None:
     cast = cast_of(scenario, tmp_path)
     keys, stores = set(), set()
     for operator in cast.operators:
@@ -64,8 +65,9 @@ def test_operators_start_from_their_own_files(scenario: Scenario, tmp_path: Path
     assert len(keys) == len(stores) == 4
 
 
-def test_the_policy_names_them(scenario: Scenario, tmp_path: Path) -> None:
-    """Who has the run's policy file knows each operator's key, and that three have to agree."""
+def test_policy_file_lists_all_validators_and_the_quorum(
+    scenario: Scenario, tmp_path: Path
+) -> None:
     cast = cast_of(scenario, tmp_path)
     policy = read_policy(tmp_path / "policy.toml")
     assert policy.quorum == 3
@@ -75,8 +77,9 @@ def test_the_policy_names_them(scenario: Scenario, tmp_path: Path) -> None:
     assert (policy.liars_tolerated, policy.crashes_tolerated) == (1, 1)
 
 
-def test_a_quorum_follows_from_the_number(scenario: Scenario) -> None:
-    """A scenario that names none gets the one that stands the most liars; too many is an error."""
+def test_default_quorum_follows_the_validator_count_and_a_too_high_one_is_refused(
+    scenario: Scenario,
+) -> None:
     node_key = demo_key(scenario, "node").public_key
     unsaid = msgspec.structs.replace(scenario, policy=type(scenario.policy)())
     assert policy_of(unsaid, node_key).quorum == 3
@@ -85,8 +88,9 @@ def test_a_quorum_follows_from_the_number(scenario: Scenario) -> None:
         policy_of(five, node_key)
 
 
-def test_agents_trust_the_policy(scenario: Scenario, tmp_path: Path) -> None:
-    """An agent checks receipts by the run's policy, and waits for it where much is paid."""
+def test_agent_settings_name_the_policy_file_and_a_finality_threshold(
+    scenario: Scenario, tmp_path: Path
+) -> None:
     cast = cast_of(scenario, tmp_path)
     cast.write_agents(epoch_us=NOW_US)
     anna = load(tmp_path / "anna" / "settings.toml", VehicleSettings)
@@ -95,8 +99,10 @@ def test_agents_trust_the_policy(scenario: Scenario, tmp_path: Path) -> None:
     assert anna.ledger.final_from == 1_000_000
 
 
-def test_a_lie_outlives_a_restart(scenario: Scenario, tmp_path: Path) -> None:
-    """Who has begun to lie has a file that says so, and nobody honest can be made to."""
+def test_lying_is_persisted_in_a_marker_file_and_only_for_dishonest_validators(
+    scenario: Scenario, tmp_path: Path
+) -> None:
+    """So it survives a restart."""
     cast = cast_of(scenario, tmp_path)
     liar = cast.operators[2]
     liar.begin_to_lie()

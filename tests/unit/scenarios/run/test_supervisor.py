@@ -88,8 +88,9 @@ def part(folder: Path, name: str, program: str, *, ends_by_itself: bool = False)
     )
 
 
-async def test_start_and_stop(tmp_path: Path, kept: Supervisor, reported: Reported) -> None:
-    """Processes come up, are told to stop, and end; nobody calls that a death."""
+async def test_processes_start_and_stop_without_being_reported_as_crashed(
+    tmp_path: Path, kept: Supervisor, reported: Reported
+) -> None:
     parts = [part(tmp_path, name, SERVES) for name in ("one", "two", "three")]
     await kept.start(parts)
     assert len(reported.of(ProcessReady)) == 3
@@ -98,8 +99,9 @@ async def test_start_and_stop(tmp_path: Path, kept: Supervisor, reported: Report
     assert reported.of(ProcessDied) == []
 
 
-async def test_process_that_does_not_start(tmp_path: Path, kept: Supervisor) -> None:
-    """The error names the process and its last line, and its log."""
+async def test_startup_failure_error_names_the_process_and_its_last_output(
+    tmp_path: Path, kept: Supervisor
+) -> None:
     failing = part(tmp_path, "broken", "import sys\nsys.exit('no key file')")
     with pytest.raises(ProcessFailedError, match=r"broken did not start .*no key file") as caught:
         await kept.start([failing])
@@ -110,20 +112,18 @@ async def test_process_that_does_not_start(tmp_path: Path, kept: Supervisor) -> 
 
 
 @pytest.mark.heavy
-async def test_silent_process(
+async def test_idle_process_that_never_reports_ready_fails_after_a_timeout(
     tmp_path: Path, kept: Supervisor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A process that never says it is ready is ended, and the run does not wait for ever."""
     monkeypatch.setattr(module, "IDLE_S", 2.0)
     with pytest.raises(ProcessFailedError, match="it has been idle for 2 s"):
         await kept.start([part(tmp_path, "mute", "import signal\nsignal.pause()")])
 
 
 @pytest.mark.heavy
-async def test_a_late_process_is_waited_for(
+async def test_slow_starting_process_is_awaited_while_it_works_up_to_a_cpu_limit(
     tmp_path: Path, kept: Supervisor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """However long it takes, who has processor time gets on; who has had too much never will."""
     monkeypatch.setattr(module, "IDLE_S", 1.0)
     at_work = "import time\nwhile time.process_time() < 2:\n    pass\n"
     await kept.start([part(tmp_path, "late", at_work + SERVES)])
@@ -137,7 +137,7 @@ async def test_a_late_process_is_waited_for(
 async def test_killed_process_is_restarted(
     tmp_path: Path, kept: Supervisor, reported: Reported, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A process that is killed comes back, and the run says so aloud."""
+    """The restart is reported."""
     monkeypatch.setattr(module, "RESTART_WAIT_MIN_S", 0.01)
     await kept.start([part(tmp_path, "node", SERVES)])
     [keeper] = kept.keepers
@@ -150,10 +150,9 @@ async def test_killed_process_is_restarted(
     assert len(set(keeper.process_ids)) == 2
 
 
-async def test_restart_that_fails_is_tried_again(
+async def test_failed_restart_is_retried_with_a_doubling_delay(
     tmp_path: Path, kept: Supervisor, reported: Reported, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The pause before a restart doubles while restarts fail."""
     monkeypatch.setattr(module, "RESTART_WAIT_MIN_S", 0.01)
     node = part(tmp_path, "node", SERVES)
     await kept.start([node])
@@ -165,10 +164,10 @@ async def test_restart_that_fails_is_tried_again(
     await reported.count(ProcessReady, 2)
 
 
-async def test_wrong_input_is_not_restarted(
+async def test_process_that_exits_for_invalid_input_is_not_restarted(
     tmp_path: Path, kept: Supervisor, reported: Reported
 ) -> None:
-    """A process that says its input is wrong would only say it again."""
+    """It would only fail again."""
     wrong = part(tmp_path, "wrong", SAYS_READY + "sys.exit(2)")
     await kept.start([wrong])
     await kept.finished([wrong])
@@ -176,18 +175,19 @@ async def test_wrong_input_is_not_restarted(
     assert reported.of(ProcessRestarts) == []
 
 
-async def test_journey_ends_by_itself(tmp_path: Path, kept: Supervisor, reported: Reported) -> None:
-    """A process whose purpose is to end is not restarted when it has ended well."""
+async def test_one_shot_process_that_exits_cleanly_is_reported_as_ended(
+    tmp_path: Path, kept: Supervisor, reported: Reported
+) -> None:
     journey = part(tmp_path, "journey", SAYS_READY, ends_by_itself=True)
     await kept.start([journey])
     await kept.finished([journey])
     assert reported.of(ProcessEnded) == [ProcessEnded("journey")]
 
 
-async def test_a_journey_with_something_undone_has_ended(
+async def test_car_that_announces_its_nonzero_exit_is_not_treated_as_crashed(
     tmp_path: Path, kept: Supervisor, reported: Reported
 ) -> None:
-    """A car that found no seller says so and ends with another code: that is no crash."""
+    """For example, it has found no seller."""
     undone = """print('{"event": "ended", "exit_code": 4}', flush=True)\nsys.exit(4)"""
     journey = part(tmp_path, "journey", SAYS_READY + undone, ends_by_itself=True)
     await kept.start([journey])
@@ -196,8 +196,9 @@ async def test_a_journey_with_something_undone_has_ended(
     assert reported.of(ProcessDied) == []
 
 
-async def test_deaf_process_is_killed(tmp_path: Path, kept: Supervisor, reported: Reported) -> None:
-    """A process that does not end when asked is ended after the grace."""
+async def test_process_that_ignores_sigterm_is_killed_after_the_grace_period(
+    tmp_path: Path, kept: Supervisor, reported: Reported
+) -> None:
     deaf = "import signal\nsignal.signal(signal.SIGTERM, signal.SIG_IGN)\n" + SERVES
     deaf_part = part(tmp_path, "deaf", deaf)
     await kept.start([deaf_part])
@@ -205,8 +206,9 @@ async def test_deaf_process_is_killed(tmp_path: Path, kept: Supervisor, reported
     assert reported.of(ProcessEnded) == [ProcessEnded("deaf")]
 
 
-async def test_stop_during_the_pause(tmp_path: Path, kept: Supervisor, reported: Reported) -> None:
-    """A stop while a restart is due means that there will be none."""
+async def test_stop_cancels_a_pending_restart(
+    tmp_path: Path, kept: Supervisor, reported: Reported
+) -> None:
     node = part(tmp_path, "node", SERVES)
     await kept.start([node])
     os.kill(kept.keepers[0].process_ids[0], signal.SIGKILL)
@@ -215,10 +217,9 @@ async def test_stop_during_the_pause(tmp_path: Path, kept: Supervisor, reported:
     assert len(reported.of(ProcessReady)) == 1
 
 
-async def test_struck_process_stays_away(
+async def test_process_killed_by_the_scenario_restarts_after_the_scheduled_downtime(
     tmp_path: Path, kept: Supervisor, reported: Reported
 ) -> None:
-    """A process that the scenario kills comes back when the scenario says, not at once."""
     await kept.start([part(tmp_path, "city", SERVES)])
     kept.strike("city", 0.03)
     kept.strike("nobody", 0.03)
@@ -230,10 +231,9 @@ async def test_struck_process_stays_away(
     assert restarts[1] == ProcessRestarts("city", module.RESTART_WAIT_MIN_S)
 
 
-async def test_alarm_of_a_process_is_told(
+async def test_validators_alarm_is_forwarded_and_its_process_keeps_running(
     tmp_path: Path, kept: Supervisor, reported: Reported
 ) -> None:
-    """What a validator finds wrong with the node is passed on with its name, and it lives on."""
     alarm = {"event": "alarm", "name": "city", "position": 7, "message": "another root"}
     program = SAYS_READY + f"print('{json.dumps(alarm)}', flush=True)\nsignal.pause()\n"
     await kept.start([part(tmp_path, "city", program)])

@@ -53,20 +53,19 @@ def scenario_file(tmp_path: Path) -> Path:
 @pytest.mark.parametrize(
     "path", sorted(INCLUDED_SCENARIOS.glob("*.toml")), ids=lambda path: path.stem
 )
-def test_scenarios_at_hand(path: Path) -> None:
-    """Every scenario that comes with the project can be played."""
+def test_every_bundled_scenario_loads(path: Path) -> None:
     assert load_scenario(path).title
 
 
-def test_list_of_scenarios() -> None:
-    """The list has the scenarios by name, each with a sentence."""
+def test_bundled_scenarios_are_listed_with_title_and_description() -> None:
     files = scenario_files()
     assert {"commute", "four_operators", "one_charge", "rush_hour"} <= {file.name for file in files}
     assert all(file.title and file.about for file in files)
 
 
-def test_find_by_name_and_by_path(scenario_file: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A name means a scenario at hand; a path means a file, with or without a folder."""
+def test_scenario_is_found_by_bundled_name_or_by_path(
+    scenario_file: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert find_scenario("commute") == INCLUDED_SCENARIOS / "commute.toml"
     assert find_scenario(str(scenario_file)) == scenario_file
     monkeypatch.chdir(scenario_file.parent)
@@ -84,24 +83,22 @@ def test_find_by_name_and_by_path(scenario_file: Path, monkeypatch: pytest.Monke
         ("mine.toml", "mine.toml: this file does not exist"),
     ],
 )
-def test_no_such_scenario(
+def test_unknown_scenario_name_gets_a_suggestion_and_a_missing_path_an_error(
     name: str, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A wrong name gets a suggestion and the list, a wrong path is called one."""
     monkeypatch.chdir(tmp_path)
     with pytest.raises(ScenarioError, match=words):
         find_scenario(name)
 
 
-def test_sound_scenario(scenario_file: Path) -> None:
-    """The scenario that the following tests spoil is sound."""
+def test_valid_scenario_file_loads(scenario_file: Path) -> None:
+    """The following tests break this scenario."""
     assert load_scenario(scenario_file).vehicle[0].name == "anna"
 
 
-def test_settings_variables_change_no_scenario(
+def test_settings_environment_variables_do_not_affect_a_scenario(
     scenario_file: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A variable that is meant for an agent does not change the scenario."""
     monkeypatch.setenv("TANGLEWAY_SPEED", "9")
     assert load_scenario(scenario_file).speed == 60
 
@@ -158,8 +155,9 @@ SPOILT = [
 
 
 @pytest.mark.parametrize(("sound", "spoilt", "words"), SPOILT)
-def test_spoilt_scenario(scenario_file: Path, sound: str, spoilt: str, words: str) -> None:
-    """A mistake is named with the file, the key, and what is allowed."""
+def test_invalid_scenario_is_refused_in_one_line_naming_file_and_key(
+    scenario_file: Path, sound: str, spoilt: str, words: str
+) -> None:
     assert sound in SCENARIO
     scenario_file.write_text(SCENARIO.replace(sound, spoilt, 1))
     with pytest.raises(InputError, match=words) as caught:
@@ -209,8 +207,8 @@ SPOILT_TRUST = [
 ]
 
 
-def test_sound_scenario_with_operators(scenario_file: Path) -> None:
-    """The operators that the following tests spoil are sound."""
+def test_valid_scenario_with_validators_loads(scenario_file: Path) -> None:
+    """The following tests break these validators."""
     scenario_file.write_text(SCENARIO + TRUST)
     scenario = load_scenario(scenario_file)
     assert [(one.name, one.lies) for one in scenario.validator] == [("city", False), ("toll", True)]
@@ -218,8 +216,9 @@ def test_sound_scenario_with_operators(scenario_file: Path) -> None:
 
 
 @pytest.mark.parametrize(("sound", "spoilt", "words"), SPOILT_TRUST)
-def test_spoilt_operators(scenario_file: Path, sound: str, spoilt: str, words: str) -> None:
-    """A mistake among the operators is named with the file, the key, and what is allowed."""
+def test_invalid_validator_settings_are_refused_naming_file_and_key(
+    scenario_file: Path, sound: str, spoilt: str, words: str
+) -> None:
     assert sound in TRUST
     scenario_file.write_text(SCENARIO + TRUST.replace(sound, spoilt, 1))
     with pytest.raises(InputError, match=words) as caught:
@@ -252,8 +251,9 @@ visits = [{ who = "mia", pays_with = "phone", outlet = 1, energy_wh = 1 }]
         (VISITORS.partition("[[visitors]]")[0], "", "visitors: nobody sells to them: add a kiosk"),
     ],
 )
-def test_spoilt_visitors(scenario_file: Path, sound: str, spoilt: str, words: str) -> None:
-    """They need a site and a kiosk, which runs in real time."""
+def test_visitors_without_a_valid_site_kiosk_or_real_time_speed_are_refused(
+    scenario_file: Path, sound: str, spoilt: str, words: str
+) -> None:
     scenario = f"speed = 1{SCENARIO}{VISITORS}"
     assert sound in scenario
     scenario_file.write_text(scenario.replace(sound, spoilt, 1))
@@ -261,8 +261,9 @@ def test_spoilt_visitors(scenario_file: Path, sound: str, spoilt: str, words: st
         load_scenario(scenario_file)
 
 
-def test_a_kiosk_needs_its_packages(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The run is refused before anything starts; a simulation has no real time."""
+def test_kiosk_scenario_is_refused_in_a_simulation_or_without_its_packages(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     scenario = load_scenario(INCLUDED_SCENARIOS / "real_people.toml")
     with pytest.raises(ScenarioError, match="run this scenario with tangleway run"):
         check_simulated(scenario)
@@ -271,7 +272,7 @@ def test_a_kiosk_needs_its_packages(monkeypatch: pytest.MonkeyPatch) -> None:
         check_live(scenario)
 
 
-def test_a_process_bears_no_validator_s_name(scenario_file: Path) -> None:
+def test_process_with_the_name_of_a_validator_is_refused(scenario_file: Path) -> None:
     """Each log file belongs to one process."""
     text = SCENARIO.replace('name = "anna"', 'name = "anna"\nprocess = "city"')
     scenario_file.write_text(text + TRUST)
@@ -279,7 +280,7 @@ def test_a_process_bears_no_validator_s_name(scenario_file: Path) -> None:
         load_scenario(scenario_file)
 
 
-def test_kinds_do_not_share_a_process(scenario_file: Path) -> None:
+def test_agents_of_different_kinds_cannot_share_a_process(scenario_file: Path) -> None:
     """A car and a gate are different programs."""
     text = SCENARIO.replace('name = "anna"', 'name = "anna"\nprocess = "both"')
     scenario_file.write_text(text.replace('name = "gate"', 'name = "gate"\nprocess = "both"'))
@@ -290,8 +291,7 @@ def test_kinds_do_not_share_a_process(scenario_file: Path) -> None:
 
 
 @pytest.mark.heavy
-def test_too_many_agents(scenario_file: Path) -> None:
-    """One machine does not run any number of processes."""
+def test_scenario_with_more_than_2000_agents_is_refused(scenario_file: Path) -> None:
     tables = "".join(
         f'\n[[vehicle]]\nname = "fleet{i}"\nplace = "home"\ncount = 1000\n' for i in range(3)
     )
@@ -320,8 +320,9 @@ name = "snoop"
 """Faults that only a simulation can do, and somebody who meddles."""
 
 
-def test_faults_of_a_simulation(scenario_file: Path) -> None:
-    """Links, clocks and the broker fail in a simulation; a live run says so before it starts."""
+def test_link_clock_and_broker_faults_load_but_are_refused_in_a_live_run(
+    scenario_file: Path,
+) -> None:
     scenario_file.write_text(SCENARIO + FAULTED)
     scenario = load_scenario(scenario_file)
     faulted = [(each.kind, each.whom, each.is_live) for each in scenario.fault]
@@ -346,8 +347,9 @@ def test_faults_of_a_simulation(scenario_file: Path) -> None:
         ('name = "snoop"', 'name = "anna"', "2 agents have the name 'anna'"),
     ],
 )
-def test_spoilt_faults(scenario_file: Path, sound: str, spoilt: str, words: str) -> None:
-    """A mistake among the faults is named before anything starts."""
+def test_invalid_fault_definitions_are_refused_at_load(
+    scenario_file: Path, sound: str, spoilt: str, words: str
+) -> None:
     assert sound in FAULTED
     scenario_file.write_text(SCENARIO + FAULTED.replace(sound, spoilt, 1))
     with pytest.raises(InputError, match=words):
@@ -362,8 +364,9 @@ def test_spoilt_faults(scenario_file: Path, sound: str, spoilt: str, words: str)
         ('stops_paying"\nprocess = "cars', "'anna' cheats, so it needs its own process"),
     ],
 )
-def test_behaviours(scenario_file: Path, behaviour: str, words: str | None) -> None:
-    """A member may cheat as its kind can, in a process of its own."""
+def test_cheating_behaviour_must_suit_the_agent_kind_and_needs_its_own_process(
+    scenario_file: Path, behaviour: str, words: str | None
+) -> None:
     text = SCENARIO.replace('name = "anna"', f'name = "anna"\nbehaviour = "{behaviour}"')
     scenario_file.write_text(text)
     if words is None:

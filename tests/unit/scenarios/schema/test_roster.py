@@ -24,8 +24,8 @@ def named(scenario: Scenario) -> dict[str, Agent]:
     return {agent.name: agent for agent in roster(scenario)}
 
 
-def test_numbers_of_rush_hour(rush_hour: Scenario) -> None:
-    """Fifty cars, eight chargers, three car parks, four gates; sellers alone, cars together."""
+def test_rush_hour_expands_to_the_expected_agents_and_processes(rush_hour: Scenario) -> None:
+    """Each seller has its own process; cars share theirs."""
     agents = roster(rush_hour)
     kinds = [agent.kind.name for agent in agents]
     assert {kind: kinds.count(kind) for kind in kinds} == {
@@ -39,13 +39,11 @@ def test_numbers_of_rush_hour(rush_hour: Scenario) -> None:
     assert len({agent.process for agent in agents if agent.kind.name == "vehicle"}) == 4
 
 
-def test_same_seed_same_cast(rush_hour: Scenario) -> None:
-    """Nothing in the cast comes from anywhere but the scenario."""
+def test_same_seed_gives_the_same_agents(rush_hour: Scenario) -> None:
     assert roster(rush_hour) == roster(load_scenario(RUSH_HOUR))
 
 
-def test_another_seed_another_cast(rush_hour: Scenario) -> None:
-    """The seed decides what varies."""
+def test_another_seed_keeps_the_names_but_varies_the_agents(rush_hour: Scenario) -> None:
     other = named(msgspec.structs.replace(rush_hour, seed=12))
     this = named(rush_hour)
     assert list(other) == list(this)
@@ -53,8 +51,8 @@ def test_another_seed_another_cast(rush_hour: Scenario) -> None:
     assert charges != {name: agent.own.get("charge_percent") for name, agent in other.items()}
 
 
-def test_one_vehicle_more_changes_no_other(rush_hour: Scenario) -> None:
-    """Chance belongs to a name, so the cast can grow without changing."""
+def test_adding_a_vehicle_leaves_all_other_agents_unchanged(rush_hour: Scenario) -> None:
+    """Random values depend on each agent's name."""
     table = rush_hour.vehicle[0]
     grown = msgspec.structs.replace(
         rush_hour,
@@ -65,8 +63,7 @@ def test_one_vehicle_more_changes_no_other(rush_hour: Scenario) -> None:
     assert set(after) - set(before) == {"commuter-17"}
 
 
-def test_varied_within_the_ranges(rush_hour: Scenario) -> None:
-    """What a vehicle draws lies within what its table allows."""
+def test_randomised_vehicle_values_stay_within_their_ranges(rush_hour: Scenario) -> None:
     for agent in roster(rush_hour):
         if agent.process == "vans":
             assert 25 <= agent.own["charge_percent"] <= 45
@@ -75,14 +72,14 @@ def test_varied_within_the_ranges(rush_hour: Scenario) -> None:
             assert 0 <= delay_s <= 900
 
 
-def test_gate_stands_on_its_road(tmp_path: Path, rush_hour: Scenario) -> None:
-    """A gate's position is that share of the way between its road's ends."""
+def test_toll_gate_position_is_interpolated_along_its_road(
+    tmp_path: Path, rush_hour: Scenario
+) -> None:
     gate = named(rush_hour)["north-gate"]
     assert gate.own["position_m"] == pytest.approx((0, 6000 - 2000))
 
 
-def test_times_count_from_the_beginning() -> None:
-    """Departures and deadlines move to the scenario's time of day; other steps stay."""
+def test_departures_and_deadlines_are_shifted_by_the_scenarios_start_time() -> None:
     park = Park(budget=1, duration_s=60)
     steps = (
         Drive(to="mill", depart_s=30),

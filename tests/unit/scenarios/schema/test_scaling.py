@@ -11,8 +11,7 @@ from scenarios.schema.scaling import TIMES_MAX, enlarged
 from scenarios.simulation import simulate
 
 
-def test_a_town_keeps_its_proportions() -> None:
-    """As many cars for each outlet, for each bay and for each watt as before."""
+def test_scaling_multiplies_cars_outlets_bays_and_power_alike() -> None:
     before: Any = load_scenario(find_scenario("rush_hour"))
     after: Any = enlarged(before, TIMES_MAX)
     assert sum(each.count for each in after.vehicle) == 1_000
@@ -25,16 +24,14 @@ def test_a_town_keeps_its_proportions() -> None:
     assert after.toll_gate == before.toll_gate
 
 
-def test_once_as_large_is_the_scenario_itself() -> None:
-    """Nothing is renamed where nothing grows."""
+def test_scaling_by_one_returns_the_scenario_unchanged() -> None:
     scenario = load_scenario(find_scenario("commute"))
     assert enlarged(scenario, 1) is scenario
 
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("name", ["rush_hour", "mixed_faults"])
-def test_every_agent_of_a_large_town_has_settings(name: str) -> None:
-    """Names are unique, and no limit of an agent's settings is passed."""
+def test_every_agent_of_a_scaled_scenario_has_a_unique_name_and_valid_settings(name: str) -> None:
     scenario = enlarged(load_scenario(find_scenario(name)), TIMES_MAX)
     cast = Cast(
         scenario, folder=Path("simulated"), addresses=Addresses.on_ports(1, 2, "mqtt://127.0.0.1:3")
@@ -45,12 +42,11 @@ def test_every_agent_of_a_large_town_has_settings(name: str) -> None:
 
 
 @pytest.mark.heavy
-def test_a_larger_town_keeps_its_books() -> None:
-    """Twice the demo's cars find their places, and all that must hold does."""
+def test_doubled_scenario_passes_all_invariants_in_a_simulation() -> None:
     outcome = simulate(enlarged(load_scenario(find_scenario("commute")), 2), 3)
     assert [each.detail for each in outcome.findings if not each.ok] == []
 
 
-def test_a_car_that_owns_a_shop_keeps_its_name() -> None:
+def test_scaling_does_not_rename_a_car_that_also_sells() -> None:
     scenario = enlarged(load_scenario(find_scenario("earning")), 2)
     assert [table.names for table in scenario.vehicle[:2]] == [["van-1", "van-2"], ["taxi"]]

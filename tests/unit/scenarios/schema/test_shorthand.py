@@ -10,7 +10,7 @@ from scenarios.schema.shorthand import spelled_out
 JUNK = [0, -1, 10**9, True, 0.5, "", "7:5", "1 h", [], [[]], ["x", 1], {}, {"a": 1}]
 
 
-def test_departures_keep_their_time_of_day_and_their_order():
+def test_departure_times_of_day_become_ordered_offsets_from_the_scenario_start():
     chance = random.Random(1)
     for _ in range(100):
         begins, *minutes = (chance.randrange(24 * 60) for _ in range(5))
@@ -27,12 +27,12 @@ def test_departures_keep_their_time_of_day_and_their_order():
 
 
 @pytest.mark.parametrize("time", ["24:00", "9:45 AM", "9 pm", "09:45:41+02:00"])
-def test_an_unreadable_time_of_day_gets_advice(time):
+def test_unreadable_time_of_day_is_refused_with_a_format_hint(time):
     with pytest.raises(ScenarioError, match=r"itinerary\[0\].leaves_s: write .* as a time of day"):
         spelled_out({"vehicle": [{"itinerary": [{"leaves_s": time}]}]})
 
 
-def test_a_mistake_stays_as_it_is():
+def test_invalid_values_pass_through_shorthand_expansion_unchanged():
     for junk in JUNK:
         vehicles = [junk, {"itinerary": junk, "vary": junk}, {"itinerary": [{"depart_s": junk}]}]
         sites = [] if type(junk) is int else [{"outlets": junk}]  # A wrong number is refused.

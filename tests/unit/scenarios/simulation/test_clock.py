@@ -7,8 +7,7 @@ from scenarios.simulation.loop import VirtualLoop
 from tangleway.runtime.sessions.meter_polling import Flow
 
 
-def test_a_clock_drifts_and_jumps_and_physics_does_not() -> None:
-    """Drift and jumps change the time of day alone."""
+def test_drift_and_jumps_change_the_wall_clock_but_not_simulated_time() -> None:
     loop = VirtualLoop()
     clock = SimulatedClock(
         loop, began_us=1_000_000, began_simulated_s=50.0, speed=60.0, drift_ppm=100, offset_us=7
@@ -24,8 +23,7 @@ def test_a_clock_drifts_and_jumps_and_physics_does_not() -> None:
     loop.end()
 
 
-def test_time_that_has_passed_is_not_waited_for() -> None:
-    """Sleeping until an earlier time returns at once."""
+def test_negative_sleep_returns_at_once() -> None:
     loop = VirtualLoop()
     clock = SimulatedClock(loop, began_us=0, began_simulated_s=0.0, speed=1.0)
 
@@ -40,8 +38,8 @@ def test_time_that_has_passed_is_not_waited_for() -> None:
     loop.end()
 
 
-def test_a_block_that_takes_too_long_is_left() -> None:
-    """A timeout is told from a task that somebody else has ended, as with `asyncio.timeout`."""
+def test_timeout_raises_timeout_error_and_is_distinct_from_cancellation() -> None:
+    """As with `asyncio.timeout`."""
     loop = VirtualLoop()
     clock = SimulatedClock(loop, began_us=0, began_simulated_s=0.0, speed=1.0)
 
@@ -68,8 +66,7 @@ def test_a_block_that_takes_too_long_is_left() -> None:
     loop.end()
 
 
-def test_a_meter_is_read_in_time_though_the_clock_is_set_back() -> None:
-    """How long something takes is a matter of physics; the time of day may be set meanwhile."""
+def test_meter_polling_interval_is_unaffected_by_a_clock_set_back() -> None:
     loop = VirtualLoop()
     clock = SimulatedClock(loop, began_us=0, began_simulated_s=0.0, speed=60.0)
     flow = Flow(clock)

@@ -103,7 +103,7 @@ async def states(world: World, name: str) -> list[str]:
     return sorted(entry.state for entry in await world.process(name).journal.sessions())
 
 
-def test_an_unpaid_toll_may_wait_for_the_node() -> None:
+def test_unpaid_toll_waiting_for_an_offline_node_misses_no_deadline() -> None:
     """The gate ends its side by itself, and the car pays once when the node is back."""
 
     async def events(world: World) -> None:
@@ -120,10 +120,10 @@ def test_an_unpaid_toll_may_wait_for_the_node() -> None:
     assert is_met(DRIVE, events)
 
 
-def test_a_car_that_still_waits_when_the_node_is_back_is_reported(
+def test_car_still_stuck_after_the_node_is_back_misses_its_deadline(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """This holds even for a dialogue without money."""
+    """This holds even for a negotiation without money."""
     check_journal = agent.check_journal
 
     async def hang_after_check(runtime, **options) -> None:
@@ -141,7 +141,7 @@ def test_a_car_that_still_waits_when_the_node_is_back_is_reported(
 
 
 @pytest.mark.heavy
-def test_a_car_that_lets_a_charge_wait_for_the_node_is_reported(
+def test_car_that_stalls_a_running_charge_for_an_offline_node_misses_its_deadline(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The site waits for its vouchers."""
@@ -150,7 +150,7 @@ def test_a_car_that_lets_a_charge_wait_for_the_node_is_reported(
 
 
 @pytest.mark.heavy
-def test_a_restarted_car_reopens_its_charge_without_the_node() -> None:
+def test_restarted_car_resumes_its_charge_in_time_while_the_node_is_offline() -> None:
     """It skips the comparison of its journal."""
     assert is_met(CHARGE, restart_charging_car)
 
@@ -162,7 +162,7 @@ async def restart_charging_car(world: World) -> None:
 
 
 @pytest.mark.heavy
-def test_a_site_with_a_wrong_clock_may_wait_for_the_ledgers_time() -> None:
+def test_site_with_a_wrong_clock_waiting_for_ledger_time_misses_no_deadline() -> None:
     """By its own clock, the hold has ended."""
 
     async def events(world: World) -> None:
@@ -177,8 +177,9 @@ def test_a_site_with_a_wrong_clock_may_wait_for_the_ledgers_time() -> None:
 @pytest.mark.heavy
 @pytest.mark.parametrize("is_faulty", [False, True])
 @pytest.mark.parametrize(("first_s", "then_s"), [(50, 50), (0, 3_600), (0, -3_600), (-50, 0)])
-def test_deadlines_follow_the_sessions_time(first_s: int, then_s: int, is_faulty: bool) -> None:
-    """A wrong or changed clock neither hides a missed deadline nor makes one due."""
+def test_wrong_clock_neither_hides_nor_causes_a_missed_deadline(
+    first_s: int, then_s: int, is_faulty: bool
+) -> None:
 
     async def events(world: World) -> None:
         clock = world.process("gate").clock

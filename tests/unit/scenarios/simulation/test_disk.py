@@ -30,8 +30,7 @@ def batch(first: int, count: int) -> LogEntry:
     return LogEntry(first=first, at_us=first, records=records)
 
 
-def test_what_was_saved_outlives_the_agent(loop: VirtualLoop) -> None:
-    """A save that returned is found at the next start."""
+def test_completed_save_survives_a_power_loss(loop: VirtualLoop) -> None:
     journal = SimulatedJournal()
     disk = journal.disk = Disk(Random(1))
     loop.run_until_complete(journal.save(ENTRY))
@@ -60,14 +59,13 @@ def save_in_a_crash(loop: VirtualLoop, chance: int) -> list[str]:
     return [entry.dialogue for entry in loop.run_until_complete(journal.sessions())]
 
 
-def test_a_crash_takes_what_was_not_synced(loop: VirtualLoop) -> None:
-    """Of saves under way at a crash, the first ones may be there; nobody is told either way."""
+def test_crash_keeps_only_a_prefix_of_the_unsynced_saves(loop: VirtualLoop) -> None:
     found = {tuple(save_in_a_crash(loop, chance)) for chance in range(50)}
     assert found == {(), ("aa",), ("aa", "bb"), ("aa", "bb", "cc")}
 
 
-def test_who_gives_up_waiting_has_written_all_the_same(loop: VirtualLoop) -> None:
-    """A save whose caller was cancelled goes to the disk, as from a live agent's thread."""
+def test_save_is_written_even_if_its_caller_is_cancelled(loop: VirtualLoop) -> None:
+    """As from a live agent's thread."""
     journal = SimulatedJournal()
     journal.disk = Disk(Random(1))
 
@@ -81,8 +79,8 @@ def test_who_gives_up_waiting_has_written_all_the_same(loop: VirtualLoop) -> Non
     assert loop.run_until_complete(journal.sessions()) == [ENTRY]
 
 
-def test_a_forgetful_disk_loses_what_it_said_it_had(loop: VirtualLoop) -> None:
-    """The planted fault: "synced" is said at once, and a crash soon after takes it back."""
+def test_disk_that_fakes_syncs_loses_recent_writes_in_a_crash(loop: VirtualLoop) -> None:
+    """This is a planted fault."""
     journal = SimulatedJournal()
     disk = journal.disk = Disk(Random(1), forgets=True)
     loop.run_until_complete(journal.save(ENTRY))
@@ -96,8 +94,7 @@ def test_a_forgetful_disk_loses_what_it_said_it_had(loop: VirtualLoop) -> None:
     assert loop.run_until_complete(journal.sessions()) == [ENTRY]
 
 
-def test_a_log_gives_back_what_it_took(loop: VirtualLoop) -> None:
-    """Entries and records are found by position, within and at the edges of entries."""
+def test_simulated_log_returns_entries_and_records_by_position(loop: VirtualLoop) -> None:
     log = SimulatedLog()
     log.disk = Disk(Random(1))
     loop.run_until_complete(log.extend([batch(0, 1), batch(1, 3)]))
@@ -131,6 +128,5 @@ def write_in_a_crash(loop: VirtualLoop, chance: int) -> int:
     return log.size
 
 
-def test_a_crash_takes_a_batch_whole_or_not_at_all(loop: VirtualLoop) -> None:
-    """Of a batch that was being written at a crash, all is there or nothing."""
+def test_batch_write_is_atomic_across_a_crash(loop: VirtualLoop) -> None:
     assert {write_in_a_crash(loop, chance) for chance in range(20)} == {1, 3}

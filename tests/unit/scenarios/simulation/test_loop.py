@@ -15,16 +15,14 @@ def clock_of(loop: VirtualLoop) -> SimulatedClock:
     return SimulatedClock(loop, began_us=0, began_simulated_s=0.0, speed=1.0)
 
 
-def test_an_hour_passes_at_once(loop: VirtualLoop) -> None:
-    """Sleeping moves the time, and takes none."""
+def test_virtual_hour_passes_without_real_waiting(loop: VirtualLoop) -> None:
     began_s = time.monotonic()
     loop.advance(3_600)
     assert loop.time() == 3_600
     assert time.monotonic() - began_s < 60
 
 
-def test_sleepers_wake_in_the_order_of_their_times(loop: VirtualLoop) -> None:
-    """Whoever sleeps less wakes first, and those of one moment as they fell asleep."""
+def test_sleeping_tasks_wake_by_deadline_and_ties_in_start_order(loop: VirtualLoop) -> None:
     woken: list[tuple[str, float]] = []
 
     async def rest(name: str, how_long_s: float) -> None:
@@ -38,8 +36,7 @@ def test_sleepers_wake_in_the_order_of_their_times(loop: VirtualLoop) -> None:
     assert woken == [("b", 1), ("c", 1), ("a", 2)]
 
 
-def test_a_timeout_is_one_of_virtual_time(loop: VirtualLoop) -> None:
-    """What takes too long in virtual time is left."""
+def test_asyncio_timeout_uses_virtual_time(loop: VirtualLoop) -> None:
 
     async def wait() -> None:
         async with asyncio.timeout(5):
@@ -50,8 +47,7 @@ def test_a_timeout_is_one_of_virtual_time(loop: VirtualLoop) -> None:
     assert loop.time() == 5
 
 
-def test_waiting_for_each_other_is_named(loop: VirtualLoop) -> None:
-    """When nothing will ever happen again, the loop says so instead of waiting."""
+def test_deadlock_raises_instead_of_hanging(loop: VirtualLoop) -> None:
 
     async def wait() -> None:
         await asyncio.Event().wait()
@@ -61,8 +57,7 @@ def test_waiting_for_each_other_is_named(loop: VirtualLoop) -> None:
 
 
 @pytest.mark.heavy
-def test_turning_on_the_spot_is_named(loop: VirtualLoop) -> None:
-    """Who asks for itself again and again, without time passing, does not hang the simulation."""
+def test_livelock_without_time_passing_raises_instead_of_hanging(loop: VirtualLoop) -> None:
 
     async def turn(wait_s: float) -> None:
         while True:
@@ -73,8 +68,7 @@ def test_turning_on_the_spot_is_named(loop: VirtualLoop) -> None:
             loop.run_until_complete(turn(wait_s))
 
 
-def test_a_failure_that_nobody_awaits_stops_the_loop(loop: VirtualLoop) -> None:
-    """An error in a callback is kept, and nothing goes on as if it had not been."""
+def test_unhandled_callback_error_stops_the_loop_and_is_kept(loop: VirtualLoop) -> None:
 
     def fail() -> None:
         raise ZeroDivisionError
@@ -89,7 +83,7 @@ def test_a_failure_that_nobody_awaits_stops_the_loop(loop: VirtualLoop) -> None:
     assert loop.time() == 1
 
 
-def test_sets_keep_tasks_in_one_order() -> None:
+def test_iteration_order_of_task_sets_is_deterministic() -> None:
     """A task's place in a set does not depend on where in memory it lies."""
     kept = []
 
@@ -111,8 +105,7 @@ def test_sets_keep_tasks_in_one_order() -> None:
     assert len(orders) == 1
 
 
-def test_ending_cancels_what_is_left() -> None:
-    """Tasks that still run are cancelled before the loop closes."""
+def test_closing_the_loop_cancels_remaining_tasks() -> None:
     loop = VirtualLoop()
     ended: list[bool] = []
 

@@ -42,16 +42,14 @@ def wire() -> Iterator[Wire]:
     loop.end()
 
 
-def test_in_fair_weather_all_arrive_in_order_and_late(wire: Wire) -> None:
-    """Frames take time, and do not overtake each other."""
+def test_healthy_network_delivers_all_frames_in_order_with_a_delay(wire: Wire) -> None:
     wire.send(50)
     assert wire.numbers == list(range(50))
     assert all(at_s > 0 for _, at_s in wire.arrived)
     assert wire.seen == [("a", "b")] * 50
 
 
-def test_a_storm_loses_repeats_and_reorders(wire: Wire) -> None:
-    """Each thing that weather can do is done to some frame."""
+def test_faulty_network_drops_duplicates_and_reorders_frames(wire: Wire) -> None:
     wire.network.weather = Weather(delay_s=(0.01, 0.5), loss=0.2, repeat=0.2, reorder=True)
     wire.send(200)
     assert wire.network.lost > 10
@@ -60,8 +58,8 @@ def test_a_storm_loses_repeats_and_reorders(wire: Wire) -> None:
     assert len(set(wire.numbers)) == 200 - wire.network.lost
 
 
-def test_nothing_passes_a_cut(wire: Wire) -> None:
-    """Who is cut off gets nothing, not even what was under way, and comes back whole."""
+def test_partition_drops_all_frames_until_every_cut_is_healed(wire: Wire) -> None:
+    """That includes frames in flight."""
     wire.network.owners["b"] = "bob"
     wire.network.carry(lambda: wire.arrived.append((-1, 0.0)), source="a", target="b")
     wire.network.cut_off("bob")
@@ -76,8 +74,7 @@ def test_nothing_passes_a_cut(wire: Wire) -> None:
     assert wire.numbers == list(range(5))
 
 
-def test_a_clogged_link_is_slow(wire: Wire) -> None:
-    """What goes to or from somebody clogged comes later by as much."""
+def test_congested_link_delays_frames_by_the_given_time(wire: Wire) -> None:
     wire.network.clog("b", 1.5)
     wire.send(1)
     wire.network.clog("b", 0.0)

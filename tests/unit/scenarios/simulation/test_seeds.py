@@ -6,7 +6,7 @@ from scenarios.schema.loading import find_scenario
 from scenarios.simulation.seeds import Worker
 
 
-def test_an_interrupt_is_not_for_workers() -> None:
+def test_workers_run_in_their_own_process_group_so_ctrl_c_misses_them() -> None:
     """A terminal sends Ctrl+C to the whole group: workers would print a stack trace each."""
     worker = Worker(find_scenario("one_charge"))
     try:

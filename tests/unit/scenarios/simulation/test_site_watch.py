@@ -10,7 +10,9 @@ from tangleway.capacity import OperatorSettings
     ("failsafe_w", "at_s", "allowed_w"),
     [(0, 100, None), (0, 500, 4_200), (6_000, 500, 6_000), (0, 1_500, 9_000)],
 )
-def test_the_limit_during_an_outage(failsafe_w, at_s, allowed_w):
+def test_allowed_power_follows_the_failsafe_rules_during_a_grid_operator_outage(
+    failsafe_w, at_s, allowed_w
+):
     """Without a failsafe limit, only the guaranteed power is allowed during the failsafe time."""
     settings = OperatorSettings(
         driver="simulated",

@@ -65,8 +65,9 @@ def entry(deadline_us: int) -> Entry:
         ([BrokenLedger(), BrokenLedger(issued_at=2)], ["positions_kept"]),
     ],
 )
-def test_the_ledger_is_watched(ledgers: list[BrokenLedger], names: list[str]) -> None:
-    """A token too few, or another record at a position, is seen behind the batch."""
+def test_missing_supply_or_a_rewritten_log_position_is_detected(
+    ledgers: list[BrokenLedger], names: list[str]
+) -> None:
     watch = Watch()
     for each in ledgers:
         watch.check_batch(cast("OpenedLedger", each))
@@ -74,8 +75,8 @@ def test_the_ledger_is_watched(ledgers: list[BrokenLedger], names: list[str]) ->
     assert len(watch.announced) == 1
 
 
-def test_what_was_not_final_may_be_lost() -> None:
-    """A disk takes what nobody had vouched for; from then on it is not waited for."""
+def test_replaced_transaction_is_a_violation_only_if_it_was_final() -> None:
+    """A lost transaction that was not final is no longer awaited."""
     watch = Watch()
     size = 0
     watch.final_size = lambda: size
@@ -95,10 +96,9 @@ def test_what_was_not_final_may_be_lost() -> None:
         (lambda line: replace(line, snapshot=entry(30).snapshot), []),
     ],
 )
-def test_a_deadline_that_stays_behind_is_seen(
+def test_deadline_overdue_at_two_checks_is_reported_unless_it_moved(
     second_look: Callable[[Entry], Entry], names: list[str]
 ) -> None:
-    """A deadline that has passed at two looks was missed; one that moved on was not."""
     watch = Watch()
     line = entry(10)
     watch.check_deadlines([("gate", 20, line)])
@@ -120,8 +120,9 @@ def test_a_deadline_that_stays_behind_is_seen(
         ({"delivered": 151, "state": "settled"}, []),
     ],
 )
-def test_a_seller_that_goes_too_far_is_seen(changes: dict[str, object], names: list[str]) -> None:
-    """More than a slice without a voucher is seen at the reading that shows it."""
+def test_delivering_more_than_one_unpaid_slice_is_detected(
+    changes: dict[str, object], names: list[str]
+) -> None:
     watch = Watch()
     news = SessionNews(
         dialogue="aa",
@@ -136,8 +137,7 @@ def test_a_seller_that_goes_too_far_is_seen(changes: dict[str, object], names: l
     assert broken(watch) == names
 
 
-def test_who_did_not_come_to_its_end_is_told() -> None:
-    """A vehicle that gave a step up says why, one that was still at it says at what."""
+def test_unfinished_vehicles_are_listed_with_their_reason_or_activity() -> None:
     watch = Watch()
     for name, doing, activity in (
         ("anna", "looking for a charger", "seeking"),

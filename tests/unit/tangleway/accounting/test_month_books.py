@@ -68,6 +68,6 @@ def test_a_month_has_the_same_sums_however_much_was_pruned(first, known):
     assert [(each.at_us, each.amount) for each in books.top_ups] == [(120, 50)]
 
 
-def test_a_settlement_whose_payee_was_pruned_is_not_guessed():
+def test_month_with_a_settlement_whose_payee_was_pruned_is_refused():
     with pytest.raises(RefusedError, match="has pruned transactions of this month"):
         books_from(3, LATE)

@@ -46,7 +46,7 @@ def lines(table, *columns):
     return [" ".join(str(row[table.head.index(each)]) for each in columns) for row in table.rows]
 
 
-def test_a_strangers_debt_has_its_own_row_and_is_on_no_bill(tmp_path):
+def test_debt_of_another_account_gets_its_own_row_and_is_on_no_members_bill(tmp_path):
     tables = accounts(tmp_path)
 
     assert lines(tables.sales_table(), "kind", "EUR") == ["debt 3.21", "sale 1.26"]
@@ -58,7 +58,7 @@ def test_a_strangers_debt_has_its_own_row_and_is_on_no_bill(tmp_path):
     ]
 
 
-def test_a_refund_lowers_a_bill_by_its_credit_note_alone(tmp_path):
+def test_refund_lowers_a_bill_only_by_the_amount_of_its_credit_note(tmp_path):
     everything = PaidRefund(at_us=APRIL_US, amount=4_471_000)
     for credited, bills in ((0, ["1.26"]), (1_260_000, ["1.26", "-1.26"])):
         tables = accounts(tmp_path, refund=everything, credited=credited)
@@ -68,7 +68,7 @@ def test_a_refund_lowers_a_bill_by_its_credit_note_alone(tmp_path):
         assert rows[2:] == ["refund 1.26", "difference 3.21"]
 
 
-def test_a_lost_payment_leaves_its_receipt_but_earns_nothing(tmp_path):
+def test_lost_payment_keeps_its_sale_and_is_offset_by_a_separate_row(tmp_path):
     totals = accounts(tmp_path, is_lost=True).totals_table("month")
     assert lines(totals, "month", "EUR", "given back") == [
         "2027-03 1.26 0.00",

@@ -34,7 +34,7 @@ def lines(table):
     return [line.removesuffix(",street,mill,EUR") for line in csv_text(table).splitlines()]
 
 
-def test_each_month_has_its_rounding():
+def test_each_month_gets_its_own_rounding_difference_row():
     assert lines(TABLES.totals_table("month")) == [
         "month,sales,kWh,hours,EUR,given back,net,VAT 19 %,network,seller,currency",
         "2027-01,3,7.500,0,3.00,0.00,2.52,0.48",
@@ -44,7 +44,7 @@ def test_each_month_has_its_rounding():
     ]
 
 
-def test_other_totals_end_with_one_line_of_rounding():
+def test_totals_by_outlet_end_with_a_single_rounding_row():
     assert lines(TABLES.totals_table("outlet"))[1:] == [
         "mill-1,5,12.500,0,5.02,1.01,3.37,0.64",
         "rounding,,,,0.00,-0.01,,",
@@ -52,7 +52,7 @@ def test_other_totals_end_with_one_line_of_rounding():
     assert not AccountTables([], SELLER).totals_table("day").rows
 
 
-def test_a_charge_across_two_prices_has_their_mean():
+def test_charge_spanning_two_prices_shows_their_weighted_mean():
     hours = [STARTED_US + hour * 3_600_000_000 for hour in range(3)]
     night = Schedule(starts_us=tuple(hours[:2]), levels=(2, 1))
     tariff = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=400_000, schedule=night),))
@@ -67,7 +67,7 @@ def test_a_charge_across_two_prices_has_their_mean():
     assert ",2.500,0,0.00,0.24,0.00,0.60," in lines(AccountTables([row], SELLER).sales_table())[1]
 
 
-def test_a_workbook_shows_both_decimals():
+def test_workbook_formats_money_with_two_decimals():
     file = io.BytesIO()
     write_workbook(file, [AccountTables(SALES[:1], SELLER).sales_table()])
     cells = [(cell.value, cell.number_format) for cell in openpyxl.load_workbook(file).active[2]]

@@ -25,18 +25,18 @@ def name() -> str:
     return command_name.command_name.__wrapped__()
 
 
-def test_an_installed_command_is_called_by_its_name(program, monkeypatch):
+def test_advice_uses_the_bare_command_name_if_it_is_on_the_path(program, monkeypatch):
     monkeypatch.setenv("PATH", str(program.parent))
     assert name() == "tangleway"
 
 
-def test_another_one_is_called_by_its_path(program, monkeypatch):
+def test_advice_uses_the_commands_file_path_if_it_is_not_on_the_path(program, monkeypatch):
     assert name() == ".venv/bin/tangleway"
     monkeypatch.chdir(Path(__file__).parent)
     assert name() == f"'{program}'"
 
 
-def test_the_path_that_uv_sets_ends_with_the_run(program, monkeypatch):
+def test_advice_ignores_the_temporary_path_that_uv_sets(program, monkeypatch):
     monkeypatch.setenv("PATH", f"{program.parent}:/nowhere")
     monkeypatch.setenv("UV", "/usr/bin/uv")
     assert name() == ".venv/bin/tangleway"
@@ -57,7 +57,9 @@ def test_the_path_that_uv_sets_ends_with_the_run(program, monkeypatch):
         ),
     ],
 )
-def test_an_extra_comes_from_the_source_of_this_copy(program, monkeypatch, origin, ending):
+def test_install_advice_for_an_extra_names_the_source_of_this_installation(
+    program, monkeypatch, origin, ending
+):
     monkeypatch.setattr(command_name, "_origin", lambda: origin)
     monkeypatch.setattr(command_name, "find_spec", lambda name: name == "pip")
     assert command_name.install_advice("kiosk").endswith(f" -m pip {ending}")

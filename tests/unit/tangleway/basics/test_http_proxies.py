@@ -45,7 +45,7 @@ def port(monkeypatch):
         (None, b"proxy"),
     ],
 )
-def test_the_address_of_a_name_decides(port, address, way, monkeypatch):
+def test_host_resolving_to_a_private_address_bypasses_the_proxy(port, address, way, monkeypatch):
     resolve = socket.getaddrinfo
 
     def resolve_meter(host, port, *more, **options):
@@ -59,7 +59,7 @@ def test_the_address_of_a_name_decides(port, address, way, monkeypatch):
     assert HttpClient(SystemClock()).read(f"http://meter.test:{port}/") == way
 
 
-def test_a_drivers_request_is_direct_and_its_error_has_code_and_body(port):
+def test_driver_request_bypasses_the_proxy_and_its_error_has_status_and_body(port):
     assert web_request(f"http://127.0.0.1:{port}/") == "direct"
     with pytest.raises(HTTPError, match="409: Conflict") as raised:
         web_request(f"http://127.0.0.1:{port}/busy")

@@ -28,11 +28,11 @@ def package(tmp_path, monkeypatch):
         del sys.modules[name]
 
 
-def test_a_fault_inside_a_module_is_no_missing_name(package):
+def test_error_inside_a_lazy_module_is_reported_not_hidden_as_a_missing_name(package):
     with pytest.raises(ImportError, match=r"lazy_shop\.PRICE cannot be loaded: .* 'prize'"):
         from lazy_shop import PRICE  # noqa: F401
 
 
-def test_names_are_found_and_missed_as_usual(package):
+def test_attribute_lookup_and_dir_work_on_a_lazy_package(package):
     assert (package.UNIT, dir(package)) == ("Wh", ["PRICE", "UNIT"])
     assert not hasattr(package, "COLOUR")

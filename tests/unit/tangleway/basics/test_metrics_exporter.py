@@ -36,8 +36,7 @@ def status(url: str, *, method: str = "GET") -> tuple[int, bytes]:
             return error.code, error.read()
 
 
-async def test_a_scrape_gets_everything(tmp_path: Path) -> None:
-    """The owner's figures, the files' sizes, and what the process needs."""
+async def test_scrape_returns_application_disk_and_process_metrics(tmp_path: Path) -> None:
     (tmp_path / "log.sqlite").write_bytes(bytes(300))
     with Exporter("127.0.0.1:*", gather=sevens, data=tmp_path) as served:
         found = await asyncio.to_thread(scraped, served.url)
@@ -47,8 +46,8 @@ async def test_a_scrape_gets_everything(tmp_path: Path) -> None:
     assert found["process_resident_memory_bytes"] > 1_000_000
 
 
-async def test_figures_are_gathered_on_the_owners_loop(tmp_path: Path) -> None:
-    """What is gathered fits together, since the loop does nothing else meanwhile."""
+async def test_metrics_are_gathered_on_the_applications_event_loop(tmp_path: Path) -> None:
+    """So they are consistent, since the loop does nothing else meanwhile."""
     loops: list[asyncio.AbstractEventLoop] = []
 
     def gather() -> list[Metric]:
@@ -60,10 +59,10 @@ async def test_figures_are_gathered_on_the_owners_loop(tmp_path: Path) -> None:
     assert loops == [asyncio.get_running_loop()]
 
 
-async def test_a_busy_owner_gives_its_last_figures(
+async def test_blocked_event_loop_yields_the_last_metrics_with_their_age(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """First it is too busy for any; later the last ones are told, with their age."""
+    """Before there are any, the answer is 503."""
     monkeypatch.setattr(exporter, "PATIENCE_S", 0.05)
     with Exporter("127.0.0.1:*", gather=sevens, data=tmp_path) as served:
         assert status(served.url)[0] == 503  # this blocks the owner's loop
@@ -77,10 +76,9 @@ async def test_a_busy_owner_gives_its_last_figures(
     ("path", "method", "expected"),
     [("/", "GET", 404), ("/metrics", "POST", 405), ("/metrics?x=1", "GET", 200)],
 )
-async def test_what_is_no_scrape_is_told_so(
+async def test_wrong_path_gets_404_and_wrong_method_405(
     tmp_path: Path, path: str, method: str, expected: int
 ) -> None:
-    """There is one page and one way to read it."""
     with Exporter("127.0.0.1:*", gather=sevens, data=tmp_path) as served:
         url = served.url.removesuffix("/metrics") + path
         code, body = await asyncio.to_thread(status, url, method=method)
@@ -88,14 +86,12 @@ async def test_what_is_no_scrape_is_told_so(
     assert body.endswith(b"\n")
 
 
-async def test_a_head_has_no_body(tmp_path: Path) -> None:
-    """Who asks for the head gets that alone."""
+async def test_head_request_gets_no_body(tmp_path: Path) -> None:
     with Exporter("127.0.0.1:*", gather=sevens, data=tmp_path) as served:
         assert await asyncio.to_thread(status, served.url, method="HEAD") == (200, b"")
 
 
-async def test_nonsense_hurts_nobody(tmp_path: Path) -> None:
-    """A request without an end, and one that is cut off, get nothing; the next scrape does."""
+async def test_oversized_or_truncated_request_does_not_break_later_scrapes(tmp_path: Path) -> None:
     with Exporter("127.0.0.1:*", gather=sevens, data=tmp_path) as served:
         where = urlsplit(served.url)
         for nonsense in (b"x" * (2 * REQUEST_SIZE_MAX), b"GET"):
@@ -106,8 +102,10 @@ async def test_nonsense_hurts_nobody(tmp_path: Path) -> None:
         assert (await asyncio.to_thread(scraped, served.url))["seven"] == 7
 
 
-async def test_who_says_nothing_is_cut_off(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Connections that wait for nothing end, so they can not use all of them up."""
+async def test_idle_connection_is_closed_after_a_timeout(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """So idle clients cannot use up all connections."""
     monkeypatch.setattr(exporter, "REQUEST_S", 0.05)
     with Exporter("127.0.0.1:*", gather=sevens, data=tmp_path) as served:
         where = urlsplit(served.url)
@@ -117,10 +115,9 @@ async def test_who_says_nothing_is_cut_off(tmp_path: Path, monkeypatch: pytest.M
     assert time.monotonic() - begin < PATIENCE_S
 
 
-async def test_there_are_connections_enough_but_not_more(
+async def test_connection_beyond_the_limit_gets_503(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Who comes while all are in use is told to come again."""
     monkeypatch.setattr(exporter, "CONNECTIONS_MAX", 1)
     with Exporter("127.0.0.1:*", gather=sevens, data=tmp_path) as served:
         where = urlsplit(served.url)
@@ -143,22 +140,20 @@ def _asked(connection: HTTPConnection) -> HTTPResponse:
 @pytest.mark.parametrize(
     "bind", ["", "127.0.0.1", "9464", ":9464", "127.0.0.1:", "127.0.0.1:70000", "127.0.0.1:http"]
 )
-async def test_what_is_no_address_is_named(tmp_path: Path, bind: str) -> None:
-    """The sentence names the setting and shows a good one."""
+async def test_invalid_bind_address_is_refused_with_an_example(tmp_path: Path, bind: str) -> None:
     with pytest.raises(
         EndpointError, match=r"metrics\.bind is .* not an address: .*127\.0\.0\.1:9464"
     ):
         Exporter(bind, gather=sevens, data=tmp_path)
 
 
-async def test_an_address_of_another_machine_is_named(tmp_path: Path) -> None:
-    """What this machine does not have can not be bound."""
+async def test_bind_address_of_another_machine_is_refused(tmp_path: Path) -> None:
     with pytest.raises(EndpointError, match=r"cannot use metrics\.bind = '192\.0\.2\.1:9464'"):
         Exporter("192.0.2.1:9464", gather=sevens, data=tmp_path)
 
 
-async def test_a_port_in_use_is_named(tmp_path: Path) -> None:
-    """The second exporter says so, and the first goes on."""
+async def test_port_in_use_raises_an_error_naming_the_setting(tmp_path: Path) -> None:
+    """The first exporter keeps working."""
     with Exporter("127.0.0.1:*", gather=sevens, data=tmp_path) as served:
         bind = served.url.removeprefix("http://").removesuffix("/metrics")
         with pytest.raises(PortInUseError, match=rf"{bind} is in use.*metrics\.bind"):
@@ -166,7 +161,7 @@ async def test_a_port_in_use_is_named(tmp_path: Path) -> None:
         assert (await asyncio.to_thread(scraped, served.url))["seven"] == 7
 
 
-async def test_it_speaks_ipv6(tmp_path: Path) -> None:
+async def test_exporter_binds_and_serves_on_ipv6(tmp_path: Path) -> None:
     """An address in brackets is bound, and shown in brackets."""
     with Exporter("[::1]:*", gather=sevens, data=tmp_path) as served:
         assert served.url.startswith("http://[::1]:")
@@ -174,10 +169,10 @@ async def test_it_speaks_ipv6(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("is_here", [True, False])
-async def test_an_open_door_is_told(
+async def test_binding_beyond_loopback_logs_a_warning(
     is_here: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Metrics have no password: whoever reaches them reads them, and each start says so."""
+    """Metrics have no password."""
     address = SimpleNamespace(is_loopback=is_here)  # No test listens beyond this machine.
     monkeypatch.setattr(exporter, "ip_address", lambda _: address)
     with capture_logs() as logs, Exporter("127.0.0.1:*", gather=sevens, data=tmp_path):

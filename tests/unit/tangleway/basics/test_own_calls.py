@@ -27,7 +27,7 @@ def caller_of(**options):
     return OwnCaller("price", key="prices", **{"log": Mock(), "timeout_s": 0.05} | options)
 
 
-def test_many_slow_calls_pause_a_function_for_a_while():
+def test_user_function_is_suspended_for_a_while_after_many_slow_calls():
     passed_s = []
 
     def slow():
@@ -41,7 +41,7 @@ def test_many_slow_calls_pause_a_function_for_a_while():
     assert caller.call(slow) == 5
 
 
-def test_a_function_recovers_although_its_calls_never_return(hang):
+def test_user_function_works_again_after_earlier_calls_hung(hang):
     caller = caller_of(log=(log := Mock()), default="the list price holds")
     for _ in range(3):
         assert isinstance(caller.call(hang), OwnFunctionError)
@@ -51,7 +51,7 @@ def test_a_function_recovers_although_its_calls_never_return(hang):
     assert (caller.finish(call, 30), caller.alerts) == (5, {})
 
 
-def test_calls_that_never_return_get_ever_rarer(hang):
+def test_hanging_user_function_is_called_less_and_less_often(hang):
     now_s, work = [0.0], Mock(side_effect=hang)
     caller = caller_of(now_s=lambda: now_s[0], timeout_s=0.0001)
     for now_s[0] in range(600):
@@ -61,7 +61,9 @@ def test_calls_that_never_return_get_ever_rarer(hang):
 
 
 @pytest.mark.parametrize("moves_devices", [False, True])
-def test_an_endless_loop_is_ended_unless_it_moves_devices(monkeypatch, moves_devices):
+def test_endless_user_function_is_interrupted_unless_it_controls_devices(
+    monkeypatch, moves_devices
+):
     monkeypatch.setattr(own_calls, "GRACE_S", 0)
     released, ended = threading.Event(), threading.Event()
 
@@ -83,13 +85,13 @@ async def exit_later():
 
 
 @pytest.mark.parametrize("work", [sys.exit, lambda: next(iter(())), exit_later])
-async def test_no_error_escapes(work):
+async def test_system_exit_or_stop_iteration_in_a_user_function_becomes_an_alert(work):
     caller = caller_of(timeout_s=30)
     await caller.call_async(work, time_limit=asyncio.timeout, check=bool)
     assert caller.alert.startswith("price failed with ")
 
 
-async def test_an_async_function_that_ignores_its_cancellation_is_late():
+async def test_async_function_that_ignores_cancellation_is_reported_as_timed_out():
     released, check = asyncio.Event(), Mock()
 
     async def stubborn():
@@ -105,7 +107,7 @@ async def test_an_async_function_that_ignores_its_cancellation_is_late():
     assert ("did not return" in caller.alert, check.called) == (True, False)
 
 
-async def test_a_simulation_calls_directly_and_gets_the_failure():
+async def test_in_a_simulation_functions_run_on_the_calling_thread_and_failures_are_reported():
     caller, failures = caller_of(timeout_s=1e-9), []
     with failures_to(failures.append):
         assert caller.call(threading.get_ident) == threading.get_ident()
@@ -115,7 +117,9 @@ async def test_a_simulation_calls_directly_and_gets_the_failure():
 
 
 @pytest.mark.parametrize("opens_at_first_call", [False, True])
-async def test_functions_share_an_sqlite_connection(monkeypatch, opens_at_first_call):
+async def test_sync_and_async_calls_of_user_functions_can_share_an_sqlite_connection(
+    monkeypatch, opens_at_first_call
+):
     monkeypatch.setattr(own_calls, "_SHARED_THREAD", own_calls._SharedThread())
     connection = cache(lambda: sqlite3.connect(":memory:"))
     if not opens_at_first_call:
@@ -131,7 +135,7 @@ async def test_functions_share_an_sqlite_connection(monkeypatch, opens_at_first_
     assert waited.call(lambda: connection().close()) is None
 
 
-def test_a_function_in_the_loops_thread_has_its_limit_and_recovers(hang):
+def test_function_run_on_the_event_loops_thread_still_times_out_and_recovers(hang):
     caller, handler = caller_of(timeout_s=0.3), signal.getsignal(signal.SIGINT)
 
     def stuck():
@@ -146,7 +150,7 @@ def test_a_function_in_the_loops_thread_has_its_limit_and_recovers(hang):
     assert signal.getsignal(signal.SIGINT) is handler
 
 
-async def test_a_function_that_moves_devices_is_never_repeated():
+async def test_failed_function_that_controls_devices_is_never_retried():
     work = Mock(side_effect=asyncio.get_running_loop)
     caller = caller_of(timeout_s=30, moves_devices=True)
     await caller.call_async(work, time_limit=asyncio.timeout, check=bool)
@@ -154,7 +158,7 @@ async def test_a_function_that_moves_devices_is_never_repeated():
 
 
 @pytest.mark.parametrize("is_stopped", [False, True])
-async def test_an_async_function_that_blocks_ends_at_its_limit_or_after_ctrl_c(
+async def test_blocking_async_function_is_interrupted_by_its_timeout_or_ctrl_c(
     monkeypatch, hang, is_stopped
 ):
     monkeypatch.setattr(interrupting, "LAST_CHANCE_S", 0.01)

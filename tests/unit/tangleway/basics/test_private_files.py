@@ -23,8 +23,8 @@ def mode(path):
     return path.stat().st_mode & 0o777
 
 
-async def test_a_journal_is_made_for_its_owner(tmp_path):
-    """Whoever reads its vouchers can have them paid, also from the files that SQLite adds."""
+async def test_new_journal_and_its_sqlite_side_files_are_owner_only(tmp_path):
+    """Anyone who reads its vouchers can have them paid."""
     tmp_path.chmod(0o755)
     journal = await SqlJournal.open(tmp_path / "journal.db")
     await journal.boot_number()
@@ -36,8 +36,8 @@ async def test_a_journal_is_made_for_its_owner(tmp_path):
     await journal.close()
 
 
-async def test_a_journal_that_everybody_could_read_is_narrowed(tmp_path):
-    """One that an older version made opens, and goes on counting, for its owner alone."""
+async def test_world_readable_journal_is_made_owner_only_when_opened(tmp_path):
+    """An older version may have created it."""
     path = tmp_path / "journal.db"
     journal = await SqlJournal.open(path)
     first = await journal.boot_number()
@@ -48,8 +48,8 @@ async def test_a_journal_that_everybody_could_read_is_narrowed(tmp_path):
     await journal.close()
 
 
-def test_the_rights_of_a_group_are_an_operators_decision(tmp_path):
-    """A backup may run as a member of the file's group; everybody else is shut out."""
+def test_group_read_permission_is_kept_but_world_readable_files_are_restricted(tmp_path):
+    """A backup may run as a member of the file's group."""
     shared, bare = tmp_path / "shared", tmp_path / "bare"
     for path, allowed in ((shared, 0o640), (bare, 0o644)):
         path.write_text("")
@@ -61,8 +61,8 @@ def test_the_rights_of_a_group_are_an_operators_decision(tmp_path):
     assert (mode(shared), mode(bare)) == (0o640, 0o600)
 
 
-def test_what_is_published_is_everybodys(tmp_path):
-    """A web server reads exported tiles although the process keeps all else to itself."""
+def test_published_files_are_world_readable_while_others_stay_private(tmp_path):
+    """A web server must read exported tiles."""
     with private_files():
         (tmp_path / "report").write_text("")
         with public_files():
@@ -74,8 +74,8 @@ def test_what_is_published_is_everybodys(tmp_path):
 
 
 @pytest.mark.heavy
-def test_all_that_the_command_writes_is_private(tmp_path):
-    """Also files that it was told to write into somebody's open folder."""
+def test_all_files_written_by_the_cli_are_owner_only(tmp_path):
+    """Even in a world-readable folder."""
     tmp_path.chmod(0o755)
     command = (sys.executable, "-m", "tangleway", "ledger", "new", "street")
     subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)

@@ -6,15 +6,14 @@ from tangleway.basics.process_options import CONFIG, CONFIGS, settings_files
 
 
 @pytest.mark.parametrize(("takes_several", "files"), [(True, ["a", "b"]), (False, ["b"])])
-def test_the_files_that_are_named(takes_several, files):
-    """Several agents live in one process; of what takes one file the last word counts."""
+def test_repeated_config_option_gives_all_files_or_only_the_last(takes_several, files):
+    """Several agents can share one process. If it takes one file, the last option wins."""
     words = ["--config", "a", "--config=b"]
     found = settings_files(words, does="Run.", epilog="", takes_several=takes_several)
     assert found == files
 
 
-def test_without_a_file_there_is_nothing_to_run(capsys):
-    """The process ends with the exit code of wrong settings, and says what is missing."""
+def test_missing_config_option_exits_with_code_2(capsys):
     with pytest.raises(SystemExit) as ended:
         settings_files([], does="Run.", epilog="")
     assert ended.value.code == 2
@@ -22,8 +21,8 @@ def test_without_a_file_there_is_nothing_to_run(capsys):
 
 
 @pytest.mark.parametrize(("takes_several", "said"), [(True, CONFIGS), (False, CONFIG)])
-def test_the_option_is_described(takes_several, said, capsys):
-    """The words are those that the command has for it."""
+def test_help_describes_the_config_option(takes_several, said, capsys):
+    """The text is the same as in the main command."""
     with pytest.raises(SystemExit) as ended:
         settings_files(["--help"], does="Run.", epilog="", takes_several=takes_several)
     assert ended.value.code == 0

@@ -17,12 +17,12 @@ class Wrapper:
         return getattr(self._inner, name)
 
 
-def test_a_wrapper_has_the_abilities_of_what_it_wraps():
+def test_delegating_wrapper_satisfies_a_protocol_if_its_target_does():
     assert isinstance(Wrapper(trouble=""), LinkedLedger)
     assert not isinstance(Wrapper(), LinkedLedger)
 
 
-async def test_work_outlasts_its_caller_and_its_handled_error_is_not_reported():
+async def test_shielded_work_outlives_a_timeout_and_its_handled_error_is_not_logged():
     loop, reported = asyncio.get_running_loop(), []
     loop.set_exception_handler(lambda _, context: reported.append(context))
     work = loop.create_future()

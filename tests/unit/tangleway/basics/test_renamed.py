@@ -20,14 +20,14 @@ class New(MemoryLink):
 @pytest.mark.parametrize(
     ("bases", "payload"), [((Old, New), b"1 old new"), ((New, Old), b"1 new old")]
 )
-async def test_each_override_runs_once_by_either_name(name, bases, payload):
+async def test_overrides_under_old_and_new_method_name_each_run_once(name, bases, payload):
     broker = MemoryBroker()
     async with type("Both", bases, {})(broker) as link:
         getattr(link, name)("a", b"1")
     assert broker.kept == {"a": payload}
 
 
-def test_links_of_today_need_no_adapter():
+def test_broker_link_with_the_new_method_names_is_not_wrapped():
     class Wrapper:
         def retain(self, topic, payload): ...
 
@@ -40,6 +40,6 @@ def test_links_of_today_need_no_adapter():
         assert with_new_names(link) is link
 
 
-def test_a_callback_under_both_names_is_refused():
+def test_callback_passed_under_both_old_and_new_keyword_is_refused():
     with pytest.raises(TypeError, match="multiple values"):
         MemoryLink(MemoryBroker()).listen("a", hear=print, receive=print)

@@ -6,7 +6,7 @@ from tangleway.basics.staff_text import DEVICE_ENDINGS, staff_text
 from tangleway.negotiation import StopReason
 
 
-def test_each_code_of_a_charge_has_a_sentence():
+def test_each_stop_reason_of_a_charge_has_a_text_for_staff():
     assert DEVICE_ENDINGS.keys() == set(StopReason) - {StopReason.MESSAGES}
 
 
@@ -22,5 +22,5 @@ def test_each_code_of_a_charge_has_a_sentence():
         ("paused by your control function", "paused by your control function"),
     ],
 )
-def test_reasons_are_worded_for_staff(reason, shown):
+def test_messages_addressed_to_drivers_are_reworded_for_staff(reason, shown):
     assert staff_text(reason) == shown

@@ -11,8 +11,7 @@ from tangleway.dashboard.headless import AgentNews
 WORDS = "V\x1b[31mRED\x1b[0m M\n  ok  made up \u009b31m\u202e"
 
 
-def test_one_argument_is_one_line(capsys):
-    """A line that somebody has put into a name is none of ours."""
+def test_newlines_and_control_codes_in_printed_text_are_neutralised(capsys):
     say("first", f"second {WORDS}")
     remark(WORDS)
     printed = capsys.readouterr()
@@ -21,8 +20,7 @@ def test_one_argument_is_one_line(capsys):
     assert not {"\x1b", "\u009b", "\u202e"} & set(printed.out + printed.err)
 
 
-def test_a_station_writes_no_line_of_the_doctors(capsys):
-    """Vendor and model stand in the table as they are, without colours and lines of their own."""
+def test_text_from_a_station_cannot_forge_lines_or_colours_in_doctor_output(capsys):
     check = Check(name="station", verdict=CheckVerdict.WARNING, text=WORDS)
     found = OutletCheckup(outlet="bay", driver="ocpp16", checks=(check,), capabilities=())
     doctor_charger._show(found)
@@ -31,8 +29,7 @@ def test_a_station_writes_no_line_of_the_doctors(capsys):
     assert "\x1b" not in "".join(lines)
 
 
-def test_watching_as_json_tells_all_and_orders_nothing(capsysbinary):
-    """A program gets each character, escaped where nobody can see it."""
+def test_watch_json_output_escapes_control_codes_without_losing_data(capsysbinary):
     said = AgentNews(at_us=1, agent="anna", role="vehicle", kind="vehicle", fields={"doing": WORDS})
     watch._print_json(said, None)
     line = capsysbinary.readouterr().out

@@ -7,7 +7,7 @@ from tangleway.basics.turns import QueueFullError, Turns
 MANY = 50
 
 
-async def test_a_turn_that_nobody_waits_for_is_passed_on() -> None:
+async def test_turn_of_a_cancelled_waiter_goes_to_the_next_client() -> None:
     """A phone has lost its connection."""
     turns, got = Turns(1, room=MANY), []
 
@@ -27,8 +27,8 @@ async def test_a_turn_that_nobody_waits_for_is_passed_on() -> None:
     assert got == ["c", "d"]
 
 
-async def test_a_flood_is_refused_before_others() -> None:
-    """Requests wait on when their phone is gone, so only so many may wait."""
+async def test_full_queue_rejects_the_flooding_client_and_still_serves_others() -> None:
+    """Requests keep waiting after their client is gone, so the queue is limited."""
     turns, got = Turns(1, room=MANY), list[str]()
 
     async def work(client: str) -> None:

@@ -15,8 +15,7 @@ TEXTS = st.text(alphabet=st.characters(codec=None))
 @given(TEXTS)
 @example("V\x1b[31mRED\x1b[0m\n  ok  all is well")
 @example("\u009b31m\u202egnp.exe\u2028")
-def test_nothing_unseen_is_left(text):
-    """Each character is there or a blank, and nothing else stands in its place."""
+def test_control_and_invisible_characters_are_replaced_by_spaces(text):
     shown = visible(text)
     assert len(shown) == len(text)
     assert not {unicodedata.category(one) for one in shown} & UNFIT
@@ -26,14 +25,12 @@ def test_nothing_unseen_is_left(text):
 @pytest.mark.heavy
 @given(st.recursive(TEXTS, lambda inner: st.lists(inner) | st.dictionaries(TEXTS, inner)))
 @example(["\x7f", "\u009b", "\U000e0001"])
-def test_json_means_the_same_and_shows_all(document):
-    """A program reads what was sent; a terminal gets no order."""
+def test_json_escapes_invisible_characters_and_keeps_its_value(document):
     shown = visible_json(json.dumps(document, ensure_ascii=False))
     assert json.loads(shown) == document
     assert not {unicodedata.category(one) for one in shown} & UNFIT
 
 
-def test_letters_of_all_languages_stay():
-    """A name is readable in JSON too."""
+def test_non_ascii_letters_are_kept_in_text_and_json():
     assert visible("Łódź Süd 東京") == "Łódź Süd 東京"
     assert visible_json('["Łódź Süd 東京"]') == '["Łódź Süd 東京"]'

@@ -29,7 +29,9 @@ def read_end(path: Path) -> Iterator[int]:
 
 
 @pytest.mark.parametrize("write", [write_whole, write_for_node, write_file])
-def test_a_pipe_is_written_and_stays(write: Callable[[Path, bytes], None], tmp_path: Path) -> None:
+def test_named_pipe_is_written_to_and_not_replaced(
+    write: Callable[[Path, bytes], None], tmp_path: Path
+) -> None:
     """Also behind a link, as `/dev/stdout` is one."""
     link = tmp_path / "link"
     link.symlink_to(tmp_path / "pipe")
@@ -44,8 +46,8 @@ def test_a_pipe_is_written_and_stays(write: Callable[[Path, bytes], None], tmp_p
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root makes devices")
-def test_a_device_stays(tmp_path: Path) -> None:
-    """One of the test's own, like `/dev/null`."""
+def test_character_device_is_not_replaced_by_a_write(tmp_path: Path) -> None:
+    """The test creates its own, like `/dev/null`."""
     null = tmp_path / "null"
     try:
         os.mknod(null, 0o666 | stat.S_IFCHR, os.makedev(1, 3))
@@ -56,7 +58,7 @@ def test_a_device_stays(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [null]
 
 
-def test_nothing_is_kept_beside_a_stream(tmp_path: Path) -> None:
+def test_no_companion_files_are_written_when_output_is_a_pipe(tmp_path: Path) -> None:
     """An export of records has three more files, a report one."""
     with read_end(tmp_path / "pipe"):
         assert {str(place) for place in records._file_paths(tmp_path / "pipe")[1:]} == {os.devnull}
@@ -64,8 +66,7 @@ def test_nothing_is_kept_beside_a_stream(tmp_path: Path) -> None:
     assert result_file(tmp_path / "page.html", None) == tmp_path / "page.json"
 
 
-def test_a_link_keeps_pointing_to_its_file(tmp_path: Path) -> None:
-    """The file behind it is replaced."""
+def test_writing_through_a_symlink_replaces_its_target_and_keeps_the_link(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to("file")
     for content in (b"old", b"new"):
         write_whole(tmp_path / "link", content)
@@ -73,8 +74,7 @@ def test_a_link_keeps_pointing_to_its_file(tmp_path: Path) -> None:
     assert (tmp_path / "file").read_bytes() == b"new"
 
 
-def test_standard_output_goes_on_in_its_file(tmp_path: Path) -> None:
-    """What was printed before and after the result stays."""
+def test_writing_to_redirected_stdout_keeps_earlier_and_later_output(tmp_path: Path) -> None:
     code = """
 from pathlib import Path
 from tangleway.basics.whole_files import write_whole
@@ -87,8 +87,7 @@ print("after")
     assert (tmp_path / "out").read_text() == "before\nresult\nafter\n"
 
 
-def test_a_failure_keeps_the_old_file(tmp_path: Path) -> None:
-    """No part of the new one stays."""
+def test_failed_write_keeps_the_old_file_and_no_partial_one(tmp_path: Path) -> None:
     (tmp_path / "file").write_bytes(b"old")
     with pytest.raises(TypeError), whole_file(tmp_path / "file") as file:
         file.writelines([b"new", "text"])  # type: ignore[list-item]  # the mistake

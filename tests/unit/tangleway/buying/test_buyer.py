@@ -22,7 +22,7 @@ from tests.support.town.town import GRANT, LEDGER, Town, key_of
 pytestmark = pytest.mark.heavy
 
 
-async def test_a_namesake_does_not_hide_a_known_seller(town: Town) -> None:
+async def test_known_seller_is_preferred_over_another_with_the_same_name(town: Town) -> None:
     """Only a buyer that has never bought there has to choose."""
     settings = AgentSettings(name="anna", network="town", key_file="unused", ledger=LEDGER)
     known = key_of("mill").public_key
@@ -49,7 +49,7 @@ async def test_a_namesake_does_not_hide_a_known_seller(town: Town) -> None:
         assert (await buyer.find("mill")).public_key == known
 
 
-async def test_an_unanswered_counter_offer_means_that_the_site_is_busy(
+async def test_unanswered_counter_offer_is_reported_as_site_busy(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     receive = OfferDesk.receive
@@ -68,7 +68,9 @@ async def test_an_unanswered_counter_offer_means_that_the_site_is_busy(
 
 
 @pytest.mark.parametrize(("funds", "at_most", "is_warned"), [(1, None, True), (GRANT, 1, False)])
-async def test_a_seller_warns_of_a_buyer_without_money(town, funds, at_most, is_warned):
+async def test_seller_shows_a_warning_about_a_buyer_with_insufficient_funds(
+    town, funds, at_most, is_warned
+):
     await town.grant("carl", funds)
     settings = AgentSettings(name="carl", network="town", key_file="unused", ledger=LEDGER)
     order = PurchaseOrder(seller="mill", energy_wh=5_000, at_most=at_most)
@@ -85,7 +87,7 @@ async def test_a_seller_warns_of_a_buyer_without_money(town, funds, at_most, is_
     assert list(warnings) == [f"buyer {key_of('carl').public_key.hex()[:8]}"] * is_warned
 
 
-async def test_without_a_broker_no_seller_is_called_offline(town):
+async def test_offline_broker_is_reported_as_the_cause_instead_of_the_seller(town):
     settings = AgentSettings(name="anna", network="town", key_file="unused", ledger=LEDGER)
     async with (
         town.playing(),

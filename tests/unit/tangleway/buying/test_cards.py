@@ -24,8 +24,7 @@ def new_card() -> PrepaidCard:
     )
 
 
-def test_a_card_is_written_for_its_owner(tmp_path: Path) -> None:
-    """It reads as it was written, and is never overwritten."""
+def test_card_file_is_owner_only_round_trips_and_is_never_overwritten(tmp_path: Path) -> None:
     file = tmp_path / "anna.toml"
     write_card(file, new_card())
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
@@ -35,7 +34,7 @@ def test_a_card_is_written_for_its_owner(tmp_path: Path) -> None:
         write_card(file, new_card())
 
 
-def test_a_card_that_others_can_read_is_refused(tmp_path: Path) -> None:
+def test_card_file_readable_by_others_is_refused(tmp_path: Path) -> None:
     """Somebody may have spent it."""
     file = tmp_path / "anna.toml"
     write_card(file, new_card())
@@ -44,8 +43,7 @@ def test_a_card_that_others_can_read_is_refused(tmp_path: Path) -> None:
         read_card(file)
 
 
-def test_nothing_shows_a_cards_key(tmp_path: Path) -> None:
-    """Neither a log that names the card, nor an error about a damaged one."""
+def test_secret_key_appears_neither_in_repr_nor_in_error_messages(tmp_path: Path) -> None:
     assert KEY.seed.hex() not in f"{new_card()!r} {new_card()}"
     file = tmp_path / "anna.toml"
     broken = KEY.seed.hex()[:-1]
@@ -58,7 +56,9 @@ def test_nothing_shows_a_cards_key(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("kind", "beginning"), [("png", b"\x89PNG"), ("svg", b"<?xml")])
-def test_a_card_is_printed_as_a_code(tmp_path: Path, kind: str, beginning: bytes) -> None:
+def test_card_is_exported_as_an_owner_only_png_or_svg_qr_code(
+    tmp_path: Path, kind: str, beginning: bytes
+) -> None:
     """The picture is money, too."""
     file = tmp_path / f"anna.{kind}"
     write_qr(file, new_card())

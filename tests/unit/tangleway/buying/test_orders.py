@@ -54,14 +54,13 @@ def terms_for(amount_max: int) -> Terms:
         (None, None, 9_000, 6_000_000, (None, None)),
     ],
 )
-def test_only_the_rest_is_bought(
+def test_resumed_order_deducts_energy_received_and_money_paid(
     energy_wh: int | None,
     at_most: int | None,
     got_wh: int,
     paid: int,
     left: tuple[int | None, int | None] | None,
 ) -> None:
-    """After a crash neither energy nor money counts twice."""
     order = PurchaseOrder(seller="mill", energy_wh=energy_wh, at_most=at_most)
     bought = InterruptedPurchase(order=order, energy_wh=got_wh, paid=paid, began_us=0)
     rest = order.rest(bought, now_us=MINUTE_US)
@@ -69,30 +68,29 @@ def test_only_the_rest_is_bought(
 
 
 @pytest.mark.parametrize(("stood_us", "left_s"), [(MINUTE_US, 3_540), (90 * MINUTE_US, LEAVING_S)])
-def test_a_stay_goes_on_for_the_rest_of_its_time(stood_us: int, left_s: int) -> None:
-    """Who comes back late has still a minute to drive out."""
+def test_resumed_parking_order_covers_the_remaining_time_but_at_least_a_minute(
+    stood_us: int, left_s: int
+) -> None:
     order = PurchaseOrder(seller="garage", time_s=3_600)
     rest = order.rest(InterruptedPurchase(order=order, began_us=0), now_us=stood_us)
     assert rest is not None
     assert rest.time_s == left_s
 
 
-def test_money_pays_for_so_much() -> None:
-    """Not a watt-hour more, and not one less."""
+def test_affordable_energy_is_exact_and_capped_by_the_order() -> None:
     energy_wh = affordable_wh(terms_for(6_000_000), 100_000)
     assert energy_wh == 14_375
     assert affordable_wh(terms_for(6_000_000), 10_000) == 10_000
     assert affordable_wh(terms_for(100_000), 10_000) == 0
 
 
-def test_prices_are_told_as_people_say_them() -> None:
-    """What stands on a station."""
+def test_tariff_is_formatted_as_readable_price_lines() -> None:
     assert price_lines(TARIFF) == ("0.25 to start", "0.40 a kWh")
     assert price_lines(Tariff(elements=(Element(kind=ElementKind.ENERGY, price=0),))) == ("free",)
 
 
-def test_power_and_standstill_follow_the_bill() -> None:
-    """A car that takes nothing any more is seen by its meter, however late messages come."""
+def test_power_and_idle_time_are_derived_from_the_bills_readings() -> None:
+    """So a car that draws nothing is detected, however late messages come."""
     bill, terms = Bill(), terms_for(6_000_000)
     registers = [(0, 0), (1, 180), (2, 360), (3, 360), (4, 360)]
     for (from_min, from_wh), (until_min, until_wh) in itertools.pairwise(registers):

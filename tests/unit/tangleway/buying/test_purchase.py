@@ -12,7 +12,7 @@ from tests.support.town.town import LEDGER, Town
 pytestmark = pytest.mark.heavy
 
 
-async def test_a_car_that_has_to_wait_for_power_is_not_full(town: Town) -> None:
+async def test_car_waiting_for_site_power_is_not_mistaken_for_full(town: Town) -> None:
     """The site has no power for it for a while; then it gets the rest."""
     settings = AgentSettings(name="anna", network="town", key_file="unused", ledger=LEDGER)
     patient = msgspec.structs.replace(LEDGER, outage_s=600)  # The money is reserved for longer.

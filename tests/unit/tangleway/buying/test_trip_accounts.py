@@ -25,7 +25,7 @@ DAY: Itinerary = (CHARGE, PARK, Drive(to="far"))
 """Two trips: one up to the drive, one with it."""
 
 
-async def test_accounts_are_emptied_that_a_lost_journal_knew(
+async def test_old_trip_accounts_are_found_and_emptied_after_the_journal_is_lost(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car finds them on the ledger when it takes the next number, however old they are."""
@@ -50,7 +50,9 @@ async def test_accounts_are_emptied_that_a_lost_journal_knew(
     assert town.balance("anna") + town.balance("mill") == 2 * GRANT
 
 
-async def test_money_on_hold_comes_back_that_a_lost_journal_knew(town: Town) -> None:
+async def test_expired_hold_of_a_trip_account_is_recovered_after_the_journal_is_lost(
+    town: Town,
+) -> None:
     """The account of that trip is kept in mind until its hold has ended."""
     mine = car(fresh_account=True)
 
@@ -102,8 +104,9 @@ async def check_all_is_back(town: Town) -> None:
     assert await town.journals["anna"].notes(NOTE) == {}
 
 
-async def test_sellers_see_strangers(town: Town) -> None:
-    """Each trip has an account of its own, and what is left comes back at its end."""
+async def test_sellers_see_a_fresh_account_per_trip_and_the_remainder_is_returned(
+    town: Town,
+) -> None:
     await town.play(run(town), limit_s=1_800)
     assert await services(town) == [
         ("charge", "settled"), ("park", "settled"), ("toll", "settled")
@@ -148,15 +151,16 @@ class FirstJournal:
         return getattr(self._kept, name)
 
 
-async def test_a_journal_of_the_first_release_is_enough(town: Town) -> None:
-    """Programs that bring their own go on working."""
+async def test_trip_accounts_work_with_the_journal_interface_of_the_first_release(
+    town: Town,
+) -> None:
+    """Programs that bring their own journal keep working."""
     town.journals["anna"] = FirstJournal()
     await town.play(run(town), limit_s=1_800)
     await check_all_is_back(town)
 
 
-async def test_each_life_has_new_accounts(town: Town) -> None:
-    """No number is used twice, also when the journal is lost."""
+async def test_trip_account_is_never_reused_across_restarts_or_a_lost_journal(town: Town) -> None:
     await town.play(run(town, (CHARGE,)), limit_s=1_800)
     await town.play(run(town, (CHARGE,)), limit_s=1_800)
     town.journals["anna"] = MemoryJournal()
@@ -166,8 +170,9 @@ async def test_each_life_has_new_accounts(town: Town) -> None:
 
 
 @pytest.mark.parametrize("by_command", [True, False])
-async def test_a_refund_after_the_trip_is_found(town: Town, *, by_command: bool) -> None:
-    """A seller gives money back to an account that the car has emptied long ago."""
+async def test_refund_to_a_finished_trips_account_is_moved_to_the_main_account(
+    town: Town, *, by_command: bool
+) -> None:
     await town.play(run(town, (CHARGE,)), limit_s=1_800)
     before, deadline_us = town.balance("anna"), town.clock.now_us() + 600_000_000
 
@@ -227,8 +232,8 @@ def crash_at(town: Town, count: int, *, after: bool) -> Callable[[], bool]:
 
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("count", one_in(4, range(1, 16)))
-async def test_a_crash_anywhere_loses_nothing(town: Town, count: int, *, after: bool) -> None:
-    """Whatever was under way, the next life brings all money back to the main account."""
+async def test_crash_at_any_step_loses_no_money(town: Town, count: int, *, after: bool) -> None:
+    """The next start returns all money to the main account."""
     has_come = crash_at(town, count, after=after)
     try:
         await town.play(run(town), limit_s=1_800)
@@ -246,8 +251,9 @@ async def accounts_of(town: Town, runtime: Runtime) -> TripAccounts:
     return accounts
 
 
-async def test_a_payment_whose_answer_is_lost_is_found_again(town: Town) -> None:
-    """The node takes the money for the trip and vanishes: the next start brings it back."""
+async def test_funding_transfer_with_a_lost_answer_is_recovered_at_the_next_start(
+    town: Town,
+) -> None:
     mine = car(fresh_account=True)
 
     async def first() -> None:
@@ -267,8 +273,8 @@ async def test_a_payment_whose_answer_is_lost_is_found_again(town: Town) -> None
     await check_all_is_back(town)
 
 
-async def test_only_what_is_missing_is_topped_up(town: Town) -> None:
-    """A second need uses what the first one left, and nobody can fund more than there is."""
+async def test_trip_account_is_topped_up_only_by_the_shortfall(town: Town) -> None:
+    """The main account's balance is the limit."""
     mine = car(fresh_account=True)
 
     async with town.playing(), town.runtime(mine, "vehicle") as runtime:
@@ -284,8 +290,9 @@ async def test_only_what_is_missing_is_topped_up(town: Town) -> None:
     await check_all_is_back(town)
 
 
-async def test_a_node_that_stays_away_does_not_hold_the_car_for_ever(town: Town) -> None:
-    """What can not be emptied now is noted, and emptied at the next start."""
+async def test_offline_node_does_not_block_shutdown_and_funds_return_at_the_next_start(
+    town: Town,
+) -> None:
     mine = car(fresh_account=True)
 
     async with town.playing(limit_s=10_000, step_s=5), town.runtime(mine, "vehicle") as runtime:

@@ -39,12 +39,14 @@ pytestmark = pytest.mark.heavy
         (None, "no voucher came in time, sorry", Ending.OTHER),
     ],
 )
-def test_a_code_counts_and_a_released_sentence_only_without_one(code, reason, ending) -> None:
+def test_stop_code_decides_the_ending_and_legacy_reason_text_is_the_fallback(
+    code, reason, ending
+) -> None:
     memory = msgspec.structs.replace(bought(1_000, 400), stopped=code, reason=reason)
     assert ending_of(memory) is ending
 
 
-async def test_the_same_order_follows_its_charge_after_a_crash(town: Town) -> None:
+async def test_repeated_order_resumes_its_running_charge_after_a_buyer_crash(town: Town) -> None:
     async with town.playing(step_s=0.1), open_shop(town, charger()):
         async with anna(town) as buyer:
             assert await buyer.interrupted_visit(ORDER) is None
@@ -60,7 +62,7 @@ async def test_the_same_order_follows_its_charge_after_a_crash(town: Town) -> No
     assert result.paid == visit.cost == GRANT - town.balance("anna")
 
 
-async def test_a_charge_goes_on_without_any_advert(town: Town) -> None:
+async def test_charge_resumes_after_a_buyer_crash_without_the_sellers_advert(town: Town) -> None:
     """The broker is still off when the buyer is back: it knows the seller's last address."""
     async with town.playing(step_s=0.1), open_shop(town, charger()):
         async with anna(town) as buyer:
@@ -75,8 +77,8 @@ async def test_a_charge_goes_on_without_any_advert(town: Town) -> None:
                 assert (await buyer.follow(visit).result()).energy_wh == ORDER.energy_wh
 
 
-async def test_a_purchase_of_a_released_buyer_is_found(town: Town) -> None:
-    """Its entry had the sums of earlier dialogues, and the id of the latest one."""
+async def test_interrupted_purchase_saved_by_an_earlier_release_is_resumed(town: Town) -> None:
+    """Its entry had the sums of earlier sessions, and the id of the latest one."""
     async with town.playing(step_s=0.1), open_shop(town, charger()):
         async with anna(town) as buyer:
             visit, _ = await begin(buyer)
@@ -93,7 +95,7 @@ async def test_a_purchase_of_a_released_buyer_is_found(town: Town) -> None:
 
 
 @pytest.mark.parametrize("is_same_cable", [True, False])
-async def test_the_rest_is_bought_only_while_the_same_cable_is_in(
+async def test_rest_of_an_interrupted_charge_is_bought_only_if_the_car_stayed_plugged_in(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_same_cable: bool
 ) -> None:
     """As with an earlier seller, a lost connection ends the agreement."""
@@ -115,10 +117,10 @@ async def test_the_rest_is_bought_only_while_the_same_cable_is_in(
 
 
 @pytest.mark.parametrize("is_same_cable", [True, False])
-async def test_the_rest_is_bought_after_a_fault(
+async def test_rest_of_an_order_is_bought_after_a_fault_if_the_car_stayed_plugged_in(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_same_cable: bool
 ) -> None:
-    """A site that is in doubt about the car reports the end of the charge as its cable's time."""
+    """A site that cannot identify the car reports the charge's end as its plug-in time."""
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000 if is_same_cable else 0)
     async with town.playing(step_s=0.1), open_shop(town, charger()) as shop, anna(town) as buyer:
         buyer.go_on_after_restarts()
@@ -134,7 +136,7 @@ async def test_the_rest_is_bought_after_a_fault(
 
 
 @pytest.mark.parametrize("lost", [1, buyer_module.EMPTY_AGREEMENTS_MAX])
-async def test_a_lost_start_is_repeated_in_a_few_new_agreements(
+async def test_lost_start_message_is_retried_in_a_limited_number_of_new_agreements(
     town: Town, monkeypatch: pytest.MonkeyPatch, lost: int
 ) -> None:
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000)
@@ -157,7 +159,7 @@ async def test_a_lost_start_is_repeated_in_a_few_new_agreements(
 
 
 @pytest.mark.parametrize("is_same_cable", [True, False])
-async def test_the_command_buys_the_whole_order_after_a_drive(
+async def test_buy_command_starts_the_order_afresh_if_the_car_was_unplugged_in_between(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_same_cable: bool
 ) -> None:
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 100_000 if is_same_cable else 0)
@@ -173,7 +175,7 @@ async def test_the_command_buys_the_whole_order_after_a_drive(
         assert visit.energy_wh
 
 
-async def test_nothing_is_bought_after_the_buyer_has_stopped(town: Town) -> None:
+async def test_rest_of_an_order_is_not_bought_after_the_buyer_stopped_it(town: Town) -> None:
     async with town.playing(step_s=0.1), open_shop(town, charger()), anna(town) as buyer:
         visit, purchase = await begin(buyer)
         await purchase.stop("no voucher came in time")  # Any sentence: the code decides.
@@ -181,7 +183,7 @@ async def test_nothing_is_bought_after_the_buyer_has_stopped(town: Town) -> None
         assert await buyer.buy_rest(visit) is None
 
 
-async def test_a_full_car_pays_its_blocking_fee_as_it_arises(town: Town) -> None:
+async def test_full_car_keeps_its_session_open_and_is_billed_idle_time(town: Town) -> None:
     pricing = Pricing(tariff=tariff(energy=ENERGY_PRICE, parking_time=600))
     async with (
         town.playing(step_s=0.1),
@@ -197,8 +199,10 @@ async def test_a_full_car_pays_its_blocking_fee_as_it_arises(town: Town) -> None
         await purchase.stop("the car leaves")
 
 
-async def test_a_long_stay_is_booked_in_parts(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
-    """No part runs into the price for overstay, and the car leaves when it says so."""
+async def test_long_parking_session_is_booked_in_consecutive_agreements(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """No agreement runs into the overstay price, and the car leaves on request."""
     for module in (buyer_module, purchase_module):
         monkeypatch.setattr(module, "BOOKING_MAX_S", 30)
     pricing = ParkingPricing(tariff=tariff(time=600, parking_time=6_000))

@@ -37,8 +37,10 @@ def made(options: dict[str, Any]) -> tuple[ImportCapacity, ConnectionSetup]:
 
 
 @pytest.mark.parametrize("device", ["shelly", "tasmota"])
-async def test_a_contact_limits_a_site(broker: str, device: str) -> None:
-    """Until the device was heard the failsafe limit holds, then what its contact says."""
+async def test_grid_operators_relay_contact_limits_site_power_over_mqtt(
+    broker: str, device: str
+) -> None:
+    """The failsafe limit holds until the device has reported."""
     name = {"shelly": "prefix", "tasmota": "topic"}[device]
     options = {"broker": broker, name: "box", "limit_w": 20_000}
     capacity, setup = made(options)
@@ -53,8 +55,8 @@ async def test_a_contact_limits_a_site(broker: str, device: str) -> None:
     await end_tasks(*living)
 
 
-async def test_a_meter_leaves_what_the_building_does_not_use(broker: str) -> None:
-    """Any topic will do: here JSON in kilowatts, less than 0 for what comes from the grid."""
+async def test_mqtt_meter_limits_the_outlets_to_what_the_building_does_not_use(broker: str) -> None:
+    """Any topic works: here JSON in kilowatts, with negative values for imports."""
     options = {
         "broker": broker,
         "topic": "house/meter",

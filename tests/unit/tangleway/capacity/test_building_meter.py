@@ -9,8 +9,8 @@ from tangleway.capacity import BuildingMeter, ConnectionSetup, ImportCapacity, M
 from tangleway.runtime import ManualClock, end_tasks, pass_turns
 
 
-async def test_a_silent_meter_is_told_once_and_leaves_what_is_safe() -> None:
-    """And when it speaks again, the site goes on."""
+async def test_silent_meter_falls_back_to_the_safe_limit_and_logs_one_warning() -> None:
+    """When it reports again, the site follows it."""
     clock = ManualClock()
     capacity = ImportCapacity(100_000, clock=clock)
     options = {"building_w": [30_000, 70_000], "silent_at_s": 3_700, "silent_for_s": 600}
@@ -31,8 +31,8 @@ async def test_a_silent_meter_is_told_once_and_leaves_what_is_safe() -> None:
     assert [each["log_level"] for each in logs] == ["warning", "info"]
 
 
-async def test_a_car_that_begins_is_not_taken_for_less_building() -> None:
-    """Meter and outlets are read at different times: what falls is believed after a while."""
+async def test_starting_car_is_not_mistaken_for_a_drop_in_building_load() -> None:
+    """Meter and outlets are read at different times, so a drop counts only after a while."""
     clock, outlets_w = ManualClock(), 0
     capacity = ImportCapacity(100_000, clock=clock)
     options = {"building_w": [0]}

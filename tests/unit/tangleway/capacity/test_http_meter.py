@@ -49,7 +49,7 @@ def connection(**options: object) -> tuple[BuildingMeter, ImportCapacity]:
     return BuildingMeter(settings, capacity, setup=setup, outlets_w=lambda: 0), capacity
 
 
-async def test_the_busiest_phase_counts(device: tuple[Device, str]) -> None:
+async def test_available_power_follows_the_most_loaded_phase(device: tuple[Device, str]) -> None:
     """The other two carry as much in the worst case."""
     meter, capacity = connection(url=device[1], phase_paths=list(PHASES_W))
     assert capacity.power_w() == 5_000
@@ -59,8 +59,8 @@ async def test_the_busiest_phase_counts(device: tuple[Device, str]) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_refusal_is_logged_and_asked_again(device: tuple[Device, str]) -> None:
-    """An owner who has not allowed the local API reads so, and need not start the site again."""
+async def test_http_403_is_logged_once_and_polling_continues(device: tuple[Device, str]) -> None:
+    """An owner who has not enabled the local API learns so, and needs no restart."""
     device[0].status = "403 Forbidden"
     with structlog.testing.capture_logs() as reported:
         meter, capacity = connection(url=device[1], path="active_power_w", every_s=1)

@@ -14,8 +14,8 @@ def connection() -> tuple[ManualClock, ImportCapacity]:
     return clock, ImportCapacity(100_000, clock=clock)
 
 
-def test_the_lowest_counts() -> None:
-    """Nobody can allow more than the connection carries; who is withdrawn has no say."""
+def test_lowest_limit_of_all_sources_applies() -> None:
+    """No source can exceed the connection, and a withdrawn one no longer counts."""
     _, capacity = connection()
     capacity.set(OPERATOR, 150_000)
     assert (capacity.power_w(), capacity.decided_by()) == (100_000, CapacitySource.CONNECTION)
@@ -27,8 +27,8 @@ def test_the_lowest_counts() -> None:
     assert (capacity.power_w(), capacity.decided_by()) == (60_000, BOOKED)
 
 
-async def test_what_nobody_renews_falls_to_the_guaranteed_minimum() -> None:
-    """Also where any power was allowed; and no word goes below it."""
+async def test_expired_limit_falls_to_the_guaranteed_minimum() -> None:
+    """Even if any power was allowed. No limit goes below the minimum."""
     clock, capacity = connection()
     capacity.set(OPERATOR, None, valid_for_s=120, guaranteed_w=4_200)
     assert capacity.power_w() == 100_000
@@ -38,8 +38,7 @@ async def test_what_nobody_renews_falls_to_the_guaranteed_minimum() -> None:
     assert capacity.power_w() == 4_200
 
 
-async def test_a_plan_is_followed_by_the_clock() -> None:
-    """Quarter hours that follow each other leave no gap; what falls is known ahead."""
+async def test_scheduled_limits_apply_without_gaps_and_drops_are_known_ahead() -> None:
     clock, capacity = connection()
     capacity.schedule(
         BOOKED,
@@ -56,8 +55,7 @@ async def test_a_plan_is_followed_by_the_clock() -> None:
     assert seen == [(50_000, 50_000), (50_000, 50_000), (10_000, 70_000)]
 
 
-async def test_who_waits_hears_of_each_change() -> None:
-    """Of a source that is set, of an end that comes near, and of the end itself."""
+async def test_waiter_is_woken_by_a_new_limit_and_ahead_of_its_expiry() -> None:
     clock, capacity = connection()
     reported: list[int] = []
 

@@ -60,7 +60,7 @@ async def running(options=(), **keys):
 
 
 @pytest.mark.parametrize("watts", [(920, 0, 0), (0, 0, 920), (500, 420), (920,)])
-async def test_the_channels_are_added_up_on_a_supply_with_one_phase(watts):
+async def test_meter_channels_are_summed_on_a_single_phase_supply(watts):
     async with running({"phase_paths": PHASES[: len(watts)]}, phases=1) as site:
         await site.send(dict(zip(PHASES, watts, strict=False)))
         assert (site.capacity.power_w(), site.meter.fault) == (17_250 - 920, "")
@@ -71,7 +71,7 @@ async def test_the_channels_are_added_up_on_a_supply_with_one_phase(watts):
     [(["l1"], "only 1 of"), (["l1", "l2"], "only 2 of"), (["l1", "l1", "l3"], "only 2 of")],
 )
 @pytest.mark.parametrize("driver", ["mqtt", "http"])
-def test_a_supply_with_three_phases_needs_three_paths(driver, paths, words):
+def test_three_phase_meter_with_fewer_than_three_phase_paths_reports_a_fault(driver, paths, words):
     place = {"mqtt": {"topic": "meter"}, "http": {"url": "http://127.0.0.1/meter"}}[driver]
     options, clock = {"phase_paths": paths, **place}, ManualClock()
     meter = BuildingMeter(
@@ -95,7 +95,7 @@ def test_a_supply_with_three_phases_needs_three_paths(driver, paths, words):
     ],
     ids=["kilowatts", "zeros", "100 W", "kilowatts at a large site", "without the outlets"],
 )
-async def test_low_values_raise_an_alert_after_five_minutes_of_charging(shown, keys):
+async def test_implausibly_low_readings_raise_an_alert_after_five_minutes_of_charging(shown, keys):
     async with running(**keys) as site:
         for cars_w, for_s in ((1_000, 360), (1_400, 180), (0, 60), (11_000, 90)):
             site.cars_w = cars_w
@@ -109,14 +109,14 @@ async def test_low_values_raise_an_alert_after_five_minutes_of_charging(shown, k
         assert site.meter.fault == ""
 
 
-async def test_an_empty_building_may_show_little_if_its_meter_does_not_include_the_outlets():
+async def test_low_readings_raise_no_alert_if_the_meter_excludes_the_outlets():
     async with running(counts_outlets=False) as site:
         site.cars_w = 11_000
         await site.send(45, for_s=360)
         assert site.meter.fault == ""
 
 
-async def test_the_time_in_which_the_meter_is_silent_is_no_evidence():
+async def test_time_without_readings_does_not_count_toward_the_low_reading_alert():
     async with running() as site:
         site.cars_w = 4_200
         await site.clock.advance(600)
@@ -126,7 +126,9 @@ async def test_the_time_in_which_the_meter_is_silent_is_no_evidence():
 
 @pytest.mark.parametrize("first_w", [101, -101])
 @pytest.mark.parametrize(("options", "is_new"), [({}, False), ({"inverted": True}, True)])
-async def test_a_home_battery_raises_no_alert_even_after_a_restart(first_w, options, is_new):
+async def test_zero_readings_behind_a_home_battery_raise_no_alert_even_after_a_restart(
+    first_w, options, is_new
+):
     async with running(journal=(journal := MemoryJournal())) as site:
         await site.send(first_w)
         site.cars_w = 3_700
@@ -140,7 +142,7 @@ async def test_a_home_battery_raises_no_alert_even_after_a_restart(first_w, opti
 
 
 @pytest.mark.parametrize("channels", [(0, 1, 2), (0, 1, 0, 1)])
-async def test_a_meter_counts_as_silent_until_only_one_of_its_topics_is_left(channels):
+async def test_wildcard_topic_matching_several_channels_is_ignored_until_one_remains(channels):
     async with running({"topic": "emeter/+/power"}, silent_w=4_200) as site:
         await site.send(900, topic="emeter/0/power", for_s=60)
         for channel in channels:
@@ -157,7 +159,7 @@ async def test_a_meter_counts_as_silent_until_only_one_of_its_topics_is_left(cha
 
 @pytest.mark.parametrize("stray", [99_000, -5_000, "offline"])
 @pytest.mark.parametrize("before_s", [30, 300])
-async def test_one_stray_message_changes_no_limit(stray, before_s):
+async def test_single_message_on_another_matching_topic_does_not_change_the_limit(stray, before_s):
     async with running({"topic": "emeter/+/power"}) as site:
         await site.send(900, topic="emeter/0/power", for_s=before_s)
         for value, topic in ((stray, "emeter/test/power"), (900, "emeter/0/power")):
@@ -166,14 +168,14 @@ async def test_one_stray_message_changes_no_limit(stray, before_s):
             assert connection_alerts(site.capacity, site.meter, None) == {}
 
 
-async def test_a_stray_message_that_comes_first_does_not_replace_the_meter():
+async def test_early_message_on_another_matching_topic_does_not_displace_the_real_meter():
     async with running({"topic": "emeter/+/power"}) as site:
         await site.send(5, topic="emeter/test/power")
         await site.send(900, topic="emeter/0/power", for_s=60)
         assert (site.capacity.power_w(), site.meter.fault) == (17_250 - 900, "")
 
 
-async def test_the_log_names_the_path_that_a_report_lacks():
+async def test_log_names_the_json_path_missing_from_a_meter_report():
     with capture_logs() as logs:
         async with running({"phase_paths": PHASES}, phases=1) as site:
             await site.send({"l1": 920})

@@ -51,8 +51,8 @@ def event(kind: str, *powers_kw: float, each: str = "PT30M", **more: object) -> 
     )
 
 
-def test_limits_hold_as_long_as_their_intervals() -> None:
-    """Then the subscription holds, with what was reserved; an urgent event goes first."""
+def test_limits_apply_during_their_intervals_and_then_the_subscription_does() -> None:
+    """Reservations add to the subscription, and an urgent event takes precedence."""
     events = [
         event(LIMIT, 10.0, 8.0),
         event(SUBSCRIPTION, 25.0, each="P9999Y"),
@@ -72,7 +72,7 @@ ALWAYS = IntervalPeriod(start="0001-01-01", duration="P9999Y")
     ("of_event", "of_interval"),
     [(None, None), (ALWAYS, None), (None, ALWAYS), (IntervalPeriod(duration="P9999Y"), None)],
 )
-def test_a_limit_without_a_start_holds_now(
+def test_limit_without_a_start_time_applies_immediately(
     of_event: IntervalPeriod | None, of_interval: IntervalPeriod | None
 ) -> None:
     """It does until the event is gone, or cancelled: then it has no length."""
@@ -85,7 +85,7 @@ def test_a_limit_without_a_start_holds_now(
     assert allowed_w([gone], NIGHT_S) is None
 
 
-def test_an_interval_from_the_beginning_of_time_follows_the_one_before() -> None:
+def test_interval_with_start_0001_01_01_begins_when_the_previous_one_ends() -> None:
     """The first of an event begins with the event."""
     at_once = IntervalPeriod(start="0001-01-01T00:00:00Z", duration="PT1H")
     intervals = tuple(
@@ -116,8 +116,10 @@ def in_units(units: str, *values: object) -> GridEvent:
         (in_units("KW"), " KW"),
     ],
 )
-def test_a_limit_that_cannot_be_read_is_not_none(limit: GridEvent, words: str) -> None:
-    """The site's failsafe limit holds in its place, or a lower one that can be read."""
+def test_limit_with_an_unreadable_value_or_unit_applies_the_failsafe_limit(
+    limit: GridEvent, words: str
+) -> None:
+    """A lower limit that can be read still takes precedence."""
     assert allowed_w([limit], NIGHT_S, unreadable_w=6_000) == 6_000
     assert allowed_w([limit, event(LIMIT, 5.0)], NIGHT_S, unreadable_w=6_000) == 5_000
     assert unreadable_values([limit], NIGHT_S) == [f"{LIMIT} {words}"]
@@ -131,10 +133,10 @@ def test_a_limit_that_cannot_be_read_is_not_none(limit: GridEvent, words: str) -
         ("EXPORT_CAPACITY_LIMIT", None, []),
     ],
 )
-def test_a_limit_under_another_name_is_not_none(
+def test_limit_types_map_to_their_value_the_failsafe_or_no_limit(
     name: str, allowed: int | None, words: list[str]
 ) -> None:
-    """Operators invent names; what is called a limit and is not known counts as the failsafe."""
+    """Operators invent names; an unknown type that is called a limit counts as the failsafe."""
     limit = event(name, 4.0)
     assert allowed_w([limit], NIGHT_S, unreadable_w=6_000) == allowed
     assert unreadable_values([limit], NIGHT_S) == words
@@ -147,8 +149,10 @@ def test_a_limit_under_another_name_is_not_none(
         (IntervalPeriod(start="2023-02-09T00:00:00Z", duration="1 day"), "for 1 day"),
     ],
 )
-def test_a_limit_at_an_unreadable_time_may_hold_now(times: IntervalPeriod, words: str) -> None:
-    """The failsafe limit holds, and the alert names the time."""
+def test_limit_with_an_unreadable_time_applies_the_failsafe_limit(
+    times: IntervalPeriod, words: str
+) -> None:
+    """The alert names the time."""
     limit = event(LIMIT, 10.0)
     for wrong in (
         replace(limit, interval_period=times),
@@ -172,7 +176,7 @@ def test_the_duration_of_an_event_repeats_or_cuts_its_intervals() -> None:
     assert [allowed_w([cut], NIGHT_S + hour * 3_600) for hour in (5, 7, 13)] == [10_000, None, None]
 
 
-def test_a_limit_for_another_site_does_not_hold_here() -> None:
+def test_event_targeted_at_another_site_does_not_apply() -> None:
     """Before 3.1 targets had types; an event without targets is for everybody."""
     ours, theirs = event(LIMIT, 40.0, targets=("ean-1",)), event(LIMIT, 5.0, targets=("ean-2",))
     older = event(LIMIT, 5.0, targets=(TypedTarget(values=("ean-2",)),))
@@ -195,8 +199,7 @@ async def serving(**options: str) -> AsyncIterator[FakeOpenAdr]:
 
 
 @pytest.mark.heavy
-async def test_a_site_obeys_the_server(tmp_path: Path) -> None:
-    """From the token to the power that it may draw, and back when the limit is lifted."""
+async def test_site_applies_and_lifts_the_limit_from_an_openadr_server(tmp_path: Path) -> None:
     secret = tmp_path / "secret"
     secret.write_text("hush")
     secret.chmod(0o600)
@@ -216,7 +219,7 @@ async def test_a_site_obeys_the_server(tmp_path: Path) -> None:
         await end_tasks(following)
 
 
-async def test_an_unreadable_limit_is_named_and_counts_as_failsafe(tmp_path: Path) -> None:
+async def test_unreadable_limit_is_reported_and_applies_the_failsafe_limit(tmp_path: Path) -> None:
     """Its unit is that of its program; events for other connections change nothing."""
     secret = tmp_path / "secret"
     secret.write_text("hush")
@@ -265,10 +268,10 @@ async def listening(
 
 @pytest.mark.parametrize(("reported_w", "silent_w"), [(10_000, 10_000), (None, 50_000)])
 @pytest.mark.heavy
-async def test_a_schedule_goes_on_while_its_server_is_silent(
+async def test_known_schedule_still_applies_while_the_server_is_silent(
     tmp_path: Path, reported_w: int | None, silent_w: int
 ) -> None:
-    """A higher failsafe limit does not lift it; where nothing was told, that holds."""
+    """A higher failsafe limit does not lift it, but applies if there was no event."""
     async with serving() as fake, listening(fake, tmp_path, failsafe_w=50_000) as received:
         capacity, link = received
         if reported_w:
@@ -283,10 +286,10 @@ async def test_a_schedule_goes_on_while_its_server_is_silent(
 
 
 @pytest.mark.parametrize(("is_old", "questions"), [(False, 1), (True, 4)])
-async def test_events_that_are_over_hide_no_limit(
+async def test_pages_of_expired_events_do_not_hide_an_active_limit(
     tmp_path: Path, *, is_old: bool, questions: int
 ) -> None:
-    """A server of 3.1 leaves them out; an older one that refuses the word is asked plainly."""
+    """A 3.1 server omits them; an older one that refuses the filter is asked without it."""
     async with serving() as fake:
         for _ in range(openadr.PAGE * 2):
             fake.announce(LIMIT, 5_000, lasts_s=1, from_s=-60)
@@ -306,8 +309,8 @@ async def test_events_that_are_over_hide_no_limit(
     assert len([path for path in asked if "/events" in path]) >= questions
 
 
-async def test_a_token_has_the_scope_that_its_server_wants(tmp_path: Path) -> None:
-    """Without it there is none, and the site stays at its failsafe limit."""
+async def test_oauth_token_is_requested_with_the_configured_scope(tmp_path: Path) -> None:
+    """Without the scope there is no token, and the site stays at its failsafe limit."""
     async with serving(scope="read_targets") as fake:
         fake.announce(LIMIT, 30_000, targets=["ean-1"])
         right = {"scope": "read_targets", "targets": ["ean-1"]}
@@ -319,7 +322,7 @@ async def test_a_token_has_the_scope_that_its_server_wants(tmp_path: Path) -> No
                 assert capacity.power_w() == 4_200
 
 
-def test_a_server_that_is_asked_too_seldom_is_refused() -> None:
+def test_poll_interval_longer_than_the_heartbeat_timeout_is_refused() -> None:
     """The site would fall to its failsafe between two answers."""
     options, clock = {"url": "http://127.0.0.1:9", "poll_s": 300}, SystemClock()
     settings = OperatorSettings(driver="openadr", options=options)
@@ -328,7 +331,7 @@ def test_a_server_that_is_asked_too_seldom_is_refused() -> None:
         OperatorLink(settings, ImportCapacity(100_000, clock=clock), setup=setup)
 
 
-async def test_a_server_that_never_ends_its_answer_is_given_up(
+async def test_endlessly_slow_server_response_times_out(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Each byte comes in time, the answer does not; the site can ask again."""
@@ -359,8 +362,8 @@ async def test_a_server_that_never_ends_its_answer_is_given_up(
     assert "the answer takes longer than 0.3 s" in reported[0]["reason"]
 
 
-def test_an_open_way_to_the_server_is_warned_of() -> None:
-    """Nothing is sent before the site's owner can read it."""
+def test_plain_http_url_of_a_remote_server_logs_a_warning() -> None:
+    """The warning comes before anything is sent."""
     with structlog.testing.capture_logs() as reported:
         for url in ("http://grid.example", "https://grid.example", "http://127.0.0.1:9"):
             options = {"url": url}
@@ -371,7 +374,7 @@ def test_an_open_way_to_the_server_is_warned_of() -> None:
 
 
 @pytest.mark.heavy
-async def test_a_foreign_client_reads_the_server() -> None:
+async def test_third_party_openadr_client_can_read_the_fake_server() -> None:
     """`toadr3` gets a token and finds the limit in the events."""
     toadr3 = pytest.importorskip("toadr3", reason="uv sync installs it")
     async with serving() as fake:

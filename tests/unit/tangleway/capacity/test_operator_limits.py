@@ -38,7 +38,7 @@ def limited(limit_w: int | None, *, until_s: float = math.inf) -> OperatorLimitS
 
 
 def test_a_lost_heartbeat_leads_to_the_failsafe_limit() -> None:
-    """After two minutes, whatever was allowed before; later to a limit of one's own, never none."""
+    """After two minutes, whatever was allowed before. Later the site's own limit applies."""
     word = limited(None)
     assert allowed_w(advance_to(word, 119, RULES), RULES) is None
     assert advance_to(word, 120, RULES).state is FAILSAFE
@@ -51,7 +51,7 @@ def test_a_lost_heartbeat_leads_to_the_failsafe_limit() -> None:
     ]
 
 
-def test_failsafe_is_left_on_a_heartbeat_and_a_following_word() -> None:
+def test_leaving_failsafe_needs_a_heartbeat_followed_by_a_limit_update() -> None:
     """Neither alone is enough."""
     silent = advance_to(limited(None), 200, RULES)
     assert after_limit(silent, None, at_s=200, rules=RULES).state is FAILSAFE
@@ -62,7 +62,7 @@ def test_failsafe_is_left_on_a_heartbeat_and_a_following_word() -> None:
 
 
 def test_a_limit_without_duration_does_not_expire() -> None:
-    """As long as the operator is heard; one with a duration does."""
+    """This holds while heartbeats arrive. A limit with a duration does expire."""
     for until_s, state in ((math.inf, OperatorState.LIMITED), (900, OperatorState.UNLIMITED)):
         word = limited(8_000, until_s=until_s)
         for at_s in range(60, 90_000, 60):
@@ -81,8 +81,8 @@ def test_a_limit_without_duration_does_not_expire() -> None:
         max_size=30,
     )
 )
-def test_whatever_is_heard_the_minimum_is_kept_and_silence_is_never_unlimited(events) -> None:
-    """What is foreseen is what comes, and nobody is ever left below the guaranteed power."""
+def test_any_event_sequence_keeps_the_guaranteed_minimum_and_limits_a_silent_link(events) -> None:
+    """The forecast of limits always matches what follows."""
     word, now_s = OperatorLimitState(since_s=0), 0.0
     for wait_s, event, lasts_s in events:
         plan = list(expected_limits(word, now_s, RULES))
@@ -99,7 +99,7 @@ def test_whatever_is_heard_the_minimum_is_kept_and_silence_is_never_unlimited(ev
         assert plan[-1].power_w is not None
 
 
-async def test_an_operator_counts_as_silent_until_it_sets_a_limit_again() -> None:
+async def test_grid_operator_counts_as_silent_until_it_sends_a_limit_again() -> None:
     clock = ManualClock()
     capacity = ImportCapacity(100_000, clock=clock)
     options = {"outages": [{"at_s": 100, "for_s": 1e9}]}

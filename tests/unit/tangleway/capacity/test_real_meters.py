@@ -93,7 +93,7 @@ async def house(building_a, **keys):
 
 @pytest.mark.parametrize("shown", [PhasePowers, sum], ids=["phases", "a plain number"])
 @pytest.mark.parametrize("lag_s", [0, 60])
-async def test_an_overload_is_taken_from_the_car_once_and_returned_after_two_minutes(shown, lag_s):
+async def test_overload_lowers_the_cars_limit_once_and_it_returns_two_minutes_after(shown, lag_s):
     async with house(8.5) as site:
         site.shown, site.lag_s, site.wants_a = shown, lag_s, 32
         await site.run_for(200)
@@ -110,7 +110,7 @@ async def test_an_overload_is_taken_from_the_car_once_and_returned_after_two_min
         assert set(site.cars_a[1:]) == {10, 16}
 
 
-async def test_a_limit_from_before_a_silence_does_not_return():
+async def test_limit_is_recomputed_not_restored_after_the_meter_was_silent():
     async with house(8.5) as site:
         site.wants_a = 32
         await site.run_for(60)
@@ -143,7 +143,7 @@ async def test_a_frozen_meter_counts_as_silent(noise_w, first_a, then_a):
 @pytest.mark.parametrize(
     ("ripple_s", "frozen_w"), [(0, (30, 30, 20)), (60, (900, -450, -450)), (60, BALANCED_W)]
 )
-async def test_a_fine_meter_that_freezes_near_0_is_not_taken_for_a_battery(ripple_s, frozen_w):
+async def test_meter_frozen_near_zero_is_not_mistaken_for_a_home_battery(ripple_s, frozen_w):
     async with house(0) as site:
         await site.run_for(ripple_s)
         site.shown, site.wants_a = lambda _: PhasePowers(frozen_w), 16
@@ -152,7 +152,7 @@ async def test_a_fine_meter_that_freezes_near_0_is_not_taken_for_a_battery(rippl
 
 
 @pytest.mark.parametrize("habit", ["constant load", "home battery", "only changes", "slow gateway"])
-async def test_a_healthy_meter_that_repeats_itself_is_believed(habit):
+async def test_healthy_meter_with_repeating_values_is_not_treated_as_frozen(habit):
     async with house(3, valid_for_s=400 if habit == "only changes" else 30) as site:
         sent = [(0, None)]
 
@@ -183,7 +183,9 @@ async def test_a_healthy_meter_that_repeats_itself_is_believed(habit):
         ((1, -1, 1), "clamps on L2,", 12),
     ],
 )
-async def test_a_reversed_meter_is_harmless_and_named_until_it_is_turned(signs, remedy, building_a):
+async def test_reversed_meter_causes_no_lasting_overload_and_is_reported_until_fixed(
+    signs, remedy, building_a
+):
     async with house(building_a) as site:
         site.signs, site.wants_a = signs, 32
         await site.run_for(300)
@@ -198,7 +200,7 @@ async def test_a_reversed_meter_is_harmless_and_named_until_it_is_turned(signs, 
         assert (site.meter.fault, site.car_a) == ("", 16)
 
 
-async def test_the_sun_that_comes_out_as_a_car_starts_is_no_reversed_meter():
+async def test_solar_surge_as_a_car_starts_is_not_mistaken_for_a_reversed_meter():
     async with house(-2) as site:
         await site.run_for(200)
         site.building_a, site.wants_a = -22, 10
@@ -217,21 +219,25 @@ async def learned_direction(journal, building_a=-22):
 
 @pytest.mark.parametrize("building_a", [-22, -40])
 @pytest.mark.parametrize(("settings", "limit_a"), [({}, 25), ({"options": {"inverted": 1}}, 6)])
-async def test_the_direction_outlasts_a_restart_but_no_new_settings(building_a, settings, limit_a):
+async def test_learned_meter_direction_survives_a_restart_but_not_a_settings_change(
+    building_a, settings, limit_a
+):
     await learned_direction(journal := MemoryJournal(), building_a)
     async with house(building_a, journal=journal, **settings) as site:
         await site.run_for(STEP_S)
         assert site.limit_a == limit_a
 
 
-async def test_a_damaged_note_is_only_forgotten():
+async def test_corrupt_saved_meter_direction_is_ignored_and_learned_again():
     journal = MemoryJournal()
     await journal.note(DIRECTION_NOTE, b"{")
     await learned_direction(journal)
 
 
 @pytest.mark.parametrize("building_a", [5, 12])
-async def test_the_next_car_finds_a_meter_that_was_turned_around(building_a):
+async def test_meter_reversed_after_its_direction_was_learned_is_detected_at_the_next_charge(
+    building_a,
+):
     await learned_direction(journal := MemoryJournal())
     async with house(building_a, journal=journal) as site:
         site.signs = (-1, -1, -1)
@@ -242,7 +248,7 @@ async def test_the_next_car_finds_a_meter_that_was_turned_around(building_a):
         assert sum(each > 25.1 for each in site.fuse_a) <= 1
 
 
-async def test_a_meter_without_the_outlets_is_believed_once_it_has_shown_an_import():
+async def test_exports_on_a_building_only_meter_are_trusted_once_it_has_shown_an_import():
     async with house(-15.5, counts_outlets=False) as site:
         await site.run_for(10)
         assert site.limit_a == 9
@@ -281,7 +287,7 @@ def test_the_buildings_load_is_counted_phase_by_phase(grid_w, cars, is_alone, ph
     assert building_load_w(grid_w, SiteDraw(tuple(cars), is_alone)) == 3 * phase_w
 
 
-def test_a_late_meter_with_several_values_a_second_takes_an_excess_only_once():
+def test_lagging_meter_with_frequent_values_lowers_the_limit_only_once_per_overload():
     free = FreePower(25 * A)
     for tenth, (grid_a, car_a) in enumerate([(25, 10), (25, 10), (28, 10), (28, 7), (28, 7)]):
         free.add(tenth / 10, [grid_a * A], OutletReading.of(car_a * A))

@@ -42,14 +42,14 @@ def free_w(volts, legs_w, *, cars_w=0, outlet=AC, site_w=0):
         (208, (20, 70), 30),
     ],
 )
-def test_cars_get_the_current_that_the_busiest_leg_has_left(volts, legs_a, free_a, cars_a):
+def test_cars_get_the_current_left_on_the_most_loaded_leg(volts, legs_a, free_a, cars_a):
     cars_w = cars_a * volts
     legs_w = [120 * amperes + (cars_w / 2 if leg < 2 else 0) for leg, amperes in enumerate(legs_a)]
     assert free_w(volts, legs_w, cars_w=cars_w) / volts == pytest.approx(free_a, abs=0.1)
 
 
 @pytest.mark.parametrize(("volts", "channels_w"), [(240, (2, 918, 0)), (230, (500, 420))])
-def test_the_channels_of_one_phase_and_a_neutral_are_no_legs(volts, channels_w):
+def test_channels_of_a_single_phase_supply_are_summed_not_treated_as_legs(volts, channels_w):
     assert free_w(volts, channels_w) == 100 * volts - 920
 
 

@@ -48,14 +48,14 @@ def stand_ins(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setitem(CATALOGUE, name, measured)
 
 
-def test_each_benchmark_has_its_verb() -> None:
-    """What the help lists is what there is."""
+def test_each_benchmark_has_a_subcommand() -> None:
     assert list(MEASURED) == list(CATALOGUE)
 
 
 @pytest.mark.parametrize("verb", list(MEASURED))
-def test_table(verb: str, capsys: pytest.CaptureFixture[str]) -> None:
-    """Figures stand on standard output, progress on standard error."""
+def test_results_go_to_stdout_and_progress_to_stderr(
+    verb: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run_command(["bench", verb, "--runs", "3"]) == 0
     out, errors = capsys.readouterr()
     assert "figure of 3 " in out
@@ -68,8 +68,7 @@ def test_table(verb: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert errors == "0 of 1 runs: signing\n1 of 1 runs: done\n"
 
 
-def test_json(capsys: pytest.CaptureFixture[str]) -> None:
-    """The document names its shape and the machine."""
+def test_json_output_has_schema_machine_and_results(capsys: pytest.CaptureFixture[str]) -> None:
     assert run_command(["bench", "validator", "--json"]) == 0
     document = json.loads(capsys.readouterr().out)
     assert document["schema"] == "tangleway.bench/1"
@@ -77,18 +76,18 @@ def test_json(capsys: pytest.CaptureFixture[str]) -> None:
     assert [result["ratio"] for result in document["results"]] == [2.0]
 
 
-def test_quick(capsys: pytest.CaptureFixture[str]) -> None:
-    """A quick measurement has fewer runs, and says that it was one."""
+def test_quick_option_uses_fewer_runs_and_labels_the_result_inexact(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert run_command(["bench", "node", "--quick"]) == 0
     out = capsys.readouterr().out
     assert "figure of 2 quick" in out
     assert out.endswith("quick run: not exact enough to quote\n")
 
 
-def test_all(
+def test_bench_all_saves_every_result_and_reports_a_failed_benchmark(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Everything is measured and kept; what fails is said, and the page is written."""
 
     def failing(options: Options) -> list[Result]:
         raise DamagedError("The disk is broken.")
@@ -103,8 +102,9 @@ def test_all(
     assert kept == set(CATALOGUE) - {"verify"}
 
 
-def test_crash(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    """A campaign is told as text or JSON; whatever is found is exit code 6."""
+def test_crash_benchmark_prints_text_or_json_and_exits_6_on_a_finding(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     asked = []
 
     def run(**options: object) -> CrashReport:
@@ -126,8 +126,7 @@ def test_crash(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[st
     assert errors.startswith("seed ")
 
 
-def test_sigterm_ends_in_order(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What a benchmark has started ends with it, also when it is told to end."""
+def test_sigterm_runs_the_benchmarks_cleanup_and_exits_143(monkeypatch: pytest.MonkeyPatch) -> None:
     ended = []
 
     def interrupted(options: Options) -> list[Result]:
@@ -145,10 +144,9 @@ def test_sigterm_ends_in_order(monkeypatch: pytest.MonkeyPatch) -> None:
     assert signal.getsignal(signal.SIGTERM) is before
 
 
-def test_progress_on_a_terminal(
+def test_progress_on_a_terminal_overwrites_one_line(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """A terminal has one line that changes."""
     monkeypatch.setattr("sys.stderr.isatty", lambda: True)
     progress = BenchmarkProgress()
     progress(0, 1, "signing")

@@ -48,13 +48,14 @@ HEAVY = (
 
 
 @pytest.mark.parametrize("verb", VERBS, ids=" ".join)
-def test_every_verb_has_an_example(verb: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    """Whoever asks for help sees a line that can be typed."""
+def test_help_of_every_subcommand_has_an_example(
+    verb: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run_command([*verb, "--help"]) == 0
     assert f"Example: tangleway {' '.join(verb)}" in capsys.readouterr().out
 
 
-def test_help_names_every_verb_and_exit_code_in_30_lines(
+def test_help_lists_subcommands_and_exit_codes_within_30_lines(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The command alone shows its help."""
@@ -67,13 +68,16 @@ def test_help_names_every_verb_and_exit_code_in_30_lines(
     assert shown.index("Start here:") < shown.index("\n  demo ") < shown.index("All commands")
 
 
-def test_version(capsys: pytest.CaptureFixture[str]) -> None:
-    """The version is the distribution's."""
+def test_version_option_prints_the_distributions_version(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert run_command(["--version"]) == 0
     assert capsys.readouterr().out == f"tangleway {version('tangleway')}\n"
 
 
-def test_version_under_the_earlier_name(capsys, monkeypatch, tmp_path) -> None:
+def test_version_is_found_under_the_earlier_distribution_name(
+    capsys, monkeypatch, tmp_path
+) -> None:
     """`pip install ./light` leaves no distribution with the name `tangleway`."""
     (info := tmp_path / "tangleway_light-7.0.dist-info").mkdir()
     (info / "METADATA").write_text("Name: tangleway-light\nVersion: 7.0\n")
@@ -83,8 +87,8 @@ def test_version_under_the_earlier_name(capsys, monkeypatch, tmp_path) -> None:
     assert capsys.readouterr().out.endswith("tangleway 7.0\n")
 
 
-def test_the_list_of_verbs_loads_none_of_them() -> None:
-    """The command's help is quick because it imports what it shows and no more."""
+def test_top_level_help_imports_no_heavy_modules() -> None:
+    """That keeps it fast."""
     code = (
         "import sys; from tangleway.cli.command import run_command\n"
         "run_command(['--help'])\n"
@@ -104,8 +108,7 @@ def listed(group: Any) -> Iterator[LazyVerb]:
 
 
 @pytest.mark.heavy
-def test_each_verb_is_listed_as_its_help_begins() -> None:
-    """The sentence in the list is the first one of the verb's own help."""
+def test_each_subcommands_summary_is_the_first_line_of_its_help() -> None:
     found = list(listed(get_command(command.app)))
     assert len(found) > len(command.VERBS)
     assert [verb.name for verb in found if verb.help.split("\n")[0] != verb.summary] == []
@@ -124,41 +127,38 @@ def raising(monkeypatch: pytest.MonkeyPatch, error: BaseException) -> None:
     ("error", "code"),
     [(UnavailableError("the node is away"), 3), (CheckFailedError("the node is away"), 6)],
 )
-def test_own_errors_are_one_sentence(
+def test_expected_errors_print_one_line_and_set_their_exit_code(
     error: Exception,
     code: int,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    """An error of the project's tree is its sentence, and its class is the exit code."""
     raising(monkeypatch, error)
     assert run_command(["stories"]) == code
     assert capsys.readouterr() == ("", "tangleway: the node is away\n")
 
 
-def test_faults_are_not_hidden(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A fault in the project itself rises, so that it can be found."""
+def test_unexpected_exceptions_propagate(monkeypatch: pytest.MonkeyPatch) -> None:
     raising(monkeypatch, ZeroDivisionError())
     with pytest.raises(ZeroDivisionError):
         run_command(["stories"])
 
 
-def test_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
-    """An interrupted command ends as shells expect it."""
+def test_ctrl_c_exits_with_code_130(monkeypatch: pytest.MonkeyPatch) -> None:
     raising(monkeypatch, KeyboardInterrupt())
     assert run_command(["stories"]) == 130
 
 
-def test_main_ends_the_process(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The exit code is that of the command."""
+def test_main_exits_with_the_commands_exit_code(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "argv", ["tangleway", "--version"])
     with pytest.raises(SystemExit) as ended:
         command.main()
     assert ended.value.code == 0
 
 
-def test_agents_get_their_settings_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Every settings file reaches the module that is the process, whose exit code is kept."""
+def test_agent_subcommands_pass_on_config_files_and_return_the_exit_code(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     received: list[list[str]] = []
 
     class Process:
@@ -185,10 +185,9 @@ def test_agents_get_their_settings_files(tmp_path: Path, monkeypatch: pytest.Mon
     [(verb, []) for verb in ("charger", "vehicle", "parking", "toll", "node")]
     + [(verb, ["--with-ledger"]) for verb in ("charger", "parking", "toll")],
 )
-def test_a_mistake_in_settings_is_told_once(
+def test_settings_error_is_printed_as_exactly_one_line(
     verb: str, more: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """One sentence for whoever typed them, and no line of a log beside it."""
     file = tmp_path / "site.toml"
     file.write_text("nmae = 1", "utf-8")
     assert run_command([verb, "--config", str(file), *more]) == 2
@@ -197,8 +196,9 @@ def test_a_mistake_in_settings_is_told_once(
     assert reported.count("\n") == 1
 
 
-def test_list_of_scenarios(capsys: pytest.CaptureFixture[str]) -> None:
-    """The list has a line for each scenario, or is one JSON document."""
+def test_scenarios_are_listed_as_text_or_json_and_one_is_shown_by_name(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     assert run_command(["stories"]) == 0
     assert "\nrush_hour " in capsys.readouterr().out
     assert run_command(["stories", "--json"]) == 0
@@ -215,8 +215,7 @@ def test_the_package_runs_as_a_module() -> None:
 
 
 @pytest.mark.heavy
-def test_an_old_locale_shows_what_it_can(tmp_path: Path) -> None:
-    """A letter that it does not have is replaced by a similar one, and nothing breaks."""
+def test_ascii_locale_replaces_unsupported_letters_with_similar_ones(tmp_path: Path) -> None:
     text = (ROOT / "examples" / "ocpp16" / "charger.toml").read_text("utf-8")
     site = tmp_path / "site.toml"
     site.write_text(text.replace('name = "1"', 'name = "Süd links"'), "utf-8")

@@ -20,7 +20,7 @@ ask tangleway run one; echo "${COMPREPLY[*]}"
 
 
 @pytest.mark.heavy
-def test_bash_completes_verbs_and_scenarios() -> None:
+def test_bash_completes_subcommands_and_scenario_names() -> None:
     """The real shell asks the real command."""
     commands = Path(sys.executable).parent
     path = f"{commands}{os.pathsep}{os.environ['PATH']}"
@@ -31,8 +31,9 @@ def test_bash_completes_verbs_and_scenarios() -> None:
 
 
 @pytest.mark.parametrize("shell", Shell)
-def test_each_shell_has_a_script(shell: Shell, capsys: pytest.CaptureFixture[str]) -> None:
-    """The script names the command; another shell is refused in one line."""
+def test_each_supported_shell_gets_a_script_and_others_are_refused(
+    shell: Shell, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run_command(["completion", shell]) == 0
     assert "_TANGLEWAY_COMPLETE=complete_" in capsys.readouterr().out
     assert run_command(["completion", "tcsh"]) == 2
@@ -40,8 +41,8 @@ def test_each_shell_has_a_script(shell: Shell, capsys: pytest.CaptureFixture[str
     assert "'tcsh' is not one of 'bash', 'zsh', 'fish'; see tangleway completion --help" in line
 
 
-def test_asking_imports_no_scenario() -> None:
-    """A shell asks at each Tab: verbs that take a scenario load none before they run."""
+def test_completing_scenario_names_does_not_import_the_scenario_schema() -> None:
+    """A shell asks at each Tab."""
     code = (
         "import sys; from tangleway.cli import run, simulate, list_scenarios;"
         "from tangleway.cli.completion import scenario_names as names;"

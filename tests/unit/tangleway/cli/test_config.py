@@ -38,15 +38,17 @@ def test_settings_are_shown_with_their_origins(
 
 
 @pytest.mark.parametrize("process", PROCESSES)
-def test_every_process_has_its_own_settings(process: str, capsys: Output) -> None:
-    """Each verb that takes `--config` can be asked about; a wrong file is named."""
+def test_config_show_accepts_every_process_and_names_a_missing_file(
+    process: str, capsys: Output
+) -> None:
     words = ["config", "show", process, "--config", "no-such-file.toml"]
     assert run_command(words) == 2
     assert "no-such-file.toml: this file does not exist" in capsys.readouterr().err
 
 
-def test_places(tmp_path: Path, capsys: Output, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where files are kept follows the user's variables."""
+def test_config_path_follows_xdg_state_home(
+    tmp_path: Path, capsys: Output, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     assert run_command(["config", "path"]) == 0
     assert f"runs      {tmp_path}/tangleway/runs  (does not exist yet)\n" in capsys.readouterr().out
@@ -55,8 +57,9 @@ def test_places(tmp_path: Path, capsys: Output, monkeypatch: pytest.MonkeyPatch)
     assert document["places"]["runs"] == f"{tmp_path}/tangleway/runs"
 
 
-def test_money_is_shown_in_tokens(tmp_path: Path, capsys: Output) -> None:
-    """Beside base units stands what a person pays, and what can hardly be meant is told."""
+def test_prices_are_also_shown_in_tokens_and_implausible_values_get_a_warning(
+    tmp_path: Path, capsys: Output
+) -> None:
     words = ["config", "show", "charger", "--config"]
     assert run_command([*words, str(CHARGER)]) == 0
     line = "pricing.tariff.elements[0].price = 400000  # 0.40 tokens/kWh"
@@ -80,7 +83,9 @@ def test_money_is_shown_in_tokens(tmp_path: Path, capsys: Output) -> None:
     assert 'write "3" in quotes for 3 tokens' in capsys.readouterr().err
 
 
-def test_money_is_shown_in_a_currency_where_one_is_known(tmp_path: Path, capsys: Output) -> None:
+def test_prices_are_also_shown_in_a_currency_if_a_token_price_is_configured(
+    tmp_path: Path, capsys: Output
+) -> None:
     """What a token is worth stands in the settings of exports."""
     records = tmp_path / "records.toml"
     records.write_text(

@@ -13,10 +13,10 @@ from tangleway.settings import load
 
 
 @pytest.mark.parametrize("name", EXAMPLES)
-def test_an_example_is_copied_with_its_commands(
+def test_each_example_is_copied_with_valid_settings_and_matching_commands(
     name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its settings are right, the buyer names the site, and a second copy harms no first one."""
+    """A second copy into the same folder is refused."""
     monkeypatch.chdir(tmp_path)
     assert run_command(["example", name]) == 0
     said = capsys.readouterr().out

@@ -4,7 +4,7 @@ from tangleway.cli.example import examples_folder
 from tangleway.settings import read_table
 
 
-def test_all_examples_publish_their_tariff():
+def test_all_examples_use_a_fixed_published_tariff():
     pricings = {
         file: read_table(file).get("pricing", {}) for file in examples_folder().glob("*/*.toml")
     }

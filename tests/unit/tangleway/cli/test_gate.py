@@ -70,8 +70,9 @@ async def gate(config: Path, *words: str) -> int:
 
 
 @pytest.mark.heavy
-async def test_orders_reach_the_barriers(config: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """In, out and a fire; the next start knows what was ordered, and who is inside."""
+async def test_gate_commands_move_barriers_and_their_effects_survive_a_restart(
+    config: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     journal = MemoryJournal()
     async with running(config, journal) as seller:
         assert await gate(config, "open", "entry", "--reason", "no telephone") == 0
@@ -104,10 +105,9 @@ async def test_orders_reach_the_barriers(config: Path, capsys: pytest.CaptureFix
         (("close",), 2, "a reason is missing: add --reason TEXT"),
     ],
 )
-async def test_what_can_not_be_is_one_sentence(
+async def test_invalid_gate_command_prints_one_error_and_moves_no_barrier(
     config: Path, capsys: pytest.CaptureFixture[str], words: tuple[str, ...], code: int, why: str
 ) -> None:
-    """With its exit code, and no barrier moves."""
     async with running(config, MemoryJournal()) as seller:
         assert await gate(config, *words) == code
         reported = capsys.readouterr().err.splitlines()[-1]
@@ -116,14 +116,15 @@ async def test_what_can_not_be_is_one_sentence(
         assert {await each.position() for each in seller.gates.values()} == {Position.CLOSED}
 
 
-def test_a_site_that_does_not_run_is_told(config: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """It says where it was looked for, and what to do now."""
+def test_gate_command_reports_a_site_that_is_not_running(
+    config: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run_command(["gate", "open", "all", "--config", str(config)]) == 3
     assert "no running site listens at" in capsys.readouterr().err
 
 
 @pytest.mark.heavy
-async def test_an_owner_sees_what_a_sensor_has_sent(
+async def test_gate_show_prints_a_sensors_last_value_or_its_fault(
     config: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     options = '{ broker = "mqtt://127.0.0.1:1", topic = "kerb" }'  # It is never opened.

@@ -37,7 +37,7 @@ def test_the_manuals_example_prints_what_the_manual_shows(car_park, capsys):
     assert capsys.readouterr().out in MANUAL
 
 
-def test_a_toll_is_listed_with_each_change_of_the_next_day(tmp_path, capsys):
+def test_toll_listing_shows_each_price_change_in_the_next_24_hours(tmp_path, capsys):
     (tmp_path / "toll.toml").write_text(AGENT + TOLL, "utf-8")
     assert prices(tmp_path, "--at", "2027-03-01 4:00", "--json") == 0
     (gate,) = json.loads(capsys.readouterr().out)["sellers"]
@@ -45,7 +45,7 @@ def test_a_toll_is_listed_with_each_change_of_the_next_day(tmp_path, capsys):
     assert tolls == [("04:00", 1_650_000), ("05:30", 1_950_000), ("09:00", 1_650_000)]
 
 
-def test_a_sites_car_park_has_the_sites_time_zone(tmp_path, capsys):
+def test_car_park_prices_use_the_time_zone_of_their_site(tmp_path, capsys):
     site = f'name = "mill"\ntime_zone = "Asia/Tokyo"\n[car_park]\nbays = 3\n{CAR_PARK}'
     (tmp_path / "site.toml").write_text(site, "utf-8")
     assert prices(tmp_path, "--at", "2027-03-01T10:00Z", "--stay", "3 h", "--json") == 0
@@ -54,7 +54,7 @@ def test_a_sites_car_park_has_the_sites_time_zone(tmp_path, capsys):
     assert park["stays"] == [{"stay_s": 10_800, "price": 3_000_000}]
 
 
-def test_holidays_without_an_effect_are_named(car_park, capsys):
+def test_holidays_that_no_rate_uses_get_a_warning(car_park, capsys):
     car_park.write_text(car_park.read_text().replace(', "holiday"]', "]"))
     assert prices(car_park) == 0
     assert "pricing.holidays has no effect" in capsys.readouterr().err
@@ -72,7 +72,7 @@ def test_holidays_without_an_effect_are_named(car_park, capsys):
         ("--stay", "99999 d"),
     ],
 )
-def test_a_wrong_time_or_length_gets_one_message(car_park, capsys, option, text):
+def test_invalid_time_or_duration_option_is_refused_with_a_message(car_park, capsys, option, text):
     assert prices(car_park, option, text) == 2
     printed = capsys.readouterr()
     assert not printed.out

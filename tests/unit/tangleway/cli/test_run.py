@@ -15,13 +15,12 @@ from tests.unit.tangleway.cli.run_results import result, session
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-def test_signals_end_a_run_in_order(
+def test_signals_shut_a_run_down_cleanly_with_the_signals_exit_code(
     number: signal.Signals,
     tmp_path: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The scenario is told to end and has time for it; the exit code names the signal."""
     ended: list[str] = []
 
     async def play(_scenario: Scenario, _options: RunOptions, _emit: Reporter) -> NoReturn:
@@ -59,10 +58,9 @@ def _full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("_full_disk")
-def test_a_page_that_nobody_asked_for_costs_no_result(
+def test_failure_to_write_the_default_html_report_is_only_a_warning(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """What the run came to is told all the same, and why there is no page."""
     command = ["run", "one_charge", "--headless", "--data", str(tmp_path / "run")]
     assert run_command(command) == 0
     reported = capsys.readouterr()
@@ -71,10 +69,9 @@ def test_a_page_that_nobody_asked_for_costs_no_result(
 
 
 @pytest.mark.usefixtures("_full_disk")
-def test_a_page_that_was_asked_for_fails_behind_the_result(
+def test_failure_to_write_a_requested_report_fails_after_printing_the_result(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """The command fails, and what a minute of running has shown is not lost with the page."""
     report = tmp_path / "page.html"
     command = ["run", "one_charge", "--headless", "--report", str(report)]
     assert run_command([*command, "--data", str(tmp_path / "run")]) == ResultFileError.exit_code
@@ -91,14 +88,16 @@ def test_a_page_that_was_asked_for_fails_behind_the_result(
     ("command", "has_tables"),
     [("demo", False), ("demo --tables", True), ("run demo", True), ("run demo --summary", False)],
 )
-def test_only_tables_name_the_checks_that_passed(command, has_tables, tmp_path, capsys):
+def test_passed_checks_are_listed_in_table_output_but_not_in_the_summary(
+    command, has_tables, tmp_path, capsys
+):
     assert run_command([*command.split(), "--data", str(tmp_path / "run")]) == 0
     assert ("supply_conserved" in capsys.readouterr().out) == has_tables
 
 
 @pytest.mark.usefixtures("_full_disk")
 @pytest.mark.parametrize(("speed", "limit_s"), [(10, 720), (80, 180)])
-def test_a_slower_scenario_gets_more_time(speed, limit_s, tmp_path, monkeypatch):
+def test_lower_speed_extends_the_scenarios_time_limit(speed, limit_s, tmp_path, monkeypatch):
     played = []
 
     async def play(scenario, _options, _emit):
@@ -113,7 +112,7 @@ def test_a_slower_scenario_gets_more_time(speed, limit_s, tmp_path, monkeypatch)
 @pytest.mark.parametrize(
     ("scenario", "speed"), [("demo", "0"), ("demo", "nan"), ("demo", "inf"), ("real_people", "5")]
 )
-def test_an_impossible_speed_starts_nothing(scenario, speed, tmp_path, capsys):
+def test_invalid_speed_is_refused_before_anything_starts(scenario, speed, tmp_path, capsys):
     assert run_command(["run", scenario, "--speed", speed, "--data", str(tmp_path / "run")]) == 2
     assert "--speed" in capsys.readouterr().err
     assert not (tmp_path / "run").exists()

@@ -107,7 +107,7 @@ def fill(random: Random, element: Words) -> list[int]:
     ],
     ids=["product", "sum", "difference", "squares"],
 )
-def test_operations_at_the_limits(
+def test_field_operations_match_python_integers_for_extreme_limbs(
     registers: Words, operation: int, expected: Callable[[int, int], int]
 ) -> None:
     """Results are right modulo the prime, and may be stored, whatever the limbs were."""
@@ -129,8 +129,9 @@ def test_operations_at_the_limits(
     ],
     ids=["product", "difference", "squares"],
 )
-def test_corners(registers: Words, operation: int, expected: Callable[[int, int], int]) -> None:
-    """Every combination of smallest and largest limbs gives what Python's integers give."""
+def test_field_operations_are_correct_for_every_mix_of_min_and_max_limbs(
+    registers: Words, operation: int, expected: Callable[[int, int], int]
+) -> None:
     for corner in combinations((0, STORED_BOUND), repeat=LIMBS):
         registers[LEFT] = np.array(corner, np.uint64)[:, np.newaxis]
         registers[RIGHT] = STORED_BOUND
@@ -140,7 +141,7 @@ def test_corners(registers: Words, operation: int, expected: Callable[[int, int]
         assert found == {expected(left, right) % PRIME}
 
 
-def test_reduction_around_the_prime(registers: Words) -> None:
+def test_reduction_is_correct_for_numbers_around_the_prime(registers: Words) -> None:
     """Exactly the numbers from the prime on are lowered by it."""
     for number in [*range(40), *range(PRIME - 40, 2**255), 2**255 - 1]:
         registers[LEFT] = np.array(limbs_of(number), np.uint64)[:, np.newaxis]
@@ -154,8 +155,7 @@ def test_reduction_around_the_prime(registers: Words) -> None:
         assert int(registers[OUT].max()) <= LIMB_MASK
 
 
-def test_inverses(registers: Words) -> None:
-    """A number times its inverse is one; zero, which has none, becomes zero."""
+def test_number_times_its_inverse_is_one_and_zero_inverts_to_zero(registers: Words) -> None:
     random = Random(9)
     for _ in range(5):
         numbers = fill(random, registers[LEFT])
@@ -173,8 +173,7 @@ def reduced_digests(numbers: list[int]) -> list[int]:
     return [int.from_bytes(digest[:4, lane].tobytes(), "little") for lane in range(len(numbers))]
 
 
-def test_scalars_are_reduced() -> None:
-    """From the edges and from anywhere, a digest becomes what it is modulo the order."""
+def test_digests_are_reduced_modulo_the_group_order() -> None:
     random = Random(13)
     edges = [0, 1, ORDER - 1, ORDER, ORDER + 1, 2**252 - 1, 2**252, 2**253, 2**512 - 1]
     edges += [2**512 // ORDER * ORDER + step for step in (-1, 0, 1)]
@@ -185,8 +184,7 @@ def test_scalars_are_reduced() -> None:
         assert reduced_digests(part) == [number % ORDER for number in part]
 
 
-def test_sha512() -> None:
-    """A block in each lane gives what hashlib gives."""
+def test_sha512_in_each_lane_matches_hashlib() -> None:
     texts = [bytes([lane]) * (10 * lane) for lane in range(LANES)]
     message, digest = np.zeros((16, LANES), np.uint64), np.zeros((8, LANES), np.uint64)
     digest[:] = np.array(INITIAL, np.uint64)[:, np.newaxis]
@@ -198,8 +196,7 @@ def test_sha512() -> None:
     assert found == [hashlib.sha512(text).digest() for text in texts]
 
 
-def test_generation_notices_limbs_that_are_too_large() -> None:
-    """Code whose limbs could overflow for some input is not even generated."""
+def test_code_generation_rejects_limbs_that_could_overflow() -> None:
     field = field_for(None)
     large = FieldElement((splat(0),) * LIMBS, (2**64,) * LIMBS)
     with pytest.raises(AssertionError):

@@ -38,14 +38,13 @@ def run(slot: int) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, env=CHECKED, capture_output=True, text=True, check=False)
 
 
-def test_an_index_outside_is_noticed() -> None:
+def test_bounds_check_raises_on_an_out_of_range_index() -> None:
     """The check itself works, in kernels and in vector code."""
     assert run(0).returncode == 0
     assert "IndexError: an item outside its array" in run(1_000).stderr
 
 
-def test_all_verdicts_with_every_index_checked() -> None:
-    """The other tests of lanes pass when no index can leave its array unseen."""
+def test_simd_verifier_tests_pass_with_bounds_checks_enabled() -> None:
     folder = Path(__file__).parent
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-m", "not slow"]
     done = subprocess.run(

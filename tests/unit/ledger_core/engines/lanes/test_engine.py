@@ -50,8 +50,8 @@ def forgery(number: int) -> Case:
     return VICTIM.public_key, message, forged(LIAR, VICTIM.public_key, message)
 
 
-def test_a_recheck_finds_a_wrong_table_that_accepts() -> None:
-    """With wrong combs lanes accept a forgery; the recheck sees it, says so, and refuses it."""
+def test_libsodium_recheck_rejects_a_forgery_accepted_through_a_corrupt_table() -> None:
+    """The mismatch is reported."""
     said: list[str] = []
     lanes = engine(said, recheck_every=1)
     plant(lanes)
@@ -63,7 +63,7 @@ def test_a_recheck_finds_a_wrong_table_that_accepts() -> None:
     assert VICTIM.public_key.hex() in sentence
 
 
-def test_a_share_of_rechecks_finds_it_before_long() -> None:
+def test_sampled_rechecks_soon_detect_a_corrupt_key_table() -> None:
     """With one recheck in ten, a wrong table is found long before a hundred forgeries are in."""
     said: list[str] = []
     lanes = engine(said, recheck_every=10)
@@ -73,8 +73,8 @@ def test_a_share_of_rechecks_finds_it_before_long() -> None:
     assert said
 
 
-def test_a_wrong_table_refuses_nobody() -> None:
-    """Wrong combs reject the victim's good signature; libsodium is asked, accepts, and says so."""
+def test_valid_signature_is_accepted_despite_a_corrupt_key_table() -> None:
+    """The rejection is rechecked by libsodium, and the mismatch is reported."""
     said: list[str] = []
     lanes = engine(said, recheck_every=1_000_000)
     plant(lanes)
@@ -85,8 +85,7 @@ def test_a_wrong_table_refuses_nobody() -> None:
     assert "found a signature bad that libsodium finds good" in sentence
 
 
-def test_rejections_are_confirmed_without_a_word() -> None:
-    """Where libsodium rejects too, nobody is alarmed."""
+def test_rejections_confirmed_by_libsodium_raise_no_alarm() -> None:
     said: list[str] = []
     lanes = engine(said, recheck_every=8)
     keys, messages, signatures = arrays([good_case(number, number % 5) for number in range(200)])
@@ -99,8 +98,7 @@ def test_rejections_are_confirmed_without_a_word() -> None:
 
 
 @pytest.mark.parametrize("size", [1, 7, 300])
-def test_the_share_that_is_rechecked(size: int) -> None:
-    """Whatever batches they come in, about one acceptance in so many is checked again."""
+def test_configured_share_of_accepted_signatures_is_rechecked_at_any_batch_size(size: int) -> None:
     lanes = engine([], recheck_every=20)
     random = Random(size)
     cases = [signed(random, 10) for _ in range(size)]
@@ -109,8 +107,7 @@ def test_the_share_that_is_rechecked(size: int) -> None:
     assert 20 <= lanes.rechecked <= 90
 
 
-def test_every_acceptance_can_be_rechecked() -> None:
-    """With a share of one, libsodium sees all of them."""
+def test_recheck_rate_of_one_rechecks_every_accepted_signature() -> None:
     lanes = engine([], recheck_every=1)
     batch = arrays([signed(Random(1), 10) for _ in range(30)])
     assert (lanes.verify(*batch) == verify_by_sodium(*batch)).all()
@@ -118,8 +115,9 @@ def test_every_acceptance_can_be_rechecked() -> None:
 
 
 @pytest.mark.parametrize("is_valid", [True, False])
-def test_wrong_verdicts_on_keys_are_found(is_valid: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where lanes err about a payee's key, libsodium's verdict counts, and somebody hears of it."""
+def test_libsodium_overrides_and_reports_a_wrong_key_validity_result(
+    is_valid: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     said: list[str] = []
     lanes = engine(said, recheck_every=1)
     keys = np.stack([arrays([good_case(1)])[0][0], np.zeros(32, np.uint8)])

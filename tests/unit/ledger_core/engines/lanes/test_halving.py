@@ -48,7 +48,7 @@ def edges() -> list[int]:
     return numbers
 
 
-def test_every_scalar_is_halved_rightly() -> None:
+def test_half_length_scalars_satisfy_their_congruence_for_every_input() -> None:
     """c·k is d modulo 8·L with an odd, positive c, so that no point of small order gets lost."""
     random = Random(17)
     numbers = edges() + [random.randrange(ORDER) for _ in range(4_000)]
@@ -63,7 +63,7 @@ def test_every_scalar_is_halved_rightly() -> None:
             assert product == c * factor % ORDER, number
 
 
-def test_nearly_all_halves_are_short() -> None:
+def test_nearly_all_halved_scalars_fit_the_short_bit_length() -> None:
     """More than 34 digits are needed for less than one k of hundreds."""
     random, count, long = Random(19), 4_000, 0
     for _ in range(0, count, LANES):

@@ -44,7 +44,7 @@ def stored(tables: KeyTables, slot: int) -> bytes:
     return key
 
 
-def test_combs_are_built_at_the_second_use(one_set: KeyTables) -> None:
+def test_precomputed_table_is_built_on_a_keys_second_use(one_set: KeyTables) -> None:
     """A key that comes once costs no memory; from the second time on it has its slot."""
     assert look_up(one_set, 0) == [-1]
     assert one_set.built == 0
@@ -56,15 +56,14 @@ def test_combs_are_built_at_the_second_use(one_set: KeyTables) -> None:
     assert stored(one_set, slot) == PAIRS[0].public_key
 
 
-def test_twice_in_one_batch_is_the_second_use(one_set: KeyTables) -> None:
-    """The order within a batch counts like that of batches."""
+def test_key_repeated_within_one_batch_gets_its_precomputed_table(one_set: KeyTables) -> None:
     first, second, third = look_up(one_set, 0, 0, 0)
     assert first == -1
     assert second == third >= 0
 
 
-def test_combs_hold_multiples_of_the_negated_key(one_set: KeyTables) -> None:
-    """Each entry is the multiple that the curve in Python's integers says."""
+def test_precomputed_tables_hold_multiples_of_the_negated_key(one_set: KeyTables) -> None:
+    """The entries are compared with curve arithmetic in Python's integers."""
     [_, slot] = look_up(one_set, 4, 4)
     point = decode(PAIRS[4].public_key)
     assert point is not None
@@ -88,7 +87,7 @@ def numbers(entry: Words) -> list[int]:
     ]
 
 
-def test_a_full_set_keeps_keys_in_use(one_set: KeyTables) -> None:
+def test_full_cache_set_does_not_evict_keys_in_active_use(one_set: KeyTables) -> None:
     """Where more keys take turns than have room, the first ones stay and no comb is built twice."""
     rows = list(range(WAYS + 4))
     look_up(one_set, *rows)
@@ -100,7 +99,7 @@ def test_a_full_set_keeps_keys_in_use(one_set: KeyTables) -> None:
     assert one_set.built == WAYS
 
 
-def test_no_key_is_left_out_while_there_is_room() -> None:
+def test_every_key_gets_a_table_while_the_cache_has_room() -> None:
     """Where keys take less than two thirds of the slots, each of them gets its combs."""
     tables = KeyTables(limit_bytes=12 * WAYS * SLOT_BYTES, secret=bytes(range(40)))
     keys = np.frombuffer(Random(1).randbytes(32 * 7 * WAYS), np.uint64).reshape(-1, 4).copy()
@@ -111,8 +110,7 @@ def test_no_key_is_left_out_while_there_is_room() -> None:
     assert len(set(found)) == len(keys)
 
 
-def test_a_key_that_is_idle_gives_its_place(one_set: KeyTables) -> None:
-    """The key that was unused longest goes first, and comes back with combs of its own."""
+def test_least_recently_used_idle_key_is_evicted(one_set: KeyTables) -> None:
     look_up(one_set, *range(WAYS))
     slots = look_up(one_set, *range(WAYS))
     for _ in range(3 * WAYS):
@@ -123,8 +121,7 @@ def test_a_key_that_is_idle_gives_its_place(one_set: KeyTables) -> None:
     assert look_up(one_set, 0) == [-1]
 
 
-def test_what_is_borrowed_stays(one_set: KeyTables) -> None:
-    """As long as a batch uses combs they are not replaced, however many others come."""
+def test_table_in_use_by_a_batch_is_not_evicted(one_set: KeyTables) -> None:
     look_up(one_set, 0)
     look_up(one_set, 0)
     with one_set.borrowed(KEYS[:1]) as slots:
@@ -135,8 +132,7 @@ def test_what_is_borrowed_stays(one_set: KeyTables) -> None:
     assert any(look_up(one_set, row, row)[1] == slot for row in range(1, len(KEYS)))
 
 
-def test_a_slot_is_found_by_the_whole_key(one_set: KeyTables) -> None:
-    """A key that differs in one bit anywhere has no part in another one's combs."""
+def test_key_differing_in_any_bit_misses_the_cache(one_set: KeyTables) -> None:
     look_up(one_set, 0)
     [slot] = look_up(one_set, 0)
     for bit in range(256):
@@ -147,8 +143,7 @@ def test_a_slot_is_found_by_the_whole_key(one_set: KeyTables) -> None:
     assert look_up(one_set, 0) == [slot]
 
 
-def test_memory_is_bounded() -> None:
-    """What keys take stays below the limit that was named."""
+def test_key_tables_stay_within_their_memory_limit() -> None:
     limit = 1 << 20
     tables = KeyTables(limit_bytes=limit)
     arrays = (tables.tables.keys, tables.tables.usable, *tables._directory[:2])

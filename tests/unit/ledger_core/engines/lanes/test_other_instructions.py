@@ -14,7 +14,7 @@ OTHERS = [known.name for known in INSTRUCTION_SETS if known.name != INSTRUCTIONS
 
 @pytest.mark.slow
 @pytest.mark.parametrize("instructions", OTHERS)
-def test_no_layout_differs_from_libsodium(instructions: str) -> None:
+def test_verifier_matches_libsodium_on_other_cpu_instruction_sets(instructions: str) -> None:
     """As many lanes, limbs and digits as there, good and bad signatures, keys new and known."""
     command = [sys.executable, "-m", "tests.unit.ledger_core.engines.lanes.differential", "9000"]
     environment = {**os.environ, FORCED: instructions}

@@ -10,8 +10,7 @@ pytestmark = pytest.mark.heavy  # compiled lanes
 
 
 @pytest.mark.skipif(not hasattr(os, "sched_setaffinity"), reason="cores can not be chosen here")
-def test_a_process_that_is_kept_on_one_core_has_one() -> None:
-    """Not the machine's cores count, but those that the process may use."""
+def test_usable_core_count_respects_cpu_affinity() -> None:
     before = os.sched_getaffinity(0)
     assert usable_cores() == len(before)
     os.sched_setaffinity(0, {min(before)})

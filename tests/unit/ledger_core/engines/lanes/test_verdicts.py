@@ -58,17 +58,17 @@ def differences(verifier: Verifier, cases: list[Case]) -> list[Case]:
     [spoilt, with_awkward_points, of_mixed_order, with_edge_scalars],
     ids=lambda k: k.__name__,
 )
-def test_adversarial_cases(
+def test_adversarial_signatures_get_the_same_verdict_as_from_libsodium(
     verifier: Verifier, kind: Callable[[Random, int], Iterator[Case]], length: int
 ) -> None:
-    """Whatever is wrong with a signature, lanes and libsodium say the same."""
     random = Random(length)
     cases = [case for _ in range(10 if kind is spoilt else 1) for case in kind(random, length)]
     assert differences(verifier, cases) == []
 
 
-def test_every_length_of_messages(verifier: Verifier) -> None:
-    """From no byte to several blocks of the hash, good and changed signatures are told apart."""
+def test_valid_and_altered_signatures_are_told_apart_at_every_message_length(
+    verifier: Verifier,
+) -> None:
     random = Random(7)
     for length in range(301):
         key, message, signature = signed(random, length)
@@ -80,8 +80,7 @@ def test_every_length_of_messages(verifier: Verifier) -> None:
 @pytest.mark.parametrize(
     "count", [1, 2, 7, 8, 9, CHUNK - 1, CHUNK + 1, THREADED_FROM - 1, THREADED_FROM + 300]
 )
-def test_each_row_has_its_own_verdict(verifier: Verifier, count: int) -> None:
-    """Whatever lanes, chunks and threads a batch is cut into, verdicts are in their places."""
+def test_verdicts_keep_their_row_order_at_any_batch_size(verifier: Verifier, count: int) -> None:
     random = Random(count)
     keys, messages, signatures = (
         array.copy() for array in arrays([signed(random, 192) for _ in range(count)])
@@ -95,16 +94,14 @@ def test_each_row_has_its_own_verdict(verifier: Verifier, count: int) -> None:
         assert (verifier.verify(keys, messages, signatures) == expected).all()
 
 
-def test_new_keys_beside_what_was_there_before(verifier: Verifier) -> None:
-    """Lanes that no signature has, with what an earlier batch left in them, disturb no other."""
+def test_leftover_data_in_unused_simd_lanes_does_not_affect_verdicts(verifier: Verifier) -> None:
     random = Random(11)
     for count in (8, 3, 1, 200, 9, 1):
         fresh = list(spoilt(random, 64)) * count
         assert differences(Verifier(table_bytes=1 << 17), fresh[:count]) == []
 
 
-def test_columns_of_records_are_verified_in_place(verifier: Verifier) -> None:
-    """Arrays with gaps between their rows give the same verdicts."""
+def test_strided_array_columns_are_verified_correctly(verifier: Verifier) -> None:
     keys, messages, signatures = arrays([signed(Random(row), 192) for row in range(20)])
     wide = np.zeros((20, 288), np.uint8)
     wide[:, :32], wide[:, 32:224], wide[:, 224:] = keys, messages, signatures
@@ -113,7 +110,7 @@ def test_columns_of_records_are_verified_in_place(verifier: Verifier) -> None:
     assert np.flatnonzero(~good).tolist() == [3]
 
 
-def test_no_input_makes_the_compiler_start(verifier: Verifier) -> None:
+def test_unusual_array_layouts_trigger_no_recompilation(verifier: Verifier) -> None:
     """Read-only, strided and unaligned arrays use the one compiled form of each kernel."""
     keys, messages, signatures = arrays([signed(Random(row), 13) for row in range(9)])
     shifted = np.zeros(9 * 109 + 1, np.uint8)[1:].reshape(9, 109)
@@ -129,8 +126,7 @@ def test_no_input_makes_the_compiler_start(verifier: Verifier) -> None:
     assert [len(kernel.signatures) for kernel in kernels] == [1, 1, 1, 1]
 
 
-def test_no_signatures(verifier: Verifier) -> None:
-    """No signatures have no verdicts."""
+def test_empty_batch_returns_no_verdicts(verifier: Verifier) -> None:
     nothing = np.zeros((0, 64), np.uint8)
     assert verifier.verify(nothing[:, :32], nothing, nothing).shape == (0,)
 
@@ -143,28 +139,26 @@ def payees(random: Random) -> list[bytes]:
 
 
 @pytest.mark.parametrize("count", [0, 1, 3, 9, KEYS_THREADED_FROM - 1, KEYS_THREADED_FROM + 230])
-def test_keys_of_new_accounts(verifier: Verifier, count: int) -> None:
-    """Lanes and libsodium agree which keys can be accounts, in every place of a batch."""
+def test_account_key_validation_matches_libsodium(verifier: Verifier, count: int) -> None:
     random = Random(count)
     chosen = random.sample(payees(random), count)
     keys = np.frombuffer(b"".join(chosen), np.uint8).reshape(count, 32)
     assert (verifier.check_keys(keys) == check_keys_by_sodium(keys)).all()
 
 
-def test_only_the_subgroup_has_accounts(verifier: Verifier) -> None:
+def test_only_prime_order_points_are_valid_account_keys(verifier: Verifier) -> None:
     """Of a point and its seven neighbours of mixed order, one can be an account."""
     point = times(12_345, BASE)
     keys = np.frombuffer(b"".join(encode(add(point, one)) for one in torsion()), np.uint8)
     assert verifier.check_keys(keys.reshape(8, 32)).tolist() == [True] + 7 * [False]
 
 
-def test_self_test(verifier: Verifier) -> None:
-    """What lanes have to pass each time they are loaded, they pass."""
+def test_simd_verifier_passes_its_startup_self_test(verifier: Verifier) -> None:
     check_lanes(verifier)
 
 
 @needs_vectors
-def test_speccheck(verifier: Verifier) -> None:
+def test_speccheck_edge_cases_match_libsodium(verifier: Verifier) -> None:
     """The twelve edge cases on which libraries differ."""
     found = read_vectors("ed25519_speccheck.json")
     assert isinstance(found, list)
@@ -178,8 +172,7 @@ def test_speccheck(verifier: Verifier) -> None:
 
 
 @needs_vectors
-def test_wycheproof(verifier: Verifier) -> None:
-    """Every case of somebody else's collection gets its published result."""
+def test_wycheproof_vectors_give_their_published_results(verifier: Verifier) -> None:
     found = read_vectors("ed25519_wycheproof.json")
     assert isinstance(found, dict)
     checked = 0

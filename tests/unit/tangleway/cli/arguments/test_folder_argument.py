@@ -48,16 +48,16 @@ def folders(tmp_path, monkeypatch):
         ("status cars", "status --config cars/a.toml --config cars/b.toml"),
     ],
 )
-def test_a_folder_means_its_settings(typed, meant):
+def test_folder_argument_resolves_to_the_settings_file_inside_it(typed, meant):
     assert with_site_folder(typed.split()) == meant.split()
 
 
-def test_several_suitable_files_are_listed():
+def test_folder_with_several_matching_files_is_refused_listing_them():
     with pytest.raises(InputError, match=r"cars/a\.toml or cars/b\.toml"):
         with_site_folder(["vehicle", "cars"])
 
 
-def test_a_car_with_outlets_is_no_site():
+def test_car_settings_with_outlets_are_not_mistaken_for_a_site_file():
     assert whole_site(Path("cars/a.toml")) is None
 
 
@@ -69,6 +69,6 @@ def test_a_car_with_outlets_is_no_site():
         ("site plug a b --config ring", "unexpected extra argument"),
     ],
 )
-def test_a_missing_folder_is_named(typed, said, capsys):
+def test_missing_folder_or_extra_argument_gets_its_own_error_message(typed, said, capsys):
     assert run_command(typed.split()) == 2
     assert said in capsys.readouterr().err

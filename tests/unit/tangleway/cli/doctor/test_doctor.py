@@ -45,14 +45,14 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         ((OFFLINE, FAILED, FINE), 6, "Not ready: 2 problems, 1 check passed (-v shows them)."),
     ],
 )
-def test_the_last_line_and_the_exit_code(
+def test_summary_line_and_exit_code_reflect_problems_and_warnings(
     found: tuple[MachineFinding, ...],
     code: int,
     last: str,
     capsys: Output,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Only what is in the way stands above the last line, and all of it in the document."""
+    """Only problems and warnings are listed above the summary. The JSON has all checks."""
     monkeypatch.setattr(doctor, "findings", lambda _broker: iter(found))
     assert run_command(["doctor"]) == code
     lines = capsys.readouterr().out.splitlines()
@@ -67,7 +67,9 @@ def test_the_last_line_and_the_exit_code(
     assert [check["standing"] for check in document["checks"]] == [each.standing for each in found]
 
 
-def test_the_engine_is_always_shown(capsys: Output, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_signature_engine_is_shown_even_when_its_check_passes(
+    capsys: Output, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A slow engine passes the check, but its user should learn of the faster one."""
     engine = MachineFinding("signatures are verified by libsodium", name="processor")
     monkeypatch.setattr(doctor, "findings", lambda _broker: iter([FINE, engine]))
@@ -76,8 +78,7 @@ def test_the_engine_is_always_shown(capsys: Output, monkeypatch: pytest.MonkeyPa
 
 
 @pytest.mark.heavy
-def test_this_machine_can_run_the_tests(state: Path, capsys: Output) -> None:
-    """The checks themselves, on the machine that runs what they are about; nothing is made."""
+def test_real_checks_pass_on_this_machine_and_create_no_files(state: Path, capsys: Output) -> None:
     assert run_command(["doctor", "--json"]) == 0
     checks = {check["name"]: check for check in json.loads(capsys.readouterr().out)["checks"]}
     assert "the built-in broker works" in checks["broker"]["text"]
@@ -87,8 +88,9 @@ def test_this_machine_can_run_the_tests(state: Path, capsys: Output) -> None:
     assert not state.exists()
 
 
-def test_a_broker_that_is_away(capsys: Output, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It is named without its password; what is no address is refused without it, too."""
+def test_unreachable_or_invalid_broker_is_reported_without_its_password(
+    capsys: Output, monkeypatch: pytest.MonkeyPatch
+) -> None:
     found = place_checks.check_broker("mqtt://me:secret@127.0.0.1:1")
     assert found.standing is CheckStatus.AWAY
     assert "the broker at 127.0.0.1:1 delivers no messages:" in found.text
@@ -100,8 +102,9 @@ def test_a_broker_that_is_away(capsys: Output, monkeypatch: pytest.MonkeyPatch) 
     assert "secret" not in said
 
 
-def test_a_place_that_can_not_be_written(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where no run can be kept, the folder that is in the way is named."""
+def test_unwritable_state_folder_fails_the_check_naming_the_folder(
+    state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
 
     def refuse(**_: object) -> None:
         raise PermissionError(13, "Permission denied")
@@ -115,8 +118,8 @@ def test_a_place_that_can_not_be_written(state: Path, monkeypatch: pytest.Monkey
     )
 
 
-def test_keys_that_others_can_read(state: Path) -> None:
-    """The first is named, and how to mend it; what is in it is never shown."""
+def test_world_readable_key_file_fails_the_check_with_chmod_advice(state: Path) -> None:
+    """The file's content is never shown."""
     wallet, key = state / "wallet.json", state / "runs" / "one" / "anna.key"
     key.parent.mkdir(parents=True)
     for file in (wallet, key):
@@ -131,10 +134,9 @@ def test_keys_that_others_can_read(state: Path) -> None:
 
 
 @pytest.mark.parametrize(("free", "standing"), [(10**7, CheckStatus.FAILED), (10**8, "warning")])
-def test_a_disk_that_is_nearly_full(
+def test_low_disk_space_is_a_warning_and_almost_none_a_failure(
     state: Path, free: int, standing: CheckStatus, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Little room is a warning, no room a fault."""
     usage = type("Usage", (), {"free": free})
     monkeypatch.setattr(
         "tangleway.cli.doctor.environment_checks.shutil.disk_usage", lambda _: usage
@@ -149,8 +151,9 @@ def taken_port() -> Iterator[int]:
         yield server.getsockname()[1]
 
 
-def test_who_has_a_port(taken_port: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The holder is named with its process; a free port has none."""
+def test_port_in_use_is_reported_with_the_process_that_holds_it(
+    taken_port: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     holder = port_holder(taken_port)
     assert holder is not None
     assert f"(process {os.getpid()})" in holder
@@ -163,7 +166,7 @@ def test_who_has_a_port(taken_port: int, monkeypatch: pytest.MonkeyPatch) -> Non
     assert port_holder(0) is None
 
 
-def test_a_sites_own_charger_may_have_the_port(taken_port, tmp_path):
+def test_port_held_by_tangleways_own_charger_is_recognised_as_its_own(taken_port, tmp_path):
     (tmp_path / "net").symlink_to("/proc/net")
     process = tmp_path / "7"
     process.mkdir()
@@ -175,10 +178,10 @@ def test_a_sites_own_charger_may_have_the_port(taken_port, tmp_path):
     assert port_holder(taken_port, system=tmp_path).startswith(place_checks.OWN)
 
 
-def test_processes_that_a_dead_runner_has_left(
+def test_orphaned_processes_of_a_dead_run_are_reported_with_a_kill_command(
     state: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """They are counted only where they are of that run: numbers are given out again."""
+    """They count only if they belong to that run, because process ids are reused."""
     run = state / "runs" / "one"
     run.mkdir(parents=True)
     card = RunCard(
@@ -198,8 +201,9 @@ def test_processes_that_a_dead_runner_has_left(
     assert (found.standing, found.advice) == (CheckStatus.WARNING, f"`kill {os.getpid()}`")
 
 
-def test_few_descriptors(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Too few files and sockets are a warning with the command that helps."""
+def test_low_file_descriptor_limit_warns_with_a_ulimit_command(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(resource, "getrlimit", lambda _: (256, 1024))
     found = machine_checks.check_descriptors()
     assert (found.standing, "ulimit -n 1024" in found.advice) == (CheckStatus.WARNING, True)
@@ -213,13 +217,12 @@ def test_few_descriptors(monkeypatch: pytest.MonkeyPatch) -> None:
         ({"TERM": "xterm", "NO_COLOR": "1"}, (120, 40), ""),
     ],
 )
-def test_terminals(
+def test_dumb_or_small_terminal_gets_advice_and_a_good_one_passes(
     environment: dict[str, str],
     size: tuple[int, int],
     advice: str,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """What the dashboard lacks is said; a good terminal is described."""
     monkeypatch.setattr("tangleway.cli.doctor.machine_checks.sys.stderr.isatty", lambda: True)
     monkeypatch.setattr(
         "tangleway.cli.doctor.machine_checks.shutil.get_terminal_size",

@@ -13,8 +13,10 @@ from tests.support.node.street import payments
 pytestmark = pytest.mark.heavy
 
 
-def test_a_pruned_ledger_is_kept(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """With the snapshot that stands for its beginning; the next backup adds what is new."""
+def test_pruned_ledger_can_be_backed_up_incrementally_restored_and_verified(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """The backup includes the snapshot that replaces the pruned transactions."""
     policy = ["--policy", str(tmp_path / "policy.toml")]
     write_policy(tmp_path / "policy.toml", ALONE)
 
@@ -34,10 +36,9 @@ def test_a_pruned_ledger_is_kept(tmp_path: Path, capsys: pytest.CaptureFixture[s
     assert f"{back} has {3 * EVERY + 1} transactions" in capsys.readouterr().out
 
 
-def test_a_backup_that_pruning_has_overtaken_says_so(
+def test_incremental_backup_fails_if_the_missing_transactions_were_pruned(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """It is the same ledger, but the records between the two are gone."""
 
     async def fill(first: int, *, prunes: bool) -> None:
         async with small_street(tmp_path / "data") as street:

@@ -20,10 +20,10 @@ from tangleway.node import FollowedNode, read_genesis, read_policy
 from tangleway.settings import read_table
 
 
-def test_a_policy_that_never_was_is_not_replaced(
+def test_validator_refuses_to_sign_a_change_from_a_policy_it_never_had(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """A stranger's change names the validator in an invented policy, to put his own node in."""
+    """An attacker's change names the validator in an invented policy, to install a new node."""
     monkeypatch.chdir(tmp_path)
     assert run_command(["ledger", "new", "street", "--validator", "city", "--port", "5600"]) == 0
     policy, pair = read_policy(Path("street/policy.toml")), KeyPair.generate()
@@ -44,7 +44,7 @@ def test_a_policy_that_never_was_is_not_replaced(
 
 
 @pytest.mark.parametrize(("host", "bind"), [("127.0.0.1", "127.0.0.1"), ("node.example", "*")])
-def test_a_node_listens_to_other_machines_only_if_they_can_reach_its_host(
+def test_node_binds_all_interfaces_only_if_its_host_is_not_loopback(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, host: str, bind: str
 ) -> None:
     monkeypatch.chdir(tmp_path)

@@ -20,20 +20,17 @@ pytestmark = pytest.mark.heavy
     ("text", "found"),
     [("200MB", 2e8), ("1.5 GB", 1.5e9), ("500kb", 5e5), ("1000000", 1e6), ("7b", 7)],
 )
-def test_sizes(text: str, found: float) -> None:
-    """Units are those of disks: thousands."""
+def test_sizes_are_parsed_with_decimal_units(text: str, found: float) -> None:
     assert _parse_quantity(text, BYTES, "a size like 200MB") == found
 
 
 @pytest.mark.parametrize(("text", "found"), [("7d", 604_800), ("12h", 43_200), ("90s", 90)])
-def test_ages(text: str, found: float) -> None:
-    """Units are those of people."""
+def test_ages_are_parsed_in_days_hours_or_seconds(text: str, found: float) -> None:
     assert _parse_quantity(text, SECONDS, "a time like 7d") == found
 
 
 @pytest.mark.parametrize("text", ["", "MB", "-1MB", "1 elephant", "1e9"])
-def test_what_is_no_size_is_refused(text: str) -> None:
-    """The sentence shows how to write one."""
+def test_invalid_size_is_refused_with_an_example(text: str) -> None:
     with pytest.raises(InputError, match="write a size like 200MB"):
         _parse_quantity(text, BYTES, "a size like 200MB")
 
@@ -50,10 +47,10 @@ def filled(path: Path) -> Path:
     return path
 
 
-def test_it_prunes_by_the_policy_that_lies_there(
+def test_prune_uses_the_folders_policy_file_and_reports_what_is_kept(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Without limits all goes that may, and JSON has the figures."""
+    """Without limits it deletes all that it may, and the JSON has the figures."""
     assert run_command(["ledger", "prune", str(filled(tmp_path)), "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
     assert (found["first"], found["limit"]) == (EVERY + 1, EVERY + 1)
@@ -63,16 +60,19 @@ def test_it_prunes_by_the_policy_that_lies_there(
     )
 
 
-def test_it_says_when_nothing_may_go(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Another policy than the node's may trust nobody here."""
+def test_prune_deletes_nothing_without_a_quorum_signed_snapshot_and_says_so(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """The given policy differs from the node's."""
     write_policy(filled(tmp_path) / "other.toml", POLICY)
     arguments = ["ledger", "prune", str(tmp_path), "--policy", str(tmp_path / "other.toml")]
     assert run_command(arguments) == 0
     assert "nothing was deleted: no snapshot is signed by a quorum yet" in capsys.readouterr().out
 
 
-def test_whom_to_trust_has_to_be_said(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Without any policy nothing is touched."""
+def test_prune_without_a_policy_file_is_refused(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (filled(tmp_path) / "policy.toml").unlink()
     assert run_command(["ledger", "prune", str(tmp_path / "data")]) == 2
     assert "--policy" in capsys.readouterr().err

@@ -9,10 +9,9 @@ import structlog
 from tangleway.cli.command import run_command
 
 
-def test_logs_do_not_pollute_documents(
+def test_logs_go_to_stderr_and_keep_json_output_clean(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    """Standard output is one document, whatever is logged while it is made."""
 
     def facts(_: object) -> dict[str, int]:
         structlog.get_logger().warning("tree_made_anew", size=5)

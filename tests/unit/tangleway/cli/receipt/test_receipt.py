@@ -26,10 +26,9 @@ def verified(
 
 
 @pytest.mark.parametrize("receipt", [SETTLED, PASSED], ids=["charge", "toll"])
-def test_a_good_receipt_of_a_session(
+def test_valid_session_receipt_and_its_ledger_proof_verify_offline(
     receipt: SessionReceipt, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """It is valid offline, and so is its ledger part alone."""
     code, reported = verified(tmp_path, receipt.encode(), capsys)
     assert (code, reported["ok"], reported["position"]) == (0, True, 1)
     sale = r"\w{8}… paid \w{8}… \d+\.\d\d tokens for \d.* UTC; the payment for a session of "
@@ -39,20 +38,19 @@ def test_a_good_receipt_of_a_session(
     assert str(reported["reason"]).startswith("the transaction has position 1")
 
 
-def test_an_altered_receipt_of_a_session(
+def test_altered_session_receipt_is_invalid_with_exit_code_6(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """It is invalid with exit code 6, and the reason is said."""
     code, reported = verified(tmp_path, SETTLED.encode().replace(b'"accept"', b'"Accept"'), capsys)
     assert (code, reported["ok"], reported["position"]) == (6, False, None)
     assert "this is not a session receipt" in str(reported["reason"])
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-8"])
-def test_a_receipt_that_was_saved_anew_on_the_way(
+def test_receipt_with_changed_line_endings_or_encoding_still_verifies(
     encoding: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Other line ends, a mark or UTF-16 are undone, and that is said; a forged one stays forged."""
+    """The output mentions the change. A forged receipt is still refused."""
     for receipt in (SETTLED.ledger.encode(), SETTLED.encode()):
         text = receipt.decode().replace("\n", "\r\n")
         if encoding == "utf-8" and "\r" not in text:
@@ -65,10 +63,10 @@ def test_a_receipt_that_was_saved_anew_on_the_way(
     assert (code, reported["ok"]) == (6, False)
 
 
-def test_the_newest_payment(
+def test_verify_without_a_file_checks_the_newest_runs_last_payment(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Without a file it is the last one of the newest run, and once with another letter."""
+    """It also shows that a copy with one changed letter is invalid."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     run = tmp_path / "tangleway" / "runs" / "newest"
     (run / "anna" / "receipts").mkdir(parents=True)

@@ -29,7 +29,7 @@ def refund(payer: KeyPair, amount: int) -> Records:
         (CLEO, 250, 0, "not refunded so far"),  # A stranger cannot spoil a receipt.
     ],
 )
-def test_a_stored_ledger_shows_the_refund(
+def test_verify_with_stored_ledger_data_reports_refunds_by_the_payee_only(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], *, payer, amount, code, words
 ) -> None:
     data, file, policy = (str(tmp_path / name) for name in ("data", "receipt", "policy.toml"))
@@ -48,7 +48,7 @@ def test_a_stored_ledger_shows_the_refund(
     assert words in capsys.readouterr().out
 
 
-async def test_a_node_shows_the_refund(tmp_path: Path) -> None:
+async def test_refunded_amount_of_a_receipt_is_looked_up_at_a_node(tmp_path: Path) -> None:
     async with serving(tmp_path) as served, served.client() as client:
         await client.submit([TOLL, refund(BEN, 100)])
         await client.final(1, timeout_s=PATIENCE_S)

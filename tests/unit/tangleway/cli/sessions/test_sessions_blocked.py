@@ -30,7 +30,7 @@ def command(tmp_path):
     return ["sessions", "blocked", "--data", str(tmp_path)]
 
 
-def test_a_removed_buyer_stays_removed(command, capsys):
+def test_unblocking_a_buyer_is_persistent_and_a_second_attempt_fails(command, capsys):
     assert run_command([*command, "--remove", ANNA.hex()]) == 0
     assert capsys.readouterr().out == f"{BEN.hex()} owes 1.5 tokens\n"
 
@@ -42,7 +42,7 @@ def test_a_removed_buyer_stays_removed(command, capsys):
 
 
 @pytest.mark.heavy
-def test_a_site_with_a_car_park_has_one_list(tmp_path, capsys):
+def test_chargers_and_car_park_of_one_site_share_one_blocklist(tmp_path, capsys):
     site = tmp_path / "mill"
     assert run_command(["site", "new", str(site), "--emulated", "--yes"]) == 0
     with (site / "site.toml").open("a") as file:
@@ -56,7 +56,7 @@ def test_a_site_with_a_car_park_has_one_list(tmp_path, capsys):
     assert capsys.readouterr().out.startswith(f"{BEN.hex()} owes 3")
 
 
-def test_a_running_seller_is_left_alone(command, tmp_path, capsys):
+def test_unblocking_is_refused_while_the_seller_is_running(command, tmp_path, capsys):
     with closing(ProcessLock(tmp_path / "journal.db.seller.lock")):
         assert run_command([*command, "--remove", ANNA.hex()]) != 0
     assert "stop it first" in capsys.readouterr().err

@@ -42,8 +42,10 @@ def replay(files: Path, *more: str) -> int:
     )
 
 
-def test_four_ways_beside_each_other(files: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Who waits alone makes the load worse; who books keeps the limit, at nearly the same price."""
+def test_replay_compares_peak_missed_energy_and_cost_of_four_strategies(
+    files: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Waiting for low prices alone breaks the limit; booking capacity keeps it."""
     assert replay(files, "--json") == 0
     document = json.loads(capsys.readouterr().out)
     assert (document["sessions"], document["energy_wh"]) == (3, 55_000)
@@ -55,18 +57,18 @@ def test_four_ways_beside_each_other(files: Path, capsys: pytest.CaptureFixture[
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "cp1252", "utf-16"])
-def test_what_was_paid_is_read_in_any_encoding(
+def test_paid_amounts_with_a_euro_sign_are_read_in_any_csv_encoding(
     files: Path, capsys: pytest.CaptureFixture[str], encoding: str
 ) -> None:
-    """The sign of a currency is no letter of ASCII."""
     lines = SESSIONS.replace("kWh", "kWh;Betrag").replace(",0\n", ",0;€ 8,80\n")
     (files / "sessions.csv").write_text(lines, encoding=encoding)
     assert replay(files, "--json") == 0
     assert json.loads(capsys.readouterr().out)["ways"][0]["paid"] == pytest.approx(26.4)
 
 
-def test_a_page_for_the_owner(files: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """It loads nothing, and a name in the file stays text."""
+def test_replay_writes_a_self_contained_html_report_without_injected_markup(
+    files: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert replay(files) == 0
     page = (files / "page.html").read_text()
     assert "capacity booked" in page
@@ -87,10 +89,9 @@ def test_a_page_for_the_owner(files: Path, capsys: pytest.CaptureFixture[str]) -
         (["-o", "nowhere/page.html"], "is not a folder"),
     ],
 )
-def test_what_can_not_be_meant(
+def test_invalid_option_gives_a_one_line_error_and_no_report(
     files: Path, capsys: pytest.CaptureFixture[str], options: list[str], words: str
 ) -> None:
-    """One sentence, and nothing is written."""
     assert replay(files, *options) == 2
     reported = capsys.readouterr()
     assert words in reported.err
@@ -98,8 +99,10 @@ def test_what_can_not_be_meant(
     assert not (files / "page.html").exists()
 
 
-def test_prices_of_another_year(files: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Nothing is made up; sessions of a time without prices are left out and counted."""
+def test_sessions_outside_the_price_data_are_left_out_and_counted(
+    files: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """If no session has prices, the command fails."""
     with (files / "sessions.csv").open("a") as file:
         file.write("emil;05.02.2025 18:00;06.02.2025 06:00;22,0\n")
     assert replay(files) == 0
@@ -109,7 +112,9 @@ def test_prices_of_another_year(files: Path, capsys: pytest.CaptureFixture[str])
     assert "from 2024-02-05 to 2024-02-07" in capsys.readouterr().err
 
 
-def test_loads_are_called_estimates(files: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_output_and_report_label_all_loads_as_estimates(
+    files: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert replay(files) == 0
     for text in (capsys.readouterr().out, (files / "page.html").read_text()):
         assert "All loads are estimates" in text
@@ -117,7 +122,7 @@ def test_loads_are_called_estimates(files: Path, capsys: pytest.CaptureFixture[s
 
 
 @pytest.mark.heavy
-def test_a_large_loss_is_shown_instead_of_a_saving(files, capsys):
+def test_no_saving_is_claimed_if_many_rows_had_to_be_left_out(files, capsys):
     assert replay(files) == 0
     for text in (" ".join(capsys.readouterr().out.split()), (files / "page.html").read_text()):
         assert "Read 4 rows with 66 kWh, and left out 1 with 11 kWh." in text
@@ -135,7 +140,7 @@ def test_a_large_loss_is_shown_instead_of_a_saving(files, capsys):
     assert "You gain" in capsys.readouterr().out
 
 
-def test_an_overload_from_estimated_powers_is_no_fact(files, capsys):
+def test_overload_based_on_estimated_outlet_power_is_marked_as_uncertain(files, capsys):
     command = ["sessions", "replay", str(files / "sessions.csv"), "--limit", "11kW"]
     command += ["--prices", str(files / "prices.csv"), "-o", str(files / "page.html")]
     for more, is_estimate in (([], True), (["--power", "11kW"], False)):
@@ -145,6 +150,6 @@ def test_an_overload_from_estimated_powers_is_no_fact(files, capsys):
             assert ("follow from estimated outlet powers" in text) is is_estimate
 
 
-def test_a_surplus_of_other_consumers_is_free(files, capsys):
+def test_charging_from_the_sites_surplus_generation_costs_nothing(files, capsys):
     assert replay(files, "--others=-40kW", "--json") == 0
     assert json.loads(capsys.readouterr().out)["ways"][0]["energy_cost"] == 0

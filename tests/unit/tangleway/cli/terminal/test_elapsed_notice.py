@@ -9,8 +9,7 @@ import pytest
 from tangleway.cli.terminal import elapsed_notice as elapsed_notice
 
 
-def test_a_sign_of_life(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What takes long says so on standard error, until it ends."""
+def test_long_operation_prints_its_elapsed_time_to_stderr(monkeypatch: pytest.MonkeyPatch) -> None:
     reported, seen = threading.Event(), io.StringIO()
 
     class Screen(io.StringIO):
@@ -28,8 +27,7 @@ def test_a_sign_of_life(monkeypatch: pytest.MonkeyPatch) -> None:
     assert not [thread for thread in threading.enumerate() if thread.name == "patience"]
 
 
-def test_what_is_soon_over_needs_no_word(capsys: pytest.CaptureFixture[str]) -> None:
-    """Nothing is printed within the first seconds."""
+def test_quick_operation_prints_no_notice(capsys: pytest.CaptureFixture[str]) -> None:
     with elapsed_notice.elapsed_notice("pruning"):
         pass
     assert capsys.readouterr() == ("", "")

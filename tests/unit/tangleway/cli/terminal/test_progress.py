@@ -15,8 +15,7 @@ from tangleway.dashboard.run_window import STOP_THE_RUN
 BEGAN = ScenarioBegan("Test", (), {}, 2, Path("/run"))
 
 
-def test_lines(capsys: pytest.CaptureFixture[str]) -> None:
-    """Each thing that happens is a line with its time, on standard error."""
+def test_each_event_is_a_timestamped_line_on_stderr(capsys: pytest.CaptureFixture[str]) -> None:
     written = EventLines()
     written.take(ScenarioStepBegan("starting the ledger"))
     written.take(LedgerMoved(1, 0))
@@ -33,14 +32,14 @@ def test_lines(capsys: pytest.CaptureFixture[str]) -> None:
         (STOP_THE_RUN, "stopping all processes", [signal.SIGINT]),
     ],
 )
-async def test_a_dashboard_is_left(
+async def test_event_lines_pause_during_the_dashboard_and_resume_when_it_closes(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     code: int,
     words: str,
     stops: list[int],
 ) -> None:
-    """It says beforehand how to leave it; while it is there nothing is written, then lines are."""
+    """It first explains how to close it. Ctrl+C in the dashboard stops the run."""
     left = asyncio.Event()
     shown: list[Path] = []
 
@@ -71,10 +70,10 @@ async def test_a_dashboard_is_left(
     assert (shown, stopped) == ([Path("/run")], stops)
 
 
-async def test_the_end_of_a_run_closes_it(
+async def test_end_of_the_run_closes_the_dashboard(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Somebody who still looks gets the terminal back, and no word about a run that goes on."""
+    """The terminal is restored, without a message that the run continues."""
     ended = []
 
     async def dashboard(folder: Path) -> int:
@@ -94,6 +93,6 @@ async def test_the_end_of_a_run_closes_it(
     assert "goes on;" not in capsys.readouterr().err
 
 
-def test_both_sides_mean_the_same_code() -> None:
-    """The runner, which never loads a screen, knows what the dashboard says by Ctrl+C."""
+def test_runner_and_dashboard_use_the_same_exit_code_for_ctrl_c() -> None:
+    """The runner never imports the dashboard."""
     assert progress.STOP_THE_RUN == STOP_THE_RUN == 128 + signal.SIGINT

@@ -11,8 +11,7 @@ from tangleway.cli.terminal.report import plain_lines, print_report, summary_lin
 from tests.unit.tangleway.cli.run_results import result, session
 
 
-def test_plain_report() -> None:
-    """Every figure stands in its column, and the last line is the verdict."""
+def test_plain_report_has_aligned_columns_and_ends_with_the_verdict() -> None:
     assert list(plain_lines(result(session()))) == [
         "All is paid: 1 purchase, 1.52 tokens, fee 0, nothing missing.",
         "",
@@ -31,8 +30,7 @@ def test_plain_report() -> None:
     ]
 
 
-def test_broken_report() -> None:
-    """What is broken is called so, and a session that went wrong says why."""
+def test_report_marks_failed_checks_and_gives_a_failed_sessions_reason() -> None:
     lines = list(plain_lines(result(session("unpaid", "no voucher came"), ok=False)))
     assert lines[0].startswith("Some checks failed: 0 purchases")
     assert lines[3].endswith("unpaid: no voucher came")
@@ -73,8 +71,7 @@ def trusted(quiet: RunResult) -> RunResult:
     )
 
 
-def test_report_of_operators() -> None:
-    """Each operator has a row, the alarms are told, and whoever reads it can judge for himself."""
+def test_report_lists_validators_alarms_and_the_command_to_verify_the_ledger() -> None:
     lines = list(plain_lines(trusted(result(session()))))
     assert lines[5:8] == [
         "validator  behaviour  signed  refused  operator",
@@ -93,13 +90,11 @@ def test_report_of_operators() -> None:
     ]
 
 
-def test_without_sessions() -> None:
-    """A run in which nothing was agreed has no table of sessions."""
+def test_report_without_sessions_omits_the_session_table() -> None:
     assert "invariant" in list(plain_lines(result()))[2]
 
 
-def test_printed_plain_in_a_pipe() -> None:
-    """What is no terminal gets no control codes."""
+def test_report_in_a_pipe_is_plain_text_without_control_codes() -> None:
     stream = io.StringIO()
     print_report(result(session()), stream)
     assert stream.getvalue() == "\n".join([*plain_lines(result(session())), ""])
@@ -114,8 +109,9 @@ class Terminal(io.StringIO):
 
 
 @pytest.mark.parametrize("colour", [True, False])
-def test_drawn_on_a_terminal(colour: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A terminal gets colours, unless NO_COLOR is set."""
+def test_report_on_a_terminal_is_coloured_unless_no_color_is_set(
+    colour: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("TERM", "xterm-256color")
     monkeypatch.setenv("COLUMNS", "120")
     monkeypatch.delenv("NO_COLOR", raising=False)
@@ -129,8 +125,7 @@ def test_drawn_on_a_terminal(colour: bool, monkeypatch: pytest.MonkeyPatch) -> N
     assert ("\x1b[1;31m" in drawn) is colour
 
 
-def test_a_payment_can_be_proved_at_once(tmp_path: Path) -> None:
-    """Where a buyer has kept its receipt, the command that checks it stands in the report."""
+def test_report_shows_the_command_to_verify_a_saved_receipt(tmp_path: Path) -> None:
     kept = tmp_path / "anna" / "receipts" / "d1.json"
     kept.parent.mkdir(parents=True)
     kept.touch()

@@ -77,13 +77,13 @@ def lines() -> RunLines:
         (TimeIsUp(60.0), "time limit of 60 s reached"),
     ],
 )
-def test_lines(lines: RunLines, happening: ScenarioStepBegan, line: str) -> None:
-    """Each thing that happens to processes is one line."""
+def test_each_process_event_is_formatted_as_one_line(
+    lines: RunLines, happening: ScenarioStepBegan, line: str
+) -> None:
     assert list(lines.take(happening)) == [line]
 
 
-def test_session_is_told_once(lines: RunLines) -> None:
-    """Both sides tell of a session; a person hears each step once, with names and amounts."""
+def test_session_step_reported_by_both_sides_is_printed_once(lines: RunLines) -> None:
     assert list(lines.take(news("anna", "called"))) == []
     assert list(lines.take(news("mill", "confirmed"))) == ["anna books a charge at mill"]
     assert list(lines.take(news("anna", "confirmed"))) == []
@@ -96,14 +96,12 @@ def test_session_is_told_once(lines: RunLines) -> None:
     assert list(lines.take(news("anna", "settled", **paid))) == []
 
 
-def test_failure_has_a_reason(lines: RunLines) -> None:
-    """What goes wrong is told with its reason."""
+def test_failed_session_is_printed_with_its_reason(lines: RunLines) -> None:
     said = lines.take(news("anna", "failed", reason="the meter fell"))
     assert list(said) == ["anna and mill fail: the meter fell"]
 
 
-def test_much_is_no_news(lines: RunLines) -> None:
-    """What agents do, how the ledger grows, and odd news take no line."""
+def test_routine_status_and_finality_events_print_no_line(lines: RunLines) -> None:
     reported = (
         AgentSaid("vehicle", "anna", "vehicle", {"doing": "parking", "charge_percent": 8}),
         AgentSaid("toll", "gate", "rumour", {"x": None}),
@@ -112,8 +110,7 @@ def test_much_is_no_news(lines: RunLines) -> None:
     assert [line for one in reported for line in lines.take(one)] == []
 
 
-def test_alarms_are_told_once(lines: RunLines) -> None:
-    """The first alarm about somebody is a line; a liar that goes on does not fill the screen."""
+def test_repeated_alarm_is_printed_only_once(lines: RunLines) -> None:
     alarm = LieFound("node", "toll", 25, "toll signed another ledger")
     [line] = lines.take(alarm)
     assert line.startswith("toll its ledger differs")

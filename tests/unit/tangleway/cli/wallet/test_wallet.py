@@ -83,8 +83,9 @@ def typing(monkeypatch: pytest.MonkeyPatch, *answers: str, line: str = "") -> li
 
 
 @pytest.mark.parametrize("verb", VERBS)
-def test_help(verb: str, capsys: Output) -> None:
-    """Each verb has an example and takes no secret as an option's value."""
+def test_each_subcommands_help_has_an_example_and_no_option_takes_a_secret(
+    verb: str, capsys: Output
+) -> None:
     assert run(verb, "--help") == 0
     shown = capsys.readouterr().out
     assert f"Example: tangleway wallet {verb}" in shown
@@ -92,16 +93,17 @@ def test_help(verb: str, capsys: Output) -> None:
     assert "--passphrase " not in shown
 
 
-def test_list_of_verbs(capsys: Output) -> None:
-    """The group names each verb with a whole sentence."""
+def test_help_lists_every_subcommand_with_an_untruncated_summary(capsys: Output) -> None:
     assert run("--help") == 0
     shown = capsys.readouterr().out
     assert all(f"\n  {verb} " in shown for verb in VERBS)
     assert "..." not in shown.partition("Commands:")[2]
 
 
-def test_new_for_scripts(home: Path, capsys: Output) -> None:
-    """Words go to a file of their owner, the wallet to the usual place; both make the same keys."""
+def test_non_interactive_new_writes_an_owner_only_wallet_and_mnemonic_file(
+    home: Path, capsys: Output
+) -> None:
+    """Both lead to the same keys."""
     words, key = home / "new words", ("--password-file", str(home / "password"))
     assert run("new", "--network", "commute", "--words-file", str(words), "--json", *key) == 0
     facts = json.loads(capsys.readouterr().out)
@@ -116,8 +118,9 @@ def test_new_for_scripts(home: Path, capsys: Output) -> None:
     assert capsys.readouterr().out == f"{expected}\n"
 
 
-def test_new_on_a_terminal(home: Path, monkeypatch: pytest.MonkeyPatch, capsys: Output) -> None:
-    """The words are shown once, never on standard output, and leave the screen again."""
+def test_interactive_new_shows_the_mnemonic_only_on_the_alternate_screen(
+    home: Path, monkeypatch: pytest.MonkeyPatch, capsys: Output
+) -> None:
     monkeypatch.setenv("TERM", "xterm")
     prompts = typing(monkeypatch, PASSWORD, PASSWORD, line="yes\n")
     assert run("new", "--words", "12") == 0
@@ -135,10 +138,10 @@ def test_new_on_a_terminal(home: Path, monkeypatch: pytest.MonkeyPatch, capsys: 
 
 
 @pytest.mark.parametrize("answer", ["no\n", "", "y\n"])
-def test_nobody_wrote_them_down(
+def test_no_wallet_is_created_unless_the_user_confirms_saving_the_mnemonic(
     home: Path, monkeypatch: pytest.MonkeyPatch, capsys: Output, answer: str
 ) -> None:
-    """Without a yes there is no wallet; a terminal that can not switch screens gets no codes."""
+    """A terminal that cannot switch screens gets no control codes."""
     monkeypatch.setenv("TERM", "dumb")
     typing(monkeypatch, PASSWORD, PASSWORD, line=answer)
     assert run("new") == 2
@@ -148,8 +151,8 @@ def test_nobody_wrote_them_down(
     assert not (home / "tangleway" / "wallet.json").exists()
 
 
-def test_new_without_terminal(home: Path, capsys: Output) -> None:
-    """Words are not printed into a pipe."""
+def test_new_without_a_terminal_or_mnemonic_file_is_refused(home: Path, capsys: Output) -> None:
+    """The mnemonic is never printed into a pipe."""
     assert "or add --words-file" in complaint(capsys, "new")
     assert not (home / "tangleway" / "wallet.json").exists()
 
@@ -162,7 +165,7 @@ def test_new_without_terminal(home: Path, capsys: Output) -> None:
         ((), "nothing was typed"),
     ],
 )
-def test_bad_new_passwords(
+def test_mismatched_short_or_missing_password_creates_no_wallet(
     home: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: Output,
@@ -170,14 +173,14 @@ def test_bad_new_passwords(
     typed: tuple[str, ...],
     sentence: str,
 ) -> None:
-    """A password that nobody could type again, or anybody guess, makes no wallet."""
     typing(monkeypatch, *typed, line="yes\n")
     assert sentence in complaint(capsys, "new")
     assert not (home / "tangleway" / "wallet.json").exists()
 
 
-def test_restore_on_a_terminal(home: Path, monkeypatch: pytest.MonkeyPatch, capsys: Output) -> None:
-    """Words and passphrase are typed unseen; with a passphrase it is another wallet."""
+def test_interactive_restore_prompts_for_mnemonic_passphrase_and_password(
+    home: Path, monkeypatch: pytest.MonkeyPatch, capsys: Output
+) -> None:
     prompts = typing(monkeypatch, WORDS, "beside", PASSWORD, PASSWORD)
     assert run("restore", "--ask-passphrase") == 0
     seed = Seed.from_words(WORDS, passphrase="beside")
@@ -186,8 +189,7 @@ def test_restore_on_a_terminal(home: Path, monkeypatch: pytest.MonkeyPatch, caps
     assert [prompt.split()[0] for prompt in prompts] == ["12", "passphrase", "new", "again:"]
 
 
-def test_passphrase_file(home: Path, capsys: Output) -> None:
-    """A passphrase from a file is the same as a typed one."""
+def test_restore_reads_the_passphrase_from_a_file(home: Path, capsys: Output) -> None:
     write_secret(home / "passphrase", b"beside\r\n")
     files = [f"--{name}-file={home / name}" for name in ("words", "passphrase", "password")]
     assert run("restore", "--json", *files) == 0
@@ -198,15 +200,17 @@ def test_passphrase_file(home: Path, capsys: Output) -> None:
 
 @pytest.mark.parametrize("verb", ["new", "restore"])
 @pytest.mark.parametrize("given", [WORDS.split(), ["--ask-passphrase", "sausage"]])
-def test_secrets_as_arguments(home: Path, capsys: Output, verb: str, given: list[str]) -> None:
-    """Words on the command line are refused without being repeated."""
+def test_secrets_on_the_command_line_are_refused_without_being_echoed(
+    home: Path, capsys: Output, verb: str, given: list[str]
+) -> None:
     line = complaint(capsys, verb, *given)
     assert "other users can see words and passphrases on the command line" in line
     assert "sausage" not in line
 
 
-def test_nothing_is_overwritten(wallet: Path, home: Path, capsys: Output) -> None:
-    """A second wallet at the same place is refused before anything is asked."""
+def test_existing_wallet_or_mnemonic_file_is_never_overwritten(
+    wallet: Path, home: Path, capsys: Output
+) -> None:
     before = wallet.read_bytes()
     assert "name another one" in complaint(capsys, "restore", f"--words-file={home / 'words'}")
     assert "name another one" in complaint(capsys, "new", f"--words-file={home / 'more'}")
@@ -217,8 +221,9 @@ def test_nothing_is_overwritten(wallet: Path, home: Path, capsys: Output) -> Non
     assert not (home / "two").exists()
 
 
-def test_show(wallet: Path, capsys: Output) -> None:
-    """Accounts are shown with path, address and key, in lines or as facts."""
+def test_show_lists_accounts_with_path_address_and_key_as_text_or_json(
+    wallet: Path, capsys: Output
+) -> None:
     capsys.readouterr()
     assert run("show", "--purse", "1", "--index", "2", "--count", "2") == 0
     shown = capsys.readouterr().out
@@ -232,8 +237,9 @@ def test_show(wallet: Path, capsys: Output) -> None:
     assert row["address"] in shown
 
 
-def test_key_for_an_agent(wallet: Path, home: Path, capsys: Output) -> None:
-    """The exported key file is one that agents read, and is never written over another."""
+def test_show_exports_an_agent_key_file_without_overwriting_one(
+    wallet: Path, home: Path, capsys: Output
+) -> None:
     target = home / "vehicle.key"
     assert run("show", "--index", "4", "--key-file", str(target)) == 0
     pair = AccountGroup(Seed.from_words(WORDS)).account(4)
@@ -245,8 +251,7 @@ def test_key_for_an_agent(wallet: Path, home: Path, capsys: Output) -> None:
     assert read_key(target) == pair
 
 
-def test_address_of_somebody_else(home: Path, capsys: Output) -> None:
-    """A key from an advert becomes an address without any wallet."""
+def test_public_key_is_converted_to_an_address_without_a_wallet(home: Path, capsys: Output) -> None:
     key = KeyPair.from_seed(bytes(32)).public_key
     given = ["--public-key", key.hex(), "--network", "city"]
     assert run("address", *given) == 0
@@ -266,10 +271,10 @@ def test_address_of_somebody_else(home: Path, capsys: Output) -> None:
         (lambda home: ["--password-file", str(home / "empty")], "password is empty"),
     ],
 )
-def test_password_files(
+def test_bad_password_file_is_reported_without_revealing_its_content(
     wallet: Path, home: Path, capsys: Output, *, source: Callable[[Path], list[str]], sentence: str
 ) -> None:
-    """The file goes before the variable; what is wrong with it is told, what is in it is not."""
+    """The file takes precedence over the environment variable."""
     for name, text in (("wrong", b"wrong horse"), ("open", b"open secret"), ("empty", b"\n")):
         write_secret(home / name, text)
     (home / "open").chmod(0o640)
@@ -279,8 +284,9 @@ def test_password_files(
     assert "open secret" not in line
 
 
-def test_no_password(wallet: Path, capsys: Output, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Without file, variable and terminal, the sentence says what there is to choose from."""
+def test_missing_password_is_prompted_for_or_fails_without_a_terminal(
+    wallet: Path, capsys: Output, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.delenv(wallet_secrets.PASSWORD_VARIABLE)
     assert "TANGLEWAY_WALLET_PASSWORD" in complaint(capsys, "address")
     prompts = typing(monkeypatch, PASSWORD)
@@ -288,8 +294,9 @@ def test_no_password(wallet: Path, capsys: Output, monkeypatch: pytest.MonkeyPat
     assert prompts == ["password of the wallet: "]
 
 
-def test_damaged_wallet(wallet: Path, capsys: Output) -> None:
-    """A damaged file is exit code 5, and no password is asked for."""
+def test_damaged_wallet_exits_with_code_5_and_suggests_a_restore(
+    wallet: Path, capsys: Output
+) -> None:
     wallet.write_bytes(wallet.read_bytes()[:-9])
     assert "tangleway wallet restore" in complaint(capsys, "address", code=5)
 
@@ -304,24 +311,22 @@ def test_damaged_wallet(wallet: Path, capsys: Output) -> None:
         (encode_address(KeyPair.from_seed(bytes(32)).public_key, network="commute"), "x", "'x'"),
     ],
 )
-def test_slips_are_told_before_anything_is_sent(
+def test_invalid_address_or_amount_is_refused_before_sending(
     wallet: Path, capsys: Output, payee: str, amount: str, sentence: str
 ) -> None:
-    """A wrong address or amount needs neither password nor node to be refused."""
+    """That needs neither password nor node."""
     assert sentence in complaint(capsys, "send", payee, amount, *NODE)
 
 
-def test_bad_node_key(wallet: Path, capsys: Output) -> None:
-    """A node's key that is none is told with the option's name."""
+def test_invalid_node_key_is_refused_naming_the_option(wallet: Path, capsys: Output) -> None:
     line = complaint(capsys, "history", "--node", "tcp://127.0.0.1:9", "--node-key", "77")
     assert line.startswith("--node-key needs a public key of")
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
-def test_words_from_a_file_as_an_editor_saves_it(
+def test_restore_accepts_a_numbered_mnemonic_list_in_any_encoding(
     home: Path, capsys: Output, monkeypatch: pytest.MonkeyPatch, encoding: str
 ) -> None:
-    """A numbered list with bullets, in any encoding, makes the same wallet."""
     monkeypatch.setenv(wallet_secrets.PASSWORD_VARIABLE, PASSWORD)
     plain = (home / "words").read_text().split()
     text = "\r\n".join(f"\u2022 {number}. {word}" for number, word in enumerate(plain, 1))
