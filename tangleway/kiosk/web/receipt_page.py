@@ -2,6 +2,7 @@
 
 from http import HTTPStatus
 from pathlib import Path
+from typing import assert_never
 
 from aiohttp import web
 
@@ -106,9 +107,19 @@ def line_quantity(line: ReceiptLine, words: Wording) -> str:
     """Return the quantity and unit price of a line; empty if it has none."""
     if not line.quantity or not isinstance(line.kind, ElementKind):
         return ""
-    if line.kind is ElementKind.ENERGY:
-        quantity = words.energy(line.quantity, "#,##0.000")
-    else:
-        quantity = words.duration(line.quantity, is_exact=True)
+    match line.kind:
+        case ElementKind.ENERGY:
+            quantity = words.energy(line.quantity, "#,##0.000")
+        case (
+            ElementKind.TIME
+            | ElementKind.PARKING_TIME
+            | ElementKind.RESERVATION
+            | ElementKind.FLAT  # It has no quantity, and the kiosk sells neither of the next two.
+            | ElementKind.MESSAGES
+            | ElementKind.CAPACITY
+        ):
+            quantity = words.duration(line.quantity, is_exact=True)
+        case _:
+            assert_never(line.kind)
     price = rate_text(line.kind, line.price, words)
     return words.gettext("%(quantity)s at %(price)s", quantity=quantity, price=price)
