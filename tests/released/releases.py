@@ -1,6 +1,8 @@
 """The releases, and where their recorded data is. See `docs/reference/compatibility.md`."""
 
+import json
 from pathlib import Path
+from typing import Any
 
 DATA = Path(__file__).with_name("data")
 
@@ -33,3 +35,18 @@ def record_files(kind):
     """Return all files with one kind of data, by commit."""
     files = {commit: record_file(kind, commit) for commit in sorted(FOLDERS)}
     return {commit: file for commit, file in files.items() if file.exists()}
+
+
+def recorded(kind: str) -> dict[str, Any]:
+    """Return the cases of one kind in all releases, by names like `CASE at COMMIT`."""
+    return {
+        f"{name} at {commit}": left
+        for commit, file in record_files(kind).items()
+        for name, left in map(json.loads, file.read_bytes().splitlines())
+    }
+
+
+STORED = [
+    json.loads(line) for line in record_file("stored", "440eed2").read_text("utf-8").splitlines()
+]
+"""Recorded with 440eed2, from its scenario `one_charge`."""

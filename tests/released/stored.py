@@ -1,6 +1,6 @@
 """Records a run's ledger, receipts, policy and journals as text.
 
-`python -m tests.released.stored RUN FILE` writes a run's folder from any version as JSON lines: the
+`python tests/released/stored.py RUN FILE` writes a run's folder from any version as JSON lines: the
 name of each file with its text, or with the SQL statements that recreate its database.
 """
 
@@ -9,9 +9,6 @@ import sqlite3
 import sys
 from contextlib import closing
 from pathlib import Path
-from typing import Any
-
-from tests.released.releases import record_file, record_files
 
 KEPT = (
     "policy.toml", "ledger/genesis.bin", "ledger/data/log.sqlite", "ledger/data/checkpoints.sqlite",
@@ -21,11 +18,6 @@ KEPT = (
 
 NUMBERS = ("application_id", "user_version")
 """The pragmas that identify a database's format; a dump omits them."""
-
-STORED = [
-    json.loads(line) for line in record_file("stored", "440eed2").read_text("utf-8").splitlines()
-]
-"""Recorded with 440eed2, from its scenario `one_charge`."""
 
 
 def written(file: Path) -> str:
@@ -47,15 +39,6 @@ def put_back(text: str, file: Path) -> None:
         return
     with closing(sqlite3.connect(file)) as database:
         database.executescript(text)
-
-
-def recorded(kind: str) -> dict[str, Any]:
-    """Return the cases of one kind in all releases, by names like `CASE at COMMIT`."""
-    return {
-        f"{name} at {commit}": left
-        for commit, file in record_files(kind).items()
-        for name, left in map(json.loads, file.read_bytes().splitlines())
-    }
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ from unittest.mock import patch
 import pytest
 
 from charger_agent.drivers.simulated import SimulatedCharger
-from tests.released.stored import recorded
+from tests.released.releases import recorded
 from tests.released.stored_town import town_of
 from tests.support.kiosk.bank_card_town import FUNDS, MILL, Street, Visitor
 from tests.support.kiosk.stripe_checkout import Checkout, Session, checkout

@@ -9,7 +9,7 @@ from parking_agent import PARKED_NOTE
 from parking_agent.operator_console import ParkingByHand
 from tests.released.car_parks import Square, open_square
 from tests.released.debts import until
-from tests.released.stored import recorded
+from tests.released.releases import recorded
 from tests.released.stored_town import town_of
 from tests.support.patience import beside
 from tests.support.town.town import GRANT, Town

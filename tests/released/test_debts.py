@@ -4,7 +4,7 @@ import pytest
 
 from tangleway.runtime.debts import DEBT_NOTE
 from tests.released.debts import MILL, drive, open_car_park, until
-from tests.released.stored import recorded
+from tests.released.releases import recorded
 from tests.released.stored_town import town_of
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import gate, open_shop

@@ -7,7 +7,8 @@ from tangleway.negotiation import Chunk, Memory, Reading, missing_chunks
 from tangleway.runtime import SqlJournal
 from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.journal.writer import JournalWriter
-from tests.released.stored import put_back, recorded
+from tests.released.releases import recorded
+from tests.released.stored import put_back
 from tests.support.town.cars import car
 from tests.support.town.town import Town
 

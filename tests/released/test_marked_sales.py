@@ -11,8 +11,9 @@ from ledger_core import TOKENS, using_currency
 from ledger_core.units import US_PER_S
 from tests.integration.support.marked_sale import SETTINGS
 from tests.released.marked_sales import DEVICE, OUTAGE_S, QUIRKS
+from tests.released.releases import recorded
 from tests.released.stations import Forecourt, in_virtual_time
-from tests.released.stored import put_back, recorded
+from tests.released.stored import put_back
 from tests.released.stored_town import town_of
 from tests.support.processes.running_command import run_here
 from tests.support.town.town import GRANT

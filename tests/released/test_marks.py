@@ -11,7 +11,7 @@ from tangleway.node.store.copy_mark import CopyMark
 from tangleway.node.store.data_directory import DataDirectory
 from tangleway.runtime import ManualClock, MemoryJournal, pass_turns
 from tests.released.marks import CONNECTION_W, DOUBTS, METER
-from tests.released.stored import recorded
+from tests.released.releases import recorded
 from tests.support.patience import beside
 
 LEFT = recorded("marks")

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from tests.released.releases import recorded
 from tests.released.stations import SITE_W, Forecourt, charging, in_virtual_time
-from tests.released.stored import recorded
 from tests.released.stored_town import town_of
 from tests.support.town.shops import ENERGY_PRICE
 from tests.support.town.town import GRANT

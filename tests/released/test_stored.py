@@ -6,7 +6,8 @@ import pytest
 
 from tangleway.cli.command import run_command
 from tangleway.runtime.journal.sql_journal import SqlJournal
-from tests.released.stored import STORED, put_back
+from tests.released.releases import STORED
+from tests.released.stored import put_back
 
 
 @pytest.fixture

@@ -25,7 +25,8 @@ from tangleway.runtime.accounts import (
 from tangleway.settings import load
 from tests.integration.support.dated_sales import AMSTERDAM, SQUARE, at, refund, sell
 from tests.integration.support.exported_sales import SETTINGS, entry_of
-from tests.released.stored import STORED, put_back
+from tests.released.releases import STORED
+from tests.released.stored import put_back
 from tests.support.kiosk.refunded_stays import parked_and_left, refund as refund_latest_stay
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.processes.owners_business import SITE

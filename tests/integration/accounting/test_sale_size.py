@@ -31,7 +31,8 @@ from tangleway.runtime import JournalDamagedError, JournalReader, SqlJournal
 from tangleway.runtime.journal.sql_journal import read_sessions
 from tests.integration.accounting import year_of_sales
 from tests.integration.accounting.year_of_sales import rows
-from tests.released.stored import STORED, put_back
+from tests.released.releases import STORED
+from tests.released.stored import put_back
 from tests.support.processes.counted_rows import counting_rows
 from tests.support.town.journal_growth import CountingJournal
 from tests.support.town.memory_ledger import POLICY

@@ -13,7 +13,8 @@ from tangleway.cli.receipt.commands import _check_signed_values
 from tangleway.negotiation import Service, SessionReceipt, SessionReceiptError, SignedValue
 from tangleway.runtime import SqlJournal
 from tests.integration.support.exported_sales import SETTINGS, entry_of
-from tests.released.stored import STORED, put_back
+from tests.released.releases import STORED
+from tests.released.stored import put_back
 from tests.support.records.shapes import CDR, PARKING_SESSION
 from tests.support.records.signed_values import genuine_value
 from tests.support.records.sold import CHARGED, PARKED, sold

@@ -19,7 +19,8 @@ from tangleway.lab.benchmarks.report import Document, Result, encode, summarize,
 from tangleway.runtime import SqlJournal
 from tangleway.runtime.journal import sql_journal
 from tests.integration.support.exported_sales import SETTINGS
-from tests.released.stored import STORED, put_back
+from tests.released.releases import STORED
+from tests.released.stored import put_back
 
 SESSIONS = 50_000
 """Some years of a busy site."""
