@@ -72,10 +72,9 @@ FLOOD_S ?= 20
 # Their slow cases need Wine, and run in `make windows`.
 WINDOWS_TESTS := tests/windows tests/integration/buyers/test_other_systems.py
 
-# They time a node under a flood, or a growing ledger, so no other test may run beside them.
+# They time a node under a flood, so no other test may run beside them.
 TIMED_TESTS := tests/integration/benchmarks/test_fairness_benchmark.py \
-	tests/integration/floods/test_flooded_finality.py \
-	tests/unit/ledger_core/engines/test_growth.py
+	tests/integration/floods/test_flooded_finality.py
 
 long: slow  ## before a release: the slow tests, other versions of Python and libraries, and Wine
 	@.ci/run release

@@ -9,7 +9,7 @@ EXCEPTIONS = {
         "test_year_of_sales_takes_under_10_kb_each_and_startup_reads_few_rows",
         "test_standby_takes_over_within_five_seconds",
         "test_payments_become_final_during_a_flood",
-        "test_throughput_and_memory_stay_flat_up_to_three_million_transactions",
+        "test_work_and_memory_stay_flat_up_to_three_million_transactions",
         "test_reading_the_sales_history_takes_time_linear_in_the_number_of_sales_returned",
         "test_node_memory_stops_growing_after_five_minutes_of_a_flood",
         "test_fast_validators_match_the_reference_rules_over_many_more_examples",

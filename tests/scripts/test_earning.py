@@ -4,7 +4,6 @@ import asyncio
 import datetime as dt
 import re
 import runpy
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -15,6 +14,7 @@ from tangleway.cli.example import examples_folder
 from tangleway.runtime import SaleHistory
 from tangleway.runtime.sessions import sale_history
 from tangleway.wallet import encode_address
+from tests.support.counted_work import count_calls
 from tests.support.depot import depot, outlets, pricing, read, van
 from tests.support.project import ROOT
 from tests.support.shares import slow_after
@@ -205,17 +205,12 @@ def shop_with_past(monkeypatch, count, ask):
 @pytest.mark.slow
 def test_reading_the_sales_history_takes_time_linear_in_the_number_of_sales_returned(monkeypatch):
     def measure(request):
-        times_s = {}
-        for seconds in (50, 5_000, 600_000):
-            began_s = time.process_time()
-            counts = [len(request.sales(seconds)) for _ in range(max(1, 50_000 // seconds))]
-            times_s[counts[0]] = (time.process_time() - began_s) / len(counts)
-        return times_s
+        return [count_calls(request.sales, seconds) for seconds in (50, 600_000)]
 
-    (few, few_s), _, (all_, all_s) = shop_with_past(monkeypatch, 100_000, measure).items()
+    (few, few_calls), (all_, all_calls) = shop_with_past(monkeypatch, 100_000, measure)
 
-    assert (few, all_) == (pytest.approx(10, abs=3), 100_000)
-    assert few_s / few < 5 * all_s / all_
+    assert (len(few), len(all_)) == (pytest.approx(10, abs=3), 100_000)
+    assert few_calls / len(few) < 5 * all_calls / len(all_)
 
 
 def test_sales_can_be_read_from_threads(monkeypatch):

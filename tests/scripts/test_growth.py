@@ -1,12 +1,11 @@
 """A study's work grows with its sales, and not with the time that its cars rest."""
 
-import cProfile
-
 import pytest
 
 import tangleway as tw
 from scenarios.reporting import result_rows
 from scenarios.simulation import agent_process, play
+from tests.support.counted_work import count_calls
 from tests.support.depot import depot, pricing, read, van
 from tests.support.shares import slow_after
 
@@ -36,10 +35,10 @@ def town(steps, **site):
 def calls(step, rounds):
     """Return the number of function calls in a study with a sale each half hour."""
     drives = ({"step": "drive", "to": "yard", "depart_s": 1_800 * (n + 1)} for n in range(rounds))
-    with cProfile.Profile(builtins=False, subcalls=False) as profile:
-        run = tw.simulate(town([each for drive in drives for each in (step, drive)]))
+    scenario = town([each for drive in drives for each in (step, drive)])
+    run, count = count_calls(tw.simulate, scenario, builtins=False)
     assert len(run.sales) >= rounds
-    return sum(each.callcount for each in profile.getstats())
+    return count
 
 
 @pytest.mark.heavy

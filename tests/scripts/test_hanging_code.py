@@ -19,7 +19,7 @@ from ledger_core import RefusedError
 from tangleway.buying.errors import SellerUnavailableError
 from tangleway.pricing.own_seller import METHODS
 from tangleway.scripting.scenario_tables import OWN_CODE_KEYS
-from tests.support.patience import until
+from tests.support.patience import PATIENCE_S, until
 from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
@@ -215,7 +215,7 @@ def first_purchase(seller, card):
 
 def interrupt(process):
     os.killpg(process.pid, signal.SIGINT)
-    process.wait(5)
+    process.wait(PATIENCE_S)
 
 
 @pytest.fixture

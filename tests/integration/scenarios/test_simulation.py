@@ -240,8 +240,13 @@ def test_multi_seed_run_can_write_its_json_result_into_a_named_pipe(tmp_path: Pa
 async def test_killed_multi_seed_run_leaves_a_partial_result(tmp_path: Path) -> None:
     target = tmp_path / "seeds.json"
     hunt = ("simulate", "one_charge", "--seeds", "1..5000", "--json", str(target))
-    with running_command(*hunt):
-        await until(lambda: target.exists() and target.stat().st_size > 0, "a saved result")
+    with running_command(*hunt) as process:
+
+        def has_saved():
+            assert process.poll() is None, process.stderr.read()
+            return target.exists() and target.stat().st_size > 0
+
+        await until(has_saved, "a saved result")
     left = json.loads(target.read_text("utf-8"))
     assert not left["ok"]
     assert 0 < len(left["digests"]) < 5000

@@ -1,7 +1,6 @@
-"""Nothing that a ledger touches grows with its age: not its memory, and not its time."""
+"""Nothing that a ledger touches grows with its age: not its memory, and not its work."""
 
 import resource
-import time
 from typing import Any
 
 import numpy as np
@@ -12,6 +11,7 @@ from ledger_core import BATCH_MAX, Ledger
 from ledger_core.engines.numpy_judging import NumpyJudging
 from ledger_core.engines.tables import Accounts
 from ledger_core.validator import Judging
+from tests.support.counted_work import count_calls
 from tests.support.ledger.compiled_kernels import compiled_kernels
 from tests.unit.ledger_core.engines.traffic import AT_US, ORIGIN, traffic
 
@@ -61,16 +61,16 @@ def test_memory_per_account_stays_within_its_limit() -> None:
 
 
 @pytest.mark.slow
-def test_throughput_and_memory_stay_flat_up_to_three_million_transactions(judging: Judging) -> None:
-    """That is past three windows."""
+def test_work_and_memory_stay_flat_up_to_three_million_transactions(judging: Judging) -> None:
+    """From 100,000 to three million records, past three windows; `bench growth` times it."""
     ledger = Ledger(ORIGIN, judging=judging)
     good, spent = np.ones(BATCH_MAX, np.bool_), []
     batches, before = traffic(BATCH_MAX), 0
     while ledger.size < 3_000_000:
         batch = next(batches)
-        started = time.process_time()
-        assert not ledger.apply(batch, at=AT_US, verified=good).any()
-        spent.append(time.process_time() - started)
+        verdicts, calls = count_calls(ledger.apply, batch, at=AT_US, verified=good)
+        assert not verdicts.any()
+        spent.append(calls)
         if ledger.size > 1_000_000 and not before:
             before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     grown = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before

@@ -1,7 +1,5 @@
 """A street of cars, charged in four ways: what each must keep, and how far it is from the best."""
 
-import time
-
 import numpy as np
 import pytest
 from scipy.optimize import linprog
@@ -10,6 +8,7 @@ from scipy.sparse import coo_array
 from tangleway.session_replay import PastSite, PlayedPast, replay
 from tangleway.session_replay.playing import QUARTER_S, quarters_of
 from tangleway.session_replay.ways import ALONE, AT_ONCE, BOOKED, FAIR
+from tests.support.counted_work import count_calls
 from tests.unit.tangleway.session_replay.evenings import LIMIT_W, street
 
 
@@ -90,13 +89,12 @@ def test_cars_plus_other_loads_stay_within_the_grid_limit() -> None:
 
 
 @pytest.mark.heavy
-def test_run_time_grows_about_linearly_with_the_number_of_sessions() -> None:
-    """Four times as many cars behind four times the power take four times as long."""
-    took_s = []
-    for cars in (150, 600):
+def test_work_grows_about_linearly_with_the_number_of_sessions() -> None:
+    """Four times as many cars behind four times the power are four times the work."""
+    work = []
+    for cars in (75, 300):
         past, prices = street(5, cars=cars, days=10)
         site = PastSite(past, limit_w=1_000 * cars, power_w=11_000)
-        began_s = time.process_time()
-        replay(site, prices)
-        took_s.append(time.process_time() - began_s)
-    assert took_s[1] < 8 * took_s[0]
+        _, calls = count_calls(replay, site, prices)
+        work.append(calls)
+    assert work[1] < 8 * work[0]

@@ -1,7 +1,6 @@
 """A manager issues and corrects bills with the command, and members check them."""
 
 import json
-import time
 import tracemalloc
 from zipfile import ZipFile
 
@@ -17,6 +16,7 @@ from tangleway.extras.community.readings import MonthReadings
 from tangleway.extras.community.settings import CommunitySettings, Direction
 from tangleway.extras.community.usual_surplus import UsualSurplus
 from tests.support.community.community_folder import random_wh, wide
+from tests.support.counted_work import count_calls
 from tests.support.shares import slow_after
 
 pytestmark = pytest.mark.heavy
@@ -285,17 +285,15 @@ def test_billing_creates_neither_energy_nor_money(seed, divided):
     assert {bill_fault(bill, readings) for bill in result.bills} == {""}
 
 
-def test_billing_time_grows_linearly_with_the_number_of_members():
-    """Eight times as many take eight times as long, whatever the machine's speed."""
-
-    def took_s(members):
+def test_billing_work_grows_linearly_with_the_number_of_members():
+    def calls_for(members):
         settings, readings = large_month("2026-01", members, seed=1)
-        began_s = time.process_time()
-        assert len(month_bills(settings, readings, {}).bills) == members
-        return time.process_time() - began_s
+        result, calls = count_calls(month_bills, settings, readings, {})
+        assert len(result.bills) == members
+        return calls
 
-    few_s, many_s = (min(took_s(members) for _ in range(3)) for members in (50, 400))
-    assert many_s < 3 * 8 * few_s
+    calls_for(50)  # Imports and caches.
+    assert calls_for(400) < 1.2 * 8 * calls_for(50)
 
 
 def test_a_month_of_200_members_takes_little_memory():
