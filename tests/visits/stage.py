@@ -18,7 +18,6 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from unittest.mock import patch
-from zlib import crc32
 
 import pytest
 from aiohttp import ClientSession, DummyCookieJar, TCPConnector
@@ -63,10 +62,10 @@ IN_EACH_VERSION = ("test_cards", "test_driver_plugs_in_pays_and_stops_the_charge
 """The file and the visit that also use OCPP 2.1, which is costly: each of its frames is checked."""
 
 
-def checked_drivers(scenario, drivers):
+def checked_drivers(scenario, drivers, chosen):
     """Return the drivers with which `make check` plays a visit; the others are `slow`.
 
-    Visits that are not about OCPP are spread over 1.6 and 2.0.1, by their names.
+    Visits that are not about OCPP are checked with one version: the chosen one, or their first.
     """
     file = scenario.__module__.rpartition(".")[2]
     older = [each for each in drivers if each != "ocpp21"]
@@ -74,20 +73,21 @@ def checked_drivers(scenario, drivers):
         return drivers
     if file.removeprefix("test_") in ABOUT_OCPP:
         return older
-    return [older[crc32(scenario.__name__.encode()) % len(older)]]
+    return [chosen or older[0]]
 
 
-def visit(*, usual, drivers=tuple(PROTOCOLS)):
+def visit(*, usual, drivers=tuple(PROTOCOLS), checked=None):
     """Turn `async def test_…(site, …)` into a test for each OCPP version; see `checked_drivers`.
 
     Args:
         usual: The number of actions that the visit takes elsewhere.
         drivers: The site's drivers. A visit that needs no station, or only one, names one.
+        checked: The driver whose case is not slow. Spread the visits over 1.6 and 2.0.1 with it.
     """
 
     def as_test(scenario):
-        checked = checked_drivers(scenario, drivers)
-        versions = [each if each in checked else marked(each, pytest.mark.slow) for each in drivers]
+        quick = checked_drivers(scenario, drivers, checked)
+        versions = [each if each in quick else marked(each, pytest.mark.slow) for each in drivers]
 
         @pytest.mark.parametrize("ocpp", versions)
         def test(ocpp, **cases):

@@ -83,7 +83,7 @@ async def something_happens(wires, chance):
 
 
 @pytest.mark.seeds(0)
-@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+@visit(usual=4, drivers=["ocpp16", "ocpp201"], checked="ocpp201")
 async def test_no_phase_is_overloaded_under_random_events(site, seed, monkeypatch):
     chance, wires = random.Random(f"{site.driver_name} {seed}"), Wires()
     monkeypatch.setattr(WiresMeter, "wires", wires)

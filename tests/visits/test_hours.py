@@ -47,7 +47,7 @@ async def test_charge_across_a_price_change_is_billed_correctly_to_the_cent(
 
 
 @pytest.mark.parametrize("leaves", [False, True])
-@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+@visit(usual=4, drivers=["ocpp16", "ocpp201"], checked="ocpp201")
 async def test_meter_values_replayed_after_an_outage_do_not_raise_the_time_of_use_bill(
     site, leaves
 ):

@@ -54,7 +54,7 @@ async def test_late_stop_difference_is_refunded_or_logged_but_never_billed_to_th
     assert await overpaid(site, second, second.got_wh) == pytest.approx(0, abs=0.02)
 
 
-@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+@visit(usual=4, drivers=["ocpp16", "ocpp201"], checked="ocpp201")
 async def test_a_refund_waits_for_a_payment_that_is_not_final_yet(site):
     await site.charger(kw=11, habit=HoldsStopBack)
     driver = await arrive(site, 1)

@@ -21,7 +21,7 @@ def count_calls(monkeypatch, calls, owner, name):
     monkeypatch.setattr(owner, name, counted)
 
 
-@visit(usual=4)
+@visit(usual=4, checked="ocpp201")
 async def test_steady_charge_causes_few_meter_reads_and_journal_writes(site):
     await site.charger()
     driver = await site.driver()

@@ -6,7 +6,7 @@ from tests.visits.stage import visit
 from tests.visits.virtual_time import HOUR, rest
 
 
-@visit(usual=10)
+@visit(usual=10, checked="ocpp201")
 async def test_receipt_is_linked_from_three_pages_after_a_restart_and_a_night(site):
     await site.charger()
     driver = await site.driver()

@@ -74,7 +74,7 @@ async def test_agreed_price_holds_if_the_tariff_rises_during_the_charge(site):
     await driver.leave()
 
 
-@visit(usual=4)
+@visit(usual=4, checked="ocpp201")
 @pytest.mark.parametrize("after_s", slow_after(2, [100, 150, 9 * MINUTE]))
 async def test_charge_starts_if_the_cable_is_plugged_in_minutes_after_paying(site, after_s):
     await site.charger()
@@ -135,7 +135,7 @@ async def test_payment_without_a_plug_in_expires_with_the_reservation_and_costs_
     assert not driver.got_wh
 
 
-@visit(usual=6)
+@visit(usual=6, checked="ocpp201")
 async def test_purchase_survives_a_replug_before_any_energy_has_flowed(site):
     await site.charger()
     driver = await site.driver(kw=0)
@@ -150,7 +150,7 @@ async def test_purchase_survives_a_replug_before_any_energy_has_flowed(site):
     await driver.leave()
 
 
-@visit(usual=7)
+@visit(usual=7, checked="ocpp201")
 async def test_second_purchase_charges_without_replugging(site):
     await site.charger()
     driver = await site.driver()
@@ -208,7 +208,7 @@ async def test_the_purchase_waits_for_a_replug_if_the_station_has_given_up(site)
     await driver.leave()
 
 
-@visit(usual=5)
+@visit(usual=5, checked="ocpp201")
 async def test_charge_starts_if_the_bank_payment_takes_twenty_minutes_after_plug_in(site):
     await site.charger(bank=True)
     driver = await site.driver()
@@ -220,7 +220,7 @@ async def test_charge_starts_if_the_bank_payment_takes_twenty_minutes_after_plug
     await driver.leave()
 
 
-@visit(usual=5)
+@visit(usual=5, checked="ocpp201")
 async def test_bank_card_payment_covers_a_120_kwh_charge(site):
     await site.charger(kw=350, bank=True)
     driver = await site.driver(kw=350)
@@ -248,7 +248,7 @@ async def test_household_socket_sells_although_a_full_charge_would_take_a_week(s
     await driver.leave()
 
 
-@visit(usual=4)
+@visit(usual=4, checked="ocpp201")
 async def test_charge_at_50_kw_works_with_meter_values_each_minute_and_on_request(site):
     await site.charger(kw=50, every_s=60)
     driver = await site.driver(kw=50)

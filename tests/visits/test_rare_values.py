@@ -7,7 +7,7 @@ from tests.support.shares import slow_after
 from tests.visits.stage import visit
 
 
-@visit(usual=4)
+@visit(usual=4, checked="ocpp201")
 async def test_car_gets_150_kw_with_only_one_meter_value_a_minute(site):
     await site.charger(kw=150, every_s=60, answers=False)
     driver = await site.driver(kw=150)

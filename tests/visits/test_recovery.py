@@ -16,7 +16,7 @@ async def ground_fault(site, for_s):
     await wait(MINUTE)
 
 
-@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+@visit(usual=4, drivers=["ocpp16", "ocpp201"], checked="ocpp201")
 async def test_charge_resumes_after_one_ground_fault_but_a_second_needs_staff(site):
     await site.charger(kw=11)
     driver = await arrive(site, 1)

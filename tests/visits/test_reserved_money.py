@@ -69,7 +69,7 @@ def has_empty_kiosk():
     return patch.object(SellerOffers, "request_offer", side_effect=KioskEmptyError(Reason.NO_MONEY))
 
 
-@visit(usual=3)
+@visit(usual=3, checked="ocpp201")
 @pytest.mark.parametrize(
     ("refusal", "next_car"),
     [(lacks_power, False), (lacks_power, True), (has_empty_kiosk, False)],
@@ -88,7 +88,7 @@ async def test_interrupted_sale_releases_the_reserved_money_once_the_cable_is_pu
         await money_returns(driver, next_car=next_car)
 
 
-@visit(usual=3)
+@visit(usual=3, checked="ocpp201")
 async def test_interrupted_charge_resumes_after_a_refusal_if_the_cable_stayed_in(site):
     await site.charger(kw=11)
     driver = await site.driver()
