@@ -376,8 +376,9 @@ async def test_faulted_gate_refuses_a_car_before_it_pays() -> None:
 async def test_toll_readings_count_no_time(lane: Gate) -> None:
     _, terms = lane.agree()
     await lane.backend.pause(terms)
-    for reading in (await lane.backend.read(terms), await lane.backend.end(terms)):
-        assert reading.since(reading).time_s == 0
+    first = await lane.backend.read(terms)
+    last = await lane.backend.end(terms)
+    assert last.since(first).time_s == 0
 
 
 def test_two_offers_cannot_collect_the_same_debt() -> None:

@@ -137,7 +137,7 @@ def test_messages_are_not_marked_lost_if_only_one_sides_journal_was_read() -> No
     answer = msgspec.structs.replace(said, sender="seller", sent=False, heard=True)
     alone = msgspec.structs.replace(wrong, transcript=(said, answer))
     reported = page_of(picture(alone))
-    assert "not heard" not in reported
+    assert "not received" not in reported
     assert "not sent" not in reported
     both = msgspec.structs.replace(said, heard=True)
     known = msgspec.structs.replace(wrong, transcript=(said, answer, both))

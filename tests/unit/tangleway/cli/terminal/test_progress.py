@@ -90,7 +90,7 @@ async def test_end_of_the_run_closes_the_dashboard(
     await asyncio.sleep(0)
     await window.close()
     assert (ended, written.is_silent) == ([Path("/run")], False)
-    assert "goes on;" not in capsys.readouterr().err
+    assert "the run continues" not in capsys.readouterr().err
 
 
 def test_runner_and_dashboard_use_the_same_exit_code_for_ctrl_c() -> None:
