@@ -7,7 +7,7 @@ EXCEPTIONS = {
         "test_ten_days_of_parking_take_two_agreements_at_the_normal_price",
         "test_car_at_a_fast_charger_gets_power_again_after_idling_beyond_the_agreed_time",
         "test_year_of_sales_takes_under_10_kb_each_and_startup_reads_few_rows",
-        "test_standby_takes_over_within_five_seconds",
+        "test_killed_nodes_are_replaced_quickly",
         "test_payments_become_final_during_a_flood",
         "test_work_and_memory_stay_flat_up_to_three_million_transactions",
         "test_reading_the_sales_history_takes_time_linear_in_the_number_of_sales_returned",
@@ -18,7 +18,7 @@ EXCEPTIONS = {
         "test_growth_benchmark_reports_rate_memory_and_disk_use",
         "test_benchmark_reports_latency_offered_load_and_memory_for_each_flood_kind",
         "test_benchmark_compares_each_system_with_our_node_and_skips_missing_ones",
-        "test_purchases_succeed_during_a_flood_of_a_thousand_connections",
+        "test_purchases_go_on_during_a_flood_of_a_thousand_connections",
         "test_latency_benchmark_reports_durable_and_final_percentiles",
     ),
     "They install the project or compile its engines once more": (
@@ -75,7 +75,7 @@ EXCEPTIONS = {
         "test_overnight_charge_with_many_failures_costs_the_same_as_an_undisturbed_one",
         "test_paid_data_channels_keep_their_invariants_under_random_faults",
         "test_overnight_parking_may_cost_more_than_the_limit_for_a_charge",
-        "test_driver_pays_two_hours_of_parking_by_bank_card",
+        "test_pays_two_hours_by_bank_card",
         "test_fifty_car_scenario_with_mixed_faults_keeps_all_invariants",
     ),
     "They need a Python for Windows under Wine": (
@@ -83,7 +83,7 @@ EXCEPTIONS = {
         "test_simulations_replays_and_sweeps_give_the_same_rows_as_on_linux",
         "test_simulate_command_gives_the_same_digest_as_on_linux",
         "test_price_sweep_example_writes_the_same_csv_as_on_linux",
-        "test_worker_processes_end_when_their_caller_is_interrupted_or_crashes",
+        "test_workers_end_with_their_caller",
     ),
 }
 """The functions that only `make long` runs, by reason."""

@@ -123,7 +123,7 @@ def test_changed_file_selects_its_most_closely_related_tests(tmp_path, changed, 
     assert nearest_tests(Path(changed), tmp_path) == [Path("tests", each) for each in nearest]
 
 
-def test_changed_file_detection_includes_new_and_deleted_files(tmp_path):
+def test_changed_files_include_new_and_deleted_ones(tmp_path):
     for name in ("same", "edited", "deleted"):
         (tmp_path / name).touch()
     git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.org"]

@@ -51,13 +51,13 @@ def run_pytest(tmp_path):
     return run
 
 
-def test_first_test_tier_covers_every_package():
+def test_the_first_tier_covers_every_package():
     files = [each for each in (ROOT / "tests/unit").rglob("test_*.py") if is_first_file(each)]
     text = "".join(each.read_text("utf-8") for each in files)
     assert [name for name in PACKAGES if f"from {name}" not in text] == []
 
 
-def test_each_test_belongs_to_exactly_one_tier(run_pytest):
+def test_each_test_is_in_one_tier(run_pytest):
     said = [run_pytest("--co", *tier) for tier in ([], ["--tier=first"], ["--tier=second"])]
     both, first, second = (
         [line.partition("::")[2] for line in text.splitlines() if "::" in line] for text in said
@@ -75,8 +75,6 @@ def test_each_test_belongs_to_exactly_one_tier(run_pytest):
         ("test_sale", ""),
     ],
 )
-def test_only_failures_of_real_time_tests_are_listed_for_a_retry(
-    run_pytest, tmp_path, failing, listed
-):
+def test_only_real_time_tests_are_retried(run_pytest, tmp_path, failing, listed):
     assert "failed" in run_pytest("-k", failing, "--repeat-list=repeated")
     assert (tmp_path / "repeated").read_text("utf-8") == listed

@@ -67,7 +67,7 @@ async def test_the_exit_code_opens_the_exit_from_another_phone(street: Street) -
     assert len(street.stripe.sessions) == 1
 
 
-async def test_second_card_payment_covers_the_remaining_parking_fee_at_the_exit(
+async def test_a_second_payment_pays_the_rest_at_the_exit(
     street: Street,
 ) -> None:
     """The kiosk was restarted, so the first payment has ended."""
@@ -142,7 +142,7 @@ async def test_payment_that_arrives_too_late_for_the_entry_barrier_is_cancelled(
     assert (await street.stripe.money(), street.earned()) == ([("canceled", 0)], 0)
 
 
-async def test_refund_is_sent_once_although_stripes_response_is_lost(
+async def test_a_refund_reaches_the_bank_once(
     street: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its answer is lost, and Stripe has forgotten the idempotency key before the next request."""
@@ -203,9 +203,7 @@ async def test_a_car_leaves_while_the_ledger_is_offline(street: Street) -> None:
     await check_left(street, visitor)
 
 
-async def test_exit_opens_without_another_card_payment_if_nothing_is_due(
-    localstripe: str, tmp_path: Path
-) -> None:
+async def test_a_free_exit_needs_no_card(localstripe: str, tmp_path: Path) -> None:
     flat = ParkingPricing(tariff=tariff(flat=2 * TOKEN), occupancy_percent=0)
     async with open_street(localstripe, tmp_path, car_park(pricing=flat), speed=10) as street:
         visitor = await parked(street)

@@ -154,7 +154,7 @@ async def test_log_has_stripes_error_message_and_request_id_but_no_api_key(stree
 
 
 @pytest.mark.parametrize("read_only", ["payment_intents", "refunds", None])
-async def test_read_only_stripe_key_is_reported_at_startup(
+async def test_a_key_that_can_only_read_is_reported_at_the_start(
     street: Street, read_only: str | None
 ) -> None:
     def forbid(method: str, path: str, *answer: object) -> tuple:
@@ -189,7 +189,7 @@ async def test_manual_capture_in_stripes_dashboard_still_ends_with_the_right_amo
     await stop_and_pay(street, visitor)
 
 
-async def test_currency_that_stripe_treats_as_zero_decimal_is_refused(street: Street) -> None:
+async def test_a_currency_without_cents_at_stripe_is_refused(street: Street) -> None:
     runtime = replace(street.shop.runtime, currency=Currency("MGA"))
     with pytest.raises(InputError, match="Stripe counts MGA without cents"):
         await bank_payments(street.settings, runtime, street.cards).__aenter__()

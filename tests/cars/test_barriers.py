@@ -163,7 +163,7 @@ async def test_car_stuck_at_a_gate_without_camera_pays_at_most_two_tolls(road):
 
 @pytest.mark.heavy
 @trip
-async def test_each_round_trip_pays_its_own_toll_and_opens_each_barrier(road):
+async def test_each_round_trip_is_paid(road):
     await road.toll_gate()
     await road.car_park()
     anna = await road.car()
@@ -177,7 +177,7 @@ async def test_each_round_trip_pays_its_own_toll_and_opens_each_barrier(road):
 
 @trip
 @pytest.mark.parametrize("listed", ["", "bridge@0123456789ab"])
-async def test_toll_gate_is_not_paid_until_it_is_on_the_cars_seller_list(road, listed):
+async def test_a_seller_that_is_not_listed_gets_nothing(road, listed):
     await road.toll_gate()
     file = road.folder / "sellers.txt"
     file.write_text(listed)
@@ -195,7 +195,7 @@ async def test_toll_gate_is_not_paid_until_it_is_on_the_cars_seller_list(road, l
 
 @trip
 @pytest.mark.parametrize("limit", ["toll_max", "daily_spend_max"])
-async def test_toll_above_a_spending_limit_is_not_paid(road, limit):
+async def test_a_toll_above_a_limit_is_not_paid(road, limit):
     await road.toll_gate()
     anna = await road.car(purse={limit: "2"})
     await anna.drive_to(AT_M["bridge"] - 2)

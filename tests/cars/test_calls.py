@@ -151,7 +151,7 @@ async def test_charge_for_a_fixed_energy_survives_a_short_pause_of_the_car(
 
 
 @trip
-async def test_listing_offers_returns_cost_and_distance_and_buys_nothing(road):
+async def test_offers_have_cost_and_distance_and_buy_nothing(road):
     await road.site()
     anna = await road.car()
     await wait(1)
@@ -195,7 +195,7 @@ async def test_charge_call_before_the_plug_in_waits_for_the_cable(road):
 
 
 @trip
-async def test_additional_car_is_refused_before_the_process_runs_out_of_file_descriptors(road):
+async def test_a_car_is_refused_before_the_process_runs_out_of_files(road):
     with patch("vehicle_agent.real.file_limit.allowed_files", return_value=128):
         await road.car()
         with pytest.raises(InputError, match="only 128 files, too few for car number 2: raise"):

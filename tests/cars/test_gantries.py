@@ -66,7 +66,7 @@ async def test_position_that_jumps_back_over_the_gantry_pays_no_second_toll(road
 
 
 @trip
-async def test_gantry_missing_from_the_cars_seller_list_is_not_paid(road):
+async def test_a_gantry_that_is_not_listed_gets_nothing(road):
     gantry, car = await gantry_and_car(road, sellers=[])
     await drive(car)
     assert (car.spent, gantry.unpaid) == (0, ["m an 4711"])
@@ -206,7 +206,7 @@ async def test_a_gantry_that_the_owner_removes_from_the_list_gets_no_late_paymen
 
 
 @trip
-async def test_car_stops_retrying_an_unpaid_toll_after_thirty_days(road):
+async def test_a_car_gives_up_after_thirty_days(road):
     _, car = await gantry_and_car(road)
     async with outage(road.town):
         await drive(car)
@@ -223,7 +223,7 @@ async def test_car_stops_retrying_an_unpaid_toll_after_thirty_days(road):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_undecided", [False, True])
-async def test_car_restored_from_backup_does_not_pay_a_crossing_again(road, is_undecided):
+async def test_a_restored_car_does_not_pay_a_crossing_again(road, is_undecided):
     gantry, car = await gantry_and_car(road)
     async with outage(road.town):
         await car.agent.toll("ring")

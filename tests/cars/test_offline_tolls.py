@@ -238,7 +238,7 @@ async def test_online_only_gate_refunds_a_toll_that_is_confirmed_too_late(road, 
 @trip
 @pytest.mark.parametrize("copied", ["trusted", "owed"])
 @pytest.mark.parametrize("is_repaid", [True, False])
-async def test_gate_restored_from_backup_collects_a_debt_once(road, copied, is_repaid):
+async def test_a_restored_gate_collects_a_debt_once(road, copied, is_repaid):
     bridge = await offline_gate(road)
     car = await known_car(road, "bridge")
     await pay_from_second_device(road, 1)
@@ -257,7 +257,7 @@ async def test_gate_restored_from_backup_collects_a_debt_once(road, copied, is_r
 
 
 @trip
-async def test_toll_call_at_a_free_gate_pays_nothing(road):
+async def test_a_call_at_a_free_gate_pays_nothing(road):
     await TollSeller(road, "bridge", pricing=TollPricing(classes={"car": 0})).start()
     car = await known_car(road)
     for call in (car.agent.toll, car.agent.buy):

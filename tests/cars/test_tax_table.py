@@ -80,7 +80,7 @@ async def purchases(tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.heavy
-def test_monthly_table_has_one_row_for_each_receipt_of_each_car(purchases):
+def test_a_month_has_one_row_for_each_receipt_of_each_car(purchases):
     may = "anna.toml ben.toml anna-card.toml --month 2026-05"
     assert [row[1:] for row in csv.reader(purchases(f"{may} --format csv").splitlines())] == [
         ["car", "seller", "service", "kWh", "sum", "VAT", "currency", "receipt"],

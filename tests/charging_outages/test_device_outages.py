@@ -44,7 +44,7 @@ def check_one_exact_bill(outlet):
         for off_s in (50, 250)
     ],
 )
-def test_charge_resumes_with_one_exact_bill_when_the_device_reconnects(device, off_s):
+def test_a_charge_goes_on_when_its_device_is_back(device, off_s):
     async def scenario(outlet):
         await charge_a_while(outlet, device)
         await outlet.disconnect()

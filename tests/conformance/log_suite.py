@@ -81,7 +81,7 @@ class LogSuite:
         assert list(bench.open().entries()) == [entry(0, 2), entry(2)]
 
     @pytest.mark.parametrize(("first", "found"), [(0, 3), (1, 2), (2, 2), (3, 2), (4, 1), (5, 0)])
-    async def test_reading_can_start_at_any_position(
+    async def test_reading_begins_at_any_position(
         self, bench: LogBench, first: int, found: int
     ) -> None:
         """The first entry read is the one that holds the position."""

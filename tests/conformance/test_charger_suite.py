@@ -114,7 +114,7 @@ async def test_tests_are_skipped_if_the_rig_lacks_an_optional_method():
     }
 
 
-async def test_offline_test_is_skipped_for_a_device_whose_limits_do_not_expire():
+async def test_the_offline_test_is_skipped_if_limits_do_not_expire():
     """The driver's `fail_safe` declares this, and the reason for the skip points to the manual."""
 
     class Honest(RightDriver):

@@ -99,7 +99,7 @@ def device_settings(relay):
 
 
 @KINDS
-async def test_correctly_wired_lanes_pass_the_check_and_keep_their_settings(bench, kind):
+async def test_healthy_lanes_pass_and_keep_their_settings(bench, kind):
     relays = {
         "entry": await bench.relay(kind, "entry", **DETACHED[kind]),
         "exit": await bench.relay(kind, "exit", barriers="exit", **DETACHED[kind]),

@@ -233,7 +233,7 @@ async def held_open(bench, settings) -> HeldOpen:
 
 @KINDS
 @pytest.mark.parametrize("is_exit", [False, True], ids=["entry", "exit"])
-async def test_relay_that_reboots_while_held_open_is_reported_and_reopened(bench, kind, is_exit):
+async def test_a_relay_that_reboots_while_held_open_is_reported_and_opened(bench, kind, is_exit):
     relay = await bench.relay(kind, **NORMALLY_CLOSED[kind] if is_exit else {})
     held = await held_open(bench, bench.settings(kind, opens_on_fault=is_exit))
     await do(relay, "off")

@@ -12,7 +12,7 @@ from tests.support.manual_pages import ROOT
 FOLDER = ROOT / "docs" / "reference" / "performance"
 
 
-def test_performance_page_matches_the_committed_benchmark_results(tmp_path: Path) -> None:
+def test_the_page_is_made_from_its_documents(tmp_path: Path) -> None:
     """Nothing in it is written by hand: `tangleway bench page` gives the same."""
     copy = tmp_path / FOLDER.name
     shutil.copytree(FOLDER, copy)

@@ -85,7 +85,7 @@ def texts_in(file):
         return {name: archive.read(name).decode() for name in archive.namelist()}
 
 
-def test_diagnostics_file_and_traces_contain_no_secrets(night):
+def test_no_secret_is_in_the_file_or_in_the_traces(night):
     data = night.folder / "data"
     keys = [each.read_text().strip() for each in data.rglob("*.key")]
     secrets = {**PLANTED, "a card's code": night.card} | {key: key for key in keys}
@@ -148,7 +148,7 @@ def test_dashboard_opened_later_shows_past_alerts(night):
     assert [each.who for each in log.lines if "bad answer" in each.text][:1] == ["mill"]
 
 
-def test_backup_excludes_device_traces(night, tmp_path):
+def test_traces_are_not_backed_up(night, tmp_path):
     night.do(f"backup . -o {tmp_path / 'backup'}")
 
     assert list(tmp_path.rglob("journal.db"))

@@ -96,7 +96,7 @@ def failures(*boxes, blocked_s=None):
         {"read_s": 10},
     ],
 )
-def test_correct_driver_passes_although_its_wallbox_rate_limits_requests(members):
+def test_a_correct_driver_passes_although_its_wallbox_limits_requests(members):
     assert failures(members) == [[]]
 
 

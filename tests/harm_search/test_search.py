@@ -102,7 +102,7 @@ def test_plans_that_reach_no_new_state_or_already_cause_harm_are_not_extended(ot
     assert growth.leads == []
 
 
-def test_findings_with_the_same_cause_are_reported_once():
+def test_one_cause_is_one_report():
     """The same choices of another car, or the same new reason for the same harm, are duplicates."""
     causes = Causes()
     cut_off = find("anna fault.restarts", harm=Harm.UNFINISHED, reasons=["no energy came"])
@@ -141,7 +141,7 @@ def test_known_unfixed_harm_is_not_reported_again():
     assert causes.unexplained(known.scene, Plan(), harm) == (harm, set())
 
 
-def test_failure_reasons_are_compared_with_numbers_and_ids_masked():
+def test_reasons_are_compared_without_numbers():
     """Ids, amounts and times differ between plays of the same cause."""
     assert general("nothing came for 301.5 s in 8b85f2") == "nothing came for … s in …"
 

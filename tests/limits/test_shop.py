@@ -113,7 +113,7 @@ async def test_a_buyer_without_a_reservation_pays_only_if_an_item_is_left(town):
         assert await cost_of(second) == PRICE
 
 
-async def test_exceptions_in_shop_callbacks_raise_alerts_and_cost_the_buyer_nothing(town):
+async def test_failures_of_a_seller_raise_alerts_and_cost_nothing(town):
     async with swap_street(town, negotiate=fail, deliver=fail) as (shop, agree, strangers):
         talk = await strangers.offered(key(1), CALL)
         assert (await talk.ask(Counter(tariff=tariff(flat=1)))).terms.limits.amount_max == PRICE

@@ -85,7 +85,7 @@ def test_ethernet_em24_sells_with_its_own_map_and_the_wrong_map_logs_a_hint():
     assert "if the meter has Ethernet, choose carlo_gavazzi_em24_e1" in str(bench.log)
 
 
-async def test_doctor_command_shows_a_meter_reading_to_compare_with_the_display():
+async def test_the_doctor_shows_a_reading_to_compare_with_the_display():
     rig = BoxRig("wallbe", WallbeBox)
     await rig.fake.start()
     checkup = Checkup(

@@ -120,7 +120,7 @@ def test_amtron_compact_pauses_if_the_agent_crashes():
     assert left_w[1] == 0
 
 
-def test_persistent_fallback_register_is_written_once_despite_reconnects():
+def test_a_stored_setting_is_written_once():
     """A connection that is often lost does not wear out the memory of the wallbox."""
     written = []
 

@@ -31,7 +31,7 @@ def starts_of(bench):
 
 @pytest.mark.parametrize("kind", [ChargePoint, ChargingStation])
 @pytest.mark.parametrize("restart", ["never", "between them", "in the second"])
-def test_two_consecutive_payers_share_one_ocpp_transaction(kind, restart):
+def test_two_sales_share_one_transaction(kind, restart):
     """Nothing flows between them, and the transaction outlasts a restart of the agent."""
 
     async def scenario(bench):

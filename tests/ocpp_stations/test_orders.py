@@ -368,7 +368,7 @@ def test_limit_applied_late_does_not_end_the_sale(kind):
     assert len(bench.sold["odd"].ends) == 1
 
 
-def test_slow_station_does_not_delay_its_neighbour():
+def test_a_slow_station_delays_only_itself():
     """Each of its answers takes seven seconds; its neighbour charges without a break."""
     bench = play(Slower16, neighbour=ChargePoint)
     bench.check(risk_wh=LATE_STOP_WH)

@@ -58,7 +58,7 @@ async def fail_at_random(bench, chance):
 
 
 @pytest.mark.seeds(*slow_after(1, [0, 1, 87838401]))
-def test_total_power_stays_within_the_site_limit_under_random_failures(seed, monkeypatch):
+def test_the_outlets_together_stay_within_the_limit(seed, monkeypatch):
     """With odd seeds, all buyers get the limits of the site's kiosk, which last for hours."""
     monkeypatch.setattr(meter_polling, "POLL_MAX_S", 2.0)
     if seed % 2:

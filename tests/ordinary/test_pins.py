@@ -24,5 +24,5 @@ def test_pinned_seed_keeps_its_plan_when_the_generator_changes(generator, monkey
     ]
 
 
-def test_every_site_seed_that_once_failed_is_pinned():
+def test_every_site_that_has_failed_is_pinned():
     assert {*CHECKED, *OTHERS} <= pins.pinned_lines("sites").keys()

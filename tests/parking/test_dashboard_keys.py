@@ -123,7 +123,7 @@ async def test_dashboard_keeps_the_last_values_of_a_stopped_seller_and_shows_the
         await sees(app, "bay-1", "values from", "no running site listens")
 
 
-async def test_days_occupancy_history_survives_a_restart(tmp_path, capsys):
+async def test_the_day_s_occupancy_survives_a_restart(tmp_path, capsys):
     config = written(tmp_path, CAR_PARK)
 
     async def most_cars():

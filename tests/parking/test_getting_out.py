@@ -73,7 +73,7 @@ def test_a_car_that_restarts_while_the_node_is_offline_gets_out(parked_s, off_s,
 
 
 @pytest.mark.parametrize("is_node_online", [True, False])
-def test_car_whose_last_voucher_arrives_too_late_gets_out(monkeypatch, is_node_online):
+def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_online):
     """It pays the rest separately. The car park loses a slice only if the node is offline."""
     receive, delayed = SellerSession.receive_from_peer, []
 

@@ -17,7 +17,7 @@ class LosesAnswers(Relay):
 
 
 @pytest.mark.parametrize("way", ["entry", "exit"])
-def test_barrier_whose_reply_is_lost_opens_only_once(way, monkeypatch):
+def test_a_barrier_whose_answer_is_lost_opens_once(way, monkeypatch):
     """The car is recorded and pays for its time, and no second car can slip through."""
     monkeypatch.setattr(parking, "LosesAnswers", LosesAnswers, raising=False)
     gate = {"driver": "tests.parking.bench:LosesAnswers", "opens_on_fault": way == "exit"}

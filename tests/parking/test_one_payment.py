@@ -91,9 +91,7 @@ async def test_paying_a_second_offer_for_the_same_past_time_does_not_erase_the_l
 
 
 @pytest.mark.parametrize("is_node_online", [True, False])
-async def test_accepting_two_offers_for_one_debt_pays_it_only_once(
-    start: Start, *, is_node_online: bool
-) -> None:
+async def test_two_offers_pay_one_debt_once(start: Start, *, is_node_online: bool) -> None:
     park = await start("relay")
     car = await debtor(park)
     first, second = await park.ask(car, Needs()), await park.ask(car, Needs())

@@ -34,7 +34,7 @@ async def has_notes(town: Town, agent: str, released_prefix: str) -> bool:
 
 @OUTAGES
 @scenario_list("refund")
-async def test_refund_ordered_before_an_upgrade_is_paid_once(name: str, outage_s: float) -> None:
+async def test_an_ordered_refund_is_paid_once(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     assert await has_notes(town, "gate", "refund/")
     async with town.playing(), open_shop(town, gate()):

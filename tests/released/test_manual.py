@@ -31,7 +31,7 @@ def test_copies_of_the_serial_charger_example_still_import(package, names):
         "scenarios.lying_validator",
     ],
 )
-def test_processes_still_start_by_their_old_module_names(module, tmp_path):
+def test_processes_start_by_their_old_names(module, tmp_path):
     """`python -m` runs them, wherever their modules are now."""
     done = subprocess.run(
         [sys.executable, "-m", module, "--help"],

@@ -57,7 +57,7 @@ def test_ended_sale_is_listed_with_the_refundable_energy_and_amount_of_its_outag
 
 
 @cases("quirks")
-async def test_station_keeps_its_learned_quirks_after_an_upgrade(name):
+async def test_a_station_keeps_its_learned_quirks(name):
     notes = MemoryNotes()
     for key, value in LEFT[name].items():
         await notes.note(key, bytes.fromhex(value))

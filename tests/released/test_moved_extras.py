@@ -56,6 +56,6 @@ def test_a_module_that_never_existed_is_not_found():
 @pytest.mark.parametrize(
     ("module", "role"), [("tangleway.till", "till"), ("tangleway.grid", "feeder")]
 )
-def test_moved_programs_still_start_by_their_old_module_names(module, role):
+def test_programs_start_by_their_old_names(module, role):
     command = [sys.executable, "-W", "error", "-m", module, "--help"]
     assert f"Run a {role}" in subprocess.check_output(command, text=True)

@@ -24,7 +24,7 @@ def present_classes():
     }
 
 
-def test_renamed_classes_still_import_by_their_old_names_from_each_remaining_module():
+def test_old_names_import_from_the_modules_that_still_exist():
     """If this fails, add the module to `tangleway/basics/old_names/renamed_classes.py`."""
     present, missing = present_classes() | REMOVED, []
     roots = {package.partition(".")[0] for package in PACKAGES}

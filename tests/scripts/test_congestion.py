@@ -98,7 +98,7 @@ def test_crash_while_cars_queue_bills_nobody_twice_and_keeps_the_gates_throughpu
     assert all(later - earlier > 898 for earlier, later in itertools.pairwise(ends_s))
 
 
-def test_queue_wait_converges_to_the_extra_travel_time_of_the_detour():
+def test_the_wait_settles_at_the_extra_time_of_the_detour():
     run = tw.simulate(bridge(range(0, 750, 15), service_s=45, has_ring=True, price="0"))
 
     settled = [step for step in run.steps[20:] if step["km"] < 6]
@@ -108,7 +108,7 @@ def test_queue_wait_converges_to_the_extra_travel_time_of_the_detour():
 
 
 @pytest.mark.parametrize("policy", ["fastest", "balanced"])
-def test_routing_policies_count_a_gate_queue_as_travel_time(policy):
+def test_policies_count_a_queue_as_travel_time(policy):
     town = bridge([0] * 8 + [200], service_s=300, has_ring=True, price="0", car={"policy": policy})
 
     assert [round(step["km"]) for step in tw.simulate(town).steps] == [5] * 8 + [10]

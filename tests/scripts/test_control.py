@@ -65,7 +65,7 @@ def test_control_function_is_called_at_its_interval_with_the_current_missing_ene
 @pytest.mark.parametrize(
     ("control", "error"), [(lambda _: None, TypeError), (lambda _: next(iter(())), StopIteration)]
 )
-def test_failing_control_function_stops_the_simulation(control, error):
+def test_a_failure_stops_the_simulation(control, error):
     with pytest.raises(error):
         tw.simulate(yard(control))
 

@@ -55,7 +55,7 @@ def run_guide(words):
 @pytest.mark.parametrize(
     "fault", slow_after(1, [[{"kill": "depot", "at_s": 5_000, "away_s": 60}], []])
 )
-def test_price_function_of_a_charger_sees_running_and_recent_sales(fault):
+def test_a_charger_sees_running_and_recent_sales(fault):
     seen = {}
 
     def price(request):
@@ -238,7 +238,7 @@ def test_example_toll_rises_with_the_number_of_crossings_in_the_last_ten_minutes
         assert least <= round((sale["paid"] - 0.20) / 0.10) <= most
 
 
-def test_winner_of_the_example_auction_pays_the_second_highest_bid(capsys):
+def test_the_winner_of_the_auction_pays_the_second_bid(capsys):
     assert printed_by("auction", capsys)[1] == "bids-9 wins, and pays 6.00\n"
 
 
@@ -284,7 +284,7 @@ def test_example_fleet_pays_for_charging_with_income_from_selling_reports(capsys
     assert "car-1 earned 17.50, paid 16.00" in printed
 
 
-def test_van_and_taxi_earn_money_in_the_included_scenario(tmp_path):
+def test_a_van_and_a_taxi_earn_in_the_included_scenario(tmp_path):
     run = tw.simulate("earning")
     run.save_page(tmp_path / "page.html")
 

@@ -66,7 +66,7 @@ def test_car_gets_the_slowest_outlet_that_meets_its_departure_time(vans, site, r
     assert [int(sale["place"].split("/")[1]) for sale in sales] == ratings_kw
 
 
-def test_fast_outlet_is_available_to_the_next_car_after_a_declined_offer():
+def test_a_declined_offer_does_not_keep_the_fast_outlet_from_the_next_car():
     first = van(policy="cheapest", step={"leaves_s": None})
     taxi = van("taxi", starts_s="08:05", step={"leaves_s": None})
     town = depot(first, taxi, outlets=outlets(11, 50))

@@ -116,7 +116,7 @@ def with_road(length_m, *, east_m=9_000, toll=None):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_probable_unit_or_time_series_mistake_gives_exactly_one_warning(table, words):
+def test_a_probable_mistake_gives_one_warning(table, words):
     [warning] = read(table).settings_warnings
 
     assert re.search(words, warning)

@@ -216,7 +216,7 @@ def test_simulate_command_shows_warnings_and_alerts(tmp_path):
         ({"car.place": "farm", "top.road": []}, "no road leads"),
     ],
 )
-def test_reason_for_a_skipped_step_names_the_limit_that_applied(changes, words):
+def test_a_reason_names_the_limit_that_applied(changes, words):
     assert words in tw.simulate(scenario(changes)).skipped[0]["reason"]
 
 

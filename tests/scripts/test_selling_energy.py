@@ -58,7 +58,7 @@ def evening():
     return tw.simulate(town(car={"itinerary": watched(balances)})), balances
 
 
-def test_tables_show_bought_and_sold_energy_without_netting(evening):
+def test_tables_show_both_directions_without_netting(evening):
     run, balances = evening
     for row in (*run.steps, *run.sales):
         assert (row["sold_kwh"], row["earned"]) == (10, 5.2)

@@ -37,7 +37,7 @@ def test_selling_example_of_the_guide_earns_the_calculated_amount(capsys):
     assert len(code.splitlines()) < 30
 
 
-def test_each_cars_energy_flows_match_the_ev2gym_simulator():
+def test_each_car_agrees_with_ev2gym():
     """`test_selling_against_ev2gym.py` describes these days."""
     for line in Path(__file__).with_name("ev2gym_days.jsonl").read_text().splitlines():
         day = json.loads(line)

@@ -102,7 +102,7 @@ def test_outlets_go_to_cars_in_the_order_of_arrival(changes):
     assert column(run, "wait_h") == hours(*waits_in_order(visits, 2))
 
 
-def test_car_whose_agent_crashes_in_the_queue_keeps_its_place():
+def test_a_car_that_crashes_in_the_queue_keeps_its_place():
     cars = [car(at_h, charge(5.5)) for at_h in (0, 0.02, 0.04)]
     crash = {"kill": "car-01", "at_s": 400, "away_s": 60}
     run = tw.simulate(town(*cars, charger=[site(slice_wh=2_000)], fault=[crash]))
@@ -169,7 +169,7 @@ def test_battery_taper_does_not_depend_on_the_slice_size(slice_wh):
     assert column(run, "charged_h") == hours(60 / 90 * np.log(91 / 10))
 
 
-def test_itinerary_function_is_called_once_per_step_even_across_a_crash():
+def test_a_function_chooses_each_step_once_even_across_a_crash():
     seen = []
 
     def next_step(state):

@@ -222,7 +222,7 @@ def test_sweep_continues_if_the_rows_function_fails_only_for_the_first_cases():
     assert [row["y"] for row in rows] == [10, 11]
 
 
-def test_sweep_works_inside_a_multiprocessing_pool():
+def test_a_sweep_works_inside_a_pool():
     script = """
 import multiprocessing, tangleway as tw
 def inner(x):

@@ -299,7 +299,7 @@ def test_case_seed_is_used_by_each_simulation_that_sets_no_seed_itself(seeds):
     assert warned(seeds["seed_in_a_table"], "sets its own `seed`") == [loop[2]] * 2
 
 
-def test_global_random_generators_are_seeded_per_case_and_restored_afterwards(seeds):
+def test_global_generators_are_seeded_and_restored(seeds):
     assert seeds["global_generators"] == [[True, True], []]
     assert seeds["callers_generators"] == [True, []]
 
@@ -308,7 +308,7 @@ def test_sweep_leaves_the_random_numbers_of_a_plain_loops_first_case_unchanged(s
     assert seeds["first_use"] == [True, []]
 
 
-def test_random_generator_that_ignores_the_cases_seed_gives_a_warning(seeds):
+def test_a_generator_that_ignores_the_seed_gives_a_warning(seeds):
     assert warned(seeds["copied_generator"], "a copy of your random generator") == 1
     assert seeds["generator_from_seed"] == [3, []]
     warned(seeds["generator_in_a_module"], "each worker has its own noise.RNG")

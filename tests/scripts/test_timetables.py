@@ -64,7 +64,7 @@ def test_missed_time_of_day_from_an_itinerary_function_means_the_next_day_and_wa
     assert run.steps[1]["start_h"] == pytest.approx(33.917, abs=0.001)
 
 
-def test_time_of_day_that_passed_long_ago_means_tomorrow_without_a_warning():
+def test_a_time_of_day_that_passed_long_ago_is_tomorrows_without_a_warning():
     assert times(tw.simulate(line("09:00", "08:00", as_function=True)))[1] == (32, 0)
 
 
@@ -116,7 +116,7 @@ def test_date_from_an_itinerary_function_is_refused_unless_begins_at_has_an_earl
         tw.simulate(line("2026-06-01 09:00", as_function=True, begins_at=begins_at))
 
 
-def test_unknown_time_zone_is_refused():
+def test_an_unknown_zone_is_refused():
     with pytest.raises(InputError, match="unknown time zone 'Berlin'"):
         read(line("09:00", time_zone="Berlin"))
 

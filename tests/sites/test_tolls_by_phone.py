@@ -64,7 +64,7 @@ async def test_visitor_chooses_the_vehicle_class_and_pays_once_despite_a_repeate
         assert await at.cards.balance(await at.cards.find(code)) == 2 * TOKEN
 
 
-async def test_visitors_never_see_the_closure_reason_that_staff_entered(bridge, tmp_path):
+async def test_visitors_never_see_the_reason_that_staff_have_given(bridge, tmp_path):
     town, shop = bridge
     shop.backend.turned_away = closure_of(SiteStanding.CLOSED, "flood")
     async with (

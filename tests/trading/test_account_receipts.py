@@ -141,7 +141,7 @@ async def test_a_receipt_begins_with_the_entry_if_the_first_agreement_was_free(
     stay.check_times(last)
 
 
-async def test_parking_time_paid_in_advance_counts_once_on_the_receipt(tmp_path, monkeypatch):
+async def test_time_that_was_paid_in_advance_counts_once(tmp_path, monkeypatch):
     """Each started ten minutes are paid in full, so the bills are not contiguous."""
     time = Element(kind=ElementKind.TIME, price=shops.HOUR_PRICE, step=600, whole_stay=True)
     pricing = ParkingPricing(tariff=Tariff(elements=(time,)))

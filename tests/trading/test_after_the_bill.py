@@ -79,7 +79,7 @@ async def debt_of(buyer: Shopper) -> int:
     return session.memory.owed
 
 
-async def test_idle_fee_runs_until_the_car_is_unplugged(town: Town) -> None:
+async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
     async with (
         site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
@@ -237,7 +237,7 @@ async def test_no_idle_fee_accrues_after_an_outage_in_which_cars_could_have_swap
         assert await debt_of(anna) == 0
 
 
-async def test_car_cannot_avoid_the_idle_fee_by_asking_for_one_watt(
+async def test_a_car_cannot_avoid_the_fee_by_asking_for_one_watt(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tangleway.runtime.sessions.stalls.STALL_FREE_S", 30)

@@ -57,7 +57,7 @@ async def test_car_that_arrives_early_cannot_use_the_price_agreed_for_a_later_ho
 
 
 @pytest.mark.parametrize("service", SITES)
-async def test_car_that_arrives_early_is_served_if_the_price_is_the_same(service: Service) -> None:
+async def test_a_car_that_is_early_for_the_same_price_is_served(service: Service) -> None:
     """Nothing is gained by sending it away."""
     clock = ManualClock()
     seller = SITES[service](DevicePorts(clock=clock, random=random.Random(1)))

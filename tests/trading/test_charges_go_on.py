@@ -197,7 +197,7 @@ async def test_car_unplugged_while_disconnected_frees_the_outlet_and_pays_on_rec
         assert shop.backend.delivered_wh == memory.bill.usage.energy_wh
 
 
-async def test_buyer_that_never_pays_loses_its_outlet(town: Town) -> None:
+async def test_a_buyer_that_never_pays_keeps_no_outlet(town: Town) -> None:
     """Missing vouchers only pause a charge if something has been paid before."""
     async with (
         town.playing(limit_s=7_200, step_s=0.25),

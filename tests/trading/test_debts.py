@@ -124,7 +124,7 @@ async def test_toll_refund_refused_by_the_node_is_shown_as_a_debt_until_it_is_pa
     assert not [each for each in model.alerts.open if each.about == "debts"]
 
 
-async def test_unsettled_voucher_is_shown_as_a_debt_while_the_node_is_offline(town: Town) -> None:
+async def test_a_voucher_is_shown_while_the_node_is_offline(town: Town) -> None:
     model = await watching(town)
     async with town.playing(limit_s=900), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)

@@ -52,7 +52,7 @@ async def buy(anna: Shopper, needs: Needs = CHARGE) -> DialogueState:
     return await session.result()
 
 
-async def test_buyer_that_signs_no_voucher_gets_no_energy(
+async def test_a_buyer_that_signs_nothing_gets_nothing(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """However often it tries, the charger never starts, and the buyer pays and owes nothing."""

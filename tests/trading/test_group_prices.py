@@ -98,7 +98,7 @@ async def test_group_discount_applies_to_tolls(town):
         assert await offered(anna, "gate") == tariff(flat=200)
 
 
-async def test_changes_to_the_customers_file_apply_without_a_restart(town, tmp_path):
+async def test_the_customers_file_counts_without_a_restart(town, tmp_path):
     file = tmp_path / "customers.txt"
     async with (
         town.playing(),
@@ -172,7 +172,7 @@ async def test_syntax_error_in_the_price_functions_module_is_reported_at_startup
             pass
 
 
-async def test_group_with_a_100_percent_discount_charges_for_free(town):
+async def test_a_group_can_charge_for_free(town):
     site = mill(groups=(msgspec.structs.replace(CLUB, discount_percent=100),))
     async with town.playing(), open_shop(town, site) as shop, card_of(town, "anna") as anna:
         purchase = await anna.buy(await anna.ask(PurchaseOrder(seller="mill", energy_wh=5_000)))

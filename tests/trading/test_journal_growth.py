@@ -106,7 +106,7 @@ async def counted(town: Town, folder: Path) -> AsyncIterator[list[CountingJourna
         await journal.close()
 
 
-async def test_retransmitted_message_causes_no_journal_write(tmp_path: Path) -> None:
+async def test_repeating_a_message_writes_nothing(tmp_path: Path) -> None:
     """This holds for the sender and the receiver."""
     town = await Town.of("anna", "mill", speed=1)
     async with (

@@ -192,7 +192,7 @@ async def test_invalid_refund_amount_is_refused_and_moves_no_money(
     assert town.balance("mill") == before > 0
 
 
-async def test_two_concurrent_refund_commands_refund_only_once(town: Town) -> None:
+async def test_two_commands_at_once_refund_once(town: Town) -> None:
     async with town.playing(limit_s=10_000):
         await charge(town, "a")
         before, entries = town.balance("mill"), await sales(town)

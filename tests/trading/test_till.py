@@ -65,7 +65,7 @@ async def test_ledger_shows_whether_the_tills_reserves_cover_its_outstanding_tok
     assert (spent.out, spent.spent, spent.is_enough) == (6 * VALUE, VALUE, False)
 
 
-async def test_token_is_paid_out_only_once(town: Town) -> None:
+async def test_a_token_is_paid_out_once(town: Town) -> None:
     """A second redemption for another account pays nothing, and the car drops the token."""
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 1)

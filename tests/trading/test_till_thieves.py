@@ -252,7 +252,7 @@ async def test_payment_with_a_used_and_pruned_sequence_number_is_refused_at_once
     assert await town.play(scenario()) == refusal
 
 
-async def test_one_connection_cannot_fill_the_tills_request_queue(town: Town) -> None:
+async def test_a_connection_cannot_fill_the_queue(town: Town) -> None:
     """A car gets its tokens while another client floods the till."""
 
     async def scenario() -> int:

@@ -146,7 +146,7 @@ def test_a_forged_frame_is_dropped() -> None:
         unseal(forged)
 
 
-def test_unknown_message_field_is_ignored() -> None:
+def test_an_unknown_field_is_ignored() -> None:
     """A newer peer may send more fields."""
     reported = msgspec.to_builtins(_envelope(SELLER), builtin_types=(bytes,))
     reported["mood"] = "sunny"

@@ -177,7 +177,7 @@ def test_delivery_waits_for_a_voucher_if_the_start_fee_exceeds_the_slice() -> No
         (toll_transfer(), "the transaction is not a SETTLE of this network"),
     ],
 )
-def test_invalid_voucher_ends_the_delivery(record: bytes, words: str) -> None:
+def test_a_bad_voucher_ends_the_delivery(record: bytes, words: str) -> None:
     """The ledger would refuse it, so the seller stops and gives the reason."""
     transcript = (
         (delivering_seller() >> Waits(2) >> Does("metered", B)).played()
@@ -275,7 +275,7 @@ def test_buyer_stops_the_delivery_if_its_wallet_does_not_sign_in_time() -> None:
     )
 
 
-def test_buyer_resends_the_same_voucher_when_a_chunk_is_repeated() -> None:
+def test_a_lost_voucher_is_sent_again() -> None:
     """Before the voucher is signed, it sends nothing."""
     assert (
         (delivering_buyer() >> Waits(2)).played()

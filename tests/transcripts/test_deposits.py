@@ -210,7 +210,7 @@ def test_reservation_is_cancelled_if_the_deposit_does_not_arrive_in_time() -> No
     assert transcript.memory.reason == "the deposit did not come in time"
 
 
-def test_seller_can_still_collect_the_deposit_after_a_crash() -> None:
+def test_a_deposit_survives_a_crash() -> None:
     """The seller looks for a hold that it has not seen yet; one that it has is remembered."""
     waiting = (asked_seller() >> Receives(DEPOSIT, reply_s=60)).played()
     assert waiting >> Crashes() << LookUpHold(hold=HOLD_ID)

@@ -75,9 +75,7 @@ def selling_under(**limits: int) -> Transcript:
         ({"amount_max": 599_999}, "the agreed amount is reached"),
     ],
 )
-def test_seller_stops_at_the_agreed_energy_time_or_amount_limit(
-    limits: dict[str, int], reason: str
-) -> None:
+def test_the_seller_stops_at_a_limit(limits: dict[str, int], reason: str) -> None:
     """The first limit that is met ends the delivery; the amount before it is exceeded."""
     assert (
         selling_under(**limits)

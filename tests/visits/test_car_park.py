@@ -17,7 +17,7 @@ visit = partial(stage.visit, drivers=["ocpp16"])  # No station takes part.
 
 @pytest.mark.parametrize("minutes", slow_after(1, [4, 115, 60]))
 @visit(usual=4)
-async def test_driver_parks_and_pays_at_the_exit(site, minutes):
+async def test_parks_and_pays_at_the_exit(site, minutes):
     await site.car_park()
     driver = await site.parker()
     await driver.enter()
@@ -37,7 +37,7 @@ async def test_overnight_parking_may_cost_more_than_the_limit_for_a_charge(site)
 
 @pytest.mark.parametrize("minutes", slow_after(1, [30, 90]))
 @visit(usual=4)
-async def test_driver_who_pays_on_foot_can_exit_eight_minutes_later(site, minutes):
+async def test_pays_on_foot_and_reaches_the_exit_eight_minutes_later(site, minutes):
     await site.car_park()
     driver = await site.parker()
     await driver.enter()
@@ -60,7 +60,7 @@ async def test_driver_with_money_for_only_one_hour_can_park(site):
 
 @pytest.mark.slow
 @visit(usual=6)
-async def test_driver_pays_two_hours_of_parking_by_bank_card(site):
+async def test_pays_two_hours_by_bank_card(site):
     await site.car_park(bank=True)
     driver = await site.parker()
     await driver.enter()
@@ -70,7 +70,7 @@ async def test_driver_pays_two_hours_of_parking_by_bank_card(site):
 
 @pytest.mark.parametrize("bank", [False, True])
 @visit(usual=8)
-async def test_two_parking_payments_appear_on_one_receipt_with_their_total(site, bank):
+async def test_sees_the_total_of_two_payments_on_one_receipt(site, bank):
     await site.car_park(bank=bank)
     driver = await site.parker()
     await driver.enter()

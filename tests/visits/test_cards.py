@@ -112,7 +112,7 @@ async def test_rfid_charge_works_if_the_station_starts_its_transaction_at_card_o
 
 
 @visit(usual=5)
-async def test_rfid_tap_after_a_stop_starts_a_new_charge(site):
+async def test_a_tap_after_the_stop_starts_again(site):
     await site.charger()
     driver = await site.driver()
     await driver.enrolled_earlier()
@@ -174,7 +174,7 @@ async def test_rfid_card_linked_to_a_new_prepaid_card_no_longer_uses_the_old_one
 
 
 @visit(usual=2)
-async def test_unknown_rfid_card_starts_no_charge(site):
+async def test_an_unknown_card_starts_nothing(site):
     await site.charger()
     driver = await site.driver()
     await driver.plug()

@@ -53,7 +53,7 @@ def verdicts(outlet):
 
 @pytest.mark.parametrize(("count", "connectors"), [(12, 1), (6, 2), (1, 12)])
 @visit(usual=0, drivers=["ocpp16"])
-async def test_checking_twelve_outlets_takes_at_most_twice_as_long_as_one(site, count, connectors):
+async def test_twelve_outlets_take_at_most_twice_as_long_as_one(site, count, connectors):
     began_s = now()
     await check_up(open_stations(site, 1)[0], site.clock)
     one_s = now() - began_s

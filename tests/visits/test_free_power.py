@@ -109,7 +109,7 @@ class Meter:
     ids=["full", "slow", "takes all"],
 )
 @visit(usual=5, drivers=["ocpp16"])
-async def test_solar_surplus_unused_by_the_first_car_goes_to_the_second(
+async def test_the_surplus_that_the_first_car_leaves_goes_to_the_second(
     site, *, sun_w, kw, needs_wh, least_w
 ):
     building = Building(-sun_w)

@@ -13,7 +13,7 @@ VERSIONS = ("ocpp16", "ocpp201")
 
 @pytest.mark.parametrize("has_tag", [True, False])
 @visit(usual=4, drivers=VERSIONS)
-async def test_stop_without_a_transaction_id_does_not_end_the_neighbours_sale(site, has_tag):
+async def test_a_stop_without_an_id_does_not_end_the_neighbours_sale(site, has_tag):
     await site.charger(outlets=2, site_kw=22)
     station = site.station
     station.options = replace(station.options, starts_offline=True, stray_number=-1)

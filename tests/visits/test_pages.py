@@ -38,7 +38,7 @@ async def test_the_receipt_is_found_while_another_car_charges_there(site):
 
 
 @visit(usual=3, drivers=["ocpp16"])
-async def test_only_price_outlet_and_balance_are_shown_above_the_pay_button(site):
+async def test_only_the_price_the_outlet_and_the_balance_stand_above_the_button(site):
     await site.charger()
     driver = await site.driver()
     await driver.scan(f"/card/{driver.code}")

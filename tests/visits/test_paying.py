@@ -32,7 +32,7 @@ async def test_driver_plugs_in_pays_and_stops_the_charge_by_phone(site):
 
 @visit(usual=4)
 @pytest.mark.parametrize("order", ["plug scan pay", "scan plug pay", "scan pay plug"])
-async def test_page_asks_to_plug_in_only_if_no_cable_is_connected(site, order, monkeypatch):
+async def test_the_page_asks_only_for_a_cable_that_is_not_in(site, order, monkeypatch):
     async def on_a_slow_disk(*arguments):
         await wait(0.3)
         await save(*arguments)

@@ -174,7 +174,7 @@ async def test_an_outlet_that_overloads_the_site_is_stopped(site, is_sold):
 
 @pytest.mark.parametrize("is_reset", slow_after(1, [False, True]))
 @in_both
-async def test_sale_continues_after_a_station_reboot(site, is_reset):
+async def test_a_sale_goes_on_after_a_reboot(site, is_reset):
     stations, fuse = await small_site(site, outlets=2)
     driver = await arrive(site, 1)
     seller = site.agent.trade

@@ -98,7 +98,7 @@ def test_price_sweep_example_writes_the_same_csv_as_on_linux(tmp_path):
     assert windows == linux != ""
 
 
-def test_worker_processes_end_when_their_caller_is_interrupted_or_crashes(tmp_path):
+def test_workers_end_with_their_caller(tmp_path):
     (tmp_path / "stops.py").write_text(STOPS)
     assert output(WINDOWS_PYTHON, "stops.py", folder=tmp_path).splitlines() == [
         "ended after an interrupt: True",

@@ -82,7 +82,7 @@ async def test_refund_in_january_does_not_change_decembers_export(journal, tmp_p
     assert len(json.loads(stays)) == 1
 
 
-async def test_dashboard_daily_sales_and_refunds_match_the_export(journal, tmp_path):
+async def test_the_dashboard_has_the_days_and_refunds_of_the_export(journal, tmp_path):
     """Each is rounded to cents; a sale in the network before does not count."""
     await save_period(journal, replace(SQUARE, network="old"))
     await sell(journal, b"o", TOKEN, "2027-01-04 00:01")
@@ -106,7 +106,7 @@ async def test_dashboard_daily_sales_and_refunds_match_the_export(journal, tmp_p
         assert book.week == (2, 3_010_000)  # The clock is set back, so the later sale counts, too.
 
 
-async def test_export_does_not_add_up_sales_of_two_networks(journal, tmp_path):
+async def test_money_of_two_networks_is_not_added_up(journal, tmp_path):
     await sell(journal, b"a", TOKEN, "2027-03-01 10:00")
     moved = replace(SQUARE, since_us=at("2027-03-02 00:00"), network="town", network_number=8)
     await save_period(journal, replace(moved, currency="EUR"))

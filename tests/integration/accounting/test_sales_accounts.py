@@ -61,7 +61,7 @@ async def test_dashboard_totals_equal_the_export_totals(
     ]
 
 
-def test_excel_export_has_sheets_for_sales_and_totals(site: Path) -> None:
+def test_a_workbook_has_sales_and_totals(site: Path) -> None:
     """Its numbers are numeric cells. Only the other formats need a settings file."""
     file = site.parent / "sales.xlsx"
     export = ["sessions", "export", "--data", str(site)]

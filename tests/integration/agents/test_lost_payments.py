@@ -82,9 +82,7 @@ async def charged(anna: Shopper) -> BuyerSession:
 
 
 @pytest.mark.parametrize("offline_s", [1, 200])
-async def test_toll_payment_lost_by_the_node_is_paid_exactly_once(
-    town: Town, offline_s: int
-) -> None:
+async def test_a_lost_toll_is_paid_once(town: Town, offline_s: int) -> None:
     """While it is valid, the same record is resubmitted; later, the buyer signs it again."""
     async with town.playing(limit_s=2_000), open_shop(town, gate()), shopper(town) as anna:
         session = await paid(anna)
@@ -234,7 +232,7 @@ async def test_short_lived_buyer_repays_a_lost_payment_before_it_exits(town: Tow
 
 
 @pytest.mark.parametrize("offline_s", [1, 100_000])
-async def test_refund_lost_by_the_node_is_paid_exactly_once(town: Town, offline_s: int) -> None:
+async def test_a_lost_refund_is_given_once(town: Town, offline_s: int) -> None:
     """While it is valid, the same record is resubmitted; later, the seller signs it again."""
     async with town.playing(limit_s=200), open_shop(town, gate()), shopper(town) as anna:
         await paid(anna)
@@ -289,7 +287,7 @@ async def test_refund_lost_together_with_an_earlier_transaction_is_paid_once(tow
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
 
 
-async def test_refund_is_refused_for_a_payment_that_the_ledger_has_lost(town: Town) -> None:
+async def test_a_lost_payment_is_not_refunded(town: Town) -> None:
     """The buyer has its money already."""
     async with town.playing(limit_s=200), open_shop(town, gate()), shopper(town) as anna:
         await paid(anna)

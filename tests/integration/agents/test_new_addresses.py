@@ -70,7 +70,7 @@ async def test_car_reconnects_quickly_if_its_connection_silently_drops_packets()
 
 
 @pytest.mark.parametrize("host", ["0.0.0.0", GONE], ids=["joined now", "joined with 0.3.0"])
-async def test_seller_readvertises_when_its_ip_address_changes(host, monkeypatch):
+async def test_a_seller_advertises_the_address_that_its_machine_has_now(host, monkeypatch):
     present, adverts = [None], []
     monkeypatch.setattr(seller_sockets, "ADDRESS_INTERVAL_S", 0.01)
     monkeypatch.setattr(seller_sockets, "host_towards", lambda _: present[0])

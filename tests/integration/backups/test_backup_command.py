@@ -204,9 +204,7 @@ def test_backup_reports_missing_files_and_keeps_their_earlier_copies(street: Sho
     ("mishap", "code", "words"),
     [("key", 4, "is not the key"), ("older", 4, "is older"), ("damage", 5, "is damaged")],
 )
-def test_good_backup_is_not_overwritten_with_a_wrong_key_or_an_older_or_damaged_journal(
-    street: Shop, mishap: str, code: int, words: str
-) -> None:
+def test_a_good_backup_is_not_spoilt(street: Shop, mishap: str, code: int, words: str) -> None:
     journal, backup = street.folder / "journal.db", street.folder.parent / "b"
     street.do("tangleway backup square.toml -o ../b")
     before = contents(backup / "files")
@@ -288,7 +286,7 @@ async def test_restore_is_refused_if_the_seller_is_online_or_has_paid_since_the_
     assert "later payments on the ledger: 1" in await asyncio.to_thread(refusal, street, restore, 4)
 
 
-def test_interrupted_key_rotation_can_be_resumed_without_losing_money(
+def test_an_interrupted_change_of_a_key_loses_nothing(
     street: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     street.start(START_NODE)

@@ -9,7 +9,7 @@ from tangleway.runtime.settings import BrokerSettings
 from tests.support.patience import until
 
 
-async def test_cancelled_connection_attempt_logs_no_traceback(
+async def test_a_cancelled_connection_ends_quietly(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     """The broker closes that connection later."""

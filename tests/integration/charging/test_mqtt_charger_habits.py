@@ -109,7 +109,7 @@ async def test_each_openevse_fault_is_reported_as_faulted(fault: str, url: str) 
         assert status.fault
 
 
-async def test_openevse_with_too_old_firmware_is_refused(url: str) -> None:
+async def test_openevse_that_is_too_old_is_refused(url: str) -> None:
     """Its gateway would never answer a limit; the error says what to do."""
     rig = new_rig("openevse", url, "old", fake_options={"firmware": "4.2.2"})
     async with fake_alive(rig):

@@ -74,9 +74,7 @@ async def test_charger_cut_off_from_the_agent_stops_by_itself_at_its_last_limit(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_session_and_limit_survive_a_broker_restart(
-    kind: str, server: MosquittoServer
-) -> None:
+async def test_a_broker_restart_is_survived(kind: str, server: MosquittoServer) -> None:
     """Calls fail meanwhile."""
     async with on_bench(impatient(new_rig(kind, server.url, kind, waits=True))) as rig:
         half_w = rig.power_w_max // 2
@@ -206,7 +204,7 @@ async def test_go_e_with_only_retained_messages_counts_as_offline(server: Mosqui
             await rig.driver.open()
 
 
-async def test_go_e_in_read_only_mode_is_refused(server: MosquittoServer) -> None:
+async def test_go_e_that_takes_no_commands_is_refused(server: MosquittoServer) -> None:
     """Writing has to be allowed in its app, and the error says where."""
     rig = new_rig("goe", server.url, "readonly")
     assert isinstance(rig.fake, FakeGoe)

@@ -77,9 +77,7 @@ async def release(file, name="CP1"):
 
 
 @VERSIONS
-async def test_doctor_command_restores_the_stations_settings_and_profiles(
-    tmp_path, driver, protocol
-):
+async def test_the_doctor_undoes_its_changes(tmp_path, driver, protocol):
     async with site_and_station(tmp_path, driver, protocol) as (file, station):
         station.plug_in(1, 22_000)
         found = await check_up(load(file, ChargerSettings), SystemClock(speed=SPEED))
@@ -100,7 +98,7 @@ async def test_doctor_command_answers_a_late_status_notification_before_disconne
         hanging_up.cancel()
 
 
-async def test_interrupted_doctor_command_restores_the_station_and_ends_its_charge(tmp_path):
+async def test_an_interrupted_doctor_undoes_its_changes(tmp_path):
     async with site_and_station(tmp_path, "ocpp16", "ocpp1.6") as (file, station):
         station.plug_in(1, 22_000)
         doctor = asyncio.create_task(check_up(load(file, ChargerSettings), SystemClock()))

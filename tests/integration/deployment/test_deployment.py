@@ -66,7 +66,7 @@ def test_deployment_installs_with_precompiled_bytecode_and_the_modbus_extra(file
 
 
 @pytest.mark.parametrize("file", ["Dockerfile", "tangleway@.service", "tangleway-site@.service"])
-def test_deployed_services_are_in_the_dialout_group_for_serial_ports(file):
+def test_a_service_may_open_a_serial_port(file):
     text = (DEPLOYMENT / file).read_text("utf-8")
     assert re.search("^(SupplementaryGroups=|RUN useradd .*--groups )dialout", text, re.MULTILINE)
 

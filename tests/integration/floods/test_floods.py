@@ -47,7 +47,7 @@ HABITS = {
 """What the connections of a flood do at each port; see `flood.py`."""
 
 
-async def test_purchases_succeed_during_a_short_flood_at_each_port(tmp_path, server_program):
+async def test_purchases_go_on_during_a_short_flood_at_each_port(tmp_path, server_program):
     async with open_street(tmp_path, server_program, has_kiosk=True) as street:
         for endpoint, habits in HABITS.items():
             await street.buy_during_flood(endpoint, habits, connections=300, seconds=1)
@@ -55,7 +55,7 @@ async def test_purchases_succeed_during_a_short_flood_at_each_port(tmp_path, ser
 
 @pytest.mark.slow
 @pytest.mark.parametrize("endpoint", HABITS)
-async def test_purchases_succeed_during_a_flood_of_a_thousand_connections(
+async def test_purchases_go_on_during_a_flood_of_a_thousand_connections(
     tmp_path, server_program, endpoint
 ):
     seconds = float(os.environ.get("FLOOD_S", "60"))

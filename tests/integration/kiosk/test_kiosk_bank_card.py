@@ -28,7 +28,7 @@ ADDRESS = 'address = "https://charge.example"'
 
 
 @needs_browser
-async def test_visitor_pays_by_bank_card_in_a_browser_and_the_export_matches_the_receipt(
+async def test_a_stranger_pays_by_bank_card(
     mill: Mill,
     tmp_path: Path,
     localstripe: str,

@@ -11,9 +11,7 @@ from tests.support.processes.kiosk_at_the_mill import kiosk_settings, running_ki
 from tests.support.processes.running_command import run_command
 
 
-async def test_lost_prepaid_card_is_blocked_merged_into_a_new_one_and_paid_out(
-    mill: Mill, tmp_path: Path
-) -> None:
+async def test_a_lost_card_is_replaced_and_paid_out(mill: Mill, tmp_path: Path) -> None:
     settings, file = kiosk_settings(mill, tmp_path), tmp_path / "kiosk.toml"
     file.write_text(dump(settings))
 

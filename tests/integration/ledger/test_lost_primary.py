@@ -155,7 +155,7 @@ def test_maintenance_queries_get_an_extended_deadline(
             assert database.session.execute(text("SELECT 1 FROM pg_sleep(0.5)")).scalar() == 1
 
 
-async def test_documented_steps_replace_a_lost_postgresql_primary(servers: DatabasePair) -> None:
+async def test_the_manuals_steps_replace_a_lost_primary(servers: DatabasePair) -> None:
     """The replica is a later copy, so it has the primary's setting for synchronous replicas."""
     page = (ROOT / "docs/operating/postgresql.md").read_text("utf-8")
     promotion, protection = re.findall("```sql\n(.*?)```", page, re.DOTALL)[-2:]
@@ -202,7 +202,7 @@ async def test_opening_for_writing_without_a_primary_fails_but_reading_works(
         assert log.size == 1
 
 
-async def test_old_primary_is_refused_after_a_replica_was_promoted(
+async def test_a_primary_that_was_replaced_is_refused(
     servers: DatabasePair, tmp_path: Path
 ) -> None:
     """It accepts writes when it is back, but lacks the newer transactions."""

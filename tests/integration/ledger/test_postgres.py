@@ -123,7 +123,7 @@ def ended(site: NodeSite) -> int:
     return code
 
 
-async def test_second_node_on_the_same_database_schema_is_refused(
+async def test_a_second_node_in_the_schema_is_refused(
     tmp_path: Path, postgres_server: PostgresServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Another directory does not help: the sentence names the process that works there."""

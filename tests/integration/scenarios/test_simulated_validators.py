@@ -110,7 +110,7 @@ def test_false_signature_after_the_last_car_has_finished_is_still_refused() -> N
 
 
 @pytest.mark.parametrize("seed", slow_after(1, [1, 2, 3]))
-def test_crashing_validators_never_sign_two_different_histories(town: Scenario, seed: int) -> None:
+def test_crashing_validators_sign_one_history(town: Scenario, seed: int) -> None:
     """Whenever they crash: one tree for each size, nothing forgotten, and all is final at last."""
     outcome = simulate(town, seed)
     assert not failures(outcome), "\n".join(outcome.told)

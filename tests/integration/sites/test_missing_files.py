@@ -135,7 +135,7 @@ def test_missing_key_error_advises_a_restore_not_a_new_key_if_data_exists(tmp_pa
     assert "openssl" not in str(caught.value)
 
 
-def test_data_folder_of_an_earlier_release_is_found(site: Path) -> None:
+def test_the_folder_of_an_earlier_release_is_found(site: Path) -> None:
     """It has no marker files. A car park beside it shares its node, and has lost its key."""
     folder, park = site.parent / "data", site.with_name("park.toml")
     for file in (folder / "started.toml", site.with_name("charger.toml.data")):

@@ -53,7 +53,7 @@ def process_ids(owner):
     return {name: int(number) for name, number in found}
 
 
-def test_commands_of_the_first_site_guide_lead_to_a_receipt_with_vat(owner, tmp_path):
+def test_the_first_page_leads_to_a_receipt_with_vat(owner, tmp_path):
     """They run exactly as written."""
 
     def follow(heading):
@@ -132,7 +132,7 @@ def test_reconfigured_site_keeps_its_sales_and_a_running_charge_keeps_its_price(
     assert len(owner.sales()) == 5
 
 
-def test_site_sells_again_after_each_of_its_processes_was_killed(owner):
+def test_the_site_sells_again_after_each_part_was_killed(owner):
     owner.create()
     owner.edit(r"^# (\[car_park]|bays|pricing\.)", r"\1")
     owner.start()

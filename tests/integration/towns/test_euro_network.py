@@ -171,7 +171,7 @@ def test_euro_amounts_agree_across_prices_receipts_exports_and_monthly_totals(tm
     assert Decimal(month["EUR"]) + Decimal(rounding["EUR"]) == Decimal(balance)
 
 
-def test_existing_network_can_be_given_a_currency_once(tmp_path):
+def test_an_existing_network_gets_a_currency(tmp_path):
     """Its old cards learn the currency from the node."""
     site, card = Site.written(tmp_path, price="0.49"), tmp_path / "card.toml"
     with ExitStack() as stack:

@@ -78,7 +78,7 @@ def test_car_is_charged_and_billed_correctly_although_control_gives_too_little_p
     assert note in " ".join(notes)
 
 
-def test_control_function_cannot_pause_a_nearly_full_car():
+def test_a_nearly_full_car_is_not_paused():
     night = Night([Stay(1, "member", 22, 22.5, 2.9, ready=31, named_kwh=3, minimum_kwh=0)])
     outcomes, notes = controlled(night, lambda site: never(site) if site.hour >= 22.25 else {})
     assert notes == ["control function overruled: the car is nearly full"]
@@ -140,7 +140,7 @@ def test_negative_watts_from_the_control_function_raise_an_alert_and_the_car_cha
     assert outcomes[stay].kwh == pytest.approx(8)
 
 
-def test_cars_charge_while_the_control_function_hangs():
+def test_cars_charge_while_the_function_hangs():
     may_return, threads, stay = threading.Event(), set(), member()
 
     async def check(garage):

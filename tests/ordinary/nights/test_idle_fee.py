@@ -35,7 +35,7 @@ def test_idle_fee_is_waived_only_if_the_offline_fallback_limit_stopped_the_car(
 
 
 @pytest.mark.heavy
-def test_idle_fee_ends_when_a_full_car_begins_to_preheat():
+def test_the_fee_ends_when_a_full_car_begins_to_preheat():
     stay = Stay(1, "agent", 10, 11.1, 2, heats=True)
     night = Night([stay], fee=0.5, outlets=8)
     outcomes = play(night)

@@ -78,7 +78,7 @@ def test_a_fault_of_the_whole_station_raises_an_alert_until_it_ends():
     assert none == []
 
 
-def test_station_that_rebooted_with_the_site_is_not_shown_as_offline(caplog):
+def test_a_station_that_has_rebooted_with_the_site_is_not_called_offline(caplog):
     async def observe(garage):
         await garage.until(20.03)
         station = garage.bays[1].station

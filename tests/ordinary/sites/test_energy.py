@@ -52,7 +52,7 @@ def bend_total(monkeypatch, *, factor=1, more_wh=0, from_s=0, to_s=math.inf):
     ("driver", "factor", "until_s"),
     slow_after(1, [("alfen", 2, 300), ("ocpp16", 2, 300), ("own", 0.6, 720)]),
 )
-def test_alert_is_raised_if_the_energy_register_disagrees_with_the_measured_power(
+def test_a_register_that_disagrees_with_the_power_raises_an_alert(
     driver, factor, until_s, monkeypatch
 ):
     bend_total(monkeypatch, factor=factor)
@@ -85,7 +85,7 @@ def test_meter_total_that_is_wrong_for_a_few_seconds_is_not_billed(driver, more_
     assert record.visits[stay].paid * 1_000 / PRICE == pytest.approx(flowed_wh, abs=40)
 
 
-def test_slow_meter_does_not_trip_the_energy_limit_of_a_go_e_wallbox():
+def test_a_slow_meter_does_not_trip_the_energy_limit_of_a_go_e():
     plan = site("goe", Stay(1, 0), Stay(2, 60), site_a=20, reads_s=30)
     record = played_rightly(plan)
     assert [restarts_s(record, each) for each in plan.stays] == [[], []]

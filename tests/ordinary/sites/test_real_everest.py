@@ -52,7 +52,7 @@ async def follow_the_advice_to_replug(stage):
 
 
 @pytest.mark.parametrize("stays_paused", [True, False])
-def test_doctor_command_warns_if_power_does_not_return_after_a_pause(stays_paused):
+def test_the_doctor_warns_if_power_does_not_return_after_a_pause(stays_paused):
     found = []
 
     async def examine(site):

@@ -112,7 +112,7 @@ def test_staff_view_shows_why_a_car_does_not_wait_for_solar_power():
     ]
 
 
-def test_car_stops_waiting_for_the_sun_if_the_building_meter_freezes(monkeypatch):
+def test_a_car_stops_waiting_if_the_meter_freezes_while_no_car_charges(monkeypatch):
     stay = Stay(1, "member", 9, 10, 10, ready=17, named_kwh=10, minimum_kwh=0)
 
     async def observe(garage):

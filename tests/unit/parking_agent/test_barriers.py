@@ -78,7 +78,7 @@ async def test_only_the_lane_with_a_car_opens_for_its_configured_time() -> None:
     assert await ways.open_lanes() == set()
 
 
-async def test_two_cars_at_two_entries_each_get_their_barrier_opened() -> None:
+async def test_two_cars_before_two_entries_both_get_in() -> None:
     """One barrier for each that has agreed, never the same one twice."""
     ways = Ways(is_exit=False)
     ways.stands("north", "south")

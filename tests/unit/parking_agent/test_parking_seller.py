@@ -62,7 +62,7 @@ async def test_wrong_service_empty_or_far_future_request_is_declined_with_a_reas
     assert park.backend.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
-async def test_simultaneous_buyers_are_offered_different_bays(park: Park) -> None:
+async def test_callers_at_the_same_time_are_offered_different_places(park: Park) -> None:
     """This holds while there are enough. A buyer keeps its bay in a counter-offer."""
     places, memories = [], [memory_of(Service.PARK, NEEDS, number) for number in (1, 2, 3)]
     for memory in memories:

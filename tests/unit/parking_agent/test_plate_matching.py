@@ -100,7 +100,7 @@ CYRILLIC = "\u0421\u0410 1234 \u0412\u041e"
     ("typed", "read"),
     [("IKY-1234", GREEK), (GREEK, GREEK), (GREEK, "IKY1234"), ("CA1234BO", CYRILLIC.lower())],
 )
-async def test_greek_and_cyrillic_plates_match_their_latin_lookalikes(gantry, typed, read):
+async def test_greek_and_cyrillic_letters_match_their_latin_twins(gantry, typed, read):
     await gantry.see(read)
     await gantry.pay(typed)
     assert gantry.unpaid == []

@@ -115,7 +115,7 @@ def test_explicit_time_zone_in_the_file_overrides_the_setting():
 
 
 @pytest.mark.parametrize("parts", [{0: -30, 300: 0, 600: 30}, {0: -10, 450: 10}])
-def test_prices_for_intervals_under_15_minutes_are_averaged(parts):
+def test_prices_of_less_than_a_quarter_hour_are_averaged(parts):
     short = [
         {"timestamp": t + later_s, "price": layouts.eur_mwh(t) + more}
         for t in TIMES
@@ -137,6 +137,6 @@ async def test_site_uses_the_configured_price_series_and_time_zone(tmp_path):
     assert not site.alert
 
 
-def test_unknown_time_zone_is_refused():
+def test_an_unknown_zone_is_refused():
     with pytest.raises(ValueError, match="prices_time_zone must be a zone"):
         PricedSite(prices_file="prices.csv", prices_time_zone="Madrid")

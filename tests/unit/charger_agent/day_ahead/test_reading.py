@@ -123,7 +123,7 @@ BAD_FILES = {
 
 
 @pytest.mark.parametrize("name", BAD_FILES)
-async def test_earlier_prices_are_kept_if_the_new_file_is_invalid(site_with, name):
+async def test_earlier_prices_outlast_a_bad_file(site_with, name):
     site = site_with(layouts.plain(DAY), BAD_FILES[name]())
     site.check()
     assert "its earlier prices hold" in site.alert
@@ -136,9 +136,7 @@ async def test_new_prices_replace_only_the_periods_that_they_cover(site_with):
 
 
 @pytest.mark.parametrize("other", [("A01", 2), ("A07", 1)])
-async def test_secondary_auction_prices_are_used_only_where_the_main_auction_has_none(
-    site_with, other
-):
+async def test_a_secondary_auction_only_fills_gaps(site_with, other):
     main, secondary = layouts.entsoe_xml(DAY), layouts.entsoe_xml(DAY, [other])
     for versions in ((main, secondary), (secondary, main)):
         site = site_with(*versions)

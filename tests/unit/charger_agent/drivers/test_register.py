@@ -84,7 +84,7 @@ def test_counting_continues_after_a_known_meter_reset_but_jumps_are_still_refuse
         shown.take(36_900, at_s=500.0, has_restarted=True)
 
 
-def test_fractions_of_a_watt_hour_add_up() -> None:
+def test_parts_of_a_watt_hour_add_up() -> None:
     """Some meters count finer than what is shown."""
     shown = register()
     seen = [shown.take(5_000 + 0.4 * second, at_s=100.0 + second) for second in range(1, 11)]

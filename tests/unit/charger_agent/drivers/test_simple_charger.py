@@ -61,7 +61,7 @@ async def test_current_limit_is_resent_to_a_wallbox_that_restarted_with_its_defa
     await box.close()
 
 
-async def test_stop_that_an_offline_wallbox_missed_is_repeated():
+async def test_a_missed_stop_is_repeated():
     box = box_with()
     await box.open()
     await box.set_limit(2_300, valid_for_s=60)

@@ -93,7 +93,7 @@ async def test_reported_power_that_the_energy_register_does_not_confirm_is_not_r
     assert site.limits_w() == {"a": SITE_W // 2, "b": SITE_W // 2}
 
 
-async def test_charger_that_obeys_its_limit_late_returns_to_normal_power_sharing() -> None:
+async def test_a_charger_that_follows_its_limit_late_gets_limits_again() -> None:
     """It counts with its rated power for a moment, and is not taken for one without limits."""
     site = Site(outlets=(outlet("a", Overruled), outlet("b")), site_power_w=SITE_W)
     await site.backend.open()

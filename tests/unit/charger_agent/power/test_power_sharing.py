@@ -299,7 +299,7 @@ async def test_offline_device_does_not_delay_the_other_outlets_limits() -> None:
     assert street.devices["007"].limit_w == 12_500
 
 
-async def test_power_that_a_device_may_draw_without_a_limit_is_always_reserved() -> None:
+async def test_fallback_power_is_always_reserved() -> None:
     """An outlet without a valid limit may deliver its fallback power at any time."""
     street = Street(3, fallbacks_w={"000": 4_000, "001": 6_000})
     await street.fill(3)
@@ -309,7 +309,7 @@ async def test_power_that_a_device_may_draw_without_a_limit_is_always_reserved()
     assert street.devices["000"].limit_w == 44_000
 
 
-async def test_small_limit_increase_waits_for_the_next_renewal() -> None:
+async def test_a_small_increase_waits_for_the_next_renewal() -> None:
     """If a car leaves a large site, the other devices get no request at once."""
     street = Street(100)
     await street.fill(100)
@@ -378,7 +378,7 @@ async def test_after_a_capacity_drop_other_outlets_make_room_for_an_offline_devi
     await street.power.close()
 
 
-async def test_limit_increase_waits_only_for_outlets_on_its_circuit() -> None:
+async def test_an_increase_waits_only_for_outlets_on_its_circuit() -> None:
     street = Street(4, limit=TREE)
     left_w = {"000": 20_000, "001": 0, "002": 10_000, "003": 0}
     await street.lasts(street.share(left_w))
@@ -425,7 +425,7 @@ async def test_a_withdrawn_limit_is_not_reserved_after_a_crash() -> None:
     assert await site.share(c=30_000) == [("c", 30_000)]
 
 
-async def test_outlet_limits_expire_when_the_booked_grid_capacity_ends() -> None:
+async def test_limits_expire_with_the_booked_capacity() -> None:
     """After a crash, the agent could not withdraw power that other sites have booked."""
     site = Site(lasts_s=60)
     await site.share(a=20_000)

@@ -66,7 +66,7 @@ def test_limit_is_valid_until_its_energy_budget_could_be_used_up(limit_w, drawn_
         (Station, {"stepped_down_w": 16 * A}, 1_800),
     ],
 )
-async def test_limit_renewal_time_depends_on_the_kind_of_device(device, traits, due_s):
+async def test_the_renewal_time_depends_on_the_kind_of_device(device, traits, due_s):
     site = TwoOutlets(device(**traits), valid_for_s=3_600)
     await site.wait(100)
     await site.give(a=16)
@@ -335,7 +335,7 @@ async def test_only_a_drop_in_site_capacity_triggers_a_stuck_check_without_a_rea
     assert (site.stuck_reports, site.clock.sleepers) == (reports, 0)
 
 
-async def test_power_stays_reserved_for_a_limit_that_awaits_acknowledgement():
+async def test_a_pending_limit_is_reserved():
     site = TwoOutlets(Wallbox(fail_safe=NEVER_EXPIRES))
     await site.wait(100)
     site.a.answers.clear()

@@ -43,7 +43,7 @@ async def test_energy_metered_after_the_bill_ended_is_carried_over_a_restart(
         assert await carried_wh(bench) == 0
 
 
-async def test_carried_over_energy_is_billed_once_across_a_restart() -> None:
+async def test_carried_energy_is_billed_once_across_a_restart() -> None:
     async with Bench() as bench:
         await charge_and_stop_late(bench, late_s=20)
         sale = await bench.start()

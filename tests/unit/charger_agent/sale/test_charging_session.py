@@ -50,7 +50,7 @@ def test_each_second_counts_as_charging_time_or_idle_time() -> None:
     assert reading == Reading(at_us=2, energy_wh=8, time_s=60, idle_s=40, reserved_s=59)
 
 
-def test_fractional_seconds_accumulate_without_loss() -> None:
+def test_fractions_of_seconds_add_up() -> None:
     stay = OutletStay(started_s=0)
     for step in range(1, 101):
         stay.advance(until_s=step * 0.3, idle=step % 2 == 0)
@@ -241,7 +241,7 @@ def test_persistently_implausible_meter_value_is_finally_passed_to_the_session()
 
 
 @pytest.mark.parametrize("number", [None, "12 Wh", math.nan, math.inf, 10**40, [1], b"1"])
-def test_non_numeric_or_out_of_range_meter_value_is_rejected(number: object) -> None:
+def test_a_value_that_is_no_valid_number_is_rejected(number: object) -> None:
     with pytest.raises(DriverImplausibleError, match="have it checked"):
         rounded_down(number, "energy", maximum=10**15)
 

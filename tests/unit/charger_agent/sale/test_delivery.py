@@ -26,7 +26,7 @@ async def waits_for_device(bench: Bench, sale: DialogueState, time_s: int) -> bo
     return True
 
 
-async def test_fault_pauses_a_charge_and_the_pause_is_not_billed() -> None:
+async def test_a_fault_pauses_a_charge_and_costs_nothing() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         sale = await bench.start()

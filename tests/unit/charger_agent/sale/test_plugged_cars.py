@@ -156,7 +156,7 @@ async def test_a_buyer_that_names_no_outlet_gets_one_without_a_cable(site: Site)
     assert site.place(ANNA, "1") == "1"
 
 
-async def test_buyer_need_not_name_the_outlet_at_a_site_with_only_one(single: Site) -> None:
+async def test_the_only_outlet_needs_no_name(single: Site) -> None:
     """Agents of earlier versions charge there as before, also if they have plugged in first."""
     await single.plug("1")
     assert single.place(ANNA) == "1"

@@ -67,7 +67,7 @@ async def test_charge_attempt_reported_twice_is_stored_once(log):
 
 
 @pytest.mark.parametrize(("is_running", "up_minutes"), [(False, 40), (True, 60)])
-async def test_faults_and_a_stopped_site_count_as_downtime(log, tmp_path, is_running, up_minutes):
+async def test_faults_and_a_stopped_site_are_downtime(log, tmp_path, is_running, up_minutes):
     happened = [
         event(0, "run", outlet="", until_us=150 * MINUTE_US),
         event(1, "state", "free"),

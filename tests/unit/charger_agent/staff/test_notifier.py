@@ -108,7 +108,7 @@ async def test_failed_webhook_notifications_are_delivered_later(bench):
     assert not bench.notifier.faults
 
 
-async def test_unsent_alert_and_recovery_notifications_survive_restarts(bench):
+async def test_an_unsent_alert_and_an_unsent_end_survive_restarts(bench):
     bench.fail("kiosk", "it is down")
     for notifications in (["kiosk: it is down"], ["kiosk: it is down", "Ended: kiosk: it is down"]):
         bench.is_failing = True

@@ -29,7 +29,7 @@ BY_PAYEE = OfferConditions(pair=PAYEE, target=PAYER.public_key)
 BY_STRANGER = OfferConditions(pair=STRANGER)
 
 
-def test_income_can_be_spent_later_in_the_same_batch(subject: Subject) -> None:
+def test_income_can_be_spent_at_once(subject: Subject) -> None:
     """The payee spends what an earlier record of the batch brought, and not one unit more."""
     income = replace(PAY, amount=500).transfer()
     spend = replace(BY_PAYEE, amount=510).transfer()

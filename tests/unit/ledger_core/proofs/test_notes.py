@@ -47,7 +47,7 @@ def test_published_example_notes_verify_and_round_trip(text: str, vkey: str) -> 
     assert note.encode() == text.encode()
 
 
-def test_note_text_may_contain_empty_lines() -> None:
+def test_text_may_have_empty_lines() -> None:
     """The last empty line separates; those before belong to the text."""
     note = Note.parse("one\n\ntwo\n\n\n— a AAAAAGI=\n".encode())
     assert note.text == "one\n\ntwo\n\n"

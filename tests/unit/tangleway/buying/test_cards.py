@@ -34,7 +34,7 @@ def test_card_file_is_owner_only_round_trips_and_is_never_overwritten(tmp_path: 
         write_card(file, new_card())
 
 
-def test_card_file_readable_by_others_is_refused(tmp_path: Path) -> None:
+def test_a_card_that_others_can_read_is_refused(tmp_path: Path) -> None:
     """Somebody may have spent it."""
     file = tmp_path / "anna.toml"
     write_card(file, new_card())

@@ -83,9 +83,7 @@ def test_prices_are_also_shown_in_tokens_and_implausible_values_get_a_warning(
     assert 'write "3" in quotes for 3 tokens' in capsys.readouterr().err
 
 
-def test_prices_are_also_shown_in_a_currency_if_a_token_price_is_configured(
-    tmp_path: Path, capsys: Output
-) -> None:
+def test_money_is_shown_in_a_currency_where_one_is_known(tmp_path: Path, capsys: Output) -> None:
     """What a token is worth stands in the settings of exports."""
     records = tmp_path / "records.toml"
     records.write_text(

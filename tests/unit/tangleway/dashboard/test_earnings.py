@@ -32,7 +32,7 @@ def test_earnings_include_only_the_owners_own_seller(model):
     assert status_of(model).earnings.sold_today == 20_000
 
 
-def test_earnings_of_an_owners_sellers_are_added_up(model):
+def test_an_owners_sellers_are_added_up(model):
     model.owner = Owner(
         tuple(OwnSeller(name="mill", role=role) for role in ("charger", "car_park"))
     )

@@ -68,7 +68,7 @@ def headings(model, view):
     ],
     ids=["only the site sees it", "both see it", "the dashboard has just opened"],
 )
-def test_outage_is_listed_once_with_its_start_time(model):
+def test_an_outage_is_listed_once_with_its_start(model):
     model = model()
 
     assert headings(model, view_with({"ledger": NO_NODE})) == ["Ledger: the node does not answer"]

@@ -76,7 +76,7 @@ def first_row(rows, sign):
     ],
     ids=["a quarter hour", "a minute"],
 )
-def test_overload_is_drawn_above_the_limit_line(answers, columns):
+def test_an_overload_rises_above_the_limit(answers, columns):
     rows = power_rows(answers, columns=columns)
 
     assert rows[0].split()[0] == "30"

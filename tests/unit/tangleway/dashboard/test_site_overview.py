@@ -84,7 +84,7 @@ def test_car_park_without_a_control_socket_shows_its_bays_from_telemetry(tmp_pat
     assert figures(link, model) == []
 
 
-def test_unused_advance_payment_is_not_counted_as_revenue():
+def test_an_unused_advance_is_no_revenue():
     model = model_of(session(1, "settled", by="berta", ended=True, paid=180_000, unearned=170_000))
 
     assert model.sessions["d1"].cost == 10_000

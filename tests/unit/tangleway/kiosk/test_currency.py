@@ -76,9 +76,7 @@ def read(page: str) -> str:
     return " ".join(re.sub("<[^>]*>", " ", page).split())
 
 
-async def test_card_page_and_receipt_show_the_same_rounded_amount(
-    town: Town, tmp_path: Path
-) -> None:
+async def test_card_page_and_receipt_agree(town: Town, tmp_path: Path) -> None:
     """The link is there before the proof is, and its page waits."""
     (tmp_path / "records.toml").write_text(RECORDS, "utf-8")
     async with (
@@ -110,7 +108,7 @@ async def test_card_page_and_receipt_show_the_same_rounded_amount(
             assert "session-receipt" in await phone.load("/sale/a/receipt.json")
 
 
-async def test_receipt_total_excludes_the_returned_advance(town: Town, tmp_path: Path) -> None:
+async def test_a_receipt_leaves_out_the_advance_that_came_back(town: Town, tmp_path: Path) -> None:
     """A site that does not know the kiosk takes a minimum, and returns what was not used."""
     stranger = charger(pricing=Pricing(tariff=tariff(energy=PRICE, flat=20_000), load_percent=0))
     async with (
@@ -129,7 +127,7 @@ async def test_receipt_total_excludes_the_returned_advance(town: Town, tmp_path:
 
 
 @pytest.mark.parametrize(("balance", "paid"), [(29_999, 2 * CENT), (9_999, 0)])
-async def test_fractions_of_a_cent_on_an_old_card_are_never_spent(
+async def test_parts_of_a_cent_on_an_old_card_are_never_spent(
     town: Town, balance: int, paid: int
 ) -> None:
     """Otherwise the rounded cost could be more than the card holds."""

@@ -38,7 +38,7 @@ async def ended_without_money(at: TownKiosk, number: str) -> VisitorSale:
     return sale
 
 
-async def test_car_that_owes_nothing_can_leave_although_the_kiosk_account_is_empty(
+async def test_a_car_that_owes_nothing_leaves(
     town: Town,
 ) -> None:
     """The visitor has paid for the first hour before the kiosk was restarted."""
@@ -65,7 +65,7 @@ async def test_exit_payment_is_refused_if_the_kiosk_account_is_empty(town: Town)
             assert await at.kiosk.is_inside(leaving.sale)
 
 
-async def test_operator_is_warned_once_if_the_kiosk_account_is_almost_empty(town: Town) -> None:
+async def test_the_operator_is_warned_once(town: Town) -> None:
     """Three purchases of the highest price should be possible."""
     for grants, warnings in ((2, 1), (1, 0)):
         for _ in range(grants):

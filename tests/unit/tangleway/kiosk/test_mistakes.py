@@ -18,7 +18,7 @@ from tests.support.town.town import Town
 pytestmark = pytest.mark.heavy
 
 
-async def test_bug_in_one_purchase_does_not_affect_other_purchases(
+async def test_an_error_in_one_purchase_ends_no_other(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next start of the kiosk pays for what the visitor got."""

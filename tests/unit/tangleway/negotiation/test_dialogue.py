@@ -150,7 +150,7 @@ def test_ended_session_schedules_no_more_wake_ups() -> None:
     assert play.dialogue.state is State.SETTLED
 
 
-def test_reason_text_is_cut_to_one_short_printable_line() -> None:
+def test_a_reason_is_one_short_printable_line() -> None:
     """What a partner writes ends up on people's terminals."""
     assert sentence("a\nb\x1b[31mc\u202e") == "a b [31mc "
     assert len(sentence("x" * 1_000)) == 200

@@ -199,7 +199,7 @@ def test_extended_parking_costs_the_same_as_one_continuous_session(paid_s: int) 
         assert rest.cost(Usage(time_s=more_s)) == after - before
 
 
-def test_rate_hours_include_their_start_minute_but_not_their_end() -> None:
+def test_hours_include_their_first_minute_but_not_their_end() -> None:
     day, night = Hours(from_time="06:30", until_time="22:00"), NIGHT
     minutes = (359, 360, 389, 390, 1_319, 1_320)
     assert [each for each in minutes if day.covers(Day.MONDAY, each)] == [390, 1_319]
@@ -216,7 +216,7 @@ def test_two_rates_may_not_name_the_same_day() -> None:
         check_hours([Rate(days=(Day.SUNDAY,)), Rate(days=(Day.SATURDAY, Day.SUNDAY))])
 
 
-def test_later_duration_band_may_have_the_same_fee_or_a_lower_hourly_price() -> None:
+def test_a_later_band_may_have_the_same_fee_or_a_lower_hourly_price() -> None:
     check_lengths([flat(2, until_s=60), flat(2, from_s=60)])
     check_lengths([hourly(2, until_s=60), hourly(1, from_s=60)])
 

@@ -52,7 +52,7 @@ def reached(role: Role, start: State) -> set[State]:
 
 
 @pytest.mark.parametrize("role", ROLES)
-def test_every_state_is_reachable_from_the_initial_state(role: Role) -> None:
+def test_every_state_can_be_reached(role: Role) -> None:
     """Each role reaches its own states, and no others."""
     assert reached(role, State.NEW) == OWN_STATES[role]
 

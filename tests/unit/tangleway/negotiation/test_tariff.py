@@ -50,7 +50,7 @@ def test_each_tariff_element_kind_bills_its_own_quantity(line: Element, cost: in
     ("energy_wh", "step", "cost"),
     [(0, 100, 0), (1, 100, 40), (100, 100, 40), (101, 100, 80), (2_500, 1_000, 1_200)],
 )
-def test_started_billing_step_is_charged_in_full(energy_wh: int, step: int, cost: int) -> None:
+def test_started_steps_are_billed_whole(energy_wh: int, step: int, cost: int) -> None:
     """A quantity goes up to the next multiple of the step; nothing costs nothing."""
     line = element(ElementKind.ENERGY, 400, step)
     assert line.cost(Usage(energy_wh=energy_wh)) == cost
@@ -233,7 +233,7 @@ def test_load_surcharge_is_linear_and_clamped_between_empty_and_full(
     ("price", "part", "whole", "share"),
     [(100, 50, 100, 50), (1, 1, 100, 1), (0, 50, 100, 0), (7, 3, 0, 7)],
 )
-def test_share_of_a_price_is_rounded_up(price: int, part: int, whole: int, share: int) -> None:
+def test_a_share_is_rounded_up(price: int, part: int, whole: int, share: int) -> None:
     """What costs something never becomes free, what is free stays free."""
     assert share_of(price, part, whole) == share
 
@@ -243,7 +243,7 @@ def energy(price: int, **changes: Any) -> Tariff:
     return Tariff(elements=(Element(kind=ElementKind.ENERGY, price=price),), **changes)
 
 
-def test_only_the_given_element_kinds_are_scaled() -> None:
+def test_only_the_named_kinds_are_scaled() -> None:
     """Percentages multiply before they are rounded, and steps stay."""
     idle = Element(kind=ElementKind.PARKING_TIME, price=600, step=60)
     tariff = Tariff(elements=(*energy(101).elements, idle), maximum=9)

@@ -16,7 +16,7 @@ def loaded(folder: Path, text: str) -> NodeSettings:
     return load(folder / "node.toml", NodeSettings, environment={})
 
 
-def test_paths_are_resolved_relative_to_the_settings_file(tmp_path: Path) -> None:
+def test_paths_are_relative_to_the_file(tmp_path: Path) -> None:
     """Key, genesis and data are found beside the settings; the rest has defaults."""
     settings = loaded(tmp_path, TEXT)
     assert settings.key_file == str(tmp_path / "node.key")

@@ -40,11 +40,11 @@ def test_receipt_has_seller_address_tax_number_lines_and_vat():
     assert (receipt.total, receipt.taxes[0].amount, receipt.net) == (4_250_000, 680_000, 3_570_000)
 
 
-def test_receipt_uses_the_location_if_the_seller_address_is_missing():
+def test_the_location_stands_in_for_a_missing_address():
     assert sales_receipt(sold(), SETTINGS, EURO).address == ("Molenstraat 1", "6811 AA Arnhem")
 
 
-def test_minimum_and_maximum_price_adjustments_get_their_own_lines():
+def test_minimum_and_maximum_have_lines_of_their_own():
     least = sales_receipt(charged(100, minimum=180_000), None, EURO)
     assert rows(least) == [("energy", 100, 500_000, 50_000), ("minimum", 0, 0, 130_000)]
     most = sales_receipt(charged(8_000, maximum=3_000_000), None, EURO)

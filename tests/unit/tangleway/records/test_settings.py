@@ -43,7 +43,7 @@ def test_tax_rate_is_accepted_with_quotes_comma_or_percent_sign(
     ("typed", "advice"),
     [("0.21", "write 21 for 21 %"), ('"0,081"', "write 8.1 for 8.1 %"), ("121", "is very high")],
 )
-def test_implausible_tax_rate_gets_a_warning(tmp_path: Path, typed: str, advice: str) -> None:
+def test_an_unlikely_rate_gets_a_warning(tmp_path: Path, typed: str, advice: str) -> None:
     (warning,) = settings_warnings(with_rate(tmp_path, typed))
     assert advice in warning
 
@@ -69,7 +69,7 @@ def test_vat_without_an_address_gets_a_warning(tmp_path: Path) -> None:
         ("Am Wehr 1", "12345", "Mühlbach"),
     ],
 )
-def test_splitting_an_address_keeps_the_house_number_with_its_street(
+def test_a_house_number_stays_with_its_street(
     lines: tuple[str, ...],
 ) -> None:
     for separator in (", ", "\n"):
@@ -87,7 +87,7 @@ def test_community_price_is_accepted_as_number_or_string(
     assert (settings.price, settings_warnings(settings)) == (meant, ())
 
 
-def test_community_price_that_looks_like_cents_gets_a_warning(tmp_path: Path) -> None:
+def test_a_communitys_price_in_cents_gets_a_warning(tmp_path: Path) -> None:
     assert settings_warnings(with_price(tmp_path, "15")) == (
         "price: 15 without a decimal point means 0.000015: write 0.15 for 15 cents",
     )

@@ -82,7 +82,7 @@ async def test_fault_frame_stays_in_the_trace_after_many_frames_and_a_restart(tm
 
 
 @pytest.mark.heavy
-async def test_default_size_limit_holds_three_days_of_traces_of_two_charging_cars(tmp_path):
+async def test_the_default_limit_holds_three_days_of_two_charging_cars(tmp_path):
     defaults = {each.name: each.default for each in msgspec.structs.fields(AgentSettings)}
     default = defaults["trace_size_mb"] * 1_000_000
     site = Site(tmp_path, size_max=int(default))
@@ -122,7 +122,7 @@ async def test_a_limit_of_zero_deletes_the_traces_and_shows_the_latest_from_memo
     assert not list(tmp_path.iterdir())
 
 
-async def test_secrets_are_masked_where_a_later_frame_quotes_them(tmp_path):
+async def test_secrets_are_masked_where_a_later_batch_quotes_them(tmp_path):
     site = Site(tmp_path, secrets=["station-password"])
     await site.receives("CP1", '[2,"1","Authorize",{"idTag":"04A1B2C3"}]')
     await site.receives("CP1", '[4,"2","GenericError","no 04a1b2c3 or station-password",{}]')

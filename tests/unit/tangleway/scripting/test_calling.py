@@ -12,14 +12,14 @@ async def inverse(number):
     return 1 / number
 
 
-def test_run_blocking_returns_the_result_or_raises_the_error():
+def test_result_and_error_reach_the_caller():
     assert run_blocking(inverse(2)) == 0.5
     with pytest.raises(ZeroDivisionError):
         run_blocking(inverse(0))
 
 
 async def test_run_blocking_works_inside_a_running_event_loop():
-    test_run_blocking_returns_the_result_or_raises_the_error()
+    test_result_and_error_reach_the_caller()
 
 
 async def test_nested_event_loop_runs_while_the_outer_one_is_paused():

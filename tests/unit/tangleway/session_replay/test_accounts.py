@@ -137,7 +137,7 @@ def test_utc_timestamps_give_a_warning_unless_the_sites_time_zone_is_set():
     assert total(tw.replay([CAR | times], prices=HOURLY, time_zone="Europe/Berlin"), "cost") == 4.4
 
 
-def test_solar_surplus_is_free_and_shared_in_proportion_to_power():
+def test_solar_surplus_is_free_and_shared():
     rows = [CAR | {"max_kw": 2, "kwh": 2}, CAR | {"max_kw": 6, "kwh": 12}]
     run = tw.replay(rows, prices=1, building_kw=-6)
     assert [row["cost"] for row in run.sessions] == [0.5, 1.5]

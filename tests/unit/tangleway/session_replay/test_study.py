@@ -56,7 +56,7 @@ def test_sharing_function_gives_power_to_the_lowest_ranked_car_first():
     assert column(run.sessions, "charged_h") == [11, 9]
 
 
-def test_control_function_is_called_only_at_multiples_of_step_s():
+def test_with_steps_control_is_called_only_at_steps():
     rows, hours = [CAR | {"arrival": 8.1, "kwh": 1}, CAR | {"arrival": 8.2, "kwh": 5}], []
     rows.append({"arrival": 8.01, "departure": 8.02, "kwh": 0.1})
     run = tw.replay(rows, step_s=900, control=lambda site: hours.append(site.hour) or {})
@@ -103,7 +103,7 @@ def test_hours_naive_and_zoned_times_all_use_local_prices(arrival, departure):
     assert [run.sessions[0][key] for key in ("arrival_h", "departure_h", "cost")] == [8, 12, 6.6]
 
 
-def test_overnight_session_is_an_hour_shorter_when_dst_begins():
+def test_a_night_is_shorter_when_summer_time_begins():
     night = {"arrival": "2027-03-28 00:00", "departure": "2027-03-28 04:00", "kwh": 44}
     run = tw.replay([night], time_zone="Europe/Oslo", max_kw=11)
     assert run.sessions[0]["kwh"] == 33
@@ -166,7 +166,7 @@ def test_ambiguous_file_gives_an_error_that_names_the_argument_to_set(tmp_path):
         ),
     ],
 )
-def test_suspicious_input_gives_exactly_one_warning(rows, more, warning):
+def test_a_probable_mistake_gives_one_warning(rows, more, warning):
     with pytest.warns(UserWarning, match=warning) as caught:
         run = tw.replay(rows, **more)
     assert run.warnings == (str(caught[0].message),)

@@ -49,7 +49,7 @@ def run(folder, shared):
     return [line.split() for line in (folder / "log").read_text().splitlines()]
 
 
-def test_forked_children_share_loaded_modules_but_not_random_state(tmp_path):
+def test_children_share_modules_but_not_random_numbers(tmp_path):
     anna, ben = run(tmp_path, "import os, random, numpy.random\nloaded_by = os.getpid()")
     assert anna[0] == ben[0] == "True"
     assert len({*anna[1:], *ben[1:]}) == 4

@@ -130,9 +130,7 @@ async def test_a_cancelled_start_leaves_the_server_usable(
 
 
 @pytest.mark.parametrize("is_forked", [True, False])
-async def test_file_in_the_working_folder_does_not_shadow_a_standard_module(
-    tmp_path, server, is_forked
-):
+async def test_a_file_in_the_folder_replaces_no_standard_module(tmp_path, server, is_forked):
     for name in ("secrets", "token", "wave"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit(9)")
     (tmp_path / "own.py").write_text("import driver, secrets, tokenize, wave; exit(7)")

@@ -106,7 +106,7 @@ async def test_payment_gives_up_after_repeated_sequence_number_conflicts(
 
 
 @pytest.mark.parametrize("lost", [1, 3])
-async def test_lost_replies_do_not_cause_a_double_payment(
+async def test_lost_answers_do_not_pay_twice(
     ledger: MemoryLedger, teller: Teller, lost: int
 ) -> None:
     """The same record is resubmitted until a reply arrives."""
@@ -256,7 +256,7 @@ async def test_node_of_another_network_is_refused_without_submitting(ledger: Mem
     assert ledger.submitted == []
 
 
-async def test_nothing_is_paid_through_a_node_that_may_run_on_an_outdated_copy(
+async def test_nothing_is_paid_at_a_node_that_may_be_an_old_copy(
     ledger: MemoryLedger, teller: Teller
 ) -> None:
     """The error explains that the node waits for its validators."""

@@ -53,7 +53,7 @@ def test_camera_barrier_is_not_polled_if_the_car_could_not_use_it(car, obstacle)
 
 
 @pytest.mark.parametrize("repeats", [True, False])
-def test_camera_barrier_is_polled_for_five_minutes_after_the_car_last_moved(car, repeats):
+def test_a_camera_is_asked_for_five_minutes_after_the_last_move(car, repeats):
     gate = ScriptedGate(car, camera=True)
     gate.refusal = SILENT
     car.start()

@@ -75,7 +75,7 @@ def test_unaffordable_charge_is_blamed_on_the_balance_or_the_spending_limit(
         ask(car, mill)
 
 
-def test_price_equal_to_its_limit_is_accepted(car, mill):
+def test_a_price_may_equal_its_limit(car, mill):
     car.start(kwh_price_max=400_000, purse=spending_limits(toll_max=2, daily_spend_max=6))
     assert (buy(car, mill, energy_wh=10_000), buy(car, ScriptedGate(car))) == (4, 2)
 

@@ -57,7 +57,7 @@ def test_crossing_reported_by_both_api_and_position_within_five_minutes_is_paid_
 
 
 @pytest.mark.parametrize("report", [see, call])
-def test_owed_toll_is_retried_with_exponential_backoff(car, report):
+def test_an_owed_toll_is_tried_with_growing_pauses(car, report):
     ring = gantry(car)
     car.start()
     for ring.refusal in (SILENT, Cause.OUT_OF_ORDER, None):
@@ -99,7 +99,7 @@ def test_toll_is_retried_only_once_the_previous_payment_is_known_to_have_failed(
 
 
 @pytest.mark.parametrize(("plate", "reads_plates"), [("M-A 1", True), ("M-A 1", False), ("", True)])
-def test_plate_hash_is_sent_only_to_a_gantry_that_reads_plates(car, plate, reads_plates):
+def test_only_a_camera_gets_a_hash_of_the_plate(car, plate, reads_plates):
     car.start(plate=plate)
     see(car, ring := gantry(car, reads_plates=reads_plates))
     assert bool(ring.sales[0].car) is bool(plate and reads_plates)
@@ -164,7 +164,7 @@ def test_owner_is_warned_once_about_a_gantry_that_the_car_cannot_detect(
     assert car.has_reported(reported)
 
 
-def test_only_adverts_of_gantries_in_the_owners_list_are_saved(car):
+def test_only_listed_gantries_are_saved(car):
     ring, _ = gantry(car), gantry(car, "unlisted")
     car.start()
     car.adverts.clear()

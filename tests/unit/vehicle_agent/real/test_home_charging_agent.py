@@ -79,7 +79,7 @@ async def test_an_agent_that_is_killed_before_its_purchase_has_spent_nothing(
             await car.until_charged()
 
 
-async def test_killed_agent_resumes_its_charge_after_a_restart(
+async def test_a_killed_agent_goes_on_with_its_charge(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car has reported nothing new since."""
@@ -267,7 +267,7 @@ async def test_charging_report_during_a_failed_start_does_not_confirm_the_cable(
         assert not any(each.quantity for each in await car.charges())
 
 
-async def test_completed_charge_is_not_bought_again_after_a_restart(
+async def test_a_complete_charge_stays_complete_after_a_restart(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car sleeps, and its agent starts much later; only another cable begins a new charge."""

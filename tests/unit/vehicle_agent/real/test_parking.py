@@ -251,7 +251,7 @@ def test_parking_session_ends_when_the_car_drives_500_m_from_all_barriers(
 
 
 @pytest.mark.parametrize("billed", [{"awaits_ledger": True}, {"final": True, "leaves": True}])
-def test_leaving_car_waits_at_most_ten_seconds_for_the_ledger(car, square, billed):
+def test_a_leaving_car_waits_ten_seconds_for_the_ledger(car, square, billed):
     car.start()
     enter(car)
     square.running.change(phase=Phase.CLOSING, **billed)

@@ -66,7 +66,7 @@ def test_daily_need_is_the_greater_of_two_tolls_and_the_weeks_costliest_day(
     )
 
 
-def test_open_holds_count_against_the_budget_until_their_purchases_end(car, mill):
+def test_holds_count_until_their_purchases_end(car, mill):
     car.start(purse=spending_limits(daily_spend_max=50))
     gate = ScriptedGate(car)
     gate.delivers = SILENT

@@ -164,7 +164,7 @@ async def test_toll_is_paid_once_if_the_agent_is_killed_before_or_after_the_gate
     await town.check_books(*NAMES)
 
 
-async def test_completed_itinerary_steps_are_not_repeated_after_a_restart(town: Town) -> None:
+async def test_steps_that_are_done_are_not_done_again(town: Town) -> None:
     """A car that was killed on its way back drives back."""
     async with town.playing(limit_s=1_800), shops_of(town):
         await killed(town, THERE_AND_BACK, doing("driving to home"))

@@ -181,7 +181,7 @@ async def test_refused_transaction_is_stopped_remotely_only_if_the_station_does_
     assert stopped == {"transactionId": goes_on["transactionId"]}
 
 
-async def test_repeated_start_transaction_gets_the_same_transaction_id(
+async def test_a_repeated_start_is_the_same_transaction(
     charger: Ocpp16Charger, point: Point
 ) -> None:
     """Connector, tag and start register identify a running transaction."""
@@ -361,7 +361,7 @@ def test_power_state_of_charge_and_signed_values_are_extracted_from_one_sample()
     assert [each.format for each in sample.signed] == ["OCMF", "SignedData"]
 
 
-def test_signed_meter_value_may_include_its_public_key() -> None:
+def test_a_signed_value_may_come_with_its_key() -> None:
     """So the Open Charge Alliance has it for 1.6 ("Signed Meter Values in OCPP", v1.0)."""
     reported = {
         "signedMeterData": base64.b64encode(b"OCMF|{}|{}").decode(),

@@ -96,7 +96,7 @@ def test_payload_that_is_not_an_object_or_has_unstorable_values_is_refused(
 
 
 @pytest.mark.parametrize(("length", "answered"), [(37, 37), (255, 255), (256, 2)])
-def test_overlong_message_id_is_refused(length: int, answered: int) -> None:
+def test_a_long_id_is_refused(length: int, answered: int) -> None:
     """The error repeats the ID if it has at most 255 characters."""
     with pytest.raises(CallRefusedError) as refused:
         parse(f'[2,"{"i" * length}","Heartbeat",{{}}]')

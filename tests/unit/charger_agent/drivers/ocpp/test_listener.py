@@ -352,7 +352,7 @@ async def test_invalid_frame_gets_an_error_response_and_the_connection_stays_ope
         ]
 
 
-async def test_frame_over_the_size_limit_closes_the_connection(listener: StationListener) -> None:
+async def test_a_frame_over_the_limit_ends_the_connection(listener: StationListener) -> None:
     """As WebSocket says; the station may come back at once."""
     async with station(listener) as socket:
         with pytest.raises(ConnectionClosed) as closed:

@@ -49,7 +49,7 @@ def test_warnings_in_the_format_of_an_earlier_car_release_are_logged_once():
     assert logged(model) == ["anna funds: too low", "anna gave up step 1 (charge): no money"]
 
 
-def test_malformed_warning_and_offer_choice_telemetry_is_ignored():
+def test_invalid_warnings_and_choices_are_ignored():
     bad = {"a": 1, "b": ["x"], "c": [1, 2], "d": ["x", -1]}
     model = town(
         session(1, "confirmed"),

@@ -32,7 +32,7 @@ from tests.unit.tangleway.extras.channels.channel_bench import (
 )
 
 
-async def test_messages_in_quick_succession_are_batched_into_one_frame() -> None:
+async def test_a_busy_channel_sends_few_frames() -> None:
     """The first message is sent at once."""
     frames = []
     async with MemoryLink(MemoryBroker()) as link:

@@ -96,7 +96,7 @@ def test_every_file_layout_gives_the_same_energy_across_daylight_saving_changes(
         assert sorted(found) == sorted(energies.values()), (month, is_long, step, title, unit)
 
 
-def test_cumulative_meter_readings_are_converted_to_interval_energy():
+def test_registers_are_read_as_differences():
     energies = random_wh("2026-06", ["AT001"])["AT001"]
     counts = list(itertools.accumulate(energies, initial=5_000_000))
     text = wide("2026-06", {"AT001": counts[:-1]}) + f"2026-07-01 00:00,{counts[-1] / 1000}\n"

@@ -46,7 +46,7 @@ BUYER = b"b" * 32
         (CarLoad(22_000, 14_000, 8 * HOUR), 22_000, False),  # The surplus is too small.
     ],
 )
-def test_car_waits_for_sun_only_if_time_and_surplus_are_enough(car, share_w, waits):
+def test_a_car_waits_only_if_time_and_sun_are_enough(car, share_w, waits):
     assert is_patient(car, AT_EIGHT, reserve_s=2 * HOUR, share_w=share_w) is waits
 
 
@@ -179,7 +179,7 @@ def test_claiming_a_later_arrival_does_not_qualify_for_solar_charging(sun_file):
     assert not garage.hours.would_wait(needs, outlet_w=7_000)
 
 
-async def test_car_of_unknown_power_is_planned_as_a_slow_charging_car(sun_file):
+async def test_a_car_of_unknown_power_gets_the_time_of_a_slow_one(sun_file):
     garage = Garage(sun_file)
     garage.needs = Needs(energy_wh=21_000, time_s=8 * HOUR)  # That is 5.7 h on one phase.
     garage.cars = [CarLoad(7_000, 21_000, outlet="1")]

@@ -39,7 +39,7 @@ async def test_repeated_reserve_and_capture_charge_the_card_once(cards):
     assert await cards.balance(card) == 380
 
 
-async def test_repeated_merge_moves_a_balance_once(cards):
+async def test_a_balance_is_moved_once(cards):
     """Also if both cards are the same one, or each is moved onto the other at once."""
     first, second = [await cards.find(await cards.issue(amount)) for amount in (500, 70)]
     await cards.reserve("a", second, 20)

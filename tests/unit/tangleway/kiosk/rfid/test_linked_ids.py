@@ -172,7 +172,7 @@ async def test_clock_jump_and_its_correction_do_not_reset_todays_limit(ids, cloc
     assert await ids.payer_of(TAG) == ("anna", 200)
 
 
-async def test_id_links_saved_by_an_earlier_version_are_read(ids, journal, clock):
+async def test_links_that_an_earlier_version_has_saved_are_read(ids, journal, clock):
     day = clock.now_us() // US_PER_DAY
     text = f'{{"payers":["anna"],"daily_limit":300,"day":{day},"spent":{{"a":100}}}}'
     await journal.note(f"kiosk id/{ids.hash_of(TAG)}", text.encode())

@@ -157,7 +157,7 @@ async def test_rfid_tap_is_refused_while_two_cars_could_be_the_owners(
             assert at.kiosk.sale_at("mill", "right") is not None
 
 
-async def test_later_rfid_tap_stops_the_charge_but_a_double_tap_does_not(
+async def test_a_later_tap_stops_but_a_double_tap_does_not(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     town = Town(speed=1.0)

@@ -90,9 +90,7 @@ async def test_a_refund_is_not_mistaken_for_the_returned_advance(town, is_as_lar
 
 
 @pytest.mark.parametrize("is_together", [False, True])
-async def test_late_returned_advance_and_a_refund_both_reach_the_card(
-    town, monkeypatch, is_together
-):
+async def test_a_late_advance_and_a_refund_both_reach_the_card(town, monkeypatch, is_together):
     async def find_nothing(*_: object, after: int) -> None:
         pass
 
@@ -116,7 +114,7 @@ async def test_advance_returned_again_after_a_ledger_loss_is_not_counted_as_a_re
 
 
 @pytest.mark.parametrize("is_lost", [False, True])
-async def test_refund_reaches_the_card_only_once_it_is_final_on_the_ledger(town, is_lost):
+async def test_only_a_final_refund_is_passed_on(town, is_lost):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         town.ledger.final_size = size = len(town.ledger.records)
@@ -130,7 +128,7 @@ async def test_refund_reaches_the_card_only_once_it_is_final_on_the_ledger(town,
         assert await owed(at) == [(100, "the node has lost the seller's refund")] * is_lost
 
 
-async def test_refund_is_passed_on_only_after_the_visitors_payment_is_captured(town, monkeypatch):
+async def test_a_refund_waits_until_the_visitor_has_paid(town, monkeypatch):
     async def offline(*_: object) -> None:
         raise PaymentServiceUnavailableError("no answer")
 
@@ -144,7 +142,7 @@ async def test_refund_is_passed_on_only_after_the_visitors_payment_is_captured(t
         assert await spent(at, card) == cost - 100
 
 
-async def test_only_a_refund_for_an_unknown_sale_is_logged_and_only_once(town):
+async def test_only_a_refund_of_an_unknown_sale_is_reported_and_only_once(town):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         await wallet_of(town, "mill").pay(

@@ -129,7 +129,7 @@ async def test_lost_ticket_for_a_car_with_a_running_session_is_not_paid_twice(to
             )
 
 
-async def test_free_lost_ticket_opens_the_exit(town: Town) -> None:
+async def test_a_ticket_that_costs_nothing_opens_the_exit(town: Town) -> None:
     free = ParkingPricing(tariff=tariff(time=0, parking_time=0))
     async with (
         watched(town, car_park(pricing=free, exit=SENSED)) as shop,

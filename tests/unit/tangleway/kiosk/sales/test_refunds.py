@@ -49,7 +49,7 @@ async def test_a_refund_reaches_the_visitors_card_once(
             assert sale.refunded == paid - 1
 
 
-async def test_refund_sent_to_another_account_is_not_credited_to_the_visitor(town: Town) -> None:
+async def test_a_refund_to_another_account_reaches_no_visitor(town: Town) -> None:
     """Otherwise a car park could refund to itself, and a visitor would spend the kiosk's money."""
     async with (
         town.playing(limit_s=4_000),
@@ -104,7 +104,7 @@ async def test_refund_is_left_to_the_operator_if_the_payment_service_cannot_refu
 
 
 @pytest.mark.heavy
-async def test_failing_refund_does_not_delay_other_refunds(
+async def test_a_refund_that_fails_delays_no_other(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The payment service does not answer for one visitor; that one gets the money later."""

@@ -128,7 +128,7 @@ async def test_resubmitted_form_of_an_ended_sale_starts_no_new_purchase(town: To
         assert not started
 
 
-async def test_card_that_cannot_pay_does_not_block_a_bay(town: Town) -> None:
+async def test_a_card_that_cannot_pay_keeps_no_bay(town: Town) -> None:
     """Its form arrives just before the driver's."""
     async with (
         town.playing(limit_s=1_000),

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.heavy
 LIMIT_S = 10_000
 
 
-async def test_exit_reopens_exactly_once_for_a_slow_driver(
+async def test_an_exit_opens_once_more_for_a_slow_driver(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A third time would let out another car."""

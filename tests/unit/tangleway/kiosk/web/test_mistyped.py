@@ -24,7 +24,7 @@ def asks_again(phone: Phone, reason: str, typed: str) -> bool:
 
 
 @pytest.mark.parametrize("page", ["/at/mill/left", "/at/square"])
-async def test_mistyped_card_code_can_be_corrected_in_the_same_form(
+async def test_a_mistyped_code_is_corrected_in_the_same_form(
     town: Town, tmp_path: Path, page: str
 ) -> None:
     async with visiting(town, tmp_path) as (at, phone):
@@ -79,9 +79,7 @@ async def test_unknown_scanned_card_code_can_be_corrected_by_typing(
         assert "Now scan the code" in await phone.tap(code=await at.cards.issue(GRANT))
 
 
-async def test_invalid_daily_limit_can_be_corrected_in_the_same_form(
-    town: Town, tmp_path: Path
-) -> None:
+async def test_a_daily_limit_is_corrected_in_the_same_form(town: Town, tmp_path: Path) -> None:
     """The keyboards of many phones have a comma in place of the point."""
     async with visiting(town, tmp_path) as (at, phone):
         await phone.load(f"/card/{await at.cards.issue(GRANT)}")
@@ -127,9 +125,7 @@ async def test_going_back_after_an_empty_card_allows_paying_with_another_card(
         await phone.until('value="stop"')
 
 
-async def test_error_pages_offer_a_link_or_instructions_to_continue(
-    town: Town, tmp_path: Path
-) -> None:
+async def test_no_page_is_a_dead_end(town: Town, tmp_path: Path) -> None:
     """An address is mistyped, or a button was tapped twice."""
     async with visiting(town, tmp_path) as (_, phone):
         for page in ("/at/mil/left", "/sale/none", "/forget"):

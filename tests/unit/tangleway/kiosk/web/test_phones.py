@@ -113,7 +113,7 @@ async def test_card_cookie_is_removed_on_request_and_expires_after_a_month(
         assert not await knows_card(thief, "/at/mill/left")
 
 
-async def test_url_of_a_scanned_card_expires(
+async def test_the_address_of_a_scanned_card_expires(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It stays in the history of a phone that may be borrowed."""

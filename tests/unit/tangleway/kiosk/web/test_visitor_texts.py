@@ -24,7 +24,7 @@ async def test_page_shows_that_the_site_is_offline(town: Town, tmp_path: Path) -
         assert "This site is offline now" in await phone.load("/at/mill/left")
 
 
-async def test_page_of_a_faulted_outlet_shows_no_internal_details(
+async def test_an_outlet_that_is_faulted_shows_no_internals(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The staff sees the cause on the dashboard."""

@@ -115,7 +115,7 @@ def test_pruned_ledger_is_audited_from_its_snapshot_on(town: Town, tmp_path: Pat
     ]
 
 
-def test_older_snapshot_without_a_quorum_is_skipped(town: Town, tmp_path: Path) -> None:
+def test_an_older_snapshot_without_a_quorum_is_passed_over(town: Town, tmp_path: Path) -> None:
     """A validator that was killed may keep a snapshot that nobody else has signed."""
     keep_snapshot(town, tmp_path, "city")
     town.now_us += 1_000_000

@@ -317,7 +317,7 @@ async def busy_node(refusals: float) -> AsyncIterator[str]:
 
 
 @pytest.mark.heavy
-async def test_query_refused_by_a_busy_node_is_retried() -> None:
+async def test_a_busy_node_is_asked_again() -> None:
     """It refuses the question three times, and the caller does not notice."""
     async with (
         busy_node(refusals=3) as endpoint,

@@ -63,7 +63,7 @@ async def test_inclusion_proof_verifies_against_the_root_of_the_given_size(
     verify_inclusion(leaf, index=position, size=size, path=path, root=root(size))
 
 
-async def test_inclusion_proofs_stay_valid_between_appends() -> None:
+async def test_proofs_between_batches_stay_right() -> None:
     """Hashes cached for a proof must not be used for the next tile."""
     log = MemoryLog()
     tree = Tree(log)
@@ -77,7 +77,7 @@ async def test_inclusion_proofs_stay_valid_between_appends() -> None:
 
 
 @pytest.mark.heavy
-async def test_tile_cache_is_bounded() -> None:
+async def test_tiles_in_memory_are_bounded() -> None:
     """It stays within a mebibyte, even if proofs cover the whole log."""
     tree = await grown((TILES_MAX + 3) * TILE_RECORDS, batch=4_096)
     for tile in range(TILES_MAX + 2):

@@ -51,7 +51,7 @@ def test_only_a_quorum_changes_the_policy():
     assert follow_changes(OLD, unpack_changes(pack_changes([signed("a"), signed("c")])))[0] == NEW
 
 
-def test_replayed_policy_change_is_ignored():
+def test_a_replayed_change_changes_nothing():
     there, back = signed("ab"), signed("ab", NEW, OLD, size=9)
     assert follow_changes(NEW, [there]) == (NEW, [])
     assert follow_changes(OLD, [back, there]) == (OLD, [there, back])

@@ -199,7 +199,7 @@ def test_clock_corrected_by_a_time_server_is_confirmed_only_after_a_restart(tmp_
 
 
 @pytest.mark.skipif(not Path("/proc/uptime").exists(), reason="only Linux numbers its starts")
-def test_operator_can_confirm_the_clock_before_the_node_starts(tmp_path):
+def test_the_clock_can_be_confirmed_before_the_start(tmp_path):
     confirm_clock(tmp_path)
 
     assert LedgerClock(note=ClockNote(tmp_path / "clock"), is_confirmed=False).is_confirmed

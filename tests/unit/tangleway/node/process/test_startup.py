@@ -27,7 +27,7 @@ def test_gc_freeze_exempts_existing_objects_but_new_cycles_are_collected() -> No
     assert gc.collect() == 1
 
 
-def test_open_file_limit_is_raised_as_far_as_the_system_allows() -> None:
+def test_a_process_allows_itself_as_many_files_as_the_system_does() -> None:
     """A shell's usual limit does not shut a node's clients out."""
     allowed, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:

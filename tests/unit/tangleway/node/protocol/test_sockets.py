@@ -128,7 +128,7 @@ def test_sockets_have_queue_size_linger_and_keep_alive_options_set(ends: Ends) -
     assert (client.getsockopt(zmq.LINGER), router.getsockopt(zmq.LINGER)) == (0, 500)
 
 
-def test_reconnect_intervals_are_randomised_per_client(ends: Ends) -> None:
+def test_clients_reconnect_at_different_moments(ends: Ends) -> None:
     """A node's clients must not all reconnect at once."""
     intervals = {ends.dealer().getsockopt(zmq.RECONNECT_IVL_MAX) for _ in range(20)}
     assert len(intervals) > 1

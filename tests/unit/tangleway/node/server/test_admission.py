@@ -148,7 +148,7 @@ def test_few_submissions_all_go_into_the_next_batch_grouped_by_issuer() -> None:
     assert (admission.cost, admission.lanes, admission.take()) == (0, 0, [])
 
 
-def test_flood_in_one_queue_does_not_delay_another_issuers_records() -> None:
+def test_a_flood_does_not_hold_up_others() -> None:
     """However much one lane has, another's few records are in the very next batch."""
     admission = AdmissionQueue()
     for _ in range(2):

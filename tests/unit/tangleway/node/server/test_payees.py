@@ -83,7 +83,7 @@ async def guarded(path: Path) -> AsyncIterator[Guarded]:
             yield Guarded(node, clock)
 
 
-async def test_only_the_payee_may_submit_a_settle_for_a_hold(tmp_path: Path) -> None:
+async def test_the_payee_alone_closes_a_hold(tmp_path: Path) -> None:
     """A repeated SETTLE is reported as already accepted, to either party."""
     early, best = voucher(1), voucher(40)
     async with guarded(tmp_path) as node:

@@ -102,7 +102,7 @@ async def test_replies_to_a_slow_client_are_queued_and_delivered_in_order() -> N
         assert numbers == list(range(count + 1))
 
 
-async def test_large_replies_to_a_client_that_does_not_read_are_dropped() -> None:
+async def test_large_answers_are_dropped_where_nobody_reads() -> None:
     """A client that needs them asks again."""
     with linked() as (server, _, peer):
         box = ReplyQueue(server)
@@ -228,7 +228,7 @@ async def test_log_write_failure_stops_the_server_without_a_reply(tmp_path: Path
             server.close()
 
 
-async def test_payments_are_accepted_while_a_checkpoint_is_being_saved(
+async def test_payments_do_not_wait_for_a_checkpoint(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The checkpoint is not published before it is saved."""

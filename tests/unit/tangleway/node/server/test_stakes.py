@@ -135,7 +135,7 @@ async def test_forged_or_replayed_transactions_do_not_use_up_an_accounts_stake(
 
 
 @pytest.mark.heavy
-async def test_payloads_beyond_the_free_daily_quota_need_a_stake(tmp_path: Path) -> None:
+async def test_payloads_beyond_the_free_ones_need_a_stake(tmp_path: Path) -> None:
     async with metered(tmp_path, payload_bytes_per_day=3_000) as endpoint:
         verdicts = [await endpoint.store(EVE, min(number, 5)) for number in range(ATTEMPTS)]
         assert verdicts == [Verdict.ACCEPTED] * 5 + [Verdict.BUSY] * (ATTEMPTS - 5)

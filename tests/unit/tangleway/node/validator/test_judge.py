@@ -143,7 +143,7 @@ async def test_invalid_batch_is_rejected_with_its_first_wrong_position(
         ),
     ],
 )
-async def test_invalid_checkpoints_are_not_signed(tmp_path: Path, note: Note, reason: str) -> None:
+async def test_wrong_checkpoints_are_not_signed(tmp_path: Path, note: Note, reason: str) -> None:
     """They have a wrong root, an unknown length, a foreign signer or no valid text."""
     async with judging(tmp_path) as judge:
         await judge.take([batch(1, payments(1))])

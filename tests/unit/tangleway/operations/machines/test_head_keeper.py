@@ -339,7 +339,7 @@ def test_claiming_the_head_includes_unacknowledged_commits_and_fences_the_old_wr
 
 
 @pytest.mark.parametrize(("own", "may"), [("ab", False), ("abx", False), ("abcd", True)])
-def test_only_a_database_that_contains_the_ledger_head_is_promoted(monkeypatch, own, may):
+def test_only_a_database_with_the_head_is_promoted(monkeypatch, own, may):
     monkeypatch.setattr(promotion_gate, "REPLAY_S", 0.05)
     monkeypatch.setattr(promotion_gate, "POLL_INTERVAL_S", 0.05)
     keys, town = Keys(), Town({C: own})

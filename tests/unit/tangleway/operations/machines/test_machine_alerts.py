@@ -47,7 +47,7 @@ def after(seconds, *, on=1, **state):
         ({"clocks_s": (300, 0, 299)}, texts.WRONG_CLOCK),  # It has the primary, and is slow.
     ],
 )
-def test_persistent_machine_problem_raises_one_alert_until_it_ends(state, problem):
+def test_a_lasting_problem_has_one_alert(state, problem):
     assert after(15, **state).of_town == {}
     alerts = after(25, **state)
     assert alerts.of_town == {"machine 2 (b)": problem}

@@ -38,7 +38,7 @@ def test_founding_node_opens_no_extra_port_and_publishes_no_broker_password():
     assert invitation.public_operators[0].broker == "mqtt://127.0.0.1:5602"
 
 
-def test_invitation_saved_as_utf_16_with_crlf_is_still_readable():
+def test_an_invitation_survives_a_windows_editor():
     Path("mail.toml").write_text(INVITATION.read_text(), "utf-16", newline="\r\n")
     assert read_invitation(Path("mail.toml")) == read_invitation(INVITATION)
 

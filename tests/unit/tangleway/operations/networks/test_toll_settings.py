@@ -56,7 +56,7 @@ def test_invalid_options_are_refused_and_create_no_files():
         assert not Path("ring").exists()
 
 
-def test_unpaid_crossings_can_be_listed_and_exported():
+def test_staff_list_and_export_the_unpaid_crossings():
     joined(price="1")
     assert "is not a gantry" in run_here(*UNPAID).stderr
     joined(is_gantry=True, location="48,11", heading=0)

@@ -64,7 +64,7 @@ def test_ledger_alarm_alert_survives_restarts_until_it_is_cleared(tmp_path):
     assert second.alerts() == Watch(tmp_path).alerts() == []
 
 
-def test_number_of_remembered_sellers_is_bounded(tmp_path, monkeypatch):
+def test_the_number_of_sellers_is_bounded(tmp_path, monkeypatch):
     monkeypatch.setattr(town_memory, "SELLERS_MAX", 2)
     watch = Watch(tmp_path, "a", "b", "c")
     watch.alerts()
@@ -96,7 +96,7 @@ def test_forget_with_invalid_arguments_fails_and_removes_no_seller(tmp_path, fol
 
 
 @pytest.mark.heavy
-async def test_handshake_succeeds_only_with_the_sellers_own_key():
+async def test_only_the_seller_itself_passes_the_handshake():
     own, other = KeyPair(bytes([1]) * 32), KeyPair(bytes([2]) * 32)
     async with ZmqTransport() as transport:
         endpoint = transport.listen("tcp://127.0.0.1:*", own).endpoint

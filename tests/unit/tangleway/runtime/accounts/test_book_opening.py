@@ -40,7 +40,7 @@ async def test_lost_receipt_book_needs_consent_then_starts_a_new_series_with_old
     assert not marker.exists()
 
 
-def test_relocated_receipt_book_continues_the_numbering(tmp_path):
+def test_a_book_in_a_new_place_continues_the_numbers(tmp_path):
     old, new = ReceiptBook(tmp_path / "old"), ReceiptBook(tmp_path / "new/receipts")
     old.issue(draft("ab"), refunded=0, at=NOW)
     join_books(new, noted=[old], folders=[], now_us=1)

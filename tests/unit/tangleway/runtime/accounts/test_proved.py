@@ -39,7 +39,7 @@ def proved(folder, receipt, *, seller=TERMS.seller):
     ("receipt", "sales"),
     [(SETTLED, [(400_000, 1_000)]), (PASSED, [(TOLL.limits.amount_max, 1)]), (RELEASED, [])],
 )
-def test_receipt_counts_as_a_sale_only_if_it_pays_this_seller(tmp_path, receipt, sales):
+def test_only_a_payment_to_this_seller_is_a_sale(tmp_path, receipt, sales):
     assert [(each.paid, each.quantity) for each in proved(tmp_path, receipt)] == sales
     assert not proved(tmp_path, receipt, seller=TERMS.buyer)
 

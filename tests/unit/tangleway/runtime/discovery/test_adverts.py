@@ -24,7 +24,7 @@ def test_signed_advert_round_trips() -> None:
     assert unseal(seal(advert(), SELLER), advert().address) == advert()
 
 
-def test_signature_covers_the_exact_advert_text() -> None:
+def test_the_exact_bytes_are_signed() -> None:
     """Third parties can then verify it with any library."""
     envelope = msgspec.json.decode(seal(advert(), SELLER))
     assert set(envelope) == {"advert", "key", "signature"}

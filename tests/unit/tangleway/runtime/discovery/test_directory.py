@@ -365,7 +365,7 @@ async def test_search_by_service_returns_only_sellers_of_that_service(world: Wor
     assert await finding == []
 
 
-async def test_nearby_search_reads_only_the_nearest_adverts(world: World) -> None:
+async def test_only_the_nearest_adverts_are_read(world: World) -> None:
     """The others are read if the nearest ones do not match."""
     car = await world.member("car", role="vehicle")
     await world.street("a", "b", "c", "d", "e", "f")
@@ -390,7 +390,7 @@ async def test_nearby_search_waits_until_a_seller_appears(world: World) -> None:
     assert [advert.agent for advert in await finding] == ["a"]
 
 
-async def test_nearby_search_finds_older_sellers_whose_state_has_no_position(world: World) -> None:
+async def test_sellers_of_earlier_versions_are_found_nearby(world: World) -> None:
     """Their adverts are read wherever they are."""
     car = await world.member("car", role="vehicle")
     for name, member in (await world.street("a", "b", "c")).items():

@@ -238,7 +238,7 @@ async def test_payment_is_resubmitted_while_the_node_replies_busy(pair: Pair) ->
     assert outcome.position is not None
 
 
-async def test_voucher_is_resubmitted_while_the_nodes_clock_is_behind(pair: Pair) -> None:
+async def test_a_voucher_waits_for_a_node_whose_clock_is_behind(pair: Pair) -> None:
     """After a power cut a machine may show the time at which that began."""
     hold = await pair.hold()
     voucher = await pair.buyer.voucher(
@@ -308,7 +308,7 @@ async def test_unaccepted_transfer_reported_as_pruned_ends_as_unpaid(pair: Pair)
     assert fate.fact is ExternalEvent.UNPAID
 
 
-async def test_transfer_accepted_and_later_pruned_counts_as_paid(pair: Pair) -> None:
+async def test_a_transfer_that_was_paid_and_pruned_is_paid(pair: Pair) -> None:
     """A car that was off for long does not buy again what it has paid."""
     record = await pair.sign_transfer()
     assert (await pair.buyer.submit(record)).verdict is Verdict.ACCEPTED

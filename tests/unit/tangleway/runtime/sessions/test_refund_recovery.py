@@ -78,7 +78,7 @@ async def test_a_refund_is_owed_until_it_is_final_and_is_reported_once(town, tol
     assert [each["amount"] for each in lines if each["event"] == "a payment was refunded"] == [100]
 
 
-async def test_refund_lost_by_the_node_is_signed_again_and_keeps_its_date(town, toll):
+async def test_a_lost_refund_is_signed_again_and_keeps_its_date(town, toll):
     town.ledger.final_size = len(town.ledger.records)
     async with refunds_of(town, gate()) as refunds:
         await refunds.give_back(toll, 100, within_s=5)
@@ -171,7 +171,7 @@ async def test_saved_refund_of_an_open_session_is_paid_but_booked_only_once_it_e
         assert (await still_owed(refunds), (await memory_of(refunds, toll)).credited) == ([], TOLL)
 
 
-async def test_refund_saved_by_an_older_release_is_paid_even_without_its_session(town, toll):
+async def test_a_refund_of_an_earlier_release_is_paid_even_without_its_session(town, toll):
     saved = replace(full_refund(toll), dialogue="0" * 32)
     await town.journals["gate"].note(f"refund/{saved.dialogue}", msgspec.msgpack.encode(saved))
     async with refunds_of(town, gate()) as refunds, beside(keep_paying_refunds(refunds.runtime)):

@@ -214,7 +214,7 @@ async def test_absurd_energy_request_is_refused_and_the_seller_keeps_serving(tow
     assert {entry.state for entry in entries} == {"refused", "expired"}
 
 
-async def test_stop_is_not_processed_before_an_earlier_voucher(
+async def test_a_stop_does_not_overtake_a_voucher(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The stop waits while the voucher's parents are looked up."""
@@ -323,7 +323,7 @@ async def test_hold_is_released_if_the_device_does_not_start(town: Town) -> None
         (READ_FAILURES_MAX + 50, "the device does not answer"),
     ],
 )
-async def test_brief_meter_failure_is_retried_and_a_lasting_one_ends_the_session(
+async def test_a_meter_that_fails_for_a_moment_is_read_again(
     town: Town, failures: int, reason: str
 ) -> None:
     """The energy that was read before is paid."""

@@ -112,7 +112,9 @@ async def serves(town: Town, anna: Shopper, shop: Shop) -> None:
         ),
     ),
 )
-async def test_device_failure_ends_only_its_own_session(town: Town, call: str, fault: str) -> None:
+async def test_a_device_that_fails_ends_its_own_session_alone(
+    town: Town, call: str, fault: str
+) -> None:
     """Both cars pay what their meters have shown, and the seller keeps running."""
     async with (
         town.playing(),

@@ -238,7 +238,7 @@ async def test_sellers_of_other_services_are_not_asked(town: Town) -> None:
 
 
 @pytest.mark.heavy
-async def test_unresponsive_sellers_are_retried_with_backoff(town: Town) -> None:
+async def test_sellers_that_do_not_answer_are_asked_ever_more_rarely(town: Town) -> None:
     """Otherwise the requests of many cars would keep overloaded sellers overloaded."""
     async with (
         town.playing(),
