@@ -133,9 +133,8 @@ def run(side, commands):
         side, command = queue.popleft()
         if isinstance(command, protocol.Send):
             message = protocol.unseal(command.frame)  # This checks the signature.
-            show(
-                "car" if side is car else "charger", message.body.performative, about(message.body)
-            )
+            sender = "car" if side is car else "charger"
+            show(sender, message.body.performative, about(message.body))
             side = charger if side is car else car
             commands = side.receive(message, now())
         else:
@@ -155,7 +154,8 @@ def submit(transaction):
     verdict = core.Verdict(ledger.apply(record, at=now().at_us)[0])
     if verdict != core.Verdict.ACCEPTED:
         raise SystemExit(f"The ledger refused the transaction: {verdict.name}")
-    has, earned = (money(ledger.balance(key.public_key)) for key in (car_key, charger_key))
+    has = money(ledger.balance(car_key.public_key))
+    earned = money(ledger.balance(charger_key.public_key))
     details = f"{money(record['amount'])} tokens; the car now has {has}, the charger {earned}"
     show("ledger", core.Kind(record["kind"]).name, details)
     accepted_ids.append(core.id_of_record(transaction))
@@ -168,15 +168,15 @@ def about(message):
         case protocol.Cfp(needs=needs):
             return f"requests offers for {needs.energy_wh} Wh"
         case protocol.Propose(terms=terms):
-            return (
-                f"{money(price_of(terms.tariff))} per kWh, at most {money(terms.limits.amount_max)}"
-            )
+            price = money(price_of(terms.tariff))
+            return f"{price} per kWh, at most {money(terms.limits.amount_max)}"
         case protocol.Counter(tariff=tariff):
             return f"{money(price_of(tariff))} per kWh"
         case protocol.Start(demand_w=demand_w):
             return f"{demand_w} W"
         case protocol.Meter(total=total, final=final):
-            return f"{outlet.energy_wh} Wh, {'final bill' if final else 'bill'} {money(total)}"
+            bill = "final bill" if final else "bill"
+            return f"{outlet.energy_wh} Wh, {bill} {money(total)}"
         case protocol.Voucher(record=record):
             return f"{money(core.parse_records(record)['amount'][0])} in total"
     return getattr(message, "reason", "")

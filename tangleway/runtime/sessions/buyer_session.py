@@ -303,6 +303,7 @@ class BuyerSession(Session):
             async with unwrapped_task_group() as group:
                 listening = group.create_task(self._receive_messages())
                 await self.run(*first)
+                # A seller that is full refuses, but may call the buyer from its waiting list.
                 is_listed = self.memory.cause in FULL and self.memory.terms is None
                 if self.queues and is_listed and await self.queues.keep(self.memory.partner):
                     with contextlib.suppress(ConnectionClosedError):  # The agent may be ending.
@@ -337,9 +338,10 @@ class BuyerSession(Session):
                     self.receive(envelope, frame)
 
     async def send(self, frame: bytes) -> None:
-        """Send to the seller; the answer to an offer takes the offer's ticket along."""
+        """Send a frame to the seller; an answer to an offer includes that offer's ticket."""
         answers_offer = self.memory.said in {Performative.ACCEPT, Performative.COUNTER}
-        if self.memory.said is Performative.REJECT and (call := self.memory.call) is not None:
+        call = self.memory.call
+        if self.memory.said is Performative.REJECT and call is not None:
             # With the ticket, a site can tell its staff why the car at that outlet is not charging.
             answers_offer = call.service is Service.CHARGE and bool(call.needs.place)
         ticket = self._tickets.get(self.memory.heard, b"") if answers_offer else b""
@@ -425,9 +427,11 @@ class BuyerSession(Session):
                 await self.withdraw(str(error))
                 return False
 
-            if not await self.do(
+            # Saved before it is sent, so that the buyer still finds the hold after a crash.
+            is_saved = await self.do(
                 lambda _: self._save_signed_hold(record, is_deposit=bool(deposit))
-            ):
+            )
+            if not is_saved:
                 return False
             return await self._submit_hold(record)
 
@@ -467,8 +471,9 @@ class BuyerSession(Session):
     async def _sign_voucher(self, command: SignVoucher) -> None:
         """Sign a voucher and pass it to the dialogue; repeat while the wallet needs the node."""
         memory = self.memory
-        if signed := memory.voucher or memory.hold_record:
-            self._runtime.wallet.recall_parents(memory.hold, signed)
+        latest_signed = memory.voucher or memory.hold_record
+        if latest_signed:
+            self._runtime.wallet.recall_parents(memory.hold, latest_signed)
         while not memory.ended:
             # Not the machine's clock: it may have been set since the hold was opened.
             now_us = self.now().at_us
@@ -532,7 +537,8 @@ class BuyerSession(Session):
         terms = self.terms
         self.summary.begin("toll", self._runtime.clock.now_us())
         sign = wallet.sign_offline_transfer if self.pays_offline else wallet.sign_transfer
-        async with contextlib.nullcontext() if self.pays_offline else wallet.turn():
+        turn = contextlib.nullcontext() if self.pays_offline else wallet.turn()
+        async with turn:
             try:
                 record = await sign(
                     target=terms.seller,
@@ -633,8 +639,9 @@ class BuyerSession(Session):
         memory = self.memory
         of_deposit = await self._checks.fate_of_hold(memory.deposit_hold_record)
         fate = await self._fate_of_hold(vouched=memory.vouched_amount)
-        # The large hold was never opened, or only the deposit's hold has paid anything.
-        if fate.fact is ExternalEvent.UNPAID or (of_deposit.amount and not fate.amount):
+        lacks_large_hold = fate.fact is ExternalEvent.UNPAID  # It was never opened.
+        has_only_deposit_paid = of_deposit.amount and not fate.amount
+        if lacks_large_hold or has_only_deposit_paid:
             await self.do(lambda _: self._dialogue.fall_back_on_deposit())
             return of_deposit, 0
         return fate, of_deposit.amount
@@ -645,8 +652,10 @@ class BuyerSession(Session):
         paid_by = fate.transaction
         with contextlib.suppress(TimeoutError):
             async with clock.timeout(within_s):
-                while (position := fate.position or await self._find_position(paid_by)) is None:
+                position = fate.position or await self._find_position(paid_by)
+                while position is None:
                     await clock.sleep(TRY_AGAIN_S)
+                    position = await self._find_position(paid_by)
                 while (note := await self._find_credit_note(paid_by, after=position)) is None:
                     await clock.sleep(TRY_AGAIN_S)
             self.memory.credit = record_ids(note)[0].tobytes()
@@ -656,7 +665,8 @@ class BuyerSession(Session):
     async def _find_position(self, record_id: bytes) -> int | None:
         """Return a record's position in the ledger; None if the node does not show it now."""
         with contextlib.suppress(UnavailableError):
-            if isinstance(found := await self._runtime.questions.transaction(record_id), Found):
+            found = await self._runtime.questions.transaction(record_id)
+            if isinstance(found, Found):
                 return found.value.position
         return None
 
@@ -665,7 +675,9 @@ class BuyerSession(Session):
         terms = self.terms
         with contextlib.suppress(UnavailableError):
             page = await self._runtime.questions.history(terms.buyer, after=after)
-            for later in page.value if isinstance(page, Found) else ():
+            if not isinstance(page, Found):
+                return None
+            for later in page.value:
                 if is_credit_note(terms, later.record, paid_by=paid_by):
                     return later.record
         return None
@@ -717,9 +729,10 @@ class BuyerSession(Session):
 
         silent_s = 0.0
         while True:
-            latest = memory.heard, len(self.shown_bill.chunks)
+            # Keep-alive messages do not advance `heard`, but they extend the shown bill.
+            before = (memory.heard, len(self.shown_bill.chunks))
             await self._runtime.clock.sleep(SILENCE_CHECK_S * self._dialogue.silence_factor)
-            is_silent = (memory.heard, len(self.shown_bill.chunks)) == latest
+            is_silent = (memory.heard, len(self.shown_bill.chunks)) == before
             silent_s = silent_s + SILENCE_CHECK_S if is_silent else 0.0
             awaits_seller = memory.service.on_hold and not memory.awaits_ledger
             if awaits_seller and silent_s >= SILENT_MAX_S.get(memory.phase, math.inf):

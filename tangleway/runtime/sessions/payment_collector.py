@@ -102,8 +102,9 @@ class PaymentCollector:
             await self._keep_hold_record(hold)
 
         def pass_on(now: Instant) -> list[Command]:
-            # The large hold may have replaced that of the deposit meanwhile.
-            return self._dialogue.hold_seen(open_hold, now) if hold == self._memory.hold else []
+            if hold != self._memory.hold:  # The large hold has replaced the deposit's meanwhile.
+                return []
+            return self._dialogue.hold_seen(open_hold, now)
 
         self._session.post(pass_on)
 
@@ -165,15 +166,17 @@ class PaymentCollector:
             amount=int(parse_records(record)[0]["amount"]),
             record=record,
         )
-        while outcome is None:  # Another task has ended the debt: the ledger repeats its verdict.
-            outcome = await debts.pursue(
-                await debts.enter_saved_elsewhere(debt), self._collect_once
-            )
+        # The outcome is None if another task has closed the debt. The payment is then submitted
+        # again, and the ledger repeats its verdict.
+        while outcome is None:
+            entered = await debts.enter_saved_elsewhere(debt)
+            outcome = await debts.pursue(entered, self._collect_once)
         return outcome
 
     async def _collect_once(self, debt: DebtEntry) -> SubmissionOutcome:
         outcome = await self._collect(debt.record)
         if outcome.verdict is Verdict.UNKNOWN_HOLD and self._memory.hold_record:
+            # The node has lost the hold: submit the seller's copy of it, then the voucher again.
             await self._runtime.questions.submit(parse_records(self._memory.hold_record))
             outcome = await self._collect(debt.record)
         is_early = outcome.verdict is Verdict.NOT_YET_VALID
@@ -195,14 +198,16 @@ class PaymentCollector:
         if not runtime.proofs.policy.quorum or runtime.clock.now_us() >= memory.hold_until_us:
             return False
         now_s = physics_s(runtime.clock)
-        self._lost_hold_until_s = self._lost_hold_until_s or now_s + OTHERS_S
+        if not self._lost_hold_until_s:  # The wait begins with the first call.
+            self._lost_hold_until_s = now_s + OTHERS_S
         return now_s < self._lost_hold_until_s and not await self._checks.is_pruned(memory.hold)
 
     async def _pass_on_result(self, outcome: SubmissionOutcome) -> None:
         """Pass the result of a submitted record to the dialogue."""
         is_refused = outcome.position is None
         if is_refused and self._memory.service.on_hold:
-            if (settle := await self._checks.settle_that_closed(self._memory.hold)) is not None:
+            settle = await self._checks.settle_that_closed(self._memory.hold)
+            if settle is not None:
                 await self._record_other_settlement(settle)
                 return
             if await self._may_have_been_paid():
@@ -271,10 +276,10 @@ class PaymentCollector:
                 outcome = await self._checks.collect(voucher.record)
 
     async def _record_other_settlement(self, settle: TransactionLike) -> None:
-        """Record that another SETTLE than the latest voucher has closed the hold.
+        """Record that a SETTLE other than the latest voucher has closed the hold.
 
-        The ledger accepts a SETTLE from anybody. Unless `_collect_earlier` has submitted it, the
-        buyer has. If it pays less than the vouchers, the proof is saved and the buyer is blocked.
+        The ledger accepts a SETTLE from anybody. If `_collect_earlier` did not submit this one, the
+        buyer did. If it pays less than the vouchers, the proof is saved and the buyer is blocked.
         """
         memory = self._memory
         record = settle.record.tobytes()
@@ -313,7 +318,7 @@ class PaymentCollector:
             return
         try:
             await self._collect_as_debt(self._memory.voucher)
-        except Exception:  # noqa: BLE001  (nobody is left who could do more; the log has it)
+        except Exception:  # noqa: BLE001  (this is the last attempt, so it is only logged)
             self._log.error("could not collect a payment", exc_info=True)
 
 

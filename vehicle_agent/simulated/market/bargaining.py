@@ -127,7 +127,8 @@ class Bargaining:
                 advert = current.answers.offered[accepted]
                 self._show_where_to_plug_in(advert, accepted)
                 return Bargain(accepted, advert, self._sellers.place_of(advert))
-            if (pause_s := retries.plan_next(current, sellers)) is None:
+            pause_s = retries.plan_next(current, sellers)
+            if pause_s is None:
                 return None
             await queues.wait_for_turn(pause_s)
 
@@ -136,7 +137,10 @@ class Bargaining:
     ) -> OfferRound:
         """Begin a round: ask the first of the sellers for offers, and wait for their answers."""
         asked = await self._sellers.choose_ways(request, sellers[:SELLERS_ASKED_MAX])
-        if self._seeks_cable and (offered := await self._call_for_cable(request, asked)):
+        offered = []
+        if self._seeks_cable:
+            offered = await self._call_for_cable(request, asked)
+        if offered:
             self._seeks_cable = False
         else:
             offered = await self._call(request, asked, queues)

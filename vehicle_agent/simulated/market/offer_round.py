@@ -97,7 +97,7 @@ class OfferRound:
 
         # If the round ends without an agreement, these decide about the next one, or the error.
         self.bidders: set[bytes] = set()
-        """Keys of the sellers whose offer need not be waited for."""
+        """Keys of the sellers that have already made an offer, so the car need not wait for one."""
         self.unresponsive: set[bytes] = set()
         """Keys of the sellers that made an offer, but then did not answer or confirm."""
         self.broken_off: dict[str, str] = {}
@@ -137,14 +137,14 @@ class OfferRound:
         conditions = self.request.conditions
         if not offers:
             return
-        favourite = min(
-            offers,
-            key=lambda session: (
-                not is_acceptable(offers[session], conditions),
-                score_of(offers[session], self._policy, conditions),
-                offers[session].seller,
-            ),
-        )
+
+        def rank(session: BuyerSession) -> tuple[bool, float, str]:
+            """Sort acceptable offers first, then by score; the seller's name breaks ties."""
+            offer = offers[session]
+            is_unacceptable = not is_acceptable(offer, conditions)
+            return is_unacceptable, score_of(offer, self._policy, conditions), offer.seller
+
+        favourite = min(offers, key=rank)
 
         offer = offers.pop(favourite)
         # The seller need not know the budget: it never learns a higher limit than its own offer.
@@ -163,6 +163,7 @@ class OfferRound:
         if await self.send_counter(favourite, tariff, is_only_offer=not offers):
             self._add_offer(favourite)
         elif favourite.memory.state is not State.REFUSED or was_acceptable:
+            # Only a refusal to lower an unacceptable price is not held against the seller.
             self.unresponsive.add(favourite.memory.partner)
             return
         if not was_acceptable:  # Without a usable answer, the seller stays too expensive.
@@ -281,10 +282,10 @@ class OfferRound:
         offers = self.offers
         budget = self.request.conditions.budget
         for session, offer in list(offers.items()):
-            if (
-                session.terms.tariff.schedule
-                and offer.price - offer.toll <= budget < offer.amount_max
-            ):
+            if not session.terms.tariff.schedule:
+                continue
+            is_only_hold_too_large = offer.price - offer.toll <= budget < offer.amount_max
+            if is_only_hold_too_large:
                 del offers[session]
                 tariff = msgspec.structs.replace(session.terms.tariff, maximum=budget)
                 if await self.send_counter(session, tariff, is_only_offer=not offers):
