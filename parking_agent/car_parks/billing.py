@@ -113,12 +113,10 @@ class StayBilling:
             is_due = not parked.is_leaving and parked.promised >= terms.tariff.cost(Usage())
         else:
             is_due = not parked.has_left and parked.paid == debt.paid
-        return (
-            None
-            if is_due
-            else Refusal(
-                "this parking session has changed since the offer: ask again", Cause.ASK_AGAIN
-            )
+        if is_due:
+            return None
+        return Refusal(
+            "this parking session has changed since the offer: ask again", Cause.ASK_AGAIN
         )
 
     def close_paid_agreements(self, parked: ParkedCar) -> bool:
@@ -146,10 +144,12 @@ class StayBilling:
         memory = visit.memory
         if memory is None:
             return
-        visit.parked.credited = (*visit.parked.credited, terms.dialogue)[-NAMES_MAX:]
+        credited = (*visit.parked.credited, terms.dialogue)
+        visit.parked.credited = credited[-NAMES_MAX:]
         visit.parked.billed_in = b""
         amount = memory.paid if state in ENDS else memory.vouched_amount
-        if amount or (memory.bill.usage.stay_s and not memory.bill.total):  # Paid, or free.
+        was_free = memory.bill.usage.stay_s and not memory.bill.total
+        if amount or was_free:
             self._record_time_in_accounts(visit.parked, memory)
         if visit.is_late_payment:
             self._record_late_payment(visit.parked, amount)
@@ -185,7 +185,11 @@ class StayBilling:
             self.settle_until(parked, parked.said_left_us)
 
     def ticket_for_unknown_car(self, memory: DialogueState, *, number: bytes) -> ParkedCar:
-        """Return a lost ticket at the list price. No car is older than the car park's records."""
+        """Return a lost ticket at the list price.
+
+        Without a fixed price, it bills the longest possible stay: since the car park's records
+        began, but at most `owed_s_max`.
+        """
         settings = self._site.settings
         now_us = self._site.now_us()
         price = settings.pricing.lost_ticket_price

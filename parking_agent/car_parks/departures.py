@@ -31,8 +31,8 @@ OVERDUE_S = 24 * S_PER_HOUR
 """Unpaid time after which a car that may have left is presumed gone. [simulated s]"""
 
 SAID_LEFT_KEPT_S = 30 * 24 * S_PER_HOUR
-"""How long a car that has left only by its driver's word stays listed, and its plate is kept. If it
-is inside, it comes to the exit within this time: few cars park for longer. [real s]"""
+"""How long a car stays listed, with its plate, if only its driver has reported that it left. If it
+is still inside, it comes to the exit within this time: few cars park for longer. [real s]"""
 
 
 class Departures:
@@ -64,8 +64,9 @@ class Departures:
         """Record that a car has gone through the exit, and free its bay."""
         if parked.ticket is not None and not parked.is_out:
             await self._end_stay_of_ticket(parked)
-        is_word = not is_seen and parked.ticket is None  # A ticket has no car that could return.
-        parked.note_passed(unseen_us=self._site.now_us() if is_word else None)
+        # A lost ticket has no car that could turn out to be still inside.
+        is_unconfirmed = not is_seen and parked.ticket is None
+        parked.note_passed(unseen_us=self._site.now_us() if is_unconfirmed else None)
         self._release(parked)
         await self._site.save(parked)
 
@@ -99,19 +100,23 @@ class Departures:
 
         If the camera does not know it, it may have been any car, or a stranger.
         """
-        if ticket.pays_for and (parked := self._site.stays.find(ticket.pays_for)):
-            for dialogue in self._site.sales.visits_of(parked):
-                if ticket.paid > parked.paid:
-                    self._site.stays.site.paid_twice[dialogue] = ticket.paid - parked.paid
-            parked.promised = 0
-            self._site.staff_list.note_inside(parked)
-            parked.note_passed_on_ticket(ticket)
-            self._release(parked)
-            # From now on, the ticket is the stay of a car that has left, for a second opening.
-            ticket.plate, ticket.ticket, parked.plate = parked.plate, LostTicket(), None
-            await self._site.save_all([parked, ticket])
-        else:
+        parked = self._site.stays.find(ticket.pays_for) if ticket.pays_for else None
+        if parked is None:
             await self.note_unknown_exit(None, is_paid=True)
+            return
+
+        for dialogue in self._site.sales.visits_of(parked):
+            if ticket.paid > parked.paid:
+                self._site.stays.site.paid_twice[dialogue] = ticket.paid - parked.paid
+        parked.promised = 0
+        self._site.staff_list.note_inside(parked)
+        parked.note_passed_on_ticket(ticket)
+        self._release(parked)
+        # From now on, the ticket is the stay of a car that has left, for a second opening.
+        ticket.plate = parked.plate
+        ticket.ticket = LostTicket()
+        parked.plate = None
+        await self._site.save_all([parked, ticket])
 
     async def record_occupancy(self, name: str, has_car: bool) -> bool:
         """Record what the sensor of a bay sees; return whether that settles the bay's state.
@@ -124,7 +129,8 @@ class Departures:
         emptied_us = self._site.stays.site.emptied_us
         had_car = self._site.access.has_car(name)
         if name in emptied_us:
-            if has_left := now_us >= emptied_us[name] + BAY_LEFT_S * US_PER_S:
+            has_left = now_us >= emptied_us[name] + BAY_LEFT_S * US_PER_S
+            if has_left:
                 await self._note_bay_left(bay, emptied_us[name])
             if has_left or has_car:
                 del emptied_us[name]
@@ -135,13 +141,12 @@ class Departures:
 
         await self._site.access.see(bay, has_car=has_car)
         self._site.access.keep_briefly(bay)
+        is_assignment_due = abs(now_us - self._assigned_us) >= ASSIGN_EVERY_S * US_PER_S
         if has_car and not had_car:  # Its sale claims the bay for its buyer.
             for parked in self._site.cars:
                 if parked.bay == name:
                     self._site.sales.wake(parked)
-        elif not has_car and (
-            had_car or abs(now_us - self._assigned_us) >= ASSIGN_EVERY_S * US_PER_S
-        ):
+        elif not has_car and (had_car or is_assignment_due):
             self._assigned_us = now_us
             self._site.assign_bays()
         return name not in emptied_us
@@ -199,7 +204,8 @@ class Departures:
         for parked in self._site.cars:
             # No car could pay at the exit before the agent's start.
             since_us = max(parked.seen_leaving_us or left_by_us, self._started_us)
-            if since_us < left_by_us and not parked.is_leaving:
+            has_missed_exit = since_us < left_by_us and not parked.is_leaving
+            if has_missed_exit:
                 self._presume_gone(parked)
                 await self._site.save_all([parked])
 
@@ -209,7 +215,7 @@ class Departures:
                 await self._site.save_all([parked])
 
     def end_earlier_stays(self, plate: Plate) -> bool:
-        """Take a plate from its stays, because the entry sees it; return whether the car may enter.
+        """Detach a plate at the entry from its earlier stays; return whether the car may enter.
 
         A car that is recorded as inside keeps its debt, and is listed for staff.
         """
@@ -238,7 +244,9 @@ class Departures:
 
     def _assign_exit(self, parked: ParkedCar) -> None:
         """Decide when a car has left: when it was seen, at the first possible time, or else now."""
-        unknown = self._site.staff_list.exit_of(parked) if parked.may_have_left_us is None else None
+        unknown = None
+        if parked.may_have_left_us is None:
+            unknown = self._site.staff_list.exit_of(parked)
         exit_us = self._site.now_us() if unknown is None else unknown.at_us
         parked.note_doubt(parked.seen_leaving_us or exit_us)
         if unknown is None:
@@ -259,9 +267,9 @@ class Departures:
         named = self._site.stays.find(stay) if stay else None
         own = (car for car in (*self._site.cars, *self._site.presumed_gone) if car.car == account)
         parked = named or next(own, None)
-        if parked is None or (
-            stay is None and self._site.staff_list.may_have_left_us(parked) is None
-        ):
+        if parked is None:
+            return None
+        if stay is None and self._site.staff_list.may_have_left_us(parked) is None:
             return None
         is_parked = parked.is_in and parked.ticket is None and not parked.has_left
         # A car whose pass has expired at a stuck exit may have left on another car's opening.
@@ -307,7 +315,7 @@ class Departures:
         self._site.log.info("a car that was presumed gone is still inside", bay=parked.bay)
 
     def take_back_left(self, parked: ParkedCar) -> None:
-        """Undo a driver's word that the car has left. What it has promised must be paid first."""
+        """Withdraw a driver's report that the car has left, unless a promise is still unpaid."""
         if parked.said_left_us is not None and not parked.promised:
             parked.note_still_inside()
             self._site.start_task(self._site.save_all([parked]))
@@ -317,7 +325,8 @@ class Departures:
         """Forget the plates of cars that have left, and old lines of the list for staff."""
         self._site.staff_list.forget_old(self._site.now_us())
         plates = self._site.stays.site.stranger_plates
-        for at_us in [at for at in plates if self._site.now_us() > at + STRANGER_S * US_PER_S]:
+        expired = [at for at in plates if self._site.now_us() > at + STRANGER_S * US_PER_S]
+        for at_us in expired:
             plates.pop(at_us, None)
             await self._site.save_all()
 

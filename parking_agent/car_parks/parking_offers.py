@@ -89,9 +89,9 @@ class ParkingOffers:
         self._site.access.expire(self._site.car_park.bays.values(), self._site.clock.story_s())
 
         if call.needs.is_at_entry:
-            return (
-                Refusal.of(self._site.turned_away) if self._site.turned_away else ENTRY_STAYS_SHUT
-            )
+            if self._site.turned_away:
+                return Refusal.of(self._site.turned_away)
+            return ENTRY_STAYS_SHUT
         if call.needs.place == PAID_LATER:
             return self._quote_promise(memory, call, counter)
         car_or_refusal = self._finder.identify_car(memory, call)
@@ -139,12 +139,14 @@ class ParkingOffers:
     def _may_have_left_s(self, terms: Terms) -> int | None:
         """Return how long ago the car of an offer may have left; None if it cannot have.
 
-        The driver of a car that has paid to leave is not asked. The offer for a promise reports a
-        doubt unless the car is known to have left: its payer takes the car for gone. [real s]
+        The driver of a car that has paid to leave is not asked. An offer for a promise returns 0
+        unless the car is known to have left, because its payer assumes that it has. [real s]
         """
         parked, _ = self._site.sales.quoted(terms.dialogue)
-        if (left_us := self._site.staff_list.may_have_left_us(parked)) is None:
-            return 0 if terms.is_paid_later and not parked.has_left else None
+        left_us = self._site.staff_list.may_have_left_us(parked)
+        if left_us is None:
+            is_only_assumed_gone = terms.is_paid_later and not parked.has_left
+            return 0 if is_only_assumed_gone else None
         if may_leave_now(parked):
             return None
         return max(0, self._site.now_us() - left_us) // US_PER_S
@@ -160,11 +162,8 @@ class ParkingOffers:
 
     def _lane_for(self, dialogue: bytes) -> str:
         """Return the entry lane that a car should use, empty if there is only one."""
-        return (
-            self._barriers.entry.lane_for(dialogue)
-            if isinstance(self._barriers.entry, Lanes)
-            else ""
-        )
+        entry = self._barriers.entry
+        return entry.lane_for(dialogue) if isinstance(entry, Lanes) else ""
 
     def _new_terms(
         self,
@@ -200,7 +199,7 @@ class ParkingOffers:
         debt = self._billing.due(parked, call.needs)
         if call.needs.time_s <= 0 and not debt.amount:
             return NOTHING_IS_DUE
-        place = PAID_LATER if parked.has_left else parked.bay or NO_BAY
+        place = PAID_LATER if parked.has_left else (parked.bay or NO_BAY)
         return self._terms_with_debt(parked, debt, memory, call=call, place=place, counter=counter)
 
     def _quote_promise(
@@ -305,15 +304,16 @@ class ParkingOffers:
         if isinstance(choices, Refusal):
             return choices
         # A named bay is the only choice. If its buyer did not come in time, others can have it.
-        if name and self._site.access.yields(choices[0][0]):
-            return choices[0][0]
+        if name:
+            named_bay = choices[0][0]
+            if self._site.access.yields(named_bay):
+                return named_bay
 
         unknown = self._site.bay_sensors.unknown  # A car may be there, so these bays come last.
         for group in choices:
             known = [bay for bay in group if bay.name not in unknown]
-            if bay := self._place_offers.free(memory, known) or self._place_offers.free(
-                memory, group
-            ):
+            bay = self._place_offers.free(memory, known) or self._place_offers.free(memory, group)
+            if bay:
                 return bay
         return Refusal("all bays are taken", Cause.FULL)
 

@@ -124,7 +124,9 @@ def _is_leaving(memory: DialogueState | None) -> bool:
     This is assumed if its dialogue has broken off before the final bill, and the car has not said
     whether it stays.
     """
-    return memory is None or memory.wants_out or (memory.leaves is None and not memory.final)
+    if memory is None or memory.wants_out:
+        return True
+    return memory.leaves is None and not memory.final
 
 
 def _owes(memory: DialogueState | None, state: State) -> bool:
@@ -136,5 +138,7 @@ def _owes(memory: DialogueState | None, state: State) -> bool:
     if memory is None or state not in LEAVES_FREELY:
         return False
     # A hold is also released if the dialogue breaks off before its first bill.
-    fee = memory.terms.tariff.cost(Usage()) if memory.terms and state is State.RELEASED else 0
+    fee = 0
+    if memory.terms and state is State.RELEASED:
+        fee = memory.terms.tariff.cost(Usage())
     return memory.paid < max(memory.bill.total, fee)

@@ -56,7 +56,8 @@ class SaleStarts:
         assert memory.terms is not None, "a car comes to a place that was agreed"
         self._site.sales.open(memory.dialogue).memory = memory
         if self._site.sales.get(memory.dialogue).quoted is not None:
-            if refusal := self._billing.why_outdated(memory.terms):  # Now, it still costs no fee.
+            # The car is inside. A refusal at this point still costs it no fee.
+            if refusal := self._billing.why_outdated(memory.terms):
                 raise PassbackError(refusal.coded_reason)
             return
         if memory.terms.place == NO_BAY:
@@ -140,10 +141,13 @@ class SaleStarts:
         """
         quoted = self._site.sales.get(dialogue).quoted
         own = None if quoted is None else quoted.parked
-        for name in (dialogue,) if own is None else (dialogue, own.stay):
+        names = [dialogue] if own is None else [dialogue, own.stay]
+        for name in names:
             saved = self._site.stays.find(name)
-            # A new stay is saved before the entry opens, and may have been interrupted there.
-            is_taken = saved is not None and saved is not own and (saved.is_in or own is not None)
+            is_taken = False
+            if saved is not None and saved is not own:
+                # A new stay is saved before the entry opens, and may have been interrupted there.
+                is_taken = saved.is_in or own is not None
             if is_taken or name == UNKNOWN_STAY:
                 raise DeliveryOverError(
                     CodedReason("this id is in use: ask again", Cause.ASK_AGAIN),
@@ -175,11 +179,13 @@ class SaleStarts:
         """Return the times of a sale that continues a stay; its meter adds the rest."""
         # A sale without a cost is on no receipt, so the next one begins with the entry.
         from_us = parked.unrecorded_from_us(self._site.now_us()) if parked.paid else parked.since_us
-        left_us = (parked.said_left_us or parked.left_us) if parked.has_left else 0
-        return ParkedTime(since_us=from_us, left_us=left_us and max(from_us, left_us))
+        left_us = parked.said_left_us or parked.left_us
+        if not parked.has_left or not left_us:
+            return ParkedTime(since_us=from_us, left_us=0)
+        return ParkedTime(since_us=from_us, left_us=max(from_us, left_us))
 
     def _change_account(self, parked: ParkedCar, account: bytes) -> None:
-        """Know a car by the account that pays for it now."""
+        """Record the account that now pays for a car."""
         if not parked.is_out and parked.ticket is None and parked.car != account:
             self._site.inside.leave(parked.car, parked.stay)
             self._site.inside.enter(account, parked.stay)

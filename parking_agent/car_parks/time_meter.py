@@ -56,7 +56,9 @@ class TimeMeter:
         """Return the current time, or when the car was seen leaving. [simulated s]"""
         now_s = self._site.clock.story_s()
         ends_us = visit.parked.bill_ends_us
-        return now_s if ends_us is None else min(now_s, self._site.steady_time.story_s(ends_us))
+        if ends_us is None:
+            return now_s
+        return min(now_s, self._site.steady_time.story_s(ends_us))
 
     def news(self, terms: Terms) -> asyncio.Event | None:
         """Return the event that is set when something happens to a sale's car; None to poll.
@@ -68,8 +70,8 @@ class TimeMeter:
         visit = self._site.sales.get(terms.dialogue).visit
         if visit is None or visit.parked.ticket is not None:
             return None
-        has_time = self._site.clock.speed <= 1 or self._site.settings.slice_amount
-        return visit.news if has_time else None
+        can_await_event = self._site.clock.speed <= 1 or self._site.settings.slice_amount
+        return visit.news if can_await_event else None
 
     def _end_at_exit(self, visit: ParkingVisit) -> None:
         """End the agreement of a car that pays by itself, once the exit's camera sees it.
@@ -77,8 +79,9 @@ class TimeMeter:
         Underground, the car has no position from which its agent could tell.
         """
         memory = visit.memory
-        if memory is None or memory.call is None or (car := memory.call.car) is None:
+        if memory is None or memory.call is None or memory.call.car is None:
             return
+        car = memory.call.car
         relies_on_camera = car.is_at_barrier or car.plate_checksum is not None
         if relies_on_camera and memory.vouched and self._barriers.is_seen_at_exit(visit.parked):
             memory.leaves = True
@@ -140,8 +143,9 @@ class TimeMeter:
 
     def _count_unbilled_time(self, visit: ParkingVisit, reading: Reading, *, at_s: float) -> None:
         """Record for the accounts how much longer a sale's car was parked than its bill shows."""
-        if visit.memory is None or (time := visit.memory.parked) is None:
+        if visit.memory is None or visit.memory.parked is None:
             return
+        time = visit.memory.parked
         story_s = self._site.steady_time.story_s
         until_s = story_s(time.left_us) if time.left_us else at_s
         parked_s = until_s - story_s(visit.parked.unrecorded_from_us(self._site.now_us()))

@@ -108,7 +108,8 @@ class WayIn:
                 return Arrival(plate=sighting.plate, lane=sighting.lane)
             # Without its sensor, the lane looks occupied by a car that has long gone through.
             is_sensor_dead = await vehicle_seen(self._entry) is None
-            if is_sensor_dead and (stranger := self._find_stranger(others())):
+            stranger = self._find_stranger(others()) if is_sensor_dead else None
+            if stranger:
                 return stranger
             raise PassbackError(CAR_IN_FRONT)
 
@@ -123,7 +124,7 @@ class WayIn:
         )
 
     def _find_stranger(self, others: Iterable[Arrival]) -> Arrival | None:
-        """Return a stranger that can still buy a stay, and is none of some other cars."""
+        """Return a stranger that can still buy a stay, and is not among the `others`."""
         from_us = self._now_us() - STRANGER_S * US_PER_S
         taken = {each.stranger_us for each in others}
         for at_us in self._stays.site.strangers_us:
@@ -162,7 +163,7 @@ class WayIn:
             self._opening_again.discard(parked.stay)
 
     async def _open_for_same_car(self, parked: ParkedCar) -> bool:
-        """Open the entry if a stay's own car has not left it, as in a jam; return whether so."""
+        """Open the entry if a stay's own car still waits there; return whether it was opened."""
         for sighting in self._cameras.sightings():
             if sighting.served is not None and sighting.served == parked.plate:
                 await self._open_entry(sighting.lane)
@@ -179,7 +180,8 @@ class WayIn:
         if plate is not None and plate == parked.plate:  # The same car was too slow.
             return False
 
-        self._stays.site.strangers_us.append(now_us := self._now_us())
+        now_us = self._now_us()
+        self._stays.site.strangers_us.append(now_us)
         if parked.plate is not None:
             self._stays.site.stranger_plates[now_us] = parked.plate
         self._ports.log.warning(

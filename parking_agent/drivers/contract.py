@@ -148,7 +148,9 @@ def outage_of(driver: GateDriver) -> str:
     Drivers that monitor their device have a property `outage`.
     """
     outage = getattr(driver, "outage", "")
-    return cause_and_remedy(outage)[0] if isinstance(outage, str) and outage else ""
+    if not isinstance(outage, str) or not outage:
+        return ""
+    return cause_and_remedy(outage)[0]
 
 
 async def reports_open(gate: GateDriver) -> bool | None:

@@ -78,7 +78,8 @@ class _BrokerCamera(BrokerDevice):
         return self.link.is_up and OFFLINE.isdisjoint(self._statuses.values())
 
     def take_plate(self) -> str:
-        return "".join(self.take_plates()[-1:])
+        plates = self.take_plates()
+        return plates[-1] if plates else ""
 
     def take_plates(self) -> list[str]:
         plates = list(self._plates)

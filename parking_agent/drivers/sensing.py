@@ -77,7 +77,9 @@ class VehiclePresence:
             said_us: The time of the message, by the sensor's own clock if known. [µs since 1970]
             now_us: The current time. [µs since 1970]
         """
-        if said_us > now_us + AHEAD_S_MAX * US_PER_S or said_us < self._sent_us:
+        is_from_future = said_us > now_us + AHEAD_S_MAX * US_PER_S
+        is_outdated = said_us < self._sent_us
+        if is_from_future or is_outdated:
             return False
         self._is_present = is_present
         self._has_message = True
@@ -326,7 +328,9 @@ def meaning_of(
         return False
     _, number = comparable
     is_count = isinstance(number, float) and 0 < number < math.inf
-    return True if is_count and _comparable(0) in absent_values else None
+    if is_count and _comparable(0) in absent_values:
+        return True
+    return None
 
 
 def _comparable(value: Scalar) -> tuple[str, object]:

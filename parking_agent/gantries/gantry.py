@@ -79,7 +79,10 @@ class GantrySeller(TollGateSeller):
         now_us = self._clock.now_us()
         self._past_prices = await PastPrices.load(journal, self._settings.pricing, now_us=now_us)
         await self._sold.load(journal)
-        for toll in (await UncollectedTolls.load(journal)).tolls if self.sells_offline else ():
+        if not self.sells_offline:
+            return
+        uncollected = await UncollectedTolls.load(journal)
+        for toll in uncollected.tolls:
             if toll.ended and not toll.paid:
                 self._sold.close(toll, at_us=now_us)
 
@@ -95,8 +98,10 @@ class GantrySeller(TollGateSeller):
             return Opening.ENTRY
         if not self._is_free(memory.partner, call, arrival_us=call.needs.arrival_us):
             return None
-        if self._matching and (crossing := _crossing_in(call, payer=memory.partner)):
-            self._matching.add(crossing)
+        if self._matching:
+            crossing = _crossing_in(call, payer=memory.partner)
+            if crossing:
+                self._matching.add(crossing)
         return Opening.ENTRY
 
     def offer_or_refuse(
@@ -116,7 +121,10 @@ class GantrySeller(TollGateSeller):
     async def deliver(self, terms: Terms, demand_w: int) -> None:
         """Record that a crossing is paid."""
         await super().deliver(terms, demand_w)
-        if self._matching and (crossing := self._paying.pop(terms.dialogue, None)):
+        if not self._matching:
+            return
+        crossing = self._paying.pop(terms.dialogue, None)
+        if crossing:
             self._matching.add(crossing)
             await self._matching.save()
 
@@ -128,7 +136,8 @@ class GantrySeller(TollGateSeller):
 
     def _record_arrival(self, memory: DialogueState) -> None:
         super()._record_arrival(memory)
-        if memory.call and (crossing := _crossing_in(memory.call, payer=memory.partner)):
+        crossing = _crossing_in(memory.call, payer=memory.partner) if memory.call else None
+        if crossing:
             self._paying[memory.dialogue] = crossing
 
     def _ahead_s(self, arrival_us: int) -> float:
@@ -178,7 +187,8 @@ class GantrySeller(TollGateSeller):
     async def staff_facts(self) -> dict[str, object]:
         """Return the prices, and the times of the unpaid crossings without their plates."""
         facts = await super().staff_facts()
-        if self._matching and (unpaid := await self._matching.unpaid_plates()):
+        unpaid = await self._matching.unpaid_plates() if self._matching else None
+        if unpaid:
             facts["unpaid_plates"] = unpaid
         return facts
 
@@ -189,6 +199,7 @@ class GantrySeller(TollGateSeller):
 
 def _crossing_in(call: Cfp, *, payer: bytes) -> PaidCrossing | None:
     """Return the crossing that a request names; None if it names no plate or no possible time."""
-    if call.car is None or not call.car.plate_hash or not 0 < call.needs.arrival_us < 2**62:
+    is_possible_time = 0 < call.needs.arrival_us < 2**62
+    if call.car is None or not call.car.plate_hash or not is_possible_time:
         return None
     return PaidCrossing(call.needs.arrival_us, payer, call.car.plate_hash)

@@ -273,7 +273,8 @@ class TollGateSeller(TollSeller):
         """Problems that need attention, as sentences by the name of the device."""
         trouble = self._connections.trouble(self._driver) or self._cameras.faults.get(BARRIER, "")
         faults = {BARRIER: trouble, "site": closure_alert(self.turned_away)} | self._prices.faults
-        faults |= self.held.faults if self.held else {}
+        if self.held:
+            faults |= self.held.faults
         return {name: fault for name, fault in faults.items() if fault}
 
     @property
@@ -340,7 +341,10 @@ class TollGateSeller(TollSeller):
 
         plate = self._plate_that_has_paid(call)
         toll = self._latest_toll
-        if plate is None or toll is None or toll.buyer != memory.partner or self.turned_away:
+        if plate is None or toll is None:
+            return None
+        is_same_payer = toll.buyer == memory.partner
+        if not is_same_payer or self.turned_away:
             return None
         self._open_soon(plate)
         return Opening.ENTRY
@@ -348,13 +352,14 @@ class TollGateSeller(TollSeller):
     def _is_free(self, buyer: bytes, call: Cfp, *, arrival_us: int) -> bool:
         """Return whether the gate is in service, and its public toll of 0 applies to a request."""
         is_closed = self.turned_away or self._connections.outage(self._driver)
-        return (
-            call.service is self.service
-            and not is_closed
-            and self._ahead_s(arrival_us) <= AHEAD_S_MAX
-            and self._has_no_toll(call.needs, arrival_us=arrival_us)
-            and self._toll_for(buyer, call, arrival_us=arrival_us) == 0
-        )
+        if call.service is not self.service or is_closed:
+            return False
+        if self._ahead_s(arrival_us) > AHEAD_S_MAX:
+            return False
+        if not self._has_no_toll(call.needs, arrival_us=arrival_us):
+            return False
+        # The public toll is 0, but the site's own prices may differ for this buyer.
+        return self._toll_for(buyer, call, arrival_us=arrival_us) == 0
 
     def _has_no_toll(self, needs: Needs, *, arrival_us: int) -> bool:
         tariff = self._toll_tariff(needs, arrival_us=arrival_us)
@@ -421,9 +426,10 @@ class TollGateSeller(TollSeller):
     def _offline_terms(self, terms: Terms) -> Terms | Refusal:
         """Return the offer of a gate that may trust its payment."""
         # Refuse before the car signs: a payment that opens no gate would have to be refunded.
-        why = self.is_node_offline() and self.book.why_not(terms.buyer, terms.limits.amount_max)
-        if why:
-            return Refusal(f"the node is offline, and {why.reason}: call the staff")
+        if self.is_node_offline():
+            why = self.book.why_not(terms.buyer, terms.limits.amount_max)
+            if why:
+                return Refusal(f"the node is offline, and {why.reason}: call the staff")
         # A trusted payment is submitted later, so the hold must last longer.
         later_us = self._settings.offline.within_s * US_PER_S
         return msgspec.structs.replace(terms, hold_until_us=terms.hold_until_us + later_us)

@@ -35,7 +35,7 @@ TESLAMATE_LOOK_INTERVAL_S = 1_320.0
 """The defaults of `reports_every_s`. TeslaMate lets an idle car rest for 21 minutes. [s]"""
 
 RARE_LOOKS_S = 300.0
-"""A source with such an interval is so late that other drivers have usually paid by then. [s]"""
+"""A source with this interval or more is so late that other drivers usually pay first. [s]"""
 
 
 class CarDataOptions(BrokerOptions, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -100,7 +100,9 @@ class CarDataOptions(BrokerOptions, frozen=True, kw_only=True, forbid_unknown_fi
     @property
     def reports_slowly(self) -> bool:
         """Whether a change may take ten minutes to be reported."""
-        return self.source == "home_assistant" if self.is_slow is None else self.is_slow
+        if self.is_slow is None:
+            return self.source == "home_assistant"
+        return self.is_slow
 
     @property
     def is_program(self) -> bool:
@@ -118,7 +120,7 @@ class CarDataOptions(BrokerOptions, frozen=True, kw_only=True, forbid_unknown_fi
 
     @property
     def looks_rarely(self) -> bool:
-        """Whether minutes usually pass between two looks; TeslaMate only pauses now and then."""
+        """Whether the source usually polls only every few minutes; TeslaMate merely pauses."""
         return self.source != "teslamate" and self.look_interval_s >= RARE_LOOKS_S
 
     @property
@@ -130,11 +132,11 @@ class CarDataOptions(BrokerOptions, frozen=True, kw_only=True, forbid_unknown_fi
         """Return the topic for each of the `POSITION_KEYS` that has one."""
         if self.source == "teslamate":
             return {key: self.teslamate_topic(key) for key in POSITION_KEYS}
-        named = {key: name for key in POSITION_KEYS if (name := getattr(self, key))}
+        named = {key: getattr(self, key) for key in POSITION_KEYS if getattr(self, key)}
         if self.source != "home_assistant":
-            return {
-                key: f"{self.root}/{name}" if self.root else name for key, name in named.items()
-            }
+            root = f"{self.root}/" if self.root else ""
+            return {key: root + name for key, name in named.items()}
+        # A path has domain, entity and attribute; without an attribute, the state is meant.
         paths = {key: [*name.split("."), "state"][:3] for key, name in named.items()}
         return {key: "/".join([self.root or "homeassistant", *path]) for key, path in paths.items()}
 

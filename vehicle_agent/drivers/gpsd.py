@@ -85,11 +85,12 @@ class GpsdReceiver:
             return
         if fix.kind == "TPV" or fix.devices:
             self._no_receiver_since_us = 0
-        elif fix.kind == "DEVICES":
-            self._no_receiver_since_us = self._no_receiver_since_us or self._clock.now_us()
+        elif fix.kind == "DEVICES" and not self._no_receiver_since_us:
+            self._no_receiver_since_us = self._clock.now_us()
         self._report_receiver()
 
-        if fix.kind != "TPV" or fix.mode < FIX_MODE_MIN or fix.lat is None or fix.lon is None:
+        has_fix = fix.kind == "TPV" and fix.mode >= FIX_MODE_MIN
+        if not has_fix or fix.lat is None or fix.lon is None:
             return
         self._has_warned = False
         speed_kmh = None if fix.speed is None else fix.speed * KMH_PER_M_PER_S

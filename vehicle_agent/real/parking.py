@@ -98,11 +98,11 @@ class CarParkVisit:
 
     @property
     def _stay(self) -> bytes:
-        """The id by which the car park knows the stay; after the exit, it goes by the account."""
+        """The id by which the car park knows the stay. After the exit, it uses the account."""
         return self.visit.stay.entry if self.visit.stay else UNKNOWN_STAY
 
     def _has_just_opened(self, opened_us: int) -> bool:
-        """Return whether an opening still serves; a call and a report may ask for the same one."""
+        """Return whether an opening is so recent that a second request means the same one."""
         return self._clock.now_us() < opened_us + OPEN_AGAIN_S * US_PER_S
 
     def _with(self, **changes: object) -> PurchaseOrder:
@@ -199,7 +199,7 @@ class CarParkVisit:
             await self._record_exit()
 
     async def _check_first_at_exit(self, car: CarDetails) -> None:
-        """Raise the exit's refusal. The first car is only told to end its agreement."""
+        """Raise the exit's refusal, unless it only tells the first car to end its agreement."""
         if not car.is_at_barrier:
             return
         try:
@@ -264,7 +264,7 @@ class CarParkVisit:
     # Between the barriers, and afterwards.
 
     async def keep(self) -> None:
-        """Look after the stay until nothing is left to do for it."""
+        """Renew the stay, leave and pay any promise, until none of these is left to do."""
         while self.is_inside or self._has_promised or self._blind_openings:
             if (session := self._buyer.open_session(self.visit)) is not None:
                 await _until_billed(session)
@@ -283,17 +283,23 @@ class CarParkVisit:
         elif now_us >= self._renews_us and (self.is_inside or self._has_promised):
             self._renews_us = now_us + int(RENEWAL_INTERVAL_S * US_PER_S)
             await self._await_end_of_agreement()
-            await (self._renew() if self.is_inside else self._pay_promise())
+            if self.is_inside:
+                await self._renew()
+            else:
+                await self._pay_promise()
         elif self.is_inside:
             await self._leave_if_seen()
         elif self._blind_openings and not self._has_just_opened(self.exit_opened_us):
-            further, self._blind_openings = self._blind_openings - 1, 0
+            # The count stays 0 if the car park refuses, because the car has then driven off.
+            further = self._blind_openings - 1
+            self._blind_openings = 0
             await self._leave_if_seen()
             self._blind_openings = further
 
     async def _leave_if_seen(self) -> None:
         """Leave if the exit's camera sees the car; otherwise the car park refuses."""
-        if (car := self._order.car) is not None and car.plate_checksum is not None:
+        car = self._order.car
+        if car is not None and car.plate_checksum is not None:
             advert = await self._buyer.find(self._order.seller)
             if advert.details.get("reads_plates"):
                 await self._leave(car)

@@ -78,9 +78,10 @@ class TollRoad:
         async with self._lock:
             # A program's call may have opened the gate a moment ago.
             is_due = self._clock.now_us() >= self.opened_us + OPEN_AGAIN_S * US_PER_S
-            if is_due:
-                await self._check_refused_toll()
-            return is_due and await self._open(car, may_pay=may_pay)
+            if not is_due:
+                return False
+            await self._check_refused_toll()
+            return await self._open(car, may_pay=may_pay)
 
     async def close_visit(self) -> None:
         """Forget the saved toll, so that the next crossing is paid again."""
@@ -90,7 +91,10 @@ class TollRoad:
     async def _check_refused_toll(self) -> None:
         """Raise an error until a toll that the gate has just refused is void or refunded."""
         visit = await self._buyer.saved_visit()
-        if visit is None or (toll := visit.latest) is None or not toll.jammed:
+        if visit is None:
+            return
+        toll = visit.latest
+        if toll is None or not toll.jammed:
             return
         await self._buyer.await_payment(visit, within_s=REFUND_TIMEOUT_S)
         if not toll.ended and not await self._buyer.reaches_ledger():
@@ -100,10 +104,15 @@ class TollRoad:
 
     async def _has_unreported_toll(self) -> bool:
         visit = await self._buyer.saved_visit()
-        if visit is None or (toll := visit.latest) is None or toll.jammed:
+        if visit is None:
+            return False
+        toll = visit.latest
+        if toll is None or toll.jammed:
             return False
         is_recent = is_recent_toll(toll, now_us=self._clock.now_us())
-        if is_recent and not toll.opened and (session := self._buyer.open_session(visit)):
+        is_result_unknown = is_recent and not toll.opened
+        session = self._buyer.open_session(visit) if is_result_unknown else None
+        if session:
             await self._buyer.settle([session])
             if not toll.ended:
                 raise UnavailableError("the ledger has not confirmed the last toll yet: wait")
@@ -128,7 +137,10 @@ class TollRoad:
         purchase = await self._buyer.buy(offer, visit=visit)
         if offer.deal.pays_offline and not toll.opened:
             self._lines.not_bought(order.seller, SHUT_WHILE_OFFLINE)
-        is_paid = toll.opened or (not toll.jammed and (await purchase.result()).paid)
+        is_paid = toll.opened
+        if not is_paid and not toll.jammed:  # The gate has not answered, so the ledger decides.
+            result = await purchase.result()
+            is_paid = bool(result.paid)
         if toll.jammed:  # The refusal may also have arrived during that wait.
             raise UnavailableError(SHUT_WHILE_OFFLINE)
         if not is_paid:

@@ -63,7 +63,8 @@ class ParkStep:
         """
         order = PurchaseOrder(seller="", time_s=math.ceil(step.duration_s), at_most=step.budget)
         visit = self._progress.begin_visit(order)
-        if self._bay_data is not None and not self._progress.now.until_s and visit.stay is None:
+        has_not_entered = not self._progress.now.until_s and visit.stay is None
+        if self._bay_data is not None and has_not_entered:
             await self._drive_where_bays_are_free(self._bay_data, step)
 
         # SELLERS_MAX tries, one with a known seller, and a last pass that only gets the car out.
@@ -81,9 +82,10 @@ class ParkStep:
                 if await self._stays.finish(visit, until_s=until_s) or not may_be_outside:
                     return
 
-            # So little time is left that another car park is not worth it.
+            # If little time is left, another car park is not worth it.
             left_s = self._booked_until_s(step) - self._clock.story_s()
-            if left_s * 100 <= step.duration_s * (100 - ENOUGH_PERCENT) or attempts > SELLERS_MAX:
+            is_nearly_over = left_s * 100 <= step.duration_s * (100 - ENOUGH_PERCENT)
+            if is_nearly_over or attempts > SELLERS_MAX:
                 break
             is_last_try = attempts == SELLERS_MAX
             if is_last_try and not self._search.knows_another_seller(Service.PARK, visit):
@@ -91,7 +93,8 @@ class ParkStep:
 
             request = await self._fund_request(step, left_s, budget=step.budget - visit.cost)
             agree = self._search.agree_with_known_seller if is_last_try else self._search.agree
-            if (bargain := await agree(request, sellers_of(visit))) is None:
+            bargain = await agree(request, sellers_of(visit))
+            if bargain is None:
                 break
             await visit.add(bargain.session)
             await self._park_at(bargain.session, visit, step, left_s=left_s)
@@ -101,7 +104,9 @@ class ParkStep:
 
     def _booked_until_s(self, step: Park) -> float:
         """Return when a stay ends; if its start is not saved, it starts now. [simulated s]"""
-        return self._progress.now.until_s or self._clock.story_s() + step.duration_s
+        if self._progress.now.until_s:
+            return self._progress.now.until_s
+        return self._clock.story_s() + step.duration_s
 
     async def _park_at(
         self, session: BuyerSession, visit: Visit, step: Park, *, left_s: float

@@ -180,7 +180,8 @@ class ParkingStays:
                 stay, left_s=self.bookable_s(left_s), budget=budget, by_s=overdue_at_s
             )
 
-            if (ending := ending_of(session.memory)) in EXIT_OPENS:
+            ending = ending_of(session.memory)
+            if ending in EXIT_OPENS:
                 if ending is Ending.PAYS_LATER:
                     await self._save_promise(stay, session.terms.limits.amount_max)
                 await visit.record_exit()
@@ -192,7 +193,8 @@ class ParkingStays:
             # An agreement that has ended is renewed for a while; an open one means being stuck.
             memory = session.memory
             is_still_open = memory.started is not None and not memory.ended
-            if (is_still_open or self._clock.story_s() > overdue_at_s) and not memory.has_left:
+            is_stuck = is_still_open or self._clock.story_s() > overdue_at_s
+            if is_stuck and not memory.has_left:
                 failed_exits += 1
             if failed_exits == STUCK_MAX:
                 raise LockedInError("the car park does not end the parking session")
@@ -200,13 +202,15 @@ class ParkingStays:
             # The agreement has ended at once, and the car is still inside: renew ever more slowly.
             if visit.stay is not None and physics_s(self._clock) - began_s < CLOSE_S:
                 await self._pause(pause_s, until_s=until_s)
-                pause_s = min(RENEW_PAUSE_MAX_S, 2 * pause_s or ASK_AGAIN_S)
+                next_pause_s = 2 * pause_s if pause_s else ASK_AGAIN_S
+                pause_s = min(RENEW_PAUSE_MAX_S, next_pause_s)
         return was_inside
 
     async def _pause(self, pause_s: float, *, until_s: float) -> None:
         """Wait before the next agreement, but not beyond the stay's end. [real s, simulated s]"""
         left_s = (until_s - self._clock.story_s()) / self._clock.speed
-        await self._clock.sleep(min(pause_s, left_s if left_s > 0 else ASK_AGAIN_S))
+        pause_max_s = left_s if left_s > 0 else ASK_AGAIN_S
+        await self._clock.sleep(min(pause_s, pause_max_s))
 
     async def pay_promises(self, resumed: Collection[BuyerSession]) -> None:
         """Make the payments that the car has promised for earlier stays; skip those that fail.
@@ -325,14 +329,16 @@ class ParkingStays:
             session = await self._ask_for_offer(stay, left_s=left_s, is_old=is_old, place=place)
             terms = None if session is None else await session.offer()
 
-            if session is not None and terms is not None:
+            if session is None:
+                silences += 1
+            elif terms is not None:
                 is_agreed = await self._accept(session, terms, await self._prepare_budget(budget))
                 if is_agreed or ending_of(session.memory) is Ending.PAYS_LATER:
                     return session
                 refusals += 1
-            elif session is not None and ending_of(session.memory) in answers_without_offer:
+            elif ending_of(session.memory) in answers_without_offer:
                 return session
-            elif session is not None and session.memory.heard >= 0:  # It has answered.
+            elif session.memory.heard >= 0:  # It has answered.
                 refusals += 1
             else:
                 silences += 1
@@ -369,7 +375,9 @@ class ParkingStays:
         advert = await self._find_car_park(stay.car_park)
         if advert is None:
             return None
-        time_s = math.ceil(left_s) or (SHORT_S if is_old else 0)
+        time_s = math.ceil(left_s)
+        if is_old and not time_s:
+            time_s = SHORT_S
         named = place if place and not is_old else UNSET
         needs = Needs(time_s=time_s, vehicle_class=self._vehicle_class, place=named)
         return self._sessions.ask(Service.PARK, needs, advert, stay=stay.entry)
