@@ -82,7 +82,8 @@ def find_items(paths: Sequence[Path]) -> tuple[list[OwnedProgram], tuple[Item, .
 
     # A site folder may be found twice, the second time with its settings.
     programs = sorted((each for each in found if isinstance(each, OwnedProgram)), key=_has_settings)
-    programs = list({each.site_folder or each.label: each for each in programs}.values())
+    by_place = {each.site_folder or each.label: each for each in programs}  # The last one counts.
+    programs = list(by_place.values())
     loose = [each for each in found if isinstance(each, Item)]
     items = [*(item for program in programs for item in program.items), *loose]
     # `unique` keeps the first item of a path: a key that is also found as a file stays a key.
@@ -176,9 +177,9 @@ def _lost_data(manifest: BackupManifest, earlier: BackupManifest) -> tuple[Item,
         is_treasurers = path.name == NAMES or (path.name == TREASURY and item.kind is ItemKind.KEY)
         is_cards = item.kind is ItemKind.JOURNAL and is_card_data(path, state)
         is_needed = (is_treasurers or is_cards) and not marker_of(path).exists()
-        if not path.exists() and (
-            is_needed or item.kind is ItemKind.RECEIPTS or not path.parent.exists()
-        ):
+        if path.exists():
+            continue
+        if is_needed or item.kind is ItemKind.RECEIPTS or not path.parent.exists():
             lost.append(Item(str(path), item.kind))
     return tuple(lost)
 
@@ -298,9 +299,8 @@ def left_out(manifest: BackupManifest) -> Iterator[str]:
     has_treasury = any(each.verb in {"node", "treasury"} or each.site_folder for each in programs)
     if has_treasury and not any(Path(path).name == TREASURY for path in paths):
         yield "the treasury's key: keep a copy of it elsewhere"
-    for folder in sorted(
-        {Path(each.label).parent.parent for each in programs if each.verb == "node"}
-    ):
+    node_folders = {Path(each.label).parent.parent for each in programs if each.verb == "node"}
+    for folder in sorted(node_folders):
         if (folder / NAMES).exists() and str(folder / NAMES) not in paths:
             yield f"the holders' names in {folder / NAMES}: name {folder}, too"
 
@@ -337,7 +337,8 @@ def neighbours(manifest: BackupManifest, named: Sequence[Path], output: Path) ->
             for other in search(folder, depth=0):
                 if isinstance(other, OwnedProgram) and other.verb != "card":
                     data = other.data_paths() or other.paths(ItemKind.KEY) or [folder / NAMES]
-                    others |= {other.label: other} if paths.isdisjoint(map(str, data)) else {}
+                    if paths.isdisjoint(map(str, data)):
+                        others[other.label] = other
     if not others:
         return
 

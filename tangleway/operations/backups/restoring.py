@@ -131,7 +131,8 @@ class BackupRestore:
             if Item(str(ledger), ItemKind.LEDGER) in self._missing:
                 # A folder of receipts may have been created after the backup.
                 old = [Path(item.path) for item in manifest.items if item.kind is ItemKind.RECEIPTS]
-                old += [Path(program.site_folder, RECEIPTS)] if program.site_folder else []
+                if program.site_folder:
+                    old.append(Path(program.site_folder, RECEIPTS))
                 receipts = [*old, *map(self._target_of, old)]
                 if count := later_records(program, self._copy_of(ledger), receipts=receipts):
                     return f"later transactions in its ledger: {count}"
@@ -223,6 +224,7 @@ class BackupRestore:
         programs = self.programs_with_restored_data()
         if programs:
             yield f"this is the state of {manifest.made_at}: never start another copy beside it"
+        # Programs with a ledger come first, because the others need it to start.
         for program in sorted(programs, key=lambda each: not each.paths(ItemKind.LEDGER)):
             yield from self._next_steps(program)
 
@@ -239,11 +241,12 @@ class BackupRestore:
         elif program.verb == "kiosk":
             yield f"start the kiosk: tangleway kiosk run {shlex.quote(settings)}"
             has_old_ledger = any(item.kind is ItemKind.LEDGER for item in self._missing)
-            spending = (
-                "what visitors have spent since is on their cards again, and no ledger shows it"
-                if has_old_ledger
-                else "its log then says what may have been spent since"
-            )
+            if has_old_ledger:
+                spending = (
+                    "what visitors have spent since is on their cards again, and no ledger shows it"
+                )
+            else:
+                spending = "its log then says what may have been spent since"
             yield f"{spending}; later cards are unknown to it"
         elif program.verb == "node" and is_machine(Path(settings).parent):
             yield from rebuilding_steps(Path(settings).parent)
@@ -315,9 +318,10 @@ _ORDER = (ItemKind.RECEIPTS, ItemKind.JOURNAL, ItemKind.LEDGER, ItemKind.KEY, It
 
 def _ledger_start(verb: str, settings: Path) -> str:
     """Return how to start a node or validator. A town's node also needs its broker."""
-    for folder in settings.parents[1::-1] if verb == "node" else ():
-        if (folder / INVITATION).exists() and node_folder(folder) / NODE_SETTINGS == settings:
-            return f"start the network: {command_line('ledger', 'run', folder)}"
+    if verb == "node":
+        for folder in settings.parents[1::-1]:  # The grandparent, then the parent.
+            if (folder / INVITATION).exists() and node_folder(folder) / NODE_SETTINGS == settings:
+                return f"start the network: {command_line('ledger', 'run', folder)}"
     return f"start the {verb}: {command_line(verb, settings)}"
 
 

@@ -79,7 +79,9 @@ class Item(msgspec.Struct, frozen=True):
         path = Path(self.path)
         if self.kind is ItemKind.LEDGER:
             return has_ledger(path)
-        return not is_journal_missing(path) if self.kind is ItemKind.JOURNAL else path.exists()
+        if self.kind is ItemKind.JOURNAL:
+            return not is_journal_missing(path)
+        return path.exists()
 
 
 class OwnedProgram(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -157,7 +159,9 @@ def program_of(path: Path) -> OwnedProgram | None:
     Raises:
         SettingsError: The file cannot be read, or has the invalid settings of a program.
     """
-    with suppress(SettingsError) if path.is_dir() else nullcontext():  # `search` copies the file.
+    # In a folder, an invalid `site.toml` is no error: `search` still copies that file.
+    tolerance = suppress(SettingsError) if path.is_dir() else nullcontext()
+    with tolerance:
         if (layout := whole_site(path)) is not None:
             return _whole_site(layout)
     if path.is_dir():
@@ -198,11 +202,15 @@ def search(folder: Path, *, depth: int = DEPTH_MAX) -> Iterator[OwnedProgram | I
             continue
         # A backup reports an unreadable card, and goes on.
         has_card = path.is_file() and (is_car(path) or kind_of(path) == "card")
-        with suppress(InputError) if has_card else nullcontext():
-            if (program := program_of(path)) is not None and _has_run(program):
+        tolerance = suppress(InputError) if has_card else nullcontext()
+        with tolerance:
+            program = program_of(path)
+            if program is not None and _has_run(program):
                 yield program
 
-    for inner in sorted(folder.iterdir()) if depth else ():
+    if not depth:
+        return
+    for inner in sorted(folder.iterdir()):
         is_plain = inner.is_dir() and not inner.is_symlink() and not inner.name.startswith(".")
         if is_plain and inner.name not in {site.RECEIPTS, "lost+found"}:
             yield from search(inner, depth=depth - 1)
@@ -359,7 +367,8 @@ def _card_holder(file: Path, *, verb: str) -> OwnedProgram:
     for folder in used or folders[:1]:
         items += [Item(str(folder / site.JOURNAL), ItemKind.JOURNAL)]
         items += _receipts(folder / site.RECEIPTS)
-        items += _owners_files(folder) if folder.is_dir() else ()
+        if folder.is_dir():
+            items += _owners_files(folder)
     return OwnedProgram(verb=verb, settings_file=str(file), items=unique(items))
 
 
@@ -369,7 +378,10 @@ def _treasury(folder: Path) -> OwnedProgram | None:
     # The folders for three machines stay here when they are copied to those machines.
     nodes = folder.glob(f"*/{site.NODE_SETTINGS}")
     has_node = any(not each.with_name(MACHINE).exists() for each in nodes)
-    if has_node or site.is_site_folder(folder) or not (keys or (folder / NAMES).exists()):
+    if has_node or site.is_site_folder(folder):
+        return None
+    has_treasurers_files = keys or (folder / NAMES).exists()
+    if not has_treasurers_files:
         return None
     items = unique([*keys, *_owners_files(folder)])
     return OwnedProgram(verb="treasury", settings_file=str(folder / INVITATION), items=items)

@@ -35,7 +35,7 @@ LEADER, INITIALIZE, MEMBERS = (
 POLL_INTERVAL_S = 1.0
 
 ALERT_S = 20.0
-"""How long a problem must last before people hear of it. [s]"""
+"""How long a problem must last before it raises an alert. [s]"""
 
 RESTART_S = 45.0
 """The pause between two copies, in which the first can begin to follow. [s]"""
@@ -47,10 +47,11 @@ FAILED_LEADER_S = 45.0
 """How long after its first attempt a leader without a primary is replaced; it has restarted its
 Patroni by then. [s]"""
 
-# People hear of a leader that is not promoted after the first, and of a town that finds no such
-# leader after the second. [s]
 UNPROMOTED_S = 30.0
+"""How long a leader may remain unpromoted before it raises an alert. [s]"""
+
 NO_PRIMARY_S = 100.0
+"""How long a town may have no primary before it raises an alert, even without such a leader. [s]"""
 
 NOT_PROMOTED = (
     "its database has all payments, but does not become the primary, so the town has stopped: read"
@@ -160,7 +161,7 @@ class HeadKeeper:
             return
 
         primary = self._servers.state(leader.value) if leader.value else None
-        has_head = primary and self._servers.has(leader.value, head)
+        has_head = self._servers.has(leader.value, head) if primary else None
         if not (primary and primary.is_primary and has_head):
             self._find_primary(head, leader, has_head=has_head)
             return
@@ -226,9 +227,12 @@ class HeadKeeper:
         if (latest.size, latest.digest, key.value) != (head.size, head.digest, leader.value):
             return
         member = self._etcd.get(f"{MEMBERS}/{self._own}")
-        if member.value and self._etcd.swap(
+        if not member.value:
+            return
+        is_leader = self._etcd.swap(
             LEADER, self._own, unchanged={LEADER: key.revision}, lease=member.lease
-        ):
+        )
+        if is_leader:
             warn(f"the primary {trouble.name}: this machine's database takes over")
 
     def _name_cause(self, head: LedgerHead) -> None:
@@ -240,12 +244,18 @@ class HeadKeeper:
             self.problems = {}
             return
         answers = {member: servers.has(member, head) for member in servers.members}
-        if complete := [member for member, has in answers.items() if has]:
-            named = [each for each in complete if each in failed] or (complete if is_long else [])
+        complete = [member for member, has in answers.items() if has]
+        if complete:
+            named = [each for each in complete if each in failed]
+            if not named and is_long:
+                named = complete
             self.problems = {tuple(named): NOT_PROMOTED} if named else {}
-        elif silent := tuple(
+            return
+
+        silent = tuple(
             member for member, has in answers.items() if has is None and not self._is_empty(member)
-        ):
+        )
+        if silent:
             self._report(silent, BRING_BACK)
         else:
             self._report(self._servers.members, ALL_LACK)
@@ -256,7 +266,8 @@ class HeadKeeper:
             self._restarted_for = ""
             return
         own = self._servers.state(self._own)
-        if own and own.upstream not in {leader, None} and self._restarted_for != leader:
+        follows_another = own is not None and own.upstream not in {leader, None}
+        if follows_another and self._restarted_for != leader:
             if self._has_lasted((FOLLOWS_ANOTHER, leader), FOLLOWS_ANOTHER.patience_s):
                 self._restarted_for = leader  # If that does not help, a copy will.
                 self._restart_patroni(f"this machine's replica {FOLLOWS_ANOTHER.name}")
@@ -301,9 +312,10 @@ class HeadKeeper:
             head = LedgerHead.read(self._etcd)
             state = self._servers.state(leader)
             is_leader = self._etcd.get(LEADER).value == leader
-            if not (is_leader and state and state.is_primary and self._servers.has(leader, head)):
-                raise UnavailableError("the primary has changed")
-            return state
+            primary = state if state and state.is_primary else None
+            if is_leader and primary and self._servers.has(leader, head):
+                return primary
+            raise UnavailableError("the primary has changed")
 
         def adopt() -> None:
             check_primary()
@@ -316,11 +328,11 @@ class HeadKeeper:
 
     def _write_first_head(self, absent: LedgerHead, leader: EtcdKey) -> None:
         servers = self._servers
-        empty = Boundary(0, FIRST_DIGEST)
-        ends = {
-            member: servers.end(member) or (empty if self._is_empty(member) else None)
-            for member in servers.members
-        }
+        ends: dict[str, Boundary | None] = {}
+        for member in servers.members:
+            ends[member] = servers.end(member)
+            if ends[member] is None and self._is_empty(member):
+                ends[member] = Boundary(0, FIRST_DIGEST)
         is_new = not (has_ledger(self._data) or any(end and end.size for end in ends.values()))
         # An old database may still replay its own log, and a new one is not ready without a leader.
         states = [] if is_new else [servers.state(member) for member in servers.members]

@@ -181,7 +181,8 @@ class MachineRunner:
         seen = None
         while True:
             await asyncio.sleep(POLL_INTERVAL_S)
-            if (view := self._view) is not None and view is not seen:
+            view = self._view
+            if view is not None and view is not seen:
                 seen = view
                 self._alerts.observe(view)
                 self._node.restart_if_replaced(view)
@@ -262,9 +263,9 @@ class MachineRunner:
         causes = self._database.problems() if self._database else {}
         if not causes and self._database and self._database.awaits_promotion:
             return {}
-        return causes or self._alerts.of_standby(
-            time.monotonic(), awaits_import=not self._node.has_ledger()
-        )
+        if causes:
+            return causes
+        return self._alerts.of_standby(time.monotonic(), awaits_import=not self._node.has_ledger())
 
     def _alert_service(self, name: str) -> AlertService:
         return AlertService(self._recipient, NotificationBook(self._folder, name), SystemClock())

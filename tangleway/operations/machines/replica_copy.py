@@ -49,9 +49,9 @@ class ReplicaCopy:
         self._servers = servers
         self._programs = programs
         self._data = database / DATA
-        self._draft, self._next, self._old = (
-            database / f"{DATA}.{each}" for each in ("draft", "next", "old")
-        )
+        self._draft = database / f"{DATA}.draft"
+        self._next = database / f"{DATA}.next"
+        self._old = database / f"{DATA}.old"
         self._may_rewind = True
 
     def make(self, primary: str, head: LedgerHead, *, is_urgent: bool) -> None:
@@ -66,7 +66,8 @@ class ReplicaCopy:
             OSError: It cannot be written.
         """
         # `pg_rewind` cannot tell two histories with one timeline apart, so it never runs twice.
-        may_rewind, self._may_rewind = self._may_rewind, True
+        may_rewind = self._may_rewind
+        self._may_rewind = True
         with suppress(UnavailableError, psycopg.Error):
             if is_urgent and may_rewind and self._rewind(primary):
                 self._check(head)
@@ -186,15 +187,16 @@ class ReplicaCopy:
     def _connect(self, server: subprocess.Popen[bytes], folder: str) -> psycopg.Connection[Any]:
         """Wait until a started copy answers. That is the case once it is consistent."""
         user = self._servers.superuser.user
-        worked = ""
+        last_titles = ""
         end_s = time.monotonic() + STOP_S
         while server.poll() is None and time.monotonic() < end_s:
             with suppress(psycopg.OperationalError):
                 return psycopg.connect(
                     host=folder, port=5432, user=user, dbname="postgres", autocommit=True
                 )
-            if (now := _titles(server.pid)) != worked:  # They name the file that is replayed.
-                worked = now
+            titles = _titles(server.pid)
+            if titles != last_titles:  # They name the file that is replayed, so this is progress.
+                last_titles = titles
                 end_s = time.monotonic() + STOP_S
             time.sleep(POLL_INTERVAL_S)
         raise UnavailableError("the copy does not start")
@@ -208,7 +210,7 @@ def _origin(data: Path) -> bytes:
 
 
 def _titles(server: int) -> str:
-    """Return what a server's process for recovery says about itself."""
+    """Return the process title of a server's recovery process; empty if it has none."""
     with suppress(OSError):
         children = Path(f"/proc/{server}/task/{server}/children").read_text("ascii").split()
         titles = (Path(f"/proc/{each}/cmdline").read_text("utf-8", "replace") for each in children)

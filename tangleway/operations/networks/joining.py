@@ -87,14 +87,14 @@ def join_again(config: Path, invitation: Invitation) -> None:
 
     Its node's key and its policy stay, because it follows takeovers from there.
     """
-    changes = {"broker.url": invitation.operators[0].broker} | moved_node(
-        config, invitation, table="ledger", data=config.parent
-    )
+    changes: dict[str, object] = {"broker.url": invitation.operators[0].broker}
+    changes |= moved_node(config, invitation, table="ledger", data=config.parent)
     before = read_text(config)
     text = before
     if earlier := Invitation.in_folder(config.parent):  # Unless the owner has changed that line.
         text = text.replace(listen_line(earlier), listen_line(invitation))
-    if (text := changed_text(text, changes, name=config)) != before:
+    text = changed_text(text, changes, name=config)
+    if text != before:
         replace_text(config, text)
     save_invitation(config.parent, invitation)
 

@@ -128,7 +128,7 @@ def write_node(
         policy_file=POLICY,
         bind=listening_at(first),
         publish=listening_at(first, port_offset=1),
-        changes=operator.changes and listening_at(operator.changes),
+        changes=listening_at(operator.changes) if operator.changes else None,
         settle_by_payee=True,  # no car closes its own hold for a tiny amount
     )
     write_settings(folder / "node.toml", settings)

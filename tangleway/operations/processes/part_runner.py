@@ -68,7 +68,8 @@ class PartRunner:
         """
         signals = asyncio.Queue[signal.Signals]()
         has_nohup = signal.getsignal(signal.SIGHUP) is signal.SIG_IGN
-        for number in EXIT_CODES.keys() - ({signal.SIGHUP} if has_nohup else set()):
+        ignored = {signal.SIGHUP} if has_nohup else set()
+        for number in EXIT_CODES.keys() - ignored:
             asyncio.get_running_loop().add_signal_handler(number, signals.put_nowait, number)
         code = 0
 

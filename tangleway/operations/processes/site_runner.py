@@ -45,7 +45,8 @@ def lock_site(site: PartSettings) -> ProcessLock:
         raise UnavailableError(f"{site.common.name} is running already: stop it first") from error
 
     journals = [Path(each.journal) for each in site.sellers.values()]
-    journals += [Path(site.kiosk.data, JOURNAL)] if site.kiosk else []
+    if site.kiosk:
+        journals.append(Path(site.kiosk.data, JOURNAL))
     for journal in filter(is_journal_in_use, journals):
         lock.close()
         raise UnavailableError(f"another program uses {journal}: stop it first")
@@ -134,7 +135,10 @@ class SiteRunner:
         await self._on_open(site)
         self._watch.money = money
         self._watch.is_starting = False
-        await (money.keep() if money else asyncio.Event().wait())
+        if money:
+            await money.keep()
+        else:
+            await asyncio.Event().wait()  # Until a signal cancels this task.
 
     async def _start_broker(self, running: AsyncExitStack) -> None:
         """Start a broker, unless the site's file names one that somebody else runs."""
