@@ -9,9 +9,13 @@ from tests.support.project import ROOT, sources
 PAGE = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
 
 
-def test_code_tour_mentions_only_identifiers_that_exist_in_the_named_files():
-    steps = re.findall(r"^\d+\. (.+(?:\n +.+)*)", PAGE, re.MULTILINE)
-    assert len(steps) == 9
+@pytest.mark.parametrize(
+    ("tour", "length"), [("A charge", 9), ("A parking session", 9), ("A toll", 7)]
+)
+def test_code_tour_mentions_only_identifiers_that_exist_in_the_named_files(tour, length):
+    section = PAGE.partition(f"### {tour}\n")[2].partition("\n#")[0]
+    steps = re.findall(r"^\d+\. (.+(?:\n +.+)*)", section, re.MULTILINE)
+    assert len(steps) == length
     for step in steps:
         file, *names = re.findall(r"`([\w./]+)`", step)
         words = set(re.findall(r"\w+", (ROOT / file).read_text("utf-8")))
