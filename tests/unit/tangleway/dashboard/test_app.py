@@ -133,7 +133,7 @@ async def test_space_pauses_and_resumes_the_display() -> None:
 
 
 @pytest.mark.heavy
-async def test_key_a_acknowledges_evidence_alerts() -> None:
+async def test_pressing_a_dismisses_the_alert_about_a_ledger_alarm() -> None:
     take(model := city(), alarm(2))
     app = app_of(model, start="log")
     async with app.run_test(size=(80, 24)) as pilot:

@@ -17,7 +17,7 @@ def bar(model: Model, columns: int) -> str:
     return text([status_bar(model, Signs(), playback_state=PLAYS, columns=columns)])
 
 
-def test_narrow_bar_drops_agents_then_sources_but_keeps_alerts_and_playback() -> None:
+def test_narrow_top_bar_hides_agent_and_ledger_status_but_keeps_alerts_and_replay_status() -> None:
     model = model_of(began(), alarm(0))
     assert bar(model, 100).endswith(PLAYS)
     for columns, goes in ((100, ""), (82, "agents"), (62, "ledger")):

@@ -16,7 +16,7 @@ from tests.unit.tangleway.dashboard.still import StillViewer, picture
 UNREADABLE = re.compile(r"token|\d\.\d{5}")
 
 
-def test_currency_of_the_run_overrides_that_of_a_sellers_advert():
+def test_scenarios_currency_overrides_the_currency_that_a_seller_advertises():
     model = new_model(BEGIN_US)
     advert = AdvertSeen(at_us=at(1), role="charger", agent="mill", key="", currency="SEK")
     take(model, advert)

@@ -22,7 +22,7 @@ def model():
     )
 
 
-def test_earnings_include_only_the_owners_own_seller(model):
+def test_owners_earnings_leave_out_other_sellers_on_the_same_broker(model):
     model.owner = Owner((OwnSeller(name="mill", role="car_park"),))
 
     assert [line for line in summary(model) if line.startswith(("earned", "refunded"))] == [

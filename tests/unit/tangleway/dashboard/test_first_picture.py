@@ -35,12 +35,12 @@ def test_importing_the_screens_loads_no_network_or_crypto_modules() -> None:
     assert not LATER & set(done.stdout.split())
 
 
-def test_dashboards_token_constant_equals_the_ledgers() -> None:
+def test_dashboard_and_ledger_use_the_same_number_of_base_units_per_token() -> None:
     assert TOKEN == ledger_core.TOKEN
 
 
 @pytest.mark.heavy
-async def test_real_viewer_replaces_the_placeholder_once_it_has_loaded() -> None:
+async def test_keys_pressed_while_loading_are_harmless_and_data_appears_once_loaded() -> None:
     made = asyncio.Event()
     loop = asyncio.get_running_loop()
 

@@ -91,7 +91,7 @@ async def test_staff_command_is_logged_once_and_only_when_it_has_an_outcome():
     ]
 
 
-def test_the_barriers_of_an_earlier_release_are_listed():
+def test_barrier_names_in_an_earlier_releases_format_are_listed_as_lanes():
     assert [each.name for each in GateView(barriers=("entry", "exit")).lanes] == ["entry", "exit"]
 
 

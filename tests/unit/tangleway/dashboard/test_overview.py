@@ -75,7 +75,7 @@ def test_purchase_panel_describes_each_step_and_fits_a_small_size(received, expe
     assert max(map(width, smallest)) <= 29
 
 
-def test_purchase_panel_does_not_follow_an_offer_before_the_agreement():
+def test_purchase_panel_leaves_out_a_negotiation_until_its_offer_is_accepted():
     assert followable(model_of(*AGREED_SESSION[:-3])) == []
 
 

@@ -161,7 +161,7 @@ async def test_enter_opens_the_page_of_the_selected_row_on_each_screen() -> None
 
 
 @pytest.mark.heavy
-async def test_page_is_redrawn_when_the_next_has_the_same_number_of_lines() -> None:
+async def test_opening_another_transaction_redraws_the_page_even_if_it_is_equally_long() -> None:
     app = DashboardApp(StillViewer(city()), start="ledger")
     async with app.run_test(size=(80, 24)) as pilot:
         for number in (3, 4, 3):
@@ -171,7 +171,7 @@ async def test_page_is_redrawn_when_the_next_has_the_same_number_of_lines() -> N
 
 
 @pytest.mark.heavy
-async def test_previous_page_does_not_reappear_while_paused() -> None:
+async def test_page_opened_while_updates_are_paused_does_not_show_the_previous_page() -> None:
     app = DashboardApp(StillViewer(city()), start="ledger")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.press("enter", "escape", "space", "3", "enter")
@@ -284,7 +284,7 @@ TRANSACTION = """\
              anna"""
 
 
-def test_quantities_count_from_the_meters_first_reading() -> None:
+def test_energy_shown_for_a_sale_counts_from_its_first_meter_reading() -> None:
     model = city()
     take(model, said(1.9, "meter", 9, agent="berta", index=0, total=0, energy_wh=100))
     sale = model.sessions["d1"]

@@ -112,7 +112,7 @@ async def test_outlets_screen_offers_no_second_refund_for_a_refunded_sale():
         assert "Refund receipt" not in picture(app)
 
 
-async def test_refund_dialog_describes_the_sale_without_earlier_failed_commands():
+async def test_refund_dialog_shows_the_sales_details_even_after_a_failed_refund_attempt():
     [sale] = HISTORY.sales
     failed = replace(sale, kind=SiteEventKind.COMMAND, code="refund", text="'x' is no amount")
     site = StillSite(replace(VIEW, events=(sale, failed)), HISTORY)

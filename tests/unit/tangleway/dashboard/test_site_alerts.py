@@ -68,7 +68,7 @@ def headings(model, view):
     ],
     ids=["only the site sees it", "both see it", "the dashboard has just opened"],
 )
-def test_an_outage_is_listed_once_with_its_start(model):
+def test_ledger_outage_seen_by_site_or_dashboard_gives_one_alert_with_its_start_time(model):
     model = model()
 
     assert headings(model, view_with({"ledger": NO_NODE})) == ["Ledger: the node does not answer"]
@@ -108,7 +108,7 @@ def test_an_outlets_alert_names_its_station():
     ]
 
 
-def test_an_outage_that_the_dashboard_notices_later_is_not_logged_as_over():
+def test_outage_reported_by_the_site_is_not_logged_as_over_when_the_dashboard_sees_it_too():
     model, view = watching(), view_with({"ledger": NO_NODE})
     merge_alerts(model, view)
     take(model, SourceDown(at_us=NOW_US, source="ledger", reason=""))
@@ -117,7 +117,7 @@ def test_an_outage_that_the_dashboard_notices_later_is_not_logged_as_over():
     assert not any("is over" in each.text for each in model.log.lines)
 
 
-def test_status_lists_the_same_alerts_and_an_unknown_badge_only_as_a_warning():
+def test_status_summary_lists_faults_as_alerts_and_an_unknown_rfid_badge_as_a_warning():
     model = watching(lost="ledger")
     merge_alerts(model, THREE_TROUBLES)
     status = status_of(model)
@@ -179,7 +179,7 @@ async def screen_after(pilot, *keys):
 @pytest.mark.parametrize(
     ("size", "history"), [((80, 24), HISTORY), ((100, 40), None), ((140, 40), HISTORY)]
 )
-async def test_three_alerts_appear_on_the_overview_the_alerts_screen_and_the_log(size, history):
+async def test_current_alerts_appear_on_the_overview_the_alerts_screen_and_the_log(size, history):
     async with dashboard(THREE_TROUBLES, history=history).run_test(size=size) as pilot:
         overview, alerts, log = [await screen_after(pilot, key) for key in "197"]
 
@@ -194,7 +194,7 @@ async def test_three_alerts_appear_on_the_overview_the_alerts_screen_and_the_log
 
 
 @pytest.mark.heavy
-async def test_one_key_shows_many_alerts_in_full():
+async def test_pressing_9_opens_a_scrollable_list_with_the_full_text_of_every_alert():
     faults = {f"part {each}": f"{FAULT} number {each}" for each in range(12)}
     async with dashboard(view_with(faults), lost="").run_test(size=(80, 24)) as pilot:
         assert "9 shows all 12 in full" in await screen_after(pilot)
@@ -205,7 +205,7 @@ async def test_one_key_shows_many_alerts_in_full():
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("badges", [(), (BADGE,)])
-async def test_log_screen_shows_no_alerts_only_if_there_are_none(badges):
+async def test_log_screen_says_no_alerts_only_without_even_an_unknown_badge_warning(badges):
     async with dashboard(view_with({}, unknown_badges=badges), lost="").run_test() as pilot:
         assert ("no alerts" in await screen_after(pilot, "7")) is (not badges)
 

@@ -76,7 +76,7 @@ def first_row(rows, sign):
     ],
     ids=["a quarter hour", "a minute"],
 )
-def test_an_overload_rises_above_the_limit(answers, columns):
+def test_brief_overload_is_drawn_above_the_power_limit_line_at_any_chart_width(answers, columns):
     rows = power_rows(answers, columns=columns)
 
     assert rows[0].split()[0] == "30"
@@ -120,7 +120,7 @@ def test_chart_time_span_grows_with_the_data_from_15_minutes_to_a_day(known, sho
     assert day.past * day.step_us == shown * MINUTE_US
 
 
-async def test_peak_power_of_a_site_on_an_earlier_release_never_decreases():
+async def test_shown_peak_power_is_the_highest_seen_if_an_older_site_reports_no_peak():
     view, history = by_quarters()
     site, peaks_w = StillSite(view, history), []
     for step, power_w in enumerate((69_000, 27_000, 59_000)):

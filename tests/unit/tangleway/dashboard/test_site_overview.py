@@ -84,13 +84,13 @@ def test_car_park_without_a_control_socket_shows_its_bays_from_telemetry(tmp_pat
     assert figures(link, model) == []
 
 
-def test_an_unused_advance_is_no_revenue():
+def test_unused_part_of_a_prepayment_does_not_count_as_revenue():
     model = model_of(session(1, "settled", by="berta", ended=True, paid=180_000, unearned=170_000))
 
     assert model.sessions["d1"].cost == 10_000
 
 
-def test_status_counts_charges_whose_sessions_were_not_published():
+def test_status_counts_charging_outlets_from_their_power_even_without_session_messages():
     outlets, powers_w = dict.fromkeys("123", "occupied"), {"1": 11_000, "2": 7_400, "3": 0}
     model = model_of(
         news(0, "berta", "seller", outlets=outlets, power_w=powers_w),
@@ -125,7 +125,7 @@ async def test_twelve_outlets_fit_with_their_stations_and_whole_reasons(size, ke
 
 
 @pytest.mark.heavy
-async def test_the_key_of_a_hidden_tab_opens_it():
+async def test_tab_hidden_from_the_tab_bar_appears_when_its_number_key_is_pressed():
     tabs = (await site_picture(VIEW, HISTORY, (80, 24), "6")).splitlines()[1]
 
     assert " ".join(tabs.split()).endswith("4 tangle 5 ledger 6 map 7 log 8 outlets 9 alerts")

@@ -76,7 +76,9 @@ def read(page: str) -> str:
     return " ".join(re.sub("<[^>]*>", " ", page).split())
 
 
-async def test_card_page_and_receipt_agree(town: Town, tmp_path: Path) -> None:
+async def test_card_balance_sale_page_and_receipt_agree_on_the_amount_rounded_to_cents(
+    town: Town, tmp_path: Path
+) -> None:
     """The link is there before the proof is, and its page waits."""
     (tmp_path / "records.toml").write_text(RECORDS, "utf-8")
     async with (
@@ -108,7 +110,9 @@ async def test_card_page_and_receipt_agree(town: Town, tmp_path: Path) -> None:
             assert "session-receipt" in await phone.load("/sale/a/receipt.json")
 
 
-async def test_a_receipt_leaves_out_the_advance_that_came_back(town: Town, tmp_path: Path) -> None:
+async def test_receipt_total_excludes_the_returned_part_of_a_prepayment(
+    town: Town, tmp_path: Path
+) -> None:
     """A site that does not know the kiosk takes a minimum, and returns what was not used."""
     stranger = charger(pricing=Pricing(tariff=tariff(energy=PRICE, flat=20_000), load_percent=0))
     async with (
@@ -127,7 +131,7 @@ async def test_a_receipt_leaves_out_the_advance_that_came_back(town: Town, tmp_p
 
 
 @pytest.mark.parametrize(("balance", "paid"), [(29_999, 2 * CENT), (9_999, 0)])
-async def test_parts_of_a_cent_on_an_old_card_are_never_spent(
+async def test_fraction_of_a_cent_in_a_cards_balance_is_never_spent(
     town: Town, balance: int, paid: int
 ) -> None:
     """Otherwise the rounded cost could be more than the card holds."""
@@ -230,7 +234,9 @@ def test_purchase_limit_setting_accepts_the_currency_of_the_card_file(tmp_path: 
     assert load(file, KioskSettings).up_to == 3_000 * CENT
 
 
-async def test_each_page_of_a_parking_session_shows_its_total_after_a_restart(town, tmp_path):
+async def test_entry_and_exit_pages_both_show_the_whole_parking_cost_after_a_kiosk_restart(
+    town, tmp_path
+):
     async with town.playing(limit_s=100_000), open_shop(town, SQUARE):
         async with town_kiosk(town, "square", currency=EURO) as at:
             card = await new_card(at)
@@ -248,7 +254,9 @@ async def test_each_page_of_a_parking_session_shows_its_total_after_a_restart(to
                     assert f"{spent} Total" in read(await phone.load(f"/sale/{number}"))
 
 
-async def test_receipt_starts_at_entry_even_if_the_part_before_a_restart_was_free(town, tmp_path):
+async def test_parking_receipt_starts_at_entry_even_if_the_kiosk_restarted_during_free_minutes(
+    town, tmp_path
+):
     time = Element(kind=ElementKind.TIME, price=PRICE, from_s=60, whole_stay=True)
     square = car_park(pricing=ParkingPricing(tariff=Tariff(elements=(time,)), occupancy_percent=0))
     async with town.playing(limit_s=100_000), open_shop(town, square):
@@ -289,7 +297,9 @@ async def test_receipt_end_time_is_the_exit_even_if_nothing_more_was_due(town, t
     assert receipt.content.ended.timestamp() == pytest.approx(left_s, abs=3)
 
 
-async def test_receipt_end_time_is_the_undetected_exit_that_the_driver_confirms(town, tmp_path):
+async def test_parking_receipt_ends_at_the_suspected_exit_time_once_the_driver_confirms_leaving(
+    town, tmp_path
+):
     square = car_park(pricing=SQUARE.pricing, leave_within_s=30)
     async with town.playing(limit_s=100_000), open_shop(town, square) as shop:
         card, number = await parked(town, "square")

@@ -65,7 +65,9 @@ async def test_exit_payment_is_refused_if_the_kiosk_account_is_empty(town: Town)
             assert await at.kiosk.is_inside(leaving.sale)
 
 
-async def test_the_operator_is_warned_once(town: Town) -> None:
+async def test_operator_is_warned_once_if_the_kiosk_account_cannot_cover_three_purchases(
+    town: Town,
+) -> None:
     """Three purchases of the highest price should be possible."""
     for grants, warnings in ((2, 1), (1, 0)):
         for _ in range(grants):

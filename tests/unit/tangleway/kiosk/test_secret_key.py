@@ -21,7 +21,9 @@ async def test_missing_key_is_an_error_if_the_journal_has_cards_of_an_earlier_re
     assert not list(tmp_path.iterdir())
 
 
-async def test_replaced_key_is_accepted_only_with_a_marker_file(tmp_path: Path) -> None:
+async def test_changed_secret_key_is_refused_until_a_marker_file_confirms_the_old_one_is_gone(
+    tmp_path: Path,
+) -> None:
     journal, other = MemoryJournal(), KeyPair.generate()
     first = await load_or_create_secret(tmp_path, journal)
     assert await load_or_create_secret(tmp_path, journal) == first

@@ -74,7 +74,7 @@ def test_repeated_or_empty_chunks_leave_the_bill_unchanged() -> None:
     assert extend(TERMS, bill, index=2, chunks=()) == bill
 
 
-def test_bill_cannot_exceed_the_booked_capacity_by_rounding_in_each_chunk() -> None:
+def test_many_small_bill_entries_cannot_add_up_to_more_than_the_booked_grid_capacity() -> None:
     booked = Booking(first_quarter=0, powers_w=(1_000,))
     price = Element(kind=ElementKind.CAPACITY, price=1_000_000)
     terms = msgspec.structs.replace(
@@ -201,7 +201,7 @@ def test_no_deposit_is_asked_for_a_free_reservation_or_a_toll() -> None:
 
 
 @pytest.mark.parametrize(("maximum", "cost"), [(None, 400_000), (300_000, 300_000)])
-def test_deposit_is_capped_at_one_slice_and_at_the_tariff_maximum(
+def test_reservation_deposit_is_capped_at_one_instalment_and_at_the_tariff_maximum(
     maximum: int | None, cost: int
 ) -> None:
     capped = msgspec.structs.replace(
@@ -254,7 +254,7 @@ def test_message_and_capacity_usage_is_counted_from_the_first_reading() -> None:
     assert last.since(first) == Usage(messages=7, capacity_wh=30)
 
 
-def test_a_feeder_grants_at_most_the_highest_booked_power() -> None:
+def test_bill_entry_that_grants_more_grid_power_than_was_booked_is_refused() -> None:
     booked = Booking(first_quarter=0, powers_w=(500, 1_000))
     limits = msgspec.structs.replace(TERMS.limits, capacity=booked)
     terms = msgspec.structs.replace(TERMS, service=Service.CAPACITY, limits=limits)
@@ -268,13 +268,13 @@ def granting(**grant: int) -> Chunk:
     return Chunk(start=A, end=end, cost=0)
 
 
-def test_credited_energy_is_taken_from_the_latest_capacity_grant() -> None:
+def test_bills_total_of_grid_capacity_given_free_is_the_one_in_its_latest_entry() -> None:
     grants = (granting(power_w=0, **each) for each in ({}, {"credited_wh": 5}, {"credited_wh": 8}))
     bill = Bill(chunks=tuple(grants))
     assert [bill.until(count).credited_wh for count in range(4)] == [0, 0, 5, 8]
 
 
-def test_amount_maps_to_whole_chunks_including_trailing_free_ones() -> None:
+def test_amount_paid_covers_the_bill_entries_that_sum_to_it_exactly_and_free_ones_after() -> None:
     bill = Bill(chunks=chunks(A, B, B, C))
     assert [bill.chunks_worth(each) for each in (200_000, 200_001, 400_000)] == [2, 0, 3]
 
@@ -299,7 +299,9 @@ def test_only_a_plausible_reading_extends_a_bill() -> None:
         with_reading(TERMS, bill, msgspec.structs.replace(C, capacity_wh=1))
 
 
-def test_densest_energy_interval_is_found_even_after_a_pause() -> None:
+def test_period_in_which_billed_energy_most_exceeds_the_power_limit_is_found_after_a_pause() -> (
+    None
+):
     """At 3,600 W, a second brings one Wh."""
     steps = ((0, 0), (0, 100), (12, 110), (24, 120), (25, 130))
     readings = [reading(energy_wh, time_s) for energy_wh, time_s in steps]

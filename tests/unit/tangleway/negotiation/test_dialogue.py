@@ -101,7 +101,7 @@ def rejected_buyer() -> Transcript:
         ),
     ],
 )
-def test_every_method_makes_a_legal_transition_or_changes_nothing(
+def test_any_call_on_buyer_or_seller_makes_an_allowed_state_change_or_none(
     make: Callable[[], Transcript], moves: list[Does]
 ) -> None:
     for move in moves:

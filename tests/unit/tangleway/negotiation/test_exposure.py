@@ -139,7 +139,7 @@ tariffs = st.builds(
     slice_amount=st.integers(1, 4_000_000),
     is_known=st.booleans(),
 )
-def test_first_slice_never_exceeds_the_buyers_advance_limit(
+def test_prepayment_asked_of_a_buyer_never_exceeds_what_buyers_accept_to_pay_in_advance(
     tariff: Tariff, energy_wh: int, slice_amount: int, is_known: bool
 ) -> None:
     needs = Needs(energy_wh=energy_wh, power_w_max=11_000)
@@ -167,7 +167,7 @@ def test_large_debt_is_collected_in_instalments_within_the_advance_limit(energy_
     assert slice_amount < due <= owed
 
 
-def test_first_slice_for_one_message_costs_no_more_than_that_message() -> None:
+def test_prepayment_for_buying_one_data_message_is_no_more_than_its_price() -> None:
     usual = msgspec.structs.replace(
         TERMS,
         service=Service.DATA,
@@ -183,7 +183,7 @@ def test_first_slice_for_one_message_costs_no_more_than_that_message() -> None:
     ("energy_wh", "paid", "vain"),
     [(0, 400_000, 400_000), (1, 400_000, 399_600), (1_000, 400_000, 0)],
 )
-def test_wasted_payment_is_the_amount_paid_minus_the_value_delivered(
+def test_buyers_loss_is_the_amount_paid_minus_the_value_of_the_energy_delivered(
     energy_wh: int, paid: int, vain: int
 ) -> None:
     assert paid_in_vain(bought(energy_wh, paid)) == vain
@@ -198,7 +198,7 @@ def test_wasted_payment_is_the_amount_paid_minus_the_value_delivered(
         (StopReason.UNPAID, 50_000, 150_000),
     ],
 )
-def test_unpaid_amount_includes_earlier_debt_for_any_stop_reason(
+def test_amount_left_unpaid_includes_the_buyers_earlier_debt_however_the_sale_stopped(
     stopped: StopReason, owed: int, left: int
 ) -> None:
     terms = offer(ENERGY, *([price(ElementKind.FLAT, owed)] if owed else []))
@@ -225,7 +225,7 @@ FEE = price(ElementKind.FLAT, 500_000)
     ],
     ids=["nothing", "part of a fee", "fee", "first slice", "own minimum", "part of it", "debt"],
 )
-def test_earned_share_of_fees_depends_on_delivered_energy_not_the_stop_reason(
+def test_seller_keeps_fees_in_proportion_to_the_energy_delivered_however_the_sale_stopped(
     terms, more, energy_wh, kept, stopped
 ) -> None:
     paid = terms.tariff.cost(Usage(energy_wh=energy_wh))

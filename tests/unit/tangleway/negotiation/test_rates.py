@@ -167,7 +167,7 @@ def test_empty_overlapping_or_malformed_rate_hours_are_refused() -> None:
         Rate(elements=(Element(kind=ElementKind.ENERGY, price=1),))
 
 
-def test_exceeding_the_grace_period_bills_all_of_it() -> None:
+def test_overstaying_the_grace_period_by_one_second_bills_the_whole_grace_period() -> None:
     """Ten minutes beyond the booked hour cost nothing; a second more costs all of them."""
     tariff = with_grace(Tariff(elements=(hourly(3_600),)), booked_s=3_600, grace_s=600)
     found = [tariff.cost(Usage(time_s=3_600, idle_s=idle_s)) for idle_s in (0, 600, 601, 700)]
@@ -216,12 +216,12 @@ def test_two_rates_may_not_name_the_same_day() -> None:
         check_hours([Rate(days=(Day.SUNDAY,)), Rate(days=(Day.SATURDAY, Day.SUNDAY))])
 
 
-def test_a_later_band_may_have_the_same_fee_or_a_lower_hourly_price() -> None:
+def test_rate_for_longer_parking_may_have_the_same_flat_fee_or_a_lower_hourly_price() -> None:
     check_lengths([flat(2, until_s=60), flat(2, from_s=60)])
     check_lengths([hourly(2, until_s=60), hourly(1, from_s=60)])
 
 
-def test_pausing_rate_with_prices_is_refused() -> None:
+def test_rate_declared_as_a_free_break_is_refused_if_it_has_prices() -> None:
     with pytest.raises(ValueError, match="a rate with pauses = true is free"):
         Rate(pauses=True, elements=(flat(1),))
 

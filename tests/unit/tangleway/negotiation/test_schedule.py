@@ -59,7 +59,9 @@ def bill_of(readings, terms=NIGHT):
     ],
     ids=["read at the change", "in doubt", "reported late", "reported in several values"],
 )
-def test_energy_across_a_price_change_is_billed_at_the_lowest_possible_price(values, cents):
+def test_energy_that_could_fall_on_either_side_of_a_price_change_gets_the_lower_price(
+    values, cents
+):
     assert bill_of([reading(0, 0), *(reading(*each) for each in values)]).total == cents * 10_000
 
 

@@ -19,5 +19,5 @@ def test_energy_for_sale_is_limited_by_the_offer_and_the_battery_reserve(
     assert OFFER.spare_wh(delivered_wh, fed_wh) == spare_wh
 
 
-def test_selling_energy_earns_its_price_and_adds_it_plus_losses_to_the_need():
+def test_car_that_sells_energy_earns_its_price_and_must_buy_it_back_plus_losses():
     assert (OFFER.amount(4_000), OFFER.needed_wh(4_000)) == (1_200_000, 7_000)

@@ -120,7 +120,7 @@ def test_transition_that_is_not_in_the_table_raises_illegal_move_error(role: Rol
             assert str(caught.value) == words
 
 
-def test_final_states_are_exactly_those_from_refused_to_unpaid() -> None:
+def test_exactly_the_ten_expected_states_end_a_session() -> None:
     names = [state.name for state in State if state in ENDS]
     assert names == [
         "REFUSED",
@@ -172,7 +172,9 @@ def test_diagram_labels_contain_no_colon_or_semicolon(role: Role) -> None:
 
 @pytest.mark.parametrize("name", State)
 @pytest.mark.parametrize("side", [buyer, seller])
-def test_any_state_name_can_be_assigned_constructed_and_decoded(side, name: State) -> None:
+def test_session_keeps_its_state_whether_assigned_passed_to_the_constructor_or_decoded(
+    side, name: State
+) -> None:
     assigned = side().memory
     assigned.state = name
     fields = {each: getattr(assigned, each) for each in ("role", "dialogue", "partner", "service")}

@@ -124,7 +124,7 @@ def test_time_price_applies_only_within_its_duration_band(usage: Usage, cost: in
     assert Tariff(elements=(line,)).cost(usage) == cost
 
 
-def test_whole_stay_price_also_bills_overstay_time() -> None:
+def test_hourly_price_for_the_whole_stay_also_bills_time_beyond_the_booking() -> None:
     """A garage asks for the time between its barriers, whatever was booked."""
     line = Element(kind=ElementKind.TIME, price=3_600, whole_stay=True)
     assert line.cost(Usage(time_s=600, idle_s=300)) == 900
@@ -233,7 +233,9 @@ def test_load_surcharge_is_linear_and_clamped_between_empty_and_full(
     ("price", "part", "whole", "share"),
     [(100, 50, 100, 50), (1, 1, 100, 1), (0, 50, 100, 0), (7, 3, 0, 7)],
 )
-def test_a_share_is_rounded_up(price: int, part: int, whole: int, share: int) -> None:
+def test_fraction_of_a_price_is_rounded_up_to_a_whole_base_unit(
+    price: int, part: int, whole: int, share: int
+) -> None:
     """What costs something never becomes free, what is free stays free."""
     assert share_of(price, part, whole) == share
 
@@ -243,7 +245,7 @@ def energy(price: int, **changes: Any) -> Tariff:
     return Tariff(elements=(Element(kind=ElementKind.ENERGY, price=price),), **changes)
 
 
-def test_only_the_named_kinds_are_scaled() -> None:
+def test_scaling_the_energy_price_leaves_the_parking_price_and_the_maximum_unchanged() -> None:
     """Percentages multiply before they are rounded, and steps stay."""
     idle = Element(kind=ElementKind.PARKING_TIME, price=600, step=60)
     tariff = Tariff(elements=(*energy(101).elements, idle), maximum=9)

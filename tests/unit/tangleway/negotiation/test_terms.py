@@ -27,7 +27,7 @@ def changed(**changes: object) -> Terms:
         ({"hold_until_us": TERMS.start_by_us - 1}, "hold_until_us must not be before start_by_us"),
     ],
 )
-def test_terms_with_invalid_ids_place_slice_or_times_are_refused(
+def test_terms_with_an_invalid_id_place_name_instalment_or_deadline_are_refused(
     changes: dict[str, object], words: str
 ) -> None:
     with pytest.raises(ValueError, match=words):

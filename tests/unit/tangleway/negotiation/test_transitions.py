@@ -29,7 +29,7 @@ def is_allowed(memory: DialogueState, event: Happening) -> bool:
 
 
 @pytest.mark.parametrize("role", Role)
-def test_both_sides_have_the_same_six_states(role: Role) -> None:
+def test_buyer_and_seller_state_machines_have_the_same_six_states(role: Role) -> None:
     reached = {move.leads_to for moves in MOVES[role].values() for move in moves}
     assert reached == set(MOVES[role]) | {Phase.ENDED} == set(Phase)
     assert len(Phase) == 6

@@ -31,7 +31,7 @@ def after(*readings: Reading) -> DialogueState:
     return memory
 
 
-def test_first_reading_starts_with_nothing_delivered_or_unpaid() -> None:
+def test_nothing_counts_as_delivered_or_unpaid_at_the_first_meter_reading() -> None:
     memory = after(reading(0, 0))
     assert (memory.delivered, memory.ahead, memory.unpaid_max) == (0, 0, 0)
     assert memory.first == memory.latest == reading(0, 0)
@@ -77,21 +77,23 @@ def test_cost_forecast_includes_overstay_that_may_begin_before_the_next_reading(
 
 
 @pytest.mark.parametrize(("wh", "waits"), [(0, False), (400, False), (401, True)])
-def test_delivery_waits_for_a_voucher_if_the_forecast_exceeds_a_slice(wh: int, waits: bool) -> None:
+def test_seller_waits_for_payment_if_unpaid_plus_forecast_cost_exceeds_one_instalment(
+    wh: int, waits: bool
+) -> None:
     """With 600 Wh ahead and a slice of 1,000, 400 may be unpaid; nothing unpaid never waits."""
     memory = after(reading(0, 0), reading(wh, 90))
     assert memory.ahead - memory.delivered == 600 * 400
     assert UnpaidWindow(memory).must_wait is waits
 
 
-def test_delivery_starts_even_if_one_reading_interval_costs_more_than_a_slice() -> None:
+def test_delivery_starts_even_if_one_metering_interval_costs_more_than_an_instalment() -> None:
     """A slice that is too small makes delivery stutter, it does not stop it."""
     memory = after(reading(0, 0), reading(0, 300))
     assert memory.ahead > TERMS.slice_amount
     assert not UnpaidWindow(memory).must_wait
 
 
-def test_delivery_stops_one_chunk_before_the_bill_reaches_its_size_limit() -> None:
+def test_delivery_stops_when_the_bill_has_room_for_only_one_more_entry() -> None:
     memory = after(reading(0, 0), reading(10, 30))
     nothing = chunks(reading(0, 0), reading(0, 0))
     memory.bill = Bill(chunks=nothing * (CHUNKS_MAX - 2))
@@ -144,7 +146,9 @@ def test_unpaid_parking_time_accrues_even_after_two_readings_in_quick_succession
         (Element(kind=ElementKind.FLAT, price=70, from_s=1_800), 0),
     ],
 )
-def test_price_jump_is_one_billing_step_or_the_fee_of_a_band_that_has_begun(element, jump):
+def test_extra_credit_for_a_sudden_cost_rise_is_one_billing_step_or_a_flat_fee_now_due(
+    element, jump
+):
     memory = after(reading(0, 0), reading(0, 1_500))
     memory.terms = structs.replace(TERMS, tariff=Tariff(elements=(element,)))
     assert price_jump(memory) == jump

@@ -92,7 +92,7 @@ def test_hold_and_transfer_that_match_the_terms_are_accepted() -> None:
     check_transfer(TOLL, toll_transfer(), NOW_US)
 
 
-def test_settlement_below_a_signed_voucher_proves_the_buyers_shortfall() -> None:
+def test_payout_below_the_amount_of_a_signed_voucher_proves_that_the_buyer_underpaid() -> None:
     SHORTFALL.check()
     assert (SHORTFALL.buyer, SHORTFALL.amount) == (BUYER.public_key, 400_000)
     assert Shortfall.parse(SHORTFALL.encode()) == SHORTFALL

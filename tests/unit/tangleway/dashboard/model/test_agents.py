@@ -42,7 +42,7 @@ def test_agent_that_publishes_after_its_last_will_is_live_again() -> None:
     assert model.agents["anna"].state(at(7)) is SourceState.LIVE
 
 
-def test_online_count_treats_stale_agents_as_missing_but_not_finished_ones() -> None:
+def test_online_count_leaves_out_finished_agents_and_counts_silent_ones_as_offline() -> None:
     model = model_of(
         news(0, "anna", "vehicle", doing="done"),
         news(0, "berta", "seller"),

@@ -234,7 +234,7 @@ def test_site_waiting_to_open_suppresses_outage_alerts_for_its_node_and_broker(a
     assert keys(model, is_last_look=True) == [f"fault mill {about}", *outages]
 
 
-def test_fault_reported_by_the_runner_replaces_the_silent_charger_alert():
+def test_known_cause_such_as_a_full_disk_replaces_the_alert_that_a_site_is_silent():
     cause = report(2, "mill", runner_faults={"disk space": "it is full: delete files"})
     (alert,) = watched(ONLINE, KILLED, cause, to=5, owner=MILL).alerts.open
 

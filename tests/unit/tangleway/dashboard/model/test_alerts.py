@@ -25,7 +25,7 @@ def test_alerts_are_sorted_by_severity_and_merged_by_cause():
     assert [each.text for each in alerts.open] == ["silent", "1, 2: offline", "disk: low"]
 
 
-def test_acknowledging_clears_evidence_alerts_but_not_active_faults():
+def test_acknowledging_clears_a_ledger_mismatch_alert_but_not_an_ongoing_fault():
     alerts = Alerts()
     alerts.update(fault_alerts({"1": "hot"}, "mill"), 1)
     alerts.add_evidence("city", "its ledger differs", 2)
@@ -34,7 +34,7 @@ def test_acknowledging_clears_evidence_alerts_but_not_active_faults():
     assert [each.subject for each in alerts.open] == ["mill"]
 
 
-def test_evidence_alert_in_a_recording_of_an_earlier_release_is_kept():
+def test_ledger_alarm_recorded_by_an_earlier_release_loads_as_an_open_alert():
     alert = {"id": "A1", "level": "ERR", "at_us": 5, "subject": "city", "text": "lies", "count": 2}
     kept = {"A1": alert | {"key": "alarm city"}, "A2": alert | {"key": "gap", "subject": "ledger"}}
 

@@ -45,7 +45,7 @@ def test_new_boot_number_is_counted_and_logged_as_a_node_restart() -> None:
     assert model.log.lines[-1].text == "the node has restarted"
 
 
-def test_transactions_fetched_after_a_gap_are_not_reported_as_missed() -> None:
+def test_transactions_fetched_late_from_the_node_are_not_logged_as_missed() -> None:
     reported = records(8, 1, 2)
     model = model_of(
         ledger_state(0, size=1, records=records(0, 0).records, records_at_us=(at(0),)),

@@ -33,7 +33,7 @@ def logged(model):
     return [f"{each.who} {each.text}" for each in model.log.lines]
 
 
-def test_repeated_warning_is_logged_once_and_expires_by_its_reported_age():
+def test_repeated_car_warning_is_logged_once_and_vanishes_ten_minutes_after_it_arose():
     model = town(
         *(news(s, "anna", "vehicle", warnings={"funds": ["too low", 590 + s]}) for s in (1, 2))
     )
@@ -49,7 +49,7 @@ def test_warnings_in_the_format_of_an_earlier_car_release_are_logged_once():
     assert logged(model) == ["anna funds: too low", "anna gave up step 1 (charge): no money"]
 
 
-def test_invalid_warnings_and_choices_are_ignored():
+def test_malformed_warnings_and_offer_comparisons_from_a_car_are_ignored():
     bad = {"a": 1, "b": ["x"], "c": [1, 2], "d": ["x", -1]}
     model = town(
         session(1, "confirmed"),
@@ -60,7 +60,7 @@ def test_invalid_warnings_and_choices_are_ignored():
     assert (model.warnings, model.sessions["d1"].compared) == ({}, ())
 
 
-def test_sales_total_is_marked_as_seen_since_if_the_run_publishes_no_totals():
+def test_sales_total_says_since_when_it_counts_if_the_scenario_publishes_no_totals():
     model = model_of(began(), session(1, "settled", ended=True, paid=500_000))
     assert text([sessions_title(model)]).startswith("1 sale for 0.50 tokens seen since ")
 
@@ -76,7 +76,7 @@ def test_session_whose_end_was_missed_stops_running_once_its_outlet_is_free():
     assert (model.sessions["d1"].state, model.sessions["d1"].reason) == ("settled", "")
 
 
-def test_negotiation_from_before_a_reconnect_causes_no_stalled_warning():
+def test_offer_seen_before_a_broker_reconnect_is_not_reported_as_a_stalled_sale():
     model = town(session(1, "offered"), SourceUp(at_us=at(3), source="broker"))
     assert until(model, 40).under_way() == []
     assert not any("no progress" in each for each in logged(model))
@@ -114,7 +114,7 @@ def test_header_stops_showing_payments_work_when_the_broker_goes_silent():
     assert header(13).endswith("1 alert   broker silent")
 
 
-def test_cheaper_offer_that_lost_is_shown_with_the_reason():
+def test_cheaper_offer_that_a_car_turned_down_is_shown_with_the_reason():
     def offer(seller, price):
         fields = {"dialogue": seller, "role": "buyer", "partner": key(seller), "service": "charge"}
         body = {"service": "charge", "prices": {"energy": price}}

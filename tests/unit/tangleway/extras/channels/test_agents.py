@@ -16,7 +16,9 @@ SENSOR = AgentSettings(name="sensor", network="town", key_file="unused", ledger=
 
 
 @pytest.mark.parametrize("is_restored", [False, True], ids=["its clock was ahead", "its journal"])
-async def test_no_slice_number_is_used_twice(*, is_restored: bool) -> None:
+async def test_publisher_reuses_no_segment_number_after_a_clock_reset_or_a_lost_journal(
+    *, is_restored: bool
+) -> None:
     """Readers would take it for a publisher that changes what it has signed."""
     town = Town()
     began_us = town.clock.now_us()

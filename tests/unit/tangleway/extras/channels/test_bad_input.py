@@ -93,7 +93,7 @@ async def test_oversized_message_raises_and_the_channel_continues() -> None:
     assert (ear.contents, ear.told) == ([b"1", b"2"], [])
 
 
-async def test_evidence_is_complete_after_the_readers_disk_was_temporarily_full(
+async def test_readers_file_of_signed_messages_is_complete_after_its_disk_was_briefly_full(
     tmp_path: Path,
 ) -> None:
     kept = tmp_path / "air.jsonl"

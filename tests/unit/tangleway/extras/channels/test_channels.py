@@ -32,7 +32,7 @@ from tests.unit.tangleway.extras.channels.channel_bench import (
 )
 
 
-async def test_a_busy_channel_sends_few_frames() -> None:
+async def test_first_message_is_sent_at_once_and_those_right_after_it_are_bundled() -> None:
     """The first message is sent at once."""
     frames = []
     async with MemoryLink(MemoryBroker()) as link:
@@ -71,7 +71,7 @@ async def test_only_authorised_readers_can_decrypt_and_others_are_warned_once() 
     assert (nobody.contents, len(nobody.told)) == ([], 1)
 
 
-async def test_revoked_reader_cannot_read_the_next_slice() -> None:
+async def test_revoked_reader_can_read_only_until_the_current_message_segment_ends() -> None:
     readers = [CITY]
     async with MemoryLink(MemoryBroker()) as link:
         may_read = lambda now_us: only(*readers)(now_us)  # noqa: E731
@@ -170,7 +170,7 @@ async def test_verification_detects_a_signed_message_that_cannot_be_decrypted(
     assert "cannot be decrypted" in fault
 
 
-async def test_verification_detects_two_different_signed_slices_with_one_number(
+async def test_verification_detects_two_different_signed_message_segments_with_one_number(
     tmp_path: Path,
 ) -> None:
     pieces = []
@@ -185,7 +185,7 @@ async def test_verification_detects_two_different_signed_slices_with_one_number(
     assert faults == ["the publisher has signed two different slices 0"]
 
 
-async def test_slice_is_signed_after_its_timeout_without_further_messages() -> None:
+async def test_publisher_signs_pending_messages_after_a_timeout_if_no_more_follow() -> None:
     over = asyncio.Event()
     async with MemoryLink(MemoryBroker()) as link, publisher(link, slice_s=0.01) as channel:
         channel.signed = lambda _text: over.set()
@@ -193,7 +193,7 @@ async def test_slice_is_signed_after_its_timeout_without_further_messages() -> N
         await over.wait()
 
 
-def test_slice_numbers_continue_after_a_restart(tmp_path: Path) -> None:
+def test_publisher_continues_numbering_its_message_segments_after_a_restart(tmp_path: Path) -> None:
     path = tmp_path / "air.next"
     assert [SliceNumbers(path).take() for _ in range(3)] == [0, 1, 2]
 

@@ -63,7 +63,7 @@ def unpaid(town: Town, name: str, received: list[bytes]) -> int:
     return len(received) - (GRANT - town.balance(name)) // PER_MESSAGE
 
 
-async def test_buyer_that_does_not_pay_reads_at_most_the_agreed_unpaid_slices() -> None:
+async def test_buyer_that_never_pays_can_read_only_a_limited_number_of_messages() -> None:
     town = await Town.of("eve", speed=1)
     async with (
         selling(town) as (publisher, _),
@@ -75,7 +75,9 @@ async def test_buyer_that_does_not_pay_reads_at_most_the_agreed_unpaid_slices() 
 
 
 @pytest.mark.parametrize("pays", [True, False])
-async def test_burst_of_messages_does_not_exceed_the_limit_of_unpaid_slices(pays: bool) -> None:
+async def test_burst_of_messages_gives_a_buyer_no_more_unpaid_messages_than_the_limit(
+    pays: bool,
+) -> None:
     town, most = Town(speed=1), SLICES_OPEN * MESSAGES_PER_SLICE
     await town.grant("eve")
     async with (

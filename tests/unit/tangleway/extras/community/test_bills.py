@@ -122,7 +122,7 @@ def test_late_readings_produce_correction_bills_and_leave_the_originals_unchange
     assert not (street.files / "bills-3").exists()
 
 
-def test_only_members_whom_a_correction_concerns_get_a_bill(street):
+def test_corrected_meter_readings_produce_new_bills_only_for_affected_members(street):
     street.put(street.steady(AT001=100, AT002=100, AT003=1000), "a (9).csv")
     street.result("--issue")
     street.put(street.steady(AT002=200), "a (10).csv")

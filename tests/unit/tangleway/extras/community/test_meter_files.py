@@ -96,7 +96,7 @@ def test_every_file_layout_gives_the_same_energy_across_daylight_saving_changes(
         assert sorted(found) == sorted(energies.values()), (month, is_long, step, title, unit)
 
 
-def test_registers_are_read_as_differences():
+def test_cumulative_meter_readings_are_converted_to_energy_per_interval():
     energies = random_wh("2026-06", ["AT001"])["AT001"]
     counts = list(itertools.accumulate(energies, initial=5_000_000))
     text = wide("2026-06", {"AT001": counts[:-1]}) + f"2026-07-01 00:00,{counts[-1] / 1000}\n"
@@ -185,7 +185,7 @@ def test_shares_are_taken_from_the_grid_operators_portal_report(street):
     ]
 
 
-def test_deviating_grid_operator_shares_are_billed_noted_and_checked_with_its_file(street):
+def test_bill_follows_the_grid_operators_energy_split_and_notes_where_ours_differs(street):
     report = put_report(street, anna_bought=0.25, qualities=["L2", "L3", *["L1"] * 2878])
     assert (
         "only a provisional value (L3) for 1 quarter hour on 1 June" in street.bills("--issue")[1]

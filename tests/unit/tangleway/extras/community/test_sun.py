@@ -46,7 +46,9 @@ BUYER = b"b" * 32
         (CarLoad(22_000, 14_000, 8 * HOUR), 22_000, False),  # The surplus is too small.
     ],
 )
-def test_a_car_waits_only_if_time_and_sun_are_enough(car, share_w, waits):
+def test_charging_waits_for_solar_power_only_if_parking_time_and_surplus_suffice(
+    car, share_w, waits
+):
     assert is_patient(car, AT_EIGHT, reserve_s=2 * HOUR, share_w=share_w) is waits
 
 
@@ -134,7 +136,9 @@ def sun_file(tmp_path):
 
 
 @pytest.mark.parametrize("wakes", [True, False])
-async def test_car_that_fails_to_resume_after_waiting_is_never_deferred_again(sun_file, wakes):
+async def test_car_that_did_not_resume_charging_after_a_wait_for_sun_is_not_made_to_wait_again(
+    sun_file, wakes
+):
     garage = Garage(sun_file)
     assert garage.hours.would_wait(garage.needs, outlet_w=7_000)
     await garage.run_until(9.99)
@@ -156,7 +160,9 @@ async def test_car_keeps_waiting_for_sun_even_if_it_asks_for_little_power(sun_fi
     assert garage.site.waiting == {"1"}
 
 
-async def test_slow_car_stops_waiting_at_solar_surplus_time_even_if_others_use_it(sun_file):
+async def test_slow_car_starts_when_the_solar_surplus_begins_even_if_another_car_uses_it_all(
+    sun_file,
+):
     garage = Garage(sun_file)
     garage.cars = [CarLoad(3_000, 14_000, outlet="1"), CarLoad(7_000, 70_000, outlet="2")]
     await garage.run_until(10.01)
@@ -172,14 +178,16 @@ async def test_a_car_that_comes_at_sunset_waits_for_the_next_day(sun_file):
     assert garage.site.waiting == {"1"}
 
 
-def test_claiming_a_later_arrival_does_not_qualify_for_solar_charging(sun_file):
+def test_car_cannot_qualify_for_waiting_for_sun_by_claiming_a_later_arrival(sun_file):
     garage = Garage(sun_file)
     at_ten_us = garage.now_us() + 2 * HOUR * 10**6
     needs = msgspec.structs.replace(garage.needs, time_s=5 * HOUR, arrival_us=at_ten_us)
     assert not garage.hours.would_wait(needs, outlet_w=7_000)
 
 
-async def test_a_car_of_unknown_power_gets_the_time_of_a_slow_one(sun_file):
+async def test_car_of_unknown_power_waits_for_sun_only_if_single_phase_charging_would_finish(
+    sun_file,
+):
     garage = Garage(sun_file)
     garage.needs = Needs(energy_wh=21_000, time_s=8 * HOUR)  # That is 5.7 h on one phase.
     garage.cars = [CarLoad(7_000, 21_000, outlet="1")]

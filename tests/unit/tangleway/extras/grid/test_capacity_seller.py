@@ -14,7 +14,7 @@ from tests.unit.tangleway.extras.grid.feeder_settings import WHOLE
 @pytest.mark.parametrize(
     ("counted_on_w", "is_sold"), [(msgspec.UNSET, True), (10_000, True), (20_000, False)]
 )
-def test_site_expecting_more_than_its_reserved_minimum_power_is_refused(
+def test_site_that_assumes_more_guaranteed_power_than_the_feeder_reserves_gets_no_offer(
     counted_on_w: int, is_sold: bool
 ) -> None:
     """Two settings that disagree would let a site draw what others have booked."""

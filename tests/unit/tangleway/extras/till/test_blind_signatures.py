@@ -71,7 +71,7 @@ def test_signature_for_another_request_is_rejected() -> None:
         draft(1).finish(key().sign(draft(2).blind()))
 
 
-def test_an_answer_of_another_length_is_refused() -> None:
+def test_blind_signature_with_an_extra_leading_zero_byte_is_refused() -> None:
     """Even if it encodes the right number: RFC 9474 requires the length of the modulus."""
     one = draft(1)
     with pytest.raises(

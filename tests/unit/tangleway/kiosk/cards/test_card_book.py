@@ -101,7 +101,7 @@ async def test_blocked_card_can_neither_pay_nor_be_merged_except_by_staff(cards)
     assert [await cards.balance(each) for each in (new, finders)] == [190, 100]
 
 
-async def test_a_card_is_closed_once_and_a_late_refund_stays_owed(cards):
+async def test_closed_card_cannot_be_reactivated_but_a_later_refund_can_still_be_paid_out(cards):
     card = await new_card(cards, 100)
     await cards.reserve("a", card, 30)
     with pytest.raises(InputError, match="running purchase"):
@@ -139,7 +139,9 @@ async def test_cards_of_an_earlier_release_are_carried_over(cards, journal):
     assert (book.totals.made, book.totals.spent, book.totals.difference) == (100, 10, 0)
 
 
-async def test_unbooked_balance_change_shows_as_a_difference_until_corrected(cards, journal):
+async def test_balance_changed_without_a_book_entry_shows_as_a_discrepancy_until_corrected(
+    cards, journal
+):
     card = await new_card(cards, 100)
     await journal.note(f"kiosk card/{card}", b"60")
 

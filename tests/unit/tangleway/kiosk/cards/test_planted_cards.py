@@ -14,7 +14,7 @@ from tests.support.town.town import GRANT, Town
 pytestmark = pytest.mark.heavy
 
 
-async def test_finder_of_a_planted_card_is_shown_its_debt_before_paying(
+async def test_finder_of_a_card_left_by_a_fraudster_is_warned_of_its_parking_debt_before_paying(
     town: Town, tmp_path: Path
 ) -> None:
     """The finder's own car is also inside, and their own card pays only for that one."""

@@ -39,7 +39,7 @@ async def test_repeated_reserve_and_capture_charge_the_card_once(cards):
     assert await cards.balance(card) == 380
 
 
-async def test_a_balance_is_moved_once(cards):
+async def test_repeated_or_concurrent_merging_of_cards_neither_creates_nor_loses_money(cards):
     """Also if both cards are the same one, or each is moved onto the other at once."""
     first, second = [await cards.find(await cards.issue(amount)) for amount in (500, 70)]
     await cards.reserve("a", second, 20)
@@ -90,7 +90,7 @@ async def test_second_reservation_is_capped_at_the_remaining_balance(cards):
         await cards.reserve("c", card, 1)
 
 
-async def test_a_reservation_after_its_release_is_refused(cards):
+async def test_request_to_reserve_money_is_refused_if_it_arrives_after_its_cancellation(cards):
     """Its request was late: nobody would ever give this money back."""
     card = await cards.find(await cards.issue(500))
     await cards.release("a")

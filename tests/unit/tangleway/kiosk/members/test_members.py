@@ -189,7 +189,7 @@ def test_invalid_charge_request_or_outlet_is_reported_but_the_badge_works(row, p
     assert found.with_badge("04FFEE11")
 
 
-def test_outlet_and_bay_columns_are_not_read_as_a_members_own_outlet():
+def test_columns_headed_only_outlet_or_bay_assign_no_personal_outlet_to_a_member():
     assert not read_members("name;badge;outlet;bay\nAnna;04AABB01;1;2", EURO).own_outlets
 
 

@@ -108,7 +108,9 @@ async def test_charge_cut_short_by_low_kiosk_funds_pays_no_fee_twice(monkeypatch
 
 
 @pytest.mark.parametrize("spare", slow_after(1, [300, 1]))
-async def test_hold_for_another_visitor_does_not_cut_a_charge_short(monkeypatch, spare):
+async def test_charge_goes_on_although_an_absent_visitors_purchase_ties_up_scarce_kiosk_funds(
+    monkeypatch, spare
+):
     """The other visitor never plugs in, and so pays nothing."""
     async with mill(monkeypatch, load_percent=0) as (town, shop, at):
         await leave_in_account(at, GRANT // 4 + spare)

@@ -47,7 +47,9 @@ async def test_debt_from_a_kiosk_crash_is_paid_by_the_kiosk_and_not_by_visitors(
             assert not third.sale.old_debt
 
 
-async def test_debt_invented_by_a_seller_is_shown_in_the_price_and_not_absorbed(town: Town) -> None:
+async def test_kiosk_adds_a_debt_invented_by_a_seller_to_the_shown_price_instead_of_paying_it(
+    town: Town,
+) -> None:
     """The kiosk pays only what it can owe; anything else is in the price that visitors see."""
     async with (
         town.playing(limit_s=100_000),

@@ -56,7 +56,7 @@ async def test_flood_of_quote_requests_does_not_delay_another_client(town: Town)
         assert len(await town.entries("mill")) == asked
 
 
-async def test_shared_request_is_not_delayed_by_the_backlog_of_its_first_client() -> None:
+async def test_price_query_is_answered_promptly_even_if_a_flooding_client_queued_it_first() -> None:
     """A flood that asks for a real price first does not delay others who want it."""
     clock = ManualClock()
     answers, asked = SharedAnswers[int, int](clock, kept_s=2 * MANY, at_once=1), []

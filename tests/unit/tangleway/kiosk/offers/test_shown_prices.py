@@ -33,7 +33,9 @@ def test_tariff_is_more_expensive_only_if_an_element_or_the_minimum_is_higher(no
 
 
 @pytest.mark.parametrize(("price", "expected"), [(300_000, False), (300_001, True)])
-def test_evening_rate_starting_sooner_after_a_later_arrival_is_no_price_rise(price, expected):
+def test_later_arrival_that_brings_the_evening_rate_closer_does_not_count_as_a_price_rise(
+    price, expected
+):
     """It begins at the same time of day."""
     evening = Element(kind=ElementKind.TIME, price=300_000, from_s=3_600)
     later = Tariff(elements=(msgspec.structs.replace(evening, price=price, from_s=3_000),))

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.heavy
 town, shop = cables.town, cables.shop
 
 
-async def test_charge_is_not_stopped_if_the_cable_was_on_time_but_power_comes_late(
+async def test_charge_of_a_car_plugged_in_on_time_survives_four_minutes_without_site_power(
     town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The visitor pays, plugs in and walks away. The site has no power for four minutes."""
@@ -42,7 +42,7 @@ async def test_charge_is_not_stopped_if_the_cable_was_on_time_but_power_comes_la
         assert not live.is_ending, live.stop_reason
 
 
-async def test_reread_id_of_a_finished_car_does_not_pay_for_the_neighbouring_outlet(
+async def test_autocharge_id_of_a_finished_car_does_not_pay_for_a_car_plugged_in_next_to_it(
     town: Town, shop: Shop
 ) -> None:
     """Her charge has ended long ago. He plugs in beside her, as often as he likes."""

@@ -146,7 +146,9 @@ async def test_charge_at_an_offline_site_does_not_use_up_the_daily_limit(
             assert at.kiosk.sale_at("grove", "left").quote.at_most > 1_000
 
 
-async def test_a_restart_renews_no_daily_limit(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_restarting_the_kiosk_during_a_charge_does_not_reset_the_daily_spending_limit(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The first site is still offline, so nobody knows what its charge has cost."""
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
     usual = msgspec.structs.replace(LEDGER, outage_s=2 * 86_400)

@@ -20,7 +20,7 @@ town, shop = cables.town, cables.shop
 
 
 @pytest.mark.parametrize("end", ["full", "unplugged"])
-async def test_second_card_linked_to_an_id_can_neither_see_nor_pay_its_charge(
+async def test_strangers_prepaid_card_linked_to_a_car_neither_sees_nor_pays_the_owners_charge(
     town: Town, shop: Shop, tmp_path: Path, end: str
 ) -> None:
     async with (
@@ -47,7 +47,7 @@ async def test_second_card_linked_to_an_id_can_neither_see_nor_pay_its_charge(
         assert [sale.payer for sale in at.kiosk.sales.latest_first()] == [owner]
 
 
-async def test_reread_car_id_starts_no_second_charge_until_it_is_plugged_in_again(
+async def test_car_that_has_charged_must_be_plugged_in_again_before_autocharge_restarts(
     town: Town, shop: Shop
 ) -> None:
     """Its charge has ended, and the station asks about it by itself."""
@@ -66,7 +66,7 @@ async def test_reread_car_id_starts_no_second_charge_until_it_is_plugged_in_agai
         await until_paying(at, owner)
 
 
-async def test_pending_link_request_does_not_hide_the_refusal_of_a_tap_without_a_car(
+async def test_rfid_tap_before_plug_in_is_refused_even_while_someone_waits_to_link_a_tag(
     town: Town, shop: Shop
 ) -> None:
     """The card comes before the cable. The site must know that, to send its id again."""

@@ -77,7 +77,7 @@ async def test_car_starts_charging_once_the_previous_sale_at_its_outlet_has_ende
         await until_paying(at, owner)
 
 
-async def test_resent_car_id_is_accepted_although_a_neighbour_plugged_in_meanwhile(
+async def test_resent_autocharge_id_starts_its_charge_although_a_neighbour_plugged_in_meanwhile(
     town: Town, shop: Shop
 ) -> None:
     """The site sends her id again after he has paid on the page, and plugged in."""

@@ -39,7 +39,9 @@ async def test_id_is_linked_only_on_request_and_is_not_stored_in_plain_text(ids,
     assert TAG not in str(await journal.notes(""))
 
 
-async def test_link_fails_for_another_payer_after_two_ids_or_after_cancelling(ids):
+async def test_tag_is_not_linked_if_a_stranger_confirms_two_tags_are_read_or_the_visitor_cancels(
+    ids,
+):
     """Another person's card is read before the visitor's own, after it, or instead of it."""
     ids.expect("anna", **OUTLET, daily_limit=300)
     assert ids.note_read(TAG, **AT)
@@ -57,7 +59,7 @@ async def test_link_fails_for_another_payer_after_two_ids_or_after_cancelling(id
     assert await ids.payer_of(TAG) == ("", 0)
 
 
-async def test_confirmation_of_an_earlier_read_does_not_link_a_later_id(ids, clock):
+async def test_confirming_an_outdated_page_does_not_link_a_tag_that_was_read_later(ids, clock):
     """The page with the question shows another card, which was read before."""
     ids.expect("anna", **OUTLET, daily_limit=300)
     ids.note_read("another", **AT)
@@ -72,7 +74,7 @@ async def test_confirmation_of_an_earlier_read_does_not_link_a_later_id(ids, clo
 
 
 @pytest.mark.parametrize("is_car", [False, True])
-async def test_second_link_to_an_id_does_not_replace_the_first(ids, *, is_car):
+async def test_linking_a_tag_to_a_second_prepaid_card_keeps_the_first_card_as_payer(ids, *, is_car):
     """Either may be an attacker's. Each keeps its own limit, and staff remove both."""
     await linked(ids, "anna", is_car=is_car)
     assert await linked(ids, "ben", limit=1, is_car=is_car)
@@ -88,7 +90,7 @@ async def test_second_link_to_an_id_does_not_replace_the_first(ids, *, is_car):
     assert await ids.payer_of(TAG) == ("", 0)
 
 
-async def test_id_presented_for_payment_cannot_be_linked_by_another_visitor(ids):
+async def test_tag_tapped_to_pay_cannot_be_linked_to_a_strangers_prepaid_card(ids):
     """Only its owner can link it again, for another limit."""
     await linked(ids, "anna")
     ids.expect("stranger", **OUTLET, daily_limit=300)
@@ -101,7 +103,9 @@ async def test_id_presented_for_payment_cannot_be_linked_by_another_visitor(ids)
     assert await ids.payer_of(TAG) == ("anna", 500)
 
 
-async def test_id_linked_twice_by_an_earlier_version_pays_again_after_one_unlinks(ids, journal):
+async def test_tag_that_an_old_release_linked_to_two_cards_pays_again_once_one_is_unlinked(
+    ids, journal
+):
     """One of the two unlinks it; if several cars have it, it pays only once it is renewed."""
     name = ids.hash_of(TAG)
     both = {"payers": ["anna", "ben"], "limits": {"anna": 300, "ben": 200}}
@@ -116,7 +120,7 @@ async def test_id_linked_twice_by_an_earlier_version_pays_again_after_one_unlink
         assert await ids.payer_of(TAG) == ("anna", 300)
 
 
-async def test_other_visitors_link_requests_do_not_block_the_owners(ids):
+async def test_owner_can_link_a_tag_although_a_stranger_also_asks_and_confirms_first(ids):
     """The attacker asks before and after the visitor, and confirms first."""
     for payer in ("stranger", "anna", "his other card"):
         ids.expect(payer, **OUTLET, daily_limit=300)

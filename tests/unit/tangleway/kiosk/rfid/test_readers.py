@@ -132,7 +132,7 @@ async def test_staff_can_unlink_the_id_last_read_at_an_outlet(town: Town) -> Non
 
 
 @pytest.mark.parametrize("has_charged", [False, True])
-async def test_rfid_tap_is_refused_while_two_cars_could_be_the_owners(
+async def test_rfid_tap_is_refused_while_it_is_unclear_which_of_two_cars_it_should_pay_for(
     monkeypatch: pytest.MonkeyPatch, *, has_charged: bool
 ) -> None:
     """The owner has plugged in at the left outlet 200 s ago, and the neighbour just now.
@@ -157,7 +157,7 @@ async def test_rfid_tap_is_refused_while_two_cars_could_be_the_owners(
             assert at.kiosk.sale_at("mill", "right") is not None
 
 
-async def test_a_later_tap_stops_but_a_double_tap_does_not(
+async def test_second_rfid_tap_stops_the_charge_after_30_seconds_but_not_after_5(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     town = Town(speed=1.0)
@@ -193,7 +193,7 @@ async def test_autocharge_starts_although_the_cached_quote_predates_the_plug_in(
             assert at.kiosk.sale_at("mill", "left") is not None
 
 
-async def test_prepaid_code_shows_an_rfid_charge_on_any_phone(
+async def test_typing_the_prepaid_cards_code_on_any_phone_shows_a_charge_started_by_rfid(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The phone does not know the prepaid card; another card shows nothing."""

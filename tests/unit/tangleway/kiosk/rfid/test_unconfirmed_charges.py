@@ -26,7 +26,7 @@ def after_waiting(presented: PresentedId, waited_us: int) -> PresentedId:
 
 
 @pytest.mark.parametrize("is_paid", [False, True])
-async def test_id_delayed_by_a_frozen_kiosk_does_not_pay_for_the_next_car(
+async def test_autocharge_id_processed_late_does_not_pay_for_the_next_car_at_the_outlet(
     town: Town, shop: Shop, *, is_paid: bool
 ) -> None:
     """Her id has waited in the socket for a minute. She has given up, and he has plugged in."""
@@ -50,7 +50,7 @@ async def test_id_delayed_by_a_frozen_kiosk_does_not_pay_for_the_next_car(
         assert not any(each.paid for each in at.kiosk.sales.latest_first() if each.payer == owner)
 
 
-async def test_id_delayed_by_a_frozen_kiosk_pays_for_its_car_if_still_plugged_in(
+async def test_autocharge_id_processed_late_still_pays_if_its_car_stayed_plugged_in(
     town: Town, shop: Shop
 ) -> None:
     async with town_kiosk(town, "mill") as at:

@@ -47,7 +47,7 @@ async def test_charge_starts_if_the_car_plugs_in_within_three_minutes_of_paying(
         assert GRANT - await at.cards.balance(card) == town.balance("mill") > 0
 
 
-async def test_obsolete_form_actions_do_not_stop_a_charge(
+async def test_submitting_form_actions_that_no_longer_exist_does_not_stop_a_charge(
     town: Town, shop: Shop, tmp_path: Path
 ) -> None:
     await plug(shop)
@@ -66,7 +66,9 @@ async def test_obsolete_form_actions_do_not_stop_a_charge(
         assert not live.is_ending
 
 
-async def test_a_second_payer_takes_over_when_the_first_one_stops(town: Town, shop: Shop) -> None:
+async def test_second_payer_for_an_outlet_starts_charging_when_the_first_one_stops(
+    town: Town, shop: Shop
+) -> None:
     async with town_kiosk(town, "mill") as at:
         first, second = await pay(at, "first"), await pay(at, "second")
         await plug(shop)
@@ -163,7 +165,7 @@ async def test_rfid_card_can_pay_after_another_payers_short_charge_at_the_outlet
             assert live.sale.payer == owner
 
 
-async def test_paused_charge_waits_while_another_sale_requests_an_offer_for_its_outlet(
+async def test_charge_paused_by_an_outage_waits_while_another_visitor_is_buying_its_outlet(
     town: Town, shop: Shop
 ) -> None:
     """The other sale makes its request just when a long outage is over."""
@@ -230,7 +232,7 @@ async def test_sale_waiting_for_a_plug_in_survives_a_kiosk_restart(town: Town, s
 
 
 @pytest.mark.parametrize(("out_s", "is_served"), [(10, True), (60, False)])
-async def test_plug_in_during_a_kiosk_outage_is_served_unless_unplugged_for_long(
+async def test_paid_charge_starts_after_a_kiosk_outage_unless_the_car_was_unplugged_for_a_minute(
     town: Town, shop: Shop, out_s: int, is_served: bool
 ) -> None:
     async with town_kiosk(town, "mill") as at:

@@ -29,7 +29,7 @@ async def pay_as_second(at: TownKiosk, shop: Shop, live: LiveSale) -> None:
 
 
 @pytest.mark.parametrize(("says_left", "is_inside"), [(False, True), (True, False), (True, True)])
-async def test_visitor_who_may_have_left_pays_again_only_if_still_inside(
+async def test_driver_whose_exit_is_uncertain_is_asked_and_pays_again_only_if_still_inside(
     tmp_path: Path, *, says_left: bool, is_inside: bool
 ) -> None:
     """The sensor sees the same whether the other driver has backed off, or was second."""

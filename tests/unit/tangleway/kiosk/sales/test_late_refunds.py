@@ -78,7 +78,9 @@ def earned(town: Town) -> int:
 
 
 @pytest.mark.parametrize("is_as_large", [False, True])
-async def test_a_refund_is_not_mistaken_for_the_returned_advance(town, is_as_large):
+async def test_sellers_refund_is_not_mistaken_for_the_return_of_an_unused_prepayment(
+    town, is_as_large
+):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         *_, advance = town.ledger.records.values()
@@ -90,7 +92,9 @@ async def test_a_refund_is_not_mistaken_for_the_returned_advance(town, is_as_lar
 
 
 @pytest.mark.parametrize("is_together", [False, True])
-async def test_a_late_advance_and_a_refund_both_reach_the_card(town, monkeypatch, is_together):
+async def test_prepayment_returned_late_and_a_separate_refund_both_reach_the_card(
+    town, monkeypatch, is_together
+):
     async def find_nothing(*_: object, after: int) -> None:
         pass
 
@@ -114,7 +118,7 @@ async def test_advance_returned_again_after_a_ledger_loss_is_not_counted_as_a_re
 
 
 @pytest.mark.parametrize("is_lost", [False, True])
-async def test_only_a_final_refund_is_passed_on(town, is_lost):
+async def test_sellers_refund_reaches_the_card_only_once_it_is_final_on_the_ledger(town, is_lost):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         town.ledger.final_size = size = len(town.ledger.records)
@@ -128,7 +132,7 @@ async def test_only_a_final_refund_is_passed_on(town, is_lost):
         assert await owed(at) == [(100, "the node has lost the seller's refund")] * is_lost
 
 
-async def test_a_refund_waits_until_the_visitor_has_paid(town, monkeypatch):
+async def test_refund_is_held_back_until_the_visitors_payment_has_been_captured(town, monkeypatch):
     async def offline(*_: object) -> None:
         raise PaymentServiceUnavailableError("no answer")
 
@@ -142,7 +146,7 @@ async def test_a_refund_waits_until_the_visitor_has_paid(town, monkeypatch):
         assert await spent(at, card) == cost - 100
 
 
-async def test_only_a_refund_of_an_unknown_sale_is_reported_and_only_once(town):
+async def test_refund_for_an_unknown_sale_is_logged_once_and_unrelated_transfers_are_not(town):
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
         await wallet_of(town, "mill").pay(
@@ -183,7 +187,9 @@ async def test_bank_card_refund_is_left_to_staff_if_bank_cards_are_turned_off(to
 
 
 @pytest.mark.parametrize(("refunded", "due"), [(0, 100), (100, 0)])
-async def test_a_sale_of_an_earlier_release_is_refunded_once(town, refunded, due):
+async def test_sale_saved_by_an_earlier_release_gets_its_refund_unless_already_refunded(
+    town, refunded, due
+):
     """It has no parts, and its bill includes a debt of the kiosk."""
     async with town_kiosk(town, "mill") as at:
         card, cost = await charge(at), earned(town)
@@ -211,7 +217,7 @@ async def test_refund_from_a_sellers_successor_key_reaches_the_card(town, is_fol
         assert await spent(at, card) == cost - 100
 
 
-async def test_a_damaged_refund_of_an_earlier_release_is_logged(town):
+async def test_corrupt_pending_refund_saved_by_an_earlier_release_is_logged_and_not_paid(town):
     async with town_kiosk(town, "mill") as at:
         await town.journals["kiosk"].note("kiosk refund due/a", b"?")
         with capture_logs() as lines:

@@ -168,7 +168,7 @@ async def test_exit_opens_automatically_for_a_car_that_paid_ten_minutes_earlier(
         assert await at.cards.balance(await at.cards.find(code)) == balance
 
 
-async def test_a_second_tap_opens_an_exit_whose_sensor_misses_the_car(
+async def test_driver_can_open_the_exit_from_the_phone_if_its_sensor_misses_the_car(
     town: Town, tmp_path: Path
 ) -> None:
     """The page offers that button after each payment."""
@@ -189,7 +189,7 @@ async def test_a_second_tap_opens_an_exit_whose_sensor_misses_the_car(
             await town.clock.sleep(0.1)
 
 
-async def test_visitor_who_paid_too_early_can_pay_again_and_leave(
+async def test_driver_who_paid_but_reached_the_exit_too_late_can_pay_the_rest_and_leave(
     town: Town, tmp_path: Path
 ) -> None:
     """The session continues because the car does not reach the exit in time."""
@@ -220,7 +220,7 @@ async def test_visitor_who_paid_too_early_can_pay_again_and_leave(
         assert not shop.backend.cars
 
 
-async def test_two_cards_can_be_merged_to_pay_the_exit_after_one_was_too_small(
+async def test_driver_whose_card_cannot_cover_the_parking_fee_can_merge_two_cards_and_leave(
     town: Town, tmp_path: Path
 ) -> None:
     """The phone then knows the second card, which has no car inside."""

@@ -90,7 +90,7 @@ async def test_visitor_can_pay_while_another_account_has_booked_the_empty_outlet
         await until_charging(at, live)
 
 
-async def test_reread_id_of_a_full_car_is_not_assigned_to_the_neighbouring_outlet(
+async def test_autocharge_id_resent_by_a_full_car_does_not_pay_for_the_neighbouring_outlet(
     town: Town, shop: Shop
 ) -> None:
     """It has long been full at the right outlet, and the neighbour has just paid on the page."""

@@ -65,7 +65,7 @@ async def charge(at: TownKiosk, number: str, *, plugs: Shop | None = None) -> No
     await live.is_over.wait()
 
 
-async def test_remote_purchases_without_a_car_block_the_outlet_only_briefly(
+async def test_repeated_purchases_by_someone_who_never_plugs_in_block_the_outlet_only_briefly(
     town: Town, shop: Shop
 ) -> None:
     """The attacker buys whenever possible, each time with another card, but no car comes."""

@@ -125,7 +125,7 @@ async def test_deferred_payment_is_made_although_its_confirmation_was_lost(
 
 
 @pytest.mark.heavy
-async def test_deferred_payment_refused_by_the_car_park_does_not_lock_the_card(
+async def test_card_stays_usable_while_a_car_park_refuses_to_collect_its_deferred_payment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The card parks elsewhere meanwhile, and gets its money back after a stated time."""
@@ -168,7 +168,7 @@ async def test_deferred_payment_refused_by_the_car_park_does_not_lock_the_card(
 
 
 @pytest.mark.heavy
-async def test_kiosk_downtime_does_not_expire_a_refused_deferred_payment(
+async def test_kiosk_still_retries_a_refused_deferred_payment_after_a_long_downtime(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The kiosk is off for the whole time that the car park has to repair its fault."""
@@ -213,7 +213,7 @@ async def test_deferred_payment_is_made_although_the_exit_barrier_was_broken(
 
 
 @pytest.mark.heavy
-async def test_exit_reopens_once_while_the_ledger_is_offline(
+async def test_driver_can_reopen_the_exit_once_but_not_twice_during_a_ledger_outage(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The visitor tapped before the car was at the exit, and has promised to pay."""
@@ -244,7 +244,7 @@ async def test_exit_reopens_once_while_the_ledger_is_offline(
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("is_back", [True, False])
-async def test_car_that_deferred_payment_too_early_can_pay_again_and_leave(
+async def test_driver_who_reaches_the_exit_too_late_after_deferring_payment_can_pay_and_leave(
     town: Town, is_back: bool
 ) -> None:
     """The car reaches the exit too late, so its session has continued."""

@@ -74,7 +74,7 @@ async def test_deferred_payment_is_collected_although_the_sensor_missed_the_car(
         assert (shop.backend.status["promised"], shop.backend._exit.pulses) == (0, 1)
 
 
-async def test_driver_confirming_an_undetected_exit_frees_the_bay_at_no_extra_cost(
+async def test_driver_who_left_undetected_can_confirm_it_to_end_the_parking_at_no_extra_cost(
     town: Town, tmp_path: Path
 ) -> None:
     async with town.playing(limit_s=6_000), open_shop(town, car_park(exit=SENSED)) as shop:
@@ -132,7 +132,7 @@ async def test_car_that_overstays_a_deferred_payment_can_leave_during_the_outage
 
 
 @pytest.mark.parametrize("is_being_paid", [False, True])
-async def test_overstaying_car_can_leave_while_only_the_car_park_is_off_the_ledger(
+async def test_car_that_missed_its_exit_time_can_leave_while_only_the_car_park_lacks_the_ledger(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_being_paid: bool
 ) -> None:
     connection = LedgerConnection(town.ledger)
@@ -227,7 +227,7 @@ async def test_second_deferred_payment_opens_the_exit_although_the_sensor_misses
 
 
 @pytest.mark.parametrize("step", ["dropped_hold", "lost_hold"])
-async def test_reservation_of_a_deferred_payment_is_released_once_another_sale_pays_it(
+async def test_card_is_charged_once_if_a_second_exit_payment_replaces_a_stuck_deferred_one(
     town: Town, monkeypatch: pytest.MonkeyPatch, step: str
 ) -> None:
     async with promised(town, car_park(exit=SENSED, ledger=LONG_HOLDS)) as (shop, at):
@@ -242,7 +242,7 @@ async def test_reservation_of_a_deferred_payment_is_released_once_another_sale_p
         assert (shop.backend.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
 
 
-async def test_deferred_payment_settled_by_another_sale_does_not_block_the_exit(
+async def test_car_can_leave_after_a_second_payment_has_settled_its_stuck_deferred_payment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The session has reached its maximum price, so the car never owes anything again."""
@@ -275,7 +275,7 @@ async def test_driver_who_misses_a_short_exit_window_can_pay_again_and_leave(tow
 
 
 @pytest.mark.parametrize("number", ["leaving", "late"])
-async def test_reopening_the_exit_does_not_cancel_a_collectable_deferred_payment(
+async def test_parking_debt_is_still_collected_if_a_driver_who_left_asks_to_reopen_the_exit(
     town: Town, monkeypatch: pytest.MonkeyPatch, number: str
 ) -> None:
     """The car has left unseen. Its driver taps on the first sale's page as the pass expires."""
@@ -314,7 +314,7 @@ async def test_driver_can_still_pay_the_exit_after_cancelling_a_deferred_payment
         assert await at.kiosk.way_out(await ended(at, "leaving")) is not None
 
 
-async def test_failed_status_query_keeps_the_deferred_payment_of_an_undetected_exit(
+async def test_debt_of_a_car_that_left_undetected_is_collected_although_asking_about_it_failed(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The question about the promise fails. The debt has its maximum, so an offer comes."""
@@ -329,7 +329,7 @@ async def test_failed_status_query_keeps_the_deferred_payment_of_an_undetected_e
         assert (await ended(at, "leaving")).paid > 0
 
 
-async def test_reopening_the_exit_after_a_failed_status_query_keeps_the_deferred_payment(
+async def test_parking_debt_is_collected_after_a_failed_query_and_a_request_to_reopen_the_exit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The pass expires, and the kiosk cannot find out why its payment is refused."""
@@ -344,7 +344,7 @@ async def test_reopening_the_exit_after_a_failed_status_query_keeps_the_deferred
         assert (await ended(at, "leaving")).paid > 0
 
 
-async def test_second_deferred_payment_opens_the_exit_after_two_failed_payments(
+async def test_driver_can_defer_payment_again_and_open_the_exit_after_two_failed_payments(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only the first attempt has reached the car park, and the sale names only the second."""
@@ -374,7 +374,9 @@ async def test_second_deferred_payment_opens_the_exit_after_two_failed_payments(
         town.ledger.offline = 0
 
 
-async def test_retries_of_a_deferred_payment_do_not_open_the_exit_early(town: Town) -> None:
+async def test_retrying_a_deferred_payment_does_not_open_the_exit_at_once_for_an_unknown_car(
+    town: Town,
+) -> None:
     """The vehicle at the exit may be another car, whose driver is about to pay."""
     async with promised(town, car_park(exit=SENSED)) as (shop, _):
         town.ledger.offline = 0
@@ -384,7 +386,7 @@ async def test_retries_of_a_deferred_payment_do_not_open_the_exit_early(town: To
         assert shop.backend._exit.pulses == 0
 
 
-async def test_failed_status_query_keeps_the_deferred_payment_while_the_exit_is_broken(
+async def test_parking_debt_is_collected_although_the_exit_is_broken_and_a_query_about_it_fails(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The exit is broken, and the car park's answer about the promise does not arrive."""
@@ -397,7 +399,9 @@ async def test_failed_status_query_keeps_the_deferred_payment_while_the_exit_is_
         assert (await ended(at, "leaving")).paid > 0
 
 
-async def test_deferred_payment_is_collected_after_a_30_minute_exit_window(town: Town) -> None:
+async def test_deferred_payment_is_collected_if_the_car_leaves_at_the_end_of_30_allowed_minutes(
+    town: Town,
+) -> None:
     async with promised(town, car_park(exit=SENSED, leave_within_s=S_PER_HOUR / 2)) as (shop, at):
         town.ledger.offline = 0
         await town.clock.sleep(29 * S_PER_MINUTE)

@@ -17,7 +17,9 @@ from tests.support.town.shops import tariff
         (BANK_PAYER, 500, 100),
     ],
 )
-def test_unpaid_cost_is_deducted_from_a_bank_refund_but_not_from_a_members(payer, credited, refund):
+def test_refund_of_a_partly_paid_charge_is_cut_by_the_gap_for_bank_cards_but_not_members(
+    payer, credited, refund
+):
     """The charge has cost 700, of which the limit or the bank has allowed 300."""
     sale = VisitorSale(
         number="a",

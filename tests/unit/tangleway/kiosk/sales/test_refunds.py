@@ -49,7 +49,9 @@ async def test_a_refund_reaches_the_visitors_card_once(
             assert sale.refunded == paid - 1
 
 
-async def test_a_refund_to_another_account_reaches_no_visitor(town: Town) -> None:
+async def test_car_parks_refund_to_an_account_other_than_the_kiosks_is_not_credited_to_the_card(
+    town: Town,
+) -> None:
     """Otherwise a car park could refund to itself, and a visitor would spend the kiosk's money."""
     async with (
         town.playing(limit_s=4_000),
@@ -203,7 +205,9 @@ async def test_refunds_resume_after_an_unexpected_error(
             await town.clock.sleep(1)
 
 
-async def test_a_refund_waits_for_the_return_of_an_advance_and_does_not_include_it() -> None:
+async def test_full_refund_waits_until_unused_prepayment_is_returned_and_covers_only_the_rest() -> (
+    None
+):
     town, pricing = Town(speed=1.0), Pricing(tariff=tariff(flat=900, energy=ENERGY_PRICE))
     async with town.playing(limit_s=4_000, step_s=0.25):
         async with open_shop(town, charger(pricing=pricing)), town_kiosk(town, "mill") as at:

@@ -81,7 +81,7 @@ async def test_repeatedly_stopped_purchases_tie_up_at_most_the_cards_balance(
         assert GRANT - held <= lowest < GRANT
 
 
-async def test_kiosk_transfers_only_the_hold_amount_even_if_the_first_offer_expires(
+async def test_kiosk_funds_a_purchase_with_exactly_its_hold_even_if_the_first_offer_expires(
     town: Town,
 ) -> None:
     async with (
@@ -128,7 +128,9 @@ async def test_resubmitted_form_of_an_ended_sale_starts_no_new_purchase(town: To
         assert not started
 
 
-async def test_a_card_that_cannot_pay_keeps_no_bay(town: Town) -> None:
+async def test_purchase_with_too_little_on_the_card_does_not_block_the_bay_for_the_next_driver(
+    town: Town,
+) -> None:
     """Its form arrives just before the driver's."""
     async with (
         town.playing(limit_s=1_000),

@@ -38,7 +38,7 @@ async def test_stopped_charge_releases_most_reserved_money_while_the_site_is_off
 
 
 @pytest.mark.heavy
-async def test_exit_payment_can_use_money_reserved_by_a_charge_and_a_stuck_payment() -> None:
+async def test_parking_fee_can_use_money_reserved_for_charging_and_for_a_stuck_first_try() -> None:
     """Neither is enough alone. The charge's site is offline, so its money stays reserved."""
     town = Town(speed=1.0)
     async with long_stay(town, "mill") as (stay, _):

@@ -88,7 +88,9 @@ async def test_an_exit_that_opens_slowly_counts_as_open(
         assert at.kiosk.may_open_again(live.sale)
 
 
-async def test_sale_ends_as_left_if_the_driver_pays_right_after_the_exit_quote(town: Town) -> None:
+async def test_car_is_recorded_as_having_left_if_its_driver_pays_right_after_seeing_the_price(
+    town: Town,
+) -> None:
     """The price on the page was asked for before the payment, and says nothing about the exit."""
     async with town.playing(limit_s=LIMIT_S), open_shop(town, car_park()):
         async with town_kiosk(town, "square") as at:
@@ -105,7 +107,7 @@ async def test_sale_ends_as_left_if_the_driver_pays_right_after_the_exit_quote(t
             assert (live.sale.reason, live.sale.stay) == (Reason.LEAVES, "")
 
 
-async def test_a_driver_who_has_paid_early_can_ask_for_a_second_opening(
+async def test_driver_who_paid_before_reaching_the_exit_is_offered_to_open_it_again(
     town: Town, tmp_path: Path
 ) -> None:
     """The exit opens when its sensor detects the car, long after the sale has ended."""

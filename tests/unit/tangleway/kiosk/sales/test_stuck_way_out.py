@@ -95,7 +95,7 @@ async def test_a_phone_opens_the_exit_although_most_money_of_its_card_is_reserve
 
 
 @pytest.mark.parametrize("failure", slow_after(1, ["offline", "killed", "old price"]))
-async def test_failed_sale_that_took_over_a_reservation_still_pays_the_deferred_amount(
+async def test_parking_debt_is_still_paid_if_the_payment_that_replaced_a_stuck_one_fails_too(
     town: Town, monkeypatch: pytest.MonkeyPatch, failure: str
 ) -> None:
     """The car has left unseen, and its driver has moved the card's money to another card."""
@@ -124,7 +124,7 @@ async def test_failed_sale_that_took_over_a_reservation_still_pays_the_deferred_
         await stay.check_books(earned)
 
 
-async def test_paying_with_another_card_leaves_the_stuck_reservation_untouched(
+async def test_paying_the_exit_with_another_card_keeps_the_money_reserved_on_the_first(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with long_stay(town) as (stay, earned):
@@ -175,7 +175,7 @@ async def tap_until_ended(at: TownKiosk, number: str) -> int:
     return (await ended(at, number)).paid
 
 
-async def test_reopening_the_exit_after_a_ledger_failure_keeps_the_deferred_payment(
+async def test_asking_to_reopen_the_exit_does_not_cancel_a_debt_left_unpaid_by_a_ledger_outage(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The payment has failed because of the ledger, which is no refusal of the car park."""
@@ -185,7 +185,7 @@ async def test_reopening_the_exit_after_a_ledger_failure_keeps_the_deferred_paym
         assert await tap_until_ended(stay.at, "leaving") == amount
 
 
-async def test_reopening_the_exit_after_an_old_refusal_keeps_the_deferred_payment(
+async def test_asking_to_reopen_the_exit_does_not_cancel_a_payment_the_car_park_once_refused(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car park refuses for a while. Then the ledger fails, and the fault is repaired."""
@@ -205,7 +205,7 @@ async def test_reopening_the_exit_after_an_old_refusal_keeps_the_deferred_paymen
         assert (await at.kiosk.sale("leaving")).refused_us == 0
 
 
-async def test_crash_while_moving_a_reservation_does_not_let_it_be_used_twice(
+async def test_crash_while_moving_reserved_money_to_a_new_exit_payment_allows_no_double_spend(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The cards have moved the money, but the stuck sale's record still names it."""
@@ -252,7 +252,7 @@ def hold_back_first_bill(stay: Stay, monkeypatch: pytest.MonkeyPatch) -> list[Ca
     return waiting
 
 
-async def test_late_bill_of_a_sale_whose_reservation_was_moved_is_not_paid(
+async def test_late_bill_for_an_exit_payment_is_not_paid_once_a_second_attempt_has_replaced_it(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with long_stay(town) as (stay, earned):
@@ -277,7 +277,7 @@ async def test_late_bill_of_a_sale_whose_reservation_was_moved_is_not_paid(
         await stay.check_books(earned)
 
 
-async def test_deferred_payment_opens_the_exit_after_a_failed_sale_was_deleted(
+async def test_driver_can_defer_payment_and_open_the_exit_after_a_failed_attempt_was_deleted(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car park knows the car by that payment's account, and its sensor misses the car."""

@@ -17,7 +17,9 @@ pytestmark = pytest.mark.heavy
 FOREVER = 10**9
 
 
-async def test_unused_part_of_an_unsettled_reservation_pays_for_the_exit() -> None:
+async def test_money_still_reserved_for_parking_pays_for_a_late_exit_during_a_ledger_outage() -> (
+    None
+):
     """The session has reserved the whole card. Its driver pays, but reaches the exit too late."""
     town, square = Town(speed=1.0), car_park(pricing=SAME_PRICE, exit=SENSED, leave_within_s=60)
     async with (
@@ -46,7 +48,9 @@ async def test_unused_part_of_an_unsettled_reservation_pays_for_the_exit() -> No
         assert price - await at.cards.balance(card) == town.balance("square") > 0
 
 
-async def test_card_with_an_unsettled_exit_can_pay_for_a_second_car(tmp_path: Path) -> None:
+async def test_card_can_pay_for_a_second_car_while_its_first_payment_waits_for_the_ledger(
+    tmp_path: Path,
+) -> None:
     """A couple has two cars inside, and only one card with money."""
     town = Town(speed=1.0)
     async with (

@@ -65,7 +65,7 @@ async def test_origin_check_accepts_the_address_as_browsers_normalise_it(
         ("https://[2001:db8::1]:8443", "[2001:db8::1]"),
     ],
 )
-async def test_a_web_server_may_add_or_drop_the_port(
+async def test_form_is_accepted_if_a_proxy_adds_or_drops_the_port_in_the_host_header(
     town: Town, tmp_path: Path, address: str, host: str
 ) -> None:
     async with (

@@ -17,7 +17,7 @@ class Other(msgspec.Struct, frozen=True):
 SEAL = Seal(b"k" * 32)
 
 
-def test_sealed_value_opens_unchanged_for_the_same_phone():
+def test_signed_form_value_is_read_back_unchanged_for_the_phone_it_was_issued_to():
     assert SEAL.open(SEAL.close(Value(3), "anna"), "anna", Value) == Value(3)
 
 
@@ -33,6 +33,8 @@ def test_sealed_value_opens_unchanged_for_the_same_phone():
         ("AAAA", "anna", Value),
     ],
 )
-def test_sealed_value_is_refused_if_tampered_or_for_another_phone_type_or_key(text, phone, kind):
+def test_signed_form_value_is_refused_if_altered_or_if_phone_data_type_or_key_differ(
+    text, phone, kind
+):
     with pytest.raises(OldFormError):
         SEAL.open(text, phone, kind)

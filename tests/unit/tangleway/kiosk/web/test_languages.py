@@ -47,7 +47,9 @@ def test_each_text_is_translated_with_its_placeholders(language: str, texts: set
     assert wrong == []
 
 
-def test_every_reason_is_in_the_translation_catalogue(texts: set[str]) -> None:
+def test_every_reason_why_a_sale_ends_or_is_refused_is_in_the_translation_catalogue(
+    texts: set[str],
+) -> None:
     assert {REWORDED.get(each, each.value) for each in Reason} <= texts
 
 
@@ -153,12 +155,12 @@ def test_refusal_texts_of_earlier_site_releases_are_mapped_to_reasons(
     assert reason_of(sentence) is expected
 
 
-def test_sites_stop_code_gives_the_reason_unless_the_visitor_stopped_the_charge() -> None:
+def test_reason_shown_for_a_charges_end_is_the_sites_unless_the_visitor_stopped_it() -> None:
     assert reason_of("Stecker raus", stopped=StopReason.CABLE) is Reason.CABLE_PULLED
     assert reason_of("you have stopped it", stopped=StopReason.CABLE) is Reason.STOPPED
 
 
-def test_stored_reason_text_is_shown_in_its_current_wording() -> None:
+def test_stop_reason_saved_in_an_old_wording_is_shown_reworded_and_translated() -> None:
     assert wording("en").sentence("you have stopped it") == "You stopped the charge."
     assert wording("de").sentence("you have stopped it") == "Sie haben den Ladevorgang beendet."
 

@@ -79,7 +79,9 @@ async def test_unknown_scanned_card_code_can_be_corrected_by_typing(
         assert "Now scan the code" in await phone.tap(code=await at.cards.issue(GRANT))
 
 
-async def test_a_daily_limit_is_corrected_in_the_same_form(town: Town, tmp_path: Path) -> None:
+async def test_mistyped_daily_limit_is_asked_for_again_and_a_decimal_comma_is_accepted(
+    town: Town, tmp_path: Path
+) -> None:
     """The keyboards of many phones have a comma in place of the point."""
     async with visiting(town, tmp_path) as (at, phone):
         await phone.load(f"/card/{await at.cards.issue(GRANT)}")

@@ -54,7 +54,7 @@ async def test_phone_remembers_a_card_only_if_the_visitor_opts_in(
             assert "type the code on your prepaid card" in refused.lower()
 
 
-async def test_only_a_signed_card_cookie_counts_as_a_separate_client_in_the_queue(
+async def test_phone_gets_its_own_turn_in_the_request_queue_only_with_a_genuine_card_cookie(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     payers, turn = [], Turns.turn
@@ -113,7 +113,7 @@ async def test_card_cookie_is_removed_on_request_and_expires_after_a_month(
         assert not await knows_card(thief, "/at/mill/left")
 
 
-async def test_the_address_of_a_scanned_card_expires(
+async def test_url_reached_by_scanning_a_card_stops_showing_its_balance_after_a_while(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It stays in the history of a phone that may be borrowed."""
@@ -194,7 +194,7 @@ async def test_own_card_cannot_be_merged_into_a_card_planted_by_a_fake_qr_code(
         assert await at.cards.balance(await at.cards.find(own) or "") == GRANT
 
 
-async def test_link_to_another_visitors_parking_debt_requires_their_card_code(
+async def test_page_of_another_visitors_parking_shows_the_debt_only_after_the_card_code_is_typed(
     town: Town, tmp_path: Path
 ) -> None:
     async with town.playing(limit_s=100_000), open_shop(town, car_park()):

@@ -67,6 +67,6 @@ def test_every_refusal_cause_maps_to_a_reason_for_visitors():
     assert all(reason_of(CodedReason("Stecker kaputt", cause)) for cause in Cause)
 
 
-def test_cause_code_takes_precedence_over_the_text_and_the_stop_code():
+def test_reason_shown_for_a_refusal_follows_its_cause_code_even_if_its_text_disagrees():
     why = CodedReason("all bays are taken", Cause.NO_CABLE)
     assert reason_of(why, stopped="cable") is Reason.NO_CABLE

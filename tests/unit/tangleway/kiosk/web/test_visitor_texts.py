@@ -56,7 +56,7 @@ async def test_spending_limit_for_charges_does_not_apply_to_parking(
         assert "Park for up to" in await phone.load("/at/square")
 
 
-def test_unquoted_small_number_as_the_limit_setting_is_refused() -> None:
+def test_purchase_limit_of_5_without_quotes_is_refused_with_a_hint_to_quote_token_amounts() -> None:
     card = {"card": "a", "sellers": ("mill",), "address": "http://a"}
     with pytest.raises(ValueError, match="write tokens in quotes"):
         KioskSettings(**card, up_to=5)

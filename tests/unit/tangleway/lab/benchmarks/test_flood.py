@@ -52,7 +52,9 @@ def test_each_flood_kind_gets_its_intended_ledger_verdict(kind: FloodKind) -> No
 
 
 @pytest.mark.parametrize("kind", [FloodKind.VALID, FloodKind.SINGLES, FloodKind.PAYLOADS])
-def test_non_repeatable_floods_are_presigned_for_the_whole_duration(kind: FloodKind) -> None:
+def test_floods_of_valid_transactions_have_enough_signed_in_advance_for_the_whole_run(
+    kind: FloodKind,
+) -> None:
     """A second's worth is there, rounded up to whole messages."""
     total = sum(message.records for message in messages(order(kind, Traffic())))
     assert 200 <= total < 200 + 64

@@ -129,7 +129,7 @@ def test_corrupt_input_file_is_reported_and_no_page_is_written(tmp_path: Path, n
     assert not (tmp_path / "performance.md").exists()
 
 
-def test_chart_shows_met_targets_above_1x_for_upper_and_lower_limits(tmp_path: Path) -> None:
+def test_chart_shows_a_met_target_as_above_1x_even_where_lower_is_better(tmp_path: Path) -> None:
     folder = tmp_path / "performance"
     folder.mkdir()
     (folder / "any.json").write_bytes(encode(document(RATE, times("site.syncs", 0.5))))

@@ -34,7 +34,7 @@ def test_every_result_is_positive_and_compared_with_a_baseline(monkeypatch) -> N
 
 
 @pytest.mark.heavy
-def test_reference_rules_benchmark_is_about_as_fast_as_its_signature_check() -> None:
+def test_reference_ledger_rules_run_within_a_factor_of_20_of_a_bare_signature_check() -> None:
     [result] = run_rules(Options(runs=2, is_quick=True))
     assert result.name == "rules.reference"
     assert result.ratio is not None

@@ -82,7 +82,7 @@ def test_gap_in_the_log_is_detected() -> None:
     assert witness.findings == ["the log: the log continues at 3 after 2"]
 
 
-def test_pruned_log_is_verified_using_earlier_events() -> None:
+def test_checkpoint_of_a_pruned_log_is_verified_with_ids_remembered_from_earlier_events() -> None:
     witness = Witness(POLICY)
     witness.receive_all(IDS[:3], 0, source="an event")
     witness.read([entry(3, 5)], source="the log")
@@ -91,7 +91,9 @@ def test_pruned_log_is_verified_using_earlier_events() -> None:
     assert (witness.findings, witness.size) == ([], 5)
 
 
-def test_two_signed_trees_of_the_same_size_are_detected(witness: Witness) -> None:
+def test_signer_of_two_different_merkle_roots_for_one_log_size_is_detected(
+    witness: Witness,
+) -> None:
     right, other = checkpoint(3), checkpoint(3, root=bytes(32))
     for note in (right, other):
         line = cosign(CITY, "city", note, at_s=7)

@@ -7,7 +7,7 @@ import pytest
 from tangleway.lab.driver_suite import WireClock
 
 
-async def test_clock_waits_for_a_timers_thread_work_before_advancing():
+async def test_simulated_clock_stands_still_while_a_woken_task_works_in_a_thread():
     clock, reported = WireClock(0.0), []
 
     def report():

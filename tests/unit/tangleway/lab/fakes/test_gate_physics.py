@@ -27,7 +27,7 @@ def test_each_barrier_movement_is_printed_once() -> None:
         assert look() == []
 
 
-def test_timer_that_ends_at_a_fixed_relay_state_does_not_toggle_the_barrier() -> None:
+def test_relay_timer_that_switches_off_a_relay_already_off_does_not_move_the_barrier() -> None:
     """Some firmware sets a fixed state when its timer ends, even if the relay already has it."""
     clock = BenchClock()
     gate = GatePhysics(clock, opens_when=True)

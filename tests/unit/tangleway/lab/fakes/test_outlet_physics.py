@@ -42,7 +42,7 @@ def test_no_power_flows_with_an_open_contactor_a_fault_or_no_car() -> None:
     assert (outlet.power_w, outlet.is_plugged) == (0, False)
 
 
-def test_register_and_session_count_exactly() -> None:
+def test_total_meter_keeps_counting_while_session_energy_restarts_with_each_car() -> None:
     """An hour at 11 kW is 11 kWh, and the session begins with the car."""
     clock = BenchClock(5.0)
     outlet = outlet_with_car(clock)

@@ -103,7 +103,7 @@ def test_snapshot_of_another_log_is_refused() -> None:
         judged(inspector, town.entries)
 
 
-def test_parents_older_than_the_id_window_are_looked_up_in_the_log() -> None:
+def test_parent_transactions_too_old_for_the_id_cache_are_looked_up_in_the_log() -> None:
     town = Town()
     town.batch(town.pay(40))
     old = (town.ids[3], town.ids[4])
@@ -136,7 +136,7 @@ def beside(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     assert threading.active_count() == before
 
 
-def test_vector_engine_verifies_signatures_in_one_background_thread(beside: list[int]) -> None:
+def test_audit_verifies_signatures_in_a_single_background_thread(beside: list[int]) -> None:
     town = lived(3)
     judged(Inspector(Shelf(town.entries)), town.entries)
     assert len(set(beside)) == 1

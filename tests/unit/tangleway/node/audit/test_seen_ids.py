@@ -40,7 +40,7 @@ def test_added_ids_are_found_in_memory_and_on_disk_and_others_are_not(
     assert set(found[1_001:].tolist()) == {-1}
 
 
-def test_all_ids_are_found_if_runs_reach_the_merge_size_limit(
+def test_every_id_is_still_found_when_the_sorted_id_lists_grow_too_large_to_merge(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(seen_ids, "MERGED_ENTRIES_MAX", 50)
@@ -58,7 +58,7 @@ def test_id_that_shares_only_a_prefix_is_not_found() -> None:
     assert seen.positions(forged).tolist() == [-1]
 
 
-def test_unknown_id_in_a_pruned_log_is_assumed_to_exist_and_counted() -> None:
+def test_unknown_id_is_assumed_to_be_in_the_pruned_part_of_the_log_and_counted_as_assumed() -> None:
     seen = SeenIds(Counting(), is_whole=False)
     seen.add(ids(5, 10), first=5)
     assert seen.positions(np.concatenate([ids(7, 8), ids(2, 3)])).tolist() == [7, 0]

@@ -115,7 +115,9 @@ def test_pruned_ledger_is_audited_from_its_snapshot_on(town: Town, tmp_path: Pat
     ]
 
 
-def test_an_older_snapshot_without_a_quorum_is_passed_over(town: Town, tmp_path: Path) -> None:
+def test_audit_of_a_pruned_ledger_skips_an_older_snapshot_that_no_quorum_signed(
+    town: Town, tmp_path: Path
+) -> None:
     """A validator that was killed may keep a snapshot that nobody else has signed."""
     keep_snapshot(town, tmp_path, "city")
     town.now_us += 1_000_000
@@ -125,7 +127,7 @@ def test_an_older_snapshot_without_a_quorum_is_passed_over(town: Town, tmp_path:
     assert "snapshot 316: its transactions were pruned" in texts(result, checked=False)
 
 
-def test_ledger_pruned_up_to_its_snapshot_passes_with_parents_unchecked(
+def test_audit_of_a_pruned_ledger_passes_and_reports_pruned_parents_as_unchecked(
     town: Town, tmp_path: Path
 ) -> None:
     result = audit(pruned(town, tmp_path, *NAMES, first=316), policy=POLICY)

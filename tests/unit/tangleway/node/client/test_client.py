@@ -411,7 +411,7 @@ async def test_client_submits_nothing_to_a_node_restored_from_an_old_copy(tmp_pa
 
 
 @pytest.mark.parametrize("is_final", [False, True])
-async def test_lost_transaction_blocks_the_client_only_if_it_was_final(
+async def test_client_refuses_a_node_that_lost_its_transaction_only_if_that_was_final(
     tmp_path: Path, is_final: bool
 ) -> None:
     """A quorum has signed everything that the node has."""

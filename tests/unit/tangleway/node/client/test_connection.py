@@ -145,7 +145,7 @@ async def test_reply_to_a_cancelled_request_does_not_affect_later_requests(
         assert await later == (Tips(request=2), [])
 
 
-async def test_failing_second_endpoint_does_not_mark_a_working_connection_as_troubled(
+async def test_working_connection_reports_no_error_while_its_second_endpoint_keeps_dropping(
     node: tuple[Socket, str],
 ) -> None:
     """Of two endpoints one may take connections and drop them, as a port forwarded to a standby."""

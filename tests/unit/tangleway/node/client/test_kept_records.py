@@ -29,7 +29,7 @@ async def test_transactions_are_resubmitted_only_after_being_marked_as_lost(thre
     assert lost(kept) == three.tobytes()
 
 
-async def test_only_transactions_refused_for_a_missing_parent_are_resubmitted_again(
+async def test_resubmitted_transaction_is_retried_only_if_refused_for_a_missing_parent(
     three: Records,
 ) -> None:
     """Another client may still resubmit the parent."""

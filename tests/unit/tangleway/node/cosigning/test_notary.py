@@ -94,7 +94,7 @@ async def test_checkpoint_is_due_after_new_transactions_or_the_heartbeat_interva
 
 
 @pytest.mark.heavy
-async def test_node_detects_it_is_an_old_copy_from_its_own_larger_checkpoint(
+async def test_node_notices_its_data_is_outdated_when_shown_a_later_checkpoint_that_it_signed(
     tmp_path: Path,
 ) -> None:
     """Only the node's own signature proves that; a validator's alone does not."""
@@ -294,7 +294,7 @@ async def test_wrong_node_clock_is_detected_from_two_validators_fresh_signatures
             bench.notary.check_clock()
 
 
-async def test_quorum_of_validators_confirms_the_clock_even_if_signatures_arrive_late(
+async def test_node_trusts_its_clock_once_a_quorum_has_signed_even_if_signatures_arrive_late(
     tmp_path: Path,
 ) -> None:
     """A signature that arrives an hour late is no sign that the clock is ahead."""
@@ -310,7 +310,7 @@ async def test_quorum_of_validators_confirms_the_clock_even_if_signatures_arrive
 
 
 @pytest.mark.parametrize("age_s", [0, 3_600])
-async def test_signatures_from_before_the_start_do_not_confirm_the_clock(
+async def test_signatures_made_before_the_node_started_do_not_prove_its_clock_right(
     tmp_path: Path, age_s: int
 ) -> None:
     """Anybody could replay them."""

@@ -78,7 +78,7 @@ async def test_replayed_old_signatures_do_not_end_the_wait_for_validators(tmp_pa
             assert notary.check_clock(), "they have told the time as well"
 
 
-async def test_only_signatures_for_the_current_start_end_the_wait_for_validators(
+async def test_restored_node_waits_until_validators_sign_the_id_of_its_current_start(
     tmp_path: Path,
 ) -> None:
     """Timestamps are not enough, because the clock may have been set back."""
@@ -107,7 +107,7 @@ def signed_now(notary: Notary, name: str, clock: HandClock) -> Note:
     return Note(note.text, (cosign(OPERATORS[name], name, note, at_s=clock.now_us // 10**6),))
 
 
-def test_promoted_replica_does_not_wait_for_the_lost_validator() -> None:
+def test_replica_that_takes_over_continues_with_a_quorum_instead_of_all_validators() -> None:
     clock, sizes = HandClock(), {"city": 5}
     guard = OldCopyGuard(POLICY, sizes, clock=clock, on_confirmed=lambda: None, is_promoted=True)
     clock.now_us += ASKED_FOR_US

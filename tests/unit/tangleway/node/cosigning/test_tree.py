@@ -63,7 +63,7 @@ async def test_inclusion_proof_verifies_against_the_root_of_the_given_size(
     verify_inclusion(leaf, index=position, size=size, path=path, root=root(size))
 
 
-async def test_proofs_between_batches_stay_right() -> None:
+async def test_inclusion_proofs_stay_valid_when_requested_between_appends() -> None:
     """Hashes cached for a proof must not be used for the next tile."""
     log = MemoryLog()
     tree = Tree(log)
@@ -158,7 +158,7 @@ async def test_tree_restored_from_stored_hashes_gives_the_same_roots_and_proofs(
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("base", BASES[:-1])
-async def test_rebased_tree_equals_one_that_started_at_the_new_base(base: int) -> None:
+async def test_merkle_tree_pruned_in_steps_equals_one_built_from_the_pruned_log(base: int) -> None:
     log = await log_from(0)
     tree = Tree(log)
     tree.append(ids(0, SIZE - 5))

@@ -45,7 +45,7 @@ def judged(entries: Sequence[LogEntry]) -> Ledger:
 
 
 @pytest.mark.parametrize("width", [1, 3, 16, 1_000])
-def test_ledger_replays_with_assumed_times_to_the_same_balances(width: int) -> None:
+def test_replay_with_estimated_acceptance_times_gives_the_original_balances(width: int) -> None:
     """The size of the input buffers does not matter."""
     town = lived(3)
     buffers = [
@@ -60,7 +60,7 @@ def test_ledger_replays_with_assumed_times_to_the_same_balances(width: int) -> N
     assert ledger.size == town.size
 
 
-def test_assumed_times_are_ordered_and_never_later_than_the_real_ones() -> None:
+def test_estimated_acceptance_times_are_in_order_and_never_later_than_the_real_ones() -> None:
     town = lived(2)
     assumed = np.concatenate(
         [np.full(entry.count, entry.at_us) for entry in with_assumed_times([raw(town)])]
@@ -70,7 +70,7 @@ def test_assumed_times_are_ordered_and_never_later_than_the_real_ones() -> None:
     assert (np.diff(assumed) >= 0).all()
 
 
-def test_reclaim_is_assumed_to_happen_when_its_hold_ends() -> None:
+def test_reclaim_of_held_money_without_a_recorded_time_is_dated_to_the_holds_expiry() -> None:
     town = lived()
     entries = list(with_assumed_times([raw(town)]))
     [reclaimed] = [
@@ -112,7 +112,7 @@ def test_payments_with_disjoint_validity_periods_get_separate_batches() -> None:
     assert judged(entries).size == 3
 
 
-def test_extreme_issue_time_does_not_overflow_the_assumed_time() -> None:
+def test_huge_issue_timestamp_does_not_overflow_the_estimated_acceptance_time() -> None:
     record = GENESIS.copy()
     record["issued_at"] = 2**64 - 1
     [entry] = with_assumed_times([record.tobytes()])

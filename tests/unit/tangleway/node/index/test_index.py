@@ -92,7 +92,7 @@ def test_in_memory_entries_below_a_position_can_be_copied_and_dropped() -> None:
     assert tail.find(KIND, 4_999).tolist() == [9_998, 9_999]
 
 
-def test_entries_come_out_in_the_order_of_positions() -> None:
+def test_in_memory_index_entries_are_returned_sorted_by_log_position() -> None:
     """A batch adds issuers before targets, and a run wants positions in order."""
     tail = IndexTail()
     tail.add(KIND, np.array([1, 2, 3], np.uint64), np.array([5, 4, 5], np.int64))

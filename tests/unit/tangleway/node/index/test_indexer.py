@@ -70,7 +70,7 @@ async def test_records_are_indexed_at_once_when_the_pending_limit_is_reached(
 
 
 @pytest.mark.parametrize(("window", "size"), [(WINDOW_MIN - 1, 2), (WINDOW_MIN, 1)])
-async def test_indexing_is_not_deferred_if_the_id_window_is_small(
+async def test_transactions_are_indexed_at_once_if_the_cache_of_recent_ids_is_small(
     tmp_path: Path, window: int, size: int
 ) -> None:
     """An id that leaves the window during a batch must be found in the index."""

@@ -159,7 +159,9 @@ async def test_transfer_to_a_holds_id_does_not_count_as_closing_it(shelves: Shel
     assert shelves.lookups.closer(id_of(opening)) is None
 
 
-async def test_approvers_are_distinct_other_issuers_among_all_descendants(shelves: Shelves) -> None:
+async def test_approver_count_is_the_number_of_other_accounts_that_build_on_a_transaction(
+    shelves: Shelves,
+) -> None:
     root = pay(ANN, BEN)
     child = pay(BEN, ANN, parents=(ORIGIN, id_of(root)))
     own = pay(ANN, BEN, sequence=1, parents=(id_of(root), ORIGIN))

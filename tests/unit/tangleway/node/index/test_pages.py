@@ -71,7 +71,7 @@ def test_merged_pages_keep_every_key_and_position() -> None:
     assert found(merged, int(every[0, 0]), level=1) == starts
 
 
-def test_bucket_splits_into_sixteen_buckets_at_the_next_level() -> None:
+def test_each_index_level_has_sixteen_times_the_buckets_and_entries_of_the_one_below() -> None:
     key = int(keys(1)[0])
     assert bucket_of(key, 1) // FAN_OUT == bucket_of(key, 0)
     assert run_length(1) == FAN_OUT * run_length(0)

@@ -52,7 +52,7 @@ def test_clock_jump_is_ignored_for_a_minute_and_then_raises(step_s: int) -> None
 
 
 @pytest.mark.heavy
-async def test_watched_task_is_aborted_if_the_clock_stays_wrong() -> None:
+async def test_running_task_is_aborted_if_a_system_clock_jump_lasts_over_a_minute() -> None:
     """A task that ends by itself returns its result."""
     machine = Machine()
 
@@ -108,7 +108,7 @@ def test_clock_change_between_two_starts_is_detected(tmp_path: Path, step_s: int
 
 
 @pytest.mark.parametrize("step_s", [HOUR_S, -HOUR_S])
-def test_clock_change_by_a_time_server_raises_nothing_but_is_unconfirmed(
+def test_clock_jump_by_a_time_server_is_no_error_but_leaves_the_clock_untrusted(
     tmp_path: Path, step_s: int
 ) -> None:
     """The machine had started with an old time."""

@@ -48,7 +48,7 @@ def test_auto_falls_back_to_libsodium_if_the_code_cache_is_unsafe() -> None:
 
 @needs_numba
 @pytest.mark.usefixtures("open_cache")
-def test_explicit_vector_engine_fails_if_the_code_cache_is_unsafe() -> None:
+def test_explicitly_chosen_simd_verifier_fails_if_its_compiled_code_folder_is_unsafe() -> None:
     chosen: list[EngineChoice] = []
     before = engine_in_use()
     with (
@@ -73,7 +73,7 @@ def test_missing_numba_falls_back_to_libsodium_with_an_install_hint(
 
 
 @needs_numba
-def test_vector_engine_gets_its_settings_and_its_alarms_reach_all_listeners(
+def test_simd_verifier_gets_its_settings_and_its_alarms_reach_all_listeners(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     given: dict[str, Any] = {}

@@ -84,7 +84,7 @@ def test_batch_measured_at_zero_time_leaves_the_estimates_unchanged() -> None:
     assert (pace.rate, pace.batch_records) == (RATE_START, BATCH_MAX)
 
 
-async def test_known_issuer_gets_its_own_queue_per_connection_and_unknown_ones_share(
+async def test_sender_with_an_account_gets_its_own_queue_and_those_without_share_one(
     tmp_path: Path,
 ) -> None:
     async with opened(tmp_path, HandClock()) as state:
@@ -102,7 +102,7 @@ async def test_issuer_gets_its_own_queue_once_its_account_exists(tmp_path: Path)
         assert known.lane(submission([pay(BEN, ANN)]))[1] == BEN.public_key
 
 
-async def test_connection_that_sent_a_bad_signature_gets_only_the_shared_queue(
+async def test_connection_that_sent_a_bad_signature_loses_its_separate_queue_per_account(
     tmp_path: Path,
 ) -> None:
     """Other connections keep their own queues."""
@@ -161,7 +161,7 @@ def test_a_flood_does_not_hold_up_others() -> None:
     assert pieces[0].submission is mine
 
 
-def test_priority_batches_for_single_payments_do_not_starve_a_large_submission() -> None:
+def test_fast_path_for_single_payments_does_not_starve_a_large_submission() -> None:
     """However often single payments come, every other batch is a round for all."""
     admission = AdmissionQueue()
     admission.admit(waiting(BATCH_MAX), FLOOD)
@@ -181,7 +181,9 @@ def test_priority_batches_for_single_payments_do_not_starve_a_large_submission()
         pytest.param([(b"one", b"quiet"), (b"two", b"quiet")], id="several connections"),
     ],
 )
-def test_flood_spread_over_keys_or_connections_gets_no_priority_batch(keys: list[LaneKey]) -> None:
+def test_flood_split_over_keys_or_connections_misses_the_fast_path_for_single_payments(
+    keys: list[LaneKey],
+) -> None:
     admission = AdmissionQueue()
     admission.admit(waiting(BATCH_MAX), FLOOD)
     for key in keys:
@@ -215,7 +217,7 @@ def test_queues_left_out_of_a_full_batch_come_first_in_the_next() -> None:
     assert [id(piece.submission) in left_over for piece in second[:3]] == [True, True, False]
 
 
-def test_quota_cut_off_by_a_full_batch_continues_in_the_next() -> None:
+def test_sender_whose_turn_is_cut_short_by_a_full_batch_gets_the_rest_in_the_next() -> None:
     admission = AdmissionQueue(quantum=3_000)
     for key in (QUIET, FLOOD):
         admission.admit(waiting(4_000), key)
@@ -359,7 +361,7 @@ def test_payload_larger_than_the_quota_is_still_taken_into_a_batch() -> None:
     assert counts(admission.take()) == [1]
 
 
-def test_rate_limit_is_checked_before_the_payload() -> None:
+def test_rate_limited_submission_is_refused_without_checking_its_payload() -> None:
     admission = AdmissionQueue(lane_max=3)
     wrong = [submission([data_record(b"right")], payloads={0: b"wrong"}) for _ in range(2)]
     admission.admit(waiting(2), FLOOD)
@@ -382,7 +384,7 @@ def test_full_issuer_queue_returns_rate_limited_and_others_are_still_admitted() 
     assert admission.admit(waiting(5), QUIET)
 
 
-def test_empty_queue_admits_one_submission_above_its_limit() -> None:
+def test_submission_larger_than_a_senders_queue_limit_is_admitted_if_that_queue_is_empty() -> None:
     assert AdmissionQueue(lane_max=10).admit(waiting(11), FLOOD)
 
 

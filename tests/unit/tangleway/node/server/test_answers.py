@@ -158,7 +158,7 @@ async def test_history_query_returns_the_requested_page(tmp_path: Path) -> None:
     assert frames == [payments(3)[1].tobytes()]
 
 
-async def test_a_tip_that_was_pruned_is_replaced_by_the_genesis(
+async def test_node_offers_the_genesis_as_parent_if_the_newest_transactions_were_pruned(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A busy node may prune records that are seconds old; a tips query must not crash it."""

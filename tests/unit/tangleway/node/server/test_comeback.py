@@ -68,7 +68,7 @@ async def test_voucher_is_paid_although_its_hold_expired_during_a_node_outage(
 
 
 @pytest.mark.heavy
-async def test_sellers_priority_period_starts_only_when_the_node_serves_again(
+async def test_grace_period_for_expired_vouchers_starts_only_when_the_node_serves_again(
     tmp_path: Path,
 ) -> None:
     """Clients get no replies while the node waits for its validators."""
@@ -86,7 +86,9 @@ async def test_sellers_priority_period_starts_only_when_the_node_serves_again(
         assert (await submit(node, [voucher()])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_vouchers_have_priority_after_a_long_wait_for_validators(tmp_path: Path) -> None:
+async def test_sellers_voucher_beats_the_buyers_reclaim_after_a_long_wait_for_validators(
+    tmp_path: Path,
+) -> None:
     """The node was back at once, but did not know for an hour whether its copy is the latest."""
     clock, is_latest = HandClock(), False
     async with running(tmp_path, clock=clock) as node:
@@ -125,7 +127,7 @@ async def test_voucher_is_paid_after_the_nodes_machine_was_suspended_past_its_ho
         assert (await submit(node, [voucher()])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_reclaim_around_a_machine_suspend_does_not_overtake_the_voucher(
+async def test_buyer_cannot_reclaim_a_hold_ahead_of_the_sellers_voucher_after_the_node_slept(
     tmp_path: Path,
 ) -> None:
     """A request from before the suspend is validated as of that time."""
@@ -151,7 +153,7 @@ async def test_reclaim_around_a_machine_suspend_does_not_overtake_the_voucher(
         assert node.receive(request([early], number=8)) is None
 
 
-async def test_submission_held_back_after_an_outage_gets_busy_when_the_node_stops(
+async def test_payment_still_queued_after_an_outage_is_answered_with_busy_when_the_node_stops(
     tmp_path: Path,
 ) -> None:
     clock = HandClock()
@@ -261,7 +263,7 @@ def worthless(kind: str, now_us: int, *, about: Records) -> Records:
 
 
 @pytest.mark.parametrize("kind", ["honest", "about nothing", "forged"])
-async def test_releases_and_forged_vouchers_do_not_expire_holds_after_an_outage(
+async def test_hold_release_or_forged_voucher_after_an_outage_does_not_block_a_late_voucher(
     tmp_path: Path, kind: str
 ) -> None:
     clock = HandClock()
@@ -386,7 +388,7 @@ async def test_tiny_late_vouchers_do_not_displace_a_valuable_one(
     assert [Verdict.HOLD_EXPIRED] in answers
 
 
-async def test_slow_signature_checks_do_not_shorten_the_sellers_priority_period(
+async def test_slow_signature_checks_do_not_use_up_the_grace_period_for_late_vouchers(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A thousand connections may send forged ones, each a few."""
@@ -408,7 +410,7 @@ async def test_slow_signature_checks_do_not_shorten_the_sellers_priority_period(
         assert [Verdict.ACCEPTED] in await judged_later(node, clock)
 
 
-async def test_connection_that_forged_a_voucher_gets_one_checked_per_submission(
+async def test_after_a_forged_voucher_a_connection_gets_only_one_voucher_checked_per_request(
     tmp_path: Path,
 ) -> None:
     clock = HandClock()

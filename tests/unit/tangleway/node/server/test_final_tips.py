@@ -33,7 +33,9 @@ def make_final(node):
     node.receive([b"city", encode(Cosign(request=2)), cosigned.encode()])
 
 
-async def test_tips_stay_final_transactions_while_the_quorum_is_lost_and_on_restart(tmp_path):
+async def test_only_final_transactions_are_offered_as_parents_without_a_quorum_and_on_restart(
+    tmp_path,
+):
     final = set(map(id_of, payments(2)))
     async with running(tmp_path, policy=POLICY) as node:
         await submit(node, payments(2))

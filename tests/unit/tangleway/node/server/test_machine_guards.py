@@ -95,14 +95,16 @@ async def test_node_restored_from_a_copy_waits_for_every_validator(starting, sig
         assert (node.awaited, node.mark.read()) == (None, set())
 
 
-async def test_restored_validators_that_do_not_cosign_cannot_confirm_a_copied_ledger(starting):
+async def test_node_started_from_a_copy_does_not_serve_while_validators_answer_without_signing(
+    starting,
+):
     async with starting(DoubtReason.COPIED) as node:
         node.hear("city")
         node.hear("auditor", "toll", signs=False)
         assert not node.opens_within(600)
 
 
-async def test_validator_proof_for_an_earlier_start_is_refused(starting):
+async def test_validators_confirmation_made_for_an_earlier_node_start_is_refused(starting):
     async with starting(DoubtReason.COPIED) as node:
         note = node.notary.latest.note
         proof = sign_start(NAMES["city"], b"an earlier start", note)
@@ -111,7 +113,9 @@ async def test_validator_proof_for_an_earlier_start_is_refused(starting):
         assert node.notary.unanswered_names == list(NAMES)
 
 
-async def test_copy_accepted_by_the_operator_serves_without_the_lost_validator(starting):
+async def test_node_started_from_a_copy_serves_with_a_validator_missing_once_the_operator_agrees(
+    starting,
+):
     async with starting(DoubtReason.COPIED) as node:
         node.hear("city", "toll")
         node.mark.clear()
@@ -126,7 +130,7 @@ async def test_copy_accepted_by_the_operator_serves_without_the_lost_validator(s
         pytest.param([DoubtReason.PROMOTED], {}, 2, id="a promoted replica"),
     ],
 )
-async def test_single_late_or_promoted_node_serves_with_two_of_three_validators(
+async def test_two_of_three_validators_suffice_for_a_lone_node_a_late_first_start_or_a_takeover(
     starting, reasons, options, wait_s
 ):
     async with starting(*reasons, **options) as node:

@@ -185,7 +185,7 @@ async def test_forged_flood_in_an_issuers_name_does_not_block_the_real_issuer(
     assert replies[-1][0] == b"ben"
 
 
-async def test_bad_signature_limits_a_connection_to_one_queue_for_all_issuers(
+async def test_after_a_bad_signature_all_accounts_on_that_connection_share_one_rate_limit(
     tmp_path: Path,
 ) -> None:
     forged = joined([pay(BEN, ANN)])

@@ -83,7 +83,7 @@ async def guarded(path: Path) -> AsyncIterator[Guarded]:
             yield Guarded(node, clock)
 
 
-async def test_the_payee_alone_closes_a_hold(tmp_path: Path) -> None:
+async def test_only_the_payee_may_submit_the_voucher_that_settles_a_hold(tmp_path: Path) -> None:
     """A repeated SETTLE is reported as already accepted, to either party."""
     early, best = voucher(1), voucher(40)
     async with guarded(tmp_path) as node:
@@ -115,7 +115,7 @@ async def test_refused_settle_does_not_affect_other_records_of_the_submission(
         assert (await node.take(voucher(40), sender=BEN)).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_settle_submitted_together_with_its_hold_is_refused(tmp_path: Path) -> None:
+async def test_voucher_submitted_in_the_same_request_as_its_hold_is_refused(tmp_path: Path) -> None:
     """The payee check needs the hold on the ledger, so a payer could otherwise bypass it."""
     async with guarded(tmp_path) as node:
         answer = await node.take(HELD, voucher(1), sender=ANN)
@@ -123,7 +123,7 @@ async def test_settle_submitted_together_with_its_hold_is_refused(tmp_path: Path
         assert (await node.take(voucher(40), sender=BEN)).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_expired_settle_gets_the_expired_verdict_from_any_sender(tmp_path: Path) -> None:
+async def test_expired_voucher_is_refused_as_expired_whoever_submits_it(tmp_path: Path) -> None:
     async with guarded(tmp_path) as node:
         node.clock.now_us = START_US + 601_000_000
         for sender in (ANN, BEN):
@@ -131,7 +131,7 @@ async def test_expired_settle_gets_the_expired_verdict_from_any_sender(tmp_path:
             assert answer.verdicts == [Verdict.EXPIRED]
 
 
-async def test_repeated_settle_is_already_accepted_even_after_pruning_and_a_restart(
+async def test_resubmitted_voucher_is_reported_as_already_accepted_after_pruning_and_a_restart(
     tmp_path: Path,
 ) -> None:
     """Its hold is forgotten by then; a seller whose answer got lost is still paid."""

@@ -13,7 +13,7 @@ from tests.support.node.slow_answers import asking
 from tests.support.node.street import ANN, BEN, running
 
 
-def test_query_is_answered_at_once_until_the_rounds_time_budget_is_spent() -> None:
+def test_queries_are_answered_at_once_until_their_time_budget_is_spent_and_then_queued() -> None:
     waiting, ask = asking()
     assert ask(b"a", ROUND_US - 1) == [b"a", str(ROUND_US - 1).encode()]
     assert ask(b"a", 7) == [b"a", b"7"]
@@ -31,7 +31,7 @@ def test_new_query_does_not_overtake_queued_ones() -> None:
     assert waiting.answer(spent_us=1) == [[b"a", b"1"], [b"b", b"2"]]
 
 
-def test_slow_query_uses_up_the_time_budget_of_later_rounds() -> None:
+def test_slow_query_makes_later_queries_wait_until_its_excess_time_is_made_up() -> None:
     """Submissions keep their share of the time, however long one answer takes."""
     waiting, ask = asking()
     ask(b"a", 3 * ROUND_US)
@@ -122,7 +122,7 @@ def test_queued_queries_are_limited_per_connection(monkeypatch: pytest.MonkeyPat
     assert waiting.waiting == 3
 
 
-def test_full_query_queue_still_takes_a_few_per_client_and_drops_the_rest(
+def test_full_query_queue_still_admits_a_few_queries_per_client_and_drops_the_rest(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The rest get no refusal, because agents of earlier releases treat one as permanent."""

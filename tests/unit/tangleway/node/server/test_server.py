@@ -102,7 +102,7 @@ async def test_replies_to_a_slow_client_are_queued_and_delivered_in_order() -> N
         assert numbers == list(range(count + 1))
 
 
-async def test_large_answers_are_dropped_where_nobody_reads() -> None:
+async def test_large_replies_to_a_client_that_does_not_read_are_dropped() -> None:
     """A client that needs them asks again."""
     with linked() as (server, _, peer):
         box = ReplyQueue(server)

@@ -64,7 +64,7 @@ async def test_heap_trim_check_runs_only_with_the_periodic_metrics(
     ("peers", "connections", "received"),
     [([b"site"], 2, 9), ([b"site", b"site", b"car"], 2, 3), ([b"site", b"car"], CROWD + 1, 9)],
 )
-async def test_receiving_continues_longer_for_a_single_sender_or_very_many_connections(
+async def test_server_reads_more_messages_per_batch_with_one_sender_or_very_many_connections(
     server: Server,
     monkeypatch: pytest.MonkeyPatch,
     peers: list[bytes],
@@ -99,7 +99,7 @@ async def test_message_stream_is_received_without_polling_before_each_message(
     assert (has_message.call_count, receive.call_count) == (serving.CHECKED_RECEIVES, 21)
 
 
-async def test_slow_queries_are_queued_instead_of_answered_one_per_round(
+async def test_server_keeps_receiving_after_a_slow_query_and_queues_the_following_ones(
     server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each takes longer than the time allowed for receiving."""

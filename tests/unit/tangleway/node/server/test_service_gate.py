@@ -37,7 +37,7 @@ class Word:
         self.given = True
 
 
-def test_unconfirmed_clock_that_is_ahead_yields_to_the_latest_payments_time() -> None:
+def test_node_whose_unverified_clock_is_ahead_uses_the_latest_payments_timestamp_instead() -> None:
     """The operator gets one warning."""
     word = Word()
     clock = UnsureClock(lambda: word.given, word.give)
@@ -49,7 +49,7 @@ def test_unconfirmed_clock_that_is_ahead_yields_to_the_latest_payments_time() ->
     assert not word.given
 
 
-def test_matching_payment_time_confirms_the_clock_if_there_are_no_validators() -> None:
+def test_node_without_validators_trusts_its_clock_once_a_payments_timestamp_matches_it() -> None:
     """From then on the machine's time counts."""
     word = Word()
     clock = UnsureClock(lambda: word.given, word.give)
@@ -59,7 +59,7 @@ def test_matching_payment_time_confirms_the_clock_if_there_are_no_validators() -
     assert clock.time_us(joined([pay(ANN, BEN)]), now_us=now_us + HOUR_US) == now_us + HOUR_US
 
 
-def test_a_clock_that_is_behind_is_not_confirmed() -> None:
+def test_node_clock_an_hour_behind_a_payments_timestamp_stays_untrusted_with_a_warning() -> None:
     """A machine without a battery for its clock starts with an old time."""
     word = Word()
     clock = UnsureClock(lambda: word.given, word.give)
@@ -69,7 +69,7 @@ def test_a_clock_that_is_behind_is_not_confirmed() -> None:
     assert not word.given
 
 
-def test_voucher_does_not_confirm_the_clock() -> None:
+def test_vouchers_timestamp_does_not_prove_the_nodes_clock_right() -> None:
     """It may have waited for as long as the clock is behind."""
     word = Word()
     paid = signed(settle, ANN, hold_id=bytes(32), amount=1, number=1)
@@ -77,7 +77,9 @@ def test_voucher_does_not_confirm_the_clock() -> None:
     assert not word.given
 
 
-async def test_replayed_payment_does_not_confirm_the_clock(tmp_path: Path) -> None:
+async def test_replayed_payments_timestamp_does_not_prove_the_nodes_clock_right(
+    tmp_path: Path,
+) -> None:
     """Anybody can copy one that was signed at the time which a wrong clock has now."""
     word, clock, payment = Word(), HandClock(), pay(ANN, BEN)
     async with opened(tmp_path, clock) as state:

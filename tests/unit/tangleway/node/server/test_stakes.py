@@ -25,7 +25,7 @@ async def open_without_stakes(endpoint: Endpoint, account: KeyPair) -> None:
 
 
 @pytest.mark.heavy
-async def test_accounts_opened_by_one_key_are_limited_to_free_quota_plus_its_stake(
+async def test_one_key_can_open_accounts_beyond_the_free_quota_only_as_its_balance_allows(
     tmp_path: Path,
 ) -> None:
     async with metered(tmp_path, accounts_per_day=5) as endpoint:
@@ -40,7 +40,7 @@ async def test_accounts_opened_by_one_key_are_limited_to_free_quota_plus_its_sta
         assert await endpoint.send(pay(EVE, BEN, sequence=opened_count)) is Verdict.ACCEPTED
 
 
-async def test_forwarded_money_does_not_count_as_a_new_stake_until_the_next_period(
+async def test_passing_money_on_to_new_accounts_does_not_bypass_the_rate_limit_on_opening_them(
     tmp_path: Path,
 ) -> None:
     """Otherwise each new account could open the next."""
@@ -54,7 +54,7 @@ async def test_forwarded_money_does_not_count_as_a_new_stake_until_the_next_peri
         assert await endpoint.send(onward) is Verdict.ACCEPTED
 
 
-async def test_new_account_can_use_its_funders_stake_once_the_index_catches_up(
+async def test_new_account_may_use_its_funders_quota_of_holds_once_the_funding_is_indexed(
     tmp_path: Path,
 ) -> None:
     async with metered(tmp_path, open_holds=0) as endpoint:
@@ -64,7 +64,9 @@ async def test_new_account_can_use_its_funders_stake_once_the_index_catches_up(
         assert await endpoint.send(held(key(0), 0)) is Verdict.ACCEPTED
 
 
-async def test_funders_stake_covers_a_hold_but_not_payload_storage(tmp_path: Path) -> None:
+async def test_new_account_may_use_its_funders_quota_for_holds_but_not_for_payload_storage(
+    tmp_path: Path,
+) -> None:
     """A till pays anybody, and would otherwise lend its stake to a flood of payloads."""
     async with metered(tmp_path, open_holds=0, payload_bytes_per_day=0) as endpoint:
         await endpoint.send(pay(BEN, key(0), amount=5))
@@ -87,7 +89,7 @@ async def test_quota_of_free_new_accounts_resets_each_day(tmp_path: Path) -> Non
 
 
 @pytest.mark.heavy
-async def test_tiny_holds_from_a_thousand_unstaked_keys_are_limited_to_the_free_quota(
+async def test_tiny_holds_from_a_thousand_nearly_empty_accounts_are_limited_but_others_pass(
     tmp_path: Path,
 ) -> None:
     """A fleet's real holds need no stake, and a small hold of an account with money gets one."""
@@ -118,7 +120,7 @@ async def test_closing_a_hold_frees_its_place_in_the_quota(tmp_path: Path) -> No
 
 
 @pytest.mark.heavy
-async def test_forged_or_replayed_transactions_do_not_use_up_an_accounts_stake(
+async def test_forged_or_replayed_transactions_do_not_use_up_an_accounts_quota_of_holds(
     tmp_path: Path,
 ) -> None:
     async with metered(tmp_path, open_holds=0) as endpoint:
@@ -135,7 +137,9 @@ async def test_forged_or_replayed_transactions_do_not_use_up_an_accounts_stake(
 
 
 @pytest.mark.heavy
-async def test_payloads_beyond_the_free_ones_need_a_stake(tmp_path: Path) -> None:
+async def test_payload_storage_beyond_the_free_quota_is_rationed_by_account_balance(
+    tmp_path: Path,
+) -> None:
     async with metered(tmp_path, payload_bytes_per_day=3_000) as endpoint:
         verdicts = [await endpoint.store(EVE, min(number, 5)) for number in range(ATTEMPTS)]
         assert verdicts == [Verdict.ACCEPTED] * 5 + [Verdict.BUSY] * (ATTEMPTS - 5)

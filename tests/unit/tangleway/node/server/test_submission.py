@@ -47,7 +47,7 @@ def test_pieces_together_contain_exactly_the_submissions_records() -> None:
     assert bytes(first.records) + bytes(second.records) == one.records
 
 
-def test_zero_allowance_takes_no_piece() -> None:
+def test_taking_zero_records_from_a_submission_returns_none() -> None:
     assert submission(payments(1)).take(0) is None
 
 
@@ -193,7 +193,7 @@ def test_payload_indexes_are_remapped_from_submission_to_batch() -> None:
     assert SubmissionBatch([piece for piece in pieces if piece]).payloads() == {2: b"two"}
 
 
-def test_each_submission_gets_its_own_verdicts_and_only_whole_ones_are_returned() -> None:
+def test_batch_results_go_to_their_submissions_and_only_completed_ones_get_a_reply() -> None:
     """A submission that goes on in another batch is not answered yet."""
     whole, begun = submission(payments(2)), submission([pay(ANN, ANN), pay(ANN, ANN, sequence=1)])
     pieces = [whole.take(9), begun.take(1)]
