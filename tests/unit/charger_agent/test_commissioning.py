@@ -176,7 +176,9 @@ class Obedient(SimulatedCharger):
     fail_safe = FailSafe(dies_by=LimitExpiry.AGENT, then="goes on", after_power_cut="is off")
 
 
-async def test_limit_that_only_the_agent_can_end_gets_a_warning() -> None:
+async def test_charger_whose_power_limit_would_not_expire_if_the_agent_failed_gets_a_warning() -> (
+    None
+):
     """What was measured holds only while the agent runs."""
     found = await look_over(Obedient(setup()))
     checks = {check.name: check for check in found.checks}

@@ -114,7 +114,7 @@ def test_no_offer_if_the_minimum_price_exceeds_the_buyers_budget() -> None:
 
 
 @pytest.mark.parametrize(("slice_wh", "worth"), [(500, 200_000), (1, 400), (50_000, 1_000_000)])
-def test_slice_value_follows_the_energy_price_and_is_capped_by_the_total(
+def test_amount_per_payment_follows_the_energy_price_and_is_capped_by_the_session_maximum(
     slice_wh: int, worth: int
 ) -> None:
     limits = Limits(amount_max=1_000_000)
@@ -123,7 +123,7 @@ def test_slice_value_follows_the_energy_price_and_is_capped_by_the_total(
 
 
 @pytest.mark.parametrize(("said_wh", "slice_wh"), [(0, 2_000), (20, 2_000), (3_000, 3_000)])
-def test_slice_covers_at_least_two_steps_of_the_meters_resolution(
+def test_energy_per_payment_is_at_least_twice_the_meters_resolution(
     said_wh: int, slice_wh: int
 ) -> None:
     """Even if the owner has set less, because energy within a step is invisible."""
@@ -132,7 +132,7 @@ def test_slice_covers_at_least_two_steps_of_the_meters_resolution(
     assert worth == slice_worth(BASE, limits, slice_wh=slice_wh)
 
 
-def test_limit_lasts_a_quarter_slice_or_the_devices_minimum_duration() -> None:
+def test_power_limit_lasts_a_quarter_of_the_time_between_payments_or_the_devices_minimum() -> None:
     """The energy of that time is at risk, too."""
     terms = Terms(
         dialogue=bytes(16),

@@ -55,7 +55,9 @@ def test_settings_file_yields_a_site_with_its_outlets_prices_and_driver_options(
     assert settings.pricing.floor_percent == 85
 
 
-def test_slice_is_set_in_energy_or_money_and_capped_by_the_total(tmp_path: Path) -> None:
+def test_amount_per_payment_is_set_in_energy_or_money_and_capped_by_the_session_maximum(
+    tmp_path: Path,
+) -> None:
     """Money takes precedence."""
     settings = read(tmp_path, FILE)
     tariff, limits = settings.pricing.tariff, Limits(amount_max=1_000_000)
@@ -143,7 +145,7 @@ def test_invalid_settings_file_is_refused_naming_the_key(
         read(tmp_path, FILE.replace(old, new))
 
 
-def test_default_slice_size_depends_on_outlet_power_and_minimum_limit_duration(
+def test_default_energy_per_payment_follows_outlet_power_and_the_shortest_limit_duration(
     tmp_path: Path,
 ) -> None:
     """Without `slice_wh` it is a minute of power, or what the device can keep; with it, that."""
@@ -162,7 +164,9 @@ def test_default_slice_size_depends_on_outlet_power_and_minimum_limit_duration(
         assert said.slice_of(tariff, limits, shortest_limit_s=shortest_s) == 80_000
 
 
-def test_small_sale_at_a_high_power_outlet_is_still_split_into_slices(tmp_path: Path) -> None:
+def test_small_sale_at_a_high_power_outlet_is_still_split_into_several_payments(
+    tmp_path: Path,
+) -> None:
     """A false meter is detected before a car's whole charge is billed."""
     settings = read(tmp_path, FILE)
     limits = Limits(amount_max=10**9, power_w_max=500_000, energy_wh_max=5_000)
@@ -179,7 +183,9 @@ def test_prices_and_powers_accept_decimal_commas_and_units(tmp_path: Path) -> No
     assert settings.outlets[0].power_w_max == 50_000
 
 
-def test_tiny_integer_price_probably_meant_as_tokens_gets_a_warning(tmp_path: Path) -> None:
+def test_price_of_a_few_base_units_probably_meant_as_whole_tokens_gets_a_warning(
+    tmp_path: Path,
+) -> None:
     """`price = 3` gives energy away, and so does a session that costs 5 at most: both are named."""
     for wrong, key in (("price = 3", "price"), ("price = 400_000 }]\ntariff.maximum = 5 #", "max")):
         settings = read(tmp_path, FILE.replace("price = 400_000", wrong))

@@ -29,7 +29,9 @@ def test_outlet_retry_back_off_grows_to_five_minutes_and_resets_after_a_good_sal
 
 
 @pytest.mark.parametrize(("after_s", "alert"), [(59, "refused"), (60, "")])
-def test_alert_ends_only_if_energy_flows_after_the_back_off(clock, after_s, alert):
+def test_failed_start_alert_clears_only_when_energy_flows_after_the_retry_delay(
+    clock, after_s, alert
+):
     suspicions = Suspicions(clock)
     suspicions.suspect("a", TroubleKind.START, "refused")
     clock.now_s += after_s
@@ -37,7 +39,7 @@ def test_alert_ends_only_if_energy_flows_after_the_back_off(clock, after_s, aler
     assert suspicions.alert("a") == alert
 
 
-async def test_overload_record_survives_reboot_and_restart_but_not_unplugging(clock):
+async def test_outlets_retry_delay_after_an_overload_survives_a_restart_until_it_is_cleared(clock):
     before, notes = Suspicions(clock), MemoryNotes()
     before.record_overload("a", is_proven=True)
     before.test_now("a")
@@ -52,7 +54,7 @@ async def test_overload_record_survives_reboot_and_restart_but_not_unplugging(cl
     assert (after.needs_rating("a"), await notes.notes("")) == (False, {})
 
 
-def test_unproven_overload_is_retested_after_five_minutes_then_after_an_hour(clock):
+def test_outlet_suspected_of_an_overload_is_retried_after_five_minutes_then_after_an_hour(clock):
     suspicions = Suspicions(clock)
     for wait_s in (300, 3_600):
         suspicions.record_overload("a", is_proven=False)
@@ -69,7 +71,9 @@ def test_unproven_overload_is_retested_after_five_minutes_then_after_an_hour(clo
         (["GroundFailure", "", "a fault", "OverCurrentFailure", ""], True),
     ],
 )
-def test_second_electrical_fault_blocks_the_plugged_in_car(clock, faults, is_blocked):
+def test_second_separate_electrical_fault_with_the_same_car_blocks_further_charging(
+    clock, faults, is_blocked
+):
     suspicions = Suspicions(clock)
     for fault in faults:
         suspicions.record_status("a", fault, is_electrical=names_electrical_fault(fault))

@@ -36,7 +36,7 @@ def test_prices_have_up_to_four_decimals(price, text):
     assert EURO.format_price(price, per="/kWh") == f"{text} €/kWh"
 
 
-def test_tokens_are_not_rounded():
+def test_amounts_shown_in_tokens_instead_of_a_currency_are_not_rounded():
     assert TOKENS.format_sum(19_471_781) == "19.471781 tokens"
     assert TOKENS.round_parts([1, 2]) == [1, 2]
 
@@ -85,7 +85,7 @@ def test_invalid_currency_code_or_currency_without_cents_is_refused(code):
     assert Currency.announced(code) == TOKENS
 
 
-def test_overlapping_currency_contexts_keep_the_currency_until_the_last_exits():
+def test_display_currency_stays_set_until_the_last_of_two_overlapping_contexts_exits():
     first, second = using_currency(EURO), using_currency(EURO)
     first.__enter__()
     second.__enter__()

@@ -389,7 +389,7 @@ def test_large_batches_bypass_the_signature_cache() -> None:
     assert counting.count == 2 * (REMEMBERED_ROWS_MAX + 1)
 
 
-def test_verdicts_are_the_same_inside_and_after_the_caching_context() -> None:
+def test_signature_cache_does_not_change_which_signatures_are_accepted() -> None:
     batch = rows_of([b"a", b"b"], [b"a", b"a"])
     with remembered_signatures():
         assert verify_batch(*batch).tolist() == [True, False]

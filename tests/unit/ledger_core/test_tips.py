@@ -37,7 +37,7 @@ def test_empty_ledger_offers_the_genesis_as_both_parents() -> None:
     assert TipPool(GENESIS_ID).choose(Random(1), at=5) == (GENESIS_ID, GENESIS_ID)
 
 
-def test_only_transaction_is_paired_with_the_genesis_as_parents() -> None:
+def test_ledger_with_one_transaction_offers_it_and_the_genesis_as_parents() -> None:
     """The two parents differ as soon as they can."""
     pool = TipPool(GENESIS_ID)
     [only] = add(pool, record(0, 0))
@@ -70,7 +70,7 @@ def test_two_tips_of_one_issuer_are_paired_if_there_are_no_others() -> None:
     assert drawn(pool, times=50) == {frozenset(ids): 50}
 
 
-def test_single_tip_of_another_issuer_is_always_chosen_as_partner() -> None:
+def test_tips_of_one_issuer_are_always_paired_with_the_only_tip_of_another_issuer() -> None:
     """One foreign tip among very many of one issuer is still the partner of each of those."""
     pool = TipPool(GENESIS_ID)
     *_, foreign = add(pool, *(record(0, number) for number in range(200)), record(1, 0))

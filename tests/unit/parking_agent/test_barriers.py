@@ -88,7 +88,7 @@ async def test_two_cars_before_two_entries_both_get_in() -> None:
     assert await ways.open_lanes() == {"north", "south"}
 
 
-async def test_only_the_assigned_entry_opens_while_another_car_waits_at_the_other() -> None:
+async def test_only_the_requested_entry_lane_opens_when_cars_wait_at_both() -> None:
     for reported in ("north", "south"):
         ways = Ways(is_exit=False)
         ways.stands("north", "south")
@@ -112,7 +112,7 @@ async def test_payment_opens_every_exit_lane_with_a_waiting_car() -> None:
     assert await ways.open_lanes() == {"north", "south"}
 
 
-async def test_undetected_car_opens_the_exits_after_a_timeout_but_no_entry() -> None:
+async def test_if_no_lane_detects_a_car_the_exits_open_after_a_timeout_but_no_entry_does() -> None:
     ways = Ways(is_exit=True)
     opening = asyncio.create_task(ways.way.pulse_open(5))
     await ways.clock.advance(DETECTION_TIMEOUT_S - 1)
@@ -125,7 +125,7 @@ async def test_undetected_car_opens_the_exits_after_a_timeout_but_no_entry() -> 
     assert await ways.open_lanes() == set()
 
 
-async def test_entry_with_a_blind_sensor_opens_if_no_other_lane_detects_a_car() -> None:
+async def test_entry_with_a_failed_sensor_opens_if_no_other_lane_detects_a_car() -> None:
     ways = Ways(is_exit=False)
     ways.way.gates["south"].is_blind = True
     await ways.play(ways.way.pulse_open(5))
@@ -205,7 +205,9 @@ class MuteRelay:
         return Position.UNKNOWN
 
 
-async def test_unacknowledged_opening_succeeds_only_if_the_sensor_sees_the_car_pass() -> None:
+async def test_unacknowledged_open_command_counts_as_success_only_if_a_car_is_seen_passing() -> (
+    None
+):
     clock = ManualClock()
     await let_through(MuteRelay(obeys=True), pulse_s=5, clock=clock)
     waiting = asyncio.ensure_future(let_through(MuteRelay(obeys=False), pulse_s=5, clock=clock))

@@ -105,7 +105,9 @@ async def test_occupied_bay_is_sold_only_to_a_buyer_that_names_it(street: Street
     assert street.place(BEN) == "every bay has a car: name the one where yours is"
 
 
-async def test_bay_stays_tied_to_its_last_buyer_until_the_car_has_left(street: Street) -> None:
+async def test_only_its_last_buyer_can_buy_a_bay_again_until_the_parked_car_has_left(
+    street: Street,
+) -> None:
     """The session ends before the car drives off."""
     await street.stand("bay-1")
     memory, terms = street.ask(ANNA, "bay-1")

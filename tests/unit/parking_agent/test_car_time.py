@@ -91,7 +91,9 @@ async def test_unexplained_exit_from_an_empty_car_park_is_listed_for_a_day(
     assert listed(park) == []
 
 
-async def test_each_unexplained_exit_frees_the_bay_of_one_overdue_car(park: SensedPark) -> None:
+async def test_each_exit_by_an_unidentified_car_frees_the_bay_of_one_overdue_car(
+    park: SensedPark,
+) -> None:
     first, second = await miscounted(park, 1, 2)
     for terms in (first, second):
         await park.backend.free(terms, State.FAILED)
@@ -133,7 +135,7 @@ async def unknown_car_asks(park: SensedPark, time_s: int) -> tuple[DialogueState
 
 
 @pytest.mark.parametrize("signs", [True, False])
-async def test_unknown_car_occupies_a_bay_only_once_it_has_signed_a_voucher(
+async def test_car_with_no_recorded_entry_is_counted_as_parked_only_once_it_signs_a_payment(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch, *, signs: bool
 ) -> None:
     """Otherwise, accounts from far away could fill all bays with debtors for nothing."""
@@ -158,7 +160,7 @@ async def debtor_pays(park: SensedPark) -> tuple[DialogueState, Terms]:
 
 
 @pytest.mark.parametrize(("state", "paid"), [(State.UNPAID, 1), (State.RELEASED, 0)])
-async def test_debt_remains_after_a_token_payment_or_an_aborted_one(
+async def test_parking_debt_remains_after_a_payment_of_one_base_unit_or_an_aborted_one(
     park: SensedPark, state: State, paid: int
 ) -> None:
     """The buyer closes its hold itself with one base unit, or breaks off before the first bill."""
@@ -168,7 +170,7 @@ async def test_debt_remains_after_a_token_payment_or_an_aborted_one(
     assert park.backend.status["owed"] > 5 * DAY_PRICE
 
 
-async def test_unsettled_voucher_opens_the_exit_only_after_the_wait_for_the_node_ends(
+async def test_signed_but_unsettled_payment_opens_the_exit_once_waiting_for_the_node_is_given_up(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     memory, terms = await debtor_pays(park)
@@ -180,7 +182,9 @@ async def test_unsettled_voucher_opens_the_exit_only_after_the_wait_for_the_node
     assert await park.asks_to_leave(terms, 4, stay=terms.dialogue) == WAY_IS_FREE
 
 
-async def test_retracting_a_claim_to_have_left_gives_no_free_exit() -> None:
+async def test_driver_who_claimed_to_have_left_but_stayed_must_pay_for_the_extra_days_to_exit() -> (
+    None
+):
     """The exit has no sensor. Days later the driver begins to pay, breaks off, and asks again."""
     park = Park()
     await park.backend.open()

@@ -75,7 +75,9 @@ async def test_parking_price_follows_the_local_time_of_day(hour: int, cost: int)
         offered(seller, Service.PARK, Needs(time_s=7_201))
 
 
-async def test_unknown_car_pays_for_past_chargeable_hours_even_when_parking_is_free() -> None:
+async def test_car_with_no_recorded_entry_owes_for_the_day_even_if_it_leaves_in_free_hours() -> (
+    None
+):
     """Leaving under another account does not avoid the day's price."""
     nothing = (Element(kind=ElementKind.TIME, price=0),)
     free = Rate(from_time="21:00", until_time="08:00", elements=nothing)

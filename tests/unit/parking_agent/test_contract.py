@@ -13,7 +13,7 @@ class Undeclared(SimulatedGate):
     capabilities = frozenset[Capability]()
 
 
-def test_driver_has_lane_support_only_if_it_declares_it() -> None:
+def test_driver_counts_as_a_simulated_lane_only_if_it_declares_that_capability() -> None:
     """Calls that happen to have the right names are not used."""
     setup = GateDriverSetup(
         gate="exit",

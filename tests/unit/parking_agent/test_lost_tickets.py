@@ -98,7 +98,9 @@ async def test_lost_ticket_costs_the_actual_parking_time_if_the_camera_knows_the
     assert seeing.openings() == 2
 
 
-async def test_unpaid_lost_ticket_does_not_affect_the_car_at_the_exit(seeing: CameraPark) -> None:
+async def test_unpaid_lost_ticket_neither_opens_the_exit_nor_changes_the_waiting_cars_session(
+    seeing: CameraPark,
+) -> None:
     anna = await seeing.parks(ANNA)
     await seeing.arrives(ANNA)
     (parked,) = seeing.backend.cars
@@ -177,7 +179,7 @@ async def test_unpaid_lost_ticket_does_not_open_the_entry(seeing: CameraPark) ->
     assert "does not open" in await seeing.asks(ticket, 2, needs, stay=ticket.dialogue)
 
 
-async def test_lost_ticket_does_not_lock_in_a_driver_whose_session_was_swapped(
+async def test_drivers_who_paid_for_each_others_car_both_get_out_if_one_buys_a_lost_ticket(
     seeing: CameraPark,
 ) -> None:
     """At the entry, each driver has paid for the other's car. Ben has lost his card."""

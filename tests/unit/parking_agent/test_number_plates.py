@@ -35,7 +35,7 @@ async def park() -> AsyncIterator[CameraPark]:
 # --- at the exit
 
 
-async def test_driver_with_deferred_payment_gets_out_although_plates_were_swapped(
+async def test_driver_allowed_to_pay_later_gets_out_although_its_session_has_another_cars_plate(
     park: CameraPark,
 ) -> None:
     """At the entry, each driver has paid for the other's car. The ledger is offline now."""
@@ -153,7 +153,7 @@ async def test_paid_car_gets_a_second_opening_after_another_car_used_its_first(
     assert (park.openings(), sorted(park.backend.faults)) == (2, ["books"])
 
 
-async def test_paid_car_that_backs_off_and_returns_flags_no_other_car_for_staff(
+async def test_paid_car_that_backs_off_from_the_exit_and_returns_raises_no_alert_for_staff(
     park: CameraPark,
 ) -> None:
     await park.parks(BEN)
@@ -377,7 +377,7 @@ async def test_plate_of_the_car_behind_at_the_entry_does_not_mix_up_sessions(
 
 
 @pytest.mark.parametrize("buys", [True, False])
-async def test_car_let_in_on_the_next_drivers_payment_must_buy_a_session_or_is_listed(
+async def test_car_let_in_on_the_next_drivers_payment_is_reported_to_staff_unless_it_pays_too(
     park: CameraPark, *, buys: bool
 ) -> None:
     """Ben pays behind Anna, and asks again."""
@@ -446,7 +446,9 @@ async def test_hard_anti_passback_refuses_a_second_session_for_the_same_plate() 
     await park.backend.close()
 
 
-async def test_only_the_tailgating_car_is_presumed_gone(park: CameraPark) -> None:
+async def test_car_that_tailgates_out_is_presumed_gone_and_other_parked_cars_are_not(
+    park: CameraPark,
+) -> None:
     anna, ben, carl = [await park.parks(plate) for plate in (ANNA, BEN, CARL)]
     await park.arrives(ANNA)
     await park.pays(anna)
@@ -481,7 +483,7 @@ async def test_camera_controls_the_exit_while_the_vehicle_sensor_is_silent(
     assert park.stays == [ben.dialogue]
 
 
-async def test_camera_still_checks_plates_after_a_tight_queue_disables_the_sensor(
+async def test_camera_keeps_an_unpaid_car_in_while_the_sensor_is_ignored_after_a_tight_queue(
     park: CameraPark,
 ) -> None:
     """The sensor sees no gap, so it is ignored in the end."""
@@ -499,7 +501,7 @@ async def test_camera_still_checks_plates_after_a_tight_queue_disables_the_senso
     assert park.openings() == MISSED_MAX
 
 
-async def test_unread_car_gets_out_by_asking_again_while_the_sensor_is_silent(
+async def test_paid_car_with_an_unread_plate_gets_out_by_asking_again_while_the_sensor_is_down(
     park: CameraPark,
 ) -> None:
     """If it asked from a bay, its session resumes when the exit sees it."""

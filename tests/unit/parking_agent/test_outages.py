@@ -27,7 +27,7 @@ async def restarted(before: Park, after: Park, *, online_s: float, offline_s: fl
 
 
 @pytest.mark.parametrize(("online_h", "billed_s"), [(0, OUTAGE_BILLED_S), (3, 0)])
-async def test_car_park_outage_bills_no_overstay_and_only_a_little_booked_time(
+async def test_while_the_car_park_is_down_no_overstay_and_only_a_little_booked_time_is_billed(
     online_h: int, billed_s: int
 ) -> None:
     journal = MemoryJournal()

@@ -62,7 +62,9 @@ async def test_wrong_service_empty_or_far_future_request_is_declined_with_a_reas
     assert park.backend.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
-async def test_callers_at_the_same_time_are_offered_different_places(park: Park) -> None:
+async def test_simultaneous_buyers_are_offered_different_bays_while_there_are_enough(
+    park: Park,
+) -> None:
     """This holds while there are enough. A buyer keeps its bay in a counter-offer."""
     places, memories = [], [memory_of(Service.PARK, NEEDS, number) for number in (1, 2, 3)]
     for memory in memories:
@@ -94,7 +96,7 @@ async def test_entry_opens_only_once_money_is_on_hold_and_closes_again(park: Par
     assert await park.backend._entry.position() is Position.CLOSED
 
 
-async def test_time_counts_as_booked_first_and_then_as_overstay(park: Park) -> None:
+async def test_parking_time_counts_as_overstay_once_the_booked_time_is_used_up(park: Park) -> None:
     terms = await park.enter()
     reading = await park.run(3_000, terms)
     assert reading.time_s == pytest.approx(3_000, abs=1)
@@ -103,7 +105,9 @@ async def test_time_counts_as_booked_first_and_then_as_overstay(park: Park) -> N
     assert reading.idle_s == pytest.approx(300, abs=1)
 
 
-async def test_time_between_distant_readings_is_counted_exactly_once(park: Park) -> None:
+async def test_parking_time_is_counted_exactly_once_despite_a_long_gap_between_readings(
+    park: Park,
+) -> None:
     terms = await park.enter()
     await park.run(100, terms)
     await park.pass_time(3_000)
@@ -179,7 +183,7 @@ async def test_partly_paid_car_stays_inside_and_owes_the_rest(park: Park, state:
     assert park.backend.status["owed"] == pytest.approx(HOUR_PRICE / 2 - memory.paid, abs=2)
 
 
-async def test_released_session_of_a_car_that_never_entered_does_not_open_the_exit(
+async def test_session_cancelled_before_the_car_entered_does_not_open_the_exit(
     park: Park,
 ) -> None:
     """Its bay is free again."""
@@ -284,7 +288,9 @@ async def test_settled_reservation_of_a_no_show_does_not_open_the_exit(park: Par
     assert park.backend.car_park.occupancy == 0
 
 
-async def test_time_between_an_offer_and_its_start_is_owed(park: Park) -> None:
+async def test_parked_car_owes_for_the_time_between_getting_an_offer_and_starting_its_session(
+    park: Park,
+) -> None:
     """A car inside pays what it owed when it got an offer, starts late, and does so again."""
     first = await park.enter()
     memory = park.backend._site.sales.open(first.dialogue).memory
@@ -340,7 +346,7 @@ async def test_buyer_cannot_hide_its_debt_behind_a_made_up_session_id(
     assert way_out.tariff.cost(Usage()) > 4 * 24 * 2 * HOUR_PRICE
 
 
-async def test_car_without_an_entry_can_pay_to_exit_only_under_soft_anti_passback() -> None:
+async def test_car_with_no_recorded_entry_can_pay_to_exit_only_under_soft_anti_passback() -> None:
     """It pays for the time since it may have come, and is reported."""
     for rule in Passback:
         park = Park(passback=rule)
@@ -363,7 +369,7 @@ async def test_car_without_an_entry_can_pay_to_exit_only_under_soft_anti_passbac
 
 
 @pytest.mark.parametrize("opens_on_fault", [True, False])
-async def test_exit_opens_after_the_sellers_own_failure_to_collect_if_so_configured(
+async def test_exit_opens_if_the_car_park_failed_to_collect_the_payment_only_if_so_configured(
     *, opens_on_fault: bool
 ) -> None:
     park = Park(exit=BarrierSettings(opens_on_fault=opens_on_fault))

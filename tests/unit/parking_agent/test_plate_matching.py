@@ -58,7 +58,7 @@ async def test_paid_and_expired_plates_are_erased_from_the_file(gantry):
     assert NEIGHBOUR.encode() not in file.read_bytes()
 
 
-async def test_payment_clears_only_the_crossing_nearest_to_its_time(gantry):
+async def test_toll_payment_marks_only_the_plates_crossing_nearest_in_time_as_paid(gantry):
     for after_s in (0, 40, 40, 200):
         await gantry.see(PLATE, after_s=after_s)
     await gantry.pay(PLATE, ago_s=3_600)
@@ -67,7 +67,7 @@ async def test_payment_clears_only_the_crossing_nearest_to_its_time(gantry):
     assert gantry.unpaid == [(PLATE, 280)]
 
 
-async def test_payment_ahead_of_the_camera_reading_clears_only_one_crossing(gantry):
+async def test_toll_paid_before_the_camera_reads_the_plate_covers_only_one_crossing(gantry):
     await gantry.pay(PLATE)
     await gantry.see(PLATE, after_s=5)
     await gantry.see(PLATE, after_s=200)

@@ -81,7 +81,7 @@ def test_offer_requires_a_budget_that_covers_the_booked_time(
 
 
 @pytest.mark.parametrize(("slice_s", "worth"), [(600, 500), (1, 1), (86_400, 9_000)])
-def test_slice_value_follows_the_higher_time_price_and_is_capped_by_the_total(
+def test_amount_per_payment_follows_the_higher_hourly_price_up_to_the_session_maximum(
     slice_s: int, worth: int
 ) -> None:
     limits = Limits(amount_max=9_000)

@@ -218,7 +218,7 @@ def test_ten_vehicles_passing_without_an_opening_raise_one_alert(said: list[Any]
     assert bench.sensor.trouble == ""
 
 
-def test_late_or_continuous_detections_raise_no_alert(said: list[Any]) -> None:
+def test_sensor_that_detects_cars_late_or_without_gaps_raises_no_alert(said: list[Any]) -> None:
     """The sensor may be delayed by radio, or see no gap in a queue."""
     bench = chirpstack(said)
     for _ in range(20):

@@ -62,7 +62,9 @@ def test_settings_file_yields_a_car_park_with_its_bays_and_barriers(tmp_path: Pa
     assert (settings.entry.opens_on_fault, settings.exit.opens_on_fault) == (None, True)
 
 
-def test_slice_is_set_in_time_or_money_and_capped_by_the_total(tmp_path: Path) -> None:
+def test_amount_per_payment_is_set_in_time_or_money_and_capped_by_the_session_maximum(
+    tmp_path: Path,
+) -> None:
     """Money takes precedence."""
     settings = parking(tmp_path, COMMON + "bays = 3\nslice_s = 900\n" + LEDGER + PARKING)
     tariff, limits = settings.pricing.tariff, Limits(amount_max=5_000)

@@ -72,7 +72,7 @@ async def after_checks(ports, count):
         await ports.clock.advance(CHECK_INTERVAL_S)
 
 
-async def test_minimal_blocking_barrier_driver_works_and_no_pulse_is_shortened(ports):
+async def test_minimal_synchronous_driver_gets_open_pulses_that_never_shorten_an_earlier_one(ports):
     pulses = []
     settings = BarrierSettings(driver=f"{__name__}:Bare", options={"pulses": pulses})
     gate = new_gate(settings, ports, name="gate")

@@ -78,7 +78,7 @@ def test_ending_an_older_session_does_not_end_the_cars_newer_one() -> None:
         (State.UNPAID, True, False, False),
     ],
 )
-def test_exit_opens_after_payment_or_if_configured_after_the_sellers_own_fault(
+def test_car_may_leave_once_paid_or_optionally_if_the_car_park_caused_the_payment_failure(
     state: State, *, lost: bool, opens_on_fault: bool, leaves: bool
 ) -> None:
     found = may_leave(state, lost_registers=lost, opens_on_fault=opens_on_fault)
@@ -120,7 +120,7 @@ def test_payment_covers_parking_time_in_whole_billing_steps(amount: int, hours: 
 @pytest.mark.parametrize(
     ("booked_s", "elapsed_s", "covered"), [(1_200, 300, 3_600), (4_000, 10, 7_200), (600, 900, 600)]
 )
-def test_started_billing_step_is_covered_beyond_the_booked_time(
+def test_payment_for_a_started_hour_covers_the_whole_hour_unless_the_car_overstayed(
     booked_s: int, elapsed_s: int, covered: int
 ) -> None:
     """A new agreement within a paid hour costs no second one, but an overstay does."""
@@ -139,7 +139,7 @@ def test_debt_is_the_price_of_the_unpaid_time(hours: float, paid_hours: int, owe
 
 
 @pytest.mark.parametrize("paid_hours", [0, 1])
-def test_known_car_owes_for_its_whole_parking_time(paid_hours: int) -> None:
+def test_car_parked_for_a_week_owes_the_full_tariff_minus_what_it_paid(paid_hours: int) -> None:
     """It pays the agreed tariff for the full week."""
     week = HOURLY.cost(Usage(time_s=3 * 3_600, idle_s=165 * 3_600))
     car = parked(paid=600 * paid_hours, paid_until_us=paid_hours * HOUR_US)

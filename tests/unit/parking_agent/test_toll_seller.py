@@ -80,7 +80,9 @@ def test_refused_crossing_is_recorded_with_its_reason_and_no_amount(gate: TollGa
     assert (crossing.outcome, crossing.reason, crossing.amount) == (Outcome.REFUSED, "no funds", 0)
 
 
-def test_repeated_sighting_or_decision_does_not_change_a_crossing(gate: TollGate) -> None:
+def test_detecting_a_car_or_letting_it_through_twice_does_not_change_its_crossing_record(
+    gate: TollGate,
+) -> None:
     assert gate.saw(ADA, vehicle_class="truck", at_us=999).seen_at_us == 100
     first = MOVES["pass"](gate)
     assert gate.let_through(ADA, amount=7, at_us=9_999) == first
@@ -99,7 +101,7 @@ def test_passed_or_refused_crossing_cannot_be_reversed(
 
 
 @pytest.mark.parametrize("move", MOVES.values(), ids=MOVES)
-def test_deciding_on_a_car_that_has_not_arrived_raises(
+def test_passing_or_refusing_a_car_that_has_not_arrived_raises_an_error(
     move: Callable[[TollGate], TollCrossing],
 ) -> None:
     gate = TollGate()
@@ -116,7 +118,7 @@ def test_oldest_crossing_is_dropped_when_the_list_is_full(monkeypatch: pytest.Mo
     assert [crossing.dialogue for crossing in gate.passages] == [BOB, b"c" * 16]
 
 
-def test_undecided_crossing_has_zero_waiting_time(gate: TollGate) -> None:
+def test_crossing_not_yet_passed_or_refused_reports_zero_waiting_time(gate: TollGate) -> None:
     assert gate.passages[0].wait_ms == 0
 
 
@@ -188,7 +190,7 @@ def test_toll_credit_is_refused_beyond_the_per_account_or_total_limit() -> None:
     trusted(book, crossing(CARLA, 4))
 
 
-def test_second_payment_with_the_same_sequence_number_gets_no_credit() -> None:
+def test_car_cannot_pass_on_credit_with_a_second_payment_of_the_same_sequence_number() -> None:
     """The ledger accepts only one of the two."""
     book = TrustBook(BOUND)
     trusted(book, crossing(ANNA, 5))
@@ -214,7 +216,7 @@ def test_unpaid_toll_blocks_further_credit_until_the_arrears_are_paid() -> None:
     assert book.owed_by(BEN.public_key) == 0
 
 
-def test_plain_or_refunded_toll_does_not_clear_a_debt() -> None:
+def test_debt_is_not_cleared_by_paying_only_a_new_toll_or_by_a_payment_that_was_refunded() -> None:
     book = TrustBook(BOUND)
     ended(book, trusted(book, crossing(ANNA, 1)), State.UNPAID)
     book.close(crossing(ANNA, 2, state=State.SETTLED))
@@ -373,7 +375,7 @@ async def test_faulted_gate_refuses_a_car_before_it_pays() -> None:
     assert lane.backend.gate.passages[0].outcome is Outcome.REFUSED
 
 
-async def test_toll_readings_count_no_time(lane: Gate) -> None:
+async def test_toll_session_reports_zero_billable_time(lane: Gate) -> None:
     _, terms = lane.agree()
     await lane.backend.pause(terms)
     first = await lane.backend.read(terms)

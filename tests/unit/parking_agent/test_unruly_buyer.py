@@ -179,7 +179,7 @@ async def test_abandoning_one_of_two_concurrent_agreements_erases_no_debt(park: 
     assert park.backend.status["owed"] >= owed - 5
 
 
-async def test_last_moment_request_does_not_renew_an_expiring_exit_pass(
+async def test_request_to_leave_at_the_last_moment_does_not_extend_a_paid_cars_time_to_exit(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It arrives during the reading of the sensor after which the pass expires."""
@@ -210,7 +210,7 @@ async def debtor_promises(park: SensedPark) -> Terms:
     return stay
 
 
-async def test_booking_a_minute_at_the_open_exit_does_not_erase_a_deferred_payment(
+async def test_booking_a_minute_at_the_open_exit_does_not_erase_what_a_car_promised_to_pay_later(
     park: SensedPark,
 ) -> None:
     stay = await debtor_promises(park)
@@ -220,14 +220,18 @@ async def test_booking_a_minute_at_the_open_exit_does_not_erase_a_deferred_payme
     assert parked.paid + parked.promised >= 24 * HOUR_PRICE
 
 
-async def test_deferred_payment_is_cleared_when_the_car_stays_and_pays(park: SensedPark) -> None:
+async def test_promise_to_pay_later_is_cleared_when_the_car_stays_and_pays(
+    park: SensedPark,
+) -> None:
     stay = await debtor_promises(park)
     await park.clock.advance(1)
     await pays_and_stays(park, await books_a_minute(park, stay, 3))
     assert park.backend.status["promised"] == 0
 
 
-async def test_car_cannot_park_for_free_at_an_exit_that_has_opened(park: SensedPark) -> None:
+async def test_car_that_stays_at_the_opened_exit_after_paying_cannot_leave_for_free_much_later(
+    park: SensedPark,
+) -> None:
     """The car books a minute at the open exit, and its sensor goes on detecting a vehicle."""
     stay = await park.enter()
     await park.comes()
@@ -237,7 +241,9 @@ async def test_car_cannot_park_for_free_at_an_exit_that_has_opened(park: SensedP
     assert await park.asks_to_leave(stay, 3, stay=stay.dialogue) != WAY_IS_FREE
 
 
-async def test_payment_can_be_deferred_again_after_its_exit_pass_expired(park: SensedPark) -> None:
+async def test_car_that_promised_to_pay_later_but_could_not_exit_in_time_may_promise_again(
+    park: SensedPark,
+) -> None:
     """The exit is broken, so the car returns to its bay. Later, the node is still offline."""
     with pytest.MonkeyPatch.context() as broken:
         broken.setattr(park.exit, "pulse_open", no_power)
@@ -253,7 +259,9 @@ async def test_payment_can_be_deferred_again_after_its_exit_pass_expired(park: S
     assert (park.exit.pulses, park.backend.status["promised"]) == (1, offer.tariff.cost(Usage()))
 
 
-async def test_deferred_payment_made_while_exiting_is_not_owed_again(park: SensedPark) -> None:
+async def test_car_allowed_to_pay_later_that_pays_while_driving_out_owes_nothing_afterwards(
+    park: SensedPark,
+) -> None:
     """The node is back, and the car leaves on its deferral while it pays."""
     stay = await debtor_promises(park)
     await park.clock.advance(1)
@@ -269,7 +277,9 @@ async def test_deferred_payment_made_while_exiting_is_not_owed_again(park: Sense
     assert (park.backend.cars, park.backend.status["promised"]) == ((), 0)
 
 
-async def test_car_in_its_bay_cannot_keep_renewing_a_free_exit_pass(park: SensedPark) -> None:
+async def test_paid_car_in_its_bay_cannot_keep_extending_its_time_to_exit_for_free(
+    park: SensedPark,
+) -> None:
     """It pays while the exit is offline. Later, it drops each pass and at once asks for another."""
     stay = await park.enter()
     with pytest.MonkeyPatch.context() as offline:

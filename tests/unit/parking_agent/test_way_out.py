@@ -94,7 +94,7 @@ async def test_car_that_backs_off_and_parks_on_pays_only_for_the_extra_time() ->
     assert parked.paid + way_out.tariff.cost(Usage()) == pytest.approx(whole, abs=3)
 
 
-async def test_slow_car_mistaken_as_backing_off_owes_nothing_once_its_driver_confirms_leaving() -> (
+async def test_slow_car_wrongly_thought_inside_owes_nothing_once_its_driver_says_it_has_left() -> (
     None
 ):
     """The relay does not know that the barrier's own loop has held it open."""
@@ -229,7 +229,9 @@ async def test_an_early_payment_that_fails_opens_no_exit(park: SensedPark) -> No
     assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 0
 
 
-async def test_payment_deferred_from_the_bay_is_due_again_before_the_exit(park: SensedPark) -> None:
+async def test_car_allowed_to_pay_later_is_quoted_the_same_price_if_it_asks_again_before_leaving(
+    park: SensedPark,
+) -> None:
     """The ledger is back before the car is at the exit: the car park names the price again."""
     terms = await park.enter()
     await park.backend.free(terms, State.FAILED)
@@ -275,7 +277,7 @@ async def test_two_queued_drivers_both_get_out_if_the_second_pays_first(park: Se
     assert park.backend.cars == ()
 
 
-async def test_retried_opening_does_not_end_another_paid_cars_session(
+async def test_retrying_a_failed_exit_opening_does_not_end_another_paid_cars_session(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The relay fails once for the car at the exit, while another one has paid in its bay."""
@@ -315,7 +317,7 @@ async def test_two_cars_may_use_one_opening_if_both_have_paid() -> None:
     assert park.backend.cars == ()
 
 
-async def test_car_at_the_exit_gets_time_to_pay_before_anothers_exit_pass_is_used(
+async def test_car_at_the_exit_gets_time_to_pay_before_it_is_taken_for_one_that_paid_earlier(
     park: SensedPark,
 ) -> None:
     """Another driver has paid early, and the exit must not mistake the car for theirs."""
@@ -340,7 +342,7 @@ async def test_paid_car_still_waiting_at_the_exit_gets_another_opening(park: Sen
     assert park.exit.pulses == 2
 
 
-async def test_paid_driver_gets_a_second_opening_regardless_of_other_cars_debts(
+async def test_exit_opens_a_second_time_for_a_paid_driver_even_if_other_cars_owe_money(
     park: SensedPark,
 ) -> None:
     """Staff are called for a third opening."""
@@ -491,7 +493,7 @@ async def test_car_that_tailgated_out_owes_for_its_time_up_to_the_exit() -> None
     assert rest.tariff.cost(Usage()) == pytest.approx(24 * 2 * HOUR_PRICE, abs=100)
 
 
-async def test_returning_car_that_may_have_left_starts_a_new_session_without_the_old_debt(
+async def test_car_with_an_unconfirmed_exit_that_returns_is_offered_parking_without_its_old_debt(
     park: SensedPark,
 ) -> None:
     gone, _, slow = [await park.enter(number) for number in (1, 2, 3)]
@@ -526,7 +528,7 @@ async def test_driver_can_retract_a_report_of_having_left_and_pays_the_full_time
     assert (park.exit.pulses, park.backend.cars) == (3, ())
 
 
-async def test_staff_confirming_a_departure_leaves_the_bays_new_car_untouched(
+async def test_staff_confirming_that_a_car_has_left_does_not_end_the_next_session_in_its_bay(
     park: SensedPark,
 ) -> None:
     await miscount(park)
@@ -597,7 +599,9 @@ async def test_repeated_exit_requests_from_a_bay_do_not_end_the_session(park: Se
     assert park.backend.status["owed"] > 20 * HOUR_PRICE
 
 
-async def test_exit_without_a_sensor_reopens_once_regardless_of_other_cars_debts() -> None:
+async def test_exit_without_a_sensor_reopens_for_a_paid_driver_even_if_another_car_owes_money() -> (
+    None
+):
     park = SensedPark(exit=BarrierSettings())
     await park.backend.open()
     other, terms = await park.enter(1), await park.enter(2)
@@ -609,7 +613,9 @@ async def test_exit_without_a_sensor_reopens_once_regardless_of_other_cars_debts
     assert await park.exit_position() is Position.OPEN
 
 
-async def test_short_wait_at_the_exit_is_not_deducted_from_debts(park: SensedPark) -> None:
+async def test_short_queue_at_the_exit_does_not_reduce_a_parked_cars_billable_time(
+    park: SensedPark,
+) -> None:
     await park.backend.free(await park.enter(), State.FAILED)
     watching = asyncio.create_task(park.backend.watch())
     await park.comes(waits_s=QUEUE_REPORTED_S - ONLINE_EVERY_S)
@@ -618,7 +624,9 @@ async def test_short_wait_at_the_exit_is_not_deducted_from_debts(park: SensedPar
 
 
 @pytest.mark.heavy
-async def test_short_bookings_cannot_extend_an_exit_pass_for_free(park: SensedPark) -> None:
+async def test_one_minute_bookings_cannot_keep_extending_a_paid_cars_free_time_to_exit(
+    park: SensedPark,
+) -> None:
     """Shortly before each pass expires, the car books a minute and asks to leave at once."""
     terms = await park.enter()
     await park.pays(terms)

@@ -26,7 +26,7 @@ def watched(**traits):
         (0, 2_300, 6, 2_300),
     ],
 )
-def test_unmetered_current_is_estimated_on_the_fewest_phases_that_16_a_allow(
+def test_current_is_estimated_from_power_on_as_few_phases_as_the_16_a_limit_allows(
     phases, power_w, current_a, load_w
 ):
     draw, _ = watched(phases=phases)
@@ -47,20 +47,22 @@ def test_unmetered_current_is_estimated_on_the_fewest_phases_that_16_a_allow(
         pytest.param(10_000, OutletLoad(1_005, 20_000, 200), 29, id="late enough"),
     ],
 )
-def test_draw_above_the_limit_needs_meter_evidence_and_is_reported_once(limit_w, load, exceeding_a):
+def test_draw_above_the_limit_is_reported_once_and_only_if_the_energy_meter_confirms_it(
+    limit_w, load, exceeding_a
+):
     draw, _ = watched()
     assert [draw.add(load, limit_w) for _ in range(2)] == [exceeding_a > 0, False]
     assert draw.exceeding_w == exceeding_a * A
 
 
 @pytest.mark.parametrize(("step_w", "exceeds"), [(A, True), (0, False)])
-def test_a_limit_in_amperes_is_judged_more_strictly_than_one_in_watts(step_w, exceeds):
+def test_draw_10_percent_too_high_violates_a_limit_in_amperes_but_not_one_in_watts(step_w, exceeds):
     draw, _ = watched(budget=DeviceBudget(power_step_w=step_w))
     assert draw.add(OutletLoad(1_000, 11 * A, 0, 11), 10 * A) is exceeds
 
 
 @pytest.mark.parametrize(("after_s", "fading_a"), [(4, 32), (5, 20), (179, 20), (180, 0)])
-def test_last_meter_value_stays_reserved_for_three_minutes_after_a_limit_is_lowered(
+def test_cars_last_measured_power_stays_reserved_for_3_minutes_after_its_limit_is_lowered(
     after_s, fading_a
 ):
     draw, clock = watched()

@@ -126,7 +126,7 @@ def test_planned_start_leaves_enough_time_for_the_cars_energy_power_and_phases(
         pytest.param(60_000, False, False, False, id="takes more than it has named"),
     ],
 )
-def test_charge_is_deferred_only_if_the_other_car_leaves_enough_capacity(
+def test_charge_is_deferred_only_if_the_other_car_leaves_enough_power_to_finish_later(
     got_wh, is_idle, is_paused, waits
 ):
     garage = Garage(11_000)
@@ -139,7 +139,7 @@ def test_charge_is_deferred_only_if_the_other_car_leaves_enough_capacity(
 
 
 @pytest.mark.parametrize(("power_w", "needs_h"), [(11_000, 1.1), (3_667, 3.3)])
-def test_cars_of_unknown_power_are_probed_one_at_a_time(power_w, needs_h):
+def test_cars_of_unknown_power_charge_briefly_one_at_a_time_to_measure_it(power_w, needs_h):
     garage = Garage()
     first, _ = (garage.come(name, power_w=0) for name in "12")
     assert garage.site.waiting == {"2"}
@@ -152,7 +152,7 @@ def test_cars_of_unknown_power_are_probed_one_at_a_time(power_w, needs_h):
     assert garage.site.waiting == {"1"}
 
 
-def test_charge_is_deferred_only_after_cable_verification_and_until_the_sale_ends():
+def test_deferral_starts_only_after_the_cars_cable_is_verified_and_ends_with_the_sale():
     garage = Garage()
     visit = garage.come(proves=True)
     assert garage.start_h(visit) == 0
@@ -177,7 +177,7 @@ def test_car_that_draws_nothing_at_its_planned_start_raises_an_alert(hour, got_w
     assert list(garage.planner.alerts) == alerts
 
 
-def test_slow_car_of_unknown_phases_is_planned_as_using_the_whole_connection():
+def test_slow_car_of_unknown_phase_count_is_planned_as_blocking_the_whole_grid_connection():
     """Its 3.7 kW may be 16 A on one phase, so its 3.3 hours add to its neighbour's 1.1."""
     garage = Garage(11_000)
     slow = garage.come(power_w=0)

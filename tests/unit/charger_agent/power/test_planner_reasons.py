@@ -171,7 +171,7 @@ def test_car_asleep_since_its_trial_charge_raises_an_alert_after_a_restart(
         (200_000, 0, 5_000, True, 80_000),
     ],
 )
-def test_remaining_energy_is_estimated_from_order_expected_and_delivered_energy(
+def test_energy_still_needed_is_estimated_from_the_amounts_ordered_expected_and_delivered(
     *, order_wh, power_w, named_wh, is_visitor, left_wh
 ):
     terms = replace(TERMS, limits=replace(TERMS.limits, energy_wh_max=order_wh, amount_max=10**9))
@@ -213,7 +213,7 @@ async def test_trial_charge_at_8_a_reveals_how_many_phases_a_car_uses(power_w, q
 
 
 @pytest.mark.parametrize(("terms", "quarters"), [(SCHEDULED, 2), (TERMS, 4)])
-async def test_forecast_deducts_energy_since_the_last_reading_only_with_scheduled_prices(
+async def test_power_forecast_assumes_charging_since_the_last_reading_only_with_a_price_schedule(
     terms, quarters
 ):
     site = PlannedSite()
@@ -223,7 +223,7 @@ async def test_forecast_deducts_energy_since_the_last_reading_only_with_schedule
     assert site.planner.decide().powers_w == [11_000] * quarters + [0] * (96 - quarters)
 
 
-def test_sale_is_planned_only_once_and_only_if_its_request_is_known():
+def test_adding_a_sale_twice_or_without_the_buyers_request_does_not_change_the_plan():
     site = PlannedSite()
     visit = site.plan(site.visit("a", terms=SCHEDULED))
     site.planner.add(visit, Cfp(service=Service.CHARGE, needs=Needs()), demand_w=1)
@@ -231,7 +231,7 @@ def test_sale_is_planned_only_once_and_only_if_its_request_is_known():
     assert site.site.waiting == {"a"}
 
 
-async def test_custom_car_loads_are_polled_every_five_minutes():
+async def test_list_of_cars_supplied_by_custom_code_is_planned_again_every_five_minutes():
     site = PlannedSite()
     site.planner.supply = SUPPLY
     for name in "ab":

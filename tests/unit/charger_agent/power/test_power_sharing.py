@@ -90,7 +90,9 @@ async def test_an_unchanged_limit_is_sent_only_for_renewal(site: Site) -> None:
     assert await site.share("a", a=20_000, b=0) == [("a", 20_000)]
 
 
-async def test_limit_is_renewed_only_by_its_own_session(site: Site) -> None:
+async def test_update_for_another_outlet_can_lower_an_outlets_limit_but_does_not_renew_it(
+    site: Site,
+) -> None:
     """Another session's message only sends it a lower limit."""
     site.sharing.set_duration_max("a", 10)
     await site.share("a", a=20_000, b=10_000)
@@ -271,7 +273,9 @@ class Street(SlowDevices):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("outlets", [8, 250])
-async def test_meter_reading_waits_only_for_its_own_device(outlets: int) -> None:
+async def test_new_car_at_a_full_site_does_not_delay_the_limit_renewal_of_another_outlet(
+    outlets: int,
+) -> None:
     """One more car on a full site changes all limits, but a reading waits for one answer."""
     street = Street(outlets)
     await street.fill(outlets - 1)
@@ -299,7 +303,7 @@ async def test_offline_device_does_not_delay_the_other_outlets_limits() -> None:
     assert street.devices["007"].limit_w == 12_500
 
 
-async def test_fallback_power_is_always_reserved() -> None:
+async def test_power_that_an_outlet_may_deliver_without_a_valid_limit_is_always_reserved() -> None:
     """An outlet without a valid limit may deliver its fallback power at any time."""
     street = Street(3, fallbacks_w={"000": 4_000, "001": 6_000})
     await street.fill(3)
@@ -309,7 +313,7 @@ async def test_fallback_power_is_always_reserved() -> None:
     assert street.devices["000"].limit_w == 44_000
 
 
-async def test_a_small_increase_waits_for_the_next_renewal() -> None:
+async def test_small_limit_increase_is_sent_only_when_the_limit_is_next_renewed() -> None:
     """If a car leaves a large site, the other devices get no request at once."""
     street = Street(100)
     await street.fill(100)
@@ -415,7 +419,9 @@ async def test_saved_limits_stay_reserved_after_a_crash() -> None:
     assert await site.share("c", c=30_000) == [("c", 30_000)]
 
 
-async def test_a_withdrawn_limit_is_not_reserved_after_a_crash() -> None:
+async def test_power_of_an_outlet_limited_to_zero_before_a_crash_is_free_after_the_restart() -> (
+    None
+):
     notes = MemoryNotes()
     before = Site(notes)
     await before.share(a=20_000)
@@ -425,7 +431,7 @@ async def test_a_withdrawn_limit_is_not_reserved_after_a_crash() -> None:
     assert await site.share(c=30_000) == [("c", 30_000)]
 
 
-async def test_limits_expire_with_the_booked_capacity() -> None:
+async def test_outlet_limits_expire_when_the_sites_booking_of_grid_capacity_ends() -> None:
     """After a crash, the agent could not withdraw power that other sites have booked."""
     site = Site(lasts_s=60)
     await site.share(a=20_000)

@@ -53,7 +53,9 @@ class TwoOutlets(PowerSharing):
     ("limit_w", "drawn_w", "lasts_s"),
     [(0, 0, 900), (10_000, 0, 396), (10_000, 10_560, 375), (10_000, 20_000, 360), (200_000, 0, 30)],
 )
-def test_limit_is_valid_until_its_energy_budget_could_be_used_up(limit_w, drawn_w, lasts_s):
+def test_limit_lasts_as_long_as_the_outlet_needs_to_deliver_a_set_amount_of_energy(
+    limit_w, drawn_w, lasts_s
+):
     assert LimitDuration(900, 1_100, 30, drawn_w).at_s(limit_w) == lasts_s
 
 
@@ -66,7 +68,9 @@ def test_limit_is_valid_until_its_energy_budget_could_be_used_up(limit_w, drawn_
         (Station, {"stepped_down_w": 16 * A}, 1_800),
     ],
 )
-async def test_the_renewal_time_depends_on_the_kind_of_device(device, traits, due_s):
+async def test_wallbox_and_station_get_their_power_limit_renewed_at_different_intervals(
+    device, traits, due_s
+):
     site = TwoOutlets(device(**traits), valid_for_s=3_600)
     await site.wait(100)
     await site.give(a=16)
@@ -132,7 +136,7 @@ async def test_limit_needs_no_update_while_it_is_close_to_the_outlets_share(
     await site.close()
 
 
-async def test_failed_limit_is_retried_only_by_its_own_session():
+async def test_unanswered_limit_is_resent_at_its_outlets_renewal_not_when_power_is_redistributed():
     site = TwoOutlets(Wallbox())
     await site.give(a=10)
     site.a.error = SILENT
@@ -188,7 +192,7 @@ async def test_higher_of_two_unacknowledged_limits_stays_reserved(fail_safe, aft
     assert site.state.unexpiring_w == ({"a": 20 * A} if fail_safe else {})
 
 
-async def test_non_expiring_limit_is_released_only_when_the_device_answers_much_later():
+async def test_power_of_a_non_expiring_limit_is_freed_only_if_the_device_answers_130_s_later():
     site = TwoOutlets(Wallbox(fail_safe=NEVER_EXPIRES))
     await site.give(a=20, b=10)
     await site.wait(129)
@@ -198,7 +202,7 @@ async def test_non_expiring_limit_is_released_only_when_the_device_answers_much_
     assert site.reserved_w("a") == 0
 
 
-async def test_reserved_power_is_freed_once_the_station_reports_no_unconfirmed_limit():
+async def test_power_held_for_a_stations_unconfirmed_limit_goes_to_others_once_it_is_cleared():
     site = TwoOutlets(Station(unconfirmed_w=20 * A))
     await site.give(b=32)
     assert not site.record_answer("a")
@@ -210,7 +214,7 @@ async def test_reserved_power_is_freed_once_the_station_reports_no_unconfirmed_l
 
 
 @pytest.mark.parametrize(("stepped_down_w", "left_a"), [(None, 16), (6 * A, 6), (20 * A, 16)])
-async def test_reservation_falls_to_a_stations_step_down_limit_after_half_an_hour(
+async def test_less_power_is_reserved_after_30_minutes_if_the_station_then_lowers_its_own_limit(
     stepped_down_w, left_a
 ):
     site = TwoOutlets(Station(stepped_down_w=stepped_down_w), valid_for_s=3_600)
@@ -221,7 +225,7 @@ async def test_reservation_falls_to_a_stations_step_down_limit_after_half_an_hou
 
 
 @pytest.mark.parametrize(("traits", "reported_a"), [({}, [8, 16]), (STEPLESS, [8, 12, 16])])
-async def test_unresponsive_outlet_is_reported_stuck_after_five_real_seconds_until_it_answers(
+async def test_outlet_that_does_not_confirm_a_lower_limit_is_reported_until_it_answers(
     traits, reported_a
 ):
     site = TwoOutlets(Wallbox(), Wallbox(**traits))
@@ -247,7 +251,9 @@ async def test_limit_is_not_raised_while_another_outlet_refuses_its_decrease():
 @pytest.mark.parametrize(
     ("used_a", "waits", "reported_a"), [(24, False, [8, 16]), (32, True, [16])]
 )
-async def test_new_car_starts_early_if_half_of_its_share_is_already_free(used_a, waits, reported_a):
+async def test_new_car_starts_before_another_is_throttled_if_half_of_its_power_share_is_free(
+    used_a, waits, reported_a
+):
     site = TwoOutlets(Wallbox(), Wallbox(**STEPLESS))
     await site.give(a=used_a)
     site.a.answers.clear()
@@ -270,7 +276,7 @@ async def test_freed_power_is_reassigned_only_after_the_car_had_time_to_ramp_dow
         assert (site.b.reported_a, site.stuck_reports) == (reported_a, [])
 
 
-async def test_fallback_power_is_reserved_and_does_not_count_as_excess():
+async def test_outlet_may_draw_its_failsafe_power_above_its_limit_and_that_power_is_reserved():
     site = TwoOutlets(Wallbox(), fallbacks_w={"a": 10 * A})
     await site.give(a=6)
     assert not site.compare("a", 10 * A, is_on=True, at_s=0, current_a=10)
@@ -304,7 +310,7 @@ async def test_reservation_for_a_changed_limit_is_restored_after_a_crash(
         assert third.reserved_w("a") == amperes * A
 
 
-async def test_after_a_crash_a_non_expiring_limit_reserves_its_saved_value_or_the_rating():
+async def test_after_a_crash_an_outlet_whose_limits_never_expire_reserves_saved_or_rated_power():
     notes, devices = MemoryNotes(), [Wallbox(fail_safe=NEVER_EXPIRES) for _ in "ab"]
     await TwoOutlets(*devices, notes=notes).give(a=10)
     site = TwoOutlets(*devices, notes=notes)
@@ -322,7 +328,7 @@ def test_outlet_that_ignores_limits_reserves_its_rated_power_while_on(is_on, cou
 
 
 @pytest.mark.parametrize(("site_a", "reports"), [(20, [{"a": 32 * A}]), (40, [])])
-async def test_only_a_drop_in_site_capacity_triggers_a_stuck_check_without_a_reading(
+async def test_unconfirmed_lower_limit_is_reported_by_a_timer_only_if_site_capacity_has_dropped(
     site_a, reports
 ):
     site = TwoOutlets(Wallbox())
@@ -335,7 +341,7 @@ async def test_only_a_drop_in_site_capacity_triggers_a_stuck_check_without_a_rea
     assert (site.stuck_reports, site.clock.sleepers) == (reports, 0)
 
 
-async def test_a_pending_limit_is_reserved():
+async def test_power_of_a_limit_sent_but_not_yet_acknowledged_is_withheld_from_other_outlets():
     site = TwoOutlets(Wallbox(fail_safe=NEVER_EXPIRES))
     await site.wait(100)
     site.a.answers.clear()
@@ -348,7 +354,7 @@ async def test_a_pending_limit_is_reserved():
     assert site.a.reported_a == [20, 10]
 
 
-async def test_shorter_unacknowledged_limit_does_not_cut_a_longer_reservation_short():
+async def test_power_stays_reserved_for_the_longer_lasting_of_two_unacknowledged_limits():
     notes = MemoryNotes()
     site, restarted = (TwoOutlets(Wallbox(error=SILENT), notes=notes) for _ in range(2))
     await site.give(a=20)

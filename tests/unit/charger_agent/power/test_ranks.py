@@ -71,7 +71,9 @@ def test_ranking_function_receives_each_cars_times_energy_and_power(monkeypatch)
 
 
 @pytest.mark.parametrize("answer", [None, (1, math.nan)])
-async def test_cars_share_equally_while_the_function_fails(monkeypatch, answer):
+async def test_cars_share_power_equally_while_the_custom_ranking_function_fails(
+    monkeypatch, answer
+):
     monkeypatch.setitem(globals(), "rank", rule := mock.Mock(return_value=answer))
     bench = PowerBench(sharing=RULE)
     with capture_logs() as logs:

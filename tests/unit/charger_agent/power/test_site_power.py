@@ -76,7 +76,9 @@ async def test_power_rotates_to_the_waiting_car_when_the_turn_expires(got_wh, tu
 
 
 @pytest.mark.parametrize("site_a", [32, 64])
-async def test_car_counts_as_full_until_it_charges_again_or_leaves(site_a):
+async def test_car_that_charged_and_then_draws_nothing_counts_as_full_until_it_draws_or_leaves(
+    site_a,
+):
     bench = PowerBench(site_a)
     car = await bench.come("a")
     await bench.read(0, after_s=(1, 270))
@@ -158,7 +160,7 @@ async def test_pause_is_attributed_to_the_site_only_if_the_buyer_requests_power(
 @pytest.mark.parametrize(
     ("got_wh", "waiting", "is_paused"), [(1, "a", True), (0, "a", False), (1, "b", False)]
 )
-async def test_deferral_after_a_trial_charge_counts_as_a_pause_by_the_site(
+async def test_deferring_a_car_counts_as_a_pause_by_the_site_only_if_it_already_got_energy(
     got_wh, waiting, is_paused
 ):
     bench = PowerBench()
@@ -172,7 +174,9 @@ async def test_deferral_after_a_trial_charge_counts_as_a_pause_by_the_site(
 @pytest.mark.parametrize(
     ("site_a", "device", "steady_s"), [(32, Wallbox, 98), (10, Wallbox, 4), (10, Station, 98)]
 )
-async def test_wallbox_is_polled_in_time_for_the_next_power_rotation(site_a, device, steady_s):
+async def test_wallbox_is_polled_sooner_when_cars_must_take_turns_at_scarce_power(
+    site_a, device, steady_s
+):
     bench = PowerBench(site_a, device(), limit_valid_s=100)
     await bench.come("a")
     await bench.come("b")
@@ -189,7 +193,7 @@ async def test_wallbox_is_polled_in_time_for_the_next_power_rotation(site_a, dev
         (8_000, {"speed": 600}, 300),
     ],
 )
-async def test_limit_is_valid_for_a_quarter_of_a_payment_slice_within_bounds(
+async def test_power_limit_lasts_a_quarter_of_the_time_between_payments_within_bounds(
     slice_wh, site, valid_s
 ):
     bench = PowerBench(32, Wallbox(), **site)
@@ -226,7 +230,7 @@ async def test_station_limit_expires_when_the_billable_energy_is_used_up(
     assert bench.a.valid_for_s == pytest.approx(valid_s)
 
 
-async def test_idle_car_gets_no_short_lived_limits_when_little_of_its_order_remains():
+async def test_idle_cars_power_limit_keeps_its_full_duration_although_its_order_is_nearly_filled():
     bench = PowerBench()
     bench.site.resting = {"a"}
     bench.power.lengthen_limits(bench.visit("a", is_for_visitor=True), order_wh=1)
@@ -235,7 +239,7 @@ async def test_idle_car_gets_no_short_lived_limits_when_little_of_its_order_rema
 
 
 @pytest.mark.parametrize(("got_wh", "limits"), [(9_999, 2), (10_000, 1)])
-async def test_a_limit_is_renewed_until_the_order_is_delivered(got_wh, limits):
+async def test_power_limit_is_renewed_until_the_ordered_energy_is_delivered(got_wh, limits):
     bench = PowerBench(limit_valid_s=60)
     (await bench.come("a")).meter.add(got_wh)
     await bench.read(32, after_s=(30,))
@@ -269,7 +273,9 @@ async def test_site_with_ample_capacity_still_obeys_a_lowered_total_limit():
     ("metered", "car_phases", "sure_w"),
     [(0, 1, 9_000), (1, 1, 3_000), (1, 2, 6_000), (3, 1, 9_000)],
 )
-def test_only_certain_outlet_power_is_deducted_from_the_building_meter(metered, car_phases, sure_w):
+def test_lower_bound_of_the_outlets_power_counts_only_phases_known_to_be_in_use(
+    metered, car_phases, sure_w
+):
     bench = PowerBench(32, Station(metered_phases=metered, load=OutletLoad(0, 1)))
     bench.visit("a", power_w=9_000).outlet.expect_car(phases=car_phases, power_w=0)
     bench.b.load = OutletLoad(0, 500)

@@ -70,7 +70,7 @@ async def test_overload_stops_the_outlet_furthest_over_its_limit_and_alerts_for_
     assert not bench.power.alerts
 
 
-async def test_excess_draw_raises_an_alert_if_a_silent_outlet_may_be_using_its_share():
+async def test_outlet_over_its_limit_raises_an_alert_if_an_offline_outlet_may_also_draw_power():
     bench = await two_cars()
     await bench.read(16, 0)
     bench.b.answers.clear()
@@ -107,7 +107,7 @@ async def test_silent_outlet_gets_no_higher_limit_until_it_answers():
     assert bench.limits_a == [24, 0]
 
 
-async def test_refused_limit_only_alerts_but_a_silent_device_fails_after_ten_real_seconds():
+async def test_refused_limit_is_only_recorded_but_an_unanswered_one_raises_after_ten_seconds():
     refusing, silent = (
         Wallbox(error=DriverRefusedError("no")),
         Wallbox(error=DriverSilentError("away")),
@@ -145,7 +145,7 @@ async def test_outlet_is_switched_on_only_with_a_limit_that_it_can_enforce(
     await bench.power.close()
 
 
-def test_only_an_outlet_that_cannot_be_throttled_can_be_too_powerful_for_its_site():
+def test_outlet_is_unusable_at_a_weak_site_only_if_it_cannot_be_throttled():
     bench = PowerBench(7, Wallbox(keeps_limits=False), b=Wallbox(least_limit_w=8 * A))
     assert [bench.power.never_fits(name) for name in "ab"] == [True, False]
 
@@ -183,7 +183,7 @@ async def test_car_drawing_too_much_for_one_phase_is_treated_as_three_phase(
 @pytest.mark.parametrize(
     ("status", "fault", "left_a"), [(CONNECTED, "", 32), (CHARGING, "", 8), (CONNECTED, "dead", 8)]
 )
-async def test_after_a_restart_a_non_expiring_limit_is_reserved_until_its_outlet_is_idle(
+async def test_after_a_restart_an_outlet_whose_limit_never_expires_reserves_power_until_idle(
     status, fault, left_a
 ):
     bench = PowerBench(40, Wallbox(fail_safe=NEVER_EXPIRES, reported=status))
@@ -224,7 +224,9 @@ async def test_car_charging_without_a_sale_gets_a_normal_share_until_it_leaves(s
 
 
 @pytest.mark.parametrize(("got_wh", "try_a"), [(999, 10), (1_000, 0)])
-async def test_idle_car_without_a_sale_is_probed_soon_unless_it_has_charged(got_wh, try_a):
+async def test_idle_car_without_a_sale_is_soon_offered_power_again_unless_it_already_got_a_kwh(
+    got_wh, try_a
+):
     bench = PowerBench(32, Station(has_guest=True))
     await bench.come("b")
     await watch(bench, 0, energy_wh=5_000)
@@ -291,7 +293,7 @@ async def test_two_outlets_over_their_limits_are_both_stopped_if_each_overloads_
     assert (list(bench.power.alerts), bench.limits_a) == (["a", "b"], [0, 0])
 
 
-async def test_next_car_inherits_no_state_from_a_session_whose_device_went_silent():
+async def test_next_car_gets_full_three_phase_power_after_a_one_phase_session_lost_its_device():
     bench = await two_cars(24)
     bench.site.outlets["a"].expect_car(phases=1, power_w=0)
     bench.power.record_silence("a")

@@ -64,7 +64,7 @@ async def charging(site: Site, needs: Needs, demand_w: int = 22_000) -> list[Ter
     ],
     ids=["not known", "rotated", "one-phase connection", "two on one wire"],
 )
-async def test_single_phase_outlets_share_one_phases_current_unless_they_are_rotated(
+async def test_single_phase_outlets_share_one_phases_current_unless_wired_to_different_phases(
     rotations: tuple[Rotation, ...], site_phases: int, each_a: int
 ) -> None:
     """Three of 32 A fit into 22 kW, but behind one fuse of 32 A only where they are rotated."""
@@ -168,7 +168,7 @@ def test_connection_defaults_to_single_phase_if_three_phases_are_implausible(
     assert site.backend.site.alone_w("a") == alone_w
 
 
-def test_weak_circuit_is_assumed_single_phase_but_its_grid_connection_is_not() -> None:
+def test_low_power_circuit_is_assumed_single_phase_while_the_site_stays_three_phase() -> None:
     row = SharedLimit(name="row", power_w=3_680, outlets=("a",))
     site = SharedLimit(power_w=22_080, outlets=("b",), below=(row,))
     wires = by_wire(site, {"a": 22_080})
@@ -222,7 +222,7 @@ def test_charger_that_never_has_enough_power_for_three_phases_uses_one() -> None
     assert [GoE(setup).phases for setup in setups] == [3, 3, 1]
 
 
-async def test_energy_cap_is_sent_before_a_higher_current_but_after_a_lower_one(
+async def test_charger_gets_its_energy_cap_before_a_current_increase_but_after_a_decrease(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """So a refused increase gives no extra power."""

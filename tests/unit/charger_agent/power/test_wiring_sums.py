@@ -57,7 +57,9 @@ def test_circuit_inherits_its_connections_phase_count_unless_configured(above, o
     ("written_w", "meant_w"),
     [(11_000, 11_040), (15_999, 15_999), (16_000, 16_040), (30_000, 30_000)],
 )
-def test_limit_covering_all_outlet_ratings_is_rounded_up_to_whole_amperes(written_w, meant_w):
+def test_shared_limit_equal_to_its_outlets_total_rating_is_rounded_up_to_whole_amperes(
+    written_w, meant_w
+):
     limit = SharedLimit(power_w=written_w, outlets=("a", "b"))
     assert in_whole_amperes(limit, {"a": (11_000, 11_040), "b": (5_000, None)}).power_w == meant_w
 

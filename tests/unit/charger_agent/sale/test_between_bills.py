@@ -32,7 +32,7 @@ async def carried_wh(bench: Bench, who: str = "anna") -> int:
 @pytest.mark.parametrize(
     ("counts_energy_per_car", "seen_s"), [(True, 0), (True, SAVE_S), (False, SAVE_S)]
 )
-async def test_energy_metered_after_the_bill_ended_is_carried_over_a_restart(
+async def test_energy_metered_after_a_bill_ended_goes_on_the_next_bill_even_after_a_restart(
     counts_energy_per_car: bool, seen_s: int
 ) -> None:
     async with Bench(counts_energy_per_car=counts_energy_per_car) as bench:
@@ -43,7 +43,9 @@ async def test_energy_metered_after_the_bill_ended_is_carried_over_a_restart(
         assert await carried_wh(bench) == 0
 
 
-async def test_carried_energy_is_billed_once_across_a_restart() -> None:
+async def test_energy_left_over_from_the_previous_bill_is_billed_only_once_despite_a_restart() -> (
+    None
+):
     async with Bench() as bench:
         await charge_and_stop_late(bench, late_s=20)
         sale = await bench.start()

@@ -66,7 +66,9 @@ async def test_a_refusal_names_its_reason(
     assert site.backend.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
-async def test_an_order_beyond_the_largest_amount_raises_an_error(site: Site) -> None:
+async def test_order_whose_cost_exceeds_the_largest_possible_amount_raises_value_error(
+    site: Site,
+) -> None:
     """The seller's session expects this error."""
     memory = memory_of(Service.CHARGE, Needs(energy_wh=2**63))
     with pytest.raises(ValueError, match="amount_max"):
@@ -160,7 +162,9 @@ async def test_power_limit_is_not_renewed_once_the_order_is_delivered(
     assert 0 < renewals == len(reported_at_wh)
 
 
-async def test_unrenewed_limit_expires_before_a_payment_slice_is_delivered(site: Site) -> None:
+async def test_power_limit_left_unrenewed_expires_within_a_quarter_of_one_payments_energy(
+    site: Site,
+) -> None:
     terms = await site.charge()
     await site.pass_time(600)
     energy_wh = (await site.backend.read(terms)).energy_wh

@@ -50,7 +50,7 @@ def test_each_second_counts_as_charging_time_or_idle_time() -> None:
     assert reading == Reading(at_us=2, energy_wh=8, time_s=60, idle_s=40, reserved_s=59)
 
 
-def test_fractions_of_seconds_add_up() -> None:
+def test_fractions_of_seconds_are_not_lost_when_counting_charging_and_idle_time() -> None:
     stay = OutletStay(started_s=0)
     for step in range(1, 101):
         stay.advance(until_s=step * 0.3, idle=step % 2 == 0)
@@ -136,7 +136,7 @@ def test_no_more_is_billed_than_was_ordered() -> None:
     assert (meter.energy_wh, meter.delivered_wh) == (107, 100)
 
 
-def test_device_outage_before_a_pause_is_not_treated_as_a_meter_fault() -> None:
+def test_no_energy_during_a_device_outage_and_a_pause_is_not_mistaken_for_a_dead_meter() -> None:
     """The device delivered nothing while it was offline, because its limit had expired."""
     meter = OutletMeter(power_w_max=POWER_W, slice_wh=SLICE_WH, at_s=0)
     for at_s, energy_wh in ((0, 0), (10, 50)):
@@ -230,7 +230,7 @@ def test_meter_value_that_falls_or_jumps_is_rejected(energy_wh: int) -> None:
     assert charge.meter.energy_wh == charge.value.energy_wh
 
 
-def test_persistently_implausible_meter_value_is_finally_passed_to_the_session() -> None:
+def test_implausible_meter_value_is_rejected_a_limited_number_of_times_and_then_returned() -> None:
     """The session then refuses that value, and ends the delivery."""
     charge = Charge(opening_wh=5_000)
     fallen = MeterValue(at_s=1, energy_wh=7, power_w=0)
@@ -464,7 +464,7 @@ async def test_a_stop_by_the_device_ends_the_delivery_with_its_reason(
     assert over.value.why is why
 
 
-async def test_a_late_voucher_does_not_resume_a_session_that_the_device_has_ended(rig: Rig) -> None:
+async def test_late_payment_does_not_resume_a_session_that_the_device_has_ended(rig: Rig) -> None:
     """Another car may be plugged in by now."""
     memory, terms = rig.agree()
     await rig.backend.arrived(memory)
@@ -518,7 +518,7 @@ async def test_device_offline_at_startup_is_connected_later(
     watching.cancel()
 
 
-def test_session_tokens_are_unique_and_repeatable() -> None:
+def test_session_token_is_deterministic_and_differs_between_sessions_even_ignoring_case() -> None:
     """They have twenty characters, and differ in more than their case."""
     tokens = {session_token(number.to_bytes(16, "big")) for number in range(500)}
     assert len({token.casefold() for token in tokens}) == 500

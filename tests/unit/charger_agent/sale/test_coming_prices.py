@@ -93,7 +93,7 @@ async def test_visitor_keeps_the_quoted_prices_when_the_price_file_changes(tmp_p
     assert not is_more_expensive(prices.tariff(load=0.5, shown_at_us=shown_us), shown)
 
 
-async def test_settings_refuse_a_scheduled_tariff_and_a_price_file_without_a_markup():
+async def test_settings_refuse_a_price_schedule_inside_the_tariff_or_a_price_file_without_markup():
     with pytest.raises(ValueError, match="use hours or prices_file"):
         pricing(tariff=site(**NIGHT)[0].tariff(load=0))
     with pytest.raises(ValueError, match="prices_plus"):

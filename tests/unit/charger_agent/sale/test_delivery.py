@@ -106,7 +106,9 @@ async def test_car_plugged_in_just_before_the_timeout_charges() -> None:
         assert isinstance(bench.ask("ben"), str)
 
 
-async def test_newly_plugged_car_gets_no_power_while_a_voucher_is_missing() -> None:
+async def test_newly_plugged_car_gets_no_power_while_the_sale_is_paused_for_a_missing_payment() -> (
+    None
+):
     async with Bench() as bench:
         sale = await bench.start()
         await bench.wait(IN_TIME_S, sale)
@@ -190,7 +192,7 @@ async def test_second_meter_jump_within_four_minutes_ends_the_charge(
         assert await jump(bench, sale) is goes_on
 
 
-async def test_meter_jump_ends_the_charge_if_the_buyer_runs_an_earlier_release() -> None:
+async def test_meter_jump_ends_the_charge_if_the_buyers_software_is_too_old_to_resume() -> None:
     async with Bench() as bench:
         bench.device.plug_in()
         sale = await bench.start(goes_on=False)

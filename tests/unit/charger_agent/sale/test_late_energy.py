@@ -58,7 +58,7 @@ async def next_bill_wh(bench: Bench, who: str = "anna") -> int:
         ("kiosk", 2, 21, 0),
     ],
 )
-async def test_departed_car_owes_energy_metered_after_its_bill_only_after_a_tiny_order(
+async def test_departed_car_owes_for_energy_metered_after_its_bill_only_if_it_charged_briefly(
     *, who, time_s, late_wh, debt
 ):
     async with Bench() as bench:
@@ -78,7 +78,9 @@ async def test_energy_metered_after_a_bill_goes_on_the_cars_next_bill(who):
 
 
 @pytest.mark.parametrize(("who", "paid"), [("anna", (0, 500)), ("kiosk", (500, 0))])
-async def test_outage_energy_becomes_a_debt_capped_by_the_order_except_for_kiosk_sales(who, paid):
+async def test_outage_energy_is_the_buyers_debt_but_goes_on_the_next_bill_after_a_kiosk_sale(
+    who, paid
+):
     """The rest of the order is 200 Wh, and 300 Wh can flow until the device has stopped."""
     async with Bench() as bench:
         bench.device.plug_in()
@@ -112,7 +114,7 @@ async def test_energy_reported_late_for_a_previous_car_is_not_billed(pending_wh)
 
 
 @pytest.mark.parametrize(("knows_car", "late_wh"), [(True, 45), (False, 0)])
-async def test_energy_after_a_data_gap_is_billed_once_and_only_for_a_recognised_car(
+async def test_energy_during_a_device_outage_is_billed_once_and_only_if_the_car_is_recognised(
     pending_wh, knows_car, late_wh
 ):
     async with Bench(counts_energy_per_car=knows_car) as bench:

@@ -52,7 +52,7 @@ async def test_refused_switch_command_leaves_the_switch_state_unchanged(before):
 
 
 @pytest.mark.parametrize("before", SETS, ids=names)
-async def test_sufficient_power_share_switches_on_unless_a_voucher_is_overdue(before):
+async def test_outlet_is_switched_on_once_it_has_enough_power_unless_a_payment_is_overdue(before):
     bench, visit, switch = sale_that_is_off_for(before)
     await switch.switch_on_if_share_suffices()
     assert visit.off_reasons == before & {OffReason.VOUCHER}
@@ -60,7 +60,9 @@ async def test_sufficient_power_share_switches_on_unless_a_voucher_is_overdue(be
 
 
 @pytest.mark.parametrize("reasons", SETS, ids=names)
-async def test_switching_on_is_retried_only_if_a_share_is_missing_and_no_voucher_is_due(reasons):
+async def test_switching_on_is_retried_only_if_the_outlet_lacked_power_and_no_payment_is_overdue(
+    reasons,
+):
     bench, visit, switch = sale_that_is_off_for(reasons)
     await bench.power.send_first_limit(visit)
     assert switch.may_retry == (OffReason.SHARE in reasons and OffReason.VOUCHER not in reasons)

@@ -229,7 +229,7 @@ async def test_a_device_that_missed_its_stop_is_stopped_when_it_answers(site: Si
     assert not device.enabled
 
 
-async def test_an_outlet_that_is_offline_at_arrival_is_no_longer_offered(site: Site) -> None:
+async def test_outlet_found_offline_when_the_buyer_arrives_is_no_longer_offered(site: Site) -> None:
     memory = memory_of(Service.CHARGE, NEEDS, 99)
     terms = agreed(memory, site.backend.offer_or_refuse(memory, call_of(memory), None))
     assert site.backend.reserve_or_refuse(terms) is None
@@ -266,7 +266,9 @@ async def test_devices_are_opened_concurrently(outlets: int) -> None:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("outlets", [8, 250])
-async def test_meter_reading_waits_only_for_its_own_device(outlets: int) -> None:
+async def test_meter_reading_of_one_outlet_is_not_delayed_by_other_outlets_slow_devices(
+    outlets: int,
+) -> None:
     """It needs three answers (status, meter and limit), however many cars come and go."""
     site = Site(outlets, site_power_w=(outlets - 1) * 4_000)
     await site.backend.open()
@@ -337,7 +339,7 @@ def test_warning_about_unlimited_unpaid_energy_names_its_remedies() -> None:
     assert unlimited_loss_warning(settings, settings.outlets[0], OBEDIENT) == LOSS
 
 
-def test_unpaid_energy_at_risk_covers_one_slice_and_the_time_until_the_limit_expires() -> None:
+def test_worst_case_loss_is_the_energy_between_payments_plus_that_until_the_limit_expires() -> None:
     settings = settings_of()
     assert loss_at_risk(settings, settings.outlets[0], CAREFUL) == (
         "up to 918 Wh: 734 Wh before the next payment, and 184 Wh in the 30 s until a limit"
@@ -345,7 +347,9 @@ def test_unpaid_energy_at_risk_covers_one_slice_and_the_time_until_the_limit_exp
     )
 
 
-def test_unlimited_loss_warning_is_logged_once_per_outlet() -> None:
+def test_warning_that_a_device_may_deliver_unpaid_energy_forever_is_logged_once_per_outlet() -> (
+    None
+):
     """A device that ends the power by itself needs no warning."""
     with capture_logs() as said:
         notice = SafetyNotice(settings_of(), structlog.get_logger())
@@ -393,7 +397,7 @@ async def test_site_still_sells_if_its_saved_outlet_fault_records_are_corrupt(lo
 
 
 @pytest.mark.parametrize(("error", "shown"), [(StationAwaitedError, 0), (DriverSilentError, 1)])
-async def test_scenario_runner_hides_the_warning_for_a_station_not_yet_connected(
+async def test_scenario_runner_hides_the_out_of_service_warning_of_a_station_not_yet_connected(
     site, log, tmp_path, error, shown
 ):
     async def status():

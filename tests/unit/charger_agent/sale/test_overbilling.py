@@ -36,7 +36,7 @@ async def test_no_more_than_the_billed_energy_is_refunded_and_only_once(town, ex
     ]
 
 
-async def test_refund_waits_for_a_pending_prepayment_refund_and_for_the_node(town):
+async def test_overbilling_refund_waits_until_a_pending_refund_is_done_and_the_node_is_online(town):
     (sale, billed_wh), shared = await short_charge(town), SharedParts()
     advance = DebtEntry(kind=DebtKind.REFUND, subject=sale.dialogue, amount=1)
     async with refunds_of(town, MILL) as site, beside(refund_overbilled(shared, site.runtime)):

@@ -48,7 +48,7 @@ async def plug_in(bench):
         (5, True, Cause.NO_CABLE, Cause.OTHER_CAR_CAME),
     ],
 )
-async def test_only_a_quick_replug_before_any_energy_continues_a_purchase(
+async def test_purchase_survives_replugging_only_if_it_is_quick_and_no_energy_has_flowed_yet(
     out_s, has_charged, while_out, afterwards
 ):
     async with Bench() as bench:
@@ -74,7 +74,7 @@ async def test_replugging_after_an_unplug_during_a_fault_does_not_continue_the_p
 
 @pytest.mark.parametrize("trouble", ["is_silent", "fault", "restart"])
 @pytest.mark.parametrize(("hours", "lasts"), [(11.9, True), (12.1, False)])
-async def test_plug_in_survives_a_12_hour_gap_at_a_wallbox_without_a_session_meter(
+async def test_car_counts_as_the_same_for_up_to_12_hours_offline_if_the_wallbox_cannot_tell(
     trouble, hours, lasts
 ):
     async with Bench(counts_energy_per_car=False) as bench:
@@ -92,7 +92,7 @@ async def test_plug_in_survives_a_12_hour_gap_at_a_wallbox_without_a_session_met
         assert why_over(bench, first) is (None if lasts else Cause.OTHER_CAR_CAME)
 
 
-async def test_after_a_data_gap_the_car_counts_as_new_except_for_its_running_purchase():
+async def test_car_counts_as_newly_plugged_in_after_downtime_but_its_purchase_may_continue():
     async with Bench(counts_energy_per_car=False) as bench:
         first = await plug_in(bench)
         await bench.wait(10, sale := await bench.start())
@@ -107,7 +107,7 @@ async def test_after_a_data_gap_the_car_counts_as_new_except_for_its_running_pur
         assert (car.plugged_in_s < 10, car.served_in) == (True, b"")
 
 
-async def test_purchase_from_release_0_8_0_stays_bound_to_its_plug_in_after_an_upgrade():
+async def test_purchase_begun_under_release_0_8_0_continues_for_the_same_car_after_an_upgrade():
     record = b'{"since_us":1800000001500000,"seen_us":1800000013000000}'
     bench = Bench(counts_energy_per_car=False)
     await bench._journal.note("seen/1", record)
@@ -146,7 +146,9 @@ async def test_after_a_12_hour_gap_only_a_recognised_car_continues_charging(
 
 
 @pytest.mark.parametrize("has_energy", [False, True])
-async def test_sale_ends_if_the_device_stops_reporting_per_car_energy_after_a_gap(has_energy):
+async def test_sale_ends_if_the_device_comes_back_from_an_outage_unable_to_tell_cars_apart(
+    has_energy,
+):
     async with Bench() as bench:
         bench.device.is_full = not has_energy
         await plug_in(bench)
@@ -157,7 +159,7 @@ async def test_sale_ends_if_the_device_stops_reporting_per_car_energy_after_a_ga
 
 
 @pytest.mark.parametrize("is_other_car", [False, True])
-async def test_session_meter_shows_whether_the_car_changed_during_an_outage_after_a_sale(
+async def test_per_session_energy_counter_reveals_whether_the_car_was_swapped_during_an_outage(
     is_other_car,
 ):
     async with Bench() as bench:
@@ -198,7 +200,7 @@ async def test_car_swapped_in_between_agreement_and_start_gets_no_power():
         assert not bench.device.is_on
 
 
-async def test_sale_reports_its_plug_in_id_as_soon_as_the_cable_is_inserted():
+async def test_sale_gets_an_id_for_the_cable_connection_as_soon_as_the_car_is_plugged_in():
     async with Bench() as bench:
         bench.device.is_full = True
         await bench.wait(5, sale := await bench.start())
@@ -209,7 +211,7 @@ async def test_sale_reports_its_plug_in_id_as_soon_as_the_cable_is_inserted():
         assert bench.backend.delivery_state(sale.terms).plug_in == named(bench) > 0
 
 
-async def test_purchase_is_not_bound_to_a_car_plugged_in_long_before_the_request():
+async def test_new_purchase_is_not_assumed_to_be_for_a_car_plugged_in_over_five_minutes_earlier():
     """The next driver may pay while the previous car is still being unplugged."""
     async with Bench() as bench:
         first = await plug_in(bench)

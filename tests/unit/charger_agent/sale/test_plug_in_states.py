@@ -138,7 +138,7 @@ def test_ended_plug_in_never_becomes_active_again(transitions):
             assert (after.why, after.replug_by_s) == (before.why, before.replug_by_s), each
 
 
-def test_replug_window_begins_when_the_cable_was_last_seen(transitions):
+def test_time_allowed_for_replugging_counts_from_when_the_cable_was_last_detected(transitions):
     for each in transitions:
         if each.ends and isinstance(each.event, NoCable):
             seen_s = min(each.event.at_s, each.before.unseen_since_s or each.now_s)
@@ -147,7 +147,7 @@ def test_replug_window_begins_when_the_cable_was_last_seen(transitions):
             assert each.after.replug_by_s < 0, each
 
 
-def test_an_event_without_effect_creates_no_new_state(transitions):
+def test_event_that_changes_nothing_returns_the_same_state_object(transitions):
     assert all(after is before for before, _, after, _ in transitions if after == before)
 
 

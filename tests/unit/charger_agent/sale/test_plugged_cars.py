@@ -147,7 +147,9 @@ async def test_buyer_gets_the_outlet_it_requests_or_a_refusal(site: Site) -> Non
     assert site.place(ANNA, "2") == "outlet '2' is reserved"
 
 
-async def test_a_buyer_that_names_no_outlet_gets_one_without_a_cable(site: Site) -> None:
+async def test_buyer_that_names_no_outlet_is_offered_only_one_with_no_car_plugged_in(
+    site: Site,
+) -> None:
     """It never charges a car that somebody else has plugged in."""
     await site.plug("1")
     assert [site.place(ANNA) for _ in range(3)] == ["2"] * 3
@@ -156,7 +158,9 @@ async def test_a_buyer_that_names_no_outlet_gets_one_without_a_cable(site: Site)
     assert site.place(ANNA, "1") == "1"
 
 
-async def test_the_only_outlet_needs_no_name(single: Site) -> None:
+async def test_buyer_need_not_name_the_outlet_of_its_plugged_in_car_at_a_single_outlet_site(
+    single: Site,
+) -> None:
     """Agents of earlier versions charge there as before, also if they have plugged in first."""
     await single.plug("1")
     assert single.place(ANNA) == "1"
@@ -192,7 +196,9 @@ async def test_kiosk_purchase_does_not_block_a_cars_own_agent_from_its_outlet(
     await site.charge("kiosk", "2")  # The agent has bought no more than the visitor.
 
 
-async def test_a_sale_without_energy_does_not_block_other_buyers(site: Site) -> None:
+async def test_sale_cancelled_before_any_energy_flowed_leaves_the_outlet_open_to_other_buyers(
+    site: Site,
+) -> None:
     await site.plug("2")
     memory, terms = site.ask(EVE, "2")
     assert isinstance(terms, Terms)
@@ -291,7 +297,9 @@ async def test_a_driver_who_plugs_in_late_still_charges(site: Site, outlet: str)
     assert site.place(ANNA) == outlet
 
 
-async def test_driver_who_plugged_in_late_and_charged_gets_normal_offers_again(site: Site) -> None:
+async def test_driver_who_once_plugged_in_late_is_offered_free_outlets_again_after_a_charge(
+    site: Site,
+) -> None:
     """Its car is soon back, and finds free outlets like any other."""
     await site.miss(ANNA)
     await site.plug("2")

@@ -78,14 +78,14 @@ async def test_new_purchases_for_a_full_car_do_not_pause_the_idle_fee(other: str
         assert bench.debtors == {ANNA}
 
 
-async def test_account_that_briefly_paid_by_mistake_owes_no_idle_fee_for_a_kiosk_car() -> None:
+async def test_account_that_briefly_paid_for_a_kiosk_customers_car_owes_no_idle_fee() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "kiosk", time_s=10)
         await buy(bench, "anna", time_s=1)
         assert await debt_after(bench, UNPLUG_S) == 0
 
 
-async def test_main_payer_owes_no_idle_fee_for_a_car_swapped_in_during_downtime() -> None:
+async def test_previous_cars_payer_owes_no_idle_fee_for_a_car_swapped_in_during_downtime() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "anna", time_s=10)
         bench.device.plug_in()
@@ -122,7 +122,9 @@ async def test_car_is_still_recognised_after_another_account_paid_for_it_in_betw
         assert bench.backend.seen_car(bench.ask("anna").terms).served_in == first.dialogue
 
 
-async def test_agreed_buyer_can_start_although_its_outlet_is_not_reserved() -> None:
+async def test_buyer_with_an_agreement_can_start_although_its_outlet_is_no_longer_reserved() -> (
+    None
+):
     """Others can use up an outlet's free minutes, after which nothing is reserved."""
     async with Bench() as bench:
         await buy(bench, "stranger", time_s=1)
@@ -131,7 +133,7 @@ async def test_agreed_buyer_can_start_although_its_outlet_is_not_reserved() -> N
         await bench.backend.arrived(agreed)
 
 
-async def test_stalled_time_accumulates_across_sales() -> None:
+async def test_time_that_a_cars_charging_was_stalled_is_summed_over_its_consecutive_sales() -> None:
     async with Bench(has_blocking_fee=True) as bench:
         for expected_s in (30, 60):
             sale = await buy(bench, "anna", time_s=1)
@@ -215,7 +217,9 @@ async def test_car_waiting_for_solar_power_keeps_its_outlet() -> None:
         assert bench.ask("stranger") == "outlet '1' is occupied"
 
 
-async def test_paused_time_of_one_plug_in_accumulates_across_sales() -> None:
+async def test_pauses_of_one_car_add_up_across_sales_until_another_buyer_may_take_its_outlet() -> (
+    None
+):
     async with Bench() as bench:
         first = await stall(bench, "no voucher")
         await bench.wait(PAUSED_MAX_S // 2, first)

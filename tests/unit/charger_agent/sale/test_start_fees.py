@@ -34,14 +34,16 @@ def start_fees(clock: ManualClock) -> StartFees:
     ("sales_wh", "fee"),
     [([], 800), ([250], 600), ([250, 500], 300), ([1_500], 0), ([250, 10_000], 800)],
 )
-def test_start_fee_is_paid_off_over_the_first_kwh_and_restarts_with_a_new_order(sales_wh, fee):
+def test_start_fee_for_resuming_falls_to_zero_over_the_first_kwh_and_resets_per_order(
+    sales_wh, fee
+):
     fees = start_fees(ManualClock())
     for energy_wh in sales_wh:
         fees.record_sale(ANNA, energy_wh)
     assert fees.tariff_for_rest(prices(800), ANNA.buyer, "left") == prices(fee)
 
 
-async def test_start_fee_credit_for_resuming_an_order_lasts_an_hour_per_buyer():
+async def test_each_buyer_pays_a_reduced_start_fee_for_resuming_an_order_only_within_an_hour():
     fees = start_fees(clock := ManualClock())
     fees.record_sale(ANNA, 250)
     await clock.advance(SIMULATED_REST_S - 1)

@@ -48,7 +48,7 @@ async def test_flapping_outlet_does_not_evict_commands_or_other_outlets_events(l
     assert [each.code for each in kept] == ["close", "free", *["faulted"] * 10]
 
 
-async def test_unsold_energy_event_stays_listed_despite_many_newer_events(log):
+async def test_event_about_energy_delivered_without_a_sale_stays_listed_despite_newer_events(log):
     log.add(event(0, "unsold", "77", energy_wh=18_400))
     for minute in range(20):
         log.add(event(minute + 1, "state", "free"))
@@ -67,7 +67,9 @@ async def test_charge_attempt_reported_twice_is_stored_once(log):
 
 
 @pytest.mark.parametrize(("is_running", "up_minutes"), [(False, 40), (True, 60)])
-async def test_faults_and_a_stopped_site_are_downtime(log, tmp_path, is_running, up_minutes):
+async def test_uptime_report_counts_outlet_faults_and_time_with_the_site_stopped_as_downtime(
+    log, tmp_path, is_running, up_minutes
+):
     happened = [
         event(0, "run", outlet="", until_us=150 * MINUTE_US),
         event(1, "state", "free"),
@@ -82,7 +84,9 @@ async def test_faults_and_a_stopped_site_are_downtime(log, tmp_path, is_running,
     assert (report.total.known_s, report.total.up_s) == (100 * 60, up_minutes * 60)
 
 
-async def test_start_soon_after_a_failure_does_not_count_as_a_first_attempt_success(log, tmp_path):
+async def test_first_try_success_rate_does_not_count_a_charge_started_soon_after_a_failed_try(
+    log, tmp_path
+):
     happened = [
         event(0, "attempt", STARTED),
         event(1, "attempt", "no_cable", text="no cable was plugged in"),

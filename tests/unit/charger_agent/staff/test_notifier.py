@@ -131,7 +131,7 @@ async def test_a_restart_neither_ends_nor_repeats_an_alert(bench):
     assert bench.posts == ["members: row 3 has no badge"]
 
 
-async def test_temporarily_masked_alert_is_neither_ended_nor_repeated(bench):
+async def test_alert_whose_state_is_unknown_for_a_while_is_not_notified_as_ended_or_new(bench):
     bench.fail("1", "too hot")
     await bench.wait(300)
     bench.faults.clear()

@@ -193,7 +193,7 @@ def test_money_from_a_settled_hold_can_be_spent_in_the_same_batch(subject: Subje
 
 
 @pytest.mark.heavy
-def test_money_from_a_hold_with_two_competing_settlements_is_spendable_in_the_batch(
+def test_payee_can_spend_a_settled_hold_in_the_same_batch_despite_a_second_settlement(
     subject: Subject,
 ) -> None:
     settle = OfferConditions(target=IDS["open"], amount=40).settle()
@@ -202,7 +202,9 @@ def test_money_from_a_hold_with_two_competing_settlements_is_spendable_in_the_ba
     assert subject.apply([settle, late, spend], NOW_US) == [A, Verdict.HOLD_CLOSED, A]
 
 
-def test_closed_hold_is_evicted_mid_batch_by_the_next_closing(subject: Subject) -> None:
+def test_closing_a_hold_mid_batch_evicts_the_oldest_from_a_full_list_of_closed_holds(
+    subject: Subject,
+) -> None:
     """The ledger has room for one closed hold."""
     again = OfferConditions(target=IDS["closed"]).reclaim()
     closing = OfferConditions(target=IDS["ended"]).reclaim()
@@ -315,7 +317,9 @@ def test_parent_outside_the_recent_window_is_unknown_without_an_archive(
     assert subject.apply([HISTORY["payment"]], START_US) == [repeated]
 
 
-def test_recent_id_window_advances_within_a_batch(fresh: type[Subject]) -> None:
+def test_parent_becomes_unknown_mid_batch_once_newer_transactions_push_it_out_of_memory(
+    fresh: type[Subject],
+) -> None:
     """Each accepted record pushes the oldest id out, for the records behind it."""
     subject = fresh(window=3)
     batch = []

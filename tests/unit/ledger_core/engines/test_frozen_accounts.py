@@ -65,7 +65,7 @@ def test_copy_made_in_a_thread_is_consistent_while_accounts_change() -> None:
             assert (copied["next_sequence"] == moment).all()
 
 
-def test_dropped_snapshot_keeps_no_earlier_account_states() -> None:
+def test_account_table_stops_saving_old_states_for_a_snapshot_that_was_deleted() -> None:
     accounts = Accounts()
     accounts.open(np.eye(3, 32, dtype=np.uint8))
     frozen = accounts.frozen()

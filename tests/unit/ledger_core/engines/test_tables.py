@@ -219,7 +219,7 @@ def test_latest_ids_are_returned_in_order_up_to_the_window_size() -> None:
     assert recent.latest(0) is None
 
 
-def test_ids_from_before_a_snapshot_are_reported_as_unknown() -> None:
+def test_recent_id_list_returns_none_if_asked_for_ids_from_before_it_was_restored() -> None:
     recent = RecentIds(10, size=5)
     assert recent.latest(1) is None
     recent.append(ids(5, 6))

@@ -56,7 +56,7 @@ def test_receipt_survives_encoding_and_parsing(receipt: Receipt) -> None:
     assert Receipt.parse(receipt.encode()) == receipt
 
 
-def test_receipt_data_is_the_transaction_then_its_attachments_then_the_seal() -> None:
+def test_receipt_data_is_the_transaction_then_its_attachments_then_a_checksum() -> None:
     """The transaction takes the first 256 bytes."""
     data = extra(SETTLED)
     parts = [(1, HOLD), (2, TERMS), (3, BILL)]
@@ -68,7 +68,7 @@ def test_receipt_data_is_the_transaction_then_its_attachments_then_the_seal() ->
     assert extra(receipt_of("TRANSFER"))[256:-32] == b""
 
 
-def test_seal_changes_with_every_field_of_the_receipt() -> None:
+def test_receipt_checksum_changes_with_the_bill_position_path_or_signatures() -> None:
     receipts = [
         SETTLED,
         replace(SETTLED, bill=b""),
@@ -154,7 +154,9 @@ def test_transaction_commits_to_its_terms_by_their_digest(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["SETTLE", "RELEASE", "RECLAIM"])
-def test_transaction_closing_a_hold_commits_to_terms_only_through_that_hold(name: str) -> None:
+def test_receipt_for_closing_a_hold_proves_the_agreed_terms_only_if_it_includes_the_hold(
+    name: str,
+) -> None:
     assert receipt_of(name, hold=HOLD).binds_terms(TERMS)
     assert not receipt_of(name, hold=HOLD).binds_terms(BILL)
     assert not receipt_of(name).binds_terms(TERMS)
@@ -287,7 +289,7 @@ def test_extra_cosignature_of_an_unknown_key_does_not_invalidate_a_receipt() -> 
     assert verify_receipt(replace(SETTLED, note=note).encode(), POLICY).position == 3
 
 
-def test_seal_detects_tampering_with_an_unknown_keys_cosignature() -> None:
+def test_receipt_checksum_detects_tampering_with_an_unknown_keys_cosignature() -> None:
     note = SETTLED.note.signed_by(cosign(PAYEE, "stranger.example", SETTLED.note, at_s=AT_S))
     data = replace(SETTLED, note=note).encode()
     with pytest.raises(ReceiptError, match="The receipt was changed after it was issued"):

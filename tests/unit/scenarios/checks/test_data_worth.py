@@ -17,7 +17,7 @@ def row(service: str, buyer: str, paid: int, quantity: int) -> SessionRow:
     )
 
 
-def test_cost_of_purchased_data_is_added_to_the_hourly_parking_cost() -> None:
+def test_hourly_parking_cost_of_cars_that_buy_data_includes_the_price_of_the_data() -> None:
     """A buyer of data that never parks is left out."""
     rows = [
         row("data", "anna", 300, 1),
@@ -30,6 +30,6 @@ def test_cost_of_purchased_data_is_added_to_the_hourly_parking_cost() -> None:
     assert not worth.is_worth_it
 
 
-def test_no_result_without_parked_cars_both_with_and_without_data() -> None:
+def test_value_of_data_is_not_computed_unless_both_data_buyers_and_other_cars_have_parked() -> None:
     assert data_worth([row("park", "ben", 1_500, 3_600)]) is None
     assert data_worth([row("data", "anna", 1, 1), row("park", "anna", 1, 0)]) is None

@@ -25,7 +25,7 @@ def test_finality_delay_restarts_for_a_log_position_reused_after_data_loss() -> 
     assert watch.waiting == 0
 
 
-def test_signers_of_the_last_checkpoint_and_each_ones_latest_size_are_tracked() -> None:
+def test_last_checkpoints_signers_and_each_validators_last_signed_log_size_are_tracked() -> None:
     watch = FinalityWatch(POLICY)
     watch.final(signed(2, ("city", "operator", "toll")), at_us=1)
     watch.final(signed(5, ("city", "operator", "auditor")), at_us=2)

@@ -78,7 +78,7 @@ def one_charge() -> Scenario:
     return load_scenario(INCLUDED_SCENARIOS / "one_charge.toml")
 
 
-def test_agreements_become_session_rows_and_rejected_offers_negotiation_rows(
+def test_result_lists_agreements_as_sessions_and_rejected_offers_as_negotiations(
     evidence: RunEvidence,
 ) -> None:
     [session], [dialogue] = rows(evidence)
@@ -123,7 +123,7 @@ def test_scenario_with_fewer_sessions_than_required_fails(one_charge: Scenario) 
     assert (must.ok, must.detail) == (False, "0 settled, 1 expected")
 
 
-def test_cut_off_scenario_reports_that_first_and_omits_interrupted_checks() -> None:
+def test_scenario_stopped_early_lists_that_failure_first_and_omits_checks_it_interrupted() -> None:
     """Other failures stay listed."""
     findings = (
         Finding(name="supply_conserved", ok=False, detail="the sums differ"),

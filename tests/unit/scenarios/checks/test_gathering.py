@@ -174,7 +174,7 @@ def test_latency_measured_by_both_sides_is_taken_only_from_the_seller(cast: Cast
     assert journal_times([toll, charge, buyer]) == JournalTimes(toll_us=(20,), settle_us=(40,))
 
 
-async def test_waiting_returns_when_all_sessions_have_ended(cast: Cast) -> None:
+async def test_wait_for_open_sessions_returns_if_all_have_already_ended(cast: Cast) -> None:
     await journal(cast, entry(cast))
     await wait_until_quiet(cast)
 

@@ -288,7 +288,7 @@ def on_a_trip(evidence: RunEvidence, *, back: int) -> RunEvidence:
     return with_balance(0, 1_000 - 300 - 80 + back)(replace(evidence, accounts=accounts))
 
 
-def test_transfers_to_a_cars_own_trip_accounts_do_not_count_as_payments(
+def test_transfers_between_a_cars_main_and_per_trip_accounts_do_not_count_as_payments(
     honest: RunEvidence,
 ) -> None:
     """Each balance must still be explained."""
@@ -305,7 +305,9 @@ def test_finding_lists_the_first_faults_and_counts_the_rest(honest: RunEvidence)
     assert finding.detail.endswith("hold h2 of anna still reserves 0.000001; and 6 more")
 
 
-def test_one_unpaid_slice_does_not_violate_the_delivery_invariant(honest: RunEvidence) -> None:
+def test_seller_losing_a_single_instalment_does_not_violate_the_delivery_invariant(
+    honest: RunEvidence,
+) -> None:
     """A seller may lose one slice when a buyer stops paying: that is the agreed risk."""
     unpaid = with_side(1, state=State.UNPAID, paid=200)(honest)
     assert delivery_within_one_slice(unpaid).ok
@@ -327,7 +329,7 @@ def test_adversarys_own_journal_is_exempt_from_the_invariants(honest: RunEvidenc
         assert left <= {"delivery_within_one_slice"}
 
 
-def test_buyer_may_lose_at_most_one_slice_to_an_adversary(honest: RunEvidence) -> None:
+def test_buyer_may_overpay_a_cheating_seller_by_at_most_one_instalment(honest: RunEvidence) -> None:
     """The adversary's own record of the delivery counts against it."""
     cheats = with_field(adversaries=frozenset({"mill"}))
     for delivered, ok in ((200, True), (199, False)):

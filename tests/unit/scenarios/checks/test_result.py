@@ -58,7 +58,9 @@ def result() -> RunResult:
     )
 
 
-def test_a_cars_income_is_counted_under_its_own_name(result: RunResult) -> None:
+def test_summary_lists_what_a_car_earned_by_selling_energy_or_data_under_the_cars_name(
+    result: RunResult,
+) -> None:
     charge = replace(result.sessions[0], paid=2_664_600, sold_wh=5_000, earned=2_600_000)
     report = replace(result.sessions[0], seller="reports", owner="anna", paid=1_500_000)
     result = replace(result, sessions=(charge, report))

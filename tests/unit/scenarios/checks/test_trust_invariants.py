@@ -74,7 +74,7 @@ def test_healthy_run_passes_every_trust_check(evidence: TrustEvidence) -> None:
     assert "operator restarted and caught up" in findings["validators_caught_up"].detail
 
 
-def test_validator_outage_without_payments_is_reported_as_untested_not_failed(
+def test_finality_check_passes_as_untested_if_nobody_paid_during_a_validators_outage(
     evidence: TrustEvidence,
 ) -> None:
     """That can happen on a busy machine."""
@@ -84,7 +84,9 @@ def test_validator_outage_without_payments_is_reported_as_untested_not_failed(
     assert "not tested while operator was offline: there were no payments then" in found.detail
 
 
-def test_lie_scheduled_after_the_runs_end_is_reported_as_untested(evidence: TrustEvidence) -> None:
+def test_lying_validator_check_passes_as_untested_if_the_run_ended_before_the_lie(
+    evidence: TrustEvidence,
+) -> None:
     early = replace(evidence, alarms=(), lies_from_us={})
     found = {finding.name: finding for finding in check_trust(early)}["lies_are_refused"]
     assert found.ok
@@ -209,7 +211,9 @@ def test_unplanned_validator_outage_without_traffic_passes(evidence: TrustEviden
     assert check_trust(replace(evidence, outages=(*evidence.outages, killed)))[0].ok
 
 
-def test_run_without_payments_or_lies_passes_all_checks(evidence: TrustEvidence) -> None:
+def test_run_without_payments_or_dishonest_validators_passes_all_checks(
+    evidence: TrustEvidence,
+) -> None:
     quiet = replace(evidence, receipt=None, alarms=(), lies_from_us={})
     honest = spoilt(quiet, "toll", lies=False, signed_size=9)
     findings = {finding.name: finding for finding in check_trust(honest)}

@@ -50,7 +50,7 @@ def test_scenario_without_a_map_gets_a_report_without_playback(picture):
     assert "Who earned what" in page
 
 
-def test_in_the_demo_every_car_but_the_students_pays_tolls(picture):
+def test_in_the_demo_every_car_pays_tolls_except_the_one_named_student(picture):
     payers = {each.row.buyer for each in picture.sessions if each.row.service == "toll"}
     assert {way.name for way in picture.ways} - payers == {"student"}
     assert picture.ok

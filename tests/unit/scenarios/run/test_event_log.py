@@ -31,7 +31,7 @@ def test_failed_restart_counts_as_part_of_the_same_outage() -> None:
     assert event_log.outages == [Outage(name="node", from_us=1, until_us=9)]
 
 
-def test_outage_overlap_with_an_interval_is_computed_even_without_an_end() -> None:
+def test_overlap_of_an_outage_with_an_interval_is_computed_even_if_the_outage_is_ongoing() -> None:
     outage = Outage(name="node", from_us=10, until_us=20)
     assert [outage.covers_us(*ends) for ends in ((0, 5), (0, 15), (12, 14), (15, 90))] == [
         0,

@@ -99,7 +99,7 @@ def test_agent_settings_name_the_policy_file_and_a_finality_threshold(
     assert anna.ledger.final_from == 1_000_000
 
 
-def test_lying_is_persisted_in_a_marker_file_and_only_for_dishonest_validators(
+def test_order_to_start_lying_is_saved_in_a_file_and_refused_for_an_honest_validator(
     scenario: Scenario, tmp_path: Path
 ) -> None:
     """So it survives a restart."""

@@ -121,7 +121,7 @@ async def test_idle_process_that_never_reports_ready_fails_after_a_timeout(
 
 
 @pytest.mark.heavy
-async def test_slow_starting_process_is_awaited_while_it_works_up_to_a_cpu_limit(
+async def test_startup_waits_for_a_busy_process_until_it_exceeds_a_cpu_time_limit(
     tmp_path: Path, kept: Supervisor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(module, "IDLE_S", 1.0)

@@ -251,7 +251,7 @@ visits = [{ who = "mia", pays_with = "phone", outlet = 1, energy_wh = 1 }]
         (VISITORS.partition("[[visitors]]")[0], "", "visitors: nobody sells to them: add a kiosk"),
     ],
 )
-def test_visitors_without_a_valid_site_kiosk_or_real_time_speed_are_refused(
+def test_scenario_with_visitors_is_refused_without_a_valid_site_a_kiosk_or_real_time_speed(
     scenario_file: Path, sound: str, spoilt: str, words: str
 ) -> None:
     scenario = f"speed = 1{SCENARIO}{VISITORS}"

@@ -103,7 +103,7 @@ async def states(world: World, name: str) -> list[str]:
     return sorted(entry.state for entry in await world.process(name).journal.sessions())
 
 
-def test_unpaid_toll_waiting_for_an_offline_node_misses_no_deadline() -> None:
+def test_car_waiting_for_an_offline_node_to_pay_its_toll_is_not_reported_as_overdue() -> None:
     """The gate ends its side by itself, and the car pays once when the node is back."""
 
     async def events(world: World) -> None:
@@ -120,7 +120,7 @@ def test_unpaid_toll_waiting_for_an_offline_node_misses_no_deadline() -> None:
     assert is_met(DRIVE, events)
 
 
-def test_car_still_stuck_after_the_node_is_back_misses_its_deadline(
+def test_car_still_stuck_after_the_node_is_back_is_reported_as_overdue(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """This holds even for a negotiation without money."""
@@ -141,7 +141,7 @@ def test_car_still_stuck_after_the_node_is_back_misses_its_deadline(
 
 
 @pytest.mark.heavy
-def test_car_that_stalls_a_running_charge_for_an_offline_node_misses_its_deadline(
+def test_car_that_stops_paying_mid_charge_to_await_an_offline_node_is_reported_as_overdue(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The site waits for its vouchers."""
@@ -162,7 +162,7 @@ async def restart_charging_car(world: World) -> None:
 
 
 @pytest.mark.heavy
-def test_site_with_a_wrong_clock_waiting_for_ledger_time_misses_no_deadline() -> None:
+def test_site_whose_clock_is_ahead_is_not_reported_as_overdue_while_the_node_is_offline() -> None:
     """By its own clock, the hold has ended."""
 
     async def events(world: World) -> None:

@@ -65,7 +65,7 @@ def entry(deadline_us: int) -> Entry:
         ([BrokenLedger(), BrokenLedger(issued_at=2)], ["positions_kept"]),
     ],
 )
-def test_missing_supply_or_a_rewritten_log_position_is_detected(
+def test_money_vanishing_from_the_ledger_or_a_rewritten_log_entry_is_detected(
     ledgers: list[BrokenLedger], names: list[str]
 ) -> None:
     watch = Watch()
@@ -96,7 +96,7 @@ def test_replaced_transaction_is_a_violation_only_if_it_was_final() -> None:
         (lambda line: replace(line, snapshot=entry(30).snapshot), []),
     ],
 )
-def test_deadline_overdue_at_two_checks_is_reported_unless_it_moved(
+def test_missed_deadline_is_reported_at_the_second_check_unless_it_was_extended_meanwhile(
     second_look: Callable[[Entry], Entry], names: list[str]
 ) -> None:
     watch = Watch()
@@ -120,7 +120,7 @@ def test_deadline_overdue_at_two_checks_is_reported_unless_it_moved(
         ({"delivered": 151, "state": "settled"}, []),
     ],
 )
-def test_delivering_more_than_one_unpaid_slice_is_detected(
+def test_seller_delivering_more_than_one_instalment_ahead_of_payment_is_detected(
     changes: dict[str, object], names: list[str]
 ) -> None:
     watch = Watch()

@@ -58,7 +58,7 @@ def books_from(first, known=None):
 
 
 @pytest.mark.parametrize(("first", "known"), [(0, None), (2, EARLY), (1, LATE), (2, LATE)])
-def test_a_month_has_the_same_sums_however_much_was_pruned(first, known):
+def test_monthly_account_totals_are_the_same_after_older_transactions_were_pruned(first, known):
     books = books_from(first, known)
     assert {key: [sums[each] for each in BookColumn] for key, sums in books.accounts().items()} == {
         ANNA.public_key: [970, 50, 0, 193, -2, 0, 825],
@@ -68,6 +68,6 @@ def test_a_month_has_the_same_sums_however_much_was_pruned(first, known):
     assert [(each.at_us, each.amount) for each in books.top_ups] == [(120, 50)]
 
 
-def test_month_with_a_settlement_whose_payee_was_pruned_is_refused():
+def test_monthly_totals_are_refused_if_transactions_that_they_need_were_pruned():
     with pytest.raises(RefusedError, match="has pruned transactions of this month"):
         books_from(3, LATE)

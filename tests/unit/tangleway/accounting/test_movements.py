@@ -46,7 +46,7 @@ def lines(table, *columns):
     return [" ".join(str(row[table.head.index(each)]) for each in columns) for row in table.rows]
 
 
-def test_debt_of_another_account_gets_its_own_row_and_is_on_no_members_bill(tmp_path):
+def test_debt_collected_for_another_account_gets_its_own_row_and_is_billed_to_no_member(tmp_path):
     tables = accounts(tmp_path)
 
     assert lines(tables.sales_table(), "kind", "EUR") == ["debt 3.21", "sale 1.26"]
@@ -68,7 +68,7 @@ def test_refund_lowers_a_bill_only_by_the_amount_of_its_credit_note(tmp_path):
         assert rows[2:] == ["refund 1.26", "difference 3.21"]
 
 
-def test_lost_payment_keeps_its_sale_and_is_offset_by_a_separate_row(tmp_path):
+def test_sale_whose_payment_was_lost_stays_in_the_totals_and_is_offset_by_a_separate_row(tmp_path):
     totals = accounts(tmp_path, is_lost=True).totals_table("month")
     assert lines(totals, "month", "EUR", "given back") == [
         "2027-03 1.26 0.00",

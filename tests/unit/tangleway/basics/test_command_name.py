@@ -25,12 +25,14 @@ def name() -> str:
     return command_name.command_name.__wrapped__()
 
 
-def test_advice_uses_the_bare_command_name_if_it_is_on_the_path(program, monkeypatch):
+def test_suggested_commands_use_the_bare_program_name_if_it_is_on_the_path(program, monkeypatch):
     monkeypatch.setenv("PATH", str(program.parent))
     assert name() == "tangleway"
 
 
-def test_advice_uses_the_commands_file_path_if_it_is_not_on_the_path(program, monkeypatch):
+def test_suggested_commands_use_the_programs_file_path_if_it_is_not_on_the_path(
+    program, monkeypatch
+):
     assert name() == ".venv/bin/tangleway"
     monkeypatch.chdir(Path(__file__).parent)
     assert name() == f"'{program}'"
@@ -57,7 +59,7 @@ def test_advice_ignores_the_temporary_path_that_uv_sets(program, monkeypatch):
         ),
     ],
 )
-def test_install_advice_for_an_extra_names_the_source_of_this_installation(
+def test_suggested_pip_command_for_an_extra_uses_the_source_of_this_installation(
     program, monkeypatch, origin, ending
 ):
     monkeypatch.setattr(command_name, "_origin", lambda: origin)

@@ -16,7 +16,7 @@ TEXT = "╭─▃ ● Zoe\u0308 Łukasz Ä 会員 🚗 2.50 € …"
 
 
 @pytest.mark.parametrize("encoding", ["ascii", "latin-1", "iso-8859-15", "cp437", "utf-8"])
-def test_limited_encodings_preserve_text_width_and_json_values(encoding):
+def test_output_in_legacy_encodings_keeps_its_text_width_and_json_values(encoding):
     assert cell_len(encodable(TEXT, encoding).encode(encoding).decode(encoding)) == cell_len(TEXT)
 
     with redirect_stdout(io.TextIOWrapper(io.BytesIO(), encoding, SIMILAR)) as output:

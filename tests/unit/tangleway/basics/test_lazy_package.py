@@ -41,7 +41,7 @@ def test_attribute_lookup_and_dir_work_on_a_lazy_package(package):
     assert not hasattr(package, "COLOUR")
 
 
-def test_released_arguments_add_moved_names_and_old_modules(package):
+def test_lazy_package_also_exposes_names_listed_as_moved_and_modules_listed_as_old(package):
     find, _, names = attach_stub("lazy_shop", package.__file__, moved={"pi": "math"}, old=["sound"])
     assert (find("pi"), find("sound").UNIT, find("UNIT")) == (math.pi, "Wh", "Wh")
     assert names == ["PRICE", "UNIT", "sound"]

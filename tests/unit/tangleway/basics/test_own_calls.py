@@ -150,7 +150,7 @@ def test_function_run_on_the_event_loops_thread_still_times_out_and_recovers(han
     assert signal.getsignal(signal.SIGINT) is handler
 
 
-async def test_failed_function_that_controls_devices_is_never_retried():
+async def test_failed_user_function_that_controls_devices_raises_an_alert_and_is_not_retried():
     work = Mock(side_effect=asyncio.get_running_loop)
     caller = caller_of(timeout_s=30, moves_devices=True)
     await caller.call_async(work, time_limit=asyncio.timeout, check=bool)

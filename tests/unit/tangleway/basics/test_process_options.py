@@ -6,7 +6,9 @@ from tangleway.basics.process_options import CONFIG, CONFIGS, settings_files
 
 
 @pytest.mark.parametrize(("takes_several", "files"), [(True, ["a", "b"]), (False, ["b"])])
-def test_repeated_config_option_gives_all_files_or_only_the_last(takes_several, files):
+def test_repeated_config_option_yields_all_files_if_several_are_allowed_or_else_the_last(
+    takes_several, files
+):
     """Several agents can share one process. If it takes one file, the last option wins."""
     words = ["--config", "a", "--config=b"]
     found = settings_files(words, does="Run.", epilog="", takes_several=takes_several)

@@ -27,7 +27,7 @@ async def test_overrides_under_old_and_new_method_name_each_run_once(name, bases
     assert broker.kept == {"a": payload}
 
 
-def test_broker_link_with_the_new_method_names_is_not_wrapped():
+def test_broker_link_that_has_the_new_method_names_gets_no_compatibility_wrapper():
     class Wrapper:
         def retain(self, topic, payload): ...
 

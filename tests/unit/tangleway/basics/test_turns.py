@@ -7,7 +7,7 @@ from tangleway.basics.turns import QueueFullError, Turns
 MANY = 50
 
 
-async def test_turn_of_a_cancelled_waiter_goes_to_the_next_client() -> None:
+async def test_cancelled_request_passes_its_turn_to_the_next_client_in_the_queue() -> None:
     """A phone has lost its connection."""
     turns, got = Turns(1, room=MANY), []
 

@@ -49,7 +49,7 @@ async def test_known_seller_is_preferred_over_another_with_the_same_name(town: T
         assert (await buyer.find("mill")).public_key == known
 
 
-async def test_an_unanswered_counter_offer_means_that_the_site_is_busy(
+async def test_unanswered_counter_offer_is_reported_to_the_buyer_as_site_busy(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     receive = OfferDesk.receive

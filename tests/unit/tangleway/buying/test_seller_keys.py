@@ -32,7 +32,7 @@ class Announcements:
         return [each for each in later if each.record["target"].tobytes() == public_key][:limit]
 
 
-async def test_only_the_first_announced_successor_key_is_followed_even_after_pruning() -> None:
+async def test_buyer_follows_only_a_sellers_first_key_change_even_after_ledger_pruning() -> None:
     node, journal = Announcements(), MemoryJournal()
     runtime = SimpleNamespace(journal=journal, questions=LedgerQuestions(node))
     await journal.note(SELLER_NOTE + "mill", OLD.public_key)

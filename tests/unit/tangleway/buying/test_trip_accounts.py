@@ -151,7 +151,7 @@ class FirstJournal:
         return getattr(self._kept, name)
 
 
-async def test_trip_accounts_work_with_the_journal_interface_of_the_first_release(
+async def test_per_trip_accounts_work_with_a_custom_journal_written_for_the_first_release(
     town: Town,
 ) -> None:
     """Programs that bring their own journal keep working."""

@@ -39,7 +39,7 @@ pytestmark = pytest.mark.heavy
         (None, "no voucher came in time, sorry", Ending.OTHER),
     ],
 )
-def test_stop_code_decides_the_ending_and_legacy_reason_text_is_the_fallback(
+def test_why_a_visit_ended_is_taken_from_its_stop_code_or_else_from_its_reason_text(
     code, reason, ending
 ) -> None:
     memory = msgspec.structs.replace(bought(1_000, 400), stopped=code, reason=reason)
@@ -62,7 +62,9 @@ async def test_repeated_order_resumes_its_running_charge_after_a_buyer_crash(tow
     assert result.paid == visit.cost == GRANT - town.balance("anna")
 
 
-async def test_charge_resumes_after_a_buyer_crash_without_the_sellers_advert(town: Town) -> None:
+async def test_charge_resumes_after_a_buyer_crash_even_if_the_seller_cannot_be_discovered(
+    town: Town,
+) -> None:
     """The broker is still off when the buyer is back: it knows the seller's last address."""
     async with town.playing(step_s=0.1), open_shop(town, charger()):
         async with anna(town) as buyer:
@@ -136,7 +138,7 @@ async def test_rest_of_an_order_is_bought_after_a_fault_if_the_car_stayed_plugge
 
 
 @pytest.mark.parametrize("lost", [1, buyer_module.EMPTY_AGREEMENTS_MAX])
-async def test_lost_start_message_is_retried_in_a_limited_number_of_new_agreements(
+async def test_buyer_makes_a_limited_number_of_new_agreements_if_its_start_messages_are_lost(
     town: Town, monkeypatch: pytest.MonkeyPatch, lost: int
 ) -> None:
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000)

@@ -27,7 +27,9 @@ def test_lowest_limit_of_all_sources_applies() -> None:
     assert (capacity.power_w(), capacity.decided_by()) == (60_000, BOOKED)
 
 
-async def test_expired_limit_falls_to_the_guaranteed_minimum() -> None:
+async def test_site_capacity_falls_to_the_guaranteed_minimum_when_the_operators_limit_expires() -> (
+    None
+):
     """Even if any power was allowed. No limit goes below the minimum."""
     clock, capacity = connection()
     capacity.set(OPERATOR, None, valid_for_s=120, guaranteed_w=4_200)
@@ -55,7 +57,9 @@ async def test_scheduled_limits_apply_without_gaps_and_drops_are_known_ahead() -
     assert seen == [(50_000, 50_000), (50_000, 50_000), (10_000, 70_000)]
 
 
-async def test_waiter_is_woken_by_a_new_limit_and_ahead_of_its_expiry() -> None:
+async def test_capacity_watcher_wakes_on_a_new_limit_and_shortly_before_that_limit_expires() -> (
+    None
+):
     clock, capacity = connection()
     reported: list[int] = []
 

@@ -126,7 +126,7 @@ async def test_time_without_readings_does_not_count_toward_the_low_reading_alert
 
 @pytest.mark.parametrize("first_w", [101, -101])
 @pytest.mark.parametrize(("options", "is_new"), [({}, False), ({"inverted": True}, True)])
-async def test_zero_readings_behind_a_home_battery_raise_no_alert_even_after_a_restart(
+async def test_zero_readings_raise_no_alert_once_the_meter_has_shown_power_even_after_a_restart(
     first_w, options, is_new
 ):
     async with running(journal=(journal := MemoryJournal())) as site:
@@ -142,7 +142,7 @@ async def test_zero_readings_behind_a_home_battery_raise_no_alert_even_after_a_r
 
 
 @pytest.mark.parametrize("channels", [(0, 1, 2), (0, 1, 0, 1)])
-async def test_wildcard_topic_matching_several_channels_is_ignored_until_one_remains(channels):
+async def test_meter_is_ignored_while_its_wildcard_mqtt_topic_matches_several_channels(channels):
     async with running({"topic": "emeter/+/power"}, silent_w=4_200) as site:
         await site.send(900, topic="emeter/0/power", for_s=60)
         for channel in channels:
@@ -159,7 +159,9 @@ async def test_wildcard_topic_matching_several_channels_is_ignored_until_one_rem
 
 @pytest.mark.parametrize("stray", [99_000, -5_000, "offline"])
 @pytest.mark.parametrize("before_s", [30, 300])
-async def test_single_message_on_another_matching_topic_does_not_change_the_limit(stray, before_s):
+async def test_one_stray_message_matching_the_meters_wildcard_topic_does_not_change_the_limit(
+    stray, before_s
+):
     async with running({"topic": "emeter/+/power"}) as site:
         await site.send(900, topic="emeter/0/power", for_s=before_s)
         for value, topic in ((stray, "emeter/test/power"), (900, "emeter/0/power")):
@@ -168,7 +170,7 @@ async def test_single_message_on_another_matching_topic_does_not_change_the_limi
             assert connection_alerts(site.capacity, site.meter, None) == {}
 
 
-async def test_early_message_on_another_matching_topic_does_not_displace_the_real_meter():
+async def test_stray_first_message_matching_the_wildcard_topic_does_not_displace_the_real_meter():
     async with running({"topic": "emeter/+/power"}) as site:
         await site.send(5, topic="emeter/test/power")
         await site.send(900, topic="emeter/0/power", for_s=60)

@@ -51,7 +51,7 @@ def event(kind: str, *powers_kw: float, each: str = "PT30M", **more: object) -> 
     )
 
 
-def test_limits_apply_during_their_intervals_and_then_the_subscription_does() -> None:
+def test_limits_apply_in_their_intervals_and_the_subscribed_capacity_applies_afterwards() -> None:
     """Reservations add to the subscription, and an urgent event takes precedence."""
     events = [
         event(LIMIT, 10.0, 8.0),
@@ -133,7 +133,7 @@ def test_limit_with_an_unreadable_value_or_unit_applies_the_failsafe_limit(
         ("EXPORT_CAPACITY_LIMIT", None, []),
     ],
 )
-def test_limit_types_map_to_their_value_the_failsafe_or_no_limit(
+def test_import_limit_applies_export_limit_is_ignored_and_unknown_type_means_failsafe(
     name: str, allowed: int | None, words: list[str]
 ) -> None:
     """Operators invent names; an unknown type that is called a limit counts as the failsafe."""

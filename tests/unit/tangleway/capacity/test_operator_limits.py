@@ -81,7 +81,9 @@ def test_a_limit_without_duration_does_not_expire() -> None:
         max_size=30,
     )
 )
-def test_any_event_sequence_keeps_the_guaranteed_minimum_and_limits_a_silent_link(events) -> None:
+def test_limit_never_falls_below_the_guaranteed_minimum_nor_is_lifted_without_heartbeats(
+    events,
+) -> None:
     """The forecast of limits always matches what follows."""
     word, now_s = OperatorLimitState(since_s=0), 0.0
     for wait_s, event, lasts_s in events:

@@ -93,7 +93,9 @@ async def house(building_a, **keys):
 
 @pytest.mark.parametrize("shown", [PhasePowers, sum], ids=["phases", "a plain number"])
 @pytest.mark.parametrize("lag_s", [0, 60])
-async def test_overload_lowers_the_cars_limit_once_and_it_returns_two_minutes_after(shown, lag_s):
+async def test_overload_lowers_the_cars_limit_once_and_it_is_restored_two_minutes_after_it_ends(
+    shown, lag_s
+):
     async with house(8.5) as site:
         site.shown, site.lag_s, site.wants_a = shown, lag_s, 32
         await site.run_for(200)
@@ -248,7 +250,7 @@ async def test_meter_reversed_after_its_direction_was_learned_is_detected_at_the
         assert sum(each > 25.1 for each in site.fuse_a) <= 1
 
 
-async def test_exports_on_a_building_only_meter_are_trusted_once_it_has_shown_an_import():
+async def test_meter_that_excludes_the_outlets_is_believed_about_exports_only_after_an_import():
     async with house(-15.5, counts_outlets=False) as site:
         await site.run_for(10)
         assert site.limit_a == 9
@@ -287,7 +289,7 @@ def test_the_buildings_load_is_counted_phase_by_phase(grid_w, cars, is_alone, ph
     assert building_load_w(grid_w, SiteDraw(tuple(cars), is_alone)) == 3 * phase_w
 
 
-def test_lagging_meter_with_frequent_values_lowers_the_limit_only_once_per_overload():
+def test_repeated_stale_overload_readings_of_a_lagging_meter_lower_the_limit_only_once():
     free = FreePower(25 * A)
     for tenth, (grid_a, car_a) in enumerate([(25, 10), (25, 10), (28, 10), (28, 7), (28, 7)]):
         free.add(tenth / 10, [grid_a * A], OutletReading.of(car_a * A))

@@ -38,7 +38,7 @@ def test_settings_are_shown_with_their_origins(
 
 
 @pytest.mark.parametrize("process", PROCESSES)
-def test_config_show_accepts_every_process_and_names_a_missing_file(
+def test_config_show_reports_a_missing_settings_file_by_name_for_every_kind_of_process(
     process: str, capsys: Output
 ) -> None:
     words = ["config", "show", process, "--config", "no-such-file.toml"]

@@ -87,7 +87,7 @@ def numbers(entry: Words) -> list[int]:
     ]
 
 
-def test_full_cache_set_does_not_evict_keys_in_active_use(one_set: KeyTables) -> None:
+def test_full_cache_does_not_evict_keys_in_active_use_for_new_ones(one_set: KeyTables) -> None:
     """Where more keys take turns than have room, the first ones stay and no comb is built twice."""
     rows = list(range(WAYS + 4))
     look_up(one_set, *rows)

@@ -42,7 +42,7 @@ def replay(files: Path, *more: str) -> int:
     )
 
 
-def test_replay_compares_peak_missed_energy_and_cost_of_four_strategies(
+def test_replay_compares_four_charging_strategies_by_peak_power_unmet_energy_and_cost(
     files: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Waiting for low prices alone breaks the limit; booking capacity keeps it."""
@@ -122,7 +122,7 @@ def test_output_and_report_label_all_loads_as_estimates(
 
 
 @pytest.mark.heavy
-def test_no_saving_is_claimed_if_many_rows_had_to_be_left_out(files, capsys):
+def test_no_cost_saving_is_reported_if_a_quarter_of_the_input_rows_are_unusable(files, capsys):
     assert replay(files) == 0
     for text in (" ".join(capsys.readouterr().out.split()), (files / "page.html").read_text()):
         assert "Read 4 rows with 66 kWh, and left out 1 with 11 kWh." in text
