@@ -256,7 +256,7 @@ class Pauses(Wakes):
 
 
 @pytest.mark.parametrize("kind", [Wakes, Pauses])
-def test_car_that_pauses_drawing_power_gets_its_energy_despite_small_slices(kind):
+def test_car_that_briefly_draws_no_power_still_gets_its_energy(kind):
     """Less power is offered while the register does not move."""
     bench = play(kind, limit_s=250)
     bench.check()

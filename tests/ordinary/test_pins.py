@@ -16,7 +16,7 @@ def test_generated_test_plan_round_trips_through_its_stored_json(generator):
 
 
 @pytest.mark.parametrize("generator", pins.GENERATORS)
-def test_pinned_seed_keeps_its_plan_when_the_generator_changes(generator, monkeypatch):
+def test_stored_scenario_of_a_seed_is_used_even_if_the_generator_changes(generator, monkeypatch):
     monkeypatch.setitem(pins.GENERATORS, generator, lambda seed: "another plan")
     assert pins.plan_of(generator, -1) == "another plan"
     assert "another plan" not in [
@@ -24,5 +24,5 @@ def test_pinned_seed_keeps_its_plan_when_the_generator_changes(generator, monkey
     ]
 
 
-def test_every_site_that_has_failed_is_pinned():
+def test_every_regression_seed_of_the_site_tests_has_its_scenario_stored():
     assert {*CHECKED, *OTHERS} <= pins.pinned_lines("sites").keys()

@@ -45,7 +45,9 @@ async def test_driver_can_report_having_left_if_the_exit_sensor_missed_the_car(
     assert fee(await park.ask(car, INSIDE)) > S_PER_DAY
 
 
-async def test_car_missed_by_the_exit_sensor_can_leave_on_a_promise_to_pay(start: Start) -> None:
+async def test_exit_reopens_for_a_car_that_promised_to_pay_but_missed_the_first_opening(
+    start: Start,
+) -> None:
     park = await start("relay")
     car, park.is_node_online = await debtor(park, owes_s=60), False
     await park.pay_to_leave(car)
@@ -54,7 +56,7 @@ async def test_car_missed_by_the_exit_sensor_can_leave_on_a_promise_to_pay(start
     assert park.exit.is_open
 
 
-async def test_cars_can_still_get_a_price_after_their_unused_openings_disabled_the_exit_sensor(
+async def test_parked_car_is_still_billed_after_unused_exit_openings_made_the_sensor_look_broken(
     start: Start,
 ) -> None:
     """Their drivers requested the exit twice from their bays, and then stayed."""
@@ -80,7 +82,7 @@ async def test_driver_can_leave_although_exit_sensor_is_silent_and_plate_is_unkn
     assert not car.is_inside
 
 
-async def test_recognised_car_that_requested_the_exit_too_early_makes_no_other_car_uncertain(
+async def test_car_that_opened_the_exit_too_early_leaves_later_by_its_plate_without_an_alert(
     start: Start,
 ) -> None:
     """The sensor was silent, so its session ended on its driver's claim alone."""
@@ -95,7 +97,7 @@ async def test_recognised_car_that_requested_the_exit_too_early_makes_no_other_c
     assert (car.is_inside, len(park.backend.cars), park.backend.faults) == (False, 1, {})
 
 
-async def test_car_that_extends_its_parking_drops_its_pending_exit_and_is_billed_on(
+async def test_car_that_pays_to_leave_but_then_extends_its_parking_keeps_being_billed(
     start: Start,
 ) -> None:
     """It has paid while the exit was open for another car."""
@@ -108,7 +110,7 @@ async def test_car_that_extends_its_parking_drops_its_pending_exit_and_is_billed
     assert fee(await park.ask(car, Needs())) >= 5 * PASS_S
 
 
-async def test_paid_car_leaves_for_free_without_a_session_id_after_waiting_at_a_broken_exit(
+async def test_paid_car_owes_nothing_after_waiting_at_a_broken_exit_even_without_a_session_id(
     start: Start,
 ) -> None:
     """Its pass has expired at the broken exit. It has paid, so it needs no lost ticket."""
@@ -123,7 +125,7 @@ async def test_paid_car_leaves_for_free_without_a_session_id_after_waiting_at_a_
 # --- doubts
 
 
-async def test_car_let_out_by_staff_is_not_matched_to_an_earlier_unidentified_exit(
+async def test_letting_a_car_out_by_hand_creates_no_debt_for_another_that_left_unidentified(
     start: Start,
 ) -> None:
     """Otherwise, the car that has left then would owe for all of the time until another exit."""
@@ -140,7 +142,7 @@ async def test_car_let_out_by_staff_is_not_matched_to_an_earlier_unidentified_ex
 
 
 @pytest.mark.parametrize("is_alone", [True, False])
-async def test_second_entry_confirms_that_a_car_with_uncertain_presence_is_inside(
+async def test_car_that_needed_a_second_entry_opening_is_still_recorded_as_inside(
     start: Start, *, is_alone: bool
 ) -> None:
     """A car has taken the driver's opening, and an unknown one has left since."""
@@ -220,7 +222,7 @@ def test_crash_at_the_end_of_a_parking_session_loses_no_payment(monkeypatch) -> 
     assert (len(park.exits), len(park.bills)) == (1, 1)
 
 
-async def test_car_that_left_on_another_cars_exit_pass_pays_only_until_the_last_opening(
+async def test_car_that_slipped_out_when_another_paid_owes_only_until_that_exit_opening(
     start: Start,
 ) -> None:
     """The count at the exit is right, so nothing shows that the wrong stay has ended."""

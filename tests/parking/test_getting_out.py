@@ -73,7 +73,9 @@ def test_a_car_that_restarts_while_the_node_is_offline_gets_out(parked_s, off_s,
 
 
 @pytest.mark.parametrize("is_node_online", [True, False])
-def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_online):
+def test_car_gets_out_although_its_last_payment_reaches_the_car_park_too_late(
+    monkeypatch, is_node_online
+):
     """It pays the rest separately. The car park loses a slice only if the node is offline."""
     receive, delayed = SellerSession.receive_from_peer, []
 
@@ -126,7 +128,7 @@ def test_exit_opens_for_a_last_voucher_that_the_car_park_cannot_verify_offline(
     assert len(bench.bills) == len(bench.entries) == 2, "the next car parks when the node is back"
 
 
-def test_invalid_last_voucher_costs_the_car_park_at_most_one_slice(monkeypatch):
+def test_invalid_last_voucher_costs_the_car_park_at_most_one_billing_interval(monkeypatch):
     """The ledger refuses it once it is reachable, and the previous voucher is settled."""
     name_parents = Wallet._voucher_parents
     is_false = False
@@ -310,7 +312,7 @@ def test_car_can_leave_while_the_mqtt_broker_is_offline():
     play(car("anna", 30), script=scenario).check()
 
 
-def test_car_inside_without_a_session_pays_from_the_car_parks_start():
+def test_car_with_no_recorded_entry_pays_for_the_time_since_the_car_park_started():
     """It books one second in order to leave, and the entry stays closed."""
     bench = play(car("anna", 1, after_s=100))
     bench.check()
@@ -318,7 +320,7 @@ def test_car_inside_without_a_session_pays_from_the_car_parks_start():
     assert sum(bench.bills) == about(bench.exits[0])
 
 
-def test_car_without_a_session_pays_and_exits_with_a_leave_step():
+def test_car_with_no_recorded_entry_can_pay_and_leave_without_booking_any_time():
     bench = play(car("anna", 0, steps=[{"step": "leave", "budget": 9_000_000}]))
     bench.check()
     assert (bench.entries, len(bench.exits)) == ([], 1)
@@ -407,7 +409,7 @@ def test_car_that_signs_a_promise_to_pay_leaves_while_the_node_is_offline(restar
     assert bench.bills == [about(14), debt(bench)]
 
 
-def test_bay_is_freed_before_its_car_has_made_its_deferred_payment():
+def test_bay_of_a_car_that_left_on_a_promise_to_pay_is_resold_before_it_has_paid():
 
     async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=60)

@@ -61,7 +61,7 @@ async def test_car_that_reaches_the_exit_just_before_its_pass_expires_leaves_nor
     assert (car.is_inside, len(park.backend.cars), park.backend.faults) == (False, 1, {})
 
 
-async def test_settling_a_voucher_after_a_ledger_outage_grants_no_second_exit_pass(
+async def test_payment_settled_after_a_ledger_outage_does_not_let_the_car_out_free_a_day_later(
     start: Start,
 ) -> None:
     park = await start("relay")
@@ -75,7 +75,7 @@ async def test_settling_a_voucher_after_a_ledger_outage_grants_no_second_exit_pa
 # --- no time is free, and none is paid twice
 
 
-async def test_paying_a_second_offer_for_the_same_past_time_does_not_erase_the_later_debt(
+async def test_paying_twice_for_the_same_past_time_does_not_erase_the_fee_for_later_parking(
     start: Start,
 ) -> None:
     """The driver falsely claims to have left, keeps two offers, and retracts the claim."""
@@ -91,7 +91,9 @@ async def test_paying_a_second_offer_for_the_same_past_time_does_not_erase_the_l
 
 
 @pytest.mark.parametrize("is_node_online", [True, False])
-async def test_two_offers_pay_one_debt_once(start: Start, *, is_node_online: bool) -> None:
+async def test_car_that_accepts_two_offers_for_the_same_parking_time_is_charged_only_once(
+    start: Start, *, is_node_online: bool
+) -> None:
     park = await start("relay")
     car = await debtor(park)
     first, second = await park.ask(car, Needs()), await park.ask(car, Needs())
@@ -116,7 +118,7 @@ async def test_payment_settled_after_the_car_is_presumed_gone_is_still_credited(
     assert fee(await park.ask(car, INSIDE)) < 10
 
 
-async def test_promise_to_pay_does_not_cover_time_after_the_driver_reports_having_left(
+async def test_driver_who_reports_an_earlier_exit_owes_only_until_then_despite_a_promise_to_pay(
     start: Start,
 ) -> None:
     park = await start("relay")
@@ -128,7 +130,7 @@ async def test_promise_to_pay_does_not_cover_time_after_the_driver_reports_havin
     assert fee(await park.ask(car, LEFT)) < PASS_S
 
 
-async def test_billing_pauses_in_repeated_short_agreements_do_not_add_up_to_free_parking(
+async def test_repeatedly_pausing_short_parking_extensions_gives_no_free_parking_time(
     start: Start,
 ) -> None:
     park = await start("relay")
@@ -167,7 +169,7 @@ async def test_new_session_cannot_use_the_id_reserved_for_unknown_sessions(start
     assert not await park.accept(car, offer)
 
 
-async def test_deferred_payment_does_not_cancel_the_right_to_a_second_exit_opening(
+async def test_paying_a_promised_fee_does_not_lock_in_a_car_whose_exit_opening_another_car_took(
     start: Start,
 ) -> None:
     """The first car has left on the promise, which the kiosk pays while the second drives up."""
@@ -185,7 +187,7 @@ async def test_deferred_payment_does_not_cancel_the_right_to_a_second_exit_openi
     assert not second.is_inside
 
 
-async def test_exit_without_sensor_opens_again_after_driver_claims_to_be_inside_then_gone(
+async def test_sensorless_exit_reopens_for_a_paid_driver_who_reports_being_inside_and_then_gone(
     start: Start,
 ) -> None:
     park = await start("no sensor")
@@ -197,7 +199,7 @@ async def test_exit_without_sensor_opens_again_after_driver_claims_to_be_inside_
     assert not car.is_inside
 
 
-async def test_car_still_inside_after_an_unobserved_second_opening_owes_for_all_its_time(
+async def test_car_that_stays_after_a_sensorless_exit_opened_twice_owes_for_all_its_time(
     start: Start,
 ) -> None:
     park = await start("no sensor")
@@ -239,7 +241,7 @@ async def test_restart_does_not_open_the_exit_for_a_car_that_has_extended_its_pa
     assert (park.exit.is_open, len(park.backend.cars)) == (False, 1)
 
 
-async def test_payment_by_the_last_voucher_of_an_agreement_is_still_credited_after_a_restart(
+async def test_parking_fee_settled_late_after_a_ledger_outage_is_not_owed_again_after_a_restart(
     start: Start,
 ) -> None:
     park = await start("relay")

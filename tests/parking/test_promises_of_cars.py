@@ -50,7 +50,7 @@ async def test_promised_payment_does_not_grow_while_the_car_waits_at_a_broken_ex
     assert (car.is_inside, car.paid + park.backend.status["promised"]) == (False, due)
 
 
-async def test_leave_step_opens_the_exit_for_a_car_with_a_promise_to_pay_that_the_sensor_missed(
+async def test_exit_reopens_without_a_session_id_for_a_car_that_promised_to_pay_but_missed_it(
     start: Start,
 ) -> None:
     park = await start("relay")
@@ -73,7 +73,7 @@ async def test_car_without_a_session_id_can_make_its_promised_payment(start: Sta
     assert (car.paid > 600, park.backend.status["promised"]) == (True, 0)
 
 
-async def test_unpaid_promise_does_not_deny_a_leave_step_its_second_exit_opening(
+async def test_car_that_promised_to_pay_still_gets_out_if_another_car_took_its_exit_opening(
     start: Start,
 ) -> None:
     park = await start("relay")
@@ -109,7 +109,7 @@ async def promise_unseen(park: RealPark) -> tuple[Car, int]:
     return car, promised
 
 
-async def test_promised_payment_stays_due_after_the_exit_pass_expires_if_the_car_may_have_left(
+async def test_car_that_may_have_left_unseen_still_owes_its_promised_payment_after_a_restart(
     start: Start,
 ) -> None:
     park = await start("relay")
@@ -224,7 +224,7 @@ async def promise_of_anna(park: bench.Bench) -> None:
     await park.until(lambda: park.backend.status["promised"])
 
 
-def test_car_that_may_have_left_pays_only_the_promised_amount_and_gets_no_exit_pass() -> None:
+def test_car_that_may_have_left_pays_only_the_promised_amount_and_the_exit_stays_closed() -> None:
     """The barrier has stayed open above the slow car, which a relay cannot tell."""
     seen = []
 
@@ -264,7 +264,7 @@ def test_car_that_promised_to_pay_but_missed_its_exit_pass_gets_another() -> Non
     assert (park.cars_done, park.backend.cars, park.backend.status["promised"]) == (True, (), 0)
 
 
-def test_car_makes_its_promised_payment_if_the_car_park_ignores_the_place_field(
+def test_car_makes_its_promised_payment_to_a_car_park_of_an_older_release(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Earlier releases do that for a car that names its parking session."""

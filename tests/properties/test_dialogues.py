@@ -142,7 +142,9 @@ pausable = st.builds(
         amount_max=5_000_000,
     ),
 )
-def test_unpaid_delivery_never_exceeds_one_slice(seed: int, faults: Faults, terms: Terms) -> None:
+def test_value_delivered_but_not_yet_paid_never_exceeds_the_agreed_credit_limit(
+    seed: int, faults: Faults, terms: Terms
+) -> None:
     """This applies to everything that a device can pause, so not to a fee."""
     assert terms.tariff.price(ElementKind.ENERGY) * INTERVAL_WH_MAX // 1000 <= terms.slice_amount
     world = World(seed, faults, terms)

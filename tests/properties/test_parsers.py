@@ -121,7 +121,7 @@ def test_pathological_settings_file_is_refused_quickly_with_little_memory(text, 
 
 @QUICK
 @given(st.lists(st.sampled_from(["a", "b-1", '"c d"']), min_size=1, max_size=KEY_PARTS_MAX))
-def test_keys_of_usual_depth_are_read(tmp_path_factory, parts):
+def test_dotted_toml_keys_up_to_the_depth_limit_are_parsed(tmp_path_factory, parts):
     """Strings and comments with many dots do not count towards the depth."""
     file = tmp_path_factory.mktemp("settings") / "settings.toml"
     dots = ".".join("a" * 100)
@@ -136,7 +136,7 @@ def test_keys_of_usual_depth_are_read(tmp_path_factory, parts):
 @QUICK
 @given(st.text("0123456789eE+-.,_' kWh", max_size=40) | NUMBERS)
 @example("9" * 100_000)
-def test_quantities_are_read_or_refused(text):
+def test_any_quantity_text_is_quickly_parsed_to_a_finite_number_or_refused(text):
     """Energy, power, time and money, as people write them."""
     for unit in UNITS.values():
         with frugal(), suppress(ValueError):
@@ -145,7 +145,7 @@ def test_quantities_are_read_or_refused(text):
 
 @QUICK
 @given(NUMBERS)
-def test_amounts_are_read_or_refused(text):
+def test_any_money_amount_text_is_quickly_parsed_to_a_non_negative_number_or_refused(text):
     """Users type these amounts after `wallet send`."""
     with frugal(), suppress(InputError):
         assert parse_amount(text) >= 0

@@ -31,7 +31,7 @@ def test_ranges_contain_exactly_the_place_names_they_were_built_from(
     assert is_in_ranges(other, ranges) is (other in names)
 
 
-def test_advert_lists_few_places_by_name_many_as_ranges_and_else_none() -> None:
+def test_advert_lists_few_bays_by_name_many_as_ranges_and_omits_many_irregular_names() -> None:
     numbers = range(1, ADVERT_PLACES_MAX + 2)
     few = {"places": ["left"], "bays": 1}
     assert _with_short_places(few) == few
@@ -51,7 +51,7 @@ def test_advert_of_the_largest_allowed_site_still_lists_all_its_places() -> None
 
 
 @given(st.lists(st.tuples(st.sampled_from("ab"), st.integers(0, 12)), min_size=1), st.data())
-def test_names_around_returns_the_neighbours_of_a_place_within_reach(
+def test_looking_up_nearby_bays_returns_those_within_the_given_number_of_positions(
     numbered: list[tuple[str, int]], data
 ) -> None:
     names = [*(f"{start}{number}" for start, number in sorted(set(numbered))), "yard", "roof"]

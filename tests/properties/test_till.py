@@ -215,7 +215,9 @@ class World:
 
 
 @pytest.mark.seeds(0, 1, 2, 46)
-async def test_till_never_pays_out_more_ecash_than_was_bought(seed: int) -> None:
+async def test_ecash_issuer_never_pays_out_more_than_was_bought_despite_thieves_and_crashes(
+    seed: int,
+) -> None:
     """No thief gains, and no honest car loses a purchase."""
     world = World(seed)
     await world.run()

@@ -89,7 +89,7 @@ async def test_charger_agent_calls_the_overrides_of_a_seller_subclass():
     assert calls == {"cars", "defer_charging"}
 
 
-async def test_replug_that_did_not_help_is_remembered_for_three_minutes():
+async def test_outlet_is_remembered_for_three_minutes_after_replugging_its_cable_did_not_help():
     clock = ManualClock()
     seller = ChargingTrade(
         charger(), DevicePorts(clock=clock, random=random.Random(1)), account=bytes(32)

@@ -9,7 +9,9 @@ from tests.unit.charger_agent.power.bench import A, Wallbox
 
 
 @pytest.mark.parametrize("share_a", [0, 9])
-async def test_planned_share_is_lowered_to_leave_room_for_another_outlets_fallback_limit(share_a):
+async def test_outlets_power_is_lowered_to_leave_room_for_what_another_may_draw_when_offline(
+    share_a,
+):
     drivers = {"a": Wallbox(), "b": Wallbox()}
     sharing = PowerSharing(
         drivers, clock=ManualClock(), site_power_w=32 * A, valid_for_s=90, fallbacks_w={"a": 10 * A}
@@ -22,7 +24,7 @@ async def test_planned_share_is_lowered_to_leave_room_for_another_outlets_fallba
 
 
 @pytest.mark.parametrize(("is_alone", "reported_a"), [(True, [16, 12, 8]), (False, [16, 12])])
-async def test_outlet_stuck_at_its_old_limit_lowers_the_others_unless_a_callback_handles_it(
+async def test_others_get_less_power_if_an_outlet_stops_answering_unless_a_callback_handles_it(
     is_alone, reported_a
 ):
     drivers, clock, reports = {"a": Wallbox(), "b": Wallbox()}, ManualClock(), []
@@ -45,7 +47,7 @@ async def test_outlet_stuck_at_its_old_limit_lowers_the_others_unless_a_callback
     await sharing.close()
 
 
-def test_limit_watch_changes_to_on_off_control_for_an_outlet_that_ignores_its_limit():
+def test_outlet_that_ignores_its_power_limit_is_controlled_by_switching_it_on_and_off():
     clock = BenchClock()
     watch = LimitWatch({"a": object()}, {"a": 22_000}, clock=clock)
     for _ in range(19):

@@ -27,7 +27,7 @@ def cases(prefix):
 
 
 @cases("running")
-def test_running_sale_keeps_its_recorded_outage_gap_after_an_upgrade(name):
+def test_running_sale_still_records_when_its_station_was_offline_after_an_upgrade(name):
     async def stop_after_the_upgrade():
         version = name.removeprefix("running, ").rpartition(" at ")[0]
         court = Forecourt(f"{version}, any profile")
@@ -46,7 +46,9 @@ def test_running_sale_keeps_its_recorded_outage_gap_after_an_upgrade(name):
 
 
 @cases("ended")
-def test_ended_sale_is_listed_with_the_refundable_energy_and_amount_of_its_outage(name, tmp_path):
+def test_sale_of_an_old_release_still_lists_the_energy_and_cost_billed_during_an_outage(
+    name, tmp_path
+):
     put_back(LEFT[name], tmp_path / "journal.db")
     settings = tmp_path / "seller.toml"
     settings.write_text(SETTINGS)

@@ -31,13 +31,13 @@ async def limit_during_an_export_w(notes):
 
 
 @pytest.mark.parametrize("name", [name for name in LEFT if name.startswith("direction")])
-async def test_saved_meter_direction_is_trusted_after_an_upgrade_without_a_new_probe(name):
+async def test_learned_sign_of_the_building_meters_readings_is_still_trusted_after_an_upgrade(name):
     assert await limit_during_an_export_w({}) < CONNECTION_W
     assert await limit_during_an_export_w(LEFT[name]) == CONNECTION_W
 
 
 @pytest.mark.parametrize("name", [name for name in LEFT if not name.startswith("direction")])
-def test_copied_ledger_keeps_its_copy_warning_after_an_upgrade(name, tmp_path):
+def test_ledger_marked_as_a_copy_by_an_old_release_is_still_marked_after_an_upgrade(name, tmp_path):
     for file, text in LEFT[name].items():
         (tmp_path / file).write_text(text)
     with closing(DataDirectory(tmp_path)) as directory:

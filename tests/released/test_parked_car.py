@@ -14,7 +14,7 @@ def car():
     return ParkedCar(stay=b"s", car=b"c", bay="1", tariff=tariff, is_in=True, **times)
 
 
-def test_note_methods_set_the_entry_and_exit_flags(car):
+def test_legacy_methods_for_recording_entries_and_exits_still_set_the_cars_flags(car):
     car.note_seen_entering()
     car.note_pass_missed()
     car.note_opening_used()
@@ -52,7 +52,7 @@ def test_car_seen_in_its_bay_after_being_let_out_may_still_be_inside(car, resume
     assert car.is_presumed_gone is resumes
 
 
-def test_moved_to_returns_a_copy_with_the_earlier_location_and_keeps_the_original(car):
+def test_changing_a_cars_location_returns_a_copy_and_leaves_the_original_unchanged(car):
     inside = car.place
     car.note_followed_out(now_us=6)
     assert (car.place.at_us, car.place.departure) == (6, "counted")
@@ -63,7 +63,7 @@ def test_moved_to_returns_a_copy_with_the_earlier_location_and_keeps_the_origina
     assert msgspec.to_builtins(car)["place"] is None
 
 
-def test_second_entry_clears_the_presumed_departure(car):
+def test_car_presumed_gone_counts_as_inside_after_it_enters_again(car):
     car.note_followed_out(now_us=6)
     car.note_second_entry()
 

@@ -176,7 +176,7 @@ async def test_method_patched_onto_a_link_by_its_old_name_is_called_until_remove
     assert callback.mock_calls == [mock.call("a", b"ONE"), mock.call("a", b"TWO")]
 
 
-async def test_link_subclass_with_its_own_attributes_unsubscribes_when_closed():
+async def test_closing_a_broker_link_unsubscribes_even_if_a_subclass_adds_its_own_attributes():
     broker, callback = MemoryBroker(), mock.Mock()
     async with WithOwnMembers(broker) as link:
         link.listen("a", callback)

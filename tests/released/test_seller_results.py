@@ -76,7 +76,7 @@ async def refusal_of_request(anna):
 
 
 @pytest.mark.parametrize("seller", [WithoutBase, OnBaseSeller, WithMixin, Grandchild])
-async def test_legacy_seller_refuses_by_returning_text_and_reserves_by_an_empty_string(
+async def test_legacy_seller_can_still_refuse_by_returning_text_and_accept_by_an_empty_string(
     monkeypatch, seller
 ):
     monkeypatch.setattr(shops, "ChargingSeller", seller)

@@ -162,7 +162,7 @@ def test_built_in_seller_is_not_wrapped_in_the_legacy_adapter():
     ("sentence", "refusal", "deferral"),
     [("", None, None), ("later", Refusal("later"), Deferral("later"))],
 )
-def test_legacy_text_result_means_refusal_from_trust_but_approval_from_defer(
+def test_text_from_legacy_trust_method_refuses_credit_but_from_defer_method_grants_it(
     sentence, refusal, deferral
 ):
     members = {"trust": lambda *_: sentence, "defer": lambda *_: sentence, "closed": print}

@@ -12,7 +12,9 @@ from tests.released.towns import JOIN
 
 
 @pytest.mark.parametrize("release", ["24a4a97c"])
-def test_the_parked_car_and_the_uncollected_toll_survive(release, tmp_path, monkeypatch):
+def test_parked_car_and_uncollected_toll_of_an_old_release_survive_an_upgrade(
+    release, tmp_path, monkeypatch
+):
     before = put_folders_back(record_file("separate_sellers", release), tmp_path, home=tmp_path)
     confirm_clock(tmp_path / "street/node/data")  # No validator can confirm the time.
     with owners_in(tmp_path, monkeypatch) as town:

@@ -98,7 +98,7 @@ def test_crash_while_cars_queue_bills_nobody_twice_and_keeps_the_gates_throughpu
     assert all(later - earlier > 898 for earlier, later in itertools.pairwise(ends_s))
 
 
-def test_the_wait_settles_at_the_extra_time_of_the_detour():
+def test_wait_at_a_congested_gate_levels_off_at_the_extra_time_of_the_detour():
     run = tw.simulate(bridge(range(0, 750, 15), service_s=45, has_ring=True, price="0"))
 
     settled = [step for step in run.steps[20:] if step["km"] < 6]
@@ -108,7 +108,7 @@ def test_the_wait_settles_at_the_extra_time_of_the_detour():
 
 
 @pytest.mark.parametrize("policy", ["fastest", "balanced"])
-def test_policies_count_a_queue_as_travel_time(policy):
+def test_route_choice_counts_the_wait_at_a_toll_gate_as_travel_time(policy):
     town = bridge([0] * 8 + [200], service_s=300, has_ring=True, price="0", car={"policy": policy})
 
     assert [round(step["km"]) for step in tw.simulate(town).steps] == [5] * 8 + [10]
@@ -152,7 +152,7 @@ def test_gate_serves_cars_by_arrival_time_in_whatever_order_they_join_the_queue(
     assert queue.length(now_s) == waiting
 
 
-def test_a_toll_shortens_the_journeys_in_the_example(tmp_path, monkeypatch):
+def test_medium_toll_gives_shorter_journeys_than_no_toll_or_the_highest(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
     script = examples_folder() / "scenarios" / "congestion.py"

@@ -23,7 +23,9 @@ def yard(control, *, leaves="17:00", **more):
     }
 
 
-def test_the_example_costs_the_same_in_replay_and_simulation(tmp_path, monkeypatch, capsys):
+def test_cheap_hours_example_gives_the_same_costs_in_replay_and_simulation(
+    tmp_path, monkeypatch, capsys
+):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("MPLBACKEND", "agg")
     runpy.run_path(str(ROOT / "examples/scenarios/cheap_hours.py"), run_name="__main__")
@@ -65,7 +67,7 @@ def test_control_function_is_called_at_its_interval_with_the_current_missing_ene
 @pytest.mark.parametrize(
     ("control", "error"), [(lambda _: None, TypeError), (lambda _: next(iter(())), StopIteration)]
 )
-def test_a_failure_stops_the_simulation(control, error):
+def test_control_function_that_raises_or_returns_none_stops_the_simulation(control, error):
     with pytest.raises(error):
         tw.simulate(yard(control))
 

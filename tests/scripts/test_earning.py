@@ -55,7 +55,7 @@ def run_guide(words):
 @pytest.mark.parametrize(
     "fault", slow_after(1, [[{"kill": "depot", "at_s": 5_000, "away_s": 60}], []])
 )
-def test_a_charger_sees_running_and_recent_sales(fault):
+def test_chargers_price_function_can_read_its_running_and_recent_sales(fault):
     seen = {}
 
     def price(request):
@@ -263,7 +263,7 @@ def test_itinerary_function_that_reads_the_balance_gives_the_same_steps_as_a_lis
     assert balances == [20, 18, 18, 16]
 
 
-def test_the_balance_is_the_last_known_one_while_the_node_is_offline():
+def test_itinerary_function_sees_the_last_known_balance_while_the_node_is_offline():
     balances = []
 
     def itinerary(car):
@@ -284,7 +284,7 @@ def test_example_fleet_pays_for_charging_with_income_from_selling_reports(capsys
     assert "car-1 earned 17.50, paid 16.00" in printed
 
 
-def test_a_van_and_a_taxi_earn_in_the_included_scenario(tmp_path):
+def test_bundled_scenario_pays_a_van_for_its_energy_and_a_taxi_for_its_fares(tmp_path):
     run = tw.simulate("earning")
     run.save_page(tmp_path / "page.html")
 

@@ -46,7 +46,7 @@ def test_a_table_has_the_same_columns_and_types_with_and_without_rows(run, empty
     assert empty.to_pandas(table).empty or table in ("steps", "ledger")
 
 
-def test_power_dataframe_is_padded_to_one_period_for_all_sites_but_the_list_is_not(run):
+def test_power_dataframe_fills_idle_quarter_hours_with_zeros_while_the_row_list_omits_them(run):
     power = run.to_pandas("power").pivot(index="hour", columns="seller", values="kw")
     assert list(power.index) == [8, 8.25, 8.5, 8.75, 9]
     assert not power.isna().to_numpy().any()

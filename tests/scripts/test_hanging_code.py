@@ -263,7 +263,7 @@ def test_a_shop_sells_nothing_while_its_quote_hangs_then_recovers_and_exits(stac
     interrupt(shop)
 
 
-def test_plain_shop_works_without_a_deliver_function_and_exits_while_one_hangs(stack, tmp_path):
+def test_shop_sells_without_a_deliver_function_and_can_shut_down_while_one_hangs(stack, tmp_path):
     site = Site(stack, tmp_path)
     sell = "import own, sys, tangleway as tw; tw.sell('map', price=1, card=sys.argv[1], {})"
     site.start(sys.executable, "-c", sell.format("name='maps'"), site.card("maps"))

@@ -98,7 +98,7 @@ def cells(tmp_path_factory):
     return example, further
 
 
-def test_the_example_shows_a_table_a_short_sweep_and_two_plots(cells):
+def test_example_notebook_runs_without_errors_and_shows_its_tables_and_plots(cells):
     outputs = [output for cell in cells[0] for output in cell.outputs]
     assert [each for each in outputs if each.output_type == "error"] == []
     assert not any("Warning" in each.get("text", "") for each in outputs)

@@ -31,7 +31,7 @@ def test_outlets_on_a_single_phase_supply_give_a_one_phase_car_their_full_power(
     assert step["kwh"] == pytest.approx(kw, rel=0.01)
 
 
-def test_one_phase_car_expects_full_power_when_comparing_single_phase_sites():
+def test_one_phase_car_in_a_hurry_picks_the_more_powerful_of_two_single_phase_sites():
     town = depot(van(phases=1, policy="fastest"), **AMERICAN)
     town["charger"] += depot(name="slower", **AMERICAN | {"outlets": outlets(7.68)})["charger"]
 
@@ -128,7 +128,7 @@ def test_no_warning_if_a_car_is_fully_charged_or_its_charge_was_not_deferred(pri
     assert (run.steps[0]["kwh"], run.warnings) == (pytest.approx(kwh, abs=0.1), ())
 
 
-def test_a_car_that_has_queued_does_not_wait_for_the_sun_beyond_its_departure():
+def test_queued_car_charges_fully_at_night_if_it_leaves_before_solar_power_is_available():
     sun = {"surplus_w": [11_000 * (10 <= hour < 15) for hour in range(24)]}
     first = van("first", step={"leaves_s": "04:00"})
     second = van("second", starts_s="10 min", step={"leaves_s": "08:00"})

@@ -83,7 +83,7 @@ def test_number_returned_by_a_price_function_replaces_the_unit_price(kind, price
 
 
 @pytest.mark.parametrize("kind", LIST_PRICES)
-def test_a_price_function_can_refuse(kind):
+def test_price_function_can_refuse_a_sale_with_its_own_reason(kind):
     run = tw.simulate(town(kind, lambda _: tw.Refusal("members only")))
     assert (run.sales, "members only" in run.skipped[0]["reason"]) == ([], True)
 

@@ -116,7 +116,7 @@ def with_road(length_m, *, east_m=9_000, toll=None):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_probable_mistake_gives_one_warning(table, words):
+def test_value_with_a_probably_wrong_unit_or_time_base_gives_exactly_one_warning(table, words):
     [warning] = read(table).settings_warnings
 
     assert re.search(words, warning)
@@ -187,7 +187,7 @@ def test_start_time_is_accepted_in_many_string_datetime_and_numpy_formats(starts
         (pd.Timestamp("2026-06-03 06:30:05", tz="Europe/Oslo"), "2026-06-03 06:30:05", 10),
     ],
 )
-def test_missing_parts_of_begins_at_are_taken_from_the_first_cars_start_time(
+def test_scenario_start_takes_its_missing_date_or_time_from_the_first_cars_start(
     begins_at, meant, starts_s
 ):
     scenario = read(depot(van(starts_s="2026-06-03 06:30:15"), begins_at=begins_at)).story

@@ -157,7 +157,7 @@ def test_suspicious_setting_warns_in_python_and_in_the_html_report(changes, word
         (SELLS | {"car.battery.curve": TAPER}, "highest power of battery.curve"),
     ],
 )
-def test_a_key_without_effect_warns(changes, words):
+def test_setting_that_has_no_effect_in_its_scenario_gives_a_warning(changes, words):
     [warning] = read(scenario(changes)).settings_warnings
 
     assert words in warning
@@ -216,7 +216,7 @@ def test_simulate_command_shows_warnings_and_alerts(tmp_path):
         ({"car.place": "farm", "top.road": []}, "no road leads"),
     ],
 )
-def test_a_reason_names_the_limit_that_applied(changes, words):
+def test_reason_for_a_skipped_charge_names_the_money_limit_battery_or_missing_road(changes, words):
     assert words in tw.simulate(scenario(changes)).skipped[0]["reason"]
 
 

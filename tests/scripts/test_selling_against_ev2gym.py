@@ -41,7 +41,7 @@ def vehicle(name, car):
 @pytest.mark.heavy
 @pytest.mark.filterwarnings("ignore:.*lacked energy", "ignore:.*earned less")
 @pytest.mark.parametrize("day", slow_after(1, range(len(DAYS))))
-def test_each_car_agrees_with_ev2gym(day):
+def test_energy_that_each_car_buys_and_sells_matches_the_ev2gym_simulator(day):
     cars = {f"car-{number}": car for number, car in enumerate(json.loads(DAYS[day]))}
 
     def control(site):

@@ -58,7 +58,7 @@ def evening():
     return tw.simulate(town(car={"itinerary": watched(balances)})), balances
 
 
-def test_tables_show_both_directions_without_netting(evening):
+def test_result_tables_list_bought_and_sold_energy_separately(evening):
     run, balances = evening
     for row in (*run.steps, *run.sales):
         assert (row["sold_kwh"], row["earned"]) == (10, 5.2)
@@ -155,7 +155,7 @@ def test_selling_cars_share_the_export_limit_with_a_solar_roof_and_respect_each_
 
 
 @pytest.mark.parametrize(("level", "bought_kwh"), [(95, 0), (80, 10 / 0.85 - 5.8), (70, 10 / 0.85)])
-def test_a_car_above_its_target_buys_back_only_what_the_target_needs(level, bought_kwh):
+def test_car_that_sold_energy_buys_back_only_enough_to_reach_its_target_charge(level, bought_kwh):
     step = charge(to_percent=70, energy_wh=None, by_s="23:00")
 
     run = tw.simulate(town(step, car={"charge_percent": level}))
@@ -166,7 +166,7 @@ def test_a_car_above_its_target_buys_back_only_what_the_target_needs(level, boug
     assert (row["late"], row["reason"], len(run.sales)) == (False, "", 1)
 
 
-def test_a_car_that_is_ready_in_time_and_could_still_sell_has_no_warning():
+def test_car_whose_energy_the_site_never_takes_is_still_ready_in_time():
     assert not tw.simulate(town(charge(by_s="21:00"), control=lambda _: {})).steps[0]["late"]
 
 
@@ -198,7 +198,7 @@ def buffered(visitor_w, battery_w, **site):
     ],
     ids=["both are cut", "charging is cut", "not named", "a building takes it", "beside a roof"],
 )
-def test_control_setpoints_that_fit_only_as_a_net_flow_are_reduced_with_a_warning(
+def test_setpoints_that_fit_the_site_limit_only_if_export_offsets_import_are_cut_and_warn(
     visitor_w, battery_w, site, kwh
 ):
     with pytest.warns(UserWarning, match="its net flow fits|visitor: it lacked") as caught:
@@ -209,7 +209,7 @@ def test_control_setpoints_that_fit_only_as_a_net_flow_are_reduced_with_a_warnin
 
 
 @pytest.mark.parametrize(("visitor_w", "battery_w"), [(20_000, -20_000), (50_000, -10_000)])
-def test_no_net_flow_warning_if_setpoints_fit_or_exceed_the_limit_even_when_netted(
+def test_warning_about_export_offsetting_import_is_omitted_if_offsetting_would_not_matter(
     visitor_w, battery_w
 ):
     assert buffered(visitor_w, battery_w).warnings == ()
@@ -270,7 +270,7 @@ def test_probable_mistake_in_the_selling_settings_gives_a_warning(scenario, warn
     assert step["reason"] == ""
 
 
-def test_a_car_that_reaches_no_charger_is_not_warned_of_a_missing_buyer():
+def test_car_that_cannot_reach_a_charger_gets_no_warning_that_nobody_buys_its_energy():
     scenario = town(car={"place": "farm", "charge_percent": 2})
     scenario["place"].append({"name": "farm", "position_m": [0, 900]})
     scenario["road"] = [{"ends": ["farm", "yard"], "length_m": 30_000, "speed_limit_kmh": 50}]

@@ -37,7 +37,7 @@ def test_selling_example_of_the_guide_earns_the_calculated_amount(capsys):
     assert len(code.splitlines()) < 30
 
 
-def test_each_car_agrees_with_ev2gym():
+def test_energy_that_each_car_buys_and_sells_matches_the_ev2gym_simulator():
     """`test_selling_against_ev2gym.py` describes these days."""
     for line in Path(__file__).with_name("ev2gym_days.jsonl").read_text().splitlines():
         day = json.loads(line)
@@ -127,7 +127,7 @@ def assert_money_adds_up(steps, arguments, step_s):
             assert step["cost"] == pytest.approx(cost, abs=1e-6)
 
 
-def test_stepping_with_a_control_function_gives_the_same_tables_as_a_replay():
+def test_replay_with_selling_cars_gives_the_same_sessions_step_by_step_as_in_one_call():
     rows, arguments = random_study(Random(1), 30)
     rule = {"control": lambda site: sell(site) if site.hour % 3 < 1 else {}, "step_s": 900}
     site = tw.ReplaySite(rows, **arguments, **rule)
@@ -153,7 +153,7 @@ def test_spare_kwh_column_changes_no_result_unless_a_car_sells(step_s):
     assert (selling.sessions, selling.power) == (usual.sessions, usual.power)
 
 
-def test_a_selling_car_frees_power_for_another_until_its_battery_is_drawn_down():
+def test_selling_car_lets_another_charge_above_the_site_limit_until_its_spare_energy_ends():
     run = tw.replay([CAR, STORE], limit_kw=20, control=sell)
 
     assert cells(run, "kwh", "sold_kwh", "missing_kwh") == [(38, 0, 12), (0, 18, 18)]

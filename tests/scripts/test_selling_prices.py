@@ -51,7 +51,9 @@ def table(buying="", selling="", *, buying_by=1, selling_by=1, time="time"):
         ("A", "B", {"price": "A", "selling_price": "B", "unit": "EUR/kWh"}),
     ],
 )
-def test_one_file_holds_both_prices(tmp_path, buying, selling, columns):
+def test_buying_and_selling_prices_are_read_from_two_columns_of_one_file(
+    tmp_path, buying, selling, columns
+):
     table(buying, selling).to_csv(file := tmp_path / "prices.csv", index=False)
 
     assert replayed(prices=file, selling_prices=str(file), columns=columns) == (-1, ())

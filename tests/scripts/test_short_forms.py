@@ -84,7 +84,7 @@ def test_single_toll_price_applies_to_every_vehicle_class():
     )
 
 
-def test_steps_from_a_function_may_omit_the_budget_and_the_only_place():
+def test_itinerary_function_may_omit_budgets_and_the_destination_on_a_one_place_map():
     steps = [{"step": "drive", "depart_s": "09:00"}, CHARGE, {"step": "buy", "item": "wash"}]
     car = {"itinerary": lambda car: None if car.step else steps}
 
@@ -97,7 +97,7 @@ def test_car_with_a_fresh_account_for_each_trip_needs_no_budget():
     assert paid(charger=[SITE], vehicle=[car]) == [4, 0, 4]
 
 
-def test_a_car_with_a_till_needs_a_budget_for_its_trip_tokens():
+def test_car_that_pays_with_anonymous_ecash_must_state_a_budget():
     with pytest.raises(InputError, match="the key budget is missing"):
         loaded(till=[{}], vehicle=[{"fresh_account": True, "till": "till", "itinerary": [CHARGE]}])
 
@@ -181,7 +181,9 @@ def test_site_power_above_the_maximum_of_the_settings_is_refused():
         ({"load_percent": 30}, (100, 30)),
     ],
 )
-def test_short_price_has_no_discount_or_load_surcharge_unless_configured(pricing, moves):
+def test_price_given_as_one_number_has_no_discount_or_load_surcharge_unless_configured(
+    pricing, moves
+):
     found = loaded(charger=[SITE | {"pricing": pricing}]).charger[0].pricing
 
     assert (found.floor_percent, found.load_percent) == moves

@@ -115,7 +115,7 @@ def test_buy_step_is_skipped_if_no_seller_has_the_requested_item():
     assert "no seller of 'tyres' is online" in skipped["reason"]
 
 
-def test_vary_randomises_the_delay_and_energy_of_the_first_charge():
+def test_vary_setting_gives_each_car_a_random_start_and_energy_within_its_ranges():
     vary = {"delay_s": ["2 h", "3 h"], "energy_wh": ["1 kWh", "3 kWh"]}
     run = tw.simulate(town({"step": "charge", "budget": "6"}, count=2, outlets=2, vary=vary))
     assert all(10 <= sale["start_h"] <= 11.1 and 1 <= sale["kwh"] <= 3 for sale in run.sales)

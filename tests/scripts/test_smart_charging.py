@@ -89,7 +89,7 @@ def test_car_charges_in_the_cheapest_contiguous_window_of_a_price_file(tmp_path)
 
 
 @pytest.mark.parametrize(("phases", "start_h", "paid"), [(3, 10, 4.40), (1, 8, 8.80)])
-def test_one_phase_car_too_slow_to_wait_for_the_sun_starts_at_once_without_discount(
+def test_slow_one_phase_car_starts_at_once_at_full_price_instead_of_waiting_for_the_sun(
     phases, start_h, paid
 ):
     """On one phase, the charge takes six of its seven hours."""

@@ -86,7 +86,7 @@ def assert_rows_add_up(rows, run):
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.seeds(0, 1, 2, 3)
-def test_stepping_gives_the_same_tables_as_a_replay(seed):
+def test_replay_run_step_by_step_gives_the_same_tables_as_in_one_call(seed):
     draw = random.Random(seed)
     sessions, arguments = generated_study(draw)
     rule = draw.choice([just_in_time, cheap_hours, first_come])
@@ -102,7 +102,7 @@ def test_stepping_gives_the_same_tables_as_a_replay(seed):
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
 @pytest.mark.seeds(0, 1)
-def test_step_rows_with_an_extra_load_add_up_to_the_totals_over_whole_days(seed):
+def test_per_step_results_add_up_to_the_replays_totals_with_a_varying_building_load(seed):
     draw = random.Random(seed)
     sessions, arguments = generated_study(draw)
     step_h, limit_kw = arguments["step_s"] / 3_600, arguments["limit_kw"] or 1e9

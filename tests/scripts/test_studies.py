@@ -161,7 +161,7 @@ def test_report_begins_with_peak_power_waits_missing_energy_and_late_charges(tmp
 
 
 @pytest.mark.parametrize("slice_wh", [0, 1_000, 20_000])
-def test_battery_taper_does_not_depend_on_the_slice_size(slice_wh):
+def test_charging_time_of_a_tapering_battery_does_not_depend_on_the_kwh_per_payment(slice_wh):
     curve = [{"percent": 0, "power_w": 100_000}, {"percent": 100, "power_w": 10_000}]
     battery = {"capacity_wh": 60_000, "curve": curve}
     fast = site([{"name": "1", "power_w_max": 150_000}], 150, slice_wh=slice_wh)
@@ -169,7 +169,7 @@ def test_battery_taper_does_not_depend_on_the_slice_size(slice_wh):
     assert column(run, "charged_h") == hours(60 / 90 * np.log(91 / 10))
 
 
-def test_a_function_chooses_each_step_once_even_across_a_crash():
+def test_itinerary_function_is_called_once_for_each_step_even_if_the_car_crashes():
     seen = []
 
     def next_step(state):

@@ -8,7 +8,7 @@ from tangleway.cli.example import examples_folder
 
 
 @pytest.mark.parametrize("scenario", ["commute", examples_folder() / "scenarios" / "town.toml"])
-def test_skipping_writes_and_calling_devices_directly_changes_neither_rows_nor_report(
+def test_speed_optimisations_of_a_fault_free_simulation_do_not_change_its_results(
     scenario, monkeypatch
 ):
     quick = tw.simulate(scenario)

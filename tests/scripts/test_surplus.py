@@ -54,7 +54,7 @@ def test_cars_do_not_wait_for_solar_surplus_if_the_connection_is_congested():
     assert run.power[0]["kw"] == pytest.approx(11, abs=0.01)
 
 
-def test_without_a_surplus_a_car_is_ready_an_hour_early_and_studies_warn():
+def test_solar_charging_without_any_surplus_warns_and_finishes_an_hour_before_departure():
     with pytest.warns(UserWarning, match="no surplus to wait for"):
         run = replay(CAR, building_kw=3)
     assert (first_hour(run), run.sessions[0]["charged_h"]) == pytest.approx((13, 15), abs=0.3)
@@ -72,7 +72,7 @@ def test_simulated_car_stops_waiting_for_surplus_when_the_building_meter_fails()
         assert first_hour(tw.simulate(town)) == 9
 
 
-def test_surplus_control_needs_a_meter_and_warns_if_its_failure_would_stop_all_cars():
+def test_solar_charging_needs_a_meter_and_warns_if_a_meter_failure_would_stop_all_cars():
     with pytest.raises(InputError, match="needs the building's meter: add the table meter"):
         tw.simulate(office([0], meter=None))
 
@@ -88,7 +88,7 @@ def test_the_example_prints_what_the_manual_shows(capsys):
     assert capsys.readouterr().out in (ROOT / "docs/charging/solar.md").read_text()
 
 
-def test_car_willing_to_sell_only_charges_at_a_site_with_surplus_control():
+def test_site_with_solar_surplus_charging_buys_no_energy_from_a_car_and_warns_about_it():
     town = office([1_000 * kw for kw in NOON_KW], funds="50")
     town["vehicle"][0]["itinerary"][0]["sells"] = {"price": "0.52", "energy_wh": "10 kWh"}
     with pytest.warns(UserWarning, match="so it only charges"):

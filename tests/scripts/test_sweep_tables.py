@@ -34,7 +34,7 @@ def bytes_in(packed):
     return sum(len(part.data) for part in packed.parts)
 
 
-def test_each_worker_gets_each_table_once(monkeypatch):
+def test_large_table_is_sent_to_each_worker_process_only_once(monkeypatch):
     sent, submit = [], SweepWorker.submit
 
     def record(worker, work, argument):

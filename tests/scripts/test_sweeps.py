@@ -180,7 +180,7 @@ def test_cases_continue_locally_when_an_executor_is_shut_down_before_or_during_t
 
 
 @pytest.mark.parametrize("on_threads", slow_after(1, [False, True]))
-def test_memory_does_not_grow_with_the_cases_that_share_a_table(on_threads):
+def test_sweep_memory_does_not_grow_with_the_number_of_cases_that_share_a_table(on_threads):
     table = np.zeros(500_000)
 
     class Model:  # A copied class is garbage that only the collector frees.
@@ -201,7 +201,7 @@ def test_memory_does_not_grow_with_the_cases_that_share_a_table(on_threads):
 @pytest.mark.parametrize(
     "rows", ["sale", lambda run: run.sale, lambda run: {"kwh": run.sales[0]["kWh"]}, len]
 )
-def test_sweep_ends_early_if_the_rows_argument_fails_for_every_case(rows, tmp_path):
+def test_sweep_aborts_early_if_extracting_result_rows_fails_for_all_the_first_cases(rows, tmp_path):
     def study(x):
         (tmp_path / str(x)).touch()
         return SimpleNamespace(sales=[{"kwh": x}])

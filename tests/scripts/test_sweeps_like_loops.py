@@ -304,7 +304,7 @@ def test_global_generators_are_seeded_and_restored(seeds):
     assert seeds["callers_generators"] == [True, []]
 
 
-def test_sweep_leaves_the_random_numbers_of_a_plain_loops_first_case_unchanged(seeds):
+def test_first_access_to_simulate_does_not_consume_global_random_numbers(seeds):
     assert seeds["first_use"] == [True, []]
 
 
@@ -314,7 +314,7 @@ def test_a_generator_that_ignores_the_seed_gives_a_warning(seeds):
     warned(seeds["generator_in_a_module"], "each worker has its own noise.RNG")
 
 
-def test_each_case_gets_copied_classes_but_returns_instances_of_the_callers_classes(copies):
+def test_sweep_cases_cannot_change_the_callers_classes_but_return_instances_of_them(copies):
     assert copies["class_after_a_sweep"] == [[7, 8], []]
     assert copies["classes_in_cases"] == [[True, 0], []]
 
@@ -327,7 +327,7 @@ def test_object_imported_from_a_module_keeps_its_identity_in_a_case(copies):
     assert copies["shared_with_a_module"] == [[[[10, 20], [10, 20]], 0], []]
 
 
-def test_hook_object_is_not_copied_and_state_left_from_an_earlier_run_gives_a_warning(copies):
+def test_callback_object_that_keeps_state_from_an_earlier_run_gives_a_warning(copies):
     words = "the Rising object keeps the state of an earlier run (price)"
     assert copies["hook_once"] == [[0.35, 0.35], []]
     assert warned(copies["hook_again"], words) == 0.4

@@ -64,7 +64,7 @@ def test_missed_time_of_day_from_an_itinerary_function_means_the_next_day_and_wa
     assert run.steps[1]["start_h"] == pytest.approx(33.917, abs=0.001)
 
 
-def test_a_time_of_day_that_passed_long_ago_is_tomorrows_without_a_warning():
+def test_departure_time_that_passed_long_ago_means_the_next_day_without_a_warning():
     assert times(tw.simulate(line("09:00", "08:00", as_function=True)))[1] == (32, 0)
 
 

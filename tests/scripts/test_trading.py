@@ -112,7 +112,7 @@ def test_price_function_gives_the_same_price_at_a_real_charger_as_in_a_simulatio
     assert "the list price holds, because pricing.hook failed" in str(alerts["alerts"])
 
 
-def test_the_car_wash_sells_and_refunds(street, stack):
+def test_car_wash_example_sells_a_wash_and_refunds_one_that_fails(street, stack):
     start(stack, sys.executable, EXAMPLES / "car_wash.py")
     done = subprocess.run(
         [sys.executable, EXAMPLES / "buy_wash.py"], capture_output=True, text=True

@@ -64,7 +64,7 @@ async def test_visitor_chooses_the_vehicle_class_and_pays_once_despite_a_repeate
         assert await at.cards.balance(await at.cards.find(code)) == 2 * TOKEN
 
 
-async def test_visitors_never_see_the_reason_that_staff_have_given(bridge, tmp_path):
+async def test_visitors_see_that_a_gate_is_closed_but_not_the_staffs_reason(bridge, tmp_path):
     town, shop = bridge
     shop.backend.turned_away = closure_of(SiteStanding.CLOSED, "flood")
     async with (
@@ -78,7 +78,7 @@ async def test_visitors_never_see_the_reason_that_staff_have_given(bridge, tmp_p
 
 
 @pytest.mark.parametrize("turns", range(0, 32, 2))
-async def test_a_crash_of_the_kiosk_costs_the_visitor_only_what_the_gate_got(bridge, turns):
+async def test_card_is_debited_exactly_what_the_gate_received_despite_a_kiosk_crash(bridge, turns):
     town, _ = bridge
     async with town_kiosk(town, "gate") as at:
         card = await at.cards.find(await at.cards.issue(5 * TOKEN))

@@ -126,7 +126,7 @@ async def test_parking_session_with_two_payments_has_one_receipt(tmp_path, monke
     assert (row["number"], Decimal(row["tokens"]) * TOKEN) == ("1", paid)
 
 
-async def test_a_receipt_begins_with_the_entry_if_the_first_agreement_was_free(
+async def test_parking_receipt_starts_at_the_entry_even_if_the_first_minutes_were_free(
     tmp_path, monkeypatch
 ):
     time = Element(kind=ElementKind.TIME, price=shops.HOUR_PRICE, from_s=600, whole_stay=True)
@@ -155,7 +155,9 @@ async def test_time_that_was_paid_in_advance_counts_once(tmp_path, monkeypatch):
     assert len(stay.check_times(last)) == 1
 
 
-async def test_a_receipt_ends_with_the_exit_if_nothing_more_was_due(tmp_path, monkeypatch):
+async def test_parking_receipt_ends_at_the_exit_even_if_nothing_was_due_there(
+    tmp_path, monkeypatch
+):
     time = Element(kind=ElementKind.TIME, price=shops.HOUR_PRICE, step=600, whole_stay=True)
     pricing = ParkingPricing(tariff=Tariff(elements=(time,)))
     async with parking(tmp_path, monkeypatch, speed=1, pricing=pricing) as stay:

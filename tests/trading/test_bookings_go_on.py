@@ -19,7 +19,9 @@ def power_w(town: Town, session: BuyerSession) -> int:
     return granted_w if until_s > town.clock.story_s() else 0
 
 
-async def test_a_booking_outlives_a_lost_connection_and_a_restart_of_the_feeder() -> None:
+async def test_booked_grid_capacity_survives_a_lost_connection_and_a_restart_of_its_seller() -> (
+    None
+):
     town, settings = Town(speed=1), feeder(clock=ClockSettings(), listen="tcp://127.0.0.1:40002")
     await town.grant("north")
     async with town.playing(3_000, step_s=0.25), shopper(town, "north") as site:

@@ -59,7 +59,7 @@ async def usual_day() -> Sequence[int]:
     return earned
 
 
-async def test_car_recovers_from_one_busy_node_refusal_at_each_point_that_once_failed() -> None:
+async def test_car_completes_its_day_if_a_busy_node_refuses_one_critical_request() -> None:
     """These refusals used to crash the car, or cost it its charge, bay or toll crossing."""
     usual = await usual_day()
     for place in PLACES:

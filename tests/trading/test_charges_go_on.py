@@ -264,7 +264,7 @@ async def test_buyer_does_not_pay_for_energy_billed_after_its_stop(town: Town) -
         assert session.memory.vouched_amount == signed
 
 
-async def test_site_that_missed_the_stop_message_is_paid_for_the_slice_it_delivered(
+async def test_site_that_missed_the_stop_message_is_paid_for_all_the_energy_it_delivered(
     town: Town,
 ) -> None:
     """It could not know that the car wanted no more."""

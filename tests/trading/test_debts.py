@@ -124,7 +124,7 @@ async def test_toll_refund_refused_by_the_node_is_shown_as_a_debt_until_it_is_pa
     assert not [each for each in model.alerts.open if each.about == "debts"]
 
 
-async def test_a_voucher_is_shown_while_the_node_is_offline(town: Town) -> None:
+async def test_unsettled_payment_is_listed_as_a_debt_while_the_node_is_offline(town: Town) -> None:
     model = await watching(town)
     async with town.playing(limit_s=900), open_shop(town, charger()) as shop, shopper(town) as anna:
         session = await anna.agree(Service.CHARGE, CHARGE)
@@ -200,7 +200,7 @@ async def test_refund_saved_by_an_old_release_is_paid_once(town: Town, state: st
 
 
 @pytest.mark.parametrize("offline_s", [1, 1_000], ids=["valid", "expired"])
-async def test_till_requests_saved_by_an_old_release_are_completed(
+async def test_ecash_purchase_and_payout_left_unfinished_by_an_old_release_are_completed(
     town: Town, offline_s: int
 ) -> None:
     """It has stopped after signing a payout, and before submitting a car's payment."""
@@ -230,7 +230,9 @@ async def test_till_requests_saved_by_an_old_release_are_completed(
     assert not await town.journals["till"].notes("till/asked/", DEBT_NOTE)
 
 
-async def test_a_till_pays_what_it_owes_if_the_car_never_asks_again(town: Town) -> None:
+async def test_ecash_issuer_completes_a_payout_after_a_node_outage_without_being_asked_again(
+    town: Town,
+) -> None:
     async with (
         town.playing(limit_s=600),
         open_till(town) as till,
@@ -282,7 +284,7 @@ async def test_token_sale_missing_from_a_restored_till_journal_is_not_lost(
     assert await town.play(buy()) == bought
 
 
-async def test_one_payment_does_not_also_pay_for_a_backdated_one_with_its_sequence_number(
+async def test_two_payments_with_the_same_sequence_number_buy_ecash_only_once(
     town: Town,
 ) -> None:
     """Eve dates a payment before the node's oldest record, and uses its number for another one."""

@@ -162,7 +162,9 @@ class Locker(ScriptedSeller):
         pass
 
 
-async def test_fraudulent_sellers_can_lock_at_most_one_full_price_hold(town: Town) -> None:
+async def test_buyer_lets_only_one_seller_at_a_time_lock_the_full_price_for_a_reservation(
+    town: Town,
+) -> None:
     """An honest site still sells meanwhile, although it asks for a deposit, too."""
     async with (
         town.playing(limit_s=2_000, step_s=0.25),

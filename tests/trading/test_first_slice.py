@@ -134,7 +134,9 @@ async def test_unpaid_amount_is_remembered_despite_a_crash_at_the_end_of_the_sal
             await town.until_idle(shop.desk)
 
 
-async def test_buyer_that_has_paid_for_ten_slices_no_longer_has_to_prepay(town: Town) -> None:
+async def test_buyer_no_longer_has_to_prepay_once_it_has_paid_ten_times_the_credit_limit(
+    town: Town,
+) -> None:
     """It is delivered one slice ahead, but only in one session at a time."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         paid = 0
@@ -174,7 +176,7 @@ async def end_after(
 
 
 @pytest.mark.parametrize("why", [StopReason.FAULT, StopReason.LOCAL])
-async def test_unused_part_of_a_prepaid_first_slice_is_refunded(
+async def test_unused_part_of_a_new_buyers_prepayment_is_refunded(
     town: Town, why: StopReason
 ) -> None:
     """What has flowed is paid and no more, whoever has ended the charge."""
@@ -259,7 +261,7 @@ async def test_buyer_pays_no_fee_if_the_charger_never_starts(
     await town.check_books("anna", "mill")
 
 
-async def test_falling_back_to_an_earlier_voucher_leaves_a_debt_but_does_not_block_the_buyer(
+async def test_last_voucher_refused_by_a_restored_node_leaves_a_debt_but_does_not_ban_the_buyer(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A restored node lacks a parent of the last voucher: the rest is a debt, not a fraud."""
@@ -280,7 +282,7 @@ async def test_falling_back_to_an_earlier_voucher_leaves_a_debt_but_does_not_blo
         await session.withdraw("it was only a question")
 
 
-async def test_crash_after_falling_back_to_an_earlier_voucher_does_not_block_the_buyer(
+async def test_seller_crash_after_the_node_refused_the_last_voucher_does_not_ban_the_buyer(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     collect, refused, is_collected = LedgerChecks.collect, [], asyncio.Event()

@@ -127,7 +127,9 @@ async def test_site_limit_follows_the_granted_capacity_and_drops_when_the_feeder
         await asyncio.gather(buying, return_exceptions=True)
 
 
-async def test_released_capacity_is_granted_again_only_after_its_last_lease_has_expired() -> None:
+async def test_released_capacity_is_resold_only_once_the_previous_buyer_may_no_longer_draw_it() -> (
+    None
+):
     """The previous buyer may have crashed and still be drawing power."""
     town = await Town.of("north", "south", speed=SPEED)
 

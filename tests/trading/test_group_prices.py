@@ -63,7 +63,7 @@ async def offered(buyer, seller="mill", **order):
         ("carla", "nobody", 500),
     ],
 )
-async def test_group_discount_needs_membership_or_a_claim_by_the_sites_own_kiosk(
+async def test_group_discount_is_given_only_to_listed_members_or_through_the_sites_own_kiosk(
     town, name, group, price
 ):
     async with town.playing(), open_shop(town, mill()), card_of(town, name) as buyer:
@@ -81,7 +81,9 @@ async def test_a_member_pays_the_lower_price(town):
     assert result.paid == result.energy_wh * 400 // 1_000
 
 
-async def test_kiosk_can_claim_a_group_discount_for_a_parked_cars_own_account(town):
+async def test_kiosk_gets_the_group_discount_also_when_it_pays_from_a_separate_account_per_car(
+    town,
+):
     pricing = ParkingPricing(tariff=tariff(time=600, parking_time=600), published=True, **CUSTOMERS)
     async with (
         town.playing(),
@@ -98,7 +100,7 @@ async def test_group_discount_applies_to_tolls(town):
         assert await offered(anna, "gate") == tariff(flat=200)
 
 
-async def test_the_customers_file_counts_without_a_restart(town, tmp_path):
+async def test_changes_to_the_customers_file_affect_prices_without_a_restart(town, tmp_path):
     file = tmp_path / "customers.txt"
     async with (
         town.playing(),

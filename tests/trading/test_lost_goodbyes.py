@@ -75,7 +75,7 @@ def check_paid(town: Town, paid: int, *, stayed_s: float) -> None:
     assert (stayed_s - 120) * HOUR_PRICE < paid * 3_600 < (stayed_s + 10) * HOUR_PRICE
 
 
-async def test_kiosk_visitor_can_leave_within_a_minute_after_a_lost_stop_and_a_restart(
+async def test_visitor_can_leave_within_a_minute_if_the_exit_request_is_lost_in_a_site_restart(
     town: Town, tmp_path: Path
 ) -> None:
     """The page names the price of the time since, and its button opens the exit."""
@@ -110,7 +110,7 @@ async def test_kiosk_visitor_can_leave_within_a_minute_after_a_lost_stop_and_a_r
     check_paid(town, GRANT - left, stayed_s=stayed_s)
 
 
-async def test_car_agent_can_leave_within_a_minute_after_a_lost_stop_and_a_restart(
+async def test_car_can_leave_within_a_minute_if_its_exit_request_is_lost_in_a_site_restart(
     town: Town,
 ) -> None:
     """It asks for the price of the time since, and pays that."""

@@ -69,7 +69,9 @@ async def test_blocked_buyer_cannot_bypass_the_block_by_inventing_a_session_id(
         assert session.memory.reason.startswith("you owe ")
 
 
-async def test_a_sites_own_kiosk_is_never_blocked(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_sites_own_kiosk_can_still_buy_if_its_account_is_on_the_block_list(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """All visitors share its account, and earlier releases have blocked it by mistake."""
     monkeypatch.setattr(ChargingSeller, "is_own_kiosk", lambda *_: True)
     town = await Town.of("kiosk", speed=1)

@@ -43,7 +43,7 @@ async def test_car_wrongly_presumed_gone_continues_its_parking_session_and_pays_
     assert GRANT - town.balance("anna") == pytest.approx(HOUR_PRICE, rel=0.1)
 
 
-async def test_repeating_the_order_lets_a_car_that_was_presumed_gone_pay_and_leave() -> None:
+async def test_car_wrongly_presumed_gone_can_pay_and_leave_by_repeating_its_buy_command() -> None:
     """That is what `tangleway buy` does when it is run again."""
     town = await town_of("square")
     order = PurchaseOrder(seller="square", time_s=7_200)

@@ -123,7 +123,7 @@ test_nobody_comes_with_a_hold_that_is_not_there = play(_false_start)
 test_one_balance_backs_one_place = play(_greedy)
 
 
-async def test_unfunded_buyers_reservation_still_expires_early_after_a_restart():
+async def test_reservation_of_a_buyer_without_money_keeps_its_short_expiry_after_a_restart():
     town = await Town.of("anna")
 
     async with town.playing(), AsyncExitStack() as stack:
@@ -135,7 +135,7 @@ async def test_unfunded_buyers_reservation_still_expires_early_after_a_restart()
             assert reserved(shop) == 1
 
 
-async def test_full_list_of_unfunded_reservations_evicts_from_the_busiest_connection():
+async def test_excess_reservations_without_money_are_dropped_from_the_connection_with_the_most():
     """A lone buyer keeps its reservation while another connection brings many keys."""
     town, given_up = Town(), []
     offer = TERMS

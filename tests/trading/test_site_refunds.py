@@ -133,7 +133,9 @@ async def test_repeating_a_refund_after_restoring_a_journal_backup_pays_no_secon
         assert await card_balance(town, card) == before + 100
 
 
-async def test_refund_equal_to_the_returned_prepayment_is_not_mistaken_for_it(town: Town) -> None:
+async def test_staff_refund_is_paid_even_if_it_equals_an_earlier_refund_of_unused_prepayment(
+    town: Town,
+) -> None:
     async with town.playing(limit_s=10_000):
         card, (entry,) = await charge(town, "a", energy_wh=250), await sales(town)
         before, advance = (
@@ -192,7 +194,7 @@ async def test_invalid_refund_amount_is_refused_and_moves_no_money(
     assert town.balance("mill") == before > 0
 
 
-async def test_two_commands_at_once_refund_once(town: Town) -> None:
+async def test_only_one_of_two_simultaneous_refund_commands_for_a_sale_pays(town: Town) -> None:
     async with town.playing(limit_s=10_000):
         await charge(town, "a")
         before, entries = town.balance("mill"), await sales(town)

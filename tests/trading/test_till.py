@@ -35,7 +35,9 @@ from vehicle_agent import Drive
 from vehicle_agent.simulated.agent import VehicleAgent
 
 
-async def test_anonymous_tokens_bought_by_a_car_are_redeemed_to_a_trip_account(town: Town) -> None:
+async def test_car_buys_anonymous_ecash_and_redeems_part_of_it_to_a_one_time_account(
+    town: Town,
+) -> None:
     async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 10)
         assert (await tokens.count(), till.sold) == (10, 10)
@@ -65,7 +67,7 @@ async def test_ledger_shows_whether_the_tills_reserves_cover_its_outstanding_tok
     assert (spent.out, spent.spent, spent.is_enough) == (6 * VALUE, VALUE, False)
 
 
-async def test_a_token_is_paid_out_once(town: Town) -> None:
+async def test_ecash_token_redeemed_twice_is_paid_out_only_once(town: Town) -> None:
     """A second redemption for another account pays nothing, and the car drops the token."""
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 1)
@@ -167,7 +169,7 @@ async def test_switching_tills_is_refused_while_the_car_holds_tokens_of_the_old_
             await TokenStore(anna, "other").value()
 
 
-async def test_switching_tills_is_refused_while_the_car_holds_change_of_the_old_one(
+async def test_car_cannot_switch_ecash_issuers_while_it_holds_small_change_of_the_old_one(
     town: Town,
 ) -> None:
     """It is less than one token. Once it is money again, the car may change its till."""
@@ -194,7 +196,9 @@ async def test_car_does_not_fall_back_to_its_old_till_if_the_new_one_is_offline(
     assert town.balance("anna") == GRANT
 
 
-async def test_cash_in_returns_all_tokens_and_trip_balances_to_the_cars_account(town: Town) -> None:
+async def test_cashing_in_returns_all_ecash_and_one_time_account_balances_to_the_main_account(
+    town: Town,
+) -> None:
     async with town.playing(), open_till(town), town.runtime(car("anna"), "vehicle") as runtime:
         accounts = TripAccounts(runtime, till="till")
         await accounts.load()
@@ -247,7 +251,9 @@ async def test_two_cars_with_the_same_key_get_distinct_tokens(town: Town) -> Non
     assert (town.balance("trip 1"), town.balance("trip 2")) == (3 * VALUE, 3 * VALUE)
 
 
-async def test_take_back_converts_a_trip_accounts_whole_balance_into_tokens(town: Town) -> None:
+async def test_whole_balance_of_a_one_time_account_can_be_converted_back_into_ecash(
+    town: Town,
+) -> None:
     """The balance is a little below the most that one payment can buy."""
     await town.grant("trip", 190 * VALUE)
 
@@ -303,7 +309,7 @@ def paid_by(town: Town) -> dict[str, set[str]]:
     return pairs
 
 
-async def test_ledger_shows_no_payment_between_a_cars_account_and_its_trip_accounts(
+async def test_ledger_shows_no_direct_payment_between_a_cars_main_and_one_time_accounts(
     town: Town,
 ) -> None:
     """A car lives its day: its own account pays the till alone, and the till pays its trips."""

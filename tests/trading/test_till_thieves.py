@@ -49,7 +49,9 @@ from tests.support.town.town import GRANT, Town, key_of
 
 
 @pytest.mark.parametrize("is_near", [False, True], ids=["within", "at its end"])
-async def test_one_payment_buys_tokens_of_only_one_epoch(town: Town, *, is_near: bool) -> None:
+async def test_one_payment_cannot_buy_tokens_again_under_another_periods_signing_key(
+    town: Town, *, is_near: bool
+) -> None:
 
     async def steal() -> None:
         async with open_till(town) as till, token_store(town) as (tokens, anna):
@@ -95,7 +97,9 @@ async def test_payment_replayed_after_a_journal_restore_yields_only_the_same_tok
     assert await town.play(buy(payment, number, now)) == bought
 
 
-async def test_token_cannot_be_redeemed_twice_under_an_alias_of_its_epoch(town: Town) -> None:
+async def test_token_cannot_be_redeemed_twice_by_using_another_number_for_its_signing_key(
+    town: Town,
+) -> None:
     """Epoch 0 is another name for the first one."""
 
     async def steal() -> tuple[Answer | str, Answer | str]:
@@ -252,7 +256,7 @@ async def test_payment_with_a_used_and_pruned_sequence_number_is_refused_at_once
     assert await town.play(scenario()) == refusal
 
 
-async def test_a_connection_cannot_fill_the_queue(town: Town) -> None:
+async def test_one_client_cannot_fill_the_ecash_issuers_request_queue(town: Town) -> None:
     """A car gets its tokens while another client floods the till."""
 
     async def scenario() -> int:
@@ -272,7 +276,7 @@ async def test_a_connection_cannot_fill_the_queue(town: Town) -> None:
     assert await town.play(scenario()) == QUESTIONS_PER_CONNECTION
 
 
-async def test_repeated_purchase_is_signed_only_once_despite_extra_fields_and_a_restart(
+async def test_replayed_ecash_purchase_is_not_signed_again_even_with_extra_fields_or_a_restart(
     town: Town,
 ) -> None:
     _, number = bare_token()

@@ -44,7 +44,7 @@ async def test_expired_token_is_refused_after_the_till_has_pruned_its_spent_list
     assert town.balance("trip 3") == VALUE  # For the other one.
 
 
-async def test_a_car_renews_its_tokens_in_time(town: Town) -> None:
+async def test_car_exchanges_its_ecash_tokens_for_new_ones_before_they_expire(town: Town) -> None:
     """One that runs twice a year loses nothing, and the ledger sees no payment to its account."""
 
     async def start() -> None:

@@ -192,7 +192,7 @@ def test_seller_does_not_reply_to_a_repeat_of_a_superseded_request() -> None:
     assert delivering_seller() >> ReceivesAgain(back=2) << State.DELIVERING
 
 
-def test_settled_seller_resends_its_receipt_only_to_messages_that_need_a_reply() -> None:
+def test_paid_seller_resends_its_receipt_for_a_late_stop_but_not_for_a_late_voucher() -> None:
     assert (
         settled_seller()
         >> Receives(Stop(reason="are you there?"))

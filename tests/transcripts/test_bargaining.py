@@ -254,7 +254,7 @@ def test_accepted_offer_is_cancelled_if_it_is_not_confirmed_within_ten_seconds()
     )
 
 
-def test_a_buyer_that_never_comes_is_a_no_show() -> None:
+def test_seller_cancels_a_reservation_if_the_buyer_does_not_arrive_in_time() -> None:
     """The place is kept a little longer than promised. Then the buyer is notified."""
     transcript = (
         confirmed_seller()

@@ -61,7 +61,7 @@ def test_refusal_carries_a_reason_code_only_for_buyers_that_support_codes(scene,
     assert "ending" not in answer(scene(), Does("declined", reason), reads_codes=False)
 
 
-def test_crash_missing_hold_and_stop_messages_also_carry_a_reason_code():
+def test_seller_sends_a_reason_code_when_it_ends_after_a_crash_a_missing_hold_or_a_stop():
     assert answer(called_seller(), Crashes())["ending"] == "car_gone"
     assert answer(started_seller(), Does("hold_seen", None))["ending"] == "other"
     assert answer(delivering_seller(), Does("stop", "out", why=StopReason.CABLE))["why"] == "cable"
@@ -91,7 +91,7 @@ def test_buyer_interprets_the_reason_text_only_if_the_message_has_no_code(
     ("scene", "does"),
     [(called_seller, "declined"), (accepted_seller, "declined"), (delivering_seller, "stop")],
 )
-def test_cause_code_is_sent_with_the_reason_text_only_to_buyers_that_support_codes(scene, does):
+def test_machine_readable_cause_is_added_to_a_refusal_only_for_buyers_that_support_it(scene, does):
     happening = Does(does, CodedReason("all bays are taken", Cause.FULL))
     sent = answer(scene(), happening)
     assert (sent["reason"], sent["cause"]) == ("all bays are taken", "full")
@@ -107,7 +107,7 @@ def test_buyer_stores_a_known_cause_code_and_ignores_an_unknown_one(code, cause)
 
 
 @pytest.mark.parametrize("detail", ReasonDetail)
-def test_detail_code_reaches_the_buyer_whatever_the_reason_text(detail):
+def test_buyer_gets_the_specific_code_of_a_refusal_whatever_its_text_says(detail):
     happening = Does("declined", CodedReason("nein", Cause.IN_USE, detail))
     sent = msgspec.convert(answer(called_seller(), happening), Refuse)
     memory = (called_buyer() >> Receives(sent)).played().memory
@@ -145,7 +145,9 @@ def test_buyer_infers_details_from_old_sellers_text_and_ignores_unknown_detail_c
         ("the card has only 1 token: top up the card", Cause.NO_MONEY, None),
     ],
 )
-def test_seller_receives_the_cause_and_detail_of_a_rejected_offer(reason, cause, detail):
+def test_seller_learns_why_its_offer_was_rejected_from_codes_or_an_old_buyers_text(
+    reason, cause, detail
+):
     sent = unseal((offered_buyer() >> Does("reject", reason)).played().memory.last_frame).body
     memory = (offered_seller() >> Receives(sent)).played().memory
     assert (memory.cause, memory.detail) == (cause, detail)

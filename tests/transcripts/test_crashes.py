@@ -236,7 +236,7 @@ def test_seller_restarted_during_delivery_ends_it_and_bills_the_final_reading() 
     )
 
 
-def test_parking_resumed_after_a_restart_pauses_again_if_a_slice_is_unpaid() -> None:
+def test_parking_resumed_after_a_restart_pauses_again_if_too_much_is_unpaid() -> None:
     scene = (delivering_seller() >> Does("metered", reading(600, 180))).played()
     assert scene.memory.paused
     scene.memory.service = Service.PARK
@@ -262,7 +262,7 @@ def test_seller_keeps_resending_a_newer_chunk_after_a_voucher_for_an_older_one()
     assert scene >> Waits(0.5) << Repeats(Meter)
 
 
-def test_parking_time_during_a_sellers_crash_does_not_count_against_the_slice_limit() -> None:
+def test_parking_time_during_a_sellers_crash_does_not_count_against_the_credit_limit() -> None:
     """The seller was about to pause when it crashed, so it could not prevent the rest."""
     scene = (delivering_seller() >> Does("metered", reading(600, 180))).played()
     memory = scene.memory

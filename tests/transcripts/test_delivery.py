@@ -61,7 +61,7 @@ HALF = reading(600, 180)
 """More than half a slice."""
 
 
-def test_seller_sends_a_bill_chunk_when_half_a_slice_is_unpaid() -> None:
+def test_seller_sends_an_interim_bill_when_half_the_credit_limit_is_used() -> None:
     """No further chunk is sent until that one is paid."""
     assert (
         delivering_seller()
@@ -87,7 +87,7 @@ def test_seller_sends_a_bill_chunk_after_ten_seconds_even_if_it_costs_nothing() 
     )
 
 
-def test_delivery_pauses_before_a_slice_is_exceeded() -> None:
+def test_delivery_pauses_before_the_unpaid_amount_exceeds_the_credit_limit() -> None:
     """Two readings ahead at rated power count; a voucher lets the delivery go on."""
     assert (
         delivering_seller()
@@ -121,7 +121,7 @@ def test_delivery_stays_paused_while_too_much_is_unpaid() -> None:
     assert transcript.memory.unpaid_max == 240_000 <= TERMS.slice_amount
 
 
-def test_delivery_waits_for_a_voucher_if_the_start_fee_exceeds_the_slice() -> None:
+def test_delivery_waits_for_a_first_payment_if_the_start_fee_exceeds_the_credit_limit() -> None:
     tariff = msgspec.structs.replace(TERMS.tariff, minimum=500_000)
     terms = msgspec.structs.replace(TERMS, tariff=tariff)
     start = Start(hold=HOLD_ID, demand_w=11_000)

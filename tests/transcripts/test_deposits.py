@@ -218,7 +218,9 @@ def test_a_deposit_survives_a_crash() -> None:
 
 
 @pytest.mark.parametrize("has_large_hold", [False, True])
-def test_a_restarted_buyer_signs_the_deposit_on_one_hold_only(*, has_large_hold: bool) -> None:
+def test_restarted_buyer_signs_its_deposit_again_only_if_the_full_price_is_not_yet_held(
+    *, has_large_hold: bool
+) -> None:
     scene = secured_buyer()
     scene.memory.deposit_hold = HOLD_ID
     if has_large_hold:

@@ -299,6 +299,6 @@ def test_session_ends_as_released_even_if_the_ledger_refuses_the_release() -> No
     )
 
 
-def test_hold_lookup_result_or_meter_reading_before_the_start_is_illegal() -> None:
+def test_hold_lookup_result_or_meter_reading_before_the_start_raises_an_error() -> None:
     assert confirmed_seller() >> Does("hold_seen", HOLD) << Fails(IllegalMoveError, "sees held")
     assert confirmed_seller() >> Does("metered", A) << Fails(IllegalMoveError, "sends meter")

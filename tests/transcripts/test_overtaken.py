@@ -65,7 +65,7 @@ def test_voucher_that_the_seller_never_received_counts_once_it_is_on_the_ledger(
 
 
 @pytest.mark.parametrize("scene", [confirmed_seller, delivering_seller, stopping_seller])
-def test_buyers_own_settlement_is_an_illegal_event_before_the_seller_collects(
+def test_buyer_side_settlement_reported_before_the_seller_tries_to_settle_raises_an_error(
     scene: Callable[[], Transcript],
 ) -> None:
     assert scene() >> Does("overtaken", voucher(0, 0), 7) << Fails(IllegalMoveError, "settled")

@@ -75,7 +75,9 @@ def selling_under(**limits: int) -> Transcript:
         ({"amount_max": 599_999}, "the agreed amount is reached"),
     ],
 )
-def test_the_seller_stops_at_a_limit(limits: dict[str, int], reason: str) -> None:
+def test_seller_stops_delivery_at_the_agreed_energy_time_or_amount(
+    limits: dict[str, int], reason: str
+) -> None:
     """The first limit that is met ends the delivery; the amount before it is exceeded."""
     assert (
         selling_under(**limits)
@@ -148,7 +150,7 @@ def test_buyer_pays_the_final_chunk_after_the_seller_stops() -> None:
     )
 
 
-def test_final_chunk_implies_a_stop() -> None:
+def test_final_meter_message_ends_the_delivery_even_without_a_stop_message() -> None:
     """When the stop got lost or the device ended by itself, the final chunk is enough."""
     assert (
         delivering_buyer()
@@ -189,7 +191,7 @@ def test_simultaneous_stops_from_both_sides_end_the_delivery_normally() -> None:
     )
 
 
-def test_chunk_arriving_after_the_buyers_stop_is_paid_only_with_the_final_one() -> None:
+def test_interim_bill_arriving_after_the_buyers_stop_is_paid_only_with_the_final_bill() -> None:
     assert (
         stopping_buyer()
         >> Receives(meter(A, A, B, index=1))
@@ -201,7 +203,7 @@ def test_chunk_arriving_after_the_buyers_stop_is_paid_only_with_the_final_one() 
     )
 
 
-def test_seller_repeats_its_final_chunk_but_not_its_stop() -> None:
+def test_stopping_seller_retransmits_its_final_bill_but_not_its_stop_message() -> None:
     assert (
         (delivering_seller() >> Does("stop", "the site closes")).played()
         >> Waits(5)

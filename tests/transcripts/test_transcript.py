@@ -100,7 +100,7 @@ def test_transcript_fails_if_a_refused_move_has_changed_the_state() -> None:
         bool(wrong)
 
 
-def test_playing_a_setup_with_an_illegal_move_fails_at_once() -> None:
+def test_transcript_setup_with_a_step_that_the_protocol_forbids_fails_at_once() -> None:
     with pytest.raises(AssertionError, match="does not allow this"):
         (delivering_buyer() >> Does("accept")).played()
 
@@ -110,7 +110,7 @@ def test_transcript_must_begin_with_an_event_not_an_expectation() -> None:
         called_buyer() << State.CALLED
 
 
-def test_receives_again_replays_the_same_envelope_and_changes_no_state() -> None:
+def test_redelivering_an_earlier_message_in_a_transcript_changes_no_state() -> None:
     scene = delivering_buyer()
     before = scene.memory.encode()
     assert scene >> ReceivesAgain(back=2)

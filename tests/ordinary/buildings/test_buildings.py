@@ -28,7 +28,7 @@ def test_generated_building_has_no_overload_lost_energy_extra_pauses_or_false_al
 
 
 @pytest.mark.parametrize("seed", slow_after(1, [2233, 2194]))
-def test_one_phase_car_with_solar_roof_loses_no_energy_once_meter_direction_is_known(seed):
+def test_building_with_solar_roof_and_one_phase_car_uses_its_spare_power_after_a_restart(seed):
     plan, journal = plan_of("buildings", seed), MemoryJournal()
     play(plan, journal)
     verdict = Verdict(plan, play(plan, journal))

@@ -55,7 +55,9 @@ def test_checker_detects_injected_billing_charging_and_barrier_errors(planted, f
     ("line", "is_true"),
     [((600, "asleep"), True), ((100, "asleep"), False), ((600, "limit"), False)],
 )
-def test_checker_accepts_empty_car_only_if_true_cause_was_logged_during_session(line, is_true):
+def test_checker_excuses_uncharged_car_only_if_the_true_cause_was_logged_in_its_session(
+    line, is_true
+):
     (visit,) = failed(percent=50, is_asleep=True, lines=[line])
     assert visit.outcome == ("empty" if is_true else "wrong and empty")
     assert visit.is_reported is is_true
@@ -72,7 +74,7 @@ def test_checker_excuses_uncharged_car_only_if_its_data_source_stays_offline(las
     ("bought_wh", "is_accepted"),
     [({1: 7_000, 3: 400}, True), ({1: 7_001}, False), ({3: 500}, False), ({1: 9, 3: 500}, False)],
 )
-def test_checker_excuses_swapped_cables_only_for_energy_at_the_other_cars_outlet(
+def test_checker_excuses_cars_paying_each_others_charge_only_up_to_the_other_cars_energy(
     bought_wh, is_accepted
 ):
     ben = replace(GOOD, plan=CarPlan(name="ben", outlet=1))

@@ -39,7 +39,7 @@ def test_checker_detects_injected_errors_at_toll_gantry_and_toll_gate(aside_m, p
     ("at_s", "seller", "is_reported"),
     [(950, "bridge", True), (700, "bridge", False), (950, "ring", False)],
 )
-def test_closed_gate_counts_as_reported_only_if_a_log_line_matches_that_crossing(
+def test_checker_counts_a_gate_failure_as_reported_only_if_logged_for_that_gate_and_time(
     at_s, seller, is_reported
 ):
     _, toll = judged(gate_wait_s=120, lines=[(at_s, f"{seller}: the agent was not running")])

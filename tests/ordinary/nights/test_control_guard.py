@@ -44,7 +44,7 @@ def controlled(night, function, *, is_flat=False, beside=None, **more):
         return play(night, beside=beside or read_notes), notes
 
 
-def test_paused_car_still_gets_its_minimum_charge_and_is_ready_in_time_at_a_flat_price():
+def test_car_gets_its_minimum_and_is_ready_in_time_although_control_function_gives_0_w():
     stay = member(minimum_kwh=2)
     outcomes, notes = controlled(Night([stay]), never, is_flat=True, control_every_s=86_400)
     assert notes == [
@@ -140,7 +140,7 @@ def test_negative_watts_from_the_control_function_raise_an_alert_and_the_car_cha
     assert outcomes[stay].kwh == pytest.approx(8)
 
 
-def test_cars_charge_while_the_function_hangs():
+def test_car_charges_while_the_control_function_hangs():
     may_return, threads, stay = threading.Event(), set(), member()
 
     async def check(garage):

@@ -26,7 +26,7 @@ def test_rfid_session_charges_although_the_station_ends_its_transaction_at_0_a(d
     assert failures(night, play(night)) == []
 
 
-def test_rfid_session_charges_although_an_end_at_0_a_also_hides_the_cable_state():
+def test_rfid_session_charges_although_a_0_a_limit_ends_the_transaction_and_hides_the_plug():
     night = plan_of("nights", 160033)
     night.stays = [replace(it, kwh=2, leaves=19) for it in night.stays if it.outlet == 4]
     assert failures(night, play(night)) == []
@@ -63,7 +63,7 @@ def test_pause_that_hides_the_cable_state_is_not_taken_for_a_departure(is_whole)
 
 
 @short_and_whole
-def test_outage_during_a_pause_without_a_transaction_does_not_end_the_purchase(is_whole):
+def test_outage_while_a_charge_is_paused_by_ending_its_transaction_keeps_the_purchase(is_whole):
     night = night_of(
         142024, is_whole, neighbour=Stay(1, "member", 16.2, 18, 18), timer=18, leaves=19
     )

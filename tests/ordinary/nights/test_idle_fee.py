@@ -23,7 +23,7 @@ from tests.ordinary.nights.plan import Night, Outage, Stay
         ),
     ],
 )
-def test_idle_fee_is_waived_only_if_the_offline_fallback_limit_stopped_the_car(
+def test_idle_fee_is_waived_if_the_low_limit_of_an_offline_station_stopped_the_charge(
     stay, minutes, driver, idle_h
 ):
     night = Night(

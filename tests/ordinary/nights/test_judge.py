@@ -44,7 +44,7 @@ def test_checker_detects_injected_overload_undercharging_billing_and_alert_error
 
 
 @pytest.mark.parametrize(("site_a", "is_accepted"), [(16, True), (32, False)])
-def test_checker_excuses_missing_idle_fee_only_if_station_needs_the_whole_connection(
+def test_checker_excuses_unbilled_idle_fee_only_if_an_on_off_station_needs_all_site_power(
     site_a, is_accepted
 ):
     night = replace(NIGHT, site_a=site_a, habits={1: ("no_profiles",)})
@@ -63,7 +63,9 @@ def test_checker_excuses_missing_preheating_only_while_other_cars_use_all_power(
 
 
 @pytest.mark.parametrize(("leaves", "is_accepted"), [(47, False), (48, True)])
-def test_checker_excuses_missing_preheating_after_a_day_without_energy(leaves, is_accepted):
+def test_checker_excuses_denying_power_for_preheating_to_a_car_idle_for_over_a_day(
+    leaves, is_accepted
+):
     stay = replace(STAY, leaves=leaves)
     cable = [CableValue(22, 0, 16, 16), CableValue(23, 11, 16, 0), CableValue(leaves, 11, 0, 0)]
     planted = replace(outcome(), cable=cable, has_preheated=True)

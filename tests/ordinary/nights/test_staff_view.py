@@ -12,7 +12,7 @@ from tests.visits.virtual_time import wait
 UNPAID = "waiting for a badge or payment"
 
 
-def test_a_day_with_restarts_is_stored_and_agrees_with_the_meters():
+def test_power_history_of_the_last_day_survives_restarts_and_matches_the_meters():
     stays = [
         Stay(1, "member", 20, 23, 5),
         Stay(2, "member", 34, 36, 12),

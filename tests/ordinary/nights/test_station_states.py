@@ -36,7 +36,7 @@ def test_each_ocpp_error_code_has_a_description():
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
-def test_fault_state_survives_a_restart_until_a_new_status_a_boot_or_staff_clear_it(driver):
+def test_station_fault_is_shown_after_a_site_restart_until_station_or_staff_clear_it(driver):
     stays = [Stay(4, "nobody", 20, 22, 5)]
     habits = dict.fromkeys(range(1, 5), ("quiet_states",))
 
@@ -78,7 +78,7 @@ def test_a_fault_of_the_whole_station_raises_an_alert_until_it_ends():
     assert none == []
 
 
-def test_a_station_that_has_rebooted_with_the_site_is_not_called_offline(caplog):
+def test_station_that_reconnects_after_rebooting_with_the_site_is_soon_shown_as_charging(caplog):
     async def observe(garage):
         await garage.until(20.03)
         station = garage.bays[1].station
@@ -115,7 +115,7 @@ def test_same_transaction_continues_after_a_restart_although_its_register_has_fa
     assert watch(Night([Stay(1, "member", 20, 23, 30)]), observe) == ("charging", True)
 
 
-def test_members_charge_gets_no_reserve_now_and_no_invalid_status_at_stop_transaction():
+def test_rfid_charge_sends_no_reservation_and_its_stop_is_not_answered_as_invalid():
     async def observe(garage):
         station, answers = garage.bays[1].station, []
         requests, call = record_requests(station), station.link.call

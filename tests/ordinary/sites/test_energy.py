@@ -85,7 +85,7 @@ def test_meter_total_that_is_wrong_for_a_few_seconds_is_not_billed(driver, more_
     assert record.visits[stay].paid * 1_000 / PRICE == pytest.approx(flowed_wh, abs=40)
 
 
-def test_a_slow_meter_does_not_trip_the_energy_limit_of_a_go_e():
+def test_slowly_updating_meter_does_not_make_a_go_e_wallbox_interrupt_the_charge():
     plan = site("goe", Stay(1, 0), Stay(2, 60), site_a=20, reads_s=30)
     record = played_rightly(plan)
     assert [restarts_s(record, each) for each in plan.stays] == [[], []]

@@ -30,7 +30,7 @@ def plug_in_after(wait):
     return patch.object(Stage, "_arrive", arrive)
 
 
-def test_car_plugged_in_just_after_the_sessions_start_timeout_still_charges(monkeypatch):
+def test_car_plugged_in_just_after_the_site_stopped_waiting_for_it_still_charges(monkeypatch):
     """The station waits for two minutes, and the session for one."""
     has_given_up = asyncio.Event()
 

@@ -83,7 +83,7 @@ def test_charge_survives_a_site_restart_if_the_station_does_not_resend_its_statu
     assert played_rightly(plan).traces[1].power_w(140) == FULL_W
 
 
-def test_paid_start_reported_before_its_sale_resumes_after_a_restart_is_accepted(monkeypatch):
+def test_paid_transaction_is_accepted_if_it_starts_before_a_restarted_site_is_ready(monkeypatch):
     """After a refusal, MicroOcpp would give power and never report it."""
 
     async def begin_late(charger, token, begin=OcppCharger.begin):
@@ -142,9 +142,7 @@ def test_station_stuck_on_a_lost_status_message_is_made_to_report_again(driver, 
         ],
     ),
 )
-def test_paid_start_is_kept_until_a_station_with_a_stuck_message_queue_recovers(
-    driver, habits, for_s
-):
+def test_paid_car_charges_once_a_station_with_a_stuck_message_queue_recovers(driver, habits, for_s):
     """The car arrives during a silent outage, so the start is queued behind a lost status."""
     outage = Trouble("link down", 1, 13, for_s, variant=True)
     plan = site(driver, Stay(1, 0), troubles=[outage], site_a=32, for_s=60, habits=habits)
@@ -152,7 +150,7 @@ def test_paid_start_is_kept_until_a_station_with_a_stuck_message_queue_recovers(
     assert (record.traces[1].power_w(for_s + 60), record.unsold_wh[1]) == (FULL_W, 0)
 
 
-def test_paid_start_charges_although_a_power_cut_removed_the_evse_from_its_event(monkeypatch):
+def test_paid_car_charges_although_its_start_event_names_no_evse_after_a_power_cut(monkeypatch):
     """MicroOcpp stores a start that waits for its cable, but not what it has yet to report."""
 
     def as_recorded(station, event, *more, leave_out=FakeOcpp201._leave_out_fields, **named):
@@ -191,7 +189,7 @@ def test_drivers_page_never_shows_a_full_car_as_charging():
     ("driver", "restarts_s"),
     slow_after(2, [("ocpp16", 350), ("ocpp201", 70), ("ocpp16", 70), ("ocpp201", 350)]),
 )
-def test_site_learns_of_one_start_per_plug_in_so_only_the_first_driver_must_replug(
+def test_site_learns_that_a_station_starts_once_per_plug_in_and_spares_later_cars_a_replug(
     driver, restarts_s
 ):
     first = Stay(1, 0, leaves_s=330, plugs_first=True, stops_s=60)
@@ -209,7 +207,7 @@ def test_site_learns_of_one_start_per_plug_in_so_only_the_first_driver_must_repl
 
 
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp201", "ocpp16"]))
-def test_station_that_refused_a_second_start_once_still_gets_second_starts(driver):
+def test_one_refusal_to_start_again_without_a_replug_does_not_force_later_cars_to_replug(driver):
     first = Stay(1, 0, leaves_s=330, plugs_first=True, stops_s=60)
     second = Stay(1, 400, plugs_first=True, stops_s=460)
     plan = site(driver, first, second, troubles=[Trouble("starts refused", 1, 70, 200)], for_s=220)
@@ -264,7 +262,7 @@ def test_everest_station_charges_when_its_frozen_meter_works_again(driver, from_
     assert record.traces[1].power_w(frozen.ends_s + 590) == FULL_W
 
 
-def test_everest_station_charges_after_the_node_was_down_for_the_first_payment():
+def test_everest_station_charges_once_the_ledger_node_is_back_after_an_early_outage():
     outage = Trouble("node down", 1, 11, 60, variant=True)
     plan = site("ocpp16", Stay(1, 0), troubles=[outage], for_s=120, habits=KNOWN)
     record = play(plan)
@@ -301,7 +299,7 @@ def test_start_delayed_in_the_stations_offline_queue_is_not_treated_as_lost(kind
     assert findings(plan, play(plan)) == []
 
 
-def test_checker_excuses_a_needless_replug_only_while_the_station_quirk_is_unknown():
+def test_checker_excuses_a_forced_replug_only_if_the_site_did_not_know_the_station_model():
     outage = Trouble("node down", 1, 11, 60, variant=True)
     plan = site("ocpp16", Stay(1, 0), troubles=[outage], habits=UNKNOWN)
     record = play(plan)

@@ -106,7 +106,7 @@ def test_neighbours_still_get_power_if_a_full_or_sleeping_car_is_reported_as_cha
 
 
 @pytest.mark.parametrize("sample_s", slow_after(1, [60, 10]))
-def test_a_meter_that_is_read_every_55_s_is_not_dead(sample_s):
+def test_meter_that_updates_only_every_55_s_does_not_slow_down_the_charge(sample_s):
     plan = site("ocpp16", car(1, 0), outlet_a=32, site_a=32, for_s=1_500, reads_s=55)
     plan.sample_s = sample_s
     record = played_rightly(plan)

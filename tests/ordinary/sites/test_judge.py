@@ -114,7 +114,7 @@ def test_checker_reports_a_paid_car_that_gets_less_than_its_fair_share():
     ("off_s", "later_wh", "expected"),
     [(60, 30, "wrong and empty"), (44_000, 30, "empty"), (44_000, 0, "wrong and empty")],
 )
-def test_checker_counts_an_uncharged_car_even_if_a_long_outage_excuses_it(
+def test_checker_still_lists_a_car_as_uncharged_if_a_twelve_hour_outage_is_the_cause(
     off_s, later_wh, expected
 ):
     record, outage = observed(STOPS), Trouble("link down", 1, 200, off_s)

@@ -207,7 +207,7 @@ def test_drivers_page_shows_the_time_limit_for_plugging_in_again(driver):
     play(steps, driver)
 
 
-def test_assigned_outlet_stays_stopped_after_staff_stop_a_sale_flagged_by_an_outage():
+def test_owners_outlet_does_not_restart_by_itself_if_staff_stop_it_after_an_outage():
     async def steps(at):
         at.plug_in()
         await wait(60)

@@ -79,7 +79,7 @@ def test_car_swap_hidden_by_a_station_fault_is_refunded_by_staff():
 
 
 @pytest.mark.parametrize(("out_s", "is_served"), [(15, True), (50, False)])
-def test_site_without_plug_in_ids_continues_a_purchase_only_after_a_quick_replug(
+def test_purchase_survives_only_a_quick_replug_if_the_site_cannot_tell_plug_ins_apart(
     out_s, is_served, monkeypatch
 ):
     monkeypatch.setattr(ChargingSeller, "plug_in_at", lambda *_: 0)

@@ -52,7 +52,7 @@ async def follow_the_advice_to_replug(stage):
 
 
 @pytest.mark.parametrize("stays_paused", [True, False])
-def test_the_doctor_warns_if_power_does_not_return_after_a_pause(stays_paused):
+def test_doctor_command_warns_if_power_does_not_return_after_a_pause(stays_paused):
     found = []
 
     async def examine(site):
@@ -139,7 +139,7 @@ def test_drivers_page_and_alert_advise_a_replug_after_a_stop_by_staff(driver):
     play_at_everest(steps, driver)
 
 
-def test_station_reset_starts_a_paid_car_after_a_fault_used_up_its_only_start():
+def test_resetting_the_station_starts_a_paid_charge_that_an_earlier_fault_has_blocked():
     async def steps(stage):
         stage.plug_in()
         await stage.trouble("fault", 6, code="UnderVoltage")

@@ -57,14 +57,14 @@ def test_checker_detects_injected_errors_in_outlet_rows_of_the_staff_view(
     ("trouble", "found"),
     [(FAULT, []), (Trouble("frozen meter", 1, 10, 200), ["false alert"])],
 )
-def test_checker_accepts_a_lasting_replug_alert_only_after_a_transaction_ending_fault(
+def test_checker_accepts_a_lasting_replug_alert_after_a_station_fault_not_a_frozen_meter(
     trouble, found
 ):
     assert causes(1, Row(0, "waiting, ", REPLUG), [trouble], at_s=900) == found
 
 
 @pytest.mark.parametrize(("for_s", "found"), [(400, []), (200, ["not free"])])
-def test_checker_accepts_a_faulted_wallbox_row_only_while_it_refuses_commands(for_s, found):
+def test_checker_accepts_a_wallbox_shown_as_faulted_only_while_it_refuses_commands(for_s, found):
     refusal = Trouble("limits refused", 2, 80, for_s)
     assert causes(2, Row(0, "faulted, "), [refusal], driver="keba") == found
 

@@ -68,7 +68,7 @@ def test_checker_detects_injected_undercharging_overload_pauses_and_low_solar_sh
     assert total([verdict(cars_w=at_night)] * 2).misses_on_average == ["solar"]
 
 
-def test_overruling_a_control_function_does_not_toggle_cars_on_a_tight_connection():
+def test_cars_charged_despite_a_0_w_control_function_rarely_pause_when_power_is_scarce():
     day = generated_day(1016)
     day.fuse_a, day.every_s = 50, 60
     for car in day.cars:

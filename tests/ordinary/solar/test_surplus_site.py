@@ -74,7 +74,7 @@ def test_a_visitor_waits_for_the_sun_at_a_flat_price_and_pays_only_the_energy():
     assert solar.split()[:3] == ["Solar", str(history.solar_today_percent), "%"]
 
 
-def test_after_a_restart_a_started_car_keeps_charging_and_another_keeps_waiting():
+def test_site_restart_keeps_one_car_charging_and_another_waiting_for_solar_power():
     first = Stay(1, "member", 9, 11, 10, ready=17, named_kwh=10, minimum_kwh=0)
     second = Stay(2, "member", 9.3, 11, 10, ready=17, named_kwh=10, minimum_kwh=0)
 
@@ -112,7 +112,9 @@ def test_staff_view_shows_why_a_car_does_not_wait_for_solar_power():
     ]
 
 
-def test_a_car_stops_waiting_if_the_meter_freezes_while_no_car_charges(monkeypatch):
+def test_car_stops_waiting_for_the_sun_if_the_building_meter_freezes_while_no_car_charges(
+    monkeypatch,
+):
     stay = Stay(1, "member", 9, 10, 10, ready=17, named_kwh=10, minimum_kwh=0)
 
     async def observe(garage):

@@ -156,7 +156,7 @@ async def test_occupancy_surcharge_never_lifts_a_day_above_its_cap(days):
     assert await counter.visit(terms, days * DAY) == days * 1_300
 
 
-def test_capped_tariff_does_not_count_as_more_expensive_minutes_after_it_was_shown():
+def test_same_capped_tariff_quoted_minutes_later_is_not_taken_for_a_price_increase():
     by_minute = Sign(
         "UTC", Periods(7, 1), (SignRate(11 * 60, 8 * 60, price=Periods(3, 1)),), day_cap=2_000
     )

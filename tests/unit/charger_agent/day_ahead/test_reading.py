@@ -136,7 +136,9 @@ async def test_new_prices_replace_only_the_periods_that_they_cover(site_with):
 
 
 @pytest.mark.parametrize("other", [("A01", 2), ("A07", 1)])
-async def test_a_secondary_auction_only_fills_gaps(site_with, other):
+async def test_secondary_auction_prices_are_used_only_if_the_main_auction_has_none(
+    site_with, other
+):
     main, secondary = layouts.entsoe_xml(DAY), layouts.entsoe_xml(DAY, [other])
     for versions in ((main, secondary), (secondary, main)):
         site = site_with(*versions)

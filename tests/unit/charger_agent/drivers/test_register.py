@@ -91,7 +91,9 @@ def test_parts_of_a_watt_hour_add_up() -> None:
     assert seen == [0, 0, 1, 1, 2, 2, 2, 3, 3, 4]
 
 
-def test_energy_measured_while_switched_off_is_reported_only_later_at_rated_power() -> None:
+def test_energy_metered_while_switched_off_is_counted_later_and_no_faster_than_rated_power() -> (
+    None
+):
     shown = register()
     shown.take(5_020, at_s=110.0, counts=False)
     assert shown.energy_wh == 0
@@ -99,7 +101,7 @@ def test_energy_measured_while_switched_off_is_reported_only_later_at_rated_powe
     assert 0 < shown.energy_wh <= METERED_W // 3_600 + 1
 
 
-def test_paused_time_does_not_let_withheld_energy_be_reported_at_once() -> None:
+def test_counted_energy_catches_up_no_faster_than_rated_power_after_a_pause() -> None:
     shown = register()
     shown.take(5_030, at_s=102.0)
     before_wh = shown.energy_wh

@@ -61,7 +61,7 @@ async def test_current_limit_is_resent_to_a_wallbox_that_restarted_with_its_defa
     await box.close()
 
 
-async def test_a_missed_stop_is_repeated():
+async def test_switch_off_that_failed_while_the_wallbox_was_offline_is_repeated_when_it_is_back():
     box = box_with()
     await box.open()
     await box.set_limit(2_300, valid_for_s=60)

@@ -57,7 +57,9 @@ def idle(limit_a=0, **known):
         (18, [idle(6, tried_s=3_600), idle(6), idle(6)], 3_900, [6, 10, 0]),
     ],
 )
-def test_idle_car_is_probed_with_up_to_10_a_for_270_s(site_a, cars, now_s, expected):
+def test_idle_car_is_offered_up_to_10_a_for_270_s_to_see_whether_it_wants_power(
+    site_a, cars, now_s, expected
+):
     assert amperes(site_a, cars, now_s) == expected
 
 
@@ -67,7 +69,7 @@ def test_as_many_full_cars_as_possible_can_preheat(expected):
 
 
 @pytest.mark.parametrize(("site_a", "expected"), [(20, [8, 6, 6]), (7, [7, 0, 0])])
-def test_a_car_gets_the_8_a_that_it_needs_if_the_site_has_them(site_a, expected):
+def test_car_with_a_minimum_current_of_8_a_gets_it_if_the_site_limit_allows(site_a, expected):
     assert amperes(site_a, [car(needs_w=8 * AMPERE_W), car(), car()]) == expected
 
 

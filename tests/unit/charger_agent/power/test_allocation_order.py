@@ -85,11 +85,15 @@ def test_each_combination_of_cars_gets_the_expected_shares_of_the_site_limit(
         ({"fallbacks_w": {"a": 200}}, [20, 12]),
     ],
 )
-def test_two_cars_share_the_current_that_fixed_and_fallback_limits_leave(reserved, expected):
+def test_two_cars_share_what_is_left_after_reserving_for_uncontrollable_or_offline_outlets(
+    reserved, expected
+):
     assert amperes(32, [car(), car()], **reserved) == expected
 
 
 @pytest.mark.parametrize(("is_idle", "usable_w"), [(True, [0, 4_140]), (False, [4_139, 4_140])])
-def test_probing_an_idle_car_needs_4140_w_even_at_an_outlet_without_a_minimum(is_idle, usable_w):
+def test_waking_an_idle_car_takes_at_least_4140_w_even_at_an_outlet_without_a_minimum(
+    is_idle, usable_w
+):
     claim = PowerClaim(most_w=50_000, is_resting=is_idle)
     assert [claim.usable_w(power_w) for power_w in (4_139, 4_140)] == usable_w

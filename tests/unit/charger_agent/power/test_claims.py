@@ -25,7 +25,7 @@ from charger_agent.visit import SitePause
         ({150: 8, 160: 10}, False, 13),
     ],
 )
-def test_estimated_demand_and_idle_state_follow_what_a_car_draws_of_16_a(
+def test_cars_demand_and_idleness_are_estimated_from_how_much_of_its_limit_it_draws(
     amperes_by_second, is_idle, demand_a
 ):
     claim = PowerClaim(most_w=32, least_w=6)
@@ -45,7 +45,7 @@ def test_estimated_demand_and_idle_state_follow_what_a_car_draws_of_16_a(
         (6, 6, (0, 0, 0)),
     ],
 )
-def test_changing_a_share_updates_the_switch_raise_and_probe_timestamps(
+def test_limit_change_records_when_a_car_was_last_switched_raised_or_offered_test_power(
     before_a, after_a, switched_raised_tried
 ):
     claim = PowerClaim(most_w=32, least_w=6, limit_w=before_a)
@@ -57,7 +57,7 @@ def test_changing_a_share_updates_the_switch_raise_and_probe_timestamps(
     ("limit_a", "drawn_a", "is_tried_soon", "least_a"),
     [(6, 6, True, 8), (9, 9, True, 10), (19, 16, True, 6), (16, 3, False, 6), (6, 0, False, 6)],
 )
-def test_car_that_stops_at_a_low_limit_is_probed_soon_and_gets_a_higher_minimum(
+def test_car_that_stops_at_a_low_limit_is_soon_offered_power_again_with_a_higher_minimum(
     limit_a, drawn_a, is_tried_soon, least_a
 ):
     claim = PowerClaim(most_w=32, least_w=6, limit_w=limit_a, has_charged=True)
@@ -90,7 +90,9 @@ def test_stop_after_a_steady_charge_at_6_a_does_not_raise_the_cars_minimum_curre
 @pytest.mark.parametrize(
     ("limit_a", "drawn_a", "due_s"), [(7, 4, 1_170 + 6 * 3_600), (19, 16, 3_600), (6, 5, 3_600)]
 )
-def test_car_whose_charge_has_tapered_off_is_probed_rarely(limit_a, drawn_a, due_s):
+def test_car_whose_charge_has_tapered_off_is_offered_power_again_only_after_six_hours(
+    limit_a, drawn_a, due_s
+):
     claim = PowerClaim(most_w=32, least_w=6, limit_w=limit_a, has_charged=True)
     claim.observe(drawn_a, 0, ampere_w=1)
     claim.observe(0, 300, ampere_w=1)
@@ -100,7 +102,9 @@ def test_car_whose_charge_has_tapered_off_is_probed_rarely(limit_a, drawn_a, due
 
 
 @pytest.mark.parametrize(("drawn_a", "is_due"), [(16, True), (4, False)])
-def test_car_below_the_rating_of_an_on_off_outlet_is_not_taken_for_tapering_off(drawn_a, is_due):
+def test_car_that_stops_from_16_a_at_a_32_a_on_off_outlet_is_soon_offered_power_again(
+    drawn_a, is_due
+):
     claim = PowerClaim(most_w=32, least_w=32, limit_w=32, has_charged=True, is_switched_on=True)
     claim.observe(drawn_a, 0, ampere_w=1)
     claim.observe(0, 300, ampere_w=1)
@@ -119,7 +123,9 @@ def test_car_below_the_rating_of_an_on_off_outlet_is_not_taken_for_tapering_off(
         pytest.param("16+ 10-", False, id="full at 10 A"),
     ],
 )
-def test_site_caused_pause_lasts_until_the_car_takes_power_again(readings, is_running):
+def test_car_that_stopped_for_lack_of_power_counts_as_paused_until_it_draws_power_again(
+    readings, is_running
+):
     """A reading comes every 10 s. It has the offered amperes, and a plus if the car takes power."""
     pause = SitePause()
     for number, reading in enumerate(readings.split()):
@@ -129,7 +135,9 @@ def test_site_caused_pause_lasts_until_the_car_takes_power_again(readings, is_ru
 
 
 @pytest.mark.parametrize("is_blocked", [False, True])
-def test_probe_of_an_idle_car_stays_due_if_slow_neighbours_blocked_its_power(is_blocked):
+def test_attempt_to_wake_an_idle_car_is_repeated_if_other_outlets_freed_no_power_in_time(
+    is_blocked,
+):
     claim = PowerClaim(most_w=32, least_w=6, is_resting=True)
     claim.grant(10, 900)
     claim.grant(0, 915, is_blocked=is_blocked)

@@ -101,7 +101,7 @@ def test_car_starts_early_enough_to_finish_despite_sharing_power_with_another(ot
     ("site_w", "stays_h", "waiting"),
     [(22_000, 1, "2"), (22_000, 0, "23"), (33_000, 1, "23"), (22_000, 20, "123")],
 )
-def test_flexible_cars_start_early_while_another_car_is_short_of_time_and_power(
+def test_flexible_car_starts_early_if_an_urgent_car_makes_site_power_scarce(
     site_w, stays_h, waiting
 ):
     cars = [
@@ -129,6 +129,6 @@ def test_charging_window_uses_only_known_prices_and_ends_before_the_departure(
     assert starts_s == {"1": start_h * HOUR - 30}
 
 
-def test_forecast_requests_a_charging_cars_full_power_for_the_next_two_hours():
+def test_forecast_shows_a_cars_full_demand_for_two_hours_even_above_the_site_limit():
     _, powers_w = plan([CarLoad(22_000, 90_000, 0, "1")], NIGHT, site_w=11_000)
     assert powers_w == [22_000] * 8 + [0] * 88

@@ -136,7 +136,9 @@ class Hosting(SimulatedCharger):
         self.room_w = room_w
 
 
-async def test_outlet_shared_with_another_back_end_gets_the_power_that_our_sales_leave() -> None:
+async def test_outlet_run_by_another_back_end_gets_the_power_left_over_by_the_sites_own_sales() -> (
+    None
+):
     site = Site(outlets=(outlet("a"), outlet("b", Hosting)), site_power_w=SITE_W)
     await site.backend.open()
     await site.charge(1, 15_000)

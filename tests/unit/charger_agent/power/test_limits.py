@@ -103,7 +103,7 @@ def test_fair_shares_match_the_solution_of_a_linear_program(data) -> None:
     assert all(abs(shares_w[name] - best_w[name]) <= 4 for name in names), (shares_w, best_w)
 
 
-def test_tree_with_a_single_limit_gives_the_same_shares_as_share_power() -> None:
+def test_limit_tree_with_one_node_gives_the_same_shares_as_plain_fair_sharing() -> None:
     demands_w = {"a": 3_700, "b": 11_000, "c": 22_000}
     limit = SharedLimit(power_w=20_001, outlets=("a", "b", "c"))
     assert fair_shares(demands_w, limit) == share_power(demands_w, limit_w=20_001)

@@ -361,7 +361,7 @@ def test_power_state_of_charge_and_signed_values_are_extracted_from_one_sample()
     assert [each.format for each in sample.signed] == ["OCMF", "SignedData"]
 
 
-def test_a_signed_value_may_come_with_its_key() -> None:
+def test_signed_meter_value_is_parsed_together_with_its_public_key() -> None:
     """So the Open Charge Alliance has it for 1.6 ("Signed Meter Values in OCPP", v1.0)."""
     reported = {
         "signedMeterData": base64.b64encode(b"OCMF|{}|{}").decode(),
@@ -499,6 +499,6 @@ def test_station_timestamps_are_parsed_and_invalid_ones_give_none(
     assert parse_time(text) == at_us
 
 
-def test_a_time_is_written_in_utc() -> None:
+def test_timestamps_are_formatted_in_utc_with_milliseconds() -> None:
     """With milliseconds, as OCPP has it."""
     assert format_time(1_772_359_200_000_000) == "2026-03-01T10:00:00.000Z"

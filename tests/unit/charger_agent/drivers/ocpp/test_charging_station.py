@@ -156,7 +156,9 @@ def test_station_variables_are_looked_up_case_insensitively() -> None:
     )
 
 
-async def test_each_token_gets_no_credit_until_its_own_session_has_ended() -> None:
+async def test_token_whose_credit_was_withdrawn_is_answered_no_credit_until_its_session_ends() -> (
+    None
+):
     """Another token that loses its credit does not change that."""
     shared = SharedParts()
     options = {"station": "CS1", "listen": "ws://127.0.0.1:0/ocpp"}

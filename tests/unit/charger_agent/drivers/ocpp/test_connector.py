@@ -127,7 +127,7 @@ def test_withdrawing_a_start_does_not_end_a_running_transaction():
 @pytest.mark.parametrize(
     ("reason", "stopped"), [(StopReason.SELLER, None), (StopReason.CABLE, StopReason.CABLE)]
 )
-def test_transaction_end_during_a_pause_ends_the_session_only_if_we_did_not_request_it(
+def test_pause_keeps_the_session_if_the_site_ends_the_transaction_but_not_if_unplugged(
     reason, stopped
 ):
     connector = running_connector()

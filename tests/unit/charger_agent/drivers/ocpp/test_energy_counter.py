@@ -133,7 +133,7 @@ def test_an_idle_car_does_not_count_as_a_stuck_register():
     assert meter.energy_wh == 0
 
 
-def test_old_values_are_ignored():
+def test_outdated_meter_values_from_the_stations_queue_do_not_change_the_energy():
     """A queued value is already counted, or belongs to an earlier transaction."""
     meter, energy_wh = played(
         LIFE_WH,

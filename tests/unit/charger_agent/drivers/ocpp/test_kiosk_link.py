@@ -150,7 +150,7 @@ async def test_start_with_an_autocharge_id_identifies_the_car_with_certainty(
     assert (ids[0]["outlets"], ids[0]["is_certain"]) == (["bay 2"], True)
 
 
-async def test_outlet_is_reported_as_already_served_until_its_charged_car_leaves(
+async def test_kiosk_is_told_that_an_outlets_car_has_already_charged_until_that_car_leaves(
     tmp_path: Path, ids: list[dict[str, Any]]
 ) -> None:
     """It may stay for hours, and is not the car of somebody who wants to pay now."""
@@ -213,7 +213,7 @@ async def test_autocharge_id_is_still_resent_if_somebody_else_pays_for_the_outle
         assert ids[-1]["outlets"] == []
 
 
-async def test_autocharge_id_from_a_paid_neighbour_outlet_does_not_stop_retries_of_the_first(
+async def test_autocharge_id_is_still_resent_after_another_car_plugs_in_at_a_paid_outlet(
     tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Both ids come with the same unpaid outlet, but only the first has come through its cable."""
@@ -227,7 +227,7 @@ async def test_autocharge_id_from_a_paid_neighbour_outlet_does_not_stop_retries_
         await until(lambda: CAR in [each["token"] for each in ids[:-3]], "more attempts")
 
 
-async def test_second_autocharge_id_for_the_same_outlets_does_not_stop_retries_of_the_first(
+async def test_autocharge_id_is_still_resent_after_a_second_car_sends_its_own(
     tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Two cars have come at the same time."""
@@ -300,7 +300,7 @@ async def test_autocharge_id_is_held_back_until_its_connector_status_arrives(
     assert (ids[0]["outlets"], ids[0]["is_certain"]) == (outlets, is_certain)
 
 
-async def test_briefly_plugged_cars_id_is_not_attributed_to_the_neighbour_with_certainty(
+async def test_id_of_a_car_that_unplugs_at_once_is_not_firmly_assigned_to_the_other_outlet(
     tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car's cable is reported after its id, and is out again at once."""

@@ -107,7 +107,7 @@ def test_multiples_of_a_tenth_are_checked_exactly(limit: float, fits: bool) -> N
         check_request(OCPP16, "SetChargingProfile", order)
 
 
-def test_only_the_outer_fields_of_an_answer_are_checked() -> None:
+def test_response_is_checked_against_its_schema_only_in_its_top_level_fields() -> None:
     """An unknown status is refused, but a field may be missing inside a list."""
     with pytest.raises(CallRefusedError, match="status breaks enum"):
         check_response(OCPP16, "ClearCache", {"status": "Perhaps"})

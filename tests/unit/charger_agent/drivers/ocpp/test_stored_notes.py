@@ -49,7 +49,7 @@ async def test_stored_ocpp_201_transaction_is_loaded_with_its_token():
     assert await OpenTransactions("CS1", notes).load() == {"T1": TOKEN}
 
 
-async def test_the_evse_of_a_transaction_is_kept_until_its_end():
+async def test_evse_of_an_open_transaction_is_stored_across_restarts_and_deleted_at_its_end():
     notes = await kept(name="ocpp201/CS1/T1", value=TOKEN.encode())
     await OpenTransactions("CS1", notes).add("T2", "", 2)
 
@@ -72,7 +72,7 @@ async def test_stored_message_for_the_upstream_csms_is_still_queued_after_a_rest
         )
 
 
-async def test_stored_no_limits_quirk_is_dropped_unless_whole_amperes_were_refused_too():
+async def test_stored_note_that_a_station_refuses_limits_counts_only_if_whole_amperes_failed_too():
     notes = MemoryNotes()
     for is_proved in (False, True):
         before, after = (LearnedQuirksStore("CP1", notes=notes, log=get_logger()) for _ in range(2))

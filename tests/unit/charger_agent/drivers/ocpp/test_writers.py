@@ -7,7 +7,7 @@ from pathlib import Path
 from charger_agent.drivers import ocpp
 
 
-def test_each_connector_field_is_written_by_at_most_one_other_module():
+def test_each_field_of_a_connectors_state_is_assigned_in_only_one_outside_module():
     writers = defaultdict(set)
     for file in Path(ocpp.__file__).parent.rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
