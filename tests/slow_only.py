@@ -4,7 +4,7 @@ import pytest
 
 EXCEPTIONS = {
     "They assert what only a long run shows": (
-        "test_ten_days_of_parking_take_two_agreements_at_the_normal_price",
+        "test_ten_days_of_parking_are_bought_as_two_bookings_at_the_normal_hourly_price",
         "test_car_at_a_fast_charger_gets_power_again_after_idling_beyond_the_agreed_time",
         "test_year_of_sales_takes_under_10_kb_each_and_startup_reads_few_rows",
         "test_killed_nodes_are_replaced_quickly",

@@ -8,7 +8,7 @@ from tests.visits.stage import visit
 
 
 @visit(usual=3, drivers=["ocpp16"])
-async def test_a_blocked_card_is_not_called_empty(site):
+async def test_page_shows_a_blocked_prepaid_card_as_blocked_with_its_balance_not_as_empty(site):
     await site.charger()
     driver = await site.driver()
     await driver.scan(f"/card/{driver.code}")

@@ -70,7 +70,7 @@ async def test_pays_two_hours_by_bank_card(site):
 
 @pytest.mark.parametrize("bank", [False, True])
 @visit(usual=8)
-async def test_sees_the_total_of_two_payments_on_one_receipt(site, bank):
+async def test_stay_paid_in_two_parts_gets_one_receipt_with_the_total(site, bank):
     await site.car_park(bank=bank)
     driver = await site.parker()
     await driver.enter()
@@ -123,7 +123,9 @@ async def test_three_queued_cars_all_get_in_although_the_second_driver_pays_firs
 
 
 @visit(usual=4)
-async def test_all_cars_get_out_if_the_one_in_front_uses_another_drivers_opening(site):
+async def test_all_cars_get_out_if_the_barrier_opened_for_one_driver_lets_out_the_car_in_front(
+    site,
+):
     await site.car_park()
     owing, first, second = [await site.parker() for _ in range(3)]
     await owing.enter()

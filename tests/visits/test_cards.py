@@ -93,7 +93,7 @@ async def test_second_rfid_tap_stops_the_charge(site, habit, is_card_first):
 
 @visit(usual=3, drivers=["ocpp201"])
 @pytest.mark.parametrize("is_card_first", [False, True])
-async def test_rfid_charge_works_if_the_station_starts_its_transaction_at_card_or_cable(
+async def test_rfid_charge_works_whether_the_tap_or_the_plug_in_starts_the_ocpp_transaction(
     site, is_card_first
 ):
     await site.charger(outlets=2, habit=StartingEarly)
@@ -112,7 +112,7 @@ async def test_rfid_charge_works_if_the_station_starts_its_transaction_at_card_o
 
 
 @visit(usual=5)
-async def test_a_tap_after_the_stop_starts_again(site):
+async def test_rfid_tap_after_stopping_a_charge_starts_a_new_one(site):
     await site.charger()
     driver = await site.driver()
     await driver.enrolled_earlier()
@@ -127,7 +127,7 @@ async def test_a_tap_after_the_stop_starts_again(site):
 
 
 @visit(usual=4)
-async def test_own_card_stops_the_charge_at_a_reader_that_ignores_other_cards(site):
+async def test_card_that_started_a_charge_stops_it_at_a_reader_that_ignores_all_other_cards(site):
     await site.charger(outlets=2)
     station = site.station
     station.options = replace(station.options, deaf_reader=True)

@@ -53,7 +53,9 @@ def verdicts(outlet):
 
 @pytest.mark.parametrize(("count", "connectors"), [(12, 1), (6, 2), (1, 12)])
 @visit(usual=0, drivers=["ocpp16"])
-async def test_twelve_outlets_take_at_most_twice_as_long_as_one(site, count, connectors):
+async def test_checking_twelve_outlets_takes_at_most_twice_as_long_as_checking_one(
+    site, count, connectors
+):
     began_s = now()
     await check_up(open_stations(site, 1)[0], site.clock)
     one_s = now() - began_s
@@ -84,7 +86,9 @@ async def test_a_slow_reconnection_is_a_warning(site):
 
 
 @visit(usual=0, drivers=["ocpp16", "ocpp201"])
-async def test_a_station_that_has_neither_booted_nor_answered_does_not_pass(site):
+async def test_station_that_sends_no_boot_notification_and_refuses_calls_is_reported_as_absent(
+    site,
+):
     def refuse(*_):
         raise RefusedCallError("SecurityError", "not registered")
 

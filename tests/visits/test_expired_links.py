@@ -28,7 +28,7 @@ async def report_after_tap(site, *, days):
 
 
 @visit(usual=3)
-async def test_rfid_card_link_still_pays_after_300_days(site):
+async def test_rfid_card_linked_to_a_prepaid_card_still_starts_a_charge_after_300_days(site):
     report = await report_after_tap(site, days=300)
 
     assert report.purchases[-1].has_charged

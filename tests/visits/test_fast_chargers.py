@@ -50,7 +50,9 @@ async def test_status_of_an_unused_second_plug_does_not_affect_a_charge(site, be
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_alert_for_a_station_that_needs_power_before_payment_names_fallback_w(site):
+async def test_alert_advises_a_fallback_power_for_a_station_that_is_unavailable_at_a_zero_limit(
+    site,
+):
     await site.charger(kw=150, habit=NeedsFreePower)
     await wait(MINUTE)
     assert "fallback_w" in site.agent.trade.overview.faults["1"]

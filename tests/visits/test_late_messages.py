@@ -13,7 +13,9 @@ VERSIONS = ("ocpp16", "ocpp201")
 
 @pytest.mark.parametrize("has_tag", [True, False])
 @visit(usual=4, drivers=VERSIONS)
-async def test_a_stop_without_an_id_does_not_end_the_neighbours_sale(site, has_tag):
+async def test_stop_message_without_a_transaction_id_does_not_end_the_charge_at_another_outlet(
+    site, has_tag
+):
     await site.charger(outlets=2, site_kw=22)
     station = site.station
     station.options = replace(station.options, starts_offline=True, stray_number=-1)
@@ -55,7 +57,7 @@ async def test_idle_car_whose_meter_values_stop_at_0_w_raises_no_fault_and_charg
 
 
 @visit(usual=4, drivers=VERSIONS)
-async def test_late_stop_keeps_its_timestamp_and_another_cars_energy_is_listed_as_unsold(site):
+async def test_bill_ends_at_an_offline_unplug_and_the_next_cars_energy_is_listed_as_unsold(site):
     await site.charger(kw=11)
     station, driver = site.station, await site.driver()
     station.options = replace(station.options, starts_offline=True, stray_number=-1)

@@ -32,7 +32,7 @@ class HoldsStopBack:
 
 @pytest.mark.parametrize("more_wh", [-500, 500])
 @visit(usual=4, drivers=["ocpp16"])
-async def test_late_stop_difference_is_refunded_or_logged_but_never_billed_to_the_next_car(
+async def test_late_final_meter_value_is_refunded_if_lower_and_billed_to_nobody_if_higher(
     site, more_wh
 ):
     await site.charger(kw=11, habit=HoldsStopBack)
@@ -55,7 +55,7 @@ async def test_late_stop_difference_is_refunded_or_logged_but_never_billed_to_th
 
 
 @visit(usual=4, drivers=["ocpp16", "ocpp201"], checked="ocpp201")
-async def test_a_refund_waits_for_a_payment_that_is_not_final_yet(site):
+async def test_refund_of_overbilled_energy_is_retried_until_the_payment_is_final(site):
     await site.charger(kw=11, habit=HoldsStopBack)
     driver = await arrive(site, 1)
     await wait(5 * MINUTE)

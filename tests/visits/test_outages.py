@@ -35,7 +35,7 @@ async def test_car_charges_through_a_station_outage_and_the_bill_matches_the_met
 
 
 @visit(usual=4)
-async def test_a_car_that_leaves_during_an_outage_pays_for_all(site):
+async def test_car_that_leaves_while_the_station_is_offline_pays_for_all_its_energy(site):
     await site.charger(kw=11)
     driver = await site.driver()
     await driver.start()

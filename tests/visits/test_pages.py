@@ -7,7 +7,7 @@ from tests.visits.virtual_time import HOUR, rest
 
 
 @visit(usual=10, checked="ocpp201")
-async def test_receipt_is_linked_from_three_pages_after_a_restart_and_a_night(site):
+async def test_card_home_and_outlet_pages_still_link_the_receipt_after_a_restart_and_14_hours(site):
     await site.charger()
     driver = await site.driver()
     await driver.start()
@@ -38,7 +38,7 @@ async def test_the_receipt_is_found_while_another_car_charges_there(site):
 
 
 @visit(usual=3, drivers=["ocpp16"])
-async def test_only_the_price_the_outlet_and_the_balance_stand_above_the_button(site):
+async def test_outlet_page_shows_only_price_outlet_and_balance_above_the_charge_button(site):
     await site.charger()
     driver = await site.driver()
     await driver.scan(f"/card/{driver.code}")

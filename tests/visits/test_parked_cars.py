@@ -135,7 +135,9 @@ async def test_sensor_camera_or_staff_event_triggers_an_immediate_update_of_the_
 
 
 @visit()
-async def test_buyer_is_billed_at_once_when_its_booked_time_ends_despite_rare_billing(site):
+async def test_bill_is_updated_as_soon_as_the_booked_time_ends_not_at_the_next_billing_interval(
+    site,
+):
     """The buyer of a long stay then renews it, before the price for overstay applies."""
     await site.car_park(has_sensors=False, settings={"slice_s": 300})
     await site.town.grant("anna", 20 * TOKEN)

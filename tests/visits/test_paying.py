@@ -32,7 +32,9 @@ async def test_driver_plugs_in_pays_and_stops_the_charge_by_phone(site):
 
 @visit(usual=4)
 @pytest.mark.parametrize("order", ["plug scan pay", "scan plug pay", "scan pay plug"])
-async def test_the_page_asks_only_for_a_cable_that_is_not_in(site, order, monkeypatch):
+async def test_page_says_plug_in_now_only_if_the_driver_paid_before_plugging_in(
+    site, order, monkeypatch
+):
     async def on_a_slow_disk(*arguments):
         await wait(0.3)
         await save(*arguments)
@@ -193,7 +195,9 @@ class GivingUp:
 
 
 @visit(usual=6)
-async def test_the_purchase_waits_for_a_replug_if_the_station_has_given_up(site):
+async def test_driver_is_asked_to_replug_and_then_charges_if_the_station_timed_out_on_the_cable(
+    site,
+):
     await site.charger(habit=GivingUp)
     driver = await site.driver()
     await driver.plug()

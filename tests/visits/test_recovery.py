@@ -63,7 +63,7 @@ async def test_a_refused_start_is_tried_again_with_the_same_cable(site):
     ids=["saved without need", "saved with need", "found"],
 )
 @visit(usual=4, drivers=["ocpp16"])
-async def test_alternative_charging_profile_type_is_kept_only_if_the_usual_one_fails(
+async def test_learned_charging_profile_workaround_is_kept_only_if_the_standard_profile_fails(
     site, habit, saved, way
 ):
     await site.charger(kw=11, habit=having(habit))

@@ -89,7 +89,9 @@ async def test_interrupted_sale_releases_the_reserved_money_once_the_cable_is_pu
 
 
 @visit(usual=3, checked="ocpp201")
-async def test_interrupted_charge_resumes_after_a_refusal_if_the_cable_stayed_in(site):
+async def test_interrupted_charge_resumes_once_the_site_has_power_again_if_the_cable_stayed_in(
+    site,
+):
     await site.charger(kw=11)
     driver = await site.driver()
     await driver.start()
@@ -143,7 +145,7 @@ async def test_reserved_money_is_released_if_the_visitor_leaves_before_any_energ
 
 
 @visit(usual=4)
-async def test_payment_stays_valid_when_an_earlier_car_unplugs(site):
+async def test_drivers_payment_stays_valid_when_the_previous_car_unplugs_from_the_outlet(site):
     await site.charger(kw=11)
     site.station.plug_in(1, 0)
     await wait(20 * MINUTE)

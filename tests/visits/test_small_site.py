@@ -13,7 +13,7 @@ in_16, in_201 = visit(usual=4, drivers=["ocpp16"]), visit(usual=4, drivers=["ocp
 
 
 @in_16
-async def test_a_car_with_a_timer_starts_beside_two_full_ones(site):
+async def test_car_with_a_start_timer_gets_power_although_two_full_cars_are_still_plugged_in(site):
     _, fuse = await small_site(site, outlets=3, site_kw=11)
     for outlet in (1, 2):
         await arrive(site, outlet, 11, needs_wh=400)
@@ -26,7 +26,7 @@ async def test_a_car_with_a_timer_starts_beside_two_full_ones(site):
 
 
 @in_201
-async def test_cars_share_the_capacity_an_offline_station_leaves_and_the_last_waits_its_turn(site):
+async def test_offline_station_keeps_its_current_while_other_cars_share_the_rest_or_wait(site):
     stations, fuse = await small_site(site, outlets=4)
     for outlet in (1, 2):
         await arrive(site, outlet)
@@ -134,7 +134,9 @@ async def test_station_that_rejects_a_lower_limit_keeps_its_transaction_and_defa
 
 
 @in_both
-async def test_a_station_that_ignores_its_limit_within_the_fuse_only_raises_an_alert(site):
+async def test_station_that_exceeds_its_limit_but_not_the_site_fuse_is_reported_but_not_stopped(
+    site,
+):
     stations, fuse = await small_site(site, outlets=2)
     await arrive(site, 1)
     get_habit(stations[1], ignores_limits=True)
@@ -174,7 +176,7 @@ async def test_an_outlet_that_overloads_the_site_is_stopped(site, is_sold):
 
 @pytest.mark.parametrize("is_reset", slow_after(1, [False, True]))
 @in_both
-async def test_a_sale_goes_on_after_a_reboot(site, is_reset):
+async def test_charge_continues_in_the_same_session_after_the_station_reboots(site, is_reset):
     stations, fuse = await small_site(site, outlets=2)
     driver = await arrive(site, 1)
     seller = site.agent.trade

@@ -132,7 +132,7 @@ async def test_cars_that_start_slowly_get_fair_power_shares(site, habits):
     [("no_profiles", 'limits = "none"'), ("no_default", "lower power_w_max")],
 )
 @visit(usual=4, drivers=["ocpp16", "ocpp201"])
-async def test_second_car_waits_if_a_power_cut_would_remove_the_stations_limits(
+async def test_second_car_waits_if_the_station_would_charge_unlimited_after_a_power_cut(
     site, habits, advice
 ):
     seen = await charge(site, having(habits, **RESUMES), meanwhile=power_cut)
@@ -156,7 +156,7 @@ async def test_cars_take_turns_at_a_station_without_a_default_profile(site):
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_oversized_outlet_is_limited_to_the_site_even_without_a_default_profile(site):
+async def test_outlet_rated_above_the_site_limit_is_throttled_even_without_a_default_profile(site):
     await site.charger(kw=22, site_kw=11, habit=having("no_default"))
     seen = Watch(site)
     await arrive(site, 1, kw=22)
@@ -178,7 +178,9 @@ async def test_outlet_rated_above_the_site_limit_is_not_sold_if_it_takes_no_prof
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_ineffective_relative_default_profile_overloads_only_in_the_first_power_cut(site):
+async def test_station_ignoring_relative_profiles_overloads_the_site_only_in_the_first_power_cut(
+    site,
+):
     overloads_s = []
 
     async def cut_twice(site):
@@ -201,7 +203,9 @@ async def test_station_that_ignores_every_profile_type_is_stopped_and_reported(s
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_alternative_profile_type_is_tried_once_and_a_start_delay_raises_no_alert(site):
+async def test_slow_starting_station_raises_no_alert_and_is_sent_another_profile_kind_only_once(
+    site,
+):
     await site.charger(kw=11, site_kw=7, habit=having("start_delay"))
     seen, requests = Watch(site), record_requests(site.station)
     for may_search in (True, False):
@@ -226,7 +230,9 @@ async def test_alternative_profile_type_is_tried_once_and_a_start_delay_raises_n
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_slow_or_late_car_does_not_change_a_proven_profile_type(site):
+async def test_slow_or_timer_delayed_car_does_not_make_the_site_change_its_charging_profile_kind(
+    site,
+):
     await site.charger(kw=11, site_kw=7, habit=AlwaysCharging)
     requests = record_requests(site.station)
     for car in ({"kw": 2}, {"timer_s": 90}):

@@ -14,7 +14,9 @@ WEAK = {"power_w_max": 3_700}
 
 
 @visit(usual=4, drivers=["ocpp16"])
-async def test_a_weak_socket_does_not_raise_the_current_of_its_neighbour(site, monkeypatch):
+async def test_car_stays_within_the_sites_16_a_beside_a_low_rated_single_phase_socket(
+    site, monkeypatch
+):
     open_site = site._open
 
     async def open_with_weak_socket(settings, *others):

@@ -43,7 +43,7 @@ async def test_agreed_but_unpaid_charge_counts_against_the_daily_limit() -> None
     ("energy_wh", "prices", "least"),
     [(2_000, {"flat": 1_000}, 1_800), (5_000, {"reservation": 30_000}, 2_500)],
 )
-async def test_offer_with_a_large_disclosed_fee_is_still_accepted(
+async def test_offer_within_budget_is_accepted_although_a_stated_fee_is_much_of_its_price(
     energy_wh: int, prices: dict[str, int], least: int
 ) -> None:
     """It is more than a quarter of the price, and the whole is still the best offer."""
@@ -71,7 +71,7 @@ class TakesFees(ScriptedSeller):
         )
 
 
-async def test_fees_paid_for_nothing_are_capped_across_all_sellers_and_restarts() -> None:
+async def test_fees_paid_without_any_delivery_are_capped_across_all_sellers_and_restarts() -> None:
     keys = ("mallory", "trudy", "oscar", "eve")
     town = await town_of(*keys[1:])
     limits = SpendingLimits(daily_loss_max=3_500)
@@ -152,7 +152,7 @@ async def test_fake_sellers_cannot_keep_a_car_from_buying_at_a_known_seller(
     assert town.balance("mill") > earned
 
 
-def test_seller_that_delivered_ten_times_the_amount_at_risk_bypasses_the_loss_limit() -> None:
+def test_daily_loss_limit_is_waived_for_a_seller_that_has_delivered_ten_times_the_risk() -> None:
     """What it takes without delivering counts tenfold."""
     clock = ManualClock()
 

@@ -10,7 +10,9 @@ from tangleway.pricing.settings import CustomerPricing
 from tangleway.wallet import encode_address
 
 
-def test_a_customers_file_that_cannot_be_read_is_tried_again(tmp_path, monkeypatch):
+def test_unreadable_customers_file_is_logged_once_and_read_again_at_the_next_lookup(
+    tmp_path, monkeypatch
+):
     """It is logged once, although each offer tries."""
     address = encode_address(KeyPair.generate().public_key, network="town")
     (file := tmp_path / "customers.txt").write_text(f"{address} club\n")

@@ -33,7 +33,7 @@ def values(record: dict[str, Any]) -> list[list[float]]:
     ]
 
 
-def test_overstay_is_a_segment_of_its_own() -> None:
+def test_parking_beyond_the_booked_time_is_exported_as_a_separate_segment() -> None:
     """Another rate begins when the booked time is over."""
     record = written()
     times = [(each["actualStart"], each["actualEnd"]) for each in record["segments"]]

@@ -30,7 +30,7 @@ def test_finished_session_is_built_from_the_sellers_saved_state() -> None:
     assert FinishedSession.of(memory(), closed_at_us=sold().closed_at_us) == sold()
 
 
-def test_bill_excludes_a_last_chunk_without_a_voucher() -> None:
+def test_exported_bill_excludes_the_last_delivery_if_the_buyer_signed_no_payment_for_it() -> None:
     """That chunk is the seller's loss."""
     session = FinishedSession.of(memory(vouched=2), closed_at_us=1)
     assert session is not None

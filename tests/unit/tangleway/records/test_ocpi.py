@@ -264,7 +264,7 @@ def test_recomputing_a_cdr_with_duration_based_prices_gives_the_amount_paid(
     assert used == pytest.approx({"ENERGY": 18, "TIME": 2.5, "PARKING_TIME": 3.1667})
 
 
-def test_tariff_rounded_over_the_whole_session_is_omitted_from_the_cdr() -> None:
+def test_cdr_omits_a_tariff_that_rounds_charging_and_idle_time_together() -> None:
     """OCPI cannot express a started hour that covers both charging and idle time."""
     whole = line(ElementKind.TIME, 1_000_000, step=3_600, whole_stay=True)
     readings = (reading(0), reading(1_800, time_s=1_800), reading(2_400, time_s=1_800, idle_s=600))

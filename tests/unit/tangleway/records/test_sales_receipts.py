@@ -40,11 +40,11 @@ def test_receipt_has_seller_address_tax_number_lines_and_vat():
     assert (receipt.total, receipt.taxes[0].amount, receipt.net) == (4_250_000, 680_000, 3_570_000)
 
 
-def test_the_location_stands_in_for_a_missing_address():
+def test_receipt_shows_the_sites_address_if_the_seller_has_set_none():
     assert sales_receipt(sold(), SETTINGS, EURO).address == ("Molenstraat 1", "6811 AA Arnhem")
 
 
-def test_minimum_and_maximum_have_lines_of_their_own():
+def test_adjustment_to_the_minimum_or_maximum_price_is_a_separate_receipt_line():
     least = sales_receipt(charged(100, minimum=180_000), None, EURO)
     assert rows(least) == [("energy", 100, 500_000, 50_000), ("minimum", 0, 0, 130_000)]
     most = sales_receipt(charged(8_000, maximum=3_000_000), None, EURO)
@@ -56,7 +56,7 @@ def test_returned_prepayment_is_not_listed_as_a_refund():
     assert rows(sales_receipt(session, None, EURO)) == [("energy", 100, 500_000, 50_000)]
 
 
-def test_kiosks_earlier_debt_is_excluded_from_the_visitors_receipt():
+def test_visitors_receipt_excludes_an_old_debt_that_the_kiosk_paid_with_the_same_payment():
     receipt = sales_receipt(sold(), None, TOKENS, old_debt=200_000)
     assert rows(receipt)[-1] == ("flat", 0, 0, 300_000)
     assert receipt.total == sold().paid - 200_000
@@ -64,7 +64,9 @@ def test_kiosks_earlier_debt_is_excluded_from_the_visitors_receipt():
 
 @pytest.mark.heavy
 @given(st.integers(0, 100), st.integers(0, 100), st.sampled_from([EURO, TOKENS]))
-def test_lines_and_taxes_add_up(paid_percent, refunded_percent, currency):
+def test_receipt_lines_add_up_to_the_total_and_the_tax_matches_it_after_any_refund(
+    paid_percent, refunded_percent, currency
+):
     paid = sold().paid * paid_percent // 100
     session = sold(paid=paid, credited=paid * refunded_percent // 100)
     receipt = sales_receipt(session, UTILITY, currency)

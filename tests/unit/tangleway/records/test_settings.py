@@ -43,7 +43,9 @@ def test_tax_rate_is_accepted_with_quotes_comma_or_percent_sign(
     ("typed", "advice"),
     [("0.21", "write 21 for 21 %"), ('"0,081"', "write 8.1 for 8.1 %"), ("121", "is very high")],
 )
-def test_an_unlikely_rate_gets_a_warning(tmp_path: Path, typed: str, advice: str) -> None:
+def test_implausibly_low_or_high_tax_rate_gets_a_warning(
+    tmp_path: Path, typed: str, advice: str
+) -> None:
     (warning,) = settings_warnings(with_rate(tmp_path, typed))
     assert advice in warning
 
@@ -69,7 +71,7 @@ def test_vat_without_an_address_gets_a_warning(tmp_path: Path) -> None:
         ("Am Wehr 1", "12345", "Mühlbach"),
     ],
 )
-def test_a_house_number_stays_with_its_street(
+def test_splitting_an_address_at_commas_keeps_the_house_number_with_its_street(
     lines: tuple[str, ...],
 ) -> None:
     for separator in (", ", "\n"):
@@ -87,7 +89,9 @@ def test_community_price_is_accepted_as_number_or_string(
     assert (settings.price, settings_warnings(settings)) == (meant, ())
 
 
-def test_a_communitys_price_in_cents_gets_a_warning(tmp_path: Path) -> None:
+def test_price_without_a_decimal_point_gets_a_warning_that_it_is_not_in_cents(
+    tmp_path: Path,
+) -> None:
     assert settings_warnings(with_price(tmp_path, "15")) == (
         "price: 15 without a decimal point means 0.000015: write 0.15 for 15 cents",
     )

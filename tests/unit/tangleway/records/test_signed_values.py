@@ -43,7 +43,7 @@ def test_meter_value_with_an_invalid_public_key_counts_as_forged() -> None:
     assert check_signed_value(changed(genuine, public_key="ab12")) is SignedCheck.FORGED
 
 
-def test_value_is_unchecked_without_a_key_a_known_format_or_the_library(
+def test_signature_counts_as_unchecked_without_a_key_a_known_format_or_pyocmf(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     genuine = genuine_value()

@@ -122,12 +122,12 @@ async def test_manual_clock_timeout_fires_when_advanced_past_it() -> None:
     assert clock.sleepers == 0
 
 
-def test_service_time_equals_simulated_time_without_a_pause() -> None:
+def test_billed_session_time_equals_elapsed_time_without_a_pause() -> None:
     time = ServiceTime()
     assert (time.at_s(5), time.at_s(100), time.is_paused) == (5, 100, False)
 
 
-def test_service_time_excludes_pauses() -> None:
+def test_billed_session_time_excludes_pauses() -> None:
     """Pausing or resuming twice changes nothing."""
     time = ServiceTime()
     time.go_on(1)
@@ -142,14 +142,14 @@ def test_service_time_excludes_pauses() -> None:
     assert time.at_s(90) == 30
 
 
-def test_pause_that_ends_before_it_began_deducts_no_service_time() -> None:
+def test_pause_that_ends_before_it_began_does_not_change_the_billed_session_time() -> None:
     time = ServiceTime()
     time.pause(10)
     time.go_on(5)
     assert time.at_s(20) == 20
 
 
-def test_past_interval_can_be_deducted_from_service_time() -> None:
+def test_past_interval_can_be_deducted_from_the_billed_session_time() -> None:
     """A negative interval is ignored."""
     time = ServiceTime()
     time.leave_out(20)
@@ -185,7 +185,7 @@ def test_simulated_local_time_starts_on_monday_at_the_configured_hour() -> None:
         (ClockSettings(epoch_us=1), 0, None),
     ],
 )
-def test_arrival_has_a_wall_clock_time_only_outside_simulations(
+def test_buyers_arrival_time_maps_to_wall_clock_time_only_outside_simulations(
     clock: ClockSettings, arrival_us: int, at_us: int | None
 ) -> None:
     """A simulation has its own speed or epoch."""

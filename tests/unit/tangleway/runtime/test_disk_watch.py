@@ -41,7 +41,7 @@ async def test_disk_warning_comes_six_weeks_ahead_even_with_daily_restarts(tmp_p
     assert reports == [("disk", {"free_mb": 41_000, "days_left": 41})]
 
 
-def test_the_dashboard_shows_the_alert_as_long_as_it_is_reported():
+def test_dashboard_shows_the_low_disk_space_alert_only_while_agents_keep_reporting_it():
     model = until(model_of(news(0, "mill", "disk", free_mb=1_200, days_left=30)), 2)
     (alert,) = model.alerts.open
     assert alert.subject == "mill"

@@ -97,7 +97,7 @@ def test_policy_file_sets_the_trusted_validators(tmp_path: Path) -> None:
     assert trusted_policy(found) == policy
 
 
-def test_a_policy_of_another_network_is_refused(tmp_path: Path) -> None:
+def test_validator_policy_file_of_another_network_is_refused(tmp_path: Path) -> None:
     """Nothing could ever be final under it, so the agent does not start."""
     write_policy(tmp_path / "policy.toml", Policy(log_key("berlin", bytes.fromhex(KEY))))
     found = settings(tmp_path, SMALLEST + 'policy_file = "policy.toml"\n')

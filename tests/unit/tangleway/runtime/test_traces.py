@@ -65,7 +65,9 @@ def meter_frames(count, seed=1):
         yield json.dumps([3, name, {}])
 
 
-async def test_fault_frame_stays_in_the_trace_after_many_frames_and_a_restart(tmp_path):
+async def test_stations_fault_message_stays_in_the_trace_after_many_messages_and_a_restart(
+    tmp_path,
+):
     before = Site(tmp_path)
     async with before.traces.writing():
         await before.receives("CP1", FAULT)
@@ -82,7 +84,7 @@ async def test_fault_frame_stays_in_the_trace_after_many_frames_and_a_restart(tm
 
 
 @pytest.mark.heavy
-async def test_the_default_limit_holds_three_days_of_two_charging_cars(tmp_path):
+async def test_default_trace_size_limit_holds_three_days_of_meter_values_of_two_cars(tmp_path):
     defaults = {each.name: each.default for each in msgspec.structs.fields(AgentSettings)}
     default = defaults["trace_size_mb"] * 1_000_000
     site = Site(tmp_path, size_max=int(default))
@@ -109,7 +111,9 @@ async def test_a_chatty_station_loses_only_its_own_oldest_frames(tmp_path):
     assert site.stored("station CP2")[-1] == list(meter_frames(10, 39))[-1]
 
 
-async def test_a_limit_of_zero_deletes_the_traces_and_shows_the_latest_from_memory(tmp_path):
+async def test_size_limit_of_zero_deletes_the_trace_files_but_keeps_recent_messages_in_memory(
+    tmp_path,
+):
     await Site(tmp_path).receives("CP1", FAULT)
 
     site = Site(tmp_path, size_max=0)
@@ -122,7 +126,7 @@ async def test_a_limit_of_zero_deletes_the_traces_and_shows_the_latest_from_memo
     assert not list(tmp_path.iterdir())
 
 
-async def test_secrets_are_masked_where_a_later_batch_quotes_them(tmp_path):
+async def test_card_id_and_password_are_masked_when_a_later_error_message_quotes_them(tmp_path):
     site = Site(tmp_path, secrets=["station-password"])
     await site.receives("CP1", '[2,"1","Authorize",{"idTag":"04A1B2C3"}]')
     await site.receives("CP1", '[4,"2","GenericError","no 04a1b2c3 or station-password",{}]')
@@ -213,7 +217,9 @@ async def test_alert_start_and_end_are_traced_without_members_names(tmp_path):
 
 
 @pytest.mark.parametrize("standing", [SiteStanding.CLOSED, SiteStanding.ALL_OPEN])
-async def test_a_closure_is_recorded_without_the_reason_that_staff_typed(tmp_path, standing):
+async def test_trace_of_a_site_closure_omits_the_free_text_reason_that_staff_typed(
+    tmp_path, standing
+):
     site = Site(tmp_path)
     alert = closure_alert(closure_of(standing, "Ada (B-XY 4711): on the ramp"))
 

@@ -130,7 +130,7 @@ async def test_clock_set_forward_during_a_restart_expires_the_session_at_once(
     assert session.memory.state is State.EXPIRED
 
 
-async def test_session_without_a_deadline_gets_none_from_a_clock_correction(
+async def test_clock_correction_does_not_give_a_deadline_to_a_session_that_has_none(
     runtime: Runtime, clock: WrongClock
 ) -> None:
     session = recorder(runtime)

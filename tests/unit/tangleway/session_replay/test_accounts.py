@@ -66,7 +66,7 @@ def test_warning_names_the_likely_cause_if_much_data_is_left_out(rows, cause):
     warned(cause, rows)
 
 
-def test_totals_row_or_meter_overflow_does_not_count_as_much_lost_data(tmp_path):
+def test_totals_row_and_absurd_meter_value_do_not_trigger_the_warning_of_major_data_loss(tmp_path):
     lines = [f"{row['arrival']},{row['departure']},11" for row in DAYS]
     lines += ["Total,,110", "2026-06-20 08:00,2026-06-20 09:00,4294967.2"]
     (tmp_path / "export.csv").write_text("\n".join(["Start,End,kWh", *lines]))
@@ -124,7 +124,7 @@ def test_usual_values_give_no_warning(more):
     assert not tw.replay([CAR], **more).warnings
 
 
-def test_max_kw_in_watts_is_converted_but_a_lorry_keeps_its_megawatt():
+def test_max_kw_of_7400_is_read_as_watts_but_1200_stays_kilowatts():
     run = warned("read as watts", [row | {"max_kw": 7_400} for row in SIX])
     assert max(row["kw"] for row in run.power) == 44.4
     assert tw.replay([CAR | {"kwh": 700, "max_kw": 1_200}]).sessions[0]["max_kw"] == 1_200
@@ -137,7 +137,7 @@ def test_utc_timestamps_give_a_warning_unless_the_sites_time_zone_is_set():
     assert total(tw.replay([CAR | times], prices=HOURLY, time_zone="Europe/Berlin"), "cost") == 4.4
 
 
-def test_solar_surplus_is_free_and_shared():
+def test_solar_surplus_lowers_the_cost_of_all_cars_that_charge_at_that_time():
     rows = [CAR | {"max_kw": 2, "kwh": 2}, CAR | {"max_kw": 6, "kwh": 12}]
     run = tw.replay(rows, prices=1, building_kw=-6)
     assert [row["cost"] for row in run.sessions] == [0.5, 1.5]

@@ -48,7 +48,7 @@ CHARGING_COLUMNS = {
 
 
 @pytest.mark.parametrize("name", CHARGING_COLUMNS)
-def test_the_peak_follows_from_the_charging_times(name):
+def test_peak_power_is_estimated_from_the_charging_time_column_not_the_plugged_in_time(name):
     others = {
         "Total Duration": lambda _at, stay, _charge: stay,
         "Idle duration": lambda _at, stay, charge: stay - charge,

@@ -127,7 +127,7 @@ def test_max_power_column_gives_a_warning_if_a_session_needs_more_power():
     assert warnings_of(CAR | {"max_power": 7}) == ()
 
 
-def test_command_line_reader_reports_that_it_ignores_spare_kwh():
+def test_session_file_reader_reports_that_it_ignores_the_spare_kwh_column():
     [note] = read_sessions("arrival,departure,kwh,spare_kwh\n8,9,5,10").notes
 
     assert "ignoring column 'spare_kwh'" in note
@@ -139,7 +139,7 @@ OVERLAPPING = [
 ]
 
 
-def test_step_warns_once_if_its_limits_miss_an_overlapping_car_at_the_outlet():
+def test_stepping_warns_once_if_an_outlets_limit_does_not_reach_the_second_car_there():
     site = tw.ReplaySite(OVERLAPPING)
 
     with pytest.warns(UserWarning, match="outlet 'a', which miss the car that is called 'a#2'"):
@@ -150,12 +150,12 @@ def test_step_warns_once_if_its_limits_miss_an_overlapping_car_at_the_outlet():
     assert len(site.result().warnings) == 1
 
 
-def test_control_function_gets_a_warning_if_it_misses_an_overlapping_car():
+def test_control_function_gets_a_warning_if_an_outlets_limit_misses_the_second_car_there():
     with pytest.warns(UserWarning, match="control returned watts for outlet 'a', which miss"):
         tw.replay(OVERLAPPING, step_s=900, control=lambda _: {"a": 2_000})
 
 
-def test_limits_keyed_by_the_current_cars_give_no_warning():
+def test_power_limits_keyed_by_each_present_cars_own_outlet_name_give_no_warning():
     site = tw.ReplaySite(OVERLAPPING)
     while site.state:
         site.step({car.outlet: 2_000 for car in site.state.cars})

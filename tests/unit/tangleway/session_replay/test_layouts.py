@@ -113,7 +113,7 @@ def first_car_seen(replay):
     return (seen[0].leaves_in_s / 3_600, seen[0].wanted_wh, seen[-1].missing_wh), run
 
 
-def test_control_function_sees_announced_values_while_cars_follow_actual_ones():
+def test_controller_sees_the_drivers_stated_departure_and_kwh_but_cars_use_the_actual_ones():
     row = {"arrival": 8, "departure": 10, "kwh": 20, "announced_departure": 17, "announced_kwh": 5}
     seen, run = first_car_seen(lambda control: tw.replay([row], control=control))
     assert seen == (9, 5_000, 0)
@@ -131,7 +131,7 @@ def test_announced_departure_accounts_for_a_dst_change():
     assert seen[:2] == (5, 5_000)
 
 
-def test_acn_data_announced_values_come_from_the_first_user_input(replay):
+def test_acn_data_requested_departure_and_kwh_come_from_the_drivers_first_input(replay):
     answers = [
         {"kWhRequested": kwh, "requestedDeparture": f"Mon, 06 May 2019 {hour}:00:00 GMT"}
         for kwh, hour in ((25.0, 23), (40.0, 20))

@@ -56,7 +56,7 @@ def test_sharing_function_gives_power_to_the_lowest_ranked_car_first():
     assert column(run.sessions, "charged_h") == [11, 9]
 
 
-def test_with_steps_control_is_called_only_at_steps():
+def test_control_function_is_called_only_at_multiples_of_a_given_time_step():
     rows, hours = [CAR | {"arrival": 8.1, "kwh": 1}, CAR | {"arrival": 8.2, "kwh": 5}], []
     rows.append({"arrival": 8.01, "departure": 8.02, "kwh": 0.1})
     run = tw.replay(rows, step_s=900, control=lambda site: hours.append(site.hour) or {})
@@ -98,7 +98,9 @@ def test_random_control_never_exceeds_the_limit_and_totals_stay_consistent(step_
         ("2027-01-04T08:00-08:00", "2027-01-04T20:00Z"),
     ],
 )
-def test_hours_naive_and_zoned_times_all_use_local_prices(arrival, departure):
+def test_times_given_as_hours_or_as_naive_or_aware_datetimes_all_get_local_time_prices(
+    arrival, departure
+):
     run = tw.replay([CAR | {"arrival": arrival, "departure": departure}], prices=CHEAP_FROM_NINE)
     assert [run.sessions[0][key] for key in ("arrival_h", "departure_h", "cost")] == [8, 12, 6.6]
 
@@ -166,7 +168,7 @@ def test_ambiguous_file_gives_an_error_that_names_the_argument_to_set(tmp_path):
         ),
     ],
 )
-def test_a_probable_mistake_gives_one_warning(rows, more, warning):
+def test_likely_mistake_in_the_replay_input_gives_exactly_one_warning(rows, more, warning):
     with pytest.warns(UserWarning, match=warning) as caught:
         run = tw.replay(rows, **more)
     assert run.warnings == (str(caught[0].message),)

@@ -42,7 +42,7 @@ def least_cost(street: PlayedPast) -> float:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(3))
-def test_strategies_conserve_energy_and_booking_meets_the_limit_at_near_least_cost(
+def test_all_strategies_conserve_energy_and_booking_ahead_keeps_the_grid_limit_cheaply(
     seed: int,
 ) -> None:
     """Fair sharing keeps the limit too."""

@@ -29,7 +29,7 @@ def test_euro_price_is_parsed_in_any_notation(tmp_path, price):
     assert loaded(tmp_path, price, "EUR").price == 490_000
 
 
-def test_a_variable_can_set_the_currency(tmp_path):
+def test_environment_variable_can_set_the_currency(tmp_path):
     assert loaded(tmp_path, '"5 SEK"', TANGLEWAY_LEDGER_CURRENCY="SEK").price == 5_000_000
 
 

@@ -69,7 +69,9 @@ def test_process_environment_is_used_by_default(
         ),
     ],
 )
-def test_errors_name_the_variable(file: Path, variable: str, value: str, expected: str) -> None:
+def test_error_for_an_invalid_value_names_the_environment_variable_that_set_it(
+    file: Path, variable: str, value: str, expected: str
+) -> None:
     """A wrong value is blamed on the variable, not on the file alone."""
     with pytest.raises(SettingsError) as caught:
         load(file, Agent, environment={variable: value})

@@ -172,7 +172,7 @@ def test_invalid_utf_8_is_reported_with_its_line(tmp_path: Path) -> None:
         load(path, Scenario, environment={})
 
 
-def test_refuses_deep_nesting(tmp_path: Path) -> None:
+def test_too_deeply_nested_toml_is_refused_without_a_stack_overflow(tmp_path: Path) -> None:
     """A file that nests without end is refused, it does not exhaust the stack."""
     assert "nested too deeply" in sentence(tmp_path, "title = " + "[" * 100_000)
 

@@ -57,7 +57,9 @@ async def test_process_that_exits_before_reporting_ready_does_not_block_the_wait
     assert await child.ended() == 3
 
 
-async def test_a_scenarios_folder_is_searched_after_the_standard_library(tmp_path, monkeypatch):
+async def test_child_imports_modules_beside_the_scenario_without_shadowing_the_standard_library(
+    tmp_path, monkeypatch
+):
     (beside := tmp_path / "beside the scenario").mkdir()
     (beside / "own_rules.py").write_text("CODE = 7")
     (beside / "token.py").write_text("PASSWORD = 'example'")
@@ -147,7 +149,7 @@ def test_command_line_has_one_config_option_per_agent() -> None:
     ]
 
 
-def test_settings_variables_are_not_inherited() -> None:
+def test_child_does_not_inherit_environment_variables_that_override_settings() -> None:
     """A variable that overrides one agent's settings must not reach all of a scenario's."""
     inherited = child_environment({"PATH": "/bin", "TANGLEWAY_CLOCK_SPEED": "9"})
     assert inherited == {"PATH": "/bin", "PYTHONUNBUFFERED": "1"}

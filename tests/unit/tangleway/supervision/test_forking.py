@@ -59,7 +59,7 @@ async def start(folder: Path, wanted: Part, server: ForkServer) -> Child:
     return child
 
 
-async def test_forked_process_has_its_own_group_folder_log_and_exit_code(
+async def test_forked_process_has_its_own_process_group_working_directory_log_and_exit_code(
     tmp_path: Path, server: ForkServer
 ) -> None:
     child = await start(tmp_path, part(), server)
@@ -90,7 +90,7 @@ async def test_fork_server_death_kills_its_children_and_later_starts_still_work(
 
 
 @pytest.mark.parametrize("forks_restarts", [True, False])
-async def test_restart_loads_changed_code_only_if_it_is_not_forked(
+async def test_restarted_process_loads_changed_code_unless_it_comes_from_the_fork_server(
     tmp_path: Path, server: ForkServer, forks_restarts: bool
 ) -> None:
     events = asyncio.Queue()
@@ -113,7 +113,7 @@ async def test_restart_loads_changed_code_only_if_it_is_not_forked(
     assert ("the second" in keeper.log_path.read_text()) != forks_restarts
 
 
-async def test_a_cancelled_start_leaves_the_server_usable(
+async def test_fork_server_keeps_working_after_a_process_start_is_cancelled(
     tmp_path: Path, server: ForkServer
 ) -> None:
     """Ctrl+C may come while the server forks; it must still report the ends of the others."""
@@ -130,7 +130,9 @@ async def test_a_cancelled_start_leaves_the_server_usable(
 
 
 @pytest.mark.parametrize("is_forked", [True, False])
-async def test_a_file_in_the_folder_replaces_no_standard_module(tmp_path, server, is_forked):
+async def test_python_file_in_the_working_directory_does_not_shadow_a_standard_module(
+    tmp_path, server, is_forked
+):
     for name in ("secrets", "token", "wave"):
         (tmp_path / f"{name}.py").write_text("raise SystemExit(9)")
     (tmp_path / "own.py").write_text("import driver, secrets, tokenize, wave; exit(7)")

@@ -53,7 +53,9 @@ def test_repr_of_an_account_group_shows_no_secret() -> None:
     assert repr(AccountGroup(SEED, number=2)) == "Purse(2)"
 
 
-async def test_next_fresh_index_is_the_first_account_that_was_never_paid() -> None:
+async def test_search_for_an_unused_account_returns_the_first_index_that_never_received_money() -> (
+    None
+):
     ledger, group = MemoryLedger(), AccountGroup(SEED)
     assert await next_fresh_index(ledger, group) == 1
     for index in (1, 2, 4):

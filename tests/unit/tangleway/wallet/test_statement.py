@@ -130,7 +130,7 @@ async def test_settled_hold_to_oneself_returns_the_full_amount(ledger: MemoryLed
     await check_balance(ledger, ANN)
 
 
-async def test_settlement_of_a_hold_unknown_to_the_node_has_no_change_or_counterparty(
+async def test_settlement_of_a_hold_unknown_to_the_node_is_listed_without_amount_or_counterparty(
     ledger: MemoryLedger,
 ) -> None:
     settled(ledger, ANN, opened(ledger, ANN, BEN, 400), 120)
@@ -159,7 +159,9 @@ async def test_data_record_is_listed_without_a_change_or_counterparty(ledger: Me
 
 
 @pytest.mark.heavy
-async def test_statement_reads_all_pages_and_honours_latest_and_after(ledger: MemoryLedger) -> None:
+async def test_statement_spans_pages_and_can_be_limited_to_the_latest_or_to_later_entries(
+    ledger: MemoryLedger,
+) -> None:
     for _ in range(300):
         ledger.pay(ANN, BEN.public_key, 1)
     entries = await statement(ledger, BEN.public_key, latest=1000)

@@ -106,7 +106,7 @@ async def test_payment_gives_up_after_repeated_sequence_number_conflicts(
 
 
 @pytest.mark.parametrize("lost", [1, 3])
-async def test_lost_answers_do_not_pay_twice(
+async def test_payment_resubmitted_after_lost_replies_is_made_only_once(
     ledger: MemoryLedger, teller: Teller, lost: int
 ) -> None:
     """The same record is resubmitted until a reply arrives."""

@@ -142,7 +142,7 @@ def test_gpsd_raises_an_alert_without_a_receiver_but_not_without_a_fix(source_wi
         ("offline", DAY, 0, 12 * HOUR),
     ],
 )
-def test_teslamate_heartbeat_for_an_offline_car_does_not_narrow_the_plug_in_window(
+def test_teslamate_heartbeat_is_no_evidence_that_an_offline_car_was_still_unplugged(
     source_with, state, seconds, delay_s, span_s
 ):
     source = source_with(TESLA)
@@ -155,7 +155,7 @@ def test_teslamate_heartbeat_for_an_offline_car_does_not_narrow_the_plug_in_wind
     assert source.span_s == span_s
 
 
-def test_state_of_charge_reports_do_not_narrow_the_plug_in_time_window(source_with):
+def test_state_of_charge_reports_are_no_evidence_that_the_car_was_still_unplugged(source_with):
     source = source_with(TOPICS | {"charge": "charge"})
     source.send({"plugged": False})
     source.send({"plugged": "unknown"})
@@ -183,7 +183,9 @@ def test_values_of_another_car_are_ignored_after_evcc_restarts(source_with, name
     assert source.car.is_unknown(CarValue.CHARGING) is is_unknown
 
 
-def test_car_counts_as_foreign_if_evcc_has_not_recognised_it_in_five_minutes(source_with):
+def test_plugged_in_car_counts_as_someone_elses_if_evcc_cannot_identify_it_in_five_minutes(
+    source_with,
+):
     source = source_with(EVCC)
     source.repeat({"connected": True, "vehicleName": ""}, 5 * MINUTE)
     assert source.car.other_car == ""
@@ -206,7 +208,7 @@ def test_charging_state_is_unknown_while_evcc_has_not_identified_the_car(source_
         (ASSISTANT, "cable/state", ["off", "off", "off", "on"], False),
     ],
 )
-def test_silence_means_a_lost_car_only_if_the_source_publishes_periodically(
+def test_hour_of_silence_means_lost_contact_only_if_the_source_usually_repeats_its_values(
     source_with, options, topic, words, is_lost
 ):
     source = source_with(options)

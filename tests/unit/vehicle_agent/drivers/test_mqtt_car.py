@@ -34,7 +34,7 @@ class Broker:
                 receive(DeviceMessage(topic, text.encode(), is_retained))
 
 
-async def test_retained_repeat_after_a_reconnect_does_not_make_a_fresh_value_stale() -> None:
+async def test_value_stays_fresh_when_the_broker_redelivers_it_as_a_retained_message() -> None:
     """The broker repeats retained messages without a time."""
     broker = Broker(plugged="plugged", charging="charging")
     broker.say("charging", "on")

@@ -55,7 +55,7 @@ async def test_barrier_proximity_accounts_for_heading_speed_and_age_of_the_posit
         (Cause.FULL, False, 60, (7, False, True, None)),
     ],
 )
-async def test_prolonged_barrier_refusal_changes_the_retries_until_the_car_moves(
+async def test_long_refused_car_retries_more_slowly_or_without_its_plate_until_it_moves(
     cause, has_stay, after_s, then
 ):
     signals, error = CarSignals(clock := ManualClock()), RefusedError(CodedReason("no", cause))
@@ -70,7 +70,9 @@ async def test_prolonged_barrier_refusal_changes_the_retries_until_the_car_moves
 
 
 @pytest.mark.parametrize(("gap_s", "reach_m"), [(15, 0), (60, 150)])
-async def test_car_with_infrequent_positions_is_assumed_to_move_on_after_an_opening(gap_s, reach_m):
+async def test_car_that_rarely_reports_its_position_is_assumed_to_drive_on_when_a_barrier_opens(
+    gap_s, reach_m
+):
     report(signals := CarSignals(clock := ManualClock()), -2)
     await clock.advance(gap_s)
     report(signals, -2)

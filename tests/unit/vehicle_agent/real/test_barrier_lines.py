@@ -21,7 +21,7 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
         (SILENT, False, 0, "does not answer", "offline"),
     ],
 )
-def test_barrier_fault_is_reported_at_once_and_a_queue_only_after_a_delay(
+def test_owner_is_told_of_a_barrier_fault_at_once_but_of_a_queue_only_after_a_delay(
     car, refusal, camera, after_s, reported, trouble
 ):
     ScriptedGate(car, camera=camera).refusal = refusal
@@ -42,7 +42,9 @@ def test_barrier_fault_is_reported_at_once_and_a_queue_only_after_a_delay(
         (True, Cause.FULL, "full"),
     ],
 )
-def test_refused_second_opening_is_reported_until_the_barrier_opens(car, camera, refusal, reported):
+def test_owner_sees_a_problem_while_a_paid_barrier_refuses_to_open_again(
+    car, camera, refusal, reported
+):
     square = ScriptedCarPark(car, camera=camera)
     car.start()
     car.stand(-2)
@@ -141,7 +143,7 @@ def test_owner_is_warned_if_the_car_still_waits_75_s_after_an_opening(car, why_n
         (1, 31, True, []),
     ],
 )
-def test_late_opening_is_explained_by_a_restart_or_infrequent_positions(
+def test_owner_is_told_if_a_restart_or_infrequent_positions_delayed_the_barriers_opening(
     car, starts, gap_s, reads_plates, reported
 ):
     ScriptedGate(car, reads_plates=reads_plates)
@@ -172,7 +174,7 @@ def test_car_with_infrequent_positions_pays_once_and_is_assumed_to_have_passed(c
         (True, "M-A 1", 2, "the car's plate, or the agent was not running."),
     ],
 )
-def test_car_without_a_parking_session_warns_its_owner_and_does_not_ask_the_exit(
+def test_car_at_an_exit_without_a_parking_session_warns_its_owner_and_requests_no_opening(
     car, camera, plate, starts, reported
 ):
     square = ScriptedCarPark(car, camera=camera)
@@ -187,7 +189,9 @@ def test_car_without_a_parking_session_warns_its_owner_and_does_not_ask_the_exit
 
 
 @pytest.mark.parametrize("why_not", ["cable", "unlisted", "stay", "entry", "moves", "turned"])
-def test_missing_parking_session_is_not_reported_unless_waiting_at_a_listed_exit(car, why_not):
+def test_no_warning_of_a_missing_parking_session_unless_the_car_waits_at_an_approved_exit(
+    car, why_not
+):
     square = ScriptedCarPark(car, exit_m=5 if why_not == "entry" else 300)
     car.start(**({"sellers": ()} if why_not == "unlisted" else {}))
     if why_not == "stay":

@@ -40,7 +40,7 @@ def test_moving_car_polls_barriers_with_a_plate_camera_within_its_range(
 @pytest.mark.parametrize(
     "obstacle", ["no plate", "unlisted", "slow", "cable", "other camera", "role"]
 )
-def test_camera_barrier_is_not_polled_if_the_car_could_not_use_it(car, obstacle):
+def test_car_does_not_poll_a_plate_camera_barrier_that_it_cannot_or_may_not_use(car, obstacle):
     details = {"camera_decides": ["entry"]} if obstacle == "other camera" else {}
     gate = ScriptedGate(car, camera=True, **details)
     if obstacle == "role":
@@ -53,7 +53,7 @@ def test_camera_barrier_is_not_polled_if_the_car_could_not_use_it(car, obstacle)
 
 
 @pytest.mark.parametrize("repeats", [True, False])
-def test_a_camera_is_asked_for_five_minutes_after_the_last_move(car, repeats):
+def test_stopped_car_polls_a_plate_camera_barrier_for_only_five_minutes(car, repeats):
     gate = ScriptedGate(car, camera=True)
     gate.refusal = SILENT
     car.start()
@@ -99,7 +99,7 @@ def test_camera_gate_is_not_polled_for_a_minute_after_passing_it(car):
     assert gate.sold_s == [0, 80]
 
 
-def test_car_in_a_car_park_polls_no_other_camera_until_it_has_a_new_position(car):
+def test_car_that_entered_a_car_park_polls_a_nearby_toll_gate_only_after_a_new_position(car):
     ScriptedCarPark(car, camera=True)
     gate = ScriptedGate(car, camera=True, at_m=200)
     car.start()
@@ -131,7 +131,7 @@ def test_parked_car_does_not_poll_its_car_parks_cameras_after_a_restart(car):
         (-26, {}, []),
     ],
 )
-def test_car_pays_only_when_stopped_facing_the_barrier_and_later_if_further_back(
+def test_car_pays_only_when_stopped_facing_the_barrier_and_waits_first_if_further_back(
     car, at_m, motion, sold_s
 ):
     gate = ScriptedGate(car)
@@ -142,7 +142,9 @@ def test_car_pays_only_when_stopped_facing_the_barrier_and_later_if_further_back
 
 
 @pytest.mark.parametrize(("plate", "sold_s"), [("M-A 1", [0]), ("", [24])])
-def test_car_with_a_plate_pays_at_once_at_the_camera_gate_of_an_older_release(car, plate, sold_s):
+def test_car_with_a_plate_pays_at_once_at_a_plate_reading_gate_that_runs_older_software(
+    car, plate, sold_s
+):
     gate = ScriptedGate(car, reads_plates=True)
     gate.knows_car = True
     car.start(plate=plate)
@@ -216,7 +218,7 @@ def test_car_still_standing_at_the_barrier_requests_another_opening(
 
 
 @pytest.mark.parametrize(("at_m", "sold_s"), [(9, [0, 39]), (11, [0])])
-def test_second_toll_is_delayed_while_the_car_moves_up_in_the_queue(car, at_m, sold_s):
+def test_car_that_only_moves_up_in_the_queue_waits_before_paying_the_toll_again(car, at_m, sold_s):
     gate = ScriptedGate(car)
     car.start()
     car.stand(-9, 15)
@@ -229,7 +231,7 @@ def test_second_toll_is_delayed_while_the_car_moves_up_in_the_queue(car, at_m, s
     ("at_m", "repeats", "reads_plates", "tolls"),
     [(-5, 0, 0, 1), (-7, 0, 0, 2), (-12, 0, 0, 2), (-14, 0, 0, 1), (-7, 1, 0, 1), (-7, 0, 1, 1)],
 )
-def test_without_a_new_position_only_a_car_second_in_the_queue_pays_again(
+def test_car_with_no_new_position_pays_the_toll_again_only_if_it_was_second_in_the_queue(
     car, at_m, repeats, reads_plates, tolls
 ):
     gate = ScriptedGate(car, reads_plates=reads_plates)
@@ -244,7 +246,7 @@ def test_without_a_new_position_only_a_car_second_in_the_queue_pays_again(
     ("reads_plates", "empty_s", "then_m", "tolls"),
     [(0, 55, -20, 1), (0, 60, -11, 0), (0, 60, -9, 1), (1, 60, -20, 1)],
 )
-def test_car_long_beside_an_empty_lane_pays_only_after_moving_up_or_a_plate_match(
+def test_car_parked_near_a_gate_pays_only_once_it_moves_closer_or_the_gate_reads_plates(
     car, reads_plates, empty_s, then_m, tolls
 ):
     gate = ScriptedGate(car, reads_plates=reads_plates)
@@ -259,7 +261,9 @@ def test_car_long_beside_an_empty_lane_pays_only_after_moving_up_or_a_plate_matc
 @pytest.mark.parametrize(
     ("at_m", "moves", "insists"), [(-2, 0, False), (298, 0, True), (298, 1, False)]
 )
-def test_car_retries_without_its_plate_only_if_it_is_stuck_at_an_exit(car, at_m, moves, insists):
+def test_car_asks_for_an_opening_without_its_plate_only_if_it_is_stuck_at_an_exit(
+    car, at_m, moves, insists
+):
     square = ScriptedCarPark(car, camera=True)
     car.start()
     car.stand(-2)
@@ -272,7 +276,9 @@ def test_car_retries_without_its_plate_only_if_it_is_stuck_at_an_exit(car, at_m,
 
 @pytest.mark.parametrize("obstacle", [None, "cable", "empty lane"])
 @pytest.mark.parametrize("camera", [True, False])
-def test_car_opens_even_an_unlisted_exit_but_not_while_parked_beside_it(car, obstacle, camera):
+def test_car_opens_the_exit_even_of_a_no_longer_approved_car_park_unless_parked_beside_it(
+    car, obstacle, camera
+):
     square = ScriptedCarPark(car, camera=camera)
     car.start()
     car.say(plugged=obstacle == "cable")

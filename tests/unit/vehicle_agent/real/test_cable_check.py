@@ -48,7 +48,7 @@ class Cable:
     ("looks_s", "step_wh", "after_s"),
     [(30, 1, 105), (1_800, 1, 1_875), (30, 60, 150), (30, 1_000, 2_030)],
 )
-def test_energy_flow_is_attributed_to_another_car_if_ours_fails_to_report_it_in_time(
+def test_metered_energy_is_blamed_on_another_car_if_ours_reports_no_charging_in_time(
     looks_s, step_wh, after_s
 ):
     cable = Cable(looks_s=looks_s, step_wh=step_wh)
@@ -57,14 +57,16 @@ def test_energy_flow_is_attributed_to_another_car_if_ours_fails_to_report_it_in_
 
 @pytest.mark.parametrize("report", [{"charging": 1}, {"charge": 51}])
 @pytest.mark.parametrize("cause", [None, Cause.CAR_RESTS])
-def test_cars_charging_report_confirms_the_cable_only_if_energy_flows(report, cause):
+def test_cable_is_confirmed_as_ours_only_if_energy_flows_while_the_car_reports_charging(
+    report, cause
+):
     cable = Cable()
     cable.go_on(10, cause, **report)
     assert cable.check.is_confirmed is (cause is None)
 
 
 @pytest.mark.parametrize(("pause", "is_swap"), [(Cause.CAR_RESTS, False), (Cause.LOW_POWER, True)])
-def test_confirmed_cable_tolerates_5_kwh_and_counts_it_as_preheating_only_after_idling(
+def test_own_cable_may_deliver_5_kwh_unreported_by_the_car_as_preheating_after_a_pause(
     pause, is_swap
 ):
     cable = Cable()
@@ -75,7 +77,7 @@ def test_confirmed_cable_tolerates_5_kwh_and_counts_it_as_preheating_only_after_
 
 
 @pytest.mark.parametrize("last_charging", [0, 1])
-def test_confirmed_cable_is_not_rejected_while_the_cars_data_is_unavailable(last_charging):
+def test_cable_confirmed_as_ours_stays_accepted_while_the_cars_data_is_unavailable(last_charging):
     cable = Cable()
     cable.go_on(60, charging=1)
     cable.go_on(5, charging=last_charging)
@@ -84,21 +86,21 @@ def test_confirmed_cable_is_not_rejected_while_the_cars_data_is_unavailable(last
     assert (cable.go_on(5_000, plugged=1, charging=0), cable.go_on(5)) == ("", NOT_OUR_CAR)
 
 
-def test_gap_in_car_data_neither_confirms_a_cable_nor_extends_its_probe():
+def test_gap_in_car_data_neither_confirms_a_cable_as_ours_nor_extends_the_time_to_do_so():
     cable = Cable()
     cable.car.say(charging=1)
     cable.car.report_unknown(*CarValue)
     assert (cable.go_on(100), cable.go_on(5)) == ("", NOT_OUR_CAR)
 
 
-def test_gap_between_infrequent_meter_values_does_not_count_as_idle():
+def test_cable_swap_is_still_suspected_if_infrequent_meter_values_look_like_a_pause():
     cable = Cable(step_wh=300)
     cable.go_on(300, charging=1)
     cable.go_on(700, charging=0)
     assert cable.check.may_be_swapped
 
 
-def test_unplugged_car_gets_no_allowance_for_preheating():
+def test_energy_flowing_after_our_car_reports_unplugged_is_blamed_on_another_car():
     cable = Cable()
     cable.go_on(60, charging=1)
     assert cable.go_on(105, plugged=0, charging=0) == NOT_OUR_CAR
@@ -122,7 +124,7 @@ def test_rising_battery_level_at_an_idle_outlet_means_the_car_charges_elsewhere(
     assert cable.go_on(5, cause, charge=percent) == verdict
 
 
-def test_cable_counts_as_idle_only_while_power_is_offered():
+def test_cable_counts_as_idle_only_after_drawing_no_offered_power_for_five_minutes():
     cable, seen = Cable(), []
     for seconds, cause in ((900, Cause.LOW_POWER), (295, Cause.CAR_RESTS), (10, Cause.CAR_RESTS)):
         cable.go_on(seconds, cause)
@@ -134,7 +136,7 @@ def test_cable_counts_as_idle_only_while_power_is_offered():
     ("percents", "is_confirmed"),
     [([50.4], False), ([50.25, 50.5], True), ([40], False), ([40, 41], True)],
 )
-def test_rise_of_half_a_percent_over_the_lowest_state_of_charge_confirms_the_cable(
+def test_half_a_percent_rise_in_state_of_charge_confirms_that_the_cable_is_in_our_car(
     percents, is_confirmed
 ):
     cable = Cable()
@@ -147,7 +149,7 @@ def test_rise_of_half_a_percent_over_the_lowest_state_of_charge_confirms_the_cab
     ("rest_s", "report", "is_confirmed"),
     [(70, {"charging": 1}, True), (75, {"charging": 1}, False), (75, {"charge": 51}, True)],
 )
-def test_after_the_flow_has_ended_only_a_rising_state_of_charge_confirms_the_cable(
+def test_long_after_energy_flowed_only_a_risen_state_of_charge_confirms_the_cable_as_ours(
     rest_s, report, is_confirmed
 ):
     cable = Cable()
@@ -158,7 +160,9 @@ def test_after_the_flow_has_ended_only_a_rising_state_of_charge_confirms_the_cab
 
 
 @pytest.mark.parametrize(("rest_s", "after_s"), [(295, 5), (300, 90)])
-def test_flow_after_five_idle_minutes_restarts_the_confirmation_timeout(rest_s, after_s):
+def test_car_gets_new_time_to_report_charging_if_energy_flows_again_after_five_minutes(
+    rest_s, after_s
+):
     cable = Cable(looks_s=200)
     cable.go_on(80)
     assert cable.go_on(rest_s, Cause.CAR_RESTS) == ""
@@ -175,7 +179,7 @@ def test_flow_after_five_idle_minutes_restarts_the_confirmation_timeout(rest_s, 
         (30, 0, Cause.DEVICE_SILENT, False),
     ],
 )
-def test_unconfirmed_cable_counts_as_idle_once_the_source_had_time_to_poll_the_car(
+def test_cable_counts_as_idle_only_once_the_car_had_time_to_report_the_last_energy_flow(
     looks_s, charging, cause, is_idle
 ):
     cable = Cable(looks_s=looks_s)
@@ -197,7 +201,7 @@ def test_rising_battery_level_while_power_is_withheld_means_the_car_charges_else
     assert cable.go_on(5, cause, charge=51) == verdict
 
 
-def test_earlier_idle_time_no_longer_excuses_unreported_flow_after_charging_resumed():
+def test_cable_swap_is_suspected_despite_an_earlier_pause_if_the_car_has_charged_since():
     cable = Cable()
     cable.go_on(300, Cause.CAR_RESTS)
     cable.go_on(10, charging=1)
@@ -208,14 +212,14 @@ def test_earlier_idle_time_no_longer_excuses_unreported_flow_after_charging_resu
 
 
 @pytest.mark.parametrize("restart_s", [40, 100, 1_500])
-def test_restart_does_not_extend_the_timeout_for_confirming_a_cable(restart_s):
+def test_restart_does_not_extend_the_time_for_confirming_that_the_cable_is_in_our_car(restart_s):
     cable = Cable(looks_s=1_800)
     cable.go_on(restart_s)
     cable.restart()
     assert (cable.go_on(1_870 - restart_s), cable.go_on(5)) == ("", NOT_OUR_CAR)
 
 
-def test_a_restarted_check_waits_briefly_for_the_cars_first_report():
+def test_restarted_agent_waits_75_s_for_car_data_before_blaming_the_flow_on_another_car():
     cable = Cable()
     cable.go_on(100)
     cable.car = CarData(cable)
@@ -224,7 +228,7 @@ def test_a_restarted_check_waits_briefly_for_the_cars_first_report():
 
 
 @pytest.mark.parametrize(("pause_s", "is_swap"), [(0, True), (60, False)])
-def test_cable_swap_is_suspected_at_once_if_the_car_stops_charging_amid_steady_flow(
+def test_cable_swap_is_suspected_if_our_car_stops_charging_while_the_meter_keeps_running(
     pause_s, is_swap
 ):
     cable = Cable(looks_s=1_800)

@@ -21,7 +21,7 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
         (0, False, "3", 152, "several cables"),
     ],
 )
-def test_car_delays_its_purchase_unless_it_can_identify_its_cable_for_sure(
+def test_car_delays_buying_if_its_plug_in_time_does_not_single_out_one_outlet(
     car, mill, ago_s, looks_rarely, neighbours, after_s, warning
 ):
     car.park()
@@ -87,7 +87,7 @@ def test_owner_sees_the_most_informative_of_several_sites_refusals(car, mill, re
     ("ready_by", "reports", "has_trial"),
     [("07:00", {"charging": 0}, True), ("07:00", {}, False), (None, {"charging": 0}, False)],
 )
-def test_cable_is_verified_with_a_short_charge_before_waiting_for_low_prices(
+def test_car_charges_briefly_to_check_that_the_cable_is_its_own_before_awaiting_low_prices(
     car, mill, ready_by, reports, has_trial
 ):
     car.start(ready_by=ready_by)
@@ -102,7 +102,9 @@ def test_cable_is_verified_with_a_short_charge_before_waiting_for_low_prices(
 
 
 @pytest.mark.parametrize(("sees_cables", "sales"), [(False, 1), (None, 0)])
-def test_only_a_simulated_outlet_is_bought_without_cable_detection(car, sees_cables, sales):
+def test_car_buys_at_an_outlet_that_cannot_detect_cables_only_if_it_is_simulated(
+    car, sees_cables, sales
+):
     site = ScriptedSite(car, sees_cables=sees_cables)
     car.park()
     car.say(plugged=1)
@@ -114,7 +116,7 @@ def test_only_a_simulated_outlet_is_bought_without_cable_detection(car, sees_cab
 @pytest.mark.parametrize(
     ("reports", "ago_s", "sold"), [({}, 290, ["1"]), ({}, 310, []), ({"charging": 0}, 9_000, ["1"])]
 )
-def test_without_a_plug_in_time_an_old_cable_is_accepted_only_if_the_car_can_verify_it(
+def test_cable_plugged_in_long_ago_is_tried_only_if_the_car_reports_whether_it_charges(
     car, mill, reports, ago_s, sold
 ):
     car.start()

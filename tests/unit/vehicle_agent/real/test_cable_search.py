@@ -24,7 +24,7 @@ from vehicle_agent.real.cable_search import CableSearch
         (60, None, 4, (70, 400)),
     ],
 )
-async def test_plug_in_time_window_starts_at_the_last_poll_that_showed_no_cable(
+async def test_estimated_plug_in_time_reaches_back_to_the_cars_last_report_of_being_unplugged(
     looks_s, silent_s, failures, span_s
 ):
     car = CarData(clock := ManualClock())
@@ -42,7 +42,7 @@ async def test_plug_in_time_window_starts_at_the_last_poll_that_showed_no_cable(
 
 
 @pytest.mark.parametrize(("reported", "attempts"), [({}, 1), ({"charging": 0}, 2)])
-def test_car_may_try_two_cables_only_if_it_reports_whether_it_is_charging(reported, attempts):
+def test_car_may_try_a_second_outlet_only_if_it_reports_whether_it_is_charging(reported, attempts):
     car = CarData(ManualClock(), **reported)
     assert [CableSearch(found=each).is_used_up(car) for each in (attempts - 1, attempts)] == [
         False,
@@ -50,7 +50,7 @@ def test_car_may_try_two_cables_only_if_it_reports_whether_it_is_charging(report
     ]
 
 
-async def test_end_of_a_data_sources_silence_is_signalled_only_once():
+async def test_return_of_car_data_after_a_gap_triggers_only_one_retry_of_the_abandoned_outlet():
     car = CarData(clock := ManualClock(), charging=0)
     search = CableSearch(left_in_silence_us=clock.now_us())
     await clock.advance(600)
@@ -62,7 +62,9 @@ async def test_end_of_a_data_sources_silence_is_signalled_only_once():
 @pytest.mark.parametrize(
     ("gap_s", "fits"), [((180, 0), True), ((99, 0), False), ((180, 11), False), ((0, 0), False)]
 )
-async def test_cable_matches_an_earlier_time_window_only_if_the_site_was_blind_then(gap_s, fits):
+async def test_cable_seen_late_matches_the_cars_plug_in_time_only_if_the_site_had_an_outage_then(
+    gap_s, fits
+):
     clock, outlet = ManualClock(), Outlet("1", power_w_max=11_000)
     places = PlaceAccess(RefusalTexts("", ""), clock=clock)
     outlet.unseen_us = tuple(clock.now_us() - each * 10**6 for each in gap_s)

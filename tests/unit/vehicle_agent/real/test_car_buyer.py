@@ -75,7 +75,7 @@ def test_unaffordable_charge_is_blamed_on_the_balance_or_the_spending_limit(
         ask(car, mill)
 
 
-def test_a_price_may_equal_its_limit(car, mill):
+def test_purchases_that_exactly_reach_the_owners_price_and_spending_limits_are_allowed(car, mill):
     car.start(kwh_price_max=400_000, purse=spending_limits(toll_max=2, daily_spend_max=6))
     assert (buy(car, mill, energy_wh=10_000), buy(car, ScriptedGate(car))) == (4, 2)
 
@@ -117,7 +117,7 @@ def test_two_offers_together_cannot_exceed_the_daily_limit(car):
         car.do(car.agent.buyer.buy(second))
 
 
-def test_reaching_the_daily_loss_limit_blocks_charges_but_not_tolls(car, mill):
+def test_daily_limit_on_money_paid_for_nothing_blocks_further_charges_but_not_tolls(car, mill):
     car.start(purse=spending_limits(daily_loss_max=1))
     buy(car, mill)
     mill.running.end(paid=2 * TOKEN)
@@ -127,7 +127,7 @@ def test_reaching_the_daily_loss_limit_blocks_charges_but_not_tolls(car, mill):
 
 
 @pytest.mark.parametrize("has_ledger", [True, False])
-def test_a_gate_that_sells_offline_is_found_without_the_broker(car, has_ledger):
+def test_known_toll_gate_that_accepts_offline_payments_is_paid_without_the_broker(car, has_ledger):
     gate = ScriptedGate(car, offline=True)
     car.start(sellers=())
     buy(car, gate)

@@ -34,7 +34,9 @@ def sale(car, mill):
 
 
 @pytest.mark.parametrize(("strangers", "sold"), [("1", ["1", "4"]), ("123", ["1", "2"])])
-def test_car_tries_at_most_two_cables_even_across_a_restart(car, mill, strangers, sold):
+def test_car_looking_for_its_own_cable_buys_at_two_outlets_at_most_even_across_a_restart(
+    car, mill, strangers, sold
+):
     car.park()
     mill.plug(*strangers)
     car.plug(mill, "4")
@@ -49,7 +51,7 @@ def test_car_tries_at_most_two_cables_even_across_a_restart(car, mill, strangers
 
 
 @pytest.mark.parametrize(("is_silent", "sold"), [(True, ["1", "1"]), (False, ["1"])])
-def test_outlet_abandoned_while_car_data_was_silent_is_retried_when_data_returns(
+def test_outlet_abandoned_for_lack_of_car_data_is_tried_again_when_the_data_returns(
     car, mill, sale, is_silent, sold
 ):
     mill.own = None
@@ -60,7 +62,7 @@ def test_outlet_abandoned_while_car_data_was_silent_is_retried_when_data_returns
     assert mill.sold == sold
 
 
-def test_idle_cables_are_tried_in_rotation_without_using_up_attempts(car, mill):
+def test_car_keeps_alternating_between_candidate_outlets_while_none_draws_power(car, mill):
     car.park()
     mill.plug("1")
     car.plug(mill, "2")
@@ -72,7 +74,9 @@ def test_idle_cables_are_tried_in_rotation_without_using_up_attempts(car, mill):
 
 
 @pytest.mark.parametrize(("outlets", "asked_s"), [({}, [3, 303, 363, 483]), ({"mill": 1}, [3])])
-def test_sleeping_car_keeps_its_purchase_if_no_other_cable_matches(car, mill, outlets, asked_s):
+def test_sleeping_car_keeps_its_purchase_if_no_other_outlet_could_be_its_own(
+    car, mill, outlets, asked_s
+):
     car.park(outlets=outlets)
     car.plug(mill, "1")
     mill.resting = {"1"}
@@ -83,7 +87,7 @@ def test_sleeping_car_keeps_its_purchase_if_no_other_cable_matches(car, mill, ou
 
 
 @pytest.mark.parametrize(("other", "sold"), [("2", ["1", "2"]), ("", ["1"])])
-def test_car_switches_to_another_matching_cable_if_its_own_flows_while_it_is_idle(
+def test_car_switches_outlets_if_it_stops_charging_but_the_paid_outlet_keeps_delivering(
     car, mill, sale, other, sold
 ):
     mill.plug(*other, ago_s=5)
@@ -183,7 +187,7 @@ def test_charge_continues_after_a_restart_only_if_the_limits_are_unchanged(
 
 @pytest.mark.parametrize("is_confirmed", [True, False])
 @pytest.mark.usefixtures("no_trust")
-def test_after_a_restart_only_a_confirmed_cable_keeps_its_preheating_allowance(
+def test_after_a_restart_unreported_energy_is_tolerated_only_on_a_cable_confirmed_as_ours(
     car, mill, sale, is_confirmed
 ):
     car.wait(20 * is_confirmed)
@@ -195,7 +199,7 @@ def test_after_a_restart_only_a_confirmed_cable_keeps_its_preheating_allowance(
 
 
 @pytest.mark.parametrize("is_proved", [True, False])
-def test_cable_of_a_charge_saved_by_an_older_release_is_verified_unless_confirmed(
+def test_charge_saved_by_an_older_version_rechecks_whose_cable_it_is_unless_it_was_proven(
     car, mill, sale, is_proved
 ):
     saved = json.loads(car.do(car.runtime.journal.notes(NOTE))[NOTE])
@@ -210,7 +214,7 @@ def test_cable_of_a_charge_saved_by_an_older_release_is_verified_unless_confirme
 
 @pytest.mark.parametrize("is_same_car", [True, False])
 @pytest.mark.usefixtures("no_trust")
-def test_cable_stays_confirmed_when_the_same_car_resumes_an_interrupted_charge(
+def test_resumed_charge_skips_checking_whose_cable_it_is_only_if_the_same_car_is_attached(
     car, mill, sale, is_same_car
 ):
     car.wait(15)
@@ -221,7 +225,7 @@ def test_cable_stays_confirmed_when_the_same_car_resumes_an_interrupted_charge(
 
 
 @pytest.mark.parametrize(("flows_s", "sold"), [(0, "123"), (15, "12")])
-def test_on_its_last_attempt_a_car_leaves_an_idle_cable_only_if_no_energy_flowed(
+def test_car_gives_up_an_idle_second_outlet_for_a_third_only_if_it_delivered_nothing(
     car, mill, flows_s, sold
 ):
     car.park()
@@ -234,7 +238,7 @@ def test_on_its_last_attempt_a_car_leaves_an_idle_cable_only_if_no_energy_flowed
     assert (mill.sold, bool(mill.running)) == ([*sold], True)
 
 
-def test_guessed_cable_stays_unconfirmed_after_a_restart(car, mill, sale):
+def test_restarted_car_still_gives_up_a_guessed_outlet_that_draws_no_power(car, mill, sale):
     mill.plug("2", ago_s=5)
     mill.resting = {"1"}
     car.start()

@@ -65,7 +65,7 @@ def test_car_orders_20_percent_more_energy_than_it_needs(
 
 @pytest.mark.parametrize("charge_request", [None, CHARGE_REQUEST])
 @pytest.mark.parametrize(("ending", "sales"), [(Ending.INTERRUPTED, 2), (Ending.AT_DEVICE, 1)])
-def test_charge_resumes_on_the_same_cable_if_interrupted_but_not_if_stopped_locally(
+def test_charge_resumes_if_interrupted_but_not_if_it_was_stopped_at_the_charger(
     car, mill, charge_request, ending, sales
 ):
     car.park(wish=charge_request)
@@ -83,7 +83,7 @@ def test_charge_resumes_on_the_same_cable_if_interrupted_but_not_if_stopped_loca
     assert (car.told("Charging at"), car.told(", in all")) == (2, sales - 1)
 
 
-def test_energy_of_a_charge_that_ended_during_a_restart_is_deducted(car, mill):
+def test_energy_of_a_charge_that_ended_while_the_agent_was_off_reduces_the_next_purchase(car, mill):
     charge(car, mill)
     car.stop()
     mill.running.end(Ending.INTERRUPTED)
@@ -141,7 +141,7 @@ def test_owner_is_notified_when_a_charge_ends_because_the_card_is_empty(car, mil
 
 
 @pytest.mark.parametrize(("free_s", "restarts"), [(280, False), (350, False), (350, True)])
-def test_car_charging_at_someone_elses_expense_buys_only_after_that_stops(
+def test_car_charging_at_someone_elses_expense_buys_energy_only_after_that_charge_stops(
     car, mill, free_s, restarts
 ):
     mill.refusal, is_long = Cause.IN_USE, free_s > 300
@@ -159,7 +159,7 @@ def test_car_charging_at_someone_elses_expense_buys_only_after_that_stops(
 
 
 @pytest.mark.parametrize(("looks_rarely", "after_s"), [(False, 10), (True, 90)])
-def test_car_tries_another_cable_if_still_plugged_in_after_the_bought_one_was_pulled(
+def test_car_tries_another_outlet_if_it_stays_plugged_in_after_the_paid_one_is_unplugged(
     car, mill, looks_rarely, after_s
 ):
     charge(car, mill, 200)
@@ -174,7 +174,9 @@ def test_car_tries_another_cable_if_still_plugged_in_after_the_bought_one_was_pu
 
 
 @pytest.mark.parametrize(("seconds", "sold"), [(5, "123"), (20, "12")])
-def test_pulled_cable_uses_up_an_attempt_only_if_it_cost_money(car, mill, seconds, sold):
+def test_wrongly_guessed_outlet_that_is_unplugged_counts_as_a_try_only_if_it_cost_money(
+    car, mill, seconds, sold
+):
     car.park()
     mill.plug("1", "2", "3")
     car.say(plugged=1)
@@ -198,7 +200,7 @@ def test_pulled_cable_uses_up_an_attempt_only_if_it_cost_money(car, mill, second
         (SILENT, 35, 300, True),
     ],
 )
-def test_car_asks_other_sites_only_if_its_outlet_is_taken_never_worked_or_is_far(
+def test_car_asks_other_sites_only_if_its_outlet_is_taken_far_away_or_has_never_delivered(
     car, mill, refusal, seconds, at_m, searches
 ):
     dock = ScriptedSite(car, "dock", at_m=150)
@@ -209,7 +211,7 @@ def test_car_asks_other_sites_only_if_its_outlet_is_taken_never_worked_or_is_far
     assert bool(dock.requests) is searches
 
 
-def test_charging_report_after_its_own_purchase_is_not_blamed_on_another_payer(car, mill):
+def test_stale_charging_report_after_a_purchase_gives_no_notice_that_someone_else_pays(car, mill):
     charge(car, mill)
     mill.unplug("1")
     car.say(charging=1)
@@ -220,7 +222,9 @@ def test_charging_report_after_its_own_purchase_is_not_blamed_on_another_payer(c
 
 
 @pytest.mark.parametrize(("before_s", "sales"), [(15, 1), (0, 2)])
-def test_unplugged_report_is_disregarded_if_the_charge_continued(car, mill, before_s, sales):
+def test_cars_brief_unplugged_report_starts_no_new_purchase_if_energy_kept_flowing(
+    car, mill, before_s, sales
+):
     charge(car, mill, 17)
     car.say(plugged=0)
     car.say(plugged=1)
@@ -231,7 +235,9 @@ def test_unplugged_report_is_disregarded_if_the_charge_continued(car, mill, befo
     assert len(mill.sales) == sales
 
 
-def test_a_car_without_a_position_waits_for_its_offline_site(car, mill):
+def test_restarted_car_without_a_position_resumes_its_charge_once_the_site_is_back_online(
+    car, mill
+):
     charge(car, mill)
     mill.running.end(Ending.INTERRUPTED)
     mill.refusal = SILENT
@@ -265,7 +271,7 @@ def test_home_charging_buys_nothing_if_the_car_is_plugged_in_elsewhere(
     assert (mill.sales, car.told(reported)) == ([], 1)
 
 
-def test_home_charging_pays_for_at_most_two_foreign_cars_in_six_hours(car, mill):
+def test_home_charging_pays_for_other_peoples_cars_at_most_twice_in_six_hours(car, mill):
     car.park(wish=CHARGE_REQUEST)
     car.say(plugged=1)
     for seconds, sales in ((HOUR, 1), (HOUR, 2), (4 * HOUR, 2), (2 * HOUR, 3)):
@@ -274,7 +280,7 @@ def test_home_charging_pays_for_at_most_two_foreign_cars_in_six_hours(car, mill)
         assert (len(mill.sales), mill.running) == (sales, None)
 
 
-def test_home_charging_retries_its_cable_when_the_cars_data_returns(car, mill):
+def test_home_charging_stopped_for_lack_of_car_data_resumes_when_the_data_returns(car, mill):
     charge(car, mill, 5, wish=CHARGE_REQUEST)
     mill.own = None
     car.wait(1_560)
@@ -285,7 +291,9 @@ def test_home_charging_retries_its_cable_when_the_cars_data_returns(car, mill):
 
 
 @pytest.mark.parametrize(("later_s", "sales"), [(2, 1), (3, 2)])
-def test_home_charging_notices_a_new_plug_in_that_the_cars_data_missed(car, mill, later_s, sales):
+def test_home_charging_starts_again_on_a_new_plug_in_that_only_the_charger_noticed(
+    car, mill, later_s, sales
+):
     charge(car, mill, 30, wish=CHARGE_REQUEST)
     mill.running.end(Ending.FULL)
     car.wait(later_s)
@@ -295,7 +303,7 @@ def test_home_charging_notices_a_new_plug_in_that_the_cars_data_missed(car, mill
 
 
 @pytest.mark.parametrize(("back_s", "sales"), [(12, 1), (13, 2)])
-def test_end_time_in_the_future_after_a_clock_change_does_not_block_charging(
+def test_home_charging_is_not_blocked_by_a_clock_set_back_before_the_last_charges_end(
     car, mill, back_s, sales
 ):
     charge(car, mill, 30, wish=CHARGE_REQUEST)
@@ -305,7 +313,7 @@ def test_end_time_in_the_future_after_a_clock_change_does_not_block_charging(
     assert len(mill.sales) == sales
 
 
-def test_charging_the_own_car_resets_the_attempts_of_home_charging(car, mill):
+def test_charging_the_owners_car_resets_the_count_of_home_charges_paid_for_other_cars(car, mill):
     car.park(wish=CHARGE_REQUEST)
     car.say(plugged=1)
     for mill.own in (None, "1", None, "1"):
@@ -319,7 +327,7 @@ def test_charging_the_own_car_resets_the_attempts_of_home_charging(car, mill):
 
 
 @pytest.mark.parametrize(("is_same_car", "sales"), [(True, 2), (False, 1)])
-def test_late_charging_report_allows_resuming_only_if_the_same_car_is_plugged_in(
+def test_interrupted_home_charge_resumes_only_if_the_site_still_sees_the_same_car(
     car, mill, is_same_car, sales
 ):
     charge(car, mill, wish=CHARGE_REQUEST)
@@ -349,14 +357,18 @@ def test_explicit_order_replaces_the_automatic_charge_and_its_target(car, mill):
 
 
 @pytest.mark.parametrize(("wanted", "sold"), [({"place": "2"}, "2"), ({"seller": "dock"}, "3")])
-def test_an_order_may_name_another_outlet_or_site(car, mill, wanted, sold):
+def test_explicit_charge_order_can_move_to_another_outlet_or_site_during_a_running_charge(
+    car, mill, wanted, sold
+):
     ScriptedSite(car, "dock", at_m=900).plug("3")
     charge(car, mill)
     assert car.do(order(car, **wanted)).latest.terms.place == sold
 
 
 @pytest.mark.parametrize(("place", "sold"), [("", ["1", "2"]), ("1", ["1"])])
-def test_order_verifies_its_cable_only_if_no_outlet_was_named(car, mill, place, sold):
+def test_charge_order_checks_that_the_cable_is_in_its_car_only_if_it_names_no_outlet(
+    car, mill, place, sold
+):
     car.park(sellers=())
     mill.plug("1")
     car.plug(mill, "2")
@@ -400,7 +412,7 @@ def test_an_order_whose_result_was_lost_is_not_bought_twice(car, mill, after_s, 
 
 @pytest.mark.parametrize(("is_cancelled", "sales"), [(False, 1), (True, 2)])
 @pytest.mark.parametrize("after_s", [5, 20])
-def test_repeated_order_attaches_to_the_running_charge_unless_that_was_cancelled(
+def test_repeated_charge_order_joins_the_running_charge_unless_that_was_cancelled(
     car, mill, is_cancelled, sales, after_s
 ):
     car.start()
@@ -414,7 +426,9 @@ def test_repeated_order_attaches_to_the_running_charge_unless_that_was_cancelled
 
 
 @pytest.mark.parametrize(("ago_s", "sold_s"), [(0, 2), (20, 4), (60, 30), (200, 32)])
-def test_order_waits_30_s_before_accepting_a_cable_plugged_in_long_ago(car, mill, ago_s, sold_s):
+def test_charge_order_waits_30_s_before_choosing_an_outlet_that_was_plugged_in_long_ago(
+    car, mill, ago_s, sold_s
+):
     car.start()
     mill.plug("1", ago_s=ago_s)
     car.do(order(car, 50))
@@ -422,7 +436,7 @@ def test_order_waits_30_s_before_accepting_a_cable_plugged_in_long_ago(car, mill
 
 
 @pytest.mark.parametrize(("refusal", "after_s"), [(None, 62), (Cause.OUT_OF_ORDER, 2)])
-def test_order_fails_after_a_minute_if_the_only_cable_predates_the_cars_unplugged_report(
+def test_charge_order_fails_if_the_only_cable_was_in_while_our_car_was_still_unplugged(
     car, mill, refusal, after_s
 ):
     car.park()
@@ -436,7 +450,7 @@ def test_order_fails_after_a_minute_if_the_only_cable_predates_the_cars_unplugge
 @pytest.mark.parametrize(
     ("energy_wh", "ready_by_us", "rest_s"), [(None, 0, 90), (200, 0, 300), (None, 1, 300)]
 )
-def test_order_with_an_energy_or_departure_time_tolerates_a_longer_idle_period(
+def test_charge_order_with_an_amount_or_departure_time_waits_longer_before_ending_as_full(
     car, mill, energy_wh, ready_by_us, rest_s
 ):
     car.start()
@@ -447,7 +461,9 @@ def test_order_with_an_energy_or_departure_time_tolerates_a_longer_idle_period(
 
 
 @pytest.mark.parametrize("has_driven_off", [True, False])
-def test_order_does_not_reuse_a_cable_that_was_left_or_never_confirmed(car, mill, has_driven_off):
+def test_charge_order_does_not_reuse_the_last_outlet_after_the_car_reported_unplugging(
+    car, mill, has_driven_off
+):
     charge(car, mill, 20 if has_driven_off else 10)
     car.say(plugged=0)
     car.drive(10) if has_driven_off else car.wait(1)
@@ -455,7 +471,7 @@ def test_order_does_not_reuse_a_cable_that_was_left_or_never_confirmed(car, mill
     assert car.do(order(car, 50)).latest.terms.place == "2"
 
 
-def test_repeated_order_is_refused_once_its_outlet_is_sold_to_another_car(car, mill):
+def test_repeated_charge_order_is_refused_once_its_outlet_is_sold_to_another_car(car, mill):
     car.start()
     car.do(order(car, place="1"))
     car.start(after_s=600)
@@ -464,13 +480,13 @@ def test_repeated_order_is_refused_once_its_outlet_is_sold_to_another_car(car, m
         car.do(order(car, place="1"))
 
 
-def test_order_uses_the_cable_matching_the_cars_plug_in_report_not_a_newer_one(car, mill):
+def test_charge_order_picks_the_outlet_plugged_in_with_our_car_not_one_plugged_in_later(car, mill):
     charge(car, mill, 60, sellers=())
     mill.plug("2")
     assert car.do(order(car, 50)).latest.terms.place == "1"
 
 
-def test_foreign_car_that_replugs_gets_the_preheating_allowance_only_once(car, mill):
+def test_stranger_who_keeps_replugging_at_the_home_outlet_gets_under_6_kwh_in_total(car, mill):
     charge(car, mill, 5, wish=CHARGE_REQUEST)
     mill.own = None
     for _ in range(8):

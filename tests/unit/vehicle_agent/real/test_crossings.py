@@ -99,7 +99,7 @@ def test_toll_is_retried_only_once_the_previous_payment_is_known_to_have_failed(
 
 
 @pytest.mark.parametrize(("plate", "reads_plates"), [("M-A 1", True), ("M-A 1", False), ("", True)])
-def test_only_a_camera_gets_a_hash_of_the_plate(car, plate, reads_plates):
+def test_car_sends_a_hash_of_its_plate_only_to_gantries_that_read_plates(car, plate, reads_plates):
     car.start(plate=plate)
     see(car, ring := gantry(car, reads_plates=reads_plates))
     assert bool(ring.sales[0].car) is bool(plate and reads_plates)
@@ -114,7 +114,7 @@ def test_only_a_camera_gets_a_hash_of_the_plate(car, plate, reads_plates):
         ((-100,), 60, 2),
     ],
 )
-def test_second_crossing_within_four_positions_and_two_minutes_is_ignored_as_gps_error(
+def test_gps_jump_back_across_a_gantry_just_after_crossing_it_causes_no_second_toll(
     car, back_m, every_s, tolls
 ):
     ring = gantry(car)
@@ -164,7 +164,7 @@ def test_owner_is_warned_once_about_a_gantry_that_the_car_cannot_detect(
     assert car.has_reported(reported)
 
 
-def test_only_listed_gantries_are_saved(car):
+def test_car_remembers_only_the_gantries_on_its_owners_list_of_sellers(car):
     ring, _ = gantry(car), gantry(car, "unlisted")
     car.start()
     car.adverts.clear()
@@ -174,7 +174,9 @@ def test_only_listed_gantries_are_saved(car):
 @pytest.mark.parametrize(
     ("refusal", "reported"), [(None, ["later: stopped", "Paid"]), (Ending.ENTRY_OPENS, [])]
 )
-def test_untaken_toll_payment_is_retried_unless_the_crossing_is_free(car, refusal, reported):
+def test_toll_that_the_gantry_failed_to_collect_is_retried_unless_the_crossing_is_free(
+    car, refusal, reported
+):
     ring = gantry(car)
     ring.refusal, ring.delivers = refusal, False
     car.start()

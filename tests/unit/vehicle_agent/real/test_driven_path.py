@@ -80,7 +80,7 @@ def test_noisy_gps_in_a_jam_counts_one_crossing_and_none_in_the_opposite_directi
         (0, 900, 0, False),
     ],
 )
-def test_gap_in_positions_may_hide_a_crossing_if_the_detour_is_at_most_10_percent(
+def test_gantry_is_possibly_crossed_in_a_gps_gap_if_it_is_at_most_a_10_percent_detour(
     from_m, to_m, north_m, may_have
 ):
     leg = PathLeg(*(Fix((north_m / 111_195, each / 111_195), 0) for each in (from_m, to_m)))

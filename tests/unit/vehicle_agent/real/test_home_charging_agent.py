@@ -138,7 +138,7 @@ async def test_daily_budget_renews_once_per_day(
     assert max(first, second) <= most
 
 
-async def test_lower_state_of_charge_report_starts_a_charge(
+async def test_car_that_first_seemed_full_charges_once_it_reports_a_low_state_of_charge(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first one is from before the drive home."""
@@ -172,7 +172,7 @@ async def test_manually_stopped_charge_is_not_restarted_until_the_next_plug_in(
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
-async def test_foreign_car_at_the_outlet_is_paid_for_only_once_and_briefly(
+async def test_strangers_car_at_the_home_outlet_is_paid_for_only_once_and_briefly(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_restarted: bool
 ) -> None:
     """The owner's car comes later, and charges."""
@@ -205,7 +205,7 @@ async def test_car_charging_elsewhere_does_not_pay_for_a_foreign_car_at_home(
         await car.until_charged()
 
 
-async def test_charge_ending_just_after_the_day_change_leaves_most_of_the_new_budget(
+async def test_charge_ending_just_after_the_daily_budget_renews_leaves_most_of_the_new_budget(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Otherwise a car at a slow outlet would stay empty every other night."""
@@ -222,7 +222,7 @@ async def test_charge_ending_just_after_the_day_change_leaves_most_of_the_new_bu
     assert 0.7 * most < second.terms.limits.amount_max < 0.9 * most
 
 
-async def test_foreign_car_that_replugs_repeatedly_is_paid_for_only_twice(
+async def test_strangers_car_that_keeps_replugging_at_the_home_outlet_is_paid_for_only_twice(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The owner's car charges as soon as it has reported its drive home."""
@@ -244,7 +244,7 @@ async def test_foreign_car_that_replugs_repeatedly_is_paid_for_only_twice(
         await car.until_charged(wh=2_000)  # That is more than a guest gets.
 
 
-async def test_charging_report_during_a_failed_start_does_not_confirm_the_cable(
+async def test_stranger_gets_no_energy_if_our_car_charges_elsewhere_while_the_home_start_fails(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Another car is at the outlet, and the owner's car begins to charge elsewhere."""
@@ -267,7 +267,7 @@ async def test_charging_report_during_a_failed_start_does_not_confirm_the_cable(
         assert not any(each.quantity for each in await car.charges())
 
 
-async def test_a_complete_charge_stays_complete_after_a_restart(
+async def test_restart_after_a_completed_charge_buys_no_more_energy_until_the_next_plug_in(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car sleeps, and its agent starts much later; only another cable begins a new charge."""

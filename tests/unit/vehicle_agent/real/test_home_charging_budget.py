@@ -76,7 +76,7 @@ async def left_at(
     return budget.left()
 
 
-async def test_charge_counts_against_the_budget_day_that_starts_at_seven() -> None:
+async def test_daily_charging_budget_renews_at_7_in_the_morning() -> None:
     evening, morning = us(2026, 6, 1, 23), us(2026, 6, 2, 10)
     assert await left_at(us(2026, 6, 2, 6), evening) == AT_MOST * 2 // 3
     assert await left_at(us(2026, 6, 2, 12), evening, morning) == AT_MOST * 2 // 3

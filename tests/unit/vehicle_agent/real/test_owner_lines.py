@@ -32,7 +32,7 @@ def test_refusal_is_shown_once_per_session_even_if_its_amounts_change(error, kin
     assert len(shown) == 2
 
 
-def test_latest_problem_is_cleared_only_by_its_own_seller_and_can_recur():
+def test_problem_shown_to_the_owner_is_cleared_only_for_the_seller_that_it_concerns():
     lines = OwnerLines((shown := []).append, ManualClock())
     for seller in ("bridge", "mill", "bridge"):
         lines.not_bought(seller, "no")

@@ -74,7 +74,9 @@ def test_parking_session_that_cannot_start_raises_an_error_with_the_reason(
 
 
 @pytest.mark.parametrize(("after_s", "times"), [(19, 1), (20, 2)])
-def test_repeated_request_reopens_the_barrier_for_free_only_after_20_s(car, square, after_s, times):
+def test_repeated_request_reopens_the_barrier_only_after_20_s_and_costs_nothing(
+    car, square, after_s, times
+):
     car.start()
     for step in (enter, leave):
         step(car)
@@ -123,7 +125,7 @@ def test_renewal_with_an_empty_card_warns_the_owner_and_is_retried_each_minute(c
     ("camera", "plate", "gets_out"),
     [(True, "M-A 1", True), (True, "", False), (False, "M-A 1", False)],
 )
-def test_car_over_its_spending_limit_pays_the_rest_when_the_exit_camera_sees_it(
+def test_car_over_its_spending_limit_pays_the_remaining_fee_when_the_exit_reads_its_plate(
     car, camera, plate, gets_out
 ):
     square = ScriptedCarPark(car, camera=camera)
@@ -161,7 +163,9 @@ def test_failed_renewal_ends_the_parking_session_only_if_staff_let_the_car_out(
     assert (len(square.sales), car.trouble) == (1, None)
 
 
-def test_entry_interrupted_by_a_crash_is_dropped_if_the_car_park_has_no_record(car, square):
+def test_car_that_restarts_while_entering_counts_as_outside_if_the_car_park_has_no_record(
+    car, square
+):
     car.start()
     enter(car)
     square.running.change(bill=Bill())
@@ -205,7 +209,9 @@ def test_only_a_car_still_stuck_at_the_exit_after_paying_buys_a_lost_ticket(
 
 @pytest.mark.parametrize("has_ledger", [True, False])
 @pytest.mark.parametrize("then", ["waits", "restarts", "comes back"])
-def test_debt_deferred_at_the_exit_is_later_paid_exactly_once(car, square, has_ledger, then):
+def test_parking_fee_left_unpaid_at_the_exit_is_later_paid_exactly_once(
+    car, square, has_ledger, then
+):
     run_into_debt(car, square)
     car.has_ledger, square.withdrawal = has_ledger, Ending.PAYS_LATER
     leave(car)
@@ -225,7 +231,7 @@ def test_debt_deferred_at_the_exit_is_later_paid_exactly_once(car, square, has_l
 
 
 @pytest.mark.parametrize(("has_ledger", "reported"), [(True, "fault"), (False, "takes no promise")])
-def test_leaving_raises_an_error_if_the_car_park_does_not_take_the_debt(
+def test_leaving_raises_an_error_if_the_car_park_accepts_neither_payment_nor_paying_later(
     car, square, has_ledger, reported
 ):
     run_into_debt(car, square)
@@ -251,7 +257,7 @@ def test_parking_session_ends_when_the_car_drives_500_m_from_all_barriers(
 
 
 @pytest.mark.parametrize("billed", [{"awaits_ledger": True}, {"final": True, "leaves": True}])
-def test_a_leaving_car_waits_ten_seconds_for_the_ledger(car, square, billed):
+def test_leaving_car_waits_only_ten_seconds_for_its_parking_payment_to_settle(car, square, billed):
     car.start()
     enter(car)
     square.running.change(phase=Phase.CLOSING, **billed)

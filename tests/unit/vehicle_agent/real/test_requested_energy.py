@@ -44,7 +44,7 @@ async def test_delivered_energy_is_deducted_until_a_new_state_of_charge_arrives(
 
 
 @pytest.mark.parametrize(("reported", "missing_wh"), [(77, 0), (20, 36_000)])
-async def test_after_a_completed_charge_only_a_much_lower_state_of_charge_needs_energy(
+async def test_car_needs_energy_after_a_completed_charge_only_if_it_reports_a_much_lower_level(
     reported: int, missing_wh: int
 ) -> None:
     """The value before the charge was from before the drive home, or some energy was lost."""

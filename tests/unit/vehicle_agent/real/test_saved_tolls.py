@@ -53,13 +53,15 @@ async def test_only_adverts_of_gantries_and_offline_capable_gates_are_saved(chan
 @pytest.mark.parametrize(
     "changes", [{"boot": 2}, {"endpoint": "tcp://127.0.0.1:1"}, {"public_key": OTHER_KEY}]
 )
-async def test_saved_advert_is_replaced_on_a_new_boot_address_or_key(changes):
+async def test_saved_advert_is_replaced_when_the_gate_restarts_or_changes_its_address_or_key(
+    changes,
+):
     assert (await after_restart(advert(), advert(**changes))).with_latest_adverts() == [
         advert(**changes)
     ]
 
 
-async def test_renewed_advert_is_not_saved_again_and_a_former_gantry_is_dropped():
+async def test_advert_is_not_saved_again_on_renewal_and_is_deleted_if_no_longer_of_a_gantry():
     assert not (await after_restart(advert())).is_news(advert(expires_at_us=3))
     assert not (await after_restart(advert(), advert(boot=2, details={}))).with_latest_adverts()
 

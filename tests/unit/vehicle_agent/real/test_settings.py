@@ -22,7 +22,7 @@ def test_an_invalid_setting_is_named(wrong, reported):
         CarSettings(card="anna", **wrong)
 
 
-def test_each_car_needs_40_file_descriptors_and_one_too_many_is_refused(monkeypatch):
+def test_car_is_refused_if_the_open_file_limit_leaves_it_fewer_than_40_descriptors(monkeypatch):
     limits = [0]
     monkeypatch.setattr(
         "vehicle_agent.real.file_limit.allow_many_files", lambda: limits.append(144)
@@ -49,7 +49,9 @@ def test_only_a_data_source_with_mqtt_topics_uses_the_broker(car, monkeypatch, d
 
 
 @pytest.mark.parametrize(("source", "receivers"), [("gpsd", 1), ("teslamate", 0)])
-def test_gpsd_is_read_only_if_it_is_the_source(car, monkeypatch, source, receivers):
+def test_gpsd_is_read_only_when_configured_as_the_cars_data_source(
+    car, monkeypatch, source, receivers
+):
     monkeypatch.setattr("vehicle_agent.real.car.GpsdReceiver.run", run := AsyncMock())
     car.start(data=CarDataOptions(source=source))
     assert run.await_count == receivers

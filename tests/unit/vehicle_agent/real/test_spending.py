@@ -55,7 +55,7 @@ def test_purchase_counts_24_hours_for_the_daily_and_30_days_for_the_monthly_limi
         ({}, {0.1: 5, 0.2: 5, 0.3: 2, 8: 3}, 10),
     ],
 )
-def test_daily_need_is_the_greater_of_two_tolls_and_the_weeks_costliest_day(
+def test_money_needed_per_day_is_the_greater_of_two_tolls_and_last_weeks_costliest_day(
     car, limits, tolls, need
 ):
     car.start(purse=spending_limits(**limits))
@@ -66,7 +66,7 @@ def test_daily_need_is_the_greater_of_two_tolls_and_the_weeks_costliest_day(
     )
 
 
-def test_holds_count_until_their_purchases_end(car, mill):
+def test_money_on_hold_counts_against_the_spending_limit_until_its_purchase_ends(car, mill):
     car.start(purse=spending_limits(daily_spend_max=50))
     gate = ScriptedGate(car)
     gate.delivers = SILENT
@@ -82,7 +82,7 @@ def test_holds_count_until_their_purchases_end(car, mill):
     assert (car.agent.budget.left(), car.agent.budget.charging_site()) == (45_940_000, "mill")
 
 
-def test_unpaid_offline_toll_is_owed_only_to_its_own_gate(car):
+def test_debt_for_an_offline_toll_survives_a_restart_and_is_tracked_per_gate(car):
     gates = ScriptedGate(car), ScriptedGate(car, "ring")
     car.start()
     buy(car, gates[0]).change(paid=0, on_trust=True)
@@ -104,6 +104,6 @@ def test_a_fee_without_energy_counts_for_the_day_of_its_start():
 
 
 @pytest.mark.parametrize(("read_us", "at_us"), [(None, 20), (5, 10), (15, 15), (25, 20)])
-def test_end_time_of_a_charge_is_its_last_reading_clamped_to_the_session(read_us, at_us):
+def test_charge_ends_at_the_time_of_its_last_meter_reading_but_within_its_session(read_us, at_us):
     snapshot = bought(1, 1, latest=read_us and Reading(at_us=read_us)).encode()
     assert ended_us(SimpleNamespace(snapshot=snapshot, opened_at_us=10, changed_at_us=20)) == at_us

@@ -27,7 +27,7 @@ def pay(car):
 
 @pytest.mark.parametrize("restarts", [True, False])
 @pytest.mark.parametrize(("after_s", "is_closed", "tolls"), [(300, 0, 1), (301, 0, 2), (1, 1, 2)])
-def test_toll_of_an_unfinished_crossing_is_not_paid_again_for_five_minutes(
+def test_toll_is_not_paid_again_within_five_minutes_unless_the_car_has_passed_the_gate(
     car, bridge, restarts, after_s, is_closed, tolls
 ):
     assert (gate(car).has_just_paid, pay(car)) == (False, True)
@@ -46,7 +46,7 @@ def test_toll_of_an_unfinished_crossing_is_not_paid_again_for_five_minutes(
 @pytest.mark.parametrize(
     ("after_s", "knows_car", "requests", "tolls"), [(19, 0, 1, 1), (20, 0, 2, 2), (20, 1, 2, 1)]
 )
-def test_reopening_is_requested_after_20_s_and_is_free_if_the_gate_knows_the_car(
+def test_car_asks_the_gate_to_reopen_after_20_s_and_pays_again_only_if_not_recognised(
     car, bridge, after_s, knows_car, requests, tolls
 ):
     bridge.knows_car = knows_car
@@ -60,7 +60,7 @@ def test_reopening_is_requested_after_20_s_and_is_free_if_the_gate_knows_the_car
     )
 
 
-def test_payment_that_the_gate_did_not_take_does_not_count_as_a_paid_toll(car, bridge):
+def test_toll_is_paid_again_if_the_gate_did_not_collect_the_first_payment(car, bridge):
     bridge.delivers = False
     with pytest.raises(RefusedError, match="stopped"):
         pay(car)

@@ -69,7 +69,7 @@ async def test_parking_beyond_the_booked_time_is_billed(town: Town) -> None:
 
 
 @pytest.mark.parametrize("wanted_wh", [20, 100])
-async def test_a_small_charge_is_one_session(wanted_wh: int) -> None:
+async def test_charge_of_20_or_100_wh_is_bought_in_a_single_session(wanted_wh: int) -> None:
     """Some chargers sell only once to a car that stays."""
     town = await Town.of(*NAMES, speed=1.0)
     await run_car(town, (Charge(budget=20_000, energy_wh=wanted_wh),), SHOPS[0])

@@ -51,7 +51,7 @@ class LetsOutOnAPromise(ScriptedSeller):
             await self.charge_for(buyer, time_s=1, final=True)
 
 
-async def test_car_park_that_repeatedly_claims_a_deferred_payment_gets_only_the_agreed_sum() -> (
+async def test_car_park_that_keeps_demanding_an_already_paid_debt_gets_only_the_agreed_sum() -> (
     None
 ):
     town = await town_of()
@@ -93,7 +93,7 @@ class StaysShut(ScriptedSeller):
         await self.cash(buyer)
 
 
-async def test_car_park_that_keeps_its_exit_shut_earns_at_most_twice_the_agreement() -> None:
+async def test_car_park_that_keeps_its_exit_shut_earns_at_most_twice_the_agreed_amount() -> None:
     """Then the driver has to call for help."""
     town = await town_of()
 
@@ -339,7 +339,7 @@ async def test_car_leaves_a_charger_that_delivers_nothing_without_paying() -> No
     assert town.balance("anna") == GRANT
 
 
-async def test_fake_sellers_can_lock_at_most_two_large_holds() -> None:
+async def test_only_two_of_five_fake_sellers_get_to_lock_a_large_amount_of_the_cars_money() -> None:
     """The others get only small trial holds, and the honest site sells everything."""
     town = await town_of("mill")
     order = Charge(budget=15_000, energy_wh=20_000)

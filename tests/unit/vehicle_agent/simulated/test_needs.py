@@ -78,7 +78,7 @@ def test_requested_energy_never_exceeds_the_batterys_free_capacity(
     assert charge.wanted_wh(battery) == wanted_wh
 
 
-def test_toll_need_is_built_from_a_route_crossing() -> None:
+def test_itinerary_step_for_a_toll_takes_its_gate_from_the_route() -> None:
     need = Pass.through(RouteCrossing("west", 10.0, 1.0), budget=7, vehicle_class="van")
     assert need == Pass(gate="west", budget=7, vehicle_class="van")
 

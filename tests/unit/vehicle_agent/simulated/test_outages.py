@@ -139,7 +139,7 @@ class IsSlow(ScriptedSeller):
             await self.charge_for(buyer)
 
 
-async def test_a_slow_charger_earns_no_more_than_it_offered() -> None:
+async def test_charger_that_delivers_slowly_earns_no_more_than_the_price_that_it_offered() -> None:
     """The car leaves when the price runs ahead of the energy."""
     town = await town_of("mallory", speed=1.0)
 

@@ -277,7 +277,7 @@ async def test_car_that_crashed_before_its_entry_was_confirmed_still_pays_and_le
     assert town.balance("square") > GRANT
 
 
-async def test_completed_itinerary_is_not_repeated_unless_again_is_set_or_it_changes(
+async def test_completed_itinerary_is_repeated_only_on_request_or_if_it_has_changed(
     town: Town,
 ) -> None:
 
@@ -398,7 +398,7 @@ async def test_expired_hold_is_reclaimed_after_the_journal_is_lost(town: Town) -
 
 
 @pytest.mark.slow
-async def test_ten_days_of_parking_take_two_agreements_at_the_normal_price(
+async def test_ten_days_of_parking_are_bought_as_two_bookings_at_the_normal_hourly_price(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Time runs fast, and an agreement books as much as it does in real time."""

@@ -49,7 +49,9 @@ async def start_for_the_first_time(town: Town) -> None:
     await town.play(scenario())
 
 
-async def test_car_with_an_outdated_journal_refuses_to_buy_until_again_is_set(town: Town) -> None:
+async def test_car_with_an_outdated_journal_refuses_to_buy_until_told_to_start_over(
+    town: Town,
+) -> None:
     """The option lets a driver continue who has lost the latest journal."""
     await start_for_the_first_time(town)
     backup = deepcopy(town.journals["anna"])
@@ -133,7 +135,9 @@ async def test_reclaim_is_retried_while_the_ledger_reports_the_hold_as_not_expir
             assert town.balance("anna") == balance
 
 
-async def test_payment_is_recognised_as_own_only_by_the_journal_that_signed_it(town: Town) -> None:
+async def test_of_two_cars_sharing_a_key_only_the_payer_recognises_a_payment_as_its_own(
+    town: Town,
+) -> None:
     """Otherwise a car would stop when another one has paid from its account."""
     async with town.playing(), town.runtime(car(), "vehicle") as runtime, runtime.wallet.turn():
         payment = await runtime.wallet.sign_transfer(

@@ -287,7 +287,7 @@ async def test_node_restored_from_a_backup_accepts_a_payment_with_pruned_parents
         assert (await street.take([late])).verdicts == [Verdict.ACCEPTED]
 
 
-async def test_pruned_ids_are_dropped_once_all_holds_open_at_pruning_are_closed(
+async def test_ids_of_pruned_records_are_remembered_until_the_holds_open_back_then_are_closed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tangleway.node.snapshots.pruning.LATEST_IDS_KEPT", 0)
@@ -401,7 +401,7 @@ async def test_expired_pruned_payments_are_forgotten_without_a_new_snapshot(tmp_
         assert not street.pruner.is_due(wanted)
 
 
-async def test_resubmitted_pruned_record_keeps_its_position_while_its_id_is_evicted(
+async def test_resubmitting_the_oldest_remembered_pruned_record_returns_its_original_position(
     tmp_path: Path,
 ) -> None:
     """Its id is the oldest in memory, and is evicted when the batch is written."""

@@ -41,7 +41,9 @@ def test_file_in_place_of_the_directory_raises_an_error_with_its_path(tmp_path: 
         DataDirectory(tmp_path / "file")
 
 
-def test_restored_directory_counts_as_a_copy_until_confirmed_as_the_latest(tmp_path: Path) -> None:
+def test_directory_restored_from_backup_counts_as_an_old_copy_until_confirmed_as_current(
+    tmp_path: Path,
+) -> None:
     """This holds at the original path too, and across restarts."""
     first = tmp_path / "first"
     for _ in range(2):
@@ -58,7 +60,9 @@ def test_restored_directory_counts_as_a_copy_until_confirmed_as_the_latest(tmp_p
         assert not directory.is_copy
 
 
-def test_directory_with_a_damaged_location_marker_counts_as_a_copy(tmp_path: Path) -> None:
+def test_directory_counts_as_a_copy_if_the_file_that_marks_it_as_the_original_is_damaged(
+    tmp_path: Path,
+) -> None:
     """A flipped bit must not stop the node, but a copy can no longer be ruled out."""
     with DataDirectory(tmp_path) as directory:
         assert not directory.is_copy
@@ -97,7 +101,9 @@ def test_write_ahead_file_is_not_preallocated_under_a_small_disk_budget(tmp_path
         assert log.disk_bytes() == before
 
 
-def test_directory_already_marked_as_a_copy_cannot_be_marked_as_promoted(tmp_path: Path) -> None:
+def test_database_failover_does_not_overwrite_the_mark_that_a_directory_is_a_copy(
+    tmp_path: Path,
+) -> None:
     with DataDirectory(tmp_path) as directory:
         directory.mark_as_promoted()
         assert (directory.is_copy, directory.is_promoted) == (True, True)

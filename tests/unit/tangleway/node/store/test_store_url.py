@@ -19,7 +19,7 @@ def test_url_is_parsed_into_credentials_host_database_and_options() -> None:
     assert (url.drivername, address.schema) == ("postgresql+psycopg", "street")
 
 
-def test_the_schema_of_the_url_wins() -> None:
+def test_schema_named_in_the_url_overrides_the_default_schema() -> None:
     """Two ledgers of one network can share a database."""
     address = parse_store("postgres://h/d?schema=mine", schema="street")
     assert address.schema == "mine"

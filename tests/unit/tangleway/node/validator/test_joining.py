@@ -173,7 +173,7 @@ async def test_forged_inclusion_proof_of_a_parent_is_refused(tmp_path: Path) -> 
         assert late.state.ledger.position(ids[2]) is None
 
 
-async def test_validator_accepts_a_pruned_parent_that_the_node_can_no_longer_prove(
+async def test_validator_accepts_a_payment_whose_pruned_parents_the_node_can_no_longer_prove(
     tmp_path: Path,
 ) -> None:
     """The node has its id in memory and accepts the payment, so a validator must too."""

@@ -63,7 +63,7 @@ async def test_repeated_checkpoint_gets_the_same_signature_and_an_older_one_none
         assert judge.cosign(signed_note(payments(1))) is None
 
 
-async def test_validator_restored_from_backup_signs_only_after_enough_others_have(
+async def test_validator_restored_from_backup_signs_only_after_enough_other_validators_have(
     tmp_path: Path,
 ) -> None:
     """Every quorum must include one of them. Older signatures do not count."""
@@ -143,7 +143,9 @@ async def test_invalid_batch_is_rejected_with_its_first_wrong_position(
         ),
     ],
 )
-async def test_wrong_checkpoints_are_not_signed(tmp_path: Path, note: Note, reason: str) -> None:
+async def test_checkpoint_with_a_wrong_root_length_signer_or_format_is_not_signed(
+    tmp_path: Path, note: Note, reason: str
+) -> None:
     """They have a wrong root, an unknown length, a foreign signer or no valid text."""
     async with judging(tmp_path) as judge:
         await judge.take([batch(1, payments(1))])
@@ -167,7 +169,9 @@ async def test_first_differing_position_is_found_regardless_of_batch_boundaries(
         assert judge.first_difference([batch(4, forked[3:])]) == 4
 
 
-async def test_a_store_of_another_validator_is_refused(tmp_path: Path) -> None:
+async def test_validator_refuses_to_start_on_data_that_was_signed_under_another_name(
+    tmp_path: Path,
+) -> None:
     """A validator must keep the name with which it has signed."""
     async with judging(tmp_path) as judge:
         judge.cosign(signed_note([]))
@@ -204,7 +208,7 @@ async def test_validator_that_has_signed_refuses_to_start_without_its_log(tmp_pa
             pass
 
 
-def test_batch_is_merged_for_validation_only_if_time_cannot_change_its_verdicts() -> None:
+def test_batch_is_validated_with_earlier_ones_only_if_their_timestamp_gives_equal_results() -> None:
     """Expired, early and closing records are validated at their own time."""
     opening = held(0)
     closing_late = signed(reclaim, ANN, hold_id=id_of(opening))

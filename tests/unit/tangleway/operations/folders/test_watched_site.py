@@ -64,7 +64,9 @@ def test_settings_file_alone_locates_ledger_broker_and_journal(
     assert journal_or_folder(file) == tmp_path / "journal.db"
 
 
-def test_settings_without_node_key_find_the_data_folder_of_the_last_start(tmp_path: Path) -> None:
+def test_settings_without_node_key_take_it_from_the_ledger_that_the_site_last_started(
+    tmp_path: Path,
+) -> None:
     """This applies once the site has started with a ledger of its own."""
     file, folder = tmp_path / "site.toml", tmp_path / "some" / "where"
     file.write_text(FILE.replace('node_key = "{key}"', ""), "utf-8")

@@ -137,7 +137,7 @@ def play(tmp_path):
         ({C: "abcd"}, A, 40),
     ],
 )
-def test_up_to_date_database_replaces_a_primary_that_lacks_the_ledger_head(
+def test_up_to_date_database_replaces_a_primary_that_lacks_acknowledged_transactions(
     play, logs, primary, patience_s
 ):
     assert play(Town(logs, primary), patience_s, head="abc").leader == primary
@@ -204,7 +204,7 @@ def test_up_to_date_database_that_never_becomes_leader_is_reported(play):
 
 
 @pytest.mark.parametrize(("upstream", "restarts_s"), [(B, [6, 15]), ("", [6, 15]), (A, [8])])
-def test_patroni_that_missed_the_new_primary_is_restarted_before_recloning(
+def test_stuck_replica_gets_patroni_restarted_before_its_database_is_cloned_again(
     play, upstream, restarts_s
 ):
     town = Town({A: "abc", C: "abc"}, A, upstream=upstream)
@@ -250,7 +250,9 @@ def test_replica_that_cannot_replicate_is_recloned_once(play, own, replicas, eve
         lambda town: town.replicas.update({C: 9}),
     ],
 )
-def test_fresh_clone_is_not_adopted_if_the_cluster_changed_while_cloning(play, mishap):
+def test_replica_does_not_switch_to_its_new_clone_if_the_cluster_changed_while_cloning(
+    play, mishap
+):
     town = Town({A: "abc", C: "abc"}, A)
     town.during_copy = lambda: mishap(town)
     play(town, 12, head="abc")
@@ -266,7 +268,7 @@ def test_fresh_clone_is_not_adopted_if_the_cluster_changed_while_cloning(play, m
         ({A: "ab", B: "abcd"}, (C,), "abcd", {}),  # as the remedy says
     ],
 )
-def test_upgraded_cluster_derives_the_first_ledger_head_by_comparing_all_databases(
+def test_upgraded_cluster_compares_all_three_databases_to_find_the_latest_ledger_entry(
     play, logs, empty, head, problems
 ):
     town = Town(logs)
@@ -281,7 +283,9 @@ def test_machine_that_never_joined_etcd_is_reported(play):
     assert play(Town({}), 60, keys=keys).problems == {(B,): first_head.UNCOMPARED}
 
 
-def test_only_a_new_cluster_sets_the_ledger_head_without_the_third_database(play, tmp_path):
+def test_only_a_new_cluster_records_its_latest_ledger_entry_while_a_database_is_offline(
+    play, tmp_path
+):
     assert play(Town({A: ""}, A), 1).head is None
     assert play(Town({A: ""}, A), 1, empty=[C]).head == end_of("")
     (tmp_path / "store.url").touch()
@@ -322,7 +326,7 @@ def log_of(text):
     )
 
 
-def test_claiming_the_head_includes_unacknowledged_commits_and_fences_the_old_writer():
+def test_takeover_needs_all_acknowledged_commits_keeps_later_ones_and_fences_the_old_node():
     keys = Keys()
     with pytest.raises(StoreUnavailableError, match="has not compared"):
         claim_head(keys, log_of("ab"), place="one")
@@ -339,7 +343,7 @@ def test_claiming_the_head_includes_unacknowledged_commits_and_fences_the_old_wr
 
 
 @pytest.mark.parametrize(("own", "may"), [("ab", False), ("abx", False), ("abcd", True)])
-def test_only_a_database_with_the_head_is_promoted(monkeypatch, own, may):
+def test_only_a_database_with_all_acknowledged_transactions_is_promoted(monkeypatch, own, may):
     monkeypatch.setattr(promotion_gate, "REPLAY_S", 0.05)
     monkeypatch.setattr(promotion_gate, "POLL_INTERVAL_S", 0.05)
     keys, town = Keys(), Town({C: own})

@@ -47,7 +47,9 @@ def after(seconds, *, on=1, **state):
         ({"clocks_s": (300, 0, 299)}, texts.WRONG_CLOCK),  # It has the primary, and is slow.
     ],
 )
-def test_a_lasting_problem_has_one_alert(state, problem):
+def test_lasting_machine_problem_raises_exactly_one_alert_that_names_machine_and_cause(
+    state, problem
+):
     assert after(15, **state).of_town == {}
     alerts = after(25, **state)
     assert alerts.of_town == {"machine 2 (b)": problem}
@@ -76,7 +78,7 @@ def test_exactly_one_standby_reports_a_primary_that_cannot_reach_the_devices():
     assert after(25, on=3, m2=reaching, m3=reaching).of_standby(25) == {}
 
 
-def test_silent_seller_that_all_machines_can_reach_raises_no_machine_alert():
+def test_silent_seller_is_not_blamed_on_a_machine_if_all_machines_can_reach_it():
     reaching = {"reaches_silent": True}
     assert after(25, m1=reaching, m2=reaching, m3=reaching).of_town == {}
 
@@ -87,7 +89,7 @@ def test_standby_reports_an_unreachable_database_after_a_minute():
     assert alerts.of_standby(70) == {"machine 3 (c)": texts.NO_DATABASE}
 
 
-def test_longest_report_fits_the_63_bytes_of_a_postgres_application_name():
+def test_longest_machine_status_fits_the_63_bytes_of_a_postgres_application_name():
     report = MachineReport(number=99, has_disk=False, revision="f" * 8)
     assert len(b"tangleway 123456 " + msgspec.json.encode(report)) <= 63
 

@@ -56,7 +56,7 @@ def assert_guards_the_head(folder):
     assert Path(url.query["sslrootcert"]).samefile(folder / "database/town.crt")
 
 
-def test_each_machine_gets_strict_synchronous_replication_and_is_in_the_invitation():
+def test_each_machine_gets_strict_synchronous_replication_and_is_listed_for_clients():
     do("ledger new street --host a.example --host b.example:6000 --host [fd00::3]")
     [first] = Invitation.in_folder(Path("street")).operators
     assert first.node == "tcp://a.example:5600,tcp://b.example:6000,tcp://[fd00::3]:5600"
@@ -99,7 +99,7 @@ def test_postgres_binaries_are_found_although_a_power_cut_emptied_pg_version(
     assert Path(patroni.environment["PATRONI_POSTGRESQL_BIN_DIR"]) == postgres.resolve().parent
 
 
-def test_two_hosts_without_a_store_warn_that_only_the_last_is_used():
+def test_ledger_new_with_two_hosts_warns_that_only_the_last_is_used():
     assert "only the last --host counts" in do("ledger new street --host a --host b")
     assert Invitation.in_folder(Path("street/node")).operators[0].node == "tcp://b:5600"
 

@@ -21,7 +21,7 @@ SILENT = Alert(subject="bridge", code=AlertCode.SILENT, problem="is silent: star
 HOT = Alert(subject="mill", about="1", problem="hot: wait")
 
 
-def test_open_notifications_are_stored_and_ended_ones_are_dropped(tmp_path):
+def test_notifications_of_active_alerts_are_stored_and_those_of_ended_alerts_are_dropped(tmp_path):
     NotificationBook(tmp_path, "town").save([Notification(SILENT, UNSENT), Notification(HOT, OPEN)])
     NotificationBook(tmp_path, "town").save([Notification(SILENT, OPEN), Notification(HOT, ENDED)])
 

@@ -32,7 +32,7 @@ def alert(tmp_path, monkeypatch):
     return CopyAlert(Path("street"))
 
 
-def test_restored_ledger_raises_an_alert_only_after_waiting_20_s(alert):
+def test_alert_that_a_restored_ledger_waits_for_its_validators_comes_only_after_20_s(alert):
     assert [alert.present([STARTING], now_s) for now_s in (0, 99)] == [{}, {}]
     found = [alert.present([STARTING, COPIED], now_s) for now_s in (100, 119, 120)]
     assert found == [{}, {}, {"ledger": WAITING.format(missing="")}]
@@ -65,7 +65,7 @@ def test_alert_names_the_validator_with_the_longest_ledger_and_how_to_restore_it
     assert "copy its folder" not in alert.present(doubts, 21)["validator south"]
 
 
-def test_copy_marker_keeps_its_most_serious_warning_until_cleared(tmp_path):
+def test_restored_ledger_keeps_only_the_gravest_sign_of_being_outdated_until_cleared(tmp_path):
     with DataDirectory(tmp_path) as directory:
         mark = CopyMark(directory)
         mark.add(STARTING)

@@ -93,7 +93,7 @@ def test_sellers_that_join_again_take_the_new_node_and_broker_addresses():
 
 
 @pytest.mark.usefixtures("_with_ledger")
-def test_rejoining_after_a_takeover_updates_the_current_node_but_not_the_original():
+def test_rejoining_after_an_operator_change_updates_only_the_new_operators_node_address():
     config = join_as_toll_gate("bridge", INVITATION, TollOptions(price="1"))
     change_settings(config, {"ledger.node_key": "ab" * 32})
     present = read_invitation(INVITATION)
@@ -120,7 +120,7 @@ def test_rejoining_updates_the_node_address_unless_the_owner_has_overridden_it(o
 
 
 @pytest.mark.usefixtures("_with_ledger")
-def test_new_network_gets_frequent_snapshots_and_a_moved_one_keeps_its_interval():
+def test_new_network_snapshots_every_32768_records_and_a_moved_one_keeps_its_own_interval():
     policy = read_policy("street/node/policy.toml")
     assert policy.snapshot_every == 32_768
     write_policy("street/node/policy.toml", replace(policy, snapshot_every=262_144))
@@ -143,7 +143,7 @@ def test_new_network_never_gets_the_number_reserved_for_single_site_ledgers(monk
     assert (new_network_number(), new_network_number(other_than=2)) == (2, 3)
 
 
-def test_account_is_found_by_its_holders_name_and_forget_erases_the_name():
+def test_account_is_found_by_its_holders_name_and_the_forget_option_erases_the_name():
     assert [run_here("key", "new", "street/a.key").returncode for _ in range(2)] == [0, 2]
     address = run_here("wallet", "address", "--key-file", "street/a.key").stdout.strip()
     assert run_here("ledger", "name", "street", address, "Zoë  Berg").returncode == 0

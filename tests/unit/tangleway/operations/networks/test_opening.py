@@ -20,7 +20,7 @@ from tests.support.patience import beside, until
         (False, False, "street is open only to its validators: city"),
     ],
 )
-async def test_restored_cluster_prints_that_it_waits_for_validators_instead_of_is_open(
+async def test_restored_cluster_announces_that_it_waits_for_its_validators_not_that_it_is_open(
     is_single, is_restored, line, *, tmp_path, monkeypatch
 ):
     put_folders_back(record_file("town", "53238072"), tmp_path, home=tmp_path)

@@ -31,7 +31,7 @@ def joined(**options):
     return load(join_as_toll_gate("ring", INVITATION, TollOptions(**options)), TollSettings)
 
 
-def test_offline_option_writes_credit_limits_and_a_fixed_port():
+def test_enabling_offline_tolls_writes_credit_limits_and_a_fixed_port_to_the_settings():
     gate = joined(price="2.50", offline="50")
     assert gate.offline == OfflineSettings(
         max_total=50 * TOKEN, max_account=10 * TOKEN, known_only=True, within_s=86_400

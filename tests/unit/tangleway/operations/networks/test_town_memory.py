@@ -52,7 +52,7 @@ def test_silent_seller_alert_survives_restarts_until_the_seller_is_forgotten(tmp
     assert Watch(tmp_path).alerts() == ["silent d"], "it ran, so it is expected again"
 
 
-def test_ledger_alarm_alert_survives_restarts_until_it_is_cleared(tmp_path):
+def test_alert_about_a_nodes_alarm_survives_restarts_until_the_operator_clears_it(tmp_path):
     first = Watch(tmp_path)
     take(first.model, AlarmRaised(at_us=at(0), by="node", about="city"))
     first.alerts()
@@ -64,7 +64,9 @@ def test_ledger_alarm_alert_survives_restarts_until_it_is_cleared(tmp_path):
     assert second.alerts() == Watch(tmp_path).alerts() == []
 
 
-def test_the_number_of_sellers_is_bounded(tmp_path, monkeypatch):
+def test_sellers_beyond_the_maximum_are_not_remembered_and_a_fault_is_reported(
+    tmp_path, monkeypatch
+):
     monkeypatch.setattr(town_memory, "SELLERS_MAX", 2)
     watch = Watch(tmp_path, "a", "b", "c")
     watch.alerts()
@@ -96,7 +98,7 @@ def test_forget_with_invalid_arguments_fails_and_removes_no_seller(tmp_path, fol
 
 
 @pytest.mark.heavy
-async def test_only_the_seller_itself_passes_the_handshake():
+async def test_reachability_check_passes_only_if_the_endpoint_answers_with_the_sellers_key():
     own, other = KeyPair(bytes([1]) * 32), KeyPair(bytes([2]) * 32)
     async with ZmqTransport() as transport:
         endpoint = transport.listen("tcp://127.0.0.1:*", own).endpoint

@@ -86,7 +86,7 @@ def test_commented_out_barrier_examples_are_valid_when_uncommented():
     assert {each.driver for each in barriers.values()} == {"tasmota"}
 
 
-def test_a_real_site_refuses_a_relay_that_is_still_emulated():
+def test_non_emulated_site_refuses_to_start_while_its_toll_gate_is_set_to_emulated():
     new_site("--toll 1 --emulated")
     edit("emulated = true", "emulated = false")
     done = run_here("site", "run", "lot")
@@ -104,7 +104,7 @@ def test_site_without_outlets_warns_that_its_power_settings_have_no_effect():
     assert "no effect: site_power_w, site_phases, site_voltage_v" in warnings
 
 
-def test_seller_option_selects_the_gate_of_one_of_two_sellers():
+def test_seller_option_selects_the_toll_gate_of_a_site_that_also_has_a_car_park():
     new_site("--bays 4 --toll 1")
     assert [each.name for each in find_gates(Path("lot"))] == ["lot-parking", "lot-toll"]
     assert [each.name for each in find_gates(Path("lot"), seller="toll")] == ["lot-toll"]
@@ -121,7 +121,7 @@ def test_commands_default_to_the_standalone_seller_file_in_the_current_folder(na
         assert with_site_folder(["status", "--run", "x"]) == ["status", "--run", "x"]
 
 
-def test_uptime_counts_faults_and_stops_of_the_site_as_down(tmp_path):
+def test_barrier_uptime_counts_faults_and_times_when_the_site_was_off_as_downtime(tmp_path):
     current, periods = {}, []
     for hour, is_up in [(0, True), (2, False), (3, True), (4, True)]:
         periods += _advance(current, {("toll_gate", "gate"): is_up}, now_us=hour * HOUR_US)

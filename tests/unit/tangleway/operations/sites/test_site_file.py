@@ -134,7 +134,9 @@ def test_default_purchase_limit_scales_with_the_currency(options, up_to):
         "--phases dc --rating 125A",
     ],
 )
-def test_a_wrong_option_makes_no_folder(folder, options):
+def test_site_new_with_an_invalid_option_prints_one_error_line_and_creates_no_folder(
+    folder, options
+):
     done = run_here("site", "new", "mill", *options.split())
     assert (done.returncode, done.stderr.count("\n")) == (2, 1)
     assert not (folder / "mill").exists()

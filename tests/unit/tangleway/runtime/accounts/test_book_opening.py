@@ -11,7 +11,7 @@ from tangleway.runtime.missing_files import MissingFileError
 from tests.unit.tangleway.runtime.accounts.samples import NOW, draft, taxed
 
 
-async def test_lost_receipt_book_needs_consent_then_starts_a_new_series_with_old_tax_rates(
+async def test_lost_receipt_book_is_replaced_only_with_consent_and_keeps_the_tax_rate_history(
     tmp_path,
 ):
     file, folder, marker = (tmp_path / each for each in ("journal.db", "receipts", "receipts.gone"))
@@ -40,7 +40,7 @@ async def test_lost_receipt_book_needs_consent_then_starts_a_new_series_with_old
     assert not marker.exists()
 
 
-def test_a_book_in_a_new_place_continues_the_numbers(tmp_path):
+def test_receipt_numbering_continues_after_the_receipts_folder_is_changed(tmp_path):
     old, new = ReceiptBook(tmp_path / "old"), ReceiptBook(tmp_path / "new/receipts")
     old.issue(draft("ab"), refunded=0, at=NOW)
     join_books(new, noted=[old], folders=[], now_us=1)

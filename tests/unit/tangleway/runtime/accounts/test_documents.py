@@ -39,7 +39,7 @@ def test_each_credit_note_has_only_its_own_refund():
 
 
 @pytest.mark.parametrize("lacks", [["taxes"], ["address"], ["taxes", "address"]])
-def test_document_has_seller_data_if_it_has_taxes_or_an_address(lacks):
+def test_receipt_counts_as_having_seller_details_if_it_shows_taxes_or_an_address(lacks):
     document = replace(draft("ab"), content=part(1, **dict.fromkeys(lacks, ())))
     assert document.has_sellers_data == (len(lacks) == 1)
 

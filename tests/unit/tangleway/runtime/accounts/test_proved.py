@@ -44,7 +44,7 @@ def test_only_a_payment_to_this_seller_is_a_sale(tmp_path, receipt, sales):
     assert not proved(tmp_path, receipt, seller=TERMS.buyer)
 
 
-async def test_latest_refund_is_recovered_from_the_file_beside_the_receipts(tmp_path):
+async def test_sale_rebuilt_from_its_receipt_includes_its_latest_refund(tmp_path):
     journal = MemoryJournal()
     (tmp_path / GIVEN_BACK_FILE).write_text('{"dialogue": "cut off')
     for credited in (110, 130):

@@ -58,7 +58,7 @@ def test_totals_after_refunds_equal_receipt_plus_credit_notes(tmp_path: Path) ->
     assert after_refunds(receipt, 0) == receipt.content
 
 
-def test_receipt_without_seller_data_gets_an_unnumbered_copy_that_includes_it(
+def test_receipt_issued_without_address_and_tax_can_be_copied_with_them_but_unnumbered(
     tmp_path: Path,
 ) -> None:
     bare = replace(draft("ab"), content=sales_receipt(sold(), None, EURO))
@@ -123,7 +123,9 @@ def test_late_receipt_uses_the_tax_rate_at_the_time_of_the_sale(tmp_path: Path) 
     assert rates == ["19", "19", "7"]
 
 
-def test_the_file_is_opened_once_unless_it_is_replaced_or_closed(tmp_path: Path) -> None:
+def test_database_connection_is_reused_until_the_file_is_replaced_or_the_book_is_closed(
+    tmp_path: Path,
+) -> None:
     book = ReceiptBook(tmp_path)
     with mock.patch("sqlite3.connect", wraps=sqlite3.connect) as connect:
         for sale in ("ab", "cd"):
@@ -167,7 +169,7 @@ def test_date_query_returns_a_credit_note_together_with_its_receipt(tmp_path):
     assert book.sales_by_session().items() >= {("ab", "ab"), ("cd", "cd")}
 
 
-def test_outdated_copy_detects_and_imports_missing_documents(tmp_path):
+def test_outdated_copy_of_the_book_detects_and_imports_the_receipts_that_it_lacks(tmp_path):
     book, copy = ReceiptBook(tmp_path / "book"), ReceiptBook(tmp_path / "copy")
     for sale in ("ab", "cd"):
         book.issue(replace(draft(sale), member="Anna"), refunded=0, at=NOW)
@@ -230,7 +232,7 @@ def test_two_taxes_are_stored_and_refunded_each_at_its_rate(tmp_path):
     assert after_refunds(receipt, 9_000_000).total == 0
 
 
-def test_book_without_a_currency_imports_and_uses_a_still_empty_number_series(tmp_path):
+def test_unused_number_series_imported_from_another_book_is_used_for_the_next_document(tmp_path):
     book, other = ReceiptBook(tmp_path), ReceiptBook(tmp_path / "other")
     receipt = replace(draft("ab"), content=sales_receipt(sold(), None, Currency()))
     book.issue(receipt, refunded=0, at=NOW)
@@ -240,7 +242,7 @@ def test_book_without_a_currency_imports_and_uses_a_still_empty_number_series(tm
     assert [book.with_number(1, series=each) for each in ("", "NEW")] == [issued[:1], issued[1:]]
 
 
-def test_tax_rate_is_not_overridden_without_a_seller_or_a_rate_history(tmp_path):
+def test_earlier_tax_rate_is_applied_only_with_seller_details_and_a_recorded_rate_history(tmp_path):
     book = ReceiptBook(tmp_path)
     book.file.touch()
     assert not book.exists()
@@ -278,7 +280,7 @@ def test_a_writer_locks_the_book_before_it_reads_a_number(tmp_path):
 
 
 @pytest.mark.parametrize(("error", "raised"), [(OSError, UnavailableError), (KeyError, KeyError)])
-def test_a_book_works_after_its_first_write_has_failed(tmp_path, error, raised):
+def test_book_is_still_usable_after_its_first_write_transaction_has_failed(tmp_path, error, raised):
     database = BookDatabase(tmp_path / "book.db")
     with pytest.raises(raised), database.transaction(may_write=True):
         raise error

@@ -36,7 +36,7 @@ MOVED = replace(JOINED, since_us=400, network="city", network_number=9)
         (130, False, 100, PaidRefund(at_us=500, amount=30)),
     ],
 )
-def test_returned_money_counts_against_the_prepayment_before_it_is_a_refund(
+def test_money_paid_back_counts_as_a_refund_only_beyond_the_unused_prepayment(
     *, credited, is_open, returned, refund
 ):
     entry, state = charge(advance=100, credited=credited)
@@ -47,7 +47,9 @@ def test_returned_money_counts_against_the_prepayment_before_it_is_a_refund(
 @pytest.mark.parametrize(
     ("service", "stay_s", "cost"), [(Service.CHARGE, 1_500, 5_001 * 400_000), (Service.PARK, 0, 0)]
 )
-def test_only_a_charge_has_a_plugged_in_time_and_an_energy_cost(service, stay_s, cost):
+def test_plugged_in_time_and_energy_cost_are_computed_for_charging_but_zero_for_parking(
+    service, stay_s, cost
+):
     session = sold(service)
     assert stay_of(service, session.bill) == stay_s
     assert (energy_cost_of(session.terms, session.bill), energy_cost_of(None, session.bill)) == (
@@ -77,7 +79,7 @@ def test_sale_is_free_only_if_something_was_delivered_and_nothing_billed(change)
         (400, {"network": 9}, ("weir", "city", "EUR", ""), True),
     ],
 )
-def test_sale_is_attributed_to_the_seller_name_and_network_at_its_end(
+def test_sale_is_booked_under_the_seller_name_and_network_in_force_when_it_ended(
     *, ended_us, terms, origin, is_current
 ):
     accounts = SellerAccounts([MILL, RENAMED, JOINED, MOVED], {}, frozenset())
@@ -86,18 +88,18 @@ def test_sale_is_attributed_to_the_seller_name_and_network_at_its_end(
     assert accounts.is_current(ended_us, terms) == is_current
 
 
-def test_token_sales_do_not_inherit_the_currency_of_a_later_network():
+def test_sales_paid_in_tokens_stay_in_tokens_after_the_seller_joins_a_euro_network():
     assert SellerAccounts([MILL, JOINED], {}, frozenset()).origin(100).currency == Currency()
 
 
-async def test_new_seller_period_is_saved_only_if_the_seller_details_change():
+async def test_history_of_seller_name_and_network_gets_a_new_entry_only_if_they_change():
     journal = MemoryJournal()
     for period in (MILL, RENAMED, replace(RENAMED, since_us=250), JOINED):
         await save_period(journal, period)
     assert SellerAccounts.of(await journal.notes(PERIOD_NOTE)).periods == [MILL, RENAMED, JOINED]
 
 
-def test_damaged_seller_period_raises_journal_damaged_error():
+def test_damaged_history_of_seller_name_and_network_raises_journal_damaged_error():
     with pytest.raises(JournalDamagedError, match="restore the journal"):
         SellerAccounts.of({f"{PERIOD_NOTE}0": b"{"})
 
@@ -108,7 +110,7 @@ def test_sales_in_an_earlier_currency_do_not_count_as_current():
     assert [accounts.is_current(at_us) for at_us in (199, 299, 300)] == [False, False, True]
 
 
-def test_other_network_number_keeps_the_network_name_if_the_site_has_no_own_ledger():
+def test_sale_with_another_network_id_is_booked_to_the_sites_network_if_it_runs_no_ledger():
     accounts = SellerAccounts([MILL], {}, frozenset())
     assert accounts.origin(100, replace(sold().terms, network=6)).network == "yard"
 

@@ -130,14 +130,16 @@ async def test_returned_prepayment_is_neither_income_nor_refund_even_after_a_res
     ("price", "state", "count"),
     [(0, State.SETTLED, 1), (0, State.UNPAID, 0), (400_000, State.SETTLED, 0)],
 )
-async def test_a_free_charge_counts_but_an_unpaid_one_does_not(price, state, count):
+async def test_weekly_number_of_sales_includes_a_free_charge_but_not_an_unpaid_one(
+    price, state, count
+):
     session = sold(tariff=Tariff(elements=(Element(kind=ElementKind.ENERGY, price=price),)))
     book = await loaded(MemoryJournal())
     book.add(replace(charge()[1], terms=session.terms, bill=session.bill, paid=0, state=state))
     assert book.week == (count, 0)
 
 
-async def test_a_lost_payment_counts_again_when_it_is_recovered():
+async def test_payment_lost_by_the_ledger_leaves_the_weekly_total_and_returns_once_recovered():
     journal, (entry, _) = MemoryJournal(), charge(at_us=NOON_US)
     await journal.save(entry)
     book = await loaded(journal)
@@ -147,7 +149,7 @@ async def test_a_lost_payment_counts_again_when_it_is_recovered():
     assert book.week == (1, COST)
 
 
-async def test_sales_in_an_earlier_network_do_not_count():
+async def test_weekly_total_excludes_sales_made_before_the_seller_changed_networks():
     journal = MemoryJournal()
     for number, at_us in enumerate((NOON_US - HOUR_US, NOON_US)):
         period = SellerPeriod(
@@ -166,7 +168,7 @@ async def test_sales_in_an_earlier_network_do_not_count():
         pytest.param({"snapshot": b"damaged"}, (1, COST), id="damaged"),
     ],
 )
-async def test_saved_sale_counts_if_free_or_with_damaged_state_but_not_if_unpaid(
+async def test_reloaded_weekly_total_includes_free_and_damaged_sales_but_not_unpaid_ones(
     tmp_path, change, week
 ):
     journal = await SqlJournal.open(tmp_path / "journal.db")
@@ -187,7 +189,9 @@ async def test_refund_owed_for_an_unknown_or_running_sale_changes_no_total(tmp_p
 
 
 @pytest.mark.parametrize(("refund", "cents"), [(5_399, 0), (5_400, 1)])
-async def test_refund_total_is_the_drop_in_the_rounded_receipt_total(refund, cents):
+async def test_refunded_sum_is_reported_as_the_whole_cents_by_which_the_receipt_total_drops(
+    refund, cents
+):
     book = await loaded(MemoryJournal())
     with using_currency(EURO):
         book.refund_notes(charge(advance=100, credited=100 + refund)[1])

@@ -10,7 +10,9 @@ from tests.support.town.shops import charger
 @pytest.mark.parametrize(
     ("written", "chosen"), [("", ""), ("UTC", "Etc/UTC"), ("Europe/Oslo", "Europe/Oslo")]
 )
-def test_utc_counts_as_the_chosen_zone_only_if_set_explicitly(tmp_path, written, chosen):
+def test_utc_written_in_the_settings_is_told_apart_from_utc_as_the_default(
+    tmp_path, written, chosen
+):
     (file := tmp_path / "site.toml").write_text(written and f'pricing.time_zone = "{written}"')
     settings = charger(pricing=replace(charger().pricing, time_zone=written or "UTC"))
     assert chosen_zone(with_chosen_utc(settings, file)) == chosen

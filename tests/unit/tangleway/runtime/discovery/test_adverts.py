@@ -24,7 +24,7 @@ def test_signed_advert_round_trips() -> None:
     assert unseal(seal(advert(), SELLER), advert().address) == advert()
 
 
-def test_the_exact_bytes_are_signed() -> None:
+def test_signature_covers_exactly_the_advert_text_that_is_sent() -> None:
     """Third parties can then verify it with any library."""
     envelope = msgspec.json.decode(seal(advert(), SELLER))
     assert set(envelope) == {"advert", "key", "signature"}

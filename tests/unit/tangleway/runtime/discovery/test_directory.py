@@ -213,7 +213,7 @@ def test_malformed_messages_do_not_change_the_listed_adverts(topic: str, payload
         assert found.live(NOW_US) == {SELLER.public_key: advert()}
 
 
-def test_state_with_unknown_fields_is_parsed_and_a_malformed_one_is_not() -> None:
+def test_online_status_message_is_parsed_despite_unknown_fields_but_not_if_malformed() -> None:
     assert read_state(b'{"online":true,"boot":2,"more":[]}') == AgentState(online=True, boot=2)
     for payload in (b'{"online":true}', b"", b'"online"', b"[" * 1_000, b"\xff"):
         assert read_state(payload) is None
@@ -365,7 +365,7 @@ async def test_search_by_service_returns_only_sellers_of_that_service(world: Wor
     assert await finding == []
 
 
-async def test_only_the_nearest_adverts_are_read(world: World) -> None:
+async def test_nearby_search_fetches_only_the_adverts_of_the_nearest_sellers(world: World) -> None:
     """The others are read if the nearest ones do not match."""
     car = await world.member("car", role="vehicle")
     await world.street("a", "b", "c", "d", "e", "f")
@@ -400,7 +400,9 @@ async def test_sellers_of_earlier_versions_are_found_nearby(world: World) -> Non
     assert await world.found_near(car, count=1, radius_m=1_500) == ["a", "b"]
 
 
-async def test_seller_corrects_a_forged_position_in_its_state(world: World) -> None:
+async def test_seller_is_still_found_nearby_after_someone_publishes_a_false_position_for_it(
+    world: World,
+) -> None:
     car = await world.member("car", role="vehicle")
     north = (await world.street("north"))["north"]
     far = AgentState(online=True, boot=1, position_m=(9e9, 9e9))
@@ -409,7 +411,9 @@ async def test_seller_corrects_a_forged_position_in_its_state(world: World) -> N
     assert await world.found_near(car, radius_m=100) == ["north"]
 
 
-async def test_forged_states_without_adverts_do_not_displace_real_sellers(world: World) -> None:
+async def test_fake_nearby_sellers_without_adverts_do_not_displace_real_ones_in_a_search(
+    world: World,
+) -> None:
     car = await world.member("car", role="vehicle")
     await world.street("a", "b")
     near = msgspec.json.encode(AgentState(online=True, boot=1, position_m=(0.0, 0.0)))

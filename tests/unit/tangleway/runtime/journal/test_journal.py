@@ -68,7 +68,7 @@ def test_quantity_is_in_wh_seconds_or_crossings_depending_on_the_service(
     assert quantity(memory) == (delivered or 1)
 
 
-def test_settled_bill_includes_only_the_chunks_covered_by_a_voucher() -> None:
+def test_settled_bill_includes_only_the_deliveries_that_the_buyer_signed_a_payment_for() -> None:
     """While the session runs, all chunks count."""
     memory = delivering()
     assert billed(memory) == 360
@@ -113,7 +113,7 @@ def test_huge_meter_value_is_clamped_to_fit_the_journal() -> None:
     assert DialogueState.decode(with_bill(entry.snapshot, memory.bill)) == memory
 
 
-def test_elapsed_time_or_a_resend_does_not_count_as_a_change_to_save() -> None:
+def test_elapsed_time_or_a_resent_message_alone_does_not_mark_a_session_as_changed() -> None:
     summary, memory = SessionSummary(opened_at_us=1), delivering()
     summary.saved = summary.progress(memory, summary.entry(memory, 2))
     memory.repeats, memory.resend_at_us = 1, 5
@@ -122,7 +122,7 @@ def test_elapsed_time_or_a_resend_does_not_count_as_a_change_to_save() -> None:
     assert summary.progress(memory, summary.entry(memory, 4)) != summary.saved
 
 
-def test_chunks_and_vouchers_count_as_new_until_they_are_saved() -> None:
+def test_bill_items_and_payment_vouchers_are_listed_for_saving_until_they_are_saved() -> None:
     """The best voucher has its own index and amount."""
     summary, memory = SessionSummary(opened_at_us=1), delivering()
     pair = KeyPair.from_seed(bytes(32))
@@ -150,7 +150,7 @@ async def test_saved_bill_with_a_missing_chunk_is_reported_as_damaged() -> None:
     assert DialogueState.decode(whole.snapshot) == memory
 
 
-def test_latency_is_measured_from_the_first_begin_to_the_first_finish() -> None:
+def test_latency_runs_from_the_first_start_to_the_next_finish_and_ignores_repeats() -> None:
     summary = SessionSummary(opened_at_us=1)
     summary.finish("toll", 5)
     summary.begin("toll", 10)

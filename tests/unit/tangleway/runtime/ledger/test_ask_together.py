@@ -23,7 +23,7 @@ async def fail():
     raise UnavailableError("the node is offline")
 
 
-async def test_a_failure_of_the_first_cancels_the_second():
+async def test_failure_of_the_first_concurrent_query_cancels_the_second():
     unanswered = asyncio.get_running_loop().create_future()
     with pytest.raises(UnavailableError, match="offline"):
         await ask_together(fail(), unanswered)

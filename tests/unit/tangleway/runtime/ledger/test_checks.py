@@ -194,7 +194,7 @@ async def test_hold_outcome_is_settled_with_its_amount_or_released(pair: Pair) -
     assert (await pair.asks.fate_of_hold(record.tobytes())).fact is ExternalEvent.RELEASED
 
 
-async def test_an_expired_hold_is_reclaimed(pair: Pair) -> None:
+async def test_expired_hold_returns_to_the_payer_despite_a_node_outage(pair: Pair) -> None:
     """As soon as it has expired, outages included."""
     record = await pair.open_hold()
     pair.town.ledger.offline = 50
@@ -238,7 +238,9 @@ async def test_payment_is_resubmitted_while_the_node_replies_busy(pair: Pair) ->
     assert outcome.position is not None
 
 
-async def test_a_voucher_waits_for_a_node_whose_clock_is_behind(pair: Pair) -> None:
+async def test_collecting_a_voucher_is_retried_while_the_node_rejects_it_as_not_yet_valid(
+    pair: Pair,
+) -> None:
     """After a power cut a machine may show the time at which that began."""
     hold = await pair.hold()
     voucher = await pair.buyer.voucher(
@@ -258,7 +260,9 @@ class TestKnownParents:
         )
         return record.tobytes()
 
-    async def test_known_voucher_parents_are_cached_for_node_outages(self, pair: Pair) -> None:
+    async def test_check_of_a_vouchers_parent_transactions_is_answered_from_cache_in_a_node_outage(
+        self, pair: Pair
+    ) -> None:
         """Delivery can then continue while the node is offline."""
         known, voucher = KnownParents(pair.town.ledger), await self.voucher(pair)
         assert await known.are_known(voucher)
@@ -292,14 +296,18 @@ class TestKnownParents:
         with pytest.raises(InputError):
             await KnownParents(pair.town.ledger).are_known(b"short")
 
-    async def test_pruned_voucher_parents_count_as_unknown(self, pair: Pair) -> None:
+    async def test_vouchers_parent_transactions_count_as_unknown_once_the_node_has_pruned_them(
+        self, pair: Pair
+    ) -> None:
         """The node would not accept a record that refers to them."""
         voucher = await self.voucher(pair)
         pair.town.ledger.pruned = set(pair.town.ledger.records)
         assert not await KnownParents(pair.town.ledger).are_known(voucher)
 
 
-async def test_unaccepted_transfer_reported_as_pruned_ends_as_unpaid(pair: Pair) -> None:
+async def test_transfer_never_accepted_ends_as_unpaid_although_the_node_reports_it_as_pruned(
+    pair: Pair,
+) -> None:
     """The session ends once the ledger can no longer accept the transfer."""
     record = await pair.sign_transfer()
     pair.town.ledger.pruned = {record_ids(record)[0].tobytes()}
@@ -442,7 +450,7 @@ async def world() -> World:
 @pytest.mark.parametrize(
     ("kind", "fact"), [(Kind.HOLD, ExternalEvent.RECLAIMED), (Kind.TRANSFER, ExternalEvent.SETTLED)]
 )
-async def test_outcome_stays_open_while_the_node_denies_an_accepted_payment(
+async def test_payment_stays_undecided_while_the_node_wrongly_denies_having_accepted_it(
     world: World, kind: Kind, fact: ExternalEvent
 ) -> None:
     """In the end, the outcome and the balance are correct."""
@@ -485,7 +493,7 @@ async def test_record_that_reuses_an_old_sequence_number_can_never_be_accepted(
     assert await can_never_be_accepted(record, world.ledger, world.clock)
 
 
-async def test_used_sequence_number_is_detected_even_if_the_records_parents_are_lost(
+async def test_transfer_with_a_used_sequence_number_is_ruled_out_even_if_its_parent_is_unknown(
     world: World,
 ) -> None:
     """The account's whole history is searched."""
@@ -495,7 +503,7 @@ async def test_used_sequence_number_is_detected_even_if_the_records_parents_are_
     assert await can_never_be_accepted(record, world.ledger, world.clock)
 
 
-async def test_pruned_history_rules_out_a_record_only_after_it_has_expired(
+async def test_with_pruned_history_a_record_counts_as_never_acceptable_only_after_it_expires(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Before that, the node has no reason to have pruned it."""

@@ -53,14 +53,16 @@ async def test_busy_node_raises_unavailable_instead_of_refused(error: Exception)
         assert not isinstance(raised.value, RefusedError)
 
 
-async def test_pruned_reply_is_returned_as_forgotten_but_a_version_mismatch_raises() -> None:
+async def test_query_for_pruned_data_returns_a_result_but_a_version_mismatch_raises_an_error() -> (
+    None
+):
     assert await failing(PrunedError(first=7)).transaction(ID) == Forgotten(7)
     assert await failing(RefusedError("a port of a program")).history(ID, after=0) == Forgotten()
     with pytest.raises(UnavailableError, match="another version"):
         await failing(RequestRefusedError("FOREIGN_VERSION", "another version")).transaction(ID)
 
 
-async def test_absent_reply_includes_the_size_of_the_ledger(tmp_path: Path) -> None:
+async def test_not_found_reply_includes_the_size_of_the_ledger(tmp_path: Path) -> None:
     records = payments(2)
     async with serving(tmp_path) as served, served.client() as client:
         ask = LedgerQuestions(client)

@@ -227,7 +227,9 @@ async def test_vouchers_can_be_signed_while_the_node_is_offline(world: World) ->
     assert await world.seller.balance() == 3
 
 
-async def test_vouchers_reuse_their_parents_for_ten_minutes(world: World) -> None:
+async def test_successive_vouchers_refer_to_the_same_parent_transactions_for_ten_minutes(
+    world: World,
+) -> None:
     """The payee already knows those parents. They are kept while the node is offline."""
     hold = await world.hold()
 
@@ -328,7 +330,9 @@ async def test_voiding_a_used_or_future_sequence_number_submits_nothing(world: W
     assert len(world.node.submitted) == submitted
 
 
-async def test_voiding_survives_an_outage_and_a_lost_reply_with_one_record(world: World) -> None:
+async def test_voiding_a_sequence_number_resends_the_same_record_after_an_outage_or_lost_reply(
+    world: World,
+) -> None:
     record = await world.transfer()
     sequence = int(record["sequence"])
     world.node.offline, world.node.lost_answers = 3, 1

@@ -10,7 +10,7 @@ from tests.support.patience import PATIENCE_S
 
 
 @pytest.mark.heavy
-async def test_a_broker_is_killed_only_after_it_has_frozen(monkeypatch):
+async def test_broker_is_killed_only_once_it_stops_responding_to_connections(monkeypatch):
     monkeypatch.setattr(frozen_broker, "PROBE_INTERVAL_S", 0.05)
     monkeypatch.setattr(frozen_broker, "FROZEN_S", 0.5)
     kills, loop = [], asyncio.get_running_loop()

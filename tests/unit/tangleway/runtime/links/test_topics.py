@@ -37,7 +37,7 @@ def test_malformed_or_foreign_topic_parses_to_none(topic: str) -> None:
     assert parse_topic(topic) is None
 
 
-def test_only_adverts_states_and_findings_are_retained() -> None:
+def test_only_adverts_online_states_and_monitoring_results_are_retained_mqtt_messages() -> None:
     """There is no topic for commands."""
     retained = {kind for kind, manner in PUBLISH_OPTIONS.items() if manner.retained}
     assert retained == {TopicKind.ADVERT, TopicKind.STATE, TopicKind.FINDINGS}

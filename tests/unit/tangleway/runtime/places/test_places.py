@@ -28,7 +28,7 @@ def test_reservation_deadline_is_arrival_plus_holding_time_plus_slack(
     assert deadlines.arrives_in_s == pytest.approx(waits_s, abs=0.01)
 
 
-def test_hold_lasts_from_the_latest_start_through_service_and_settlement() -> None:
+def test_funds_are_held_until_the_latest_start_plus_the_service_and_settlement_time() -> None:
     """The settlement time allows for a restart of the node."""
     deadlines = Deadlines.of(ManualClock(speed=60), arrival_us=0, kept_s=0)
     hold_s = (deadlines.hold_until_us(1_200) - deadlines.start_by_us) / SECOND_US
@@ -76,7 +76,7 @@ def test_terms_contain_the_session_id_buyer_and_deadlines() -> None:
     assert until_s == pytest.approx(deadlines.kept_s + LATE_S * 60)
 
 
-async def test_expired_reservation_ends_now_and_not_in_the_past() -> None:
+async def test_place_of_an_expired_reservation_is_free_from_now_not_from_a_past_time() -> None:
     clock = ManualClock()
     deadlines = Deadlines.of(clock, arrival_us=0, kept_s=0)
     terms = terms_for(
@@ -107,7 +107,7 @@ async def test_consecutive_buyers_are_offered_different_places_in_rotation() -> 
     assert chosen == ["best", "good", "poor", "best", "good"]
 
 
-async def test_best_place_is_offered_again_once_its_offer_has_expired() -> None:
+async def test_preferred_place_is_offered_again_once_the_earlier_offer_for_it_has_expired() -> None:
     clock = ManualClock()
     offers = RecentOffers(clock)
     assert offers.choose(PLACES) == "best"

@@ -148,7 +148,9 @@ async def test_every_buyer_action_on_a_cancelled_session_returns_without_error(
         ("delivery", State.SETTLED),
     ],
 )
-async def test_withdrawing_is_possible_at_any_time(town: Town, after: str, state: State) -> None:
+async def test_buyer_can_withdraw_at_every_stage_from_offer_to_delivery(
+    town: Town, after: str, state: State
+) -> None:
     """An offer is rejected, an agreement cancelled, a hold released, a delivery paid."""
     async with town.playing(), open_shop(town, charger("mill")) as shop, shopper(town) as anna:
         (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()

@@ -27,7 +27,7 @@ def local(clock):
         ("10-31 12:00", "today", "10-31 00:30", True),
     ],
 )
-def test_toll_history_is_windowed_around_the_crossing_time_not_the_payment_time(
+def test_late_paid_toll_is_priced_with_the_earlier_tolls_as_of_its_crossing_time(
     crossing, seconds, paid, counts
 ):
     at = local(crossing)

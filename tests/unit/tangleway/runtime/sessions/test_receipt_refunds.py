@@ -51,7 +51,7 @@ async def test_refund_is_allocated_to_a_receipts_sessions_in_order_and_only_once
     assert text.startswith(f"0.0{refunded} € of 0.0{paid} € were refunded")
 
 
-async def test_a_receipt_has_the_number_of_its_last_session(town):
+async def test_refund_of_several_sessions_names_the_receipt_by_the_id_of_the_last_one(town):
     ids = [each.dialogue for each in await paid_tolls(town, 3)]
     async with refunds_of(town, gate()) as refunds:
         _, done = await refund_receipt(refunds, ids, "")
@@ -74,7 +74,7 @@ async def test_invalid_or_excessive_refund_is_refused_and_moves_no_money(town, i
     assert town.balance("anna") == GRANT - 2 * PRICE
 
 
-async def test_repeating_an_interrupted_command_refunds_the_rest(town, ids):
+async def test_repeating_an_interrupted_refund_of_a_receipt_pays_the_remaining_sessions(town, ids):
     async with refunds_of(town, gate()) as refunds:
         await refunds.give_back(await refunds.find(ids[0]), None, within_s=1)
         await refund_receipt(refunds, ids, "")
@@ -95,7 +95,9 @@ async def test_refund_of_several_sessions_waits_only_one_timeout_for_an_offline_
     assert town.balance("anna") == GRANT
 
 
-async def test_only_a_refused_refunds_message_is_classified_as_refused(town, ids):
+async def test_message_of_a_refused_refund_is_told_apart_from_those_of_paid_or_pending_ones(
+    town, ids
+):
     async with refunds_of(town, gate(), currency=EURO) as refunds:
         paid, _ = await refund_receipt(refunds, ids[:1], "")
         with pytest.raises(RefusedError) as second:
@@ -108,7 +110,9 @@ async def test_only_a_refused_refunds_message_is_classified_as_refused(town, ids
     assert [was_refused(str(each)) for each in outcomes] == [False, False, False, True]
 
 
-async def test_returned_prepayment_counts_as_neither_cost_nor_refund(town):
+async def test_full_refund_pays_back_only_the_cost_if_the_unused_prepayment_was_returned_before(
+    town,
+):
     entry, energy_wh = await short_charge(town)
     ids, cost = [entry.dialogue], 2 * energy_wh
     assert entry.paid > cost == GRANT - town.balance("anna")

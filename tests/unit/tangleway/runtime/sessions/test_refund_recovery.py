@@ -78,7 +78,7 @@ async def test_a_refund_is_owed_until_it_is_final_and_is_reported_once(town, tol
     assert [each["amount"] for each in lines if each["event"] == "a payment was refunded"] == [100]
 
 
-async def test_a_lost_refund_is_signed_again_and_keeps_its_date(town, toll):
+async def test_refund_lost_by_the_ledger_is_paid_again_and_keeps_its_booking_date(town, toll):
     town.ledger.final_size = len(town.ledger.records)
     async with refunds_of(town, gate()) as refunds:
         await refunds.give_back(toll, 100, within_s=5)
@@ -153,7 +153,9 @@ async def test_stopped_refund_service_pays_nothing_until_it_resumes(town, toll):
     assert town.balance("anna") == GRANT
 
 
-async def test_saved_refund_of_an_open_session_is_paid_but_booked_only_once_it_ends(town, toll):
+async def test_pending_refund_of_a_running_session_is_paid_but_booked_only_when_the_session_ends(
+    town, toll
+):
     async with refunds_of(town, gate()) as refunds:
         runtime = refunds.runtime
         for unpaid in (replace(toll, paid=0), replace(toll, ended=False)):
@@ -171,7 +173,9 @@ async def test_saved_refund_of_an_open_session_is_paid_but_booked_only_once_it_e
         assert (await still_owed(refunds), (await memory_of(refunds, toll)).credited) == ([], TOLL)
 
 
-async def test_a_refund_of_an_earlier_release_is_paid_even_without_its_session(town, toll):
+async def test_refund_saved_by_an_older_software_version_is_paid_although_its_session_is_missing(
+    town, toll
+):
     saved = replace(full_refund(toll), dialogue="0" * 32)
     await town.journals["gate"].note(f"refund/{saved.dialogue}", msgspec.msgpack.encode(saved))
     async with refunds_of(town, gate()) as refunds, beside(keep_paying_refunds(refunds.runtime)):
@@ -188,7 +192,7 @@ async def test_damaged_saved_refund_is_logged_and_stays_owed(town, toll):
     assert [each["event"] for each in lines] == ["a payment was not refunded"]
 
 
-async def test_refund_after_a_returned_prepayment_waits_for_the_receipt(town):
+async def test_refund_of_a_prepaid_charge_is_refused_until_the_payments_receipt_is_saved(town):
     entry, energy_wh = await short_charge(town)
     journal, name = town.journals["mill"], RECEIPT_NOTE + entry.dialogue
     written = (await journal.notes(name))[name]

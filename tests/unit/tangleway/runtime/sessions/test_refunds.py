@@ -226,7 +226,7 @@ async def test_pruned_payment_is_refunded_only_if_the_journal_is_up_to_date(
     assert town.balance("anna") == GRANT - entry.paid + 10
 
 
-async def test_pruned_payment_stays_refundable_after_the_site_signed_other_records(
+async def test_pruned_payment_stays_refundable_after_the_seller_made_unrelated_transactions(
     town: Town,
 ) -> None:
     """The site records their sequence numbers while it runs, such as when it buys data."""
@@ -246,7 +246,9 @@ async def test_pruned_payment_stays_refundable_after_the_site_signed_other_recor
     assert await credited(town) == 10
 
 
-async def test_outdated_journal_is_still_detected_after_another_refund(town: Town) -> None:
+async def test_restored_journal_refuses_to_repeat_a_refund_even_after_making_a_different_one(
+    town: Town,
+) -> None:
     """The site has refunded a second session since; the first one's refund stays unknown."""
 
     async def refunds_another(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:

@@ -214,7 +214,7 @@ async def test_absurd_energy_request_is_refused_and_the_seller_keeps_serving(tow
     assert {entry.state for entry in entries} == {"refused", "expired"}
 
 
-async def test_a_stop_does_not_overtake_a_voucher(
+async def test_stop_message_is_handled_only_after_the_payment_voucher_sent_before_it(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The stop waits while the voucher's parents are looked up."""
@@ -252,7 +252,7 @@ async def test_a_stop_does_not_overtake_a_voucher(
     await town.check_books("anna", "mill")
 
 
-async def test_a_voucher_with_unknown_parents_ends_the_delivery(
+async def test_delivery_ends_if_a_voucher_refers_to_transactions_that_the_ledger_does_not_have(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It would be refused in the end; what was vouched for before is paid."""
@@ -380,7 +380,7 @@ async def test_ended_session_accepts_a_repeated_message_without_error(town: Town
 
 
 @pytest.mark.heavy
-async def test_late_voucher_pauses_delivery_at_one_unpaid_slice(
+async def test_late_payment_never_lets_the_unpaid_delivery_exceed_the_agreed_payment_step(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     signing = BuyerSession._sign_voucher
@@ -509,7 +509,7 @@ def test_replies_go_to_the_connection_of_the_buyers_newest_message() -> None:
     assert memory.peer == b"second"
 
 
-def test_replayed_message_adds_a_reply_connection_without_removing_the_buyers() -> None:
+def test_message_replayed_on_another_connection_does_not_divert_replies_from_the_buyer() -> None:
     memory = memory_of(Service.CHARGE, Needs(energy_wh=1))
     peers = Peers(memory)
     peers.note(3, b"buyer")
@@ -524,7 +524,7 @@ def test_replayed_message_adds_a_reply_connection_without_removing_the_buyers() 
     assert list(peers) == [b"buyer"]
 
 
-def test_old_message_does_not_change_the_reply_connection() -> None:
+def test_replies_do_not_go_to_a_connection_that_replays_an_old_message() -> None:
     memory = memory_of(Service.CHARGE, Needs(energy_wh=1))
     peers = Peers(memory)
     assert list(peers) == []
@@ -553,13 +553,13 @@ def terms(price: Tariff, *, slice_amount: int, power_w_max: int = 0) -> Terms:
 
 
 @pytest.mark.parametrize("speed", [60.0, 240.0])
-def test_meter_is_polled_several_times_per_slice(speed: float) -> None:
+def test_meter_is_polled_several_times_between_two_payments(speed: float) -> None:
     """500 Wh at 20 kW take 90 s."""
     price = terms(tariff(energy=400), slice_amount=200, power_w_max=20_000)
     assert poll_s(price, speed=speed) == pytest.approx(90 / speed / READINGS_PER_SLICE)
 
 
-def test_poll_interval_follows_the_higher_of_the_time_prices() -> None:
+def test_meter_poll_interval_is_based_on_the_higher_of_the_booked_and_overstay_rates() -> None:
     """Booked time at 600 an hour, overstay at twice as much: 10 are 30 s."""
     price = terms(tariff(time=600, parking_time=1_200), slice_amount=10)
     assert poll_s(price, speed=60) == pytest.approx(30 / 60 / READINGS_PER_SLICE)
@@ -580,7 +580,7 @@ def test_poll_interval_is_clamped_to_its_minimum_and_maximum(
     assert poll_s(terms(price, slice_amount=200, power_w_max=22_000), speed=speed) == seconds
 
 
-async def test_wait_for_steady_flow_ends_after_its_interval() -> None:
+async def test_next_meter_reading_waits_for_one_full_interval_of_delivery() -> None:
     clock = ManualClock()
     flow = Flow(clock)
     flow.begin()
@@ -593,7 +593,7 @@ async def test_wait_for_steady_flow_ends_after_its_interval() -> None:
     assert waiting.done()
 
 
-async def test_pause_restarts_the_wait_for_steady_flow() -> None:
+async def test_pause_in_delivery_restarts_the_interval_until_the_next_meter_reading() -> None:
     clock = ManualClock()
     flow = Flow(clock)
     flow.begin()

@@ -112,7 +112,7 @@ async def serves(town: Town, anna: Shopper, shop: Shop) -> None:
         ),
     ),
 )
-async def test_a_device_that_fails_ends_its_own_session_alone(
+async def test_failing_outlet_ends_its_session_while_the_neighbouring_outlet_keeps_charging(
     town: Town, call: str, fault: str
 ) -> None:
     """Both cars pay what their meters have shown, and the seller keeps running."""
@@ -433,7 +433,7 @@ async def test_session_whose_payment_was_pruned_counts_as_paid_after_a_journal_r
     assert (entry.state, entry.paid > 0) == (State.SETTLED, True)
 
 
-async def test_undecidable_offline_payment_does_not_block_other_payments(
+async def test_offline_toll_that_the_pruned_ledger_cannot_check_does_not_block_other_tolls(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A car has passed on trust with a used number, of which the node has pruned the records."""

@@ -121,7 +121,7 @@ async def test_reading_that_only_advances_the_time_is_not_journalled(
     running.cancel()
 
 
-async def test_message_count_readings_are_journalled_at_most_once_a_second(
+async def test_running_count_of_delivered_messages_is_saved_at_most_once_a_second(
     town: Town, session: Recorder
 ) -> None:
     """The disk is not synced for each reading. Any other step saves them too."""
@@ -225,7 +225,9 @@ async def test_action_in_the_wrong_state_returns_false_and_changes_nothing(
     assert not await session.do(session._dialogue.accept)
 
 
-async def test_a_step_that_fails_ends_the_session_with_that_error(session: Recorder) -> None:
+async def test_exception_in_a_queued_action_ends_the_session_and_leaves_no_caller_waiting(
+    session: Recorder,
+) -> None:
     """No caller is left waiting."""
     running = asyncio.create_task(session.run())
 
@@ -301,7 +303,9 @@ async def test_message_number_out_of_range_is_dropped(session: Recorder, number:
     assert session._inbox.empty()
 
 
-async def test_full_inbox_drops_peer_messages_but_not_own_steps(session: Recorder) -> None:
+async def test_full_inbox_drops_the_peers_messages_but_still_queues_local_actions(
+    session: Recorder,
+) -> None:
     for _ in range(INBOX_LENGTH_MAX + 10):
         session.receive(*refusal(session))
     assert session._inbox.qsize() == INBOX_LENGTH_MAX
@@ -309,7 +313,9 @@ async def test_full_inbox_drops_peer_messages_but_not_own_steps(session: Recorde
     assert session._inbox.qsize() == INBOX_LENGTH_MAX + 1
 
 
-async def test_received_proposal_produces_an_offered_command(town: Town, session: Recorder) -> None:
+async def test_sellers_proposal_is_passed_to_the_buyers_code_as_an_offer_with_the_same_terms(
+    town: Town, session: Recorder
+) -> None:
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
     offer = memory_of(Service.CHARGE, Needs(energy_wh=1_000))

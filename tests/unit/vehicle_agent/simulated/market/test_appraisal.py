@@ -153,7 +153,7 @@ class HasALateFee(EndsLate):
         return self.terms(buyer, self.tariff, amount_max=15_000, energy_wh_max=ENERGY_WH)
 
 
-async def test_charger_with_a_hidden_late_fee_earns_nothing() -> None:
+async def test_charger_whose_tariff_hides_a_fee_just_after_the_expected_end_earns_nothing() -> None:
     """The car signs for no more than the offer made it expect."""
     paid, earned = await bought_beside(HasALateFee, (Charge(budget=BUDGET, energy_wh=ENERGY_WH),))
     assert sum(earned) == 0

@@ -21,5 +21,7 @@ STAY = [
         (9_000, [4_000, 4_000, 2_000, 0]),
     ],
 )
-def test_the_cheapest_and_then_the_earliest_quarter_hour_is_filled_first(energy_wh, plan_w):
+def test_charging_is_planned_in_the_cheapest_quarter_hours_and_in_the_earlier_on_a_tie(
+    energy_wh, plan_w
+):
     assert plan_charging(energy_wh, STAY) == plan_w

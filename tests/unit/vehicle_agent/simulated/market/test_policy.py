@@ -64,7 +64,7 @@ def test_tied_offers_are_ordered_by_seller_name() -> None:
     assert [offer.seller for offer in ranked(twins, BALANCED, RICH)] == ["ada", "mia", "zoe"]
 
 
-def test_the_budget_is_never_exceeded() -> None:
+def test_offer_that_may_cost_more_than_the_budget_is_never_chosen() -> None:
     """What may cost more than the budget is not taken, however cheap it looks."""
     charge_request = OfferConditions(budget=5 * TOKEN)
     assert choose([QUICK, SLOW], FASTEST, charge_request) == SLOW
