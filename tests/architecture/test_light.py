@@ -14,7 +14,7 @@ WHOLE, LIGHT = (
 )
 
 
-def test_light_wheel_contains_all_packages_of_the_full_wheel() -> None:
+def test_tangleway_light_distribution_ships_all_packages_of_the_main_distribution() -> None:
     targets = [each["tool"]["hatch"]["build"]["targets"]["wheel"] for each in (WHOLE, LIGHT)]
     whole, light = (target["force-include"] for target in targets)
     wanted = {name: name for name in targets[0]["packages"]}

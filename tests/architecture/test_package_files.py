@@ -48,7 +48,7 @@ def other_statements(text):
     return [] if tuple(others) == OLD_NAMES else others
 
 
-def test_init_files_have_only_exports_and_one_call_into_old_names():
+def test_init_files_contain_only_exports_and_at_most_one_call_that_adds_legacy_aliases():
     tops = {package.partition(".")[0] for package in PACKAGES}
     found = [
         f"{file.relative_to(ROOT)}: {statement}"
@@ -70,7 +70,7 @@ def test_init_files_have_only_exports_and_one_call_into_old_names():
         "__getattr__, __dir__, __all__ = attach_stub(__name__, __file__, old=('trade',))",
     ],
 )
-def test_checker_finds_further_compatibility_code(statement):
+def test_checker_flags_extra_backward_compatibility_code_in_an_init_file(statement):
     text = "\n".join(["from shop.money import Wallet", "__all__ = ['Wallet']", *OLD_NAMES])
     assert other_statements(text) == []
     assert statement in other_statements(f"{text}\n{statement}")

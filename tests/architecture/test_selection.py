@@ -59,7 +59,7 @@ def test_seed_search_discovers_every_test_with_the_seeds_marker():
     assert len(generators()) == marks > 0
 
 
-def test_function_with_only_slow_cases_is_an_error_unless_on_the_slow_only_list(
+def test_collection_fails_for_a_test_with_only_slow_cases_unless_listed_as_an_exception(
     run_pytest, tmp_path
 ):
     tests = {

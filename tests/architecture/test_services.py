@@ -50,7 +50,7 @@ def missing(services, descriptions, roles):
     return found
 
 
-def test_every_service_has_a_full_description_and_a_seller_program():
+def test_every_kind_of_service_on_sale_is_fully_defined_and_has_a_program_that_sells_it():
     if found := missing(Service, SERVICES, ROLES):
         pytest.fail("\n".join(found), pytrace=False)
 

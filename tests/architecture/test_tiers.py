@@ -51,13 +51,13 @@ def run_pytest(tmp_path):
     return run
 
 
-def test_the_first_tier_covers_every_package():
+def test_unit_tests_that_run_first_import_from_every_package():
     files = [each for each in (ROOT / "tests/unit").rglob("test_*.py") if is_first_file(each)]
     text = "".join(each.read_text("utf-8") for each in files)
     assert [name for name in PACKAGES if f"from {name}" not in text] == []
 
 
-def test_each_test_is_in_one_tier(run_pytest):
+def test_tier_option_splits_the_suite_in_two_without_overlap_or_omission(run_pytest):
     said = [run_pytest("--co", *tier) for tier in ([], ["--tier=first"], ["--tier=second"])]
     both, first, second = (
         [line.partition("::")[2] for line in text.splitlines() if "::" in line] for text in said

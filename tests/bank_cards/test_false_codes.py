@@ -32,6 +32,6 @@ async def street(
         yield found
 
 
-async def test_the_payment_page_names_the_outlet(street: Street) -> None:
+async def test_stripe_checkout_page_names_the_outlet_being_paid_for(street: Street) -> None:
     for outlet in ("left", "right", "left"):
         assert outlet in await (await street.visitor()).choose_bank(f"/at/mill/{outlet}")

@@ -56,7 +56,7 @@ async def until_money(street: Street, *statuses: str) -> None:
             await street.town.clock.sleep(5)
 
 
-async def test_late_payment_on_an_old_link_is_cancelled_unless_it_is_another_kiosks(
+async def test_kiosk_cancels_late_payments_on_its_own_retired_stripe_payment_links_only(
     street: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The payments fill several answers, and Stripe fails at first."""

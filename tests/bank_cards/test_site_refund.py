@@ -92,7 +92,9 @@ def has_refund_begun(shop: Shop) -> bool:
         return journal.execute(found).fetchone() is not None
 
 
-def test_each_kind_of_payer_gets_its_refund_once(tmp_path: Path, stripe: Checkout) -> None:
+def test_prepaid_card_bank_card_and_account_are_each_refunded_once_despite_crashes(
+    tmp_path: Path, stripe: Checkout
+) -> None:
     """The site is killed during the first refund, the kiosk during the second, and VAT rises."""
     run = stripe.wait_for
     with new_shop(tmp_path / "mill") as shop:

@@ -50,7 +50,9 @@ async def check_left(street: Street, visitor: Visitor) -> None:
     assert not street.shop.backend.cars
 
 
-async def test_the_exit_code_opens_the_exit_from_another_phone(street: Street) -> None:
+async def test_code_issued_on_entering_the_car_park_opens_the_exit_from_another_phone(
+    street: Street,
+) -> None:
     code = re.search(r"exit code is (\w{3}-\w{3}-\w{3})", (await parked(street)).text)[1]
     (session,) = street.stripe.sessions.values()
     assert code in str(session.order)
@@ -67,7 +69,7 @@ async def test_the_exit_code_opens_the_exit_from_another_phone(street: Street) -
     assert len(street.stripe.sessions) == 1
 
 
-async def test_a_second_payment_pays_the_rest_at_the_exit(
+async def test_parking_fee_still_owed_after_a_kiosk_restart_is_paid_by_a_second_card_payment(
     street: Street,
 ) -> None:
     """The kiosk was restarted, so the first payment has ended."""
@@ -142,7 +144,7 @@ async def test_payment_that_arrives_too_late_for_the_entry_barrier_is_cancelled(
     assert (await street.stripe.money(), street.earned()) == ([("canceled", 0)], 0)
 
 
-async def test_a_refund_reaches_the_bank_once(
+async def test_refund_is_made_only_once_although_stripes_response_is_lost(
     street: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its answer is lost, and Stripe has forgotten the idempotency key before the next request."""
@@ -203,7 +205,9 @@ async def test_a_car_leaves_while_the_ledger_is_offline(street: Street) -> None:
     await check_left(street, visitor)
 
 
-async def test_a_free_exit_needs_no_card(localstripe: str, tmp_path: Path) -> None:
+async def test_car_that_owes_nothing_more_leaves_without_a_second_card_payment(
+    localstripe: str, tmp_path: Path
+) -> None:
     flat = ParkingPricing(tariff=tariff(flat=2 * TOKEN), occupancy_percent=0)
     async with open_street(localstripe, tmp_path, car_park(pricing=flat), speed=10) as street:
         visitor = await parked(street)
@@ -279,7 +283,9 @@ async def test_the_exit_code_can_be_typed_while_the_ledger_is_offline(street: St
     assert "I am at the exit" in await other.tap("Show my parking session", code=code)
 
 
-async def test_exit_code_on_another_phone_offers_to_reopen_the_barrier(street: Street) -> None:
+async def test_entering_the_exit_code_on_another_phone_after_paying_offers_to_reopen_the_exit(
+    street: Street,
+) -> None:
     visitor = await parked(street)
     code = exit_code(visitor.text)
     await visitor.tap("I am at the exit")
@@ -304,7 +310,7 @@ async def test_forged_qr_code_cannot_attach_another_drivers_parking_session_to_a
     assert driver.address == own
 
 
-async def test_checkout_return_url_in_another_browser_needs_confirmation_to_link_the_session(
+async def test_stripe_return_url_in_another_browser_shows_the_parking_only_after_confirmation(
     street: Street,
 ) -> None:
     """A bank's app may open it in another browser, but so may a false code."""
@@ -353,7 +359,7 @@ async def test_car_can_exit_while_its_payment_waits_for_the_offline_ledger(
 
 
 @pytest.mark.parametrize("then", ["nothing", "restart", "refund", "expiry"])
-async def test_second_authorisation_covers_only_what_the_stuck_payment_does_not(
+async def test_exit_paid_again_while_the_ledger_is_down_reserves_only_the_missing_amount(
     localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, then: str
 ) -> None:
     monkeypatch.setattr(refunds, "CHECK_S", 5.0)
@@ -422,7 +428,7 @@ async def car_that_owes(localstripe: str, tmp_path: Path) -> AsyncIterator[tuple
         yield street, visitor
 
 
-async def test_crash_while_moving_money_between_payments_counts_nothing_twice(
+async def test_crash_while_carrying_credit_over_to_a_later_card_payment_counts_nothing_twice(
     localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise the next form would ask the bank for too little."""
@@ -487,7 +493,7 @@ async def test_phone_whose_prepaid_card_is_in_use_can_park_a_second_car_by_bank_
     assert "Checkout" in await second.choose_bank(ENTRY)
 
 
-async def test_stopped_parking_sessions_share_one_reserve_for_exit_fees(
+async def test_kiosk_sets_aside_one_shared_sum_for_exit_fees_instead_of_one_per_parked_car(
     localstripe, tmp_path
 ) -> None:
     """Each stop releases the card authorisation.

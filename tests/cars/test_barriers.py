@@ -47,7 +47,7 @@ async def test_a_car_pays_a_toll_parks_charges_and_leaves(road):
 
 @pytest.mark.heavy
 @trip
-async def test_three_cars_behind_a_driver_without_an_agent_each_pay_once(road):
+async def test_three_cars_queueing_behind_a_non_paying_car_each_pay_once_per_barrier(road):
     await road.toll_gate()
     await road.car_park()
     cars = [await road.car(name) for name in ("anna", "ben", "carl")]
@@ -163,7 +163,7 @@ async def test_car_stuck_at_a_gate_without_camera_pays_at_most_two_tolls(road):
 
 @pytest.mark.heavy
 @trip
-async def test_each_round_trip_is_paid(road):
+async def test_car_making_the_same_trip_twice_pays_the_toll_both_times(road):
     await road.toll_gate()
     await road.car_park()
     anna = await road.car()
@@ -177,7 +177,7 @@ async def test_each_round_trip_is_paid(road):
 
 @trip
 @pytest.mark.parametrize("listed", ["", "bridge@0123456789ab"])
-async def test_a_seller_that_is_not_listed_gets_nothing(road, listed):
+async def test_car_pays_a_toll_gate_only_after_it_is_added_to_the_trusted_sellers(road, listed):
     await road.toll_gate()
     file = road.folder / "sellers.txt"
     file.write_text(listed)
@@ -195,7 +195,7 @@ async def test_a_seller_that_is_not_listed_gets_nothing(road, listed):
 
 @trip
 @pytest.mark.parametrize("limit", ["toll_max", "daily_spend_max"])
-async def test_a_toll_above_a_limit_is_not_paid(road, limit):
+async def test_toll_above_the_owners_per_toll_or_daily_limit_is_not_paid(road, limit):
     await road.toll_gate()
     anna = await road.car(purse={limit: "2"})
     await anna.drive_to(AT_M["bridge"] - 2)

@@ -55,7 +55,9 @@ async def test_car_does_not_pay_for_others_that_plug_in_six_seconds_before_or_af
 
 @pytest.mark.heavy
 @trip
-async def test_other_car_plugged_in_at_the_same_moment_gets_only_one_probe(road):
+async def test_car_pays_only_a_short_trial_charge_for_a_neighbour_plugged_in_at_the_same_moment(
+    road,
+):
     await road.site()
     anna = await at_site(road)
     road.station.plug_in(1, 11_000)
@@ -67,7 +69,9 @@ async def test_other_car_plugged_in_at_the_same_moment_gets_only_one_probe(road)
 
 @pytest.mark.heavy
 @trip
-async def test_false_plugged_in_signal_probes_at_most_two_outlets(road):
+async def test_car_falsely_reported_as_plugged_in_pays_short_trial_charges_at_only_two_outlets(
+    road,
+):
     await road.site()
     anna = await at_site(road)
     anna.silent.add("plugged")
@@ -82,7 +86,9 @@ async def test_false_plugged_in_signal_probes_at_most_two_outlets(road):
 
 
 @trip
-async def test_ambiguous_plug_in_at_a_fast_charger_asks_to_replug_instead_of_probing(road):
+async def test_car_unsure_which_fast_charger_outlet_it_is_on_pays_nothing_and_asks_for_a_replug(
+    road,
+):
     await road.site(power_w=50_000)
     anna = await at_site(road)
     road.station.plug_in(1, 11_000)
@@ -221,7 +227,7 @@ async def test_simulated_car_charges_at_its_own_outlet_or_logs_where_to_plug_in(
 
 @pytest.mark.heavy
 @trip
-async def test_data_source_delayed_by_ten_minutes_pays_no_toll_but_starts_a_charge(road):
+async def test_car_whose_telemetry_is_ten_minutes_late_pays_no_toll_but_still_charges(road):
     await road.toll_gate()
     await road.site()
     anna = await road.car(
@@ -241,7 +247,7 @@ async def test_data_source_delayed_by_ten_minutes_pays_no_toll_but_starts_a_char
 
 @pytest.mark.heavy
 @trip
-async def test_parked_car_above_its_target_does_not_charge_when_its_report_gets_old(road):
+async def test_car_above_its_target_does_not_charge_when_its_battery_reading_becomes_stale(road):
     await road.site()
     anna = await at_site(road)
     anna.agent.report(charge_percent=90)

@@ -75,7 +75,7 @@ async def test_api_call_together_with_automatic_signals_buys_nothing_twice(road,
 @trip
 @pytest.mark.parametrize("with_buy", [False, True])
 @pytest.mark.parametrize(("after_s", "tolls"), [(4 * MINUTE, 1), (6 * MINUTE, 2)])
-async def test_retry_within_five_minutes_of_a_lost_toll_result_does_not_pay_again(
+async def test_toll_call_interrupted_after_paying_is_not_paid_again_if_retried_in_five_minutes(
     road, with_buy, after_s, tolls
 ):
     await road.toll_gate(has_camera=False)
@@ -151,7 +151,7 @@ async def test_charge_for_a_fixed_energy_survives_a_short_pause_of_the_car(
 
 
 @trip
-async def test_offers_have_cost_and_distance_and_buy_nothing(road):
+async def test_listing_offers_returns_their_cost_and_distance_without_buying(road):
     await road.site()
     anna = await road.car()
     await wait(1)
@@ -195,7 +195,7 @@ async def test_charge_call_before_the_plug_in_waits_for_the_cable(road):
 
 
 @trip
-async def test_a_car_is_refused_before_the_process_runs_out_of_files(road):
+async def test_adding_a_car_is_refused_if_the_process_would_exceed_its_open_file_limit(road):
     with patch("vehicle_agent.real.file_limit.allowed_files", return_value=128):
         await road.car()
         with pytest.raises(InputError, match="only 128 files, too few for car number 2: raise"):

@@ -66,7 +66,7 @@ async def test_position_that_jumps_back_over_the_gantry_pays_no_second_toll(road
 
 
 @trip
-async def test_a_gantry_that_is_not_listed_gets_nothing(road):
+async def test_car_does_not_pay_a_gantry_that_is_not_among_its_trusted_sellers(road):
     gantry, car = await gantry_and_car(road, sellers=[])
     await drive(car)
     assert (car.spent, gantry.unpaid) == (0, ["m an 4711"])
@@ -109,7 +109,7 @@ async def test_a_crash_and_an_outage_during_the_payment_cost_one_toll(road, is_a
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("price", [0, 1])
-async def test_a_late_payment_has_the_price_of_its_crossing(road, price):
+async def test_toll_paid_late_uses_the_time_of_day_rate_of_the_crossing(road, price):
     """The road's clock begins at 18:00 UTC."""
     rate = {"from_time": "18:00", "until_time": "18:03", "classes": {"car": price * TOKEN}}
     pricing = msgspec.convert({"classes": {"car": 3 * TOKEN}, "rates": [rate]}, TollPricing)
@@ -148,7 +148,7 @@ async def test_api_call_and_position_reports_for_one_crossing_pay_one_toll(road,
 
 
 @trip
-async def test_refused_toll_call_is_dropped_but_one_during_an_outage_is_paid_later(road):
+async def test_toll_call_over_its_price_limit_is_dropped_but_one_in_an_outage_is_paid_later(road):
     _, car = await gantry_and_car(road)
     with pytest.raises(RefusedError, match="limit"):
         await car.agent.toll("ring", at_most=1)
@@ -172,7 +172,7 @@ async def test_agent_warns_once_that_its_position_source_is_too_slow(road):
 @pytest.mark.parametrize(
     ("first_gap_s", "before_m", "spent"), [(60, 1_000, 0), (60, 300, TOLL), (15, 1_000, TOLL)]
 )
-async def test_slow_position_source_pays_only_with_a_position_near_the_gantry(
+async def test_car_with_infrequent_positions_pays_only_on_enough_evidence_that_it_crossed(
     road, first_gap_s, before_m, spent
 ):
     _, car = await gantry_and_car(road)
@@ -206,7 +206,7 @@ async def test_a_gantry_that_the_owner_removes_from_the_list_gets_no_late_paymen
 
 
 @trip
-async def test_a_car_gives_up_after_thirty_days(road):
+async def test_car_stops_trying_to_pay_an_outstanding_toll_after_thirty_days(road):
     _, car = await gantry_and_car(road)
     async with outage(road.town):
         await drive(car)
@@ -223,7 +223,7 @@ async def test_a_car_gives_up_after_thirty_days(road):
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_undecided", [False, True])
-async def test_a_restored_car_does_not_pay_a_crossing_again(road, is_undecided):
+async def test_car_restored_from_a_backup_does_not_pay_the_same_crossing_again(road, is_undecided):
     gantry, car = await gantry_and_car(road)
     async with outage(road.town):
         await car.agent.toll("ring")

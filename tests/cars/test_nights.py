@@ -86,7 +86,7 @@ LONG = {
 @pytest.mark.parametrize(
     "name", [*QUICK, *(pytest.param(it, marks=pytest.mark.slow) for it in LONG)]
 )
-def test_each_car_charges_overnight_and_non_paying_cars_get_at_most_one_probe(name):
+def test_cars_charge_overnight_and_non_paying_neighbours_get_at_most_a_short_trial_charge(name):
     night = (QUICK | LONG)[name]
     outcomes, first = play(night), night.stays[0]
     lines = [each.lines for each in outcomes.values()]

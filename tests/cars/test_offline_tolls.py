@@ -95,7 +95,9 @@ async def test_offline_tolls_of_a_nearly_empty_card_are_each_paid_once_after_a_t
 
 @pytest.mark.heavy
 @trip
-async def test_expired_offline_payments_are_added_to_the_next_toll_even_above_toll_max(road):
+async def test_offline_tolls_not_collected_in_time_are_added_to_the_next_despite_the_price_limit(
+    road,
+):
     await offline_gate(road, within_s=30)
     car = await known_car(road, "bridge", "bridge", purse={"toll_max": "3"})
     async with outage(road.town):
@@ -126,7 +128,9 @@ async def test_offline_toll_whose_sequence_number_another_device_used_is_paid_on
 
 @pytest.mark.heavy
 @trip
-async def test_offline_toll_whose_parent_transactions_are_lost_and_resubmitted_is_paid_once(road):
+async def test_offline_toll_is_paid_once_although_the_ledger_lost_and_regained_earlier_payments(
+    road,
+):
     await offline_gate(road)
     car, ledger = await known_car(road, "bridge"), road.town.ledger
     kept = len(ledger.records)
@@ -165,7 +169,7 @@ async def uncollected(road):
 
 
 @trip
-async def test_unresponsive_node_counts_as_down_before_an_unknown_car_signs_a_payment(road):
+async def test_gate_refuses_a_first_time_car_before_it_signs_a_payment_if_the_node_is_silent(road):
     bridge, _ = await offline_gate(road), await offline_gate(road, "tunnel")
     car = await known_car(road, "tunnel")
     bridge.link.notices = False
@@ -180,7 +184,7 @@ async def test_unresponsive_node_counts_as_down_before_an_unknown_car_signs_a_pa
 
 @pytest.mark.heavy
 @trip
-async def test_a_node_that_answers_but_confirms_nothing_counts_as_down(road):
+async def test_gate_trusts_only_returning_cars_while_the_node_answers_but_accepts_no_payments(road):
     await offline_gate(road)
     car, stranger = await known_car(road, "bridge", "bridge"), await road.car("ben", plate="")
     with patch.object(road.town.ledger, "submit", side_effect=UnavailableError("disk full")):
@@ -238,7 +242,9 @@ async def test_online_only_gate_refunds_a_toll_that_is_confirmed_too_late(road, 
 @trip
 @pytest.mark.parametrize("copied", ["trusted", "owed"])
 @pytest.mark.parametrize("is_repaid", [True, False])
-async def test_a_restored_gate_collects_a_debt_once(road, copied, is_repaid):
+async def test_gate_restored_from_a_backup_collects_an_unpaid_toll_only_once(
+    road, copied, is_repaid
+):
     bridge = await offline_gate(road)
     car = await known_car(road, "bridge")
     await pay_from_second_device(road, 1)
@@ -257,7 +263,7 @@ async def test_a_restored_gate_collects_a_debt_once(road, copied, is_repaid):
 
 
 @trip
-async def test_a_call_at_a_free_gate_pays_nothing(road):
+async def test_api_call_to_pay_a_gate_whose_toll_is_zero_reports_a_free_crossing(road):
     await TollSeller(road, "bridge", pricing=TollPricing(classes={"car": 0})).start()
     car = await known_car(road)
     for call in (car.agent.toll, car.agent.buy):

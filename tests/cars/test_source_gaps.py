@@ -47,7 +47,7 @@ async def confirmed_charge(road, car):
         slow(PROGRAM, "silent", {}, True),
     ],
 )
-async def test_confirmed_charge_continues_while_the_data_source_has_lost_the_car(
+async def test_running_charge_continues_while_the_cars_telemetry_is_unavailable(
     road, habits, gap, settings, restarts
 ):
     anna = await arrive(road, habits, settings)
@@ -94,7 +94,7 @@ async def test_car_plugged_in_during_a_data_gap_charges_once_data_returns(
 
 
 @trip
-async def test_neighbour_plugged_in_later_during_a_data_gap_gets_at_most_one_probe(road):
+async def test_neighbour_plugged_in_during_a_telemetry_gap_gets_at_most_a_short_trial_charge(road):
     anna = await arrive(road, ASSISTANT)
     anna.source.lose_car("unavailable")
     anna.plug()
@@ -127,7 +127,9 @@ async def test_car_that_changed_outlets_during_a_data_gap_charges_at_the_new_one
 
 @trip
 @pytest.mark.parametrize("is_own", [True, False])
-async def test_unconfirmed_outlet_is_probed_once_and_the_next_waits_for_car_data(road, is_own):
+async def test_car_unsure_of_its_outlet_tries_one_briefly_and_then_waits_for_its_telemetry(
+    road, is_own
+):
     anna = await arrive(road, TRACKER)
     first, second = (1, 2) if is_own else (2, 1)
     for outlet in (first, second):

@@ -89,7 +89,9 @@ async def test_teslas_last_known_position_is_enough_to_find_the_charging_site(ro
 @pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("how", ["late report", "prompt report", "own outlet", "call"])
-async def test_only_a_late_plug_in_report_makes_the_car_wait_150_s_for_other_payers(road, how):
+async def test_car_waits_150_s_before_paying_only_if_a_late_report_leaves_its_outlet_in_doubt(
+    road, how
+):
     await open_site(road)
     anna = await road.car(outlets={"mill": 2} if how == "own outlet" else {})
     anna.at_m = AT_M["mill"]
@@ -167,7 +169,7 @@ async def test_a_car_whose_employer_pays_buys_nothing_until_that_charge_ends(roa
 
 @pytest.mark.heavy
 @trip
-async def test_car_that_unplugged_unnoticed_does_not_probe_a_neighbours_outlet(road):
+async def test_car_whose_unplugging_is_reported_late_buys_nothing_at_a_neighbours_outlet(road):
     await open_site(road)
     anna = await parked(road, has_own_limit=True, **assistant(15))
     road.station.plug_in(1, 11_000)
@@ -182,7 +184,7 @@ async def test_car_that_unplugged_unnoticed_does_not_probe_a_neighbours_outlet(r
 
 @pytest.mark.heavy
 @trip
-async def test_probing_skips_an_outlet_that_draws_no_power_and_finds_the_own_one(road):
+async def test_car_finds_its_own_outlet_by_trial_charges_although_a_neighbour_draws_no_power(road):
     await open_site(road)
     anna = await parked(road, outlet=3)
     road.station.plug_in(1, 11_000)
@@ -261,7 +263,7 @@ async def test_entry_without_gps_opens_by_plate_or_the_owner_is_notified_why_not
 @trip
 @pytest.mark.parametrize("is_released", [False, True])
 @pytest.mark.parametrize("wrong", [{"speed_kmh": 9}, {"heading": 0}])
-async def test_plate_match_overrides_speed_and_heading_only_if_the_gate_advertises_it(
+async def test_car_pays_on_a_plate_match_despite_wrong_speed_or_heading_if_the_gate_allows_it(
     road, wrong, is_released
 ):
     await road.toll_gate()
@@ -277,7 +279,9 @@ async def test_plate_match_overrides_speed_and_heading_only_if_the_gate_advertis
 
 @trip
 @pytest.mark.parametrize("moving_s", [15, 60])
-async def test_infrequent_positions_cause_no_second_toll_for_the_following_car(road, moving_s):
+async def test_car_with_infrequent_positions_does_not_pay_the_toll_of_the_car_behind_it(
+    road, moving_s
+):
     await road.toll_gate(has_camera=False)
     anna = await Car.on(road, CarPlan(moving_s=moving_s, **TESLA))
     await anna.through("bridge")

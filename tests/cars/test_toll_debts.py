@@ -84,7 +84,7 @@ async def test_transfer_clears_debts_only_up_to_its_amount_and_only_once(
 
 @trip
 @pytest.mark.parametrize("is_refunded", [False, True])
-async def test_payment_missing_from_a_restored_backup_clears_debts_unless_refunded(
+async def test_gate_restored_from_a_backup_recognises_later_debt_repayments_unless_refunded(
     road, is_refunded
 ):
     gate, car, _ = await debtor(road, 2)
@@ -105,7 +105,7 @@ async def test_payment_missing_from_a_restored_backup_clears_debts_unless_refund
 @trip
 @pytest.mark.parametrize("copied", ["trusted", "owed"])
 @pytest.mark.parametrize(("age_s", "on_list"), [(0, []), (2 * KEPT_S, [("unclear", TOLL)])])
-async def test_restored_gate_marks_a_debt_as_unclear_if_its_repayment_may_be_pruned(
+async def test_restored_gate_does_not_claim_a_debt_whose_repayment_the_ledger_may_have_pruned(
     road, copied, age_s, on_list
 ):
     async with pruning_node(road.town, road.folder / "node") as prune:
@@ -125,7 +125,9 @@ async def test_restored_gate_marks_a_debt_as_unclear_if_its_repayment_may_be_pru
 
 @trip
 @pytest.mark.parametrize("pays_while", ["running", "stopped"])
-async def test_a_restart_keeps_a_debt_that_is_older_than_the_nodes_history(road, pays_while):
+async def test_restarted_gate_still_collects_a_debt_older_than_the_pruned_ledgers_history(
+    road, pays_while
+):
     async with pruning_node(road.town, road.folder / "node") as prune:
         gate, car, _ = await debtor(road, 1)
         other = await road.car("ben", plate="")

@@ -24,6 +24,6 @@ def test_outage_tests_cover_every_device_driver_and_emulated_register_map():
     assert set(COUNTS_PER_CAR) == set(DRIVERS) - {"modbus", "simulated"} | emulated_maps
 
 
-def test_the_manual_names_the_register_maps_that_recognise_a_car():
+def test_manual_lists_exactly_the_modbus_wallboxes_that_can_detect_a_change_of_car():
     (row,) = re.findall(r"\| Modbus: (.*) \| this car's energy \|", MANUAL.read_text())
     assert set(re.findall(r"\w+", row)) == {name for name, tells_cars in MAPS.items() if tells_cars}

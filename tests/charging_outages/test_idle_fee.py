@@ -39,7 +39,7 @@ def paid_s(outlet):
 
 
 @pytest.mark.parametrize("device", slow_after(2, ["goe", "ocpp16", "everest"]))
-def test_idle_fee_is_paid_from_the_hold_and_the_rest_is_owed(device):
+def test_idle_fee_is_paid_from_the_reserved_money_and_the_excess_becomes_a_debt(device):
     async def scenario(outlet):
         await outlet.flowed(WANTED_WH - 2)
         await outlet.clock.sleep(600)

@@ -133,7 +133,7 @@ def test_energy_that_evcc_reports_during_a_pause_is_billed_at_the_undisturbed_pr
 
 
 @pytest.mark.parametrize("device", slow_after(1, ["alfen", "heidelberg"]))
-def test_device_without_car_detection_resumes_without_billing_the_outage(device):
+def test_wallbox_that_cannot_detect_a_car_swap_resumes_after_a_restart_without_overbilling(device):
     """Nothing is billed that has not flowed, and the site loses less than a slice."""
 
     async def scenario(outlet):

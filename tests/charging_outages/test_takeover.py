@@ -68,7 +68,7 @@ def test_sale_ending_while_the_station_is_offline_records_the_unbilled_energy(de
 
 
 @pytest.mark.parametrize("device", ["ocpp16", "goe"])
-def test_energy_that_was_not_saved_is_billed_after_a_crash(device):
+def test_energy_delivered_since_the_last_saved_reading_is_billed_after_a_site_crash(device):
     """A kiosk's bill grows only by half slices, and nothing else saves the reading."""
 
     async def scenario(outlet):

@@ -114,7 +114,7 @@ async def test_tests_are_skipped_if_the_rig_lacks_an_optional_method():
     }
 
 
-async def test_the_offline_test_is_skipped_if_limits_do_not_expire():
+async def test_suite_skips_its_limit_expiry_test_for_devices_that_keep_charging_when_offline():
     """The driver's `fail_safe` declares this, and the reason for the skip points to the manual."""
 
     class Honest(RightDriver):

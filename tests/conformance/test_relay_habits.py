@@ -443,7 +443,7 @@ async def test_malformed_mqtt_messages_do_not_stop_the_gate_from_opening(
 
 
 @KINDS
-async def test_edge_s_option_gives_a_second_car_its_own_relay_edge(
+async def test_option_for_a_gap_between_pulses_makes_the_relay_switch_again_for_a_second_car(
     kind: str, mosquitto_url: str
 ) -> None:
     """Some controllers open once for each edge."""

@@ -151,7 +151,7 @@ async def test_grid_operator_contact_polarity_follows_the_tasmota_switch_mode(be
 
 
 @KINDS
-async def test_a_new_exit_works_once_its_relay_is_switched_on(bench, kind):
+async def test_fail_open_exit_reports_a_fault_until_its_relay_is_first_switched_on(bench, kind):
     relay = await bench.relay(kind, barriers="exit")
     park = await bench.car_park(exit=bench.settings(kind, opens_on_fault=True))
     assert "switch it on" in park.faults["exit"]
@@ -168,7 +168,7 @@ async def test_a_new_exit_works_once_its_relay_is_switched_on(bench, kind):
 
 @KINDS
 @pytest.mark.parametrize("keys", [{}, {"opens_on_fault": False}], ids=["omitted", "false"])
-async def test_exit_wired_like_an_entry_opens_with_opens_on_fault_false_or_omitted(
+async def test_exit_that_opens_when_its_relay_is_on_works_without_the_fail_open_setting(
     bench, kind, keys
 ):
     relay = await bench.relay(kind)
@@ -179,7 +179,9 @@ async def test_exit_wired_like_an_entry_opens_with_opens_on_fault_false_or_omitt
 
 
 @KINDS
-async def test_omitting_opens_on_fault_does_not_reverse_a_relay_set_up_as_an_exit(bench, kind):
+async def test_fail_open_exit_not_declared_in_the_settings_reports_a_fault_and_stays_open(
+    bench, kind
+):
     relay = await bench.relay(kind, **NORMALLY_CLOSED[kind])
     await do(relay, "relay off")
     park = await bench.car_park(exit=bench.settings(kind))

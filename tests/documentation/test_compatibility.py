@@ -16,7 +16,7 @@ def words_in_code(text):
     return {word for code in CODE.findall(text) for word in re.findall(r"\w+", code)}
 
 
-def test_the_manual_mentions_each_export_that_no_release_has_offered():
+def test_every_public_name_added_since_the_last_release_is_mentioned_in_the_docs():
     """A released name must be kept for ever, so explain it or do not export it."""
     released = {(row[0], row[1]) for rows in read_list().values() for row in rows if len(row) == 3}
     pages = (ROOT / "docs").rglob("*.md")
@@ -30,7 +30,7 @@ def test_the_manual_mentions_each_export_that_no_release_has_offered():
     assert undocumented == []
 
 
-def test_a_name_in_prose_is_no_mention():
+def test_only_names_in_code_spans_and_code_blocks_count_as_documented():
     text = "Sale and `tw.buy()`\n\n```python\nimport Bay\n```\nVisit"
     assert words_in_code(text) == {"tw", "buy", "python", "import", "Bay"}
 

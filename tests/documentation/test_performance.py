@@ -12,7 +12,9 @@ from tests.support.manual_pages import ROOT
 FOLDER = ROOT / "docs" / "reference" / "performance"
 
 
-def test_the_page_is_made_from_its_documents(tmp_path: Path) -> None:
+def test_performance_page_matches_the_one_generated_from_the_committed_benchmark_results(
+    tmp_path: Path,
+) -> None:
     """Nothing in it is written by hand: `tangleway bench page` gives the same."""
     copy = tmp_path / FOLDER.name
     shutil.copytree(FOLDER, copy)
@@ -30,7 +32,7 @@ def test_readme_speed_figures_match_the_performance_page() -> None:
     assert [each for each in figures if f"| {each} " not in page] == []
 
 
-def test_results_of_a_quick_benchmark_run_are_marked_as_not_judged() -> None:
+def test_performance_page_gives_no_verdict_on_targets_measured_only_in_a_quick_run() -> None:
     hurried, thorough = set[str](), set[str]()
     for path in FOLDER.glob("*.json"):
         document = json.loads(path.read_bytes())

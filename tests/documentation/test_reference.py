@@ -55,7 +55,7 @@ def test_values_are_written_as_toml() -> None:
 
 
 @pytest.mark.parametrize("package", ["checks", "simulation"])
-def test_documented_checks_match_the_checks_in_the_source(package: str) -> None:
+def test_reference_lists_exactly_the_scenario_checks_that_the_source_defines(package: str) -> None:
     sources = files_with_checks(package)
     text = "\n".join(path.read_text("utf-8") for path in sources)
     made = {name for groups in FOUND.findall(text) for name in groups if name}

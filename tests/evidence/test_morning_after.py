@@ -85,7 +85,7 @@ def texts_in(file):
         return {name: archive.read(name).decode() for name in archive.namelist()}
 
 
-def test_no_secret_is_in_the_file_or_in_the_traces(night):
+def test_diagnostics_zip_and_device_traces_contain_no_keys_or_other_secrets(night):
     data = night.folder / "data"
     keys = [each.read_text().strip() for each in data.rglob("*.key")]
     secrets = {**PLANTED, "a card's code": night.card} | {key: key for key in keys}

@@ -96,7 +96,7 @@ def failures(*boxes, blocked_s=None):
         {"read_s": 10},
     ],
 )
-def test_a_correct_driver_passes_although_its_wallbox_limits_requests(members):
+def test_correct_driver_passes_the_device_check_although_its_wallbox_is_rate_limited(members):
     assert failures(members) == [[]]
 
 

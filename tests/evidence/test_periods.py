@@ -40,6 +40,6 @@ def test_since_and_until_accept_times_dates_and_durations(since, until, start, e
         ("2030-01-01", None, "in the future"),
     ],
 )
-def test_a_wrong_period_is_refused(since, until, message):
+def test_unparsable_reversed_or_future_since_and_until_values_are_refused(since, until, message):
     with pytest.raises(InputError, match=message):
         period_us(since, until, now_us=NOW_US)

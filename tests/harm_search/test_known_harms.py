@@ -63,7 +63,7 @@ HARMED, UNHARMED = {Victim(min(KNOWN.harm), "mill"): "a sentence"}, {}
         (MENDED, HARMED, "is back: mend it (a sentence)"),
     ],
 )
-def test_known_harm_entry_is_flagged_exactly_if_a_run_contradicts_its_status(
+def test_known_exploit_is_flagged_if_listed_as_fixed_but_harmful_or_unfixed_but_harmless(
     known, found, correction
 ):
     said = known.correction(Trial(Plan(), Outcome(), found))
@@ -71,7 +71,7 @@ def test_known_harm_entry_is_flagged_exactly_if_a_run_contradicts_its_status(
     assert bool(said) == bool(correction)
 
 
-def test_exploit_script_with_an_unused_choice_is_flagged():
+def test_exploit_script_is_flagged_if_one_of_its_steps_is_never_executed():
     """A script whose question was renamed in the product would never show its harm again."""
     plan = Plan({"mallory decides.comes": Choice("5 times")})
     assert "no longer uses mallory decides.comes: 5 times" in OPEN.correction(
@@ -92,7 +92,7 @@ def test_loss_counts_as_harm_only_above_the_allowed_limit():
     ]
 
 
-def test_injected_condition_excuses_only_the_harm_to_the_affected_agent():
+def test_full_battery_excuses_missing_energy_only_for_that_car_and_not_for_others():
     """A full battery explains that its car gets little, but not that the next car does."""
     played = Outcome()
     for name in ("anna", "ben"):
@@ -103,7 +103,7 @@ def test_injected_condition_excuses_only_the_harm_to_the_affected_agent():
     assert [victim.agent for victim in found] == ["ben"]
 
 
-def test_each_harm_kind_has_a_limit_defined_independently_of_product_code():
+def test_tolerated_loss_is_defined_for_each_kind_of_harm_without_importing_product_code():
     nodes = ast.walk(ast.parse(Path(limits.__file__).read_text()))
     imports = [ast.unparse(each) for each in nodes if isinstance(each, ast.Import | ast.ImportFrom)]
     assert imports == [

@@ -36,7 +36,7 @@ def _quick_twin(monkeypatch):
     monkeypatch.setattr("tests.harm_search.causes.honest_twin", lambda *_: trial())
 
 
-def test_shrinking_a_plan_keeps_only_the_choices_needed_for_its_harm():
+def test_shrinking_an_attack_keeps_only_the_steps_needed_to_cause_its_harm():
     """Superfluous choices are left out, and the others hold from the start if they can."""
     plan = Plan({"a": Choice("yes"), "b": Choice("yes", 5), "c": Choice("yes", 3)})
 
@@ -56,7 +56,7 @@ def growth_with(*questions, variants=1):
     return growth
 
 
-def test_search_tries_every_field_value_once_and_every_decision_in_each_variant():
+def test_search_tries_each_message_field_value_once_and_each_attacker_action_in_each_setup():
     decision, field = "mallory decides.comes", "mallory sends.cfp.stay"
     growth, played = growth_with(decision, field, variants=2), []
     while (drawn := growth.next_plan()) and not growth.rounds:
@@ -69,7 +69,7 @@ def test_search_tries_every_field_value_once_and_every_decision_in_each_variant(
     assert sorted(answer for _, question, answer in played if question == field) == ["one", "two"]
 
 
-def test_choice_masked_by_another_harmful_choice_is_retried_alone():
+def test_attack_step_first_tried_together_with_a_harmful_one_is_retried_alone():
     growth = growth_with(*(f"mallory decides.{letter}" for letter in "abcdef"))
     variant, plan = next(drawn for drawn in iter(growth.next_plan, 0) if len(drawn[1].choices) == 2)
     culprit, hidden = plan.choices
@@ -78,7 +78,7 @@ def test_choice_masked_by_another_harmful_choice_is_retried_alone():
     assert growth.next_plan()[1].choices == {hidden: plan.choices[hidden]}
 
 
-def test_plan_that_reached_a_new_state_is_extended_with_more_choices():
+def test_attack_that_reached_a_new_protocol_state_is_extended_with_more_steps():
     growth = growth_with("mallory decides.comes")
     further = trial("mallory decides.comes", steps=["a new state"])
     further.plan.pick("mallory decides.leaves", "", {"late": 1})
@@ -95,14 +95,14 @@ def test_plan_that_reached_a_new_state_is_extended_with_more_choices():
         trial("mallory decides.comes", steps=["a new state"], found=[Harm.UNPAID]),
     ],
 )
-def test_plans_that_reach_no_new_state_or_already_cause_harm_are_not_extended(other):
+def test_attacks_that_reach_no_new_state_or_already_cause_harm_are_not_extended(other):
     """Their harm would hide the effect of a further choice."""
     growth = growth_with()
     growth.learn(0, other)
     assert growth.leads == []
 
 
-def test_one_cause_is_one_report():
+def test_findings_with_the_same_cause_are_reported_only_once():
     """The same choices of another car, or the same new reason for the same harm, are duplicates."""
     causes = Causes()
     cut_off = find("anna fault.restarts", harm=Harm.UNFINISHED, reasons=["no energy came"])
@@ -113,7 +113,7 @@ def test_one_cause_is_one_report():
     assert len(causes.all) == 1
 
 
-def test_invalid_fields_of_one_message_are_one_cause_if_they_need_the_same_fault():
+def test_invalid_fields_of_one_message_are_one_finding_if_harmful_only_with_the_same_fault():
     """A single field is a cause of its own; with another choice, any invalid message will do."""
     causes = Causes()
     late, full = "mallory sends.confirm.hold", "mallory sends.confirm.place"
@@ -123,7 +123,7 @@ def test_invalid_fields_of_one_message_are_one_cause_if_they_need_the_same_fault
     assert causes.add(find(full, harm=Harm.UNPAID))
 
 
-def test_findings_with_different_harm_or_only_a_common_reason_are_reported_separately():
+def test_findings_are_not_merged_if_harm_differs_or_they_share_only_a_harmless_message():
     """A reason that harmless runs have as well does not link two findings."""
     causes = Causes()
     causes.learn(trial(reasons=["the car left"]))
@@ -141,7 +141,7 @@ def test_known_unfixed_harm_is_not_reported_again():
     assert causes.unexplained(known.scene, Plan(), harm) == (harm, set())
 
 
-def test_reasons_are_compared_without_numbers():
+def test_numbers_and_ids_are_masked_before_failure_messages_are_compared():
     """Ids, amounts and times differ between plays of the same cause."""
     assert general("nothing came for 301.5 s in 8b85f2") == "nothing came for … s in …"
 

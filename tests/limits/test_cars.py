@@ -89,7 +89,9 @@ async def test_car_returns_to_an_honest_seller_after_few_holds_at_sellers_that_n
 
 
 @repeated(limits.LARGE_HOLDS, limits.OPEN_TRIALS, short=12)
-async def test_fraudulent_chargers_lock_only_a_bounded_sum_of_a_new_car(flood, town) -> None:
+async def test_fraudulent_chargers_can_lock_up_only_a_bounded_amount_of_a_new_cars_money(
+    flood, town
+) -> None:
     """No step ends as if it had brought energy."""
     steps = (Charge(budget=15_000, energy_wh=20_000),) * 3
 
@@ -108,7 +110,7 @@ async def test_fraudulent_chargers_lock_only_a_bounded_sum_of_a_new_car(flood, t
         assert "charges only where it has charged before" in reasons[-1]
 
 
-async def test_a_car_reports_that_no_car_park_has_let_it_in(town) -> None:
+async def test_car_that_finds_only_fraudulent_car_parks_gives_up_with_an_error(town) -> None:
     async with town.playing(limit_s=7_200, step_s=1), AsyncExitStack() as stack:
         for number in range(limits.FAILED_ATTEMPTS.most):
             thief = scripted_seller(town, KeepsHoldsForBays, f"false{number}", port=30_000 + number)

@@ -145,7 +145,7 @@ async def test_flood_of_price_requests_for_bays_does_not_delay_the_barrier_pages
 
 
 @repeated(limits.KIOSK_REFUSED_PURCHASES, short=10)
-async def test_flood_of_purchases_with_empty_cards_is_not_all_stored_and_a_visitor_parks(
+async def test_kiosk_stores_few_of_a_flood_of_refused_purchases_and_a_visitor_can_still_park(
     flood, town, monkeypatch
 ) -> None:
     monkeypatch.setattr(past_sales, "REFUSED_MAX", 3)

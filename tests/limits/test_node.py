@@ -73,7 +73,7 @@ def test_rejected_records_of_a_queued_submission_count_towards_the_memory_limit(
 
 
 @repeated(limits.LANE_RECORDS)
-def test_flood_in_another_issuers_name_does_not_starve_that_issuer(flood) -> None:
+def test_flood_of_transactions_in_a_victims_name_does_not_starve_the_victims_own(flood) -> None:
     """Ann's own record is judged long before the flood's last ones."""
     queue, own = AdmissionQueue(), pay(ANN, BEN)
     for owner in flood.owners():
@@ -231,7 +231,7 @@ async def test_flood_of_small_holds_is_capped_but_a_funded_payer_can_open_one(
 
 
 @repeated(limits.STAKED_HOLDS, short=50)
-async def test_passing_one_minimum_balance_between_keys_does_not_lift_the_small_hold_limit(
+async def test_passing_the_same_money_from_key_to_key_does_not_evade_the_cap_on_tiny_holds(
     flood, tmp_path, monkeypatch
 ) -> None:
     """Eve tries once a minute. After each hold, she passes her money on to her next key."""
@@ -268,7 +268,7 @@ async def test_passing_one_minimum_balance_between_keys_does_not_lift_the_small_
 
 
 @repeated(limits.LENT_STAKES, short=50)
-async def test_accounts_funded_by_an_e_cash_till_can_open_only_a_limited_number_of_holds(
+async def test_accounts_funded_by_the_e_cash_issuer_can_open_only_a_limited_number_of_holds(
     flood, tmp_path, monkeypatch
 ) -> None:
     """Ann is the till. Ben's kiosk pays for parking, which returns the rest to a new account."""

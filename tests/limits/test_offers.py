@@ -35,14 +35,12 @@ BEN, EVE = key_of("ben"), key_of("eve")
 
 
 @given(st.binary(max_size=300), st.binary(min_size=1, max_size=300))
-def test_offer_ticket_detaches_from_its_frame_and_random_bytes_are_not_a_valid_ticket(
-    frame, ticket
-) -> None:
+def test_offer_token_survives_framing_and_random_bytes_are_not_a_valid_token(frame, ticket) -> None:
     assert detach_ticket(attach_ticket(frame, ticket)) == (frame, ticket)
     assert TicketSeal(bytes(32)).read(detach_ticket(TICKET_MARK + frame)[1]) is None
 
 
-async def test_offer_ticket_is_invalid_for_another_buyer_or_negotiation_or_after_expiry(
+async def test_accepting_an_offer_is_ignored_if_its_token_is_altered_expired_or_someone_elses(
     town,
 ) -> None:
     async with street(town, charger()) as (shop, _, strangers):
@@ -62,7 +60,7 @@ async def test_offer_ticket_is_invalid_for_another_buyer_or_negotiation_or_after
     assert await town.entries("mill") == []
 
 
-async def test_offer_ticket_is_not_accepted_by_another_seller(town) -> None:
+async def test_seller_ignores_the_acceptance_of_another_sellers_offer(town) -> None:
     async with street(town, charger()) as (_, anna, strangers):
         talk = await strangers.offered(BEN, CALL)
         async with open_shop(town, charger("far")) as other:
@@ -115,7 +113,7 @@ async def test_journal_stores_all_negotiation_messages_once_the_offer_is_accepte
 
 
 @pytest.mark.parametrize("has", ["credit", "a debt"])
-async def test_second_offer_based_on_the_same_credit_or_debt_must_be_requested_again(
+async def test_buyer_cannot_accept_two_offers_that_rely_on_the_same_credit_or_debt(
     town, has
 ) -> None:
     async with street(town, charger(outlets=OUTLETS)) as (shop, _, strangers):
@@ -188,7 +186,9 @@ async def test_outlet_booked_far_ahead_is_reserved_only_shortly_before_the_start
         await session.withdraw("it was only a test")
 
 
-async def test_restart_does_not_give_an_occupied_outlet_to_an_earlier_advance_booking(town) -> None:
+async def test_running_charge_keeps_its_outlet_after_a_restart_despite_a_booking_for_later(
+    town,
+) -> None:
     """Another buyer has booked it for much later, so it was not reserved yet."""
     async with town.playing(limit_s=7_200, step_s=0.5), shopper(town) as anna:
         async with open_shop(town, MILL) as shop:
@@ -226,7 +226,9 @@ async def test_advance_booking_becomes_a_reservation_only_near_its_time_even_aft
             assert not sale.memory.is_only_claimed
 
 
-async def test_purchase_refills_the_buyers_free_reservation_minutes(town) -> None:
+async def test_buyer_who_used_up_its_free_reservation_time_can_reserve_again_after_a_purchase(
+    town,
+) -> None:
     """Without minutes, the car that comes still gets its charge."""
     async with street(town, charger(), step_s=2) as (shop, anna, _):
 
@@ -265,7 +267,7 @@ class Minutes:
 
 
 @pytest.mark.parametrize(("bay", "pays_much"), [("a", True), ("b", False)])
-async def test_purchase_refills_the_free_minutes_of_the_place_that_was_reserved(
+async def test_reservations_that_end_in_a_purchase_do_not_use_up_a_bays_free_reservation_time(
     bay, pays_much
 ) -> None:
     """That also holds if the buyer becomes a regular by it, or buys at another place."""
@@ -277,7 +279,9 @@ async def test_purchase_refills_the_free_minutes_of_the_place_that_was_reserved(
 
 
 @pytest.mark.parametrize("wait_s", [1, 119])
-async def test_reservation_uses_up_free_minutes_by_its_actual_duration(wait_s) -> None:
+async def test_reservation_counts_against_the_free_reservation_quota_by_its_actual_duration(
+    wait_s,
+) -> None:
     """Short ones neither use up the minutes of others at once, nor get minutes for nothing."""
     minutes, kept_s = Minutes(), 0
     while await minutes.wait(kept_s, wait_s):
@@ -286,7 +290,9 @@ async def test_reservation_uses_up_free_minutes_by_its_actual_duration(wait_s) -
     assert STRANGERS_PLACE_MINUTES.most - 15 <= kept_s / 60 <= STRANGERS_PLACE_MINUTES.most
 
 
-async def test_ending_yesterdays_reservation_does_not_refill_todays_free_minutes() -> None:
+async def test_ending_yesterdays_reservation_does_not_add_to_todays_free_reservation_quota() -> (
+    None
+):
     minutes = Minutes()
     await minutes.clock.advance(S_PER_DAY - 1)
     assert minutes.reserve(0, 30)

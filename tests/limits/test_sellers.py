@@ -65,7 +65,7 @@ async def test_flood_of_offer_requests_leaves_no_state_at_the_seller(
 
 
 @repeated(limits.OFFERS_TO_RELEASED_BUYERS, short=100)
-async def test_offers_stored_for_old_version_buyers_are_capped_and_block_no_other_buyer(
+async def test_offers_stored_for_buyers_on_old_software_are_capped_and_block_no_other_buyer(
     flood, town, monkeypatch
 ) -> None:
     """They share one pool; current buyers need no room in it, and an old one finds some."""
@@ -86,7 +86,7 @@ async def test_offers_stored_for_old_version_buyers_are_capped_and_block_no_othe
 
 
 @repeated(limits.OFFERS_TO_PARKED_CARS, short=100)
-async def test_false_claims_to_be_parked_inside_do_not_evict_a_real_cars_offer(
+async def test_flood_of_false_claims_to_be_parked_does_not_stop_a_parked_car_from_paying(
     flood, town, monkeypatch
 ) -> None:
     """They leave no debt in memory."""
@@ -145,7 +145,7 @@ async def test_agreements_by_unfunded_buyers_are_capped_and_an_honest_car_still_
 
 @pytest.mark.parametrize("fee", [{}, {"reservation": 600}], ids=["no fee", "an unpaid fee"])
 @repeated(limits.ACCOUNT_PLACE_MINUTES, limits.STRANGERS_PLACE_MINUTES, short=40)
-async def test_repeated_no_shows_reserve_outlets_only_up_to_the_free_minutes(
+async def test_repeated_no_shows_block_outlets_only_up_to_the_quota_of_free_reservation_time(
     flood, town, fee
 ) -> None:
     """Accounts with money agree once a minute, and never come."""
@@ -195,7 +195,9 @@ async def test_connection_flood_evicts_idle_connections_but_not_those_of_running
             assert list(site._connections._open.values())[:3] == sales
 
 
-async def test_connection_is_matched_to_its_peer_even_if_its_message_is_read_first() -> None:
+async def test_connection_is_matched_to_its_peer_even_if_a_message_precedes_the_connect_event() -> (
+    None
+):
     async with ZmqTransport() as transport:
         site = transport.listen("tcp://127.0.0.1:*", key_of("mill"))
         [monitor] = site._connections._monitors.values()

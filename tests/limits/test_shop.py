@@ -92,7 +92,9 @@ async def test_reservation_ends_within_a_minute_after_the_buyers_account_is_empt
         assert await cost_of(await agree()) == PRICE
 
 
-async def test_no_shows_item_returns_to_stock_and_that_buyer_cannot_reserve_again(town):
+async def test_item_reserved_but_not_collected_returns_to_stock_and_its_buyer_cannot_re_reserve(
+    town,
+):
     async with swap_street(town) as (shop, agree, strangers):
         await strangers.agree(key_of("eve"), CALL)
         assert shop.status["stock"] == 0
@@ -113,7 +115,7 @@ async def test_a_buyer_without_a_reservation_pays_only_if_an_item_is_left(town):
         assert await cost_of(second) == PRICE
 
 
-async def test_failures_of_a_seller_raise_alerts_and_cost_nothing(town):
+async def test_exceptions_in_a_shops_callbacks_raise_alerts_and_cost_the_buyer_nothing(town):
     async with swap_street(town, negotiate=fail, deliver=fail) as (shop, agree, strangers):
         talk = await strangers.offered(key(1), CALL)
         assert (await talk.ask(Counter(tariff=tariff(flat=1)))).terms.limits.amount_max == PRICE

@@ -10,7 +10,7 @@ from tests.support.project import ROOT
 ROWS = {name: row for name, row in vars(limits).items() if isinstance(row, limits.Limit)}
 
 
-def test_each_row_has_a_test() -> None:
+def test_every_entry_in_the_table_of_resource_limits_has_a_test() -> None:
     for file in Path(__file__).parent.glob("test_*.py"):
         import_module(f"tests.limits.{file.stem}")
 

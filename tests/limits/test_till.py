@@ -56,7 +56,9 @@ async def test_flood_of_unfunded_e_cash_purchases_is_capped_and_does_not_delay_a
 
 
 @repeated(short=50)
-async def test_paid_purchase_replayed_with_extra_fields_is_signed_only_once(flood, town) -> None:
+async def test_e_cash_purchase_replayed_with_extra_fields_gets_its_token_signed_only_once(
+    flood, town
+) -> None:
     """The extra field makes each a new request. A car does not wait."""
     _, number = bare_token()
     sign = mock.patch.object(SecretKey, "sign", autospec=True, side_effect=SecretKey.sign)
@@ -168,7 +170,7 @@ async def test_token_in_a_queued_redemption_cannot_be_redeemed_by_a_second_reque
     assert (town.balance("trip 0"), town.balance("trip 1")) == (VALUE, 0)
 
 
-async def test_repeated_paid_or_refused_redemptions_get_no_queue_priority(town) -> None:
+async def test_replayed_e_cash_redemptions_do_not_hold_up_a_new_one(town) -> None:
     async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 3)
         first, second, third = (_read_token(entry) for _, entry in await tokens._all_entries())

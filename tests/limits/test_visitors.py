@@ -20,7 +20,7 @@ from tests.support.town.town import GRANT
 
 
 @repeated(short=20)
-async def test_flood_of_link_requests_cannot_take_over_an_already_linked_car_id(
+async def test_strangers_cannot_link_their_prepaid_card_to_a_car_already_linked_to_another(
     flood, town, monkeypatch
 ) -> None:
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
@@ -73,7 +73,9 @@ async def test_purchases_stopped_immediately_move_no_money_and_write_no_transact
 
 
 @repeated(short=10)
-async def test_purchases_stopped_after_funding_return_the_kiosks_money(flood, town) -> None:
+async def test_parking_purchases_cancelled_before_entry_return_the_money_that_the_kiosk_advanced(
+    flood, town
+) -> None:
     """No car comes. A visitor can still park."""
     playing = town.playing(limit_s=10**6, step_s=1)
     async with playing, open_shop(town, SQUARE), town_kiosk(town, "square") as at:
@@ -101,7 +103,9 @@ async def check_serves_visitor(at, up_to) -> None:
 
 
 @repeated(KIOSK_SHARED_FOR_EXITS, short=8)
-async def test_many_stopped_parking_sessions_do_not_lock_up_the_kiosks_money(flood, town) -> None:
+async def test_many_parked_cars_that_stopped_paying_do_not_lock_up_the_kiosks_money(
+    flood, town
+) -> None:
     """Nothing limits a payer to one car, as with bank cards. The account covers four sessions."""
     square = msgspec.structs.replace(SQUARE, bays=flood.times + 1, exit=SENSED)
     up_to = GRANT // 4

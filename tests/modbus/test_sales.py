@@ -30,7 +30,7 @@ class CoarseBox(BOXES["wallbe"]):
         return super().values(table) | coarse
 
 
-def test_slice_smaller_than_the_meters_resolution_does_not_end_the_sale(tmp_path):
+def test_billing_increment_below_the_meters_resolution_does_not_end_the_sale(tmp_path):
     own = tmp_path / "coarse.toml"
     wallbe = known_map("wallbe").replace(
         "low_first = true }]", "low_first = true, scale = 100 }]", 1
@@ -58,7 +58,7 @@ GAPS_S |= {"keba": (0.5, 5.0), "heidelberg": (0.1, 0.0)}
 
 @pytest.mark.parametrize("answer_s", slow_after(1, [0.0, 0.3]))
 @pytest.mark.parametrize("family", slow_after(1, GAPS_S))
-def test_sale_with_default_settings_uses_small_slices_and_respects_request_rate_limits(
+def test_default_settings_bill_in_small_increments_and_respect_the_wallboxs_rate_limits(
     family, answer_s
 ):
     """A slice is 200 Wh, or two steps of the meter."""

@@ -31,7 +31,7 @@ def test_response_with_a_foreign_transaction_id_is_skipped_if_the_device_echoes_
     assert not is_accepted(ids, CLIENTS_ID)
 
 
-def test_transaction_id_translation_preserves_the_length_of_any_bytes():
+def test_rewriting_modbus_transaction_ids_never_changes_the_length_of_received_data():
     chance, ids = random.Random(1), TransactionIds()
     send(ids)
     for _ in range(2_000):

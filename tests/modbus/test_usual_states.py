@@ -120,7 +120,7 @@ def test_amtron_compact_pauses_if_the_agent_crashes():
     assert left_w[1] == 0
 
 
-def test_a_stored_setting_is_written_once():
+def test_persistent_fallback_setting_is_not_rewritten_on_each_reconnect():
     """A connection that is often lost does not wear out the memory of the wallbox."""
     written = []
 
@@ -191,7 +191,7 @@ async def test_idle_power_reading_of_minus_two_watts_counts_as_zero(family):
 
 
 @pytest.mark.parametrize("event", [restart_box, lose_network])
-def test_amtron_compact_that_needs_the_release_flag_recovers_without_free_energy(event):
+def test_amtron_compact_that_recovers_only_when_enabled_does_so_without_free_energy(event):
     """No source says that "off" ends its state 6, and evcc writes "on"."""
 
     class NeedsRelease(AmtronCompact):

@@ -50,7 +50,7 @@ def test_sale_works_if_the_broker_denies_the_energy_limit_topic(monkeypatch):
     assert len(bench.sold.ends) == 1
 
 
-def test_without_total_energy_nothing_is_sold():
+def test_nothing_is_sold_if_evcc_reports_no_total_energy_reading():
     """Power that evcc makes up from the current is not billed."""
     bench = sell(total="false")
     assert bench.sold.paid == bench.delivered_wh == 0
@@ -140,7 +140,7 @@ def test_sale_completes_in_one_session_at_an_evcc_with_four_loadpoints():
 
 
 @pytest.mark.parametrize(("event", "default_mode"), [("reboot", ""), ("crash", "pv")])
-def test_a_sale_survives_a_restart(event, default_mode):
+def test_sale_continues_after_evcc_reboots_or_crashes(event, default_mode):
     async def restart(bench):
         await plug_in(bench)
         await bench.flowed(300)
@@ -220,7 +220,7 @@ def test_minimum_current_above_the_outlets_rating_is_logged_before_a_sale():
     assert "lower minCurrent in evcc" in str(bench.log)
 
 
-def test_a_lower_limit_does_not_wait_for_other_loadpoints():
+def test_reduced_power_limit_reaches_the_wallbox_within_three_seconds():
     async def lower(bench):
         await plug_in(bench)
         await bench.flowed(100)

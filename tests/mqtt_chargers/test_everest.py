@@ -106,7 +106,7 @@ def test_sale_completes_over_a_slow_network():
     play("everest", habit=Slow, wanted_wh=300, slice_wh=250).check(risk_wh=15)
 
 
-def test_no_unpaid_energy_flows_after_a_car_only_seemed_to_leave():
+def test_no_unpaid_energy_flows_after_the_driver_wrongly_sees_the_car_as_unplugged():
     """Its transaction does not continue with the site's token."""
 
     async def seem_to_leave(bench):

@@ -187,12 +187,12 @@ class ForcedInVain(FakeGoe):
         return "success" if key == "frc" else super()._write(key, payload)
 
 
-def test_ignored_stop_command_costs_less_than_a_slice():
+def test_charger_that_ignores_the_stop_command_delivers_at_most_25_wh_unpaid():
     """The charger's energy limit ends the charge instead."""
     play("goe", habit=ForcedInVain).check(risk_wh=25)
 
 
-def test_charger_that_ignores_commands_after_a_broker_restart_costs_at_most_a_slice():
+def test_charger_ignoring_commands_after_a_broker_restart_costs_at_most_one_micropayment():
     """It still publishes its state (issue 315)."""
 
     class Deaf(FakeGoe):

@@ -30,7 +30,7 @@ def test_broker_restart_that_loses_retained_messages_does_not_end_the_sale(kind)
 
 
 @KINDS
-def test_repeated_short_disconnects_leave_less_than_a_slice_unpaid(kind):
+def test_repeated_short_disconnects_leave_at_most_25_wh_unpaid(kind):
     """The charger is offline for two seconds, again and again."""
 
     async def flap(bench):

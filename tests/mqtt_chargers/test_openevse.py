@@ -121,7 +121,7 @@ def test_a_car_that_never_plugs_in_pays_nothing():
     assert bench.sold.ends[0][2] == "no cable was plugged in within 60 s"
 
 
-def test_charge_resumes_after_another_program_overrides_the_claim():
+def test_charge_resumes_after_another_program_disables_the_charger():
     """Home Assistant disables the charger on the same topic, so the claim is sent again."""
 
     async def meddle(bench):

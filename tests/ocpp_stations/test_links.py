@@ -33,7 +33,9 @@ def test_sale_continues_after_the_station_reconnects(kind):
 
 
 @KINDS
-def test_a_charge_that_resumes_just_before_its_end_stops_in_time(monkeypatch, kind):
+def test_charge_resumed_just_short_of_the_ordered_energy_stops_without_overshooting_much(
+    monkeypatch, kind
+):
     """After an outage, the power pauses until that energy is paid; the next value is far off."""
     drivers, keep_within = [], OcppCharger.keep_within
 

@@ -39,7 +39,7 @@ class BeginRegister(ChargePoint):
         return [*super().sampled(plug, context), begin]
 
 
-def test_transaction_begin_reading_beside_the_current_one_is_ignored():
+def test_start_reading_repeated_in_meter_values_is_not_taken_for_the_current_one():
     play(BeginRegister).check()
 
 
@@ -157,14 +157,14 @@ class MinuteWatts(Minute):
 
 
 @pytest.mark.parametrize("kind", [Minute, MinuteWatts])
-def test_slices_smaller_than_the_meter_interval_do_not_throttle_the_car(kind):
+def test_car_gets_full_power_although_payments_are_more_frequent_than_meter_readings(kind):
     """Three slices flow between two values, and the car still gets full power."""
     bench = play(kind, wanted_wh=500, slice_wh=40, limit_s=400)
     bench.check()
     assert bench.plug.ended_at_s - bench.plug.began_at_s < 1.02 * 500 * 3_600 / kind.car_w
 
 
-def test_buyer_that_crashes_costs_at_most_a_slice_plus_one_meter_interval():
+def test_crashed_buyer_gets_at_most_one_micropayments_energy_plus_one_meter_interval():
     """The power pauses five seconds after a value has shown that a slice is unpaid."""
 
     async def vanish(bench):
@@ -338,12 +338,12 @@ class Frozen(ChargePoint):
         return min(super().register(plug), int(plug.began_wh) + 100)
 
 
-def test_session_with_a_frozen_register_ends_by_the_reported_power_and_is_paid():
+def test_session_whose_energy_register_freezes_while_power_flows_is_ended_and_paid():
     bench = play(Frozen)
     bench.check(wanted_wh=90)
 
 
-def test_meter_with_whole_kwh_readings_leaves_at_most_a_slice_unpaid():
+def test_meter_with_whole_kwh_readings_leaves_at_most_one_micropayment_unpaid():
     """Start and stop are in Wh, so all is paid, or no more flows than a slice."""
     play(WholeKilowattHours, wanted_wh=400, slice_wh=200).check(wanted_wh=0)
 
@@ -652,7 +652,7 @@ class KilowattHours(ChargePoint):
         return super().register(plug) // 1_000 * 1_000
 
 
-def test_slices_grow_to_fit_a_meter_with_1_kwh_steps():
+def test_billing_increments_grow_to_fit_a_meter_with_1_kwh_steps():
     """Without that, each sale ends before the register has moved once.
 
     Two steps are at risk, and what flows until the station has stopped.

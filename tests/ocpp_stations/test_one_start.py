@@ -31,7 +31,7 @@ def starts_of(bench):
 
 @pytest.mark.parametrize("kind", [ChargePoint, ChargingStation])
 @pytest.mark.parametrize("restart", ["never", "between them", "in the second"])
-def test_two_sales_share_one_transaction(kind, restart):
+def test_two_payers_in_a_row_for_one_plugged_in_car_share_one_ocpp_transaction(kind, restart):
     """Nothing flows between them, and the transaction outlasts a restart of the agent."""
 
     async def scenario(bench):
@@ -67,7 +67,9 @@ def test_the_next_car_gets_its_own_transaction(kind):
 
 
 @pytest.mark.parametrize("kind", [ChargePoint, ChargingStation])
-def test_idle_fee_period_keeps_the_transaction_open_for_the_second_payer(kind, monkeypatch):
+def test_second_payer_continues_the_ocpp_transaction_while_the_first_is_paying_idle_fees(
+    kind, monkeypatch
+):
     """The first payer's order is complete, and its sale idles until the second takes over."""
     monkeypatch.setattr("charger_agent.sale.delivery.PAUSED_MAX_S", 0)
     elements = [{"kind": "energy", "price": PRICE}, {"kind": "parking_time", "price": 1}]

@@ -84,7 +84,9 @@ def test_all_energy_is_billed_at_grid_voltages_from_207_to_253_v(
 
 
 @KINDS
-def test_pausing_after_each_small_slice_loses_no_energy_from_the_bill(kind: type[Station]) -> None:
+def test_pausing_after_each_small_billing_increment_loses_no_energy_from_the_bill(
+    kind: type[Station],
+) -> None:
     """Energy that flows between the last value and a pause is billed after it."""
     play(kind, wanted_wh=500, slice_wh=20).check(risk_wh=10)
 

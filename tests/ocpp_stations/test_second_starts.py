@@ -62,7 +62,7 @@ async def test_each_payer_gets_the_signed_meter_values_of_only_their_own_transac
 
 
 @KINDS
-async def test_brief_available_status_during_the_reset_is_not_taken_for_a_new_plug_in(
+async def test_available_status_after_re_enabling_a_connector_is_not_taken_for_a_new_plug_in(
     monkeypatch, kind
 ):
     """The second payer would come too late for a new plug-in."""
@@ -141,7 +141,7 @@ async def test_connector_returns_to_service_if_the_site_crashes_during_its_reset
 
 
 @KINDS
-async def test_rejected_return_to_service_is_retried(monkeypatch, kind):
+async def test_rejected_command_to_put_a_connector_back_into_service_is_retried(monkeypatch, kind):
     async with after_first_payer(monkeypatch, kind) as (kerb, _):
         await until_out_of_service(kerb)
         kerb.station.change_availability = lambda _: {"status": "Rejected"}
@@ -196,7 +196,7 @@ async def test_second_payer_charges_if_the_station_reports_its_status_late_after
 
 
 @KINDS
-async def test_driver_charges_although_a_cancelled_order_has_used_up_the_stations_only_start(
+async def test_driver_charges_at_a_start_once_per_plug_in_station_after_another_payer_cancelled(
     monkeypatch, kind
 ):
     """The other payer has stopped and pays nothing.
@@ -233,7 +233,9 @@ async def test_second_payer_charges_after_a_site_restart_between_the_payers(monk
         await until_charging(kerb.at, driver)
 
 
-async def test_stations_without_the_starts_once_option_are_never_taken_out_of_service(monkeypatch):
+async def test_connector_is_not_reset_for_a_second_payer_unless_the_station_is_configured_for_it(
+    monkeypatch,
+):
     town = Town(speed=1.0)
     async with open_kerb(town, monkeypatch, OneStart16, starts_once=False) as kerb:
         first, second = await pay(kerb.at, "first"), await pay(kerb.at, "second")

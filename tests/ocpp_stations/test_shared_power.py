@@ -90,7 +90,7 @@ def watched(script=None, *, site_w=SITE_W):
 
 
 @pytest.mark.parametrize("kind", [CoreAlone, RefusesAll])
-def test_station_without_power_limits_waits_until_its_full_rating_is_available(kind):
+def test_station_that_cannot_limit_its_power_waits_until_its_full_rating_is_available(kind):
     """It counts with its full rating while it is on, so two cars charge one after the other."""
 
     async def plug_in(bench):

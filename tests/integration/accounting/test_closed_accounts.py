@@ -82,7 +82,7 @@ async def test_refund_in_january_does_not_change_decembers_export(journal, tmp_p
     assert len(json.loads(stays)) == 1
 
 
-async def test_the_dashboard_has_the_days_and_refunds_of_the_export(journal, tmp_path):
+async def test_dashboards_daily_sales_and_refund_totals_match_the_export(journal, tmp_path):
     """Each is rounded to cents; a sale in the network before does not count."""
     await save_period(journal, replace(SQUARE, network="old"))
     await sell(journal, b"o", TOKEN, "2027-01-04 00:01")

@@ -14,7 +14,9 @@ from tests.support.processes.running_command import run_here
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
 
-async def test_sale_with_an_unobserved_cable_gap_shows_the_amount_billed_since(tmp_path):
+async def test_sale_shows_the_amount_billed_since_an_outage_in_which_the_car_may_have_changed(
+    tmp_path,
+):
     (data := tmp_path / "seller.toml").write_text(SETTINGS)
     command = "sessions", "list", "--data", data, "--since", "2027-01-05"
     with using_currency(TOKENS):

@@ -141,7 +141,7 @@ def test_golden_compact_receipt_still_verifies():
     assert verify_session_receipt(content, POLICY).bill.usage.energy_wh == 5_000
 
 
-async def test_both_sides_archive_a_sale_when_they_have_its_receipt(tmp_path):
+async def test_buyer_and_seller_compact_a_sales_stored_data_once_they_have_its_receipt(tmp_path):
     town = Town()
     for name in ("anna", "mill"):
         town.journals[name] = await CountingJournal.open(tmp_path / name, is_story=True)
@@ -259,7 +259,7 @@ def test_shrink_command_refuses_the_journal_of_a_running_agent(old_run, capsys):
     assert rows(site / "journal.db", "message")
 
 
-async def test_a_site_shrinks_an_old_journal_when_it_starts(old_run):
+async def test_site_compacts_an_old_journal_at_startup_without_changing_its_sales(old_run):
     file, town = old_run / "mill-charger" / "journal.db", Town()
     before, size = read_sessions(file), file.stat().st_size
     journal = town.journals["mill"] = await SqlJournal.open(file)

@@ -104,7 +104,7 @@ async def test_double_spending_car_gets_no_energy_and_no_crossing(town: Town) ->
     assert "SEQUENCE_USED" in tolls[0][0].reason
 
 
-async def test_seller_that_skips_hold_verification_loses_more_than_a_slice(
+async def test_seller_that_skips_checking_the_reserved_funds_loses_more_than_one_micropayment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An injected bug, to show that the check is needed."""
@@ -134,7 +134,7 @@ async def test_seller_that_skips_hold_verification_loses_more_than_a_slice(
 
 @pytest.mark.parametrize("behaviour", ["stops_paying", "replays_vouchers"])
 @pytest.mark.parametrize("service", ["charge", "park"])
-async def test_non_paying_car_costs_the_seller_at_most_one_slice(
+async def test_non_paying_car_costs_the_seller_at_most_one_micropayment(
     town: Town, behaviour: str, service: str
 ) -> None:
     """The seller ends the delivery, and fetches what it has good vouchers for.
@@ -225,7 +225,7 @@ async def test_seller_that_does_not_monitor_the_hold_keeps_delivering_unpaid(
     assert memory.vouched > settles_first.VOUCHERS + 2
 
 
-async def test_seller_that_skips_voucher_checks_loses_more_than_a_slice(
+async def test_seller_that_skips_voucher_checks_loses_more_than_one_micropayment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An injected bug, to show that the check is needed."""
@@ -259,7 +259,7 @@ async def test_car_stops_paying_for_an_implausible_or_forged_bill(
     assert not [hold for hold in town.ledger.holds.values() if hold.open]
 
 
-async def test_car_that_skips_the_meter_plausibility_check_overpays_by_more_than_a_slice(
+async def test_car_that_skips_checking_meter_readings_overpays_by_more_than_one_micropayment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An injected bug, to show that the check is needed."""

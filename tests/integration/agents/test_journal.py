@@ -112,7 +112,9 @@ async def test_first_message_is_kept_but_later_bill_lines_and_vouchers_replace_e
     assert await journal.messages("of nobody") == []
 
 
-async def test_boot_number_increases_with_each_call(journal: Journal) -> None:
+async def test_counter_of_agent_starts_increases_each_time_it_is_requested(
+    journal: Journal,
+) -> None:
     assert [await journal.boot_number() for _ in range(3)] == [1, 2, 3]
 
 
@@ -344,7 +346,7 @@ async def test_key_value_notes_can_be_replaced_deleted_and_listed_by_prefix(
     assert list(await journal.notes("")) == ["trip/2", "trip_3"]
 
 
-async def test_session_and_its_notes_are_saved_in_one_call(journal: Journal) -> None:
+async def test_session_and_extra_key_value_entries_are_saved_in_one_call(journal: Journal) -> None:
     """The session is then found by its id."""
     await journal.save(entry(1), notes={"receipt/1": b"due"})
     assert await journal.notes("receipt/") == {"receipt/1": b"due"}
@@ -400,7 +402,9 @@ async def test_pruning_refused_requests_never_deletes_sales_or_debts(journal: Jo
     assert await journal.notes("forgotten/") == {}
 
 
-async def test_debtors_sales_lists_paid_and_unpaid_sales_of_debtors_only(journal: Journal) -> None:
+async def test_query_for_debtors_returns_all_their_sales_and_none_of_other_buyers(
+    journal: Journal,
+) -> None:
     """A paid sale may settle an unpaid one."""
     ann, ben = {"partner": "aa" * 32}, {"partner": "bb" * 32}
     sales = [
@@ -466,7 +470,7 @@ async def test_queries_use_indexes_instead_of_table_scans(path: Path) -> None:
     await journal.close()
 
 
-async def test_notes_other_than_lists_notes_with_the_prefix_and_a_different_value(
+async def test_keys_can_be_listed_by_prefix_excluding_those_with_a_given_value(
     path: Path,
 ) -> None:
     journal = await SqlJournal.open(path)

@@ -82,7 +82,9 @@ async def charged(anna: Shopper) -> BuyerSession:
 
 
 @pytest.mark.parametrize("offline_s", [1, 200])
-async def test_a_lost_toll_is_paid_once(town: Town, offline_s: int) -> None:
+async def test_toll_payment_that_the_ledger_lost_is_made_again_exactly_once(
+    town: Town, offline_s: int
+) -> None:
     """While it is valid, the same record is resubmitted; later, the buyer signs it again."""
     async with town.playing(limit_s=2_000), open_shop(town, gate()), shopper(town) as anna:
         session = await paid(anna)
@@ -95,7 +97,7 @@ async def test_a_lost_toll_is_paid_once(town: Town, offline_s: int) -> None:
     assert (town.balance("anna"), town.balance("gate")) == (GRANT - TOLL, GRANT + TOLL)
 
 
-async def test_buyer_repays_a_lost_toll_once_its_sequence_number_is_finally_used_up(
+async def test_buyer_repeats_a_toll_payment_the_ledger_lost_only_once_the_original_cannot_return(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Once another record with that number is final, the old one cannot return.
@@ -126,7 +128,9 @@ async def test_buyer_repays_a_lost_toll_once_its_sequence_number_is_finally_used
     assert (town.balance("anna"), town.balance("gate")) == (GRANT - TOLL, GRANT + TOLL)
 
 
-async def test_a_lost_toll_is_booked_as_lost_until_its_buyer_pays_again(town: Town) -> None:
+async def test_toll_payment_that_the_ledger_lost_is_not_booked_as_income_until_paid_again(
+    town: Town,
+) -> None:
     """The buyer is offline, and pays when it is back."""
     async with town.playing(limit_s=4_000), open_shop(town, gate()):
         async with shopper(town) as anna:
@@ -146,7 +150,7 @@ async def test_a_lost_toll_is_booked_as_lost_until_its_buyer_pays_again(town: To
     assert town.balance("gate") == GRANT + TOLL
 
 
-async def test_search_for_a_repeated_payment_reads_only_the_newest_account_history(
+async def test_gate_reads_only_the_newest_ledger_history_to_see_if_a_lost_toll_was_paid_again(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tangleway.runtime.ledger.questions.PAGE", 1)
@@ -232,7 +236,9 @@ async def test_short_lived_buyer_repays_a_lost_payment_before_it_exits(town: Tow
 
 
 @pytest.mark.parametrize("offline_s", [1, 100_000])
-async def test_a_lost_refund_is_given_once(town: Town, offline_s: int) -> None:
+async def test_refund_that_the_ledger_lost_is_made_again_exactly_once(
+    town: Town, offline_s: int
+) -> None:
     """While it is valid, the same record is resubmitted; later, the seller signs it again."""
     async with town.playing(limit_s=200), open_shop(town, gate()), shopper(town) as anna:
         await paid(anna)
@@ -287,7 +293,7 @@ async def test_refund_lost_together_with_an_earlier_transaction_is_paid_once(tow
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
 
 
-async def test_a_lost_payment_is_not_refunded(town: Town) -> None:
+async def test_seller_refuses_to_refund_a_payment_that_the_ledger_has_lost(town: Town) -> None:
     """The buyer has its money already."""
     async with town.playing(limit_s=200), open_shop(town, gate()), shopper(town) as anna:
         await paid(anna)

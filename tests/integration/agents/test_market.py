@@ -187,7 +187,7 @@ async def test_car_that_cannot_pay_its_toll_is_refused_and_recorded_as_unpaid(to
     assert (entry.state, entry.paid, entry.billed) == ("unpaid", 0, 0)
 
 
-async def test_buyer_that_stops_sending_vouchers_costs_the_seller_at_most_one_slice(
+async def test_buyer_that_stops_paying_mid_charge_costs_the_seller_at_most_one_micropayment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The seller pauses within the slice, ends in time, and gets what the best voucher pays."""
@@ -215,7 +215,7 @@ async def test_buyer_that_stops_sending_vouchers_costs_the_seller_at_most_one_sl
     await town.check_books("anna", "mill")
 
 
-async def test_parked_car_that_stops_paying_costs_the_seller_at_most_one_slice(
+async def test_parked_car_that_stops_paying_costs_the_seller_at_most_one_micropayment(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Time cannot be stopped, but it is not counted while no voucher comes."""

@@ -110,7 +110,7 @@ async def idle(town: Town) -> None:
 
 
 @pytest.mark.seeds(*slow_after(1, range(12)))
-async def test_random_faults_keep_accounts_consistent_and_losses_within_one_slice(
+async def test_random_faults_keep_accounts_consistent_and_losses_within_one_micropayment(
     seed: int,
 ) -> None:
     town = await Town.of(*NAMES)

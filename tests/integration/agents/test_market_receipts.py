@@ -195,7 +195,9 @@ async def test_settlement_above_the_threshold_waits_for_finality(town: Town) -> 
     await town.check_books("anna", "mill")
 
 
-async def test_a_settlement_below_the_limit_does_not_wait(town: Town) -> None:
+async def test_settlement_below_the_configured_amount_does_not_wait_for_finality(
+    town: Town,
+) -> None:
     """It is durable, and that is enough."""
     town.ledger.final_size = 1
     some = msgspec.structs.replace(LEDGER, final_from=1_000_000)

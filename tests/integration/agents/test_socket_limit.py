@@ -52,7 +52,7 @@ def connect(transport, count):
     return [transport.connect(listener.endpoint, SELLER.public_key) for _ in range(count)]
 
 
-async def test_the_limit_grows_with_the_agents():
+async def test_socket_limit_grows_with_the_number_of_agents_in_the_process():
     async with ZmqTransport() as transport:
         with pytest.raises(zmq.ZMQError) as raised:
             connect(transport, 400)

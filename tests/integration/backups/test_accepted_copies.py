@@ -51,7 +51,7 @@ async def pay(*, is_final=False, timeout_s=PATIENCE_S):
         return (await client.account(SHOP)).balance
 
 
-async def test_network_without_its_validator_serves_only_after_accept_copy_on_any_machine(
+async def test_ledger_copy_without_a_validator_takes_payments_only_after_an_operator_accepts_it(
     start, postgres_server, server_program
 ):
     server_program("mosquitto")
@@ -111,7 +111,9 @@ async def test_command_in_the_alert_recovers_a_restored_node_from_its_validator(
     assert await pay(is_final=True) == 3
 
 
-async def test_restored_validator_is_marked_as_a_copy_unless_accept_copy_is_given(start):
+async def test_restored_validator_is_marked_as_possibly_outdated_unless_the_operator_accepts_it(
+    start,
+):
     await do(
         "ledger",
         "new",

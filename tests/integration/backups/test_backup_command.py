@@ -133,7 +133,7 @@ def test_treasury_folder_and_car_journal_are_restored_on_another_machine(
     street.do("tangleway backup ../new -o ../b")
 
 
-def test_backup_of_a_three_machine_networks_source_folder_includes_the_treasury_key(street):
+def test_backup_of_a_multi_machine_networks_setup_folder_includes_the_treasury_key(street):
     hosts = " ".join(f"--host 127.0.0.{number}" for number in (1, 2, 3))
     street.do(f"tangleway ledger new town {hosts}")
     street.do("tangleway backup town -o ../b")
@@ -204,7 +204,9 @@ def test_backup_reports_missing_files_and_keeps_their_earlier_copies(street: Sho
     ("mishap", "code", "words"),
     [("key", 4, "is not the key"), ("older", 4, "is older"), ("damage", 5, "is damaged")],
 )
-def test_a_good_backup_is_not_spoilt(street: Shop, mishap: str, code: int, words: str) -> None:
+def test_backup_is_not_overwritten_by_a_different_key_or_an_older_or_damaged_journal(
+    street: Shop, mishap: str, code: int, words: str
+) -> None:
     journal, backup = street.folder / "journal.db", street.folder.parent / "b"
     street.do("tangleway backup square.toml -o ../b")
     before = contents(backup / "files")
@@ -286,7 +288,7 @@ async def test_restore_is_refused_if_the_seller_is_online_or_has_paid_since_the_
     assert "later payments on the ledger: 1" in await asyncio.to_thread(refusal, street, restore, 4)
 
 
-def test_an_interrupted_change_of_a_key_loses_nothing(
+def test_interrupted_key_rotation_can_be_rerun_and_loses_no_money(
     street: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     street.start(START_NODE)
@@ -353,7 +355,7 @@ def test_backup_files_are_owner_only_and_symlinks_are_refused(street: Shop) -> N
     assert "is a link" in refusal(street, "tangleway backup square.toml -o ../b", 5)
 
 
-def test_owner_is_warned_if_a_thief_has_named_a_successor_key(street: Shop) -> None:
+def test_owner_is_warned_if_a_thief_has_already_rotated_the_stolen_key(street: Shop) -> None:
     """As the treasury's successor he names a customer, whose money the move must not drop."""
     street.start(START_NODE)
     street.do(f"tangleway ledger credit street {address_of(street.key('square.key'))} 5")

@@ -53,7 +53,9 @@ async def test_backup_taken_under_load_is_complete_and_passes_the_audit(tmp_path
         await asyncio.gather(paying, return_exceptions=True)
 
 
-async def test_a_lost_disk_is_restored(tmp_path: Path) -> None:
+async def test_node_accepts_payments_again_after_its_lost_ledger_is_restored_from_a_backup(
+    tmp_path: Path,
+) -> None:
     """A repeated backup adds nothing."""
     kept = tmp_path / "kept"
     async with running_node(tmp_path) as site:

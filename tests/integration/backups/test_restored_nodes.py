@@ -51,7 +51,7 @@ async def test_node_restored_from_an_old_backup_exits_before_allowing_a_double_s
         assert "is an old copy: it ends at 1 transactions, but this node has signed 2" in site.log
 
 
-async def test_log_older_than_its_snapshots_is_treated_as_an_unconfirmed_copy(
+async def test_node_whose_log_is_older_than_its_snapshots_reports_that_it_may_be_outdated(
     tmp_path: Path,
 ) -> None:
     """As on a database server: the node asks its validators before it accepts anything."""
@@ -135,7 +135,7 @@ async def test_file_copy_of_a_running_node_passes_the_audit(tmp_path: Path) -> N
         await asyncio.gather(paying, return_exceptions=True)
 
 
-async def test_node_with_an_empty_folder_in_an_old_network_waits_for_a_validator(
+async def test_node_of_an_existing_network_with_no_data_takes_no_payment_until_a_validator_is_up(
     tmp_path: Path,
 ) -> None:
     """Its disk may not be mounted."""

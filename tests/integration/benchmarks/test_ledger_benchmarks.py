@@ -41,7 +41,7 @@ def test_verify_benchmark_reports_the_audit_rate(
     assert found["verify.rate"] > 0
 
 
-def test_restart_benchmark_reports_recovery_time_beside_an_empty_node(
+def test_restart_benchmark_reports_recovery_time_with_an_empty_node_as_baseline(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(stored, "KILLED_WITH_QUICK", 1_000)

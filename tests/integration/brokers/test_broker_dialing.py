@@ -9,7 +9,7 @@ from tangleway.runtime.settings import BrokerSettings
 from tests.support.patience import until
 
 
-async def test_a_cancelled_connection_ends_quietly(
+async def test_connection_attempt_cancelled_before_the_broker_answers_logs_no_asyncio_error(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     """The broker closes that connection later."""

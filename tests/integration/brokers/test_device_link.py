@@ -106,7 +106,7 @@ async def test_commands_fail_at_once_and_are_not_queued_while_the_broker_is_offl
     assert [message.payload for message in received] == [b"new"]
 
 
-async def test_connection_loss_fails_pending_receives_and_reconnect_reruns_the_greeting(
+async def test_connection_loss_fails_pending_receives_and_reconnect_reruns_the_connect_callback(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
     greetings, losses = asyncio.Semaphore(0), list[str]()

@@ -136,7 +136,7 @@ async def test_repeating_an_order_after_a_crash_buys_only_the_remaining_energy(m
     assert mill.charged_wh(2) == pytest.approx(500, abs=60 + SLICE_WH)
 
 
-async def test_buyer_repeats_its_request_until_an_old_site_offers_the_wanted_outlet(
+async def test_buyer_asks_again_until_a_site_that_ignores_its_outlet_choice_offers_that_outlet(
     mill: Mill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It ignores the field, and offers its strongest free outlet: each call gets another one."""
@@ -149,7 +149,9 @@ async def test_buyer_repeats_its_request_until_an_old_site_offers_the_wanted_out
             await anna.decline(offer, "only a look")
 
 
-async def test_old_agent_that_names_no_outlet_is_not_given_the_neighbours(mill: Mill) -> None:
+async def test_legacy_buyer_that_names_no_outlet_is_not_given_one_with_another_car_plugged_in(
+    mill: Mill,
+) -> None:
     """It gets an outlet without a cable."""
     await mill.plug(1)
     async with BuyerSessions.open(mill.street.car) as sessions:

@@ -36,7 +36,7 @@ async def test_expired_hold_of_a_lost_device_is_reclaimed_by_the_cards_other_dev
                         pass
 
 
-async def test_kiosk_on_an_outdated_journal_records_the_payments_it_has_missed(
+async def test_kiosk_restored_from_a_backup_records_what_its_card_has_spent_since(
     tmp_path: Path,
 ) -> None:
     """It sells again, but stops as soon as the other copy pays."""

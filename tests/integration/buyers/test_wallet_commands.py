@@ -213,7 +213,9 @@ def test_ctrl_c_during_a_payment_warns_to_check_before_paying_again(script: Scri
     assert "Traceback" not in shown
 
 
-async def test_each_trip_funds_pays_from_and_sweeps_a_fresh_account(site: NodeSite) -> None:
+async def test_one_time_account_for_each_trip_is_funded_pays_and_returns_the_rest(
+    site: NodeSite,
+) -> None:
     async with site.client() as client:
         teller = Teller(client, network="street")
         for trip in (1, 2):

@@ -130,7 +130,7 @@ async def settled(scene: Scene, *, slice_wh: int = SLICE_WH) -> list[Entry]:
 @pytest.mark.parametrize(
     "plugs_first", slow_after(1, [False, True]), ids=["plugs-later", "plugged"]
 )
-async def test_session_at_a_third_party_station_is_paid_slice_by_slice_and_settled(
+async def test_session_at_a_third_party_station_is_paid_in_small_increments_and_settled(
     scene: Scene, plugs_first: bool
 ) -> None:
     if plugs_first:

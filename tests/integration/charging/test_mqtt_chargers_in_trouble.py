@@ -74,7 +74,9 @@ async def test_charger_cut_off_from_the_agent_stops_by_itself_at_its_last_limit(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-async def test_a_broker_restart_is_survived(kind: str, server: MosquittoServer) -> None:
+async def test_charge_continues_at_the_same_power_limit_after_a_broker_restart(
+    kind: str, server: MosquittoServer
+) -> None:
     """Calls fail meanwhile."""
     async with on_bench(impatient(new_rig(kind, server.url, kind, waits=True))) as rig:
         half_w = rig.power_w_max // 2

@@ -164,7 +164,9 @@ async def test_broker_restart_does_not_end_a_paid_session(scene: Scene) -> None:
 
 
 @at("goe")
-async def test_offline_charger_stops_within_a_slice_and_energy_is_paid_once(scene: Scene) -> None:
+async def test_offline_charger_stops_within_one_micropayments_energy_and_all_is_paid_once(
+    scene: Scene,
+) -> None:
     driving = scene.street.start_driving()
     await scene.street.delivered(ENERGY_WH // 2)
     scene.charger.link.allow(False)

@@ -40,7 +40,7 @@ def run_web_example(tmp_path, line, *arguments):
     return run_pytest(*driver, *arguments, folder=str(folder))
 
 
-def test_the_example_passes_the_suite() -> None:
+def test_example_driver_passes_the_conformance_suite() -> None:
     """It uses its own rig, and only the suite's tests run."""
     done = run_pytest("--driver", EXAMPLE, "--driver-rig", "rig:Rig", folder=FOLDER)
     assert done.returncode == 0, done.stdout
@@ -54,7 +54,7 @@ def test_the_example_passes_the_suite() -> None:
 
 
 @pytest.mark.parametrize("step_wh", slow_after(2, [100, 1, 10]))
-def test_the_web_example_passes_the_suite(tmp_path, step_wh) -> None:
+def test_example_driver_for_an_http_wallbox_passes_the_conformance_suite(tmp_path, step_wh) -> None:
     """Its wallbox cannot end a limit, so it is not tried without a connection."""
     done = run_web_example(tmp_path, f"meter_step_wh = {step_wh}")
     assert done.returncode == 0, done.stdout

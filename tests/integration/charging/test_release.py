@@ -77,7 +77,9 @@ async def release(file, name="CP1"):
 
 
 @VERSIONS
-async def test_the_doctor_undoes_its_changes(tmp_path, driver, protocol):
+async def test_doctor_command_leaves_the_stations_settings_and_profiles_as_it_found_them(
+    tmp_path, driver, protocol
+):
     async with site_and_station(tmp_path, driver, protocol) as (file, station):
         station.plug_in(1, 22_000)
         found = await check_up(load(file, ChargerSettings), SystemClock(speed=SPEED))
@@ -98,7 +100,7 @@ async def test_doctor_command_answers_a_late_status_notification_before_disconne
         hanging_up.cancel()
 
 
-async def test_an_interrupted_doctor_undoes_its_changes(tmp_path):
+async def test_interrupted_doctor_command_stops_its_test_charge_and_restores_the_station(tmp_path):
     async with site_and_station(tmp_path, "ocpp16", "ocpp1.6") as (file, station):
         station.plug_in(1, 22_000)
         doctor = asyncio.create_task(check_up(load(file, ChargerSettings), SystemClock()))

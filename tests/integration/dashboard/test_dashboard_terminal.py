@@ -157,7 +157,9 @@ def test_dashboard_crash_restores_the_terminal_and_writes_a_log_without_secrets(
     assert SECRET not in seen + trace.read_text()
 
 
-def test_bytes_that_are_not_utf_8_are_harmless(recording: Path, tmp_path: Path) -> None:
+def test_dashboard_still_responds_to_keys_after_input_that_is_not_valid_utf_8(
+    recording: Path, tmp_path: Path
+) -> None:
     with on_a_screen("dashboard", "--replay", str(recording), state=tmp_path) as typist:
         typist.wait_for("REPLAY x1")
         os.write(typist.screen, b"\xe4\xff\x1b[M#\xc3\x84)")

@@ -12,7 +12,7 @@ DRAWN, LEFT = "\x1b[?1049h", "\x1b[?1049l"
 """What a terminal is told when a picture begins, and when it is as before."""
 
 
-async def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
+async def test_scenario_keeps_running_after_its_dashboard_is_closed(tmp_path: Path) -> None:
     """Ctrl+C then stops every process."""
     folder = tmp_path / "run"
     with on_a_screen("run", "one_charge", "--data", str(folder), state=tmp_path) as typist:

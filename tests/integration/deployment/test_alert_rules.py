@@ -74,7 +74,7 @@ async def test_the_rules_read_metrics_that_exist():
     assert set(re.findall(r"tangleway_\w+", RULES.read_text())) <= served
 
 
-def test_a_sites_metrics_follow_the_conventions(server_program):
+def test_sites_metrics_pass_the_promtool_lint_and_use_base_units(server_program):
     news = {
         "outlets": {"1": "occupied", "2": "free"},
         "power_w": {"1": 11_000, "2": 0},

@@ -78,7 +78,7 @@ async def works_again(rig: RelayRig) -> None:
 
 
 @KINDS
-async def test_a_broker_that_restarts_moves_nothing(kind: str, broker: Broker) -> None:
+async def test_broker_restart_does_not_move_the_barrier(kind: str, broker: Broker) -> None:
     """Garage doors have opened when a broker came back (Tasmota #3922, GarageQTPi #3).
 
     While the broker is offline, a pulse fails at once and is never sent later.

@@ -28,7 +28,7 @@ ADDRESS = 'address = "https://charge.example"'
 
 
 @needs_browser
-async def test_a_stranger_pays_by_bank_card(
+async def test_visitor_without_an_account_pays_a_charge_by_bank_card_in_a_real_browser(
     mill: Mill,
     tmp_path: Path,
     localstripe: str,

@@ -11,7 +11,9 @@ from tests.support.processes.kiosk_at_the_mill import kiosk_settings, running_ki
 from tests.support.processes.running_command import run_command
 
 
-async def test_a_lost_card_is_replaced_and_paid_out(mill: Mill, tmp_path: Path) -> None:
+async def test_lost_prepaid_cards_balance_can_be_moved_to_a_new_card_and_paid_out(
+    mill: Mill, tmp_path: Path
+) -> None:
     settings, file = kiosk_settings(mill, tmp_path), tmp_path / "kiosk.toml"
     file.write_text(dump(settings))
 

@@ -202,7 +202,7 @@ async def test_opening_for_writing_without_a_primary_fails_but_reading_works(
         assert log.size == 1
 
 
-async def test_a_primary_that_was_replaced_is_refused(
+async def test_former_database_primary_is_refused_after_a_replica_was_promoted(
     servers: DatabasePair, tmp_path: Path
 ) -> None:
     """It accepts writes when it is back, but lacks the newer transactions."""

@@ -35,7 +35,7 @@ async def pay_on_old_parents(site: NodeSite) -> None:
         assert last.position == 1_601
 
 
-async def test_too_small_window_setting_is_raised_with_a_warning_so_the_ledger_reopens(
+async def test_too_small_transaction_window_is_increased_with_a_warning_and_the_node_restarts(
     tmp_path: Path,
 ) -> None:
     """A validator that checks the whole ledger at once still signs it."""

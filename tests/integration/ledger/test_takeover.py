@@ -15,7 +15,9 @@ from tests.support.processes.node_process import ANN, BEN, NodeSite
 from tests.support.processes.postgres_server import PostgresServer, store_of
 
 
-async def test_a_killed_node_is_replaced(tmp_path: Path, postgres_server: PostgresServer) -> None:
+async def test_standby_takes_over_from_a_killed_node_without_losing_or_doubling_payments(
+    tmp_path: Path, postgres_server: PostgresServer
+) -> None:
     """Under load, there and back: no payment is lost or doubled, no size has two roots."""
     found = await take_over(tmp_path, store_of(postgres_server), rounds=2)
     assert len(found.waits_s) == 2
@@ -32,7 +34,7 @@ async def test_nodes_continue_on_the_promoted_replica_without_losing_payments(
 
 
 @pytest.mark.slow
-async def test_killed_nodes_are_replaced_quickly(
+async def test_standby_takes_over_from_a_killed_node_within_five_seconds(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:
     """The next payment is durable within five seconds."""

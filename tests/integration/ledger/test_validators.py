@@ -231,7 +231,7 @@ async def test_node_refuses_to_start_if_its_log_differs_from_its_signed_checkpoi
         assert "first 4 transactions differ from the signed ones" in said
 
 
-def test_unsigned_checkpoint_fails_verification_under_another_policy() -> None:
+def test_checkpoint_without_signatures_fails_verification() -> None:
     other = Policy(
         log_key("street", BEN.public_key), (validator_key("city", key_of("city").public_key),), 1
     )

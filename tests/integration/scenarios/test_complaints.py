@@ -115,7 +115,9 @@ def failures(findings: tuple[Finding, ...]) -> list[str]:
 
 
 @pytest.mark.parametrize("name", COMPLAINTS)
-def test_each_complaint_scenario_meets_its_expectations_on_its_default_seed(name: str) -> None:
+def test_scenarios_based_on_real_complaints_meet_their_expectations_on_the_default_seed(
+    name: str,
+) -> None:
     scenario = scenario_of(name)
     outcome = simulate(scenario, scenario.seed)
     assert not failures(outcome.findings), "\n".join(outcome.told)
@@ -123,7 +125,9 @@ def test_each_complaint_scenario_meets_its_expectations_on_its_default_seed(name
 
 @pytest.mark.parametrize("seed", [1])
 @pytest.mark.parametrize("name", slow_after(1, COMPLAINTS))
-def test_invariants_of_each_complaint_scenario_hold_on_another_seed(name: str, seed: int) -> None:
+def test_scenarios_based_on_real_complaints_keep_their_invariants_on_another_seed(
+    name: str, seed: int
+) -> None:
     """The scenario's own expected outcome need not occur then."""
     scenario = with_few(scenario_of(name)) if name == "villains" else scenario_of(name)
     scenario = msgspec.structs.replace(scenario, must=Must())

@@ -86,7 +86,9 @@ def check_session_receipt(run: Path, agent: str, dialogue: str) -> None:
 
 
 @pytest.mark.slow
-def test_air_and_bays_scenario_sells_sensor_data_and_keeps_its_invariants(tmp_path: Path) -> None:
+def test_scenario_with_air_and_parking_sensors_sells_their_data_and_keeps_its_invariants(
+    tmp_path: Path,
+) -> None:
     """Sensors sell to cars and to a city, each a process, and the report says what it was worth."""
     result, printed = played("air_and_bays", tmp_path)
     assert all(finding["ok"] for finding in result["invariants"])
@@ -96,7 +98,9 @@ def test_air_and_bays_scenario_sells_sensor_data_and_keeps_its_invariants(tmp_pa
 
 @pytest.mark.slow
 @pytest.mark.timeout(540)  # The scenario's own time limit is 420 s.
-def test_real_people_scenario_completes_while_each_process_is_killed_once(tmp_path: Path) -> None:
+def test_scenario_with_kiosk_visitors_completes_although_node_site_and_buyers_are_killed(
+    tmp_path: Path,
+) -> None:
     """Cars charge by phone, card, car id and request, while each process is killed once."""
     result, _ = played("real_people", tmp_path, within_s=480)
     assert {row["buyer"] for row in result["sessions"] if row["paid"]} == {"kiosk", "anna"}
@@ -196,7 +200,9 @@ def test_two_nodes_scenario_survives_killing_the_active_node_and_the_database_pr
 
 
 @pytest.mark.slow
-def test_lost_operator_scenario_continues_after_a_node_takeover(tmp_path: Path) -> None:
+def test_scenario_that_loses_the_node_operator_continues_with_a_successor_node(
+    tmp_path: Path,
+) -> None:
     result, _ = played("lost_operator", tmp_path)
     assert all(finding["ok"] for finding in result["invariants"])
     verified = run_here("ledger", "verify", str(tmp_path / "run"))

@@ -70,7 +70,7 @@ def test_four_validator_scenario_survives_a_killed_and_a_lying_validator() -> No
     assert "not tested" not in details["finality_went_on"] + details["lies_are_refused"]
 
 
-def test_alternating_signature_engines_produce_the_same_signed_ledger(
+def test_scenario_passes_when_two_signature_verifiers_are_used_alternately(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Node and validators verify by turns in lanes and with libsodium, and sign the same trees."""
@@ -94,7 +94,7 @@ def test_alternating_signature_engines_produce_the_same_signed_ledger(
     assert min(verified[lanes.verify], verified[verify_by_sodium]) > 50
 
 
-def test_false_signature_after_the_last_car_has_finished_is_still_refused() -> None:
+def test_validators_false_signature_is_refused_even_if_it_comes_after_the_last_sale() -> None:
     """The scenario waits for the lying validator."""
     scenario = load_scenario(find_scenario("one_charge"))
     city = load_scenario(find_scenario("four_operators"))
@@ -110,7 +110,9 @@ def test_false_signature_after_the_last_car_has_finished_is_still_refused() -> N
 
 
 @pytest.mark.parametrize("seed", slow_after(1, [1, 2, 3]))
-def test_crashing_validators_sign_one_history(town: Scenario, seed: int) -> None:
+def test_validators_never_sign_conflicting_ledger_histories_despite_crashes(
+    town: Scenario, seed: int
+) -> None:
     """Whenever they crash: one tree for each size, nothing forgotten, and all is final at last."""
     outcome = simulate(town, seed)
     assert not failures(outcome), "\n".join(outcome.told)

@@ -72,7 +72,7 @@ def test_long_node_outage_leaves_no_seller_unpaid() -> None:
     assert "at most 0 remained unpaid" in details["delivery_within_one_slice"]
 
 
-def test_simulated_data_market_passes_its_checks_and_parking_data_pays_off() -> None:
+def test_simulated_data_market_passes_its_checks_and_parking_data_is_worth_its_price() -> None:
     """Cars park by data that they have paid for, a cheat is detected, and all accounts agree."""
     outcome = simulate(load_scenario(find_scenario("air_and_bays")), 5, is_pictured=True)
     assert not failures(outcome)
@@ -287,7 +287,7 @@ def test_trace_shows_both_sides_of_a_negotiation_in_time_order(town: Scenario) -
     assert sum("billed" in line for line in first) == 2
 
 
-def test_json_dash_prints_only_the_json_to_stdout(
+def test_json_option_with_a_dash_prints_only_json_to_stdout_and_writes_no_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """`--json -` makes no file of that name; what people read goes to standard error."""

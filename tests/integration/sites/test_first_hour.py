@@ -121,7 +121,7 @@ def test_port_in_use_exits_with_3_and_a_one_line_explanation(tmp_path: Path) -> 
     assert "choose another port" in done.stderr.splitlines()[-1]
 
 
-async def test_new_ledger_funds_the_gate_once_so_the_first_toll_has_two_parent_transactions(
+async def test_gate_gets_its_initial_funding_on_a_new_ledger_only_once(
     tmp_path: Path,
 ) -> None:
     with live_node(tmp_path) as node:

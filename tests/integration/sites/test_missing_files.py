@@ -71,14 +71,16 @@ def test_missing_key_or_ledger_stops_the_start_and_is_not_recreated(site: Path, 
     assert start(site) == ""
 
 
-def test_site_starts_without_the_treasury_key_if_a_gone_marker_exists(site: Path) -> None:
+def test_site_starts_without_the_treasury_key_if_a_marker_file_says_it_was_removed(
+    site: Path,
+) -> None:
     treasury = site.parent / "data/treasury.key"
     treasury.rename(treasury.with_name("treasury.key.gone"))
     assert [start(site), start(site)] == ["", ""]
     assert not treasury.exists()
 
 
-def test_gone_marker_file_allows_creating_a_new_key_once(site: Path) -> None:
+def test_marker_file_for_a_removed_key_lets_the_site_create_a_new_key_only_once(site: Path) -> None:
     key = site.parent / "data/charger.key"
     key.rename(key.with_name("charger.key.gone"))
     assert start(site) == ""
@@ -135,7 +137,7 @@ def test_missing_key_error_advises_a_restore_not_a_new_key_if_data_exists(tmp_pa
     assert "openssl" not in str(caught.value)
 
 
-def test_the_folder_of_an_earlier_release_is_found(site: Path) -> None:
+def test_data_folder_of_an_earlier_release_is_found_without_marker_files(site: Path) -> None:
     """It has no marker files. A car park beside it shares its node, and has lost its key."""
     folder, park = site.parent / "data", site.with_name("park.toml")
     for file in (folder / "started.toml", site.with_name("charger.toml.data")):

@@ -53,8 +53,8 @@ def process_ids(owner):
     return {name: int(number) for name, number in found}
 
 
-def test_the_first_page_leads_to_a_receipt_with_vat(owner, tmp_path):
-    """They run exactly as written."""
+def test_following_the_first_site_tutorial_produces_a_receipt_with_vat(owner, tmp_path):
+    """The page's commands run exactly as written."""
 
     def follow(heading):
         return [typed(each, owner.folder) for each in page_commands("start/first-site.md", heading)]
@@ -269,7 +269,7 @@ def test_site_of_an_earlier_release_works_before_and_after_migrating_to_site_run
     assert not (owner.folder / "data").exists()
 
 
-def test_systemd_units_command_starts_a_site():
+def test_command_line_of_the_shipped_systemd_unit_starts_a_site():
     """As root, the test runs as the user nobody, who cannot read pytest's own folders."""
     unit = (ROOT / "deployment" / "tangleway-site@.service").read_text()
     user = {"user": "nobody", "group": "nogroup", "extra_groups": []} if not os.geteuid() else {}

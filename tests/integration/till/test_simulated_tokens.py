@@ -21,7 +21,7 @@ def test_crashes_during_e_cash_trips_lose_no_money() -> None:
     assert outcome.ok, [each for each in outcome.findings if not each.ok]
 
 
-def test_global_observer_links_direct_trips_but_e_cash_trips_only_near_chance_level() -> None:
+def test_observer_can_link_all_trips_paid_directly_but_few_trips_paid_with_e_cash() -> None:
     direct, till = simulate(load_scenario(find_scenario("quiet_streets")), 3).linked
     assert (direct.trips, direct.linked) == (6, 6)
     assert till.has_broker

@@ -108,7 +108,9 @@ def serve_own_customers(mill):
     wait_for(lambda: len(mill.sales()) > count, "the member's sale")
 
 
-def test_joined_site_sells_on_both_ledgers_with_one_receipt_series_and_works_offline(town, mill):
+def test_site_sells_on_own_and_town_ledger_in_one_receipt_series_and_survives_town_outage(
+    town, mill
+):
     join(town)
     mill.start()
     sell_and_refund_on_both_ledgers(town, mill)
@@ -155,7 +157,7 @@ def test_joined_site_starts_and_sells_while_the_towns_node_or_broker_is_down(
 
 
 @pytest.mark.slow
-def test_site_sells_on_both_ledgers_after_key_rotation_restore_and_node_takeover(town, mill):
+def test_site_sells_on_own_and_town_ledger_after_key_rotation_restore_and_node_takeover(town, mill):
     join(town, "city")
     mill.start()
     earlier = [sell_to_a_visitor(mill), sell_to_anna(town, mill)]
@@ -180,7 +182,9 @@ def test_site_sells_on_both_ledgers_after_key_rotation_restore_and_node_takeover
 
 
 @pytest.mark.slow
-def test_site_sells_on_both_ledgers_after_its_clock_is_corrected(town, mill, tmp_path):
+def test_site_sells_on_its_own_and_the_towns_ledger_after_its_clock_is_corrected(
+    town, mill, tmp_path
+):
     (tmp_path / "clock").mkdir()
     (tmp_path / "clock/sitecustomize.py").write_text(SLOW_CLOCK)
     join(town)

@@ -100,7 +100,7 @@ async def pay_finally(client, count=1):
     return payment
 
 
-async def test_takeover_needs_the_longest_log_and_validators_sign_only_one_successor(operators):
+async def test_validators_approve_only_one_replacement_node_and_none_with_a_shorter_log(operators):
     await operators.found("city", "energy", "toll")
     follower = NetworkFollower(Path("street/policy.toml"))
     async with new_client() as client, follower.leading(client):

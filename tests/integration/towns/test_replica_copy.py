@@ -28,7 +28,7 @@ wal_keep_size = 1GB
 """
 
 
-def test_former_primary_is_rewound_on_a_copy_of_its_data_folder(server_program):
+def test_former_postgresql_primary_is_resynchronised_on_a_copy_of_its_data_folder(server_program):
     """PostgreSQL refuses root, so `play` runs in a process of another user."""
     programs = server_program("postgres").resolve().parent
     with tempfile.TemporaryDirectory() as name:

@@ -13,7 +13,7 @@ from tests.support.processes.postgres_server import store_of
 
 
 @pytest.mark.parametrize("is_released", [False, True])
-def test_file_change_lost_by_a_database_rollback_is_stored_again(
+def test_shared_settings_file_edit_lost_in_a_database_rollback_is_uploaded_again(
     tmp_path, postgres_server, is_released
 ):
     address = parse_store(store_of(postgres_server), schema="unused")

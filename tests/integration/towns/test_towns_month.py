@@ -152,7 +152,7 @@ def test_treasury_statement_agrees_with_seller_exports_and_the_token_supply(town
 
 
 @pytest.mark.slow
-def test_after_a_broker_password_change_sellers_follow_and_cards_need_renewal(town):
+def test_after_a_broker_password_change_sellers_reconnect_but_card_files_need_renewal(town):
     town.found()
     town.type(GATE)
     town.type("ledger card street 5 -o anna.toml --name Anna")
