@@ -35,7 +35,7 @@ def test_generated_site_with_all_kinds_of_power_limits_recovers_from_its_faults(
 
 
 @pytest.mark.parametrize(("second", "overloaded"), [("STR", []), ("RST", ["L1"])])
-def test_checker_adds_currents_phase_by_phase(second, overloaded):
+def test_overload_check_flags_two_single_phase_cars_only_if_they_share_a_phase(second, overloaded):
     kinds, rotations = dict.fromkeys((1, 2), ONE_PHASE), {1: "RST", 2: second}
     supply = Supply(FUSE_A, building=Building(5), kinds=kinds, rotations=rotations)
     plan = supplied(Plan("ocpp16", 16, 20, {1: Device(), 2: Device()}), supply)

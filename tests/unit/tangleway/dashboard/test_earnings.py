@@ -40,5 +40,5 @@ def test_an_owners_sellers_are_added_up(model):
     assert status_of(model).earnings.sold_today == 420_000
 
 
-def test_earnings_without_an_owner_state_the_number_of_sellers(model):
+def test_earnings_line_shows_the_number_of_sellers_if_no_owner_is_set(model):
     assert "earned    today 9.42 tokens in 3 sales, this week 9.42, by 3 sellers" in summary(model)

@@ -27,5 +27,5 @@ def test_chain_digest_covers_predecessor_time_and_records_but_not_payloads() -> 
     assert chain_digest(FIRST_DIGEST, with_payload) == digest
 
 
-def test_entry_count_is_derived_from_its_record_bytes() -> None:
+def test_number_of_records_in_a_log_entry_follows_from_its_byte_length() -> None:
     assert LogEntry(first=0, at_us=1, records=bytes(3 * RECORD_SIZE)).count == 3

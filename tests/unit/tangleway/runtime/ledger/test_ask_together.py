@@ -30,7 +30,7 @@ async def test_failure_of_the_first_concurrent_query_cancels_the_second():
     assert unanswered.cancelled()
 
 
-async def test_first_query_completes_although_the_second_fails():
+async def test_first_of_two_concurrent_queries_completes_although_the_second_fails():
     """Before a refund, the first one notes in the journal that credit notes are missing."""
     notes = []
 
