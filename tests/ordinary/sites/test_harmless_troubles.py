@@ -124,6 +124,12 @@ def test_everest_station_that_refuses_limits_after_a_site_restart_still_charges_
     assert least_final_a(plan, play(plan)) >= 6
 
 
+def test_sale_ends_when_its_car_leaves_a_wallbox_that_refuses_commands():
+    refusals = Trouble("limits refused", 1, 40, 100)
+    plan = site("keba", car(1, 0, leaves_s=60), troubles=[refusals], for_s=30)
+    assert played_rightly(plan).shown[120][1].text.startswith("faulted")
+
+
 def test_station_that_ignores_limits_keeps_charging_if_the_site_fuse_allows_it():
     troubles, habits = [Trouble("limits ignored", 1, 100, 900)], ("full while ignoring",)
     stays = car(1, 0), car(2, 20)
