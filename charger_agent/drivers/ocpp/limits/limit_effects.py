@@ -232,7 +232,9 @@ class LimitEffects:
         comparison = self._comparison
         if comparison is None:
             return DISAGREES_S + (0.0 if self._disagreed_since_us else self._limits.delay_s)
-        has_changed = self._connector.power_changed_at_us > comparison.began_at_us
+        # A limit from just before the comparison may not have had its effect either.
+        searched_from_us = comparison.began_at_us - comparison.delay_s * US_PER_S
+        has_changed = self._connector.power_changed_at_us > searched_from_us
         return DISAGREES_S + (comparison.delay_s if has_changed else 0.0)
 
     @property
