@@ -100,10 +100,6 @@ class StationOutlet(Protocol):
         """When a session's running transaction began; 0 if there is none. [µs since 1970]"""
 
     @property
-    def starts_once(self) -> bool:
-        """Whether a car gets no second transaction until it is plugged in again."""
-
-    @property
     def hides_cable(self) -> bool:
         """Whether the site has paused a session, and the station cannot show a new cable."""
 

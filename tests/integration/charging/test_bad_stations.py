@@ -387,7 +387,7 @@ async def test_duplicate_and_out_of_order_transaction_events_do_not_change_the_m
             assert answer[2]["idTokenInfo"] == {"status": "Accepted"}
             assert await station.works()
         assert station.driver._connector.meter.counter.energy_wh == 10
-        assert station.driver._connector.meter.distrust_reason == ""
+        assert not station.driver._connector.meter.counter.is_implausible
 
 
 async def test_reconnect_fails_the_pending_call_and_the_new_connection_works() -> None:

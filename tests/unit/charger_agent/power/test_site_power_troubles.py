@@ -4,9 +4,8 @@ import pytest
 from msgspec.structs import replace
 from structlog.testing import capture_logs
 
-from charger_agent.power.site_power import LimitRefusedError
 from charger_agent.station_outlet import OutletLoad
-from tangleway.runtime import DriverRefusedError, DriverSilentError, pass_turns
+from tangleway.runtime import DriverFaultedError, DriverRefusedError, DriverSilentError, pass_turns
 from tests.unit.charger_agent.power.bench import (
     CHARGING,
     CONNECTED,
@@ -118,7 +117,7 @@ async def test_refused_limit_is_only_recorded_but_an_unanswered_one_raises_after
     assert bench.power.faults == {"a": "no"}
     await bench.come("b")
     await bench.read(None, 0, after_s=(9,))
-    with pytest.raises(LimitRefusedError, match="away"):
+    with pytest.raises(DriverFaultedError, match="away"):
         await bench.read(None, 0, after_s=(1,))
     assert [bench.power.is_silent(name) for name in bench.power.faults] == [False, True]
 

@@ -19,6 +19,7 @@ from charger_agent.drivers.ocpp.transactions.sessions import TransactionStep
 from charger_agent.drivers.ocpp.v16.charge_point import Ocpp16Charger, samples_of, written_profile
 from charger_agent.drivers.ocpp.v16.configuration import Configuration
 from charger_agent.drivers.ocpp.v16.model_quirks import PLAIN, Quirks, quirks_of
+from charger_agent.errors import DriverImplausibleError
 from tangleway.negotiation import SignedValue
 from tests.support.ocpp.socket_point import NOW, TOKEN, Point, open_driver, point_at
 
@@ -223,7 +224,7 @@ async def test_values_and_stops_of_other_transactions_do_not_affect_the_session(
     await point.say("StopTransaction", transactionId=mine + 7, meterStop=5, timestamp=NOW)
     assert charger._connector.meter.register.energy_wh == before
     assert charger._connector.transaction is not None
-    assert charger._connector.meter.distrust_reason == ""
+    assert not charger._connector.meter.counter.is_implausible
     for _ in range(2):
         await point.say("StopTransaction", transactionId=mine, meterStop=1_020, timestamp=NOW)
     assert charger._connector.transaction is None
@@ -242,7 +243,7 @@ async def test_single_implausible_meter_value_is_ignored(
     assert charger._connector.meter.counter.energy_wh == 0
     await point.meter("20012", transactionId=mine)
     assert charger._connector.meter.counter.energy_wh == 12
-    assert charger._connector.meter.distrust_reason == ""
+    assert not charger._connector.meter.counter.is_implausible
 
 
 async def test_meter_that_keeps_sending_implausible_values_is_distrusted(
@@ -253,7 +254,8 @@ async def test_meter_that_keeps_sending_implausible_values_is_distrusted(
     mine = (await point.start(meter=20_000))["transactionId"]
     for number in range(1, 7):
         await point.meter(str(number**3 * 100_003), transactionId=mine)
-    assert "keeps sending odd values" in charger._connector.meter.distrust_reason
+    with pytest.raises(DriverImplausibleError, match="keeps sending odd values"):
+        charger._control.check_plausible()
     assert charger._connector.meter.counter.energy_wh == 0
 
 

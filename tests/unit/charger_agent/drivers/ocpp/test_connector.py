@@ -46,7 +46,7 @@ def test_a_repeated_value_does_not_count_as_a_stuck_meter():
     clock.now_s += 40
     connector.process_sample(sample)
     assert connector.meter.register.energy_wh == 61
-    assert not connector.meter.distrust_reason
+    assert not connector.meter.counter.is_implausible
 
 
 @pytest.mark.parametrize("again", ["newest", "first", "of the same second"])

@@ -148,7 +148,7 @@ async def test_everest_is_recognised_even_if_configuration_is_read_in_small_batc
         point.says["GetConfiguration"] = report
         charger._station.learned_quirks.known.tells_few_keys = True
         await charger._station.provisioning.wait_until_done()
-        assert charger.starts_once
+        assert charger._station.starts_once(charger._connector)
 
 
 async def test_configured_id_tag_is_used_for_the_remote_start():
