@@ -17,6 +17,7 @@ from charger_agent import ChargerSettings
 from charger_agent.agent import ChargerDeviceHost
 from charger_agent.drivers.ocpp.connection.listener import StationListener
 from charger_agent.staff import SiteCommand, SiteReply, SiteView, site_socket
+from charger_agent.staff.kiosk_watch import KioskWatch
 from ledger_core import TOKEN
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import desk_socket, run_kiosk
@@ -74,6 +75,7 @@ def _transaction(bay):
 
 class Stage:
     buyer = Garage.buyer
+    _kiosk_watch = None
     stores_sales = False
     """Whether sales go into the site's own file, as in the product; memory is faster."""
 
@@ -184,6 +186,8 @@ class Stage:
                 await self._note_rows(at_s)
 
     async def _note_rows(self, at_s):
+        if self._kiosk_watch:  # The product asks its kiosk every two seconds, the stage rarely.
+            await self._kiosk_watch.refresh()
         view = await self._show()
         alerts = {name: each.text for each in view.alerts for name in each.about}
         self.record.shown[at_s] = rows = {
@@ -331,12 +335,23 @@ class Stage:
 
     # The site.
 
+    def _remembering(self, run):
+        async def run_watch(watch):
+            self._kiosk_watch = watch
+            try:
+                await run(watch)
+            finally:
+                self._kiosk_watch = None
+
+        return run_watch
+
     async def _open(self):
         site, plan, enter = self.site, self.plan, self.site.stack.enter_context
         enter(shortcuts())
         enter(rarer(WATCH_S=2, CABLE_CHECK_INTERVAL_S=5, POLL_MAX_S=5))
         for name, value in (RARER | ROUTINE).items():
             enter(patch(name, value))
+        enter(patch.object(KioskWatch, "run", self._remembering(KioskWatch.run)))
         enter(patch("charger_agent.staff.showing.EVENTS_SHOWN", 100_000))
         enter(patch("tangleway.runtime.Telemetry.publish", lambda *_, **__: None))
         enter(patch("charger_agent.drivers.ocpp.charger.StationListener", self._new_listener))
