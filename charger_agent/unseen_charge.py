@@ -8,8 +8,9 @@ from typing import NamedTuple
 
 from ledger_core.units import S_PER_HOUR
 
-TOLERANCE_S, TOLERANCE_SHARE = 120.0, 0.05
-"""How much the estimated end of a charge may be off: a time, and a share of its length."""
+# How much the estimated end of a charge may be off: a time, and a share of its length.
+TOLERANCE_S = 120.0
+TOLERANCE_SHARE = 0.05
 
 
 class UnseenCharge(NamedTuple):

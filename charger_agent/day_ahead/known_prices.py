@@ -36,7 +36,8 @@ class KnownPrices:
         """By number: since when each version is known, and its prices. [simulated s]"""
         self._secondary: set[int] = set()  # The times with prices of a secondary auction.
         self._notes: tuple[str, ...] = ()
-        self._problem = self._warning = ""
+        self._problem = ""
+        self._warning = ""
         self._is_outdated = False  # Whether the latest delivery had only past prices.
         self.changed = asyncio.Event()
         """Set with each new version."""
@@ -58,7 +59,8 @@ class KnownPrices:
 
         Unknown prices are NaN; if no price is known at all, the result is empty.
         """
-        version, now = self.refresh(), self._quarters.now()
+        version = self.refresh()
+        now = self._quarters.now()
         prices = [self.price(now + at, version) for at in range(QUARTERS_A_DAY)]
         return () if all(map(math.isnan, prices)) else prices
 
@@ -115,10 +117,12 @@ class KnownPrices:
             if note not in self._notes:
                 message = "the energy prices may have been misread: check them"
                 self._log.warning(message, file=self._name, reason=note)
-        self._notes, self._warning = delivery.notes, delivery.warning
+        self._notes = delivery.notes
+        self._warning = delivery.warning
         self._is_outdated = max(delivery.by_start_s, default=0) < self._now().timestamp()
 
-        new, since_s = delivery.by_start_s, self._now().timestamp() - PAST_KEPT_S
+        new = delivery.by_start_s
+        since_s = self._now().timestamp() - PAST_KEPT_S
         self._secondary = {at_s for at_s in self._secondary if at_s >= since_s}
         outranked = delivery.secondary_s & self.confirmed.keys()
         new = {at_s: price for at_s, price in new.items() if at_s not in outranked}

@@ -18,8 +18,9 @@ from tangleway.basics.http_requests import HttpAnswer, HttpRequester
 from tangleway.capacity import QUARTER_S, QuarterClock
 from tangleway.runtime import DevicePorts
 
-FETCH_INTERVAL_S, RETRY_INTERVAL_S = S_PER_HOUR, 300
-"""The time until the next request, after a success and after a failure. [real s]"""
+# The time until the next request, after a success and after a failure. [real s]
+FETCH_INTERVAL_S = S_PER_HOUR
+RETRY_INTERVAL_S = 300
 
 FETCH_TIMEOUT_S = 120
 """The limit for a whole request; on busy days, ENTSO-E takes up to 90 s. [real s]"""
@@ -65,11 +66,13 @@ class PriceFeed(KnownPrices):
         return self._present_fault or "; ".join(filter(None, (self._gap, super().alert)))
 
     async def _fetch_all(self) -> None:
-        now, self._retry_after_s = self._now(), 0
+        now = self._now()
+        self._retry_after_s = 0
         today, *tomorrow = [await self._fetch(url, now) for url in self._address.urls(now)]
         is_overdue = any(tomorrow) and now.hour >= PUBLISHED_BY_HOUR
         self._set_problem(today or (f"for tomorrow, {tomorrow[0]}" if is_overdue else ""))
-        self._gap, self._has_tried = self._find_gap(now), True
+        self._gap = self._find_gap(now)
+        self._has_tried = True
 
     def _find_gap(self, now: dt.datetime) -> str:
         """Return an alert if the coming prices have a hole, or end too early in the evening."""

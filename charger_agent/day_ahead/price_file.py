@@ -62,7 +62,8 @@ class PriceFile(KnownPrices):
             status = self._path.stat()
             if (stamp := (status.st_ino, status.st_mtime_ns, status.st_size)) == self._stamp:
                 return None
-            self._stamp, content = stamp, self._path.read_bytes()
+            content = self._path.read_bytes()
+            self._stamp = stamp
             read = partial(self._reader.read, content, name=self._name, now=self._now())
             if at_once or (len(content) <= READ_AT_ONCE_MAX and not content.startswith(WORKBOOKS)):
                 return read()

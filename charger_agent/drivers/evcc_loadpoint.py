@@ -40,7 +40,8 @@ class Loadpoint:
     def store(self, key: str, value: str, *, at_s: float) -> None:
         """Store a value. If evcc erases one, as at each stop and start, the last one stays."""
         if value:
-            self._values[key], self._received_at_s[key] = value, at_s
+            self._values[key] = value
+            self._received_at_s[key] = at_s
             self.is_down &= key != "mode"
         elif key in ERASED:
             self.is_down = True

@@ -37,7 +37,9 @@ class FollowedRegister:
             step_wh: The register's resolution. [Wh]
         """
         if self.value_wh is None:
-            self.value_wh, self.moved_at_s, self._moved_before_s = value_wh, at_s, at_s
+            self.value_wh = value_wh
+            self.moved_at_s = at_s
+            self._moved_before_s = at_s
         if not (change_wh := value_wh - self.value_wh):
             return 0
 
@@ -51,13 +53,15 @@ class FollowedRegister:
         is_return = 0 <= returned_wh <= possible_wh + flowed_wh and self.skipped_wh != 0
 
         if is_return and not (is_rise and change_wh < returned_wh):
-            rise_wh, self.skipped_wh = returned_wh, 0.0
+            rise_wh = returned_wh
+            self.skipped_wh = 0.0
         elif is_rise:
             rise_wh = change_wh
         elif 0 < -change_wh <= min(possible_wh, value_wh):
             return 0  # A late or slightly wrong value: the register has to pass the earlier one.
         else:
-            rise_wh, self.skipped_wh = 0, change_wh
+            rise_wh = 0
+            self.skipped_wh = change_wh
 
         self.value_wh = value_wh
         if not is_recent:

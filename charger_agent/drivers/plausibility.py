@@ -106,7 +106,8 @@ class _Backlog:
 
     def __init__(self, judge: MeterJudge) -> None:
         self._judge = judge
-        self._used_until_s = self._grew_at_s = 0.0  # by `clock`
+        self._used_until_s = 0.0  # by `clock`
+        self._grew_at_s = 0.0  # by `clock`
         self.clock = ServiceTime()
         """Simulated time without the pauses."""
         self.energy_wh = 0.0
@@ -121,7 +122,8 @@ class _Backlog:
 
     def clear(self, at_s: float) -> None:
         self.energy_wh = 0.0
-        self._used_until_s = self._grew_at_s = self.clock.at_s(at_s)
+        self._used_until_s = self.clock.at_s(at_s)
+        self._grew_at_s = self._used_until_s
 
     def release_wh(self, at_s: float) -> int:
         """Use the time up to `at_s`, and return the energy that passes in it. [simulated s, Wh]"""
@@ -155,7 +157,8 @@ class PlausibleRegister:
         # The raw value before the meter's latest restart. If it returns, that was a wrong value.
         self._fell_from_wh: float | None = None
         # The latest step that was refused twice, and its time. It may be taken back, too.
-        self._skipped_wh = self._skipped_s = 0.0
+        self._skipped_wh = 0.0
+        self._skipped_s = 0.0
 
         self.energy_wh = 0
         """The register's value, which never decreases. [Wh]"""
@@ -179,8 +182,10 @@ class PlausibleRegister:
                 [Wh]
             at_s: The current time. [simulated s]
         """
-        self._raw_wh, self.power_w = raw_wh, 0
-        self._raw_since_s = self.at_s = at_s
+        self._raw_wh = raw_wh
+        self.power_w = 0
+        self._raw_since_s = at_s
+        self.at_s = at_s
         self._backlog.clear(at_s)
 
     def take_unbilled_wh(self) -> int:
@@ -230,7 +235,8 @@ class PlausibleRegister:
         step_wh = self._checked_step_wh(raw_wh, within_s=within_s, is_restart=is_restart)
         if step_wh or is_restart:
             self.power_w = self._mean_w(step_wh, at_s - self._raw_since_s)
-            self._raw_wh, self._raw_since_s = raw_wh, at_s
+            self._raw_wh = raw_wh
+            self._raw_since_s = at_s
         self.at_s = max(self.at_s, at_s)
 
         if step_wh:
@@ -255,7 +261,8 @@ class PlausibleRegister:
         elif self._has_old_value_again(raw_wh, raw_wh - from_wh, within_s=within_s):
             from_wh, self._fell_from_wh = self._fell_from_wh or 0.0, None
         elif self._takes_back_skipped_step(raw_wh, from_wh, within_s=within_s):
-            from_wh, within_s = from_wh - self._skipped_wh, within_s + self._skipped_s
+            from_wh -= self._skipped_wh
+            within_s += self._skipped_s
             self._skipped_wh = 0.0
 
         if objection := self._judge.objection(from_wh, raw_wh, within_s=within_s):
@@ -283,7 +290,8 @@ class PlausibleRegister:
             return self.take(raw_wh, at_s=at_s, has_restarted=has_restarted)
         except DriverImplausibleError:
             self._skipped_wh = raw_wh - (self._raw_wh or 0.0)
-            self._skipped_s, pending_wh = at_s - self._raw_since_s, self._backlog.energy_wh
+            self._skipped_s = at_s - self._raw_since_s
+            pending_wh = self._backlog.energy_wh
             self.begin(raw_wh, at_s=at_s)
             self._backlog.energy_wh = pending_wh
             raise
@@ -309,7 +317,8 @@ class PlausibleRegister:
         """Return whether an impossible step only ends a series of wrong values."""
         if not self._skipped_wh or not self._judge.objection(from_wh, raw_wh, within_s=within_s):
             return False
-        right_wh, within_s = from_wh - self._skipped_wh, within_s + self._skipped_s
+        right_wh = from_wh - self._skipped_wh
+        within_s += self._skipped_s
         return not self._judge.objection(right_wh, raw_wh, within_s=within_s)
 
     def _mean_w(self, step_wh: float, elapsed_s: float) -> int:

@@ -15,7 +15,9 @@ class RegisterPace:
     """Replaces a power of 0 that the register has contradicted for longer than `LATE_S`."""
 
     def __init__(self) -> None:
-        self._energy_wh, self._at_s = 0.0, -math.inf  # the latest step that was used
+        # the latest step that was used
+        self._energy_wh = 0.0
+        self._at_s = -math.inf
         self._rising_since_s = math.inf
         self._pace_w = 0
         self._latest_wh = 0.0
@@ -28,6 +30,7 @@ class RegisterPace:
             self._rising_since_s = math.inf
         if has_risen and elapsed_s >= MEAN_S:
             self._pace_w = round((energy_wh - self._energy_wh) * S_PER_HOUR / elapsed_s)
-            self._energy_wh, self._at_s = energy_wh, at_s
+            self._energy_wh = energy_wh
+            self._at_s = at_s
             self._rising_since_s = min(self._rising_since_s, at_s)
         return self._pace_w if self._at_s - self._rising_since_s > LATE_S else reported_w

@@ -38,7 +38,8 @@ class LoneLimitWatch(LimitWatch):
 
     def check_power(self, name: str, power_w: int, **values: Any) -> bool:  # noqa: ANN401 (passed on)
         """Compare a meter value with its limit, and distrust an offender at once."""
-        has_changed, draw = super().check_power(name, power_w, **values), self.draws[name]
+        has_changed = super().check_power(name, power_w, **values)
+        draw = self.draws[name]
         is_unmarked = self.distrusts_offenders and not self.ignores_limits(name)
         if is_unmarked and draw.is_on and draw.is_offender:
             self.distrust(name)
@@ -73,9 +74,10 @@ class LonePowerSharing(PowerSharing):
         )
         self._is_alone = on_stuck is None
         self._asked_w: dict[str, int] = {}  # the plan as it was given
-        self.limit_watch = watch = LoneLimitWatch(
+        watch = LoneLimitWatch(
             drivers, self._ratings_w, clock=self._clock, log=options.get("log"), state=self._state
         )
+        self.limit_watch = watch
         watch.distrusts_offenders = self._is_alone
 
     def room_w(self, name: str, hosts: Mapping[str, GuestHost]) -> int:
@@ -106,7 +108,8 @@ class LonePowerSharing(PowerSharing):
 
     def _lower_around_stuck(self) -> None:
         """Lower the program's plan to what stuck outlets and fallback powers leave."""
-        shares, asked_w = self._state.sent, self._asked_w
+        shares = self._state.sent
+        asked_w = self._asked_w
         is_lowered = any(shares[name].planned_w != power_w for name, power_w in asked_w.items())
         if not is_lowered and self.headroom().carries({}):
             return

@@ -58,8 +58,10 @@ def binding_limit(
         confirmed_w: The limit that its device has confirmed. [W]
         site_kind: What sets the power of all outlets together.
     """
-    claim, outlet = site.claims[name], site.outlets[name]
-    draw, share_w = site.draws.get(name), claim.limit_w
+    claim = site.claims[name]
+    outlet = site.outlets[name]
+    draw = site.draws.get(name)
+    share_w = claim.limit_w
     valid_w = share_w if name in site.switched else min(confirmed_w, share_w)
     if name in site.unreached_w:
         return BindingLimit(LimitKind.UNCONFIRMED)

@@ -29,7 +29,8 @@ class ExportLimits:
     """The limits that a site's selling cars share with each other, and with its roof."""
 
     def __init__(self, settings: ChargerSettings, site: Site) -> None:
-        self._site, meter = site, settings.meter
+        self._site = site
+        meter = settings.meter
         self._building = SimulatedMeterOptions(building_w=(0,))
         if meter is not None and meter.driver == "simulated":
             self._building = driver_options(
@@ -45,7 +46,8 @@ class ExportLimits:
 
     def scaled_down(self, sold_w: Mapping[str, int], now_s: float) -> dict[str, int]:
         """Return powers by outlet, reduced in proportion until they keep every limit. [W]"""
-        limits, powers_w = self._limits(min(0, self._load_w(now_s))), dict(sold_w)
+        limits = self._limits(min(0, self._load_w(now_s)))
+        powers_w = dict(sold_w)
         for wire, root in _trees(limits):
             for limit in _innermost_first(root):
                 load_w = _load_w(powers_w, limit, limits=limits, wire=wire)
@@ -69,7 +71,8 @@ class ExportLimits:
             least_w: The power of the charging cars that the answer names. [W]
             most_w: The same with the cars that it does not name, which take what is left. [W]
         """
-        imports, net_exports = self._site.limits, self._limits(self._load_w(now_s))
+        imports = self._site.limits
+        net_exports = self._limits(self._load_w(now_s))
         is_cut = sum(sold_w.values()) - sum(self.scaled_down(sold_w, now_s).values()) > CUT_W
         for (wire, root), (_, export_root) in zip(
             _trees(imports), _trees(net_exports), strict=True
@@ -92,7 +95,8 @@ class ExportLimits:
 
     def _limits(self, building_w: int) -> SiteLimits:
         """Return the limits on export beside a building, which loads all phases equally."""
-        site, room_w = self._site, max(0, self._connection_w + building_w)
+        site = self._site
+        room_w = max(0, self._connection_w + building_w)
         return replace(
             site.limits,
             power=replace(site.limit, power_w=room_w),

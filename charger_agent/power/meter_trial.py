@@ -119,7 +119,8 @@ class MeterTrial:
 
     async def _await_start(self, idle: GridValue, car_w: Callable[[], Awaitable[int]]) -> GridValue:
         """Return the meter's value once it has shown the car for a while, or the time is up."""
-        now_s = differed_at_s = self._clock.story_s()
+        now_s = self._clock.story_s()
+        differed_at_s = now_s
         until_s = now_s + SETTLES_S + STEADY_S
         while True:
             latest = self._values[-1]._replace(cars_w=await car_w())
@@ -178,7 +179,8 @@ class MeterTrial:
     def _lag(self, stopped_s: float, stop: GridValue) -> MeterFinding:
         """Report the lag, which lies between the last value with the charge and the next one."""
         before_s = max(each.at_s for each in self._values if each.at_s < stop.at_s)
-        least_s, most_s = max(0.0, before_s - stopped_s), max(0.0, stop.at_s - stopped_s)
+        least_s = max(0.0, before_s - stopped_s)
+        most_s = max(0.0, stop.at_s - stopped_s)
         text = f"it showed the end of the charge after {most_s:.0f} s"
         if least_s <= FAST_S:
             return MeterFinding("building_lag", "ok", text, most_s)
@@ -205,7 +207,8 @@ class MeterTrial:
         if not self._values:
             return []
 
-        shown_w, remedy = sum(self._values[-1].phases_w), size_remedy(self._settings.driver)
+        shown_w = sum(self._values[-1].phases_w)
+        remedy = size_remedy(self._settings.driver)
         if abs(shown_w) > IMPOSSIBLE_SHARE * self._connection_w:
             text = f"it shows {shown_w:.0f} W at a connection of {self._connection_w} W: {remedy}"
             return [MeterFinding("building_setup", "failed", text)]

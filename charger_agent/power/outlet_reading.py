@@ -35,7 +35,8 @@ def read_outlets(site: Site, powers_w: Mapping[str, int], now_s: float) -> Outle
 
 
 def _measured(site: Site, name: str, power_w: float) -> CarDraw:
-    outlet, draw = site.outlets[name], site.draws.get(name)
+    outlet = site.outlets[name]
+    draw = site.draws.get(name)
     phases = outlet.wiring.phases
     if draw is None or not draw.is_on or not draw.metered_load_w:
         return _on_wires(site, name, power_w, phases=(phases,))

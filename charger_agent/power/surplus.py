@@ -26,12 +26,15 @@ class SolarSurplus:
         clock: Clock,
         outlets_w: Callable[[], int],
     ) -> None:
-        self._meter, self._settings = meter, settings
-        self._clock, self._outlets_w = clock, outlets_w
+        self._meter = meter
+        self._settings = settings
+        self._clock = clock
+        self._outlets_w = outlets_w
         self._is_exact = settings.driver == "simulated"
         self.raised_by_w: int = settings.options.get("raised_by_w", 0) if self._is_exact else 0
         """What a scenario has added to both the connection and the building's load. [W]"""
-        self._latest_w = self._earlier_mean_w = 0.0
+        self._latest_w = 0.0
+        self._earlier_mean_w = 0.0
         self._sent_at_s = -math.inf
         meter.on_value = self._add
 
@@ -51,11 +54,13 @@ class SolarSurplus:
         return max(0, round(power_w)) if is_working else None
 
     def _add(self, phases_w: tuple[float, ...]) -> None:
-        now_s, cars_w = self._clock.story_s(), self._outlets_w() * self._settings.counts_outlets
+        now_s = self._clock.story_s()
+        cars_w = self._outlets_w() * self._settings.counts_outlets
         surplus_w = self.raised_by_w + cars_w - sum(phases_w)
         was_silent = now_s > self._sent_at_s + self._settings.valid_for_s
         self._earlier_mean_w = surplus_w if was_silent else self._mean_w()
-        self._latest_w, self._sent_at_s = surplus_w, now_s
+        self._latest_w = surplus_w
+        self._sent_at_s = now_s
 
     def _mean_w(self) -> float:
         weight = math.exp((self._sent_at_s - self._clock.story_s()) / SMOOTHING_S)

@@ -54,7 +54,8 @@ class UnsoldPower:
             return
 
         has_risen = load.energy_wh > flow.load.energy_wh
-        flow.load, flow.rose_at_s = load, load.at_s if has_risen else flow.rose_at_s
+        flow.load = load
+        flow.rose_at_s = load.at_s if has_risen else flow.rose_at_s
         if load.power_w < FLOWS_W:
             if not flow.is_certain or self._since_s(flow.rose_at_s) > LATE_VALUE_S:
                 self._begin(name, load)

@@ -96,7 +96,8 @@ class ChargingOffers:
         if self.choice:
             self.choice.record_offer(outlet, call, memory.partner)
 
-        settings, driver = self.settings, self.parts.drivers[outlet.name]
+        settings = self.settings
+        driver = self.parts.drivers[outlet.name]
         slow_s = self._slow_s(call, outlet)
         if call.ready_by_us and settings.lets_cars_wait and settings.accepts_ready_by:
             clock = self.parts.clock  # The hold must last through the waiting.
@@ -136,7 +137,8 @@ class ChargingOffers:
         If an idle fee applies at a simulated outlet, the limit covers the car's whole stay, up to
         `SLOW_MAX_S`.
         """
-        settings, driver = self.settings, self.parts.drivers[outlet.name]
+        settings = self.settings
+        driver = self.parts.drivers[outlet.name]
         if not (
             settings.slow_charge_s and settings.pricing.tariff.has_blocking_fee and cable_of(driver)
         ):
@@ -156,7 +158,8 @@ class ChargingOffers:
             return self._why_cable_is_gone(call.needs.place, call.car, call.is_rest) or call.needs
         if call.car.plugged_s is None:
             return call.needs
-        outlets, places = self.parts.site.outlets.values(), self.parts.places
+        outlets = self.parts.site.outlets.values()
+        places = self.parts.places
         places.expire(outlets, self.parts.clock.story_s())
         found = find_cable(call.car, buyer, outlets=outlets, places=places)
         if isinstance(found, Refusal):
@@ -181,7 +184,9 @@ class ChargingOffers:
 
     def _outlet_to_offer(self, memory: DialogueState, call: Cfp) -> Outlet | Refusal:
         """Return the outlet that a buyer names, or the best free one, or else a refusal."""
-        site, clock, name = self.parts.site, self.parts.clock, call.needs.place or ""
+        site = self.parts.site
+        clock = self.parts.clock
+        name = call.needs.place or ""
         meant = [site.outlets[name]] if name in site.outlets else list(site.outlets.values())
         self.parts.places.expire(meant, clock.story_s())
         site.retry_faulty(clock.story_s())
@@ -205,7 +210,9 @@ class ChargingOffers:
         self, memory: DialogueState, call: Cfp, meant: list[Outlet], *, is_on_its_way: bool
     ) -> Outlet | Refusal:
         """Return the best outlet that is free for a buyer, or why there is none."""
-        site, places, buyer = self.parts.site, self.parts.places, memory.partner
+        site = self.parts.site
+        places = self.parts.places
+        buyer = memory.partner
         name = call.needs.place or ""
         if not name and all(each.fault for each in meant):
             return Refusal.of(why_none_is_free(meant))
@@ -243,7 +250,9 @@ class ChargingOffers:
         self, memory: DialogueState, call: Cfp, counter: Counter | None, *, outlet: Outlet
     ) -> Tariff | Refusal:
         """Return the tariff for an offer, lowered if the buyer has made a counter-offer."""
-        pricing, site, buyer = self.settings.pricing, self.parts.site, memory.partner
+        pricing = self.settings.pricing
+        site = self.parts.site
+        buyer = memory.partner
         if counter is not None and memory.terms is not None:
             return conceded_tariff(
                 memory.terms.tariff, counter.tariff, floor_percent=pricing.floor_percent
@@ -302,7 +311,8 @@ class KioskOffers(ChargingOffers):
 
         Besides the cases for all buyers, it may as long as no car is plugged in there.
         """
-        places, is_sold = self.parts.places, outlet.state is PlaceState.OCCUPIED
+        places = self.parts.places
+        is_sold = outlet.state is PlaceState.OCCUPIED
         is_empty = not places.has_car(outlet.name) and not cable_of(self.parts.drivers[outlet.name])
         awaits_car = is_sold and is_empty and places.admits(outlet.name, buyer)
         return super()._is_open_during_sale(outlet, buyer) or awaits_car

@@ -55,13 +55,19 @@ class EnergyAccount:
     def __init__(
         self, name: str, driver: ChargerDriver, ports: DevicePorts, *, rated_w: int
     ) -> None:
-        self._driver, self._station = driver, station_of(driver)
-        self._clock, self._log = ports.clock, ports.log.bind(outlet=name)
+        self._driver = driver
+        self._station = station_of(driver)
+        self._clock = ports.clock
+        self._log = ports.log.bind(outlet=name)
         self._register = FollowedRegister(power_w_max=rated_w, late_s=LATE_VALUE_S)
         self._balance_wh = 0.0
-        self._dialogue, self._billed_wh = b"", 0  # the latest sale; a restart may continue it
+        # the latest sale; a restart may continue it
+        self._dialogue = b""
+        self._billed_wh = 0
         self._last_end = RegisterValue(0)  # of a transaction without a sale
-        self._rose_at_s = self._recorded_at_s = self._read_at_s = -math.inf
+        self._rose_at_s = -math.inf
+        self._recorded_at_s = -math.inf
+        self._read_at_s = -math.inf
         self._open_since_s = math.inf
         self._was_empty = False
 
@@ -88,8 +94,10 @@ class EnergyAccount:
         return sum(self._add(values.popleft()) for _ in range(len(values)))
 
     def _add(self, value: RegisterValue) -> float:
-        register, now_s = self._register, self._clock.story_s()
-        is_first, skipped_wh = register.value_wh is None, register.skipped_wh
+        register = self._register
+        now_s = self._clock.story_s()
+        is_first = register.value_wh is None
+        skipped_wh = register.skipped_wh
         if value.queued_s:
             if not is_first:
                 return 0.0
@@ -112,7 +120,8 @@ class EnergyAccount:
 
     async def read_if_due(self, *, is_empty: bool) -> None:
         """Count the register of an outlet without a sale; a wallbox has to be asked for it."""
-        now_s, driver_wh = self._clock.story_s(), None
+        now_s = self._clock.story_s()
+        driver_wh = None
         is_due = now_s - self._read_at_s >= READ_INTERVAL_S * self._clock.speed
         if self._station is None and (is_due or is_empty > self._was_empty):
             self._read_at_s = now_s
@@ -127,14 +136,19 @@ class EnergyAccount:
     def note_sale(self, dialogue: bytes) -> None:
         """Remember a running sale, so that its bill is found if a crash follows its end."""
         if dialogue != self._dialogue:
-            self._dialogue, self._billed_wh, self.is_saved = dialogue, 0, False
+            self._dialogue = dialogue
+            self._billed_wh = 0
+            self.is_saved = False
 
     def bill(self, dialogue: bytes, energy_wh: int) -> None:
         """Deduct all the energy of a sale that ends, or that a shutdown interrupts."""
         self.count()
         self._balance_wh -= energy_wh - (self._billed_wh if dialogue == self._dialogue else 0)
-        self._dialogue, self._billed_wh, self.is_saved = dialogue, energy_wh, False
-        self._open_since_s, self._read_at_s = math.inf, self._clock.story_s()
+        self._dialogue = dialogue
+        self._billed_wh = energy_wh
+        self.is_saved = False
+        self._open_since_s = math.inf
+        self._read_at_s = self._clock.story_s()
         self._was_empty = False
         self.check.begin_again()
 
@@ -144,9 +158,11 @@ class EnergyAccount:
         Args:
             billable_wh: The most that the car's next sale may bill.
         """
-        now_s, energy_wh = self._clock.story_s(), round(self._balance_wh) - billable_wh
+        now_s = self._clock.story_s()
+        energy_wh = round(self._balance_wh) - billable_wh
         if energy_wh < max(RECORDED_MIN_WH, self._step_wh):
-            self._open_since_s, self._last_end = math.inf, RegisterValue(0)
+            self._open_since_s = math.inf
+            self._last_end = RegisterValue(0)
             return
 
         self._open_since_s = min(self._open_since_s, now_s)
@@ -164,7 +180,8 @@ class EnergyAccount:
             "energy has flowed without a sale", id=end.transaction, energy_wh=energy_wh
         )
         self._balance_wh -= energy_wh
-        self._recorded_at_s, self._open_since_s = self._clock.story_s(), math.inf
+        self._recorded_at_s = self._clock.story_s()
+        self._open_since_s = math.inf
         self.is_saved = False
 
     @property
@@ -176,7 +193,8 @@ class EnergyAccount:
     @property
     def saved(self) -> SavedAccount | None:
         """The account's state; None while its register is unknown."""
-        register, clock = self._register, self._clock
+        register = self._register
+        clock = self._clock
         if register.value_wh is None:
             return None
         age_us = round((clock.story_s() - register.moved_at_s) / clock.speed * US_PER_S)
@@ -191,11 +209,14 @@ class EnergyAccount:
 
     def restore(self, saved: SavedAccount) -> None:
         """Continue an earlier run's account, before the first value."""
-        register, clock = self._register, self._clock
+        register = self._register
+        clock = self._clock
         age_s = max(0, clock.now_us() - saved.moved_at_us) / US_PER_S * clock.speed
         register.rise_wh(saved.register_wh, at_s=clock.story_s() - age_s - register.late_s)
-        register.skipped_wh, self._balance_wh = saved.skipped_wh, saved.balance_wh
-        self._dialogue, self._billed_wh = saved.dialogue, saved.billed_wh
+        register.skipped_wh = saved.skipped_wh
+        self._balance_wh = saved.balance_wh
+        self._dialogue = saved.dialogue
+        self._billed_wh = saved.billed_wh
 
 
 class EnergyAccounts:

@@ -40,7 +40,8 @@ class IdleFee:
     @property
     def was_served(self) -> bool:
         """Whether the car has got energy, in this sale or in an earlier one of any account."""
-        visit, car = self.visit, self.places.get(self.visit.outlet.name)
+        visit = self.visit
+        car = self.places.get(self.visit.outlet.name)
         has_earlier_sale = car is not None and bool(car.purchases)
         return visit.meter.has_delivered or visit.carried_wh > 0 or has_earlier_sale
 
@@ -90,11 +91,14 @@ class IdleFee:
             or (is_offered and visit.agreed.goes_on and visit.meter.has_delivered)
         )
         if owes_idle_fee or is_full_or_pausing:
-            visit.obstacle, why = CAR_TAKES_NOTHING, StopReason.ENERGY
+            visit.obstacle = CAR_TAKES_NOTHING
+            why = StopReason.ENERGY
         elif visit.asks_too_little:  # No fault, or anybody could take the outlet out of service.
-            visit.obstacle, why = visit.obstacle or fault, StopReason.FAULT
+            visit.obstacle = visit.obstacle or fault
+            why = StopReason.FAULT
         else:
-            visit.obstacle, why = visit.obstacle or fault, StopReason.FAULT
+            visit.obstacle = visit.obstacle or fault
+            why = StopReason.FAULT
             visit.trouble = OutletTrouble(without_cause(visit.obstacle), TroubleKind.NO_POWER)
         if not visit.agreed.goes_on:
             raise DeliveryOverError(visit.obstacle, why=why)

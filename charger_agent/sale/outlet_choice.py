@@ -51,7 +51,9 @@ class OutletChoice:
     def __init__(
         self, settings: ChargerSettings, site: Site, clock: Clock, *, agreed: Collection[bytes]
     ) -> None:
-        self._site, self._clock, self._agreed = site, clock, agreed
+        self._site = site
+        self._clock = clock
+        self._agreed = agreed
         self._circuits = {each.name: each.circuit for each in settings.outlets}
         # Where charging time has a price, a slower outlet would cost the buyer more.
         self._prefers_slow = not settings.pricing.tariff.price(ElementKind.TIME)
@@ -74,7 +76,8 @@ class OutletChoice:
                 continue
 
             busy_w = self._busy_w(buyer)
-            alike, by_rank = defaultdict(list), defaultdict(list)
+            alike = defaultdict(list)
+            by_rank = defaultdict(list)
             for outlet in free:
                 alike[self._kind(outlet), outlet.name in busy_w].append(outlet)
             for outlets in alike.values():
@@ -100,7 +103,8 @@ class OutletChoice:
 
     def _busy_w(self, buyer: bytes) -> dict[str, int]:
         """Return the power that other cars ask for, or soon will, by outlet."""
-        site, since_s = self._site, self._clock.story_s() - ANSWER_S * self._clock.speed
+        site = self._site
+        since_s = self._clock.story_s() - ANSWER_S * self._clock.speed
         coming = {
             name: outlet.power_w_max
             for name, outlet in site.outlets.items()
@@ -118,9 +122,11 @@ class OutletChoice:
                 power_w=-outlet.power_w_max,
             )
 
-        site, own_w = self._site, {outlet.name: outlet.power_w_max}
+        site = self._site
+        own_w = {outlet.name: outlet.power_w_max}
         shares_w = replace(site.limits, power=site.limit, wires=site.wires).shares_w
-        before_w, after_w = shares_w(busy_w), shares_w(busy_w | own_w)
+        before_w = shares_w(busy_w)
+        after_w = shares_w(busy_w | own_w)
         usable_w = after_w[outlet.name] * _usable_share(outlet, call)
         missing_w = max(0.0, self._needed_w(call) - usable_w)
         alone_w = shares_w(own_w)[outlet.name]

@@ -58,7 +58,9 @@ class OutletReservations:
         deliveries: Mapping[bytes, OutletDelivery],
     ) -> None:
         self._has_fee = bool(settings.pricing.tariff.price(ElementKind.RESERVATION))
-        self._parts, self._clock, self._places = parts, parts.clock, parts.places
+        self._parts = parts
+        self._clock = parts.clock
+        self._places = parts.places
         self._deliveries = deliveries
         self._tasks: set[asyncio.Task[None]] = set()
         self.since_s: dict[bytes, float] = {}
@@ -97,7 +99,8 @@ class OutletReservations:
 
         A real outlet sees that a cable is still in. A simulated one knows only the request.
         """
-        clock, now_s = self._clock, self._clock.story_s()
+        clock = self._clock
+        now_s = self._clock.story_s()
         left_s = stay_s(call, clock, plugged_in_s=now_s - visit.agreed.began_at_s)
         if visit.charging_s > visit.terms.limits.time_s_max and not visit.has_all:
             left_s = max(left_s, ASKS_AGAIN_S * clock.speed)

@@ -13,8 +13,9 @@ from tangleway.runtime import Entry, LedgerUnavailableError, Refunds, Runtime
 SALES_SEARCHED = 500
 """Among how many of the latest sales the one of a late message is looked for."""
 
-PAYMENT_POLL_S, PAYMENT_POLLS = 15.0, 40
-"""The interval and number of attempts, since the sale's payment may still be open. [real s]"""
+# The interval and number of attempts, since the sale's payment may still be open. [real s]
+PAYMENT_POLL_S = 15.0
+PAYMENT_POLLS = 40
 
 LEDGER_TIMEOUT_S = 10.0
 """How long to wait for the ledger; after that, a refund is paid in the background. [real s]"""
@@ -33,7 +34,8 @@ async def refund_overbilled(shared: SharedParts, runtime: Runtime) -> None:
 
 async def _refund_when_paid(excess: OverbilledEnergy, refunds: Refunds) -> None:
     """Refund one excess as soon as its sale's payment allows that."""
-    runtime, reason = refunds.runtime, "its sale was not paid"
+    runtime = refunds.runtime
+    reason = "its sale was not paid"
     log = runtime.log.bind(energy_wh=excess.energy_wh)
     for _ in range(PAYMENT_POLLS):
         try:

@@ -123,7 +123,8 @@ class RegisterRead(Struct, frozen=True):
 
     @property
     def shows_other_car(self) -> bool:
-        before_wh, after_wh = self.before_wh, self.after_wh
+        before_wh = self.before_wh
+        after_wh = self.after_wh
         return before_wh is not None and (after_wh is None or after_wh < before_wh)
 
     @property
@@ -179,7 +180,8 @@ def next_state(state: PlugInState, event: PlugInEvent, *, speed: float) -> PlugI
     Args:
         speed: The simulated seconds in a real one.
     """
-    number, since_s = state.number, state.unseen_since_s
+    number = state.number
+    since_s = state.unseen_since_s
     match state, event:
         # A plug-in begins.
         case Empty() | Over(), NewCable(new):

@@ -45,11 +45,14 @@ class PriceChanges:
     """Follows the schedule of one sale."""
 
     def __init__(self, schedule: Schedule, visit: ChargingVisit, driver: ChargerDriver) -> None:
-        self._schedule, self._visit, self._time = schedule, visit, visit.steady_time
+        self._schedule = schedule
+        self._visit = visit
+        self._time = visit.steady_time
         self._station = driver if isinstance(driver, _ReportsLate) else None
         self._requested_for = range(0)
         self._energy_wh = 0
-        self._measured_us = self._arrived_us = self._time.now_us()
+        self._measured_us = self._time.now_us()
+        self._arrived_us = self._measured_us
         self.bill = Bill()
         """The bill at the latest voucher."""
 
@@ -71,7 +74,8 @@ class PriceChanges:
         """
         if (station := self._station) is None:
             return order_wh
-        now_us, agreed_wh = self._time.now_us(), self._visit.agreed_wh
+        now_us = self._time.now_us()
+        agreed_wh = self._visit.agreed_wh
         periods = self._schedule.periods(now_us, now_us + REQUEST_BEFORE_US)
         if periods != self._requested_for and self._visit.power_w >= FLOWS_W:
             station.request_value()
@@ -84,9 +88,12 @@ class PriceChanges:
 
     def dated(self, reading: Reading) -> Reading:
         """Return a reading with a time at which its energy gets the right price."""
-        schedule, now_us, before_us = self._schedule, reading.at_us, self._measured_us
+        schedule = self._schedule
+        now_us = reading.at_us
+        before_us = self._measured_us
         at_s = self._station.measured_at_s if self._station else self._visit.meter.at_s
-        self._measured_us = measured_us = min(self._time.real_us(at_s), now_us)
+        measured_us = min(self._time.real_us(at_s), now_us)
+        self._measured_us = measured_us
         has_risen, self._energy_wh = reading.energy_wh > self._energy_wh, reading.energy_wh
         if has_risen:
             self._arrived_us = now_us
@@ -101,7 +108,8 @@ class PriceChanges:
 
     def _affordable_wh(self, now_us: int) -> float:
         """Return how much energy the agreed money buys in all, if the price stays. [Wh]"""
-        terms, bill = self._visit.terms, self.bill
+        terms = self._visit.terms
+        bill = self.bill
         tariff = replace(terms.tariff, minimum=0)
         used = bill.priced_usage(tariff)
         since_us = bill.priced_energy(tariff).until_us if used.energy_wh else now_us

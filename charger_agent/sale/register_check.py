@@ -26,14 +26,17 @@ class RegisterCheck:
     def __init__(self) -> None:
         self.alert = ""
         """The latest disagreement, for staff; empty if there is none."""
-        self._at_s, self._power_w = -math.inf, 0
+        self._at_s = -math.inf
+        self._power_w = 0
         self.begin_again()
 
     def begin_again(self) -> None:
         """Drop the energy that was compared so far, but keep the alert."""
-        self._by_register_wh = self._by_power_wh = 0.0
+        self._by_register_wh = 0.0
+        self._by_power_wh = 0.0
         self._highest_w = 0
-        self._rose_at_s, self._disagrees_since_s = -math.inf, math.inf
+        self._rose_at_s = -math.inf
+        self._disagrees_since_s = math.inf
 
     def add(self, rise_wh: float, power_w: int, *, at_s: float) -> None:
         """Process the register's rise since the last call, and the power that is measured now."""
@@ -43,13 +46,15 @@ class RegisterCheck:
             self._by_power_wh += (self._power_w + power_w) / 2 * (at_s - self._at_s) / S_PER_HOUR
             self._by_register_wh += rise_wh
             self._highest_w = max(self._highest_w, power_w)
-        self._at_s, self._power_w = at_s, power_w
+        self._at_s = at_s
+        self._power_w = power_w
         if rise_wh:
             self._rose_at_s = at_s
             self._compare(at_s)
 
     def _compare(self, at_s: float) -> None:
-        counted_wh, expected_wh = self._by_register_wh, self._by_power_wh
+        counted_wh = self._by_register_wh
+        expected_wh = self._by_power_wh
         allowed_wh = TOLERANCE * expected_wh + self._highest_w * LAG_S / S_PER_HOUR
         is_complete = expected_wh >= self._highest_w * AGREES_S / S_PER_HOUR > 0
         if not expected_wh or abs(counted_wh - expected_wh) <= allowed_wh:

@@ -16,8 +16,9 @@ from tangleway.runtime.links import ask_agent_async
 CABLE_CHECK_INTERVAL_S = 5.0
 """A cable is reported when it is this old, so that a card that came first can pay. [real s]"""
 
-UNSOLD_REPEAT_S, OUTLETS_REPEAT_S = 30.0, 600.0
-"""The interval of unchanged reports with cables, and of those that only name outlets. [real s]"""
+# The interval of unchanged reports with cables, and of those that only name outlets. [real s]
+UNSOLD_REPEAT_S = 30.0
+OUTLETS_REPEAT_S = 600.0
 
 KIOSK_TIMEOUT_S = 30.0
 """How long the kiosk may take, because it asks the site for prices. [real s]"""
@@ -25,8 +26,10 @@ KIOSK_TIMEOUT_S = 30.0
 
 async def report_unsold_cables(overview: SiteOverview, *, seller: str, kiosk: Path) -> None:
     """Send the reports until cancelled. A kiosk of an earlier release refuses them."""
-    clock, outlets = overview.parts.clock, tuple(overview.parts.site.outlets)
-    reported, due_s = set[str](), -math.inf
+    clock = overview.parts.clock
+    outlets = tuple(overview.parts.site.outlets)
+    reported = set[str]()
+    due_s = -math.inf
     while True:
         await clock.sleep(CABLE_CHECK_INTERVAL_S)
         plugged_s = _unsold_cables_s(overview)
@@ -41,7 +44,8 @@ async def report_unsold_cables(overview: SiteOverview, *, seller: str, kiosk: Pa
 
 def _unsold_cables_s(overview: SiteOverview) -> dict[str, int]:
     """Return the age of each cable at a free outlet that has had no charge. [real s]"""
-    places, ages_s = overview.parts.places, {}
+    places = overview.parts.places
+    ages_s = {}
     for name, outlet in overview.parts.site.outlets.items():
         if outlet.state is not PlaceState.FREE or (car := places.get(name)) is None:
             continue

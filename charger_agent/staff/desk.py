@@ -68,8 +68,10 @@ class StaffDesk:
     @contextlib.asynccontextmanager
     async def open(self) -> AsyncIterator[None]:
         """Accept commands during a `with` block; without a socket, the site still sells."""
-        site, monitor = self._site, self._monitor
-        settings, ports = site.settings, site.ports
+        site = self._site
+        monitor = self._monitor
+        settings = site.settings
+        ports = site.ports
         await site.events.open()
         await site.closures.load()
         await monitor.open()
@@ -116,7 +118,8 @@ class StaffDesk:
 
         A journal that cannot be written must not keep staff from stopping a charge.
         """
-        events, number = self._site.events, None
+        events = self._site.events
+        number = None
         with contextlib.suppress(TanglewayError):
             number = await events.save(await self._event_of(command, user))
         reply = await self._carry_out(command, ACTIONS[command.verb])
@@ -130,10 +133,12 @@ class StaffDesk:
 
     async def _event_of(self, command: SiteCommand, user: int) -> SiteEvent:
         """Return a command as an event of its outlet, or of the outlet of its receipt."""
-        site, target = self._site, command.target
+        site = self._site
+        target = command.target
         number = target.rpartition(" ")[2]  # A refund names all parts of its charge.
         is_outlet = command.verb != "refund" and target in site.seller.site.outlets
-        outlet, receipt = target if is_outlet else "", ""
+        outlet = target if is_outlet else ""
+        receipt = ""
         if not outlet and may_be_receipt(number):
             found = await site.events.read(partial(events_of_receipt, number=number))
             outlet, receipt = (found[0].outlet, found[0].receipt) if found else ("", number.lower())

@@ -28,13 +28,15 @@ QUARTERS_AHEAD = 52
 
 REVENUE_DAYS = 7
 
-SALES_LISTED_MAX, ATTEMPTS_COUNTED_MAX = 1_000, 5_000
-"""Maximum number of today's sales in a reply, and of attempts in its success rate."""
+# Maximum number of today's sales in a reply, and of attempts in its success rate.
+SALES_LISTED_MAX = 1_000
+ATTEMPTS_COUNTED_MAX = 5_000
 
 
 async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> SiteReply:
     """Return a `SiteHistory`."""
-    now_us, zone = site.ports.clock.now_us(), site.zone
+    now_us = site.ports.clock.now_us()
+    zone = site.zone
     today = dt.datetime.fromtimestamp(now_us // US_PER_S, zone).date()
     days = [today + dt.timedelta(days=offset) for offset in range(1 - REVENUE_DAYS, 2)]
     starts_us = [
@@ -48,7 +50,8 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
 
     quarters = await log.since(min(midnight_us, now_us - US_PER_DAY - QUARTER_US))
     todays = [each for each in quarters if each.start_us >= midnight_us]
-    read, since_midnight = site.events.read, partial(events_since, since_us=midnight_us)
+    read = site.events.read
+    since_midnight = partial(events_since, since_us=midnight_us)
     sales = await read(partial(since_midnight, kind=SiteEventKind.SALE, count=SALES_LISTED_MAX))
     first_attempts = first_attempts_of(
         await read(partial(since_midnight, kind=SiteEventKind.ATTEMPT, count=ATTEMPTS_COUNTED_MAX))
@@ -78,7 +81,8 @@ def _planned_powers_w(site: RunningSite, now_us: int) -> Iterator[int]:
     for quarter in range(QUARTERS_AHEAD if planned else 0):
         end_s = ((quarter + 1) * QUARTER_US - now_us % QUARTER_US) / US_PER_S
         hours = min(QUARTER_S, end_s) / S_PER_HOUR
-        room_wh, used_wh = site.seller.site.capacity_w * hours, 0.0
+        room_wh = site.seller.site.capacity_w * hours
+        used_wh = 0.0
         for start_s, car in planned:
             charging_h = min(hours, max(0.0, end_s - start_s) / S_PER_HOUR)
             step_wh = min(car.power_w * charging_h, left_wh[car.outlet], room_wh - used_wh)

@@ -72,7 +72,8 @@ class KioskWatch:
             return
         except RefusedError:  # A kiosk of an earlier release has no reports, but it runs.
             self.report = KioskReport()
-        self._silent_since_us, self._reported_us = 0, asked_us
+        self._silent_since_us = 0
+        self._reported_us = asked_us
         self.is_awaited = False
         self._by_dialogue = {
             dialogue: each for each in self.report.purchases for dialogue in each.dialogues
@@ -95,7 +96,8 @@ class KioskWatch:
             )
         until_us = self._clock.now_us() + round(within_s * US_PER_S)
         request = msgspec.structs.replace(request, until_us=until_us)
-        question, socket = msgspec.json.encode(request), Path(self._socket)
+        question = msgspec.json.encode(request)
+        socket = Path(self._socket)
         try:
             answer = await ask_agent_async(socket, question, within_s=within_s)
             report = msgspec.json.decode(answer, type=KioskReport)

@@ -288,7 +288,8 @@ class SiteQuarter(msgspec.Struct, kw_only=True):
 
     def minutes(self, now_us: int) -> list[SiteMinute]:
         """Return its means as minutes, for the times of which no minutes were recorded."""
-        cars_w, building_w = round(self.cars_w), round(self.building_w or 0)
+        cars_w = round(self.cars_w)
+        building_w = round(self.building_w or 0)
         values = (cars_w, building_w, self.limit_w, self.limit_source, cars_w + building_w)
         starts_us = range(self.start_us, min(self.start_us + QUARTER_US, now_us + 1), MINUTE_US)
         observed = math.ceil(self.observed_s / S_PER_MINUTE) or len(starts_us)

@@ -56,11 +56,13 @@ class MinuteLog:
 
     def sample(self, now_us: int, *, cars_w: int, limit: SiteLimit) -> None:
         """Add the present values to their minute."""
-        power, minutes = self._site.seller.power, self._minutes
+        power = self._site.seller.power
+        minutes = self._minutes
         start_us = now_us - now_us % MINUTE_US
         while minutes and minutes[-1].start_us > start_us:  # The clock was set back.
             minutes.pop()
-            self._saved_until_us, self._samples = min(self._saved_until_us, start_us), 0
+            self._saved_until_us = min(self._saved_until_us, start_us)
+            self._samples = 0
         if not minutes or minutes[-1].start_us < start_us:
             minutes.append(SiteMinute(start_us))
             self._samples = 0
@@ -73,7 +75,8 @@ class MinuteLog:
         if limit.power_w >= minute.limit_w:
             # Until its meter has reported, a starting site has a low limit that means nothing.
             source = "" if self._site.is_starting else str(limit.source)
-            minute.limit_w, minute.limit_source = limit.power_w, source
+            minute.limit_w = limit.power_w
+            minute.limit_source = source
 
     def since(self, since_us: int) -> list[SiteMinute]:
         """Return the minutes from a time until now, oldest first."""

@@ -21,9 +21,11 @@ def site_notifier(
     """Return a notifier that passes an event for each sent alert to `record`."""
 
     def save(notifications: Sequence[Notification]) -> None:
-        now_us, kind = clock.now_us(), SiteEventKind.ALERT
+        now_us = clock.now_us()
+        kind = SiteEventKind.ALERT
         for alert, state in notifications:
-            about, text = alert.about, alert.problem
+            about = alert.about
+            text = alert.problem
             record(SiteEvent(at_us=now_us, kind=kind, code=state, target=about, text=text))
 
     recipient = Recipient(settings.name, settings.notify, settings.notify_after_s)

@@ -21,7 +21,8 @@ from tangleway.negotiation.messages import ReasonDetail
 TAP_BEFORE_CABLE_US = 60 * US_PER_S
 """An attempt this long before a cable is plugged in still belongs to that car. [µs]"""
 
-LOW_BALANCE, UNKNOWN_BADGE = "low_balance", "unknown_badge"
+LOW_BALANCE = "low_balance"
+UNKNOWN_BADGE = "unknown_badge"
 
 FAILURE_TEXTS = {
     "monthly_limit": "refused: monthly limit reached",

@@ -63,7 +63,8 @@ def waits_for_kiosk(site: RunningSite, view: OutletView) -> bool:
 
 def waits_its_turn(site: RunningSite, view: OutletView) -> bool:
     """Return whether an outlet's car has no power only because other cars have it."""
-    name, power = view.name, site.seller.power
+    name = view.name
+    power = site.seller.power
     if view.state is not OutletCondition.WAITING:
         return False
     if (visit := site.seller.overview.visit_at(name)) is None:
@@ -85,7 +86,8 @@ def kept_share_note(site: RunningSite, name: str) -> str:
 def _view(
     site: RunningSite, outlet: Outlet, *, power_w: int, purchase: KioskPurchase | None
 ) -> OutletView:
-    station, sale = site.stations.get(outlet.name), site.sale_at(outlet)
+    station = site.stations.get(outlet.name)
+    sale = site.sale_at(outlet)
     if sale is None and site.seller.overview.has_guest(outlet.name):
         state, why = _guest_state(site, outlet, power_w=power_w)
         who = "a customer of your back end"
@@ -98,7 +100,8 @@ def _view(
         is_purchase = purchase and not purchase.dialogues and site.is_kiosks(sale)
         who = purchase.who if purchase and is_purchase else payer_of(site, sale)
 
-    planner, visit = site.seller.planner, site.seller.overview.visit_at(outlet.name)
+    planner = site.seller.planner
+    visit = site.seller.overview.visit_at(outlet.name)
     return OutletView(
         name=outlet.name,
         station=station.identity if station else "",

@@ -60,7 +60,8 @@ class QuarterLog:
         latest = latest.order_by(QUARTERS.c.start_us.desc()).limit(1)
         for row in await self._site.events.read(lambda file: file.execute(latest).mappings().all()):
             last = msgspec.convert(dict(row), SiteQuarter)
-            self._unsaved, self._running_wh = {last.start_us: last}, last.running_wh
+            self._unsaved = {last.start_us: last}
+            self._running_wh = last.running_wh
         await self.minutes.open(await self.since(now_us - US_PER_DAY))
         await self.solar.open()
 
@@ -74,9 +75,11 @@ class QuarterLog:
 
     def sample(self, outlets: Sequence[OutletView]) -> None:
         """Add the time since the previous sample to the current quarter hour."""
-        seller, now_us = self._site.seller, self._site.ports.clock.now_us()
+        seller = self._site.seller
+        now_us = self._site.ports.clock.now_us()
         step_s = min(max(0.0, (now_us - self._sampled_us) / US_PER_S), SAMPLE_GAP_MAX_S)
-        self._sampled_us, start_us = now_us, now_us - now_us % QUARTER_US
+        self._sampled_us = now_us
+        start_us = now_us - now_us % QUARTER_US
         quarter = self._unsaved.setdefault(start_us, SiteQuarter(start_us=start_us))
 
         limit = seller.power.limit
@@ -84,10 +87,12 @@ class QuarterLog:
             # Until its meter has reported, a starting site has a low limit that means nothing.
             source = "" if self._site.is_starting else str(limit.source)
             if source or not quarter.limit_source:
-                quarter.limit_w, quarter.limit_source = limit.power_w, source
+                quarter.limit_w = limit.power_w
+                quarter.limit_source = source
         quarter.kwh_price = seller.overview.coming_prices.present_price()
 
-        cars_w, building_w = sum(each.power_w for each in outlets), seller.power.building_w
+        cars_w = sum(each.power_w for each in outlets)
+        building_w = seller.power.building_w
         self.minutes.sample(now_us, cars_w=cars_w, limit=limit)
         self.solar.sample(cars_w, step_s=step_s)
         quarter.observed_s += step_s
@@ -113,7 +118,8 @@ class QuarterLog:
         if not (rows := [msgspec.structs.asdict(each) for each in self._unsaved.values()]):
             return
         current_us = self._sampled_us - self._sampled_us % QUARTER_US
-        write_minutes, write_solar = self.minutes.writer(), self.solar.writer()
+        write_minutes = self.minutes.writer()
+        write_solar = self.solar.writer()
 
         def write(file: Connection) -> None:
             is_old = QUARTERS.c.start_us < current_us - QUARTERS_KEPT_US

@@ -61,7 +61,8 @@ async def release_without_site(
         DriverSilentError: The station does not connect, or does not answer.
     """
     async with contextlib.AsyncExitStack() as stack:
-        journal, closed = None, set()
+        journal = None
+        closed = set()
         if journal_file is not None:
             journal = await SqlJournal.open(journal_file)
             stack.push_async_callback(journal.close)

@@ -137,7 +137,8 @@ def first_attempts_of(attempts: Iterable[SiteEvent]) -> list[SiteEvent]:
     previous: dict[str, SiteEvent] = {}
     first_attempts = []
     for each in attempts:
-        before, previous[each.outlet] = previous.get(each.outlet), each
+        before = previous.get(each.outlet)
+        previous[each.outlet] = each
         if before is None or before.code == STARTED or each.at_us > before.at_us + RETRY_WITHIN_US:
             first_attempts.append(each)
     return first_attempts

@@ -39,7 +39,8 @@ POLL_INTERVAL_S = 0.1
 
 async def stop(site: RunningSite, command: SiteCommand) -> SiteReply:
     """End the sale at an outlet, or else the purchases that wait for it."""
-    outlet, stopped = site.outlet(command.target), tuple[KioskPurchase, ...]()
+    outlet = site.outlet(command.target)
+    stopped = tuple[KioskPurchase, ...]()
     sale = site.sale_at(outlet)
     # The kiosk is told first, so that it does not buy the rest of the charge.
     if sale is None or site.is_kiosks(sale):
@@ -81,7 +82,8 @@ async def _stop_unpaid(site: RunningSite, name: str) -> bool:
 
 
 def _stopped_reply(site: RunningSite, name: str, sale: DialogueState) -> SiteReply:
-    energy_wh, receipt = delivered_wh(sale), sale.dialogue.hex()[:RECEIPT_NUMBER_DIGITS]
+    energy_wh = delivered_wh(sale)
+    receipt = sale.dialogue.hex()[:RECEIPT_NUMBER_DIGITS]
     cost = sale.paid - unearned(sale) if sale.ended else cost_so_far(sale)
     text = f"outlet {name}: stopped after {kwh_text(energy_wh)} kWh, {format_sum(cost)}"
     if not sale.ended and not sale.final:
@@ -99,7 +101,8 @@ def _stopped_reply(site: RunningSite, name: str, sale: DialogueState) -> SiteRep
 
 async def start(site: RunningSite, command: SiteCommand) -> SiteReply:
     """Start a free charge for the cable that is in; the kiosk buys it like any other."""
-    outlet, name = site.outlet(command.target), command.target
+    outlet = site.outlet(command.target)
+    name = command.target
     site.connected()
     if outlet.is_closed:
         raise RefusedError(f"outlet {name} is closed: resume it first")
@@ -130,7 +133,8 @@ async def start(site: RunningSite, command: SiteCommand) -> SiteReply:
 
 async def close(site: RunningSite, command: SiteCommand) -> SiteReply:
     """Take an outlet out of service; a running sale goes on until its end."""
-    outlet, note = site.outlet(command.target), f"{command.by}: {command.reason}"
+    outlet = site.outlet(command.target)
+    note = f"{command.by}: {command.reason}"
     answer = await site.closures.close(outlet.name, note)
     when = "closes when its sale has ended" if outlet.dialogue else "is closed"
     return _availability_reply(outlet.name, when, answer)
@@ -166,7 +170,8 @@ def _is_refusal(answer: str | None) -> bool:
 
 def _availability_reply(name: str, state: str, answer: str | None) -> SiteReply:
     shown = "no answer; the site will ask again" if answer is None else answer
-    text, facts = f"outlet {name} {state}", {"outlet": name, "answer": shown}
+    text = f"outlet {name} {state}"
+    facts = {"outlet": name, "answer": shown}
     if _is_refusal(answer):
         text += f" at the site, but its station refuses that ({answer}): try again, or reset it"
         return SiteReply(text=text, exit_code=RefusedError.exit_code, facts=facts)

@@ -23,7 +23,8 @@ RECEIPT_DIGITS_MIN = 6
 
 async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor) -> SiteReply:
     """Return all outlets; or one outlet with its past; or the sale with a receipt's number."""
-    outlets, target = monitor.check(), command.target
+    outlets = monitor.check()
+    target = command.target
     events: list[SiteEvent]
     refunded = 0
     if may_be_receipt(target) and target not in site.seller.site.outlets:
@@ -43,7 +44,8 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         query = partial(latest_events, count=EVENTS_SHOWN, outlet=target, station=station)
         events = await site.events.read(query)
 
-    limit, (sales_today, sold_today) = site.seller.power.limit, _sales_today(site)
+    limit = site.seller.power.limit
+    sales_today, sold_today = _sales_today(site)
     view = SiteView(
         name=site.settings.name,
         as_of_us=site.ports.clock.now_us(),

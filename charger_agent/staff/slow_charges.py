@@ -43,7 +43,8 @@ class SlowCharges:
             self._follow(with_binding_limit(self._site, view), self._charges[view.name])
 
     def _follow(self, view: OutletView, charge: _Charge) -> None:
-        now_us = charge.checked_us = self._site.ports.clock.now_us()
+        now_us = self._site.ports.clock.now_us()
+        charge.checked_us = now_us
         rated_w = self._site.seller.site.outlets[view.name].power_w_max
         limit = view.limited_by if view.power_w < SLOW_SHARE * rated_w else ""
         if limit != charge.seen:

@@ -31,7 +31,9 @@ class SolarLog:
 
     def __init__(self, site: RunningSite) -> None:
         self._site = site
-        self._day, self._cars_wh, self._solar_wh = dt.date.min, 0.0, 0.0
+        self._day = dt.date.min
+        self._cars_wh = 0.0
+        self._solar_wh = 0.0
 
     @property
     def today_percent(self) -> int | None:
@@ -50,7 +52,9 @@ class SolarLog:
         if surplus is None or not self._site.settings.follows_surplus:
             return
         if (today := self._today()) != self._day:
-            self._day, self._cars_wh, self._solar_wh = today, 0.0, 0.0
+            self._day = today
+            self._cars_wh = 0.0
+            self._solar_wh = 0.0
         self._cars_wh += cars_w * step_s / S_PER_HOUR
         self._solar_wh += min(cars_w, surplus.latest_w or 0) * step_s / S_PER_HOUR
 

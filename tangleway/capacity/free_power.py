@@ -64,7 +64,8 @@ class FreePower:
     def add(self, at_s: float, grid_w: Sequence[float], outlets: OutletReading) -> None:
         """Update the limit with the meter's value for each phase. [simulated s, W]"""
         building_w = building_load_w(grid_w, outlets.measured)
-        total_w = shown_w = len(grid_w) * max(grid_w)
+        total_w = len(grid_w) * max(grid_w)
+        shown_w = total_w
         if len(grid_w) == 1:  # A sum hides that a single-phase car loads its phase threefold.
             total_w = building_w + outlets.measured.load_w
         self._remember(_Sample(at_s, outlets, building_w, shown_w, total_w))
@@ -95,7 +96,8 @@ class FreePower:
         A late meter still shows an overload after the cars have given way. So their highest draw
         since the overload began counts, or the same excess would be taken from them again.
         """
-        latest, newest_first = self._samples[-1], reversed(self._samples)
+        latest = self._samples[-1]
+        newest_first = reversed(self._samples)
         overload = list(takewhile(lambda each: each.total_w > self._connection_w, newest_first))
         if not overload:
             return self._without_highest_w(grid_w, [it.outlets.possible for it in self._samples])

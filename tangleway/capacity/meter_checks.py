@@ -13,11 +13,14 @@ from tangleway.capacity.free_power import HARMLESS_SHARE, SETTLES_S
 VISIBLE_W = 1_000
 """A change of the cars' power that every meter shows. [W]"""
 
-COARSE_W, ROUNDING_W = 100, 2
-"""The step of a coarse meter, and the error of a sum of whole watts. [W]"""
+# The step of a coarse meter, and the error of a sum of whole watts. [W]
+COARSE_W = 100
+ROUNDING_W = 2
 
-RIPPLE_W, RIPPLES, CHANGES_KEPT = 50, 3, 8
-"""A meter shows the ripple of its load if three of its last eight changes were below 50 W."""
+# A meter shows the ripple of its load if three of its last eight changes were below 50 W.
+RIPPLE_W = 50
+RIPPLES = 3
+CHANGES_KEPT = 8
 
 REPEATS_MAX = 2
 """How often such a meter may repeat a value by chance while cars charge."""
@@ -40,8 +43,11 @@ PHASE_SHARE = 0.2
 VALUES_MAX = 1_250
 """The most values that a check keeps: two minutes of ten each second."""
 
-FOLLOWS, UNKNOWN, REVERSED, SURELY_REVERSED = 1, 0, -2, -3
-"""The scores of a meter's direction. A matching change adds 1, and an opposite one subtracts 1."""
+# The scores of a meter's direction. A matching change adds 1, and an opposite one subtracts 1.
+FOLLOWS = 1
+UNKNOWN = 0
+REVERSED = -2
+SURELY_REVERSED = -3
 
 
 class GridValue(NamedTuple):
@@ -103,7 +109,9 @@ class RepeatCheck:
         _forget_old(self._changes)
         sums_w = [sum(each.phases_w) for each in self._changes]
         self._recent_swing_w = max(sums_w) - min(sums_w)
-        self._repeats, self._cars_w, self._stale_since_s = 0, value.cars_w, math.inf
+        self._repeats = 0
+        self._cars_w = value.cars_w
+        self._stale_since_s = math.inf
 
     def _may_be_balanced(self, value: GridValue) -> bool:
         """Return whether a home battery or a roof may hold the value, whatever the cars do."""
@@ -145,8 +153,10 @@ class DirectionCheck:
         self._connection_w = connection_w
         self._values: deque[GridValue] = deque(maxlen=VALUES_MAX)
         self._match: tuple[bool, float] | None = None  # whether the meter follows, and since when
-        self._impossible_at_s = self._cars_on_at_s = -math.inf
-        self._steady_w, self._steady_since_s = 0.0, -math.inf
+        self._impossible_at_s = -math.inf
+        self._cars_on_at_s = -math.inf
+        self._steady_w = 0.0
+        self._steady_since_s = -math.inf
         self.has_shown_import = False
         self.score = UNKNOWN
         self.has_large_roof = False
@@ -171,7 +181,8 @@ class DirectionCheck:
         if may_cars_draw:
             self._cars_on_at_s = value.at_s
         if abs(value.cars_w - self._steady_w) > VISIBLE_W:
-            self._steady_w, self._steady_since_s = value.cars_w, value.at_s
+            self._steady_w = value.cars_w
+            self._steady_since_s = value.at_s
         value = value._replace(is_settled=self.is_settled(value.at_s))
         self.has_shown_import |= min(value.phases_w) > COARSE_W
 
@@ -180,7 +191,8 @@ class DirectionCheck:
             return False
 
         self.score = max(SURELY_REVERSED, min(FOLLOWS, self.score + (1 if is_right else -1)))
-        self._values, self._match = deque([value], VALUES_MAX), None
+        self._values = deque([value], VALUES_MAX)
+        self._match = None
         return not is_right
 
     def _begins_impossible_export(self, value: GridValue) -> bool:
@@ -189,11 +201,13 @@ class DirectionCheck:
         if export_w <= HARMLESS_SHARE * self._connection_w or self.has_large_roof:
             return False
         if value.at_s >= self._cars_on_at_s + SETTLES_S:
-            self.has_large_roof, self._impossible_at_s = True, -math.inf
+            self.has_large_roof = True
+            self._impossible_at_s = -math.inf
             return False
 
         is_new = value.at_s >= self._impossible_at_s + SETTLES_S
-        self._impossible_at_s, self.opposed_phases = value.at_s, ()
+        self._impossible_at_s = value.at_s
+        self.opposed_phases = ()
         return is_new
 
     def _test_change(self, value: GridValue) -> bool | None:

@@ -50,7 +50,8 @@ class _Topics:
     def add(self, topic: str, now_s: float) -> None:
         """Record the topic of a value."""
         self._times_s = self._recent(now_s)
-        times_s = self._times_s[topic] = [*self._times_s.get(topic, ()), now_s][-REGULAR_VALUES:]
+        times_s = [*self._times_s.get(topic, ()), now_s][-REGULAR_VALUES:]
+        self._times_s[topic] = times_s
         is_own_regular = len(self._times_s.get(self.own, ())) == REGULAR_VALUES
         if not self.own or (len(times_s) == REGULAR_VALUES and not is_own_regular):
             self.own = topic

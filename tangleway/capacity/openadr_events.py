@@ -202,7 +202,8 @@ def _values_at(event: GridEvent, at_s: float) -> Iterator[CapacityValue]:
         return
 
     # The intervals are repeated or cut off to fill the event's duration.
-    begins_s, ends_s = spans[0][0], spans[-1][1]
+    begins_s = spans[0][0]
+    ends_s = spans[-1][1]
     if event.duration is not None:
         if at_s >= begins_s + _duration_s(event.duration):
             return

@@ -47,7 +47,8 @@ class OperatorEvent(StrEnum):
     """The minimum duration of the failsafe limit is over."""
 
 
-_STATES, _EVENTS = OperatorState, OperatorEvent
+_STATES = OperatorState
+_EVENTS = OperatorEvent
 
 NEXT: Final[Mapping[tuple[OperatorState, OperatorEvent], OperatorState]] = {
     (_STATES.UNLIMITED, _EVENTS.LIMIT): _STATES.LIMITED,

@@ -9,8 +9,9 @@ from collections.abc import Sequence
 
 from tangleway.capacity.building_load import PHASES
 
-SPLIT_PHASE_V, WYE_V = (200, 240), 208
-"""The voltages between the two legs of a split-phase supply, and between two of three legs. [V]"""
+# The voltages between the two legs of a split-phase supply, and between two of three legs. [V]
+SPLIT_PHASE_V = (200, 240)
+WYE_V = 208
 
 UNUSED_W = 25
 """The most that a meter's channel shows if nothing is connected to it. [W]"""

@@ -12,7 +12,7 @@ def test_the_source_follows_the_style_rules() -> None:
     """No file of the project breaks a style rule."""
     findings = [
         finding
-        for path in sources()
+        for path in (*sources(), *sources("examples"))
         for finding in check(path.relative_to(ROOT), path.read_text("utf-8"))
     ]
     if findings:
@@ -120,3 +120,21 @@ def test_checker_finds_tests_that_sleep(call: str, waits: bool) -> None:
 def test_checker_finds_patching_at_import_time(text: str, is_found: bool) -> None:
     """A module that patches another one when it is imported affects all later tests."""
     assert ["whole process" in finding for finding in found(text)] == [True] * is_found
+
+
+@pytest.mark.parametrize(
+    ("statement", "is_found"),
+    [
+        ("paid, owed = 0, bill.total()", True),
+        ("paid, owed = paid + 1, 0", True),
+        ("paid = owed = 0", True),
+        ("paid, owed = owed, paid", False),
+        ("task, self.task = self.task, None", False),
+        ("paid, owed = divmod(total, 2)", False),
+        ("first, *others = 1, 2, 3", False),
+        ("x, y = 0, 1", False),
+    ],
+)
+def test_checker_finds_several_assignments_in_one_statement(statement: str, is_found: bool) -> None:
+    assert ["several assignments" in finding for finding in found(statement)] == [True] * is_found
+    assert found(statement, "tests/test_a.py") == []

@@ -24,6 +24,9 @@ JUNK_NAMES = frozenset({"common", "helper", "helpers", "misc", "util", "utils"})
 LEFTOVERS = re.compile(r"\b(?:TO(?:DO)|FIX(?:ME)|X(?:XX)|NotImplemented(?:Error))\b")
 """Unfinished work belongs in an issue, not on the main branch."""
 
+NATURAL_PAIRS = frozenset({("x", "y"), ("latitude", "longitude"), ("width", "height")})
+"""Targets that belong together, and may share an assignment."""
+
 FunctionNode = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -55,6 +58,7 @@ def check(path: PurePath, text: str) -> list[Finding]:
         *_layout(path, text),
         *_functions(tree, text.splitlines(), is_test=is_test),
         *_changed_imports(tree),
+        *(() if is_test else _packed_assignments(tree)),
         *(_sleeps(tree) if is_test and "sleep" in text else ()),
     ]
     return sorted(Finding(str(path), line, what) for line, what in problems)
@@ -100,6 +104,35 @@ def _changed_imports(tree: ast.Module) -> Iterator[tuple[int, str]]:
             name = ast.unparse(target)
             if isinstance(target, ast.Attribute) and name.split(".")[0] in imported:
                 yield node.lineno, f"{name} is changed for the whole process: patch it where needed"
+
+
+def _packed_assignments(tree: ast.Module) -> Iterator[tuple[int, str]]:
+    """Find `a = b = 0` and `a, b = 1, 2`. Swaps, unpacking and natural pairs are allowed."""
+    for node in statements(tree):
+        match node:
+            case ast.Assign(targets=[ast.Tuple(elts=targets)], value=ast.Tuple(elts=values)):
+                is_packed = _are_independent(targets, values)
+            case ast.Assign(targets=[_, _, *_]):
+                is_packed = True
+            case _:
+                is_packed = False
+        if is_packed:
+            yield node.lineno, "several assignments in one statement: give each its own"
+
+
+def _are_independent(targets: list[ast.expr], values: list[ast.expr]) -> bool:
+    """Return whether each target has a value of its own, which reads no other target."""
+    names = tuple(map(ast.unparse, targets))
+    is_unpacking = any(isinstance(each, ast.Starred) for each in (*targets, *values))
+    if is_unpacking or names in NATURAL_PAIRS:
+        return False
+    for own, value in zip(targets, values, strict=True):
+        others = [each for each in targets if each is not own]
+        written = {ast.unparse(part) for each in others for part in getattr(each, "elts", [each])}
+        read = {ast.unparse(part) for part in ast.walk(value) if isinstance(part, ast.expr)}
+        if read & written:
+            return False
+    return True
 
 
 def _sleeps(tree: ast.Module) -> Iterator[tuple[int, str]]:

@@ -23,7 +23,8 @@ async def release_connector(station: Station, connector: Connector) -> Released:
     if station.is_released:
         station.provisioning.start()  # This ends a configuration that is under way.
 
-    cleared, kept = [], []
+    cleared = []
+    kept = []
     for profile in (
         LIMIT_ID + connector.number,
         DEFAULT_ID + connector.number,

@@ -27,7 +27,8 @@ class StaffCalls:
         clear_state: Callable[[Connector], Awaitable[None]],
     ) -> None:
         self._clear_state = clear_state
-        self._state, self._request_stop = connector, request_stop
+        self._state = connector
+        self._request_stop = request_stop
         self._connection = connection
         self._is_v16 = connection.dialect is OCPP16
         self.identity = connection.identity

@@ -23,7 +23,9 @@ ALERT_SHARE = 0.25
 half or a third is left, so the alert means that a renewal has failed."""
 
 _PEM = re.compile(rb"-----BEGIN (?:\w+ )?CERTIFICATE-----([^-]+)")
-_VERSION_TAG, _UTC_TIME_TAG, _LONG_LENGTH = 0xA0, 0x17, 0x80
+_VERSION_TAG = 0xA0
+_UTC_TIME_TAG = 0x17
+_LONG_LENGTH = 0x80
 
 
 class ServerCertificate:
@@ -34,8 +36,11 @@ class ServerCertificate:
     """
 
     def __init__(self, certificate: str, key: str, log: FilteringBoundLogger) -> None:
-        self._file, self._key_file, self._log = Path(certificate), Path(key), log
-        self._stamp, self._problem = self._read_stamp(), ""
+        self._file = Path(certificate)
+        self._key_file = Path(key)
+        self._log = log
+        self._stamp = self._read_stamp()
+        self._problem = ""
         try:
             self._context, (self._begins, self._expires) = self._load()
         except (OSError, ValueError) as error:
@@ -128,7 +133,8 @@ def _der_values(data: bytes) -> list[tuple[int, bytes]]:
     """Return the tags and contents of consecutive DER values."""
     values = []
     while data:
-        (tag, length), start = data[:2], 2
+        tag, length = data[:2]
+        start = 2
         if length >= _LONG_LENGTH:  # It counts the bytes that hold the length.
             start += length - _LONG_LENGTH
             length = int.from_bytes(data[2:start])

@@ -278,7 +278,8 @@ class Forwarder:
         )
 
     async def _use_connection(self, socket: ClientConnection, answer: Answer) -> None:
-        dialect, self._last_choice = self._station.dialect, socket.subprotocol or ""
+        dialect = self._station.dialect
+        self._last_choice = socket.subprotocol or ""
         if not self._last_choice:  # It will probably hang up.
             self._log.warning(
                 "the back end does not confirm the station's OCPP version: choose one in the"

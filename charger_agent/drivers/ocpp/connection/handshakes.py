@@ -82,8 +82,11 @@ class IncomingConnection(ServerConnection):
         **options: Any,  # noqa: ANN401 (as above)
     ) -> None:
         super().__init__(*args, **options)
-        self._certificate, self._log, self._starting = certificate, log, starting
-        self._peer, self._first_bytes = "", b""
+        self._certificate = certificate
+        self._log = log
+        self._starting = starting
+        self._peer = ""
+        self._first_bytes = b""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._peer = (transport.get_extra_info("peername") or ("an unknown address",))[0]
@@ -148,7 +151,8 @@ class IncomingConnection(ServerConnection):
 class _EarlyEvents(asyncio.Protocol):
     """Keeps what arrives together with the end of the TLS handshake."""
 
-    data, has_ended = b"", False
+    data = b""
+    has_ended = False
 
     def data_received(self, data: bytes) -> None:
         self.data += data

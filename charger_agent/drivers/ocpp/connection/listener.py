@@ -185,7 +185,8 @@ class StationListener:
                 await server.wait_closed()
 
     def _listen(self) -> list[socket.socket]:
-        host, port = self._address.hostname, self._address.port or 0
+        host = self._address.hostname
+        port = self._address.port or 0
         try:
             return self._strangers.listen(host, port)
         except OSError as error:
@@ -323,7 +324,8 @@ class StationListener:
 
         self._strangers.admit(connection.transport)
         log = self._log.bind(station=station.identity)
-        opened = self._sockets[station.identity] = Socket(connection, self._clock)
+        opened = Socket(connection, self._clock)
+        self._sockets[station.identity] = opened
         link = StationLink(opened, dialect=self._chosen[connection], clock=self._clock, log=log)
         watching = asyncio.create_task(opened.watch(self._clock))
         try:
@@ -385,7 +387,8 @@ class Socket:
 
         Many stations do not answer pings, so any other message also shows that they are online.
         """
-        silent_s, has_answered = 0.0, False
+        silent_s = 0.0
+        has_answered = False
         pong: asyncio.Future[float] | None = None
         with contextlib.suppress(ConnectionClosed):
             # Once a station has answered a ping, a single silent round closes its connection.
@@ -446,7 +449,9 @@ def _login_problem(request: Request, station: ExpectedStation) -> str:
     try:
         user, colon, password = base64.b64decode(coded.strip(), validate=True).partition(b":")
     except (binascii.Error, ValueError):
-        user = colon = password = b""
+        user = b""
+        colon = b""
+        password = b""
 
     if scheme.lower() != "basic" or not colon:
         return "station refused: its login is not valid HTTP Basic; check its security profile"

@@ -64,9 +64,10 @@ SEND_S = 10.0
 """The time limit for sending a frame. If a station does not read it in this time, the station
 counts as offline. [real s]"""
 
-QUIET_S, QUIET_WAITS = 0.5, 6
-"""How long a station must have said nothing before the agent hangs up, and how often it waits that
-long at most. [real s]"""
+# How long a station must have said nothing before the agent hangs up, and how often it waits that
+# long at most. [real s]
+QUIET_S = 0.5
+QUIET_WAITS = 6
 
 CLOSE_S = 5.0
 """The time limit for the closing handshake of a connection. [real s]"""
@@ -74,9 +75,11 @@ CLOSE_S = 5.0
 UNSUPPORTED = frozenset({"NotImplemented", "NotSupported"})
 """The error codes with which a station refuses an action as such, whatever its content."""
 
-REPLACED, UNWANTED, LEAVING = 1008, 1002, 1001
-"""The codes for closing a connection: a newer connection replaces it, the protocol is unknown, or
-the agent stops."""
+# The codes for closing a connection: a newer connection replaces it, the protocol is unknown, or
+# the agent stops.
+REPLACED = 1008
+UNWANTED = 1002
+LEAVING = 1001
 
 
 class MessageType(IntEnum):
@@ -541,7 +544,8 @@ class StationConnection:
                 " address"
             )
         answer = await self._link.call(action, payload, within_s=within_s)
-        self.received_at_us, self.has_answered = self.clock.now_us(), True
+        self.received_at_us = self.clock.now_us()
+        self.has_answered = True
         return answer
 
     async def require_accepted(self, action: str, payload: Payload) -> None:
@@ -602,7 +606,8 @@ class StationConnection:
             self.log.exception("a background task for the station failed")
 
     async def _answer(self, call: Call) -> Payload:
-        self.received_at_us = self._requested_at_us = self.clock.now_us()
+        self.received_at_us = self.clock.now_us()
+        self._requested_at_us = self.received_at_us
         return await self._handler(call)
 
     def _add_task(self, task: asyncio.Task[None]) -> None:
@@ -844,7 +849,8 @@ class StationClock:
         self._unconfirmed_us = 0
         self._unconfirmed_at_us = 0
         # The latest time that the station has sent, and since when it has sent no other.
-        self._last_time_us = self._last_time_since_us = 0
+        self._last_time_us = 0
+        self._last_time_since_us = 0
         self._before_us: int | None = None  # the difference by another message
         self.ahead_us: int | None = None
         """How far the station's clock is ahead of the agent's; None while that is unknown. [µs]"""
@@ -861,7 +867,8 @@ class StationClock:
 
     def forget(self) -> None:
         """Forget the difference between the clocks until the station's next message."""
-        self.ahead_us, self._unconfirmed_at_us = None, 0
+        self.ahead_us = None
+        self._unconfirmed_at_us = 0
 
     def compare(self, dated_us: int | None, *, is_now: bool = False) -> None:
         """Measure the error of the station's clock from the time in a message.
@@ -876,16 +883,19 @@ class StationClock:
         if self._check_if_stopped(dated_us, now_us):
             return
 
-        ahead_us, known_us = dated_us - now_us, self.ahead_us
+        ahead_us = dated_us - now_us
+        known_us = self.ahead_us
         if known_us is not None and abs(ahead_us - known_us) <= AGREE_US:
             self.ahead_us = max(known_us, ahead_us)
             self._unconfirmed_at_us = 0
         elif known_us is None or is_now or ahead_us > known_us or self._is_confirmed(ahead_us):
-            self.ahead_us, self._before_us = ahead_us, known_us
+            self.ahead_us = ahead_us
+            self._before_us = known_us
             self._unconfirmed_at_us = 0
         elif not self._unconfirmed_at_us or abs(ahead_us - self._unconfirmed_us) > AGREE_US:
             # The message may have waited in a queue, so another one must confirm it.
-            self._unconfirmed_us, self._unconfirmed_at_us = ahead_us, now_us
+            self._unconfirmed_us = ahead_us
+            self._unconfirmed_at_us = now_us
 
     def _check_if_stopped(self, dated_us: int, now_us: int) -> bool:
         """Return whether the station repeats the same old time, and so has no running clock.
@@ -893,7 +903,8 @@ class StationClock:
         If the known difference comes from this time, restore the one before it.
         """
         if dated_us != self._last_time_us:
-            self._last_time_us, self._last_time_since_us = dated_us, now_us
+            self._last_time_us = dated_us
+            self._last_time_since_us = now_us
             return False
         is_still = now_us - self._last_time_since_us > AGREE_US
         if is_still and self.ahead_us == dated_us - self._last_time_since_us:

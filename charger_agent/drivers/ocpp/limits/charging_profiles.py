@@ -15,19 +15,23 @@ from charger_agent.drivers.contract import meant_w
 from charger_agent.drivers.ocpp.connection.payloads import Payload, format_time
 from ledger_core.units import US_PER_S
 
-LIMIT_ID, DEFAULT_ID, MAXIMUM_ID, GUARD_ID = 1_000, 2_000, 3_000, 4_000
-"""Base ids of this driver's charging profiles. The connector's number is added to get a profile's
-id. A profile replaces an earlier profile with the same id. Only earlier releases have set a profile
-with `MAXIMUM_ID`, for the whole station."""
+# Base ids of this driver's charging profiles. The connector's number is added to get a profile's
+# id. A profile replaces an earlier profile with the same id. Only earlier releases have set a
+# profile with `MAXIMUM_ID`, for the whole station.
+LIMIT_ID = 1_000
+DEFAULT_ID = 2_000
+MAXIMUM_ID = 3_000
+GUARD_ID = 4_000
 
 
 PAST_S = 60
 """How far in the past a schedule starts. This is more than the error that a station's clock still
 has after it was measured. [real s]"""
 
-TX, TX_DEFAULT = "TxProfile", "TxDefaultProfile"
-"""Purposes of charging profiles. `TX` profiles limit one transaction; `TX_DEFAULT` profiles also
-limit later transactions."""
+# Purposes of charging profiles. `TX` profiles limit one transaction; `TX_DEFAULT` profiles also
+# limit later transactions.
+TX = "TxProfile"
+TX_DEFAULT = "TxDefaultProfile"
 
 Period = dict[str, Any]
 
@@ -151,7 +155,8 @@ def limit_profile(
         purpose: `TX`, or `TX_DEFAULT` for a station that follows no other.
     """
     # Without a date, the schedule starts with the transaction.
-    begins_us, since_s = None, age_s if transaction else 0.0
+    begins_us = None
+    since_s = age_s if transaction else 0.0
     if transaction and station_now_us is not None:
         begins_us, real_s = schedule_start(station_now_us)
         since_s = real_s * speed

@@ -143,7 +143,8 @@ class LimitEffects:
     @property
     def is_left_to_expire(self) -> bool:
         """Whether a refused pause can wait for the end of the last limit, as in an outage."""
-        connector, accepted = self._connector, self._connector.session.accepted_limit
+        connector = self._connector
+        accepted = self._connector.session.accepted_limit
         if connector.fallback_w or not self._limits.can_pause(connector):
             return False
         ends_s = accepted.station_until_s if accepted else self._start_limit_ends_s
@@ -189,7 +190,8 @@ class LimitEffects:
             await self._learn_from_agreement()
 
     def _record_load(self) -> None:
-        before, load = self._load, self._meter.load
+        before = self._load
+        load = self._meter.load
         self._load = load
         if load is not None and (before is None or load[1:] != before[1:]):  # apart from the time
             self._load_changed_us = self._meter.current_value_at_us
@@ -201,7 +203,8 @@ class LimitEffects:
 
     def _draws(self, limit_w: int) -> bool:
         """Return whether the car takes all of a limit, and no more."""
-        load, ampere_w = self._meter.load, self._connector.ampere_w
+        load = self._meter.load
+        ampere_w = self._connector.ampere_w
         if load is None or load.power_w < FLOWS_W:
             return False
         load_w = load.current_a * ampere_w if load.current_a else load.power_w
@@ -262,9 +265,11 @@ class LimitEffects:
 
     async def _correct_excess(self) -> None:
         """Repeat a limit that may only have been lost; then send it in the other ways."""
-        connector, meter = self._connector, self._meter
+        connector = self._connector
+        meter = self._meter
         # If values are rare, a single one does not show that this continues.
-        began_us, value_us = meter.transaction.excess_since_us, meter.current_value_at_us
+        began_us = meter.transaction.excess_since_us
+        value_us = meter.current_value_at_us
         is_rising = meter.transaction.measured_w > CHARGING_W_MIN
         is_ignored = is_rising and value_us - began_us > PAUSE_IGNORED_S * US_PER_S
         if is_ignored and not (connector.session.is_enabled or self.is_left_to_expire):
@@ -284,11 +289,14 @@ class LimitEffects:
         has_lasted = value_us - since_us > self._patience_s * US_PER_S
         may_be_lost = has_resumed or (has_lasted and self._quirks.known.is_way_proven)
         if is_new and may_be_lost and not self._comparison:
-            self._repeated_excess_us, self._is_lost_at_resume = began_us, has_resumed
-            self._sent_at_us, self._exceeded_w = self._clock.now_us(), connector.allowed_w
+            self._repeated_excess_us = began_us
+            self._is_lost_at_resume = has_resumed
+            self._sent_at_us = self._clock.now_us()
+            self._exceeded_w = connector.allowed_w
             await self._send_again()
         elif has_lasted:
-            self._repeated_excess_us, self._is_lost_at_resume = began_us, False
+            self._repeated_excess_us = began_us
+            self._is_lost_at_resume = False
             await self._send_in_next_way(is_excess=True)
 
     def _detect_withheld_power(self) -> bool:
@@ -296,7 +304,8 @@ class LimitEffects:
 
         This also records since when power has been allowed but has not flowed.
         """
-        connector, known = self._connector, self._quirks.known
+        connector = self._connector
+        known = self._quirks.known
         if connector.state.withheld_since_us:
             is_suspect = not (self.is_start_delayed and (known.delays_start or self._has_tried_all))
         else:  # Some stations report charging whatever their limit is.
@@ -323,7 +332,8 @@ class LimitEffects:
     @property
     def _may_lack_higher_limit(self) -> bool:
         """Whether a car rests at a low limit, and the station may have dropped a higher one."""
-        connector, resting_w = self._connector, self._resting_w
+        connector = self._connector
+        resting_w = self._resting_w
         if resting_w is None or resting_w >= STARTS_A * connector.ampere_w:
             return False
         has_next_way = self._limits.profiles.sets_default
@@ -375,7 +385,8 @@ class LimitEffects:
 
     async def _learn_from_agreement(self) -> None:
         """Find out what has made the meter agree with the limit, and save that."""
-        connector, flows = self._connector, self._does_power_flow
+        connector = self._connector
+        flows = self._does_power_flow
         if flows:
             connector.session.limit_fault = ""
         if self._exceeded_w is None:
@@ -393,8 +404,12 @@ class LimitEffects:
             await self._quirks.learn(delays_start=True)
         now_us = self._clock.now_us()
         delay_s = min(DELAY_MAX_S, (now_us - (self._disagreed_since_us or now_us)) / US_PER_S)
-        self._exceeded_w, self._disagreed_since_us, connector.session.limit_fault = None, 0, ""
-        self._is_lost_at_resume = self._may_be_chance = self._has_tried_all = False
+        self._exceeded_w = None
+        self._disagreed_since_us = 0
+        connector.session.limit_fault = ""
+        self._is_lost_at_resume = False
+        self._may_be_chance = False
+        self._has_tried_all = False
         connector.session.tried_ways.clear()
 
         if not (is_same_limit and connector.session.trial_way):  # The station may only be late.
@@ -407,15 +422,19 @@ class LimitEffects:
 
     async def _compare_ways(self, delay_s: float) -> None:
         """While the meter agrees, begin or end the second test of the usual way. [real s]"""
-        connector, limits, comparison = self._connector, self._limits, self._comparison
+        connector = self._connector
+        limits = self._limits
+        comparison = self._comparison
         if comparison is not None:
             lasted_s = (self._meter.current_value_at_us - comparison.began_at_us) / US_PER_S
             if lasted_s > COMPARED_S + comparison.delay_s:
-                self._comparison, limits.delay_s = None, max(limits.delay_s, comparison.delay_s)
+                self._comparison = None
+                limits.delay_s = max(limits.delay_s, comparison.delay_s)
                 await limits.confirm_way(connector, is_tested=True)
             return
 
-        present, usual = limits.profiles.way_of(connector), None
+        present = limits.profiles.way_of(connector)
+        usual = None
         if connector.session.trial_way is not None:
             usual = limits.profiles.way
         elif limits.has_room or connector.allowed_w >= connector.power_w_max:

@@ -84,7 +84,8 @@ class PossibleLimits:
         """Save the limits if they have changed, with their durations: the clock may be reset."""
         if self._saved is None or self._saved == self.until_s:
             return
-        self._saved, now_s = dict(self.until_s), self._clock.story_s()
+        self._saved = dict(self.until_s)
+        now_s = self._clock.story_s()
         lasts_s = {power_w: until_s - now_s for power_w, until_s in self.until_s.items()}
         # A lower limit must be sent even if the journal fails; the seller notices that, too.
         with contextlib.suppress(JournalDamagedError, JournalUnavailableError):

@@ -29,8 +29,9 @@ from charger_agent.drivers.ocpp.provisioning import StationFeatures
 from ledger_core.units import US_PER_DAY
 from tangleway.runtime import DriverRefusedError, DriverSilentError
 
-LOW_BATTERY_V, HIGH_BATTERY_V = 400, 1_000
-"""The voltages of most cars, and the highest that CCS allows. [V]"""
+# The voltages of most cars, and the highest that CCS allows. [V]
+LOW_BATTERY_V = 400
+HIGH_BATTERY_V = 1_000
 
 DUPLICATE = "DuplicateProfile"
 """The reason code of OCPP 2.0.1 for a profile whose stack level another one has."""
@@ -104,7 +105,8 @@ class StationProfiles:
     @property
     def description(self) -> str:
         """How the station gets its limits, for the doctor."""
-        way, known = self.way, self._quirks.known
+        way = self.way
+        known = self._quirks.known
         parts = [f"{way.purpose} in {self.unit_of(way)} at stack level {self.level(way)}"]
         parts.append(way.dated.value)
         parts += [f"never below {known.least_a} A"] if known.least_a else []
@@ -167,7 +169,8 @@ class StationProfiles:
         self, connector: Connector, limit: PowerLimit, way: LimitWay, *, least_a: int
     ) -> Allowance:
         """Return a limit that is sent now in the unit of a way."""
-        now_s, unit = self._clock.story_s(), self.unit_of(way)
+        now_s = self._clock.story_s()
+        unit = self.unit_of(way)
         in_unit = partial(_in_unit, connector, unit=unit, least_a=least_a)
         step_down = (limit.steps_down_s - now_s, in_unit(limit.stepped_down_w))
         return Allowance(

@@ -40,10 +40,12 @@ class MeanPower:
 
     @property
     def power_w(self) -> float:
-        sum_wh = sum_s = 0.0
+        sum_wh = 0.0
+        sum_s = 0.0
         for rise_wh, time_s in self._rises:
             is_equal = math.isclose(rise_wh, self._rises[0][0], rel_tol=0.02, abs_tol=1)
             if (sum_s >= MEAN_S and not is_equal) or (sum_s and sum_s + time_s > STEADY_S):
                 break
-            sum_wh, sum_s = sum_wh + rise_wh, sum_s + time_s
+            sum_wh += rise_wh
+            sum_s += time_s
         return sum_wh * S_PER_HOUR / sum_s if sum_s else 0.0

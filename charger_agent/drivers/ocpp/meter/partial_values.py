@@ -63,7 +63,8 @@ class IntervalSum:
     """
 
     def __init__(self) -> None:
-        self._periodic_wh = self._requested_wh = 0.0
+        self._periodic_wh = 0.0
+        self._requested_wh = 0.0
 
     def add(self, interval_wh: float, *, is_asked_for: bool) -> float:
         """Add the energy of an interval, and return the total. [Wh]"""

@@ -33,7 +33,8 @@ class ValueTimes:
     def __init__(self, clock: DriverClock) -> None:
         self._clock = clock
         self._dated_us: int | None = None  # the latest value's date, by the station's clock
-        self._arrived_s = self._delay_s = 0.0
+        self._arrived_s = 0.0
+        self._delay_s = 0.0
         self._longest_s = 0.0  # between two values that were not requested
         self._awaited_since_s: float | None = None
         self.measured_s = 0.0
@@ -68,7 +69,9 @@ class ValueTimes:
         self._store(sample.measured_at_us, delay_s=delay_s, is_idle=is_idle)
 
     def _store(self, dated_us: int | None, *, delay_s: float, is_idle: bool) -> None:
-        self._dated_us, self._delay_s, self._arrived_s = dated_us, delay_s, self._now_s
+        self._dated_us = dated_us
+        self._delay_s = delay_s
+        self._arrived_s = self._now_s
         self.measured_s = self._clock.story_s() - delay_s * self._clock.speed
         self._awaited_since_s = None if is_idle else self._arrived_s
 

@@ -49,7 +49,9 @@ class ConnectorState:
 
     def store(self, connection: ConnectionState, *, fault: str, is_idle: bool) -> None:
         """Store what a status message says."""
-        self.connection, self.fault, self.is_idle = connection, fault, is_idle
+        self.connection = connection
+        self.fault = fault
+        self.is_idle = is_idle
 
     def store_flow(self, *, is_charging: bool) -> None:
         """Store what a transaction's message says about its energy; a fault stays."""
@@ -73,4 +75,6 @@ class ConnectorState:
 
     def forget(self) -> None:
         """Treat the state as unknown until the station reports it again."""
-        self.connection, self.fault, self.reported_at_us = None, "", 0
+        self.connection = None
+        self.fault = ""
+        self.reported_at_us = 0

@@ -28,7 +28,8 @@ class EvsePlugs:
         Args:
             is_in_use: Whether a transaction is running at the EVSE.
         """
-        plug, status = message.get("connectorId") or 1, message.get("connectorStatus", "")
+        plug = message.get("connectorId") or 1
+        status = message.get("connectorStatus", "")
         if status not in BEST_FIRST or len({*self._statuses, plug}) > PLUGS_MAX:
             return ""
 
@@ -59,4 +60,5 @@ class EvsePlugs:
         """Process a TransactionEvent, which may name its plug."""
         plug = event.get("evse", {}).get("connectorId")
         if plug and event.get("eventType") != "Ended" and not event.get("offline"):
-            self.with_cable, self._is_named = plug, True
+            self.with_cable = plug
+            self._is_named = True

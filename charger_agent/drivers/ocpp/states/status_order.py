@@ -41,7 +41,8 @@ class StatusOrder:
 
     def admit(self, number: int, state: str, dated_us: int | None) -> bool:
         """Record a connector's status; return False if it is outdated."""
-        newest, now_us = self._newest.get(number), self._clock.now_us()
+        newest = self._newest.get(number)
+        now_us = self._clock.now_us()
         if dated_us is None or number not in self._station.connectors:
             self._newest.pop(number, None)
             return True

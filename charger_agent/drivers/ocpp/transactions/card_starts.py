@@ -107,7 +107,8 @@ class CardStarts:
 
     async def answer(self, action: str, request: Payload, handler: Handler) -> Payload:
         """Answer a station's request. If it has a new id, ask the kiosk about that first."""
-        token, verdict = token_in(request), KioskAnswer.NOT_NOW
+        token = token_in(request)
+        verdict = KioskAnswer.NOT_NOW
         # At a connector that is no outlet, an accepted id would charge for free.
         if await self._needs_verdict(action, request) and not self._kiosk.has_unsold_connectors:
             verdict = await self._ask(action, request)
@@ -149,7 +150,8 @@ class CardStarts:
 
     async def _needs_verdict(self, action: str, request: Payload) -> bool:
         """Return whether a request asks about a card or car, or starts with one unasked."""
-        token, station = token_in(request), self._station
+        token = token_in(request)
+        station = self._station
         fixed_tags = {each.id_tag.casefold() for each in station.connectors.values()}
         if not token or is_ours(token) or token.casefold() in fixed_tags:
             return False
@@ -190,7 +192,8 @@ class CardStarts:
 
     async def _ask(self, action: str, request: Payload) -> KioskAnswer:
         """Return the kiosk's verdict on an id; `NOT_NOW` leaves it to the `KioskLink`."""
-        token, is_car = token_in(request), is_from_car(request)
+        token = token_in(request)
+        is_car = is_from_car(request)
         if self._station.limits.holds_power_back:
             verdict = await self._kiosk.ask(token, is_car=is_car, may_stop=action == "Authorize")
             is_restart = verdict is KioskAnswer.IS_IN_USE and action != "Authorize"
@@ -198,7 +201,8 @@ class CardStarts:
 
         if (connector := self._kiosk.only_waiting_cable(is_car=is_car)) is None:
             return KioskAnswer.NOT_NOW
-        has_power = self._awaiting_power[connector.number] = asyncio.Event()
+        has_power = asyncio.Event()
+        self._awaiting_power[connector.number] = has_power
         try:
             verdict = await self._kiosk.buy_for_waiting_cable(token, is_car=is_car)
             if verdict is KioskAnswer.PAYS:
@@ -255,7 +259,8 @@ class CardStarts:
             return
         if is_ours(transaction.token):  # What it has delivered until the sale counts as unsold.
             start_wh = None
-        held = self._held[connector.number] = _HeldStart(transaction, start_wh)
+        held = _HeldStart(transaction, start_wh)
+        self._held[connector.number] = held
         self._station.connection.start_task(partial(self._sell, connector, held, is_car=is_car))
 
     def _set_started(
@@ -267,7 +272,9 @@ class CardStarts:
 
     async def _sell(self, connector: Connector, held: _HeldStart, *, is_car: bool) -> None:
         """Wait for the sale of a held transaction; end the transaction if none comes."""
-        station, transaction, verdict = self._station, held.transaction, KioskAnswer.NOT_NOW
+        station = self._station
+        transaction = held.transaction
+        verdict = KioskAnswer.NOT_NOW
 
         def is_gone() -> bool:
             return self._held.get(connector.number) is not held

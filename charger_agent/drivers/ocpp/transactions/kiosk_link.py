@@ -266,7 +266,8 @@ class KioskLink:
         if not is_car or not empty:
             self._send_id_in_background(reading)
             return
-        is_all_empty, before_us = len(empty) == len(self._connectors), dict(self._last_cable_us)
+        is_all_empty = len(empty) == len(self._connectors)
+        before_us = dict(self._last_cable_us)
 
         async def send_after_status() -> None:
             await self._connection.clock.sleep(STATUS_DELAY_S)
@@ -371,7 +372,9 @@ class KioskLink:
 
     def _send_id_in_background(self, reading: _Reading) -> None:
         """Send an id to the kiosk after all earlier ones, so that one tap buys only once."""
-        token, outlets, clock = reading.token, reading.outlets, self._connection.clock
+        token = reading.token
+        outlets = reading.outlets
+        clock = self._connection.clock
 
         async def send_in_turn() -> KioskAnswer:
             async with self._one_at_a_time:
@@ -434,7 +437,8 @@ class KioskLink:
         Args:
             **facts: More about the id: see `PresentedId` (tangleway.kiosk).
         """
-        log, read_us = self._connection.log, reading.at_us
+        log = self._connection.log
+        read_us = reading.at_us
         question = msgspec.json.encode(
             {
                 "do": "id",

@@ -111,7 +111,8 @@ class LostStops:
             await self._clock.sleep(CHECK_INTERVAL_S)  # Its answer has the last energy.
         still_s = 2 * CHECK_INTERVAL_S
         while True:
-            running, meter = connector.transaction, connector.meter.counter
+            running = connector.transaction
+            meter = connector.meter.counter
             if running is None or not self.is_watched(connector):
                 return
             # With a cable, only the next meter value may show that the transaction goes on.
@@ -125,7 +126,8 @@ class LostStops:
         self._station.log_at(connector.number).warning(
             "a transaction ended, but the station sent no end message", id=running.id
         )
-        token, latest_wh = connector.token, meter.latest_value_wh
+        token = connector.token
+        latest_wh = meter.latest_value_wh
         connector.set_left_unreported(ago_s=still_s)
         if latest_wh is not None:
             from_wh = latest_wh - meter.register_wh

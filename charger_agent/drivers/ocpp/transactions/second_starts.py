@@ -127,7 +127,8 @@ class SecondStarts:
 
     async def _switch_out_and_back(self, connector: Connector) -> None:
         """Send both requests, whatever the answers are: some stations obey and do not say so."""
-        held, number = self._held, connector.number
+        held = self._held
+        number = connector.number
         is_accepted = await self._request_availability(connector, is_operative=False)
         is_reported = await connector.wait_until(
             lambda: _status_in(held[number]) == "Unavailable", within_s=REPORT_S
@@ -157,7 +158,8 @@ class SecondStarts:
 
     async def _request_availability(self, connector: Connector, *, is_operative: bool) -> bool:
         """Put a connector into service or out of it; return whether the station has accepted."""
-        connection, number = self._station.connection, connector.number
+        connection = self._station.connection
+        number = connector.number
         payload = availability_request(connection.dialect, number, is_operative=is_operative)
         try:
             await connection.require_accepted("ChangeAvailability", payload)

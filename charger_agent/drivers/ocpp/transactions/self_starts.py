@@ -27,11 +27,13 @@ class SelfStarts:
 
     def __init__(self, clock: DriverClock) -> None:
         self._clock = clock
-        self._latest = self._token = ""
+        self._latest = ""
+        self._token = ""
         self._latest_at_us = 0
         self._first_wh: float | None = None
         self._given_away_wh = 0.0
-        self._started_at_us = self._restarts = 0
+        self._started_at_us = 0
+        self._restarts = 0
 
     def is_restarting(self, token: str) -> bool:
         """Whether a start at this moment would show free charging."""
@@ -47,12 +49,15 @@ class SelfStarts:
 
     def add(self, transaction: str, register_wh: float | None, token: str = "") -> bool:
         """Count a transaction with the meter's value; return whether it is new."""
-        is_new, now_us = transaction != self._latest, self._clock.now_us()
+        is_new = transaction != self._latest
+        now_us = self._clock.now_us()
         if is_new:
             if not self._is_recent:
                 self.end_series()
             self._restarts = self._restarts + 1 if self._is_restart(token) else 0
-            self._latest, self._token, self._started_at_us = transaction, token, now_us
+            self._latest = transaction
+            self._token = token
+            self._started_at_us = now_us
 
         self._latest_at_us = now_us
         if self._first_wh is None:
@@ -63,7 +68,8 @@ class SelfStarts:
 
     def end_series(self) -> None:
         """Forget the series, so that the energy of a sale does not count as given away."""
-        self._first_wh, self._given_away_wh = None, 0.0
+        self._first_wh = None
+        self._given_away_wh = 0.0
 
     @property
     def fault(self) -> str:

@@ -50,7 +50,8 @@ class TransactionStep(Enum):
     """The station reports the start of another transaction."""
 
 
-_Phase, _Step = TransactionPhase, TransactionStep
+_Phase = TransactionPhase
+_Step = TransactionStep
 
 MOVES = {
     _Step.REQUEST: ({_Phase.NONE, _Phase.REPLACED, _Phase.READ_OUT}, _Phase.AWAITED),

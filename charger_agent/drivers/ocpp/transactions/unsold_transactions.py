@@ -236,10 +236,8 @@ class UnsoldTransactions:
             start_wh: The register; None if it is not reported. [Wh]
             token: The token with which it has started; empty if it has none.
         """
-        connector, after_answer = (
-            self._station.connectors.get(number),
-            self._station.connection.call_after_answer,
-        )
+        connector = self._station.connectors.get(number)
+        after_answer = self._station.connection.call_after_answer
         is_new = connector is None or connector.self_starts.add(transaction, start_wh, token)
         if connector is None or connector.self_starts.left_running != transaction:
             after_answer(partial(self.end_refused, transaction, number))
@@ -247,7 +245,8 @@ class UnsoldTransactions:
 
         self.report_free_charging()
         if not self._station.takes_limits or self._station.limits.least_a:
-            connector.unpaid_transaction, connector.state.is_idle = transaction, False
+            connector.unpaid_transaction = transaction
+            connector.state.is_idle = False
         elif is_new and not connector.is_released:
             withhold = partial(self._station.limits.withhold_power, connector, transaction)
             after_answer(partial(self._station.connection.start_task, withhold))
@@ -276,7 +275,8 @@ class UnsoldTransactions:
         elif connector := self._station.connectors.get(number):
             if connector.guest.transaction != transaction:
                 connector.guest.since_s = self._clock.story_s()
-            connector.guest.transaction, connector.state.is_idle = transaction, False
+            connector.guest.transaction = transaction
+            connector.state.is_idle = False
             connector.notify_waiters()
 
     def forget_transaction(self, transaction: str) -> None:
@@ -287,7 +287,8 @@ class UnsoldTransactions:
                 connector.meter.clear_load()
             if transaction in (connector.guest.transaction, connector.unpaid_transaction):
                 had_customer = bool(connector.guest.transaction)
-                connector.guest, connector.unpaid_transaction = GuestTransaction(), ""
+                connector.guest = GuestTransaction()
+                connector.unpaid_transaction = ""
                 connector.notify_waiters()
                 if connector.transaction is None and not connector.is_awaited:
                     connector.possible_limits.clear()

@@ -64,7 +64,8 @@ class CsmsProxy16(CsmsProxy):
     def translate_for_back_end(self, message: ForwardedMessage) -> Payload | None:
         """Return a message with the transaction ids and the tag that the back end expects."""
         payload = dict(message.payload)
-        tag, own_tag = payload.get("idTag"), self._options.forward_id_tag
+        tag = payload.get("idTag")
+        own_tag = self._options.forward_id_tag
         if tag and own_tag and is_ours(tag):
             payload["idTag"] = own_tag
         if message.action == "StartTransaction" or "transactionId" not in payload:

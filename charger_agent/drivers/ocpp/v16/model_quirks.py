@@ -38,7 +38,8 @@ def quirks_of(vendor: str, model: str) -> Quirks:
         vendor: The manufacturer in the boot message.
         model: The model in the boot message.
     """
-    vendor, model = vendor.casefold(), model.casefold()
+    vendor = vendor.casefold()
+    model = model.casefold()
     for vendor_start, model_start, quirks in MODELS:
         if vendor.startswith(vendor_start) and model.startswith(model_start):
             return quirks

@@ -53,7 +53,8 @@ def stopped_id(
 def _match(
     stop: Payload, started: StartedTransaction, connector: Connector | None, *, now_s: float
 ) -> _Match:
-    tag, stop_wh = stop.get("idTag", ""), stop.get("meterStop", -1)
+    tag = stop.get("idTag", "")
+    stop_wh = stop.get("meterStop", -1)
     has_tag = bool(tag) and masked(tag).casefold() == masked(started.token).casefold()
     last_wh = float(started.meter_start)
     continues = 0 <= stop_wh - last_wh <= BATTERY_WH_MAX

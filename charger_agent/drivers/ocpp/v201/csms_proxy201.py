@@ -37,7 +37,8 @@ class CsmsProxy201(CsmsProxy):
         Tokens of Tangleway's sessions are replaced by the token that the back end knows.
         """
         payload = dict(message.payload)
-        token, own_token = payload.get("idToken"), self._options.forward_id_tag
+        token = payload.get("idToken")
+        own_token = self._options.forward_id_tag
         if token and own_token and is_ours(token.get("idToken", "")):
             payload["idToken"] = {"idToken": own_token, "type": "Central"}
         return payload
