@@ -8,7 +8,7 @@ is therefore only known as a range, and there are three rules:
 2. Lower it at once to what *may* be free. Between the two, leave it alone.
 3. If the meter shows an overload, take the excess from what the cars are drawing.
 
-The controller believes every value that it gets. See `meter_checks` for those that it should not.
+The controller trusts every value that it gets; `meter_checks` detects frozen and reversed meters.
 """
 
 from collections import deque
@@ -83,8 +83,9 @@ class FreePower:
     def _remember(self, sample: _Sample) -> None:
         samples = self._samples
         is_soon = len(samples) > 1 and sample.at_s < samples[-2].at_s + MERGED_S
-        if is_soon and sample.outlets == samples[-1].outlets:  # No draw of the cars may get lost.
-            sample = sample._replace(building_w=max(sample.building_w, samples.pop().building_w))
+        if is_soon and sample.outlets == samples[-1].outlets:  # Keep every change of the cars.
+            replaced = samples.pop()
+            sample = sample._replace(building_w=max(sample.building_w, replaced.building_w))
         samples.append(sample)
         # A value holds until the next one, so the last one before the two minutes counts, too.
         while len(samples) > 1 and samples[1].at_s <= sample.at_s - SETTLES_S:
@@ -93,8 +94,8 @@ class FreePower:
     def _lowest_building_w(self, grid_w: Sequence[float]) -> float:
         """Return the lowest load that the building can have at a value of the meter. [W]
 
-        A late meter still shows an overload after the cars have given way. So their highest draw
-        since the overload began counts, or the same excess would be taken from them again.
+        A late meter still shows an overload after the cars have reduced their power. Their highest
+        draw since the overload began counts, so that the same excess is not taken from them again.
         """
         latest = self._samples[-1]
         newest_first = reversed(self._samples)
@@ -108,7 +109,7 @@ class FreePower:
             return self._without_highest_w(grid_w, [it.outlets.possible for it in overload])
 
         lowest_w = self._without_highest_w(grid_w, [it.outlets.measured for it in overload])
-        # As far as the meter has fallen meanwhile, it already shows that the cars have given way.
+        # If the meter's value has fallen meanwhile, it already shows that part of the reduction.
         shown_w = _largest_fall([each.shown_w for each in reversed(overload)])
         return min(lowest_w + shown_w, latest.building_w)
 

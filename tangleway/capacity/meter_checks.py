@@ -87,12 +87,14 @@ class RepeatCheck:
             self._add_change(value)
             return False
 
-        self._repeats += is_sent
+        if is_sent:
+            self._repeats += 1
         if self._may_be_balanced(value):
             return False
         if self._have_cars_changed(value) or self._lacks_ripple(value):
             self._stale_since_s = min(self._stale_since_s, value.at_s)
         elif value.at_s < self._stale_since_s + SAMPLED_S:
+            # The cars' change was so brief that it may have fallen between two meter values.
             self._stale_since_s = math.inf
         return self._stale_since_s < math.inf
 
@@ -114,22 +116,25 @@ class RepeatCheck:
         self._stale_since_s = math.inf
 
     def _may_be_balanced(self, value: GridValue) -> bool:
-        """Return whether a home battery or a roof may hold the value, whatever the cars do."""
+        """Return whether a home battery or solar power may keep the value constant."""
         if not any(value.phases_w):  # Some meters show every export as 0.
             return True
         total_w = abs(sum(value.phases_w))
-        return not self._shows_ripple and (total_w <= ROUNDING_W or total_w == COARSE_W)
+        is_near_zero = total_w <= ROUNDING_W or total_w == COARSE_W
+        return is_near_zero and not self._shows_ripple
 
     @property
     def _shows_ripple(self) -> bool:
-        return sum(size_w < RIPPLE_W for size_w in self._sizes_w) >= RIPPLES
+        ripples_w = [size_w for size_w in self._sizes_w if size_w < RIPPLE_W]
+        return len(ripples_w) >= RIPPLES
 
     def _have_cars_changed(self, value: GridValue) -> bool:
         """Return whether the cars' power has changed in a way that the meter has not shown."""
         first = self._changes[-1]
         # The outlets' meters may be the slower ones, and only now show what the meter already has.
         is_catching_up = value.at_s < first.at_s + SETTLES_S
-        if is_catching_up and abs(value.cars_w - first.cars_w) <= self._recent_swing_w + VISIBLE_W:
+        was_shown = abs(value.cars_w - first.cars_w) <= self._recent_swing_w + VISIBLE_W
+        if is_catching_up and was_shown:
             self._cars_w = value.cars_w
         return abs(value.cars_w - self._cars_w) > VISIBLE_W
 
@@ -173,7 +178,7 @@ class DirectionCheck:
         return at_s >= self._steady_since_s + SETTLES_S
 
     def may_be_export(self, at_s: float) -> bool:
-        """Return whether nothing speaks against taking a negative value for an export."""
+        """Return whether a negative value can be trusted to be an export."""
         return not self.is_reversed and at_s >= self._impossible_at_s + SETTLES_S
 
     def add(self, value: GridValue, *, may_cars_draw: bool) -> bool:
@@ -184,13 +189,16 @@ class DirectionCheck:
             self._steady_w = value.cars_w
             self._steady_since_s = value.at_s
         value = value._replace(is_settled=self.is_settled(value.at_s))
-        self.has_shown_import |= min(value.phases_w) > COARSE_W
+        if min(value.phases_w) > COARSE_W:
+            self.has_shown_import = True
 
+        # An impossible export counts as a failed test.
         is_right = False if self._begins_impossible_export(value) else self._test_change(value)
         if is_right is None:
             return False
 
-        self.score = max(SURELY_REVERSED, min(FOLLOWS, self.score + (1 if is_right else -1)))
+        step = 1 if is_right else -1
+        self.score = max(SURELY_REVERSED, min(FOLLOWS, self.score + step))
         self._values = deque([value], VALUES_MAX)
         self._match = None
         return not is_right
@@ -228,9 +236,11 @@ class DirectionCheck:
         is_right = not opposed
         if self._match is None or self._match[0] != is_right:
             self._match = is_right, value.at_s
-        if value.at_s < self._match[1] + MATCH_S:
+        _, matches_since_s = self._match
+        if value.at_s < matches_since_s + MATCH_S:
             return None
-        self.opposed_phases = opposed or self.opposed_phases
+        if opposed:
+            self.opposed_phases = opposed
         return is_right
 
 
