@@ -77,7 +77,7 @@ class ChargingOffers:
     start_fees: StartFees
     reservations: OutletReservations
     on_offer: PlaceOffers
-    """The outlets that were offered lately, so that the next buyer gets another one."""
+    """The outlets that were offered recently, so that the next buyer gets another one."""
     choice: OutletChoice | None
     """None if all outlets are alike."""
 
@@ -99,8 +99,9 @@ class ChargingOffers:
         settings = self.settings
         driver = self.parts.drivers[outlet.name]
         slow_s = self._slow_s(call, outlet)
-        if call.ready_by_us and settings.lets_cars_wait and settings.accepts_ready_by:
-            clock = self.parts.clock  # The hold must last through the waiting.
+        may_wait = call.ready_by_us and settings.lets_cars_wait and settings.accepts_ready_by
+        if may_wait:  # The hold must also last through the waiting time.
+            clock = self.parts.clock
             has_schedule = settings.pricing.has_schedule or bool(settings.control)
             time_s = waits_s(call, clock.now_us(), speed=clock.speed, has_schedule=has_schedule)
             call = replace(call, needs=replace(call.needs, time_s=time_s))
@@ -139,13 +140,13 @@ class ChargingOffers:
         """
         settings = self.settings
         driver = self.parts.drivers[outlet.name]
-        if not (
+        covers_stay = (
             settings.slow_charge_s and settings.pricing.tariff.has_blocking_fee and cable_of(driver)
-        ):
-            return settings.slow_charge_s
-        return max(
-            settings.slow_charge_s, min(math.ceil(stay_s(call, self.parts.clock)), SLOW_MAX_S)
         )
+        if not covers_stay:
+            return settings.slow_charge_s
+        whole_stay_s = math.ceil(stay_s(call, self.parts.clock))
+        return max(settings.slow_charge_s, min(whole_stay_s, SLOW_MAX_S))
 
     def _with_found_cable(self, call: Cfp, buyer: bytes) -> Needs | Refusal:
         """Return what a request asks for, or a refusal.
@@ -155,7 +156,8 @@ class ChargingOffers:
         if call.car is None:
             return call.needs
         if call.needs.place:  # This comes before all other refusals, which would hide the cable.
-            return self._why_cable_is_gone(call.needs.place, call.car, call.is_rest) or call.needs
+            refusal = self._why_cable_is_gone(call.needs.place, call.car, call.is_rest)
+            return call.needs if refusal is None else refusal
         if call.car.plugged_s is None:
             return call.needs
         outlets = self.parts.site.outlets.values()
@@ -178,7 +180,8 @@ class ChargingOffers:
         if not car.plugged_s:
             return None
         by_us = self.parts.clock.now_us() - car.plugged_s[0] * US_PER_S
-        if car.waited_s and plug_in.was_unseen_at(by_us) and not outlet.is_closed:
+        may_be_reported_late = car.waited_s and plug_in.was_unseen_at(by_us)
+        if may_be_reported_late and not outlet.is_closed:
             return None
         return check_cable(car, outlet=outlet, places=self.parts.places)
 
@@ -190,7 +193,8 @@ class ChargingOffers:
         meant = [site.outlets[name]] if name in site.outlets else list(site.outlets.values())
         self.parts.places.expire(meant, clock.story_s())
         site.retry_faulty(clock.story_s())
-        if not name and (own := site.outlet_of(memory.partner)):  # Its car has stayed there.
+        own = None if name else site.outlet_of(memory.partner)
+        if own:  # The buyer's car has stayed at this outlet.
             return own
         if self.parts.power.suspicions.awaiting_test(name) is TroubleKind.START:
             return Refusal.of(REPLUG)
@@ -200,7 +204,7 @@ class ChargingOffers:
         if isinstance(outlet, Outlet):
             return outlet
 
-        # A buyer that stands at one certain outlet may get it although a sale runs there.
+        # A buyer that is at a specific outlet may get it although a sale runs there.
         is_at_outlet = not is_on_its_way and len(meant) == 1 and name in {"", meant[0].name}
         if is_at_outlet and self._is_open_during_sale(meant[0], memory.partner):
             return meant[0]
@@ -236,7 +240,8 @@ class ChargingOffers:
                     "a car that was served for another account is still plugged in", Cause.IN_USE
                 )
 
-        for group in self.choice.ranked(choices, call, buyer) if self.choice else choices:
+        groups = self.choice.ranked(choices, call, buyer) if self.choice else choices
+        for group in groups:
             if (outlet := self.on_offer.free(memory, group)) is not None:
                 return outlet
         if name and places.yields(meant[0]):  # It is reserved, but an earlier buyer did not start.
@@ -261,7 +266,7 @@ class ChargingOffers:
         public = self._public_tariff(call)
         # A car that can wait for the sun pays less, unless it once failed to wake up.
         wakes_up = buyer not in site.sleepers
-        has_minimum = call.car is not None and call.car.minimum_wh > 0  # It starts in the dark.
+        has_minimum = call.car is not None and call.car.minimum_wh > 0  # It cannot wait for sun.
         if wakes_up and not has_minimum and self._would_wait_for_sun(call.needs, outlet):
             public = scaled_tariff(public, (ElementKind.ENERGY,), pricing.waits_percent)
         tariff = self.prices.tariff_for(
@@ -275,7 +280,8 @@ class ChargingOffers:
         """Return whether a car can wait; one with fewer phases counts as needing more energy."""
         if self.sun is None:
             return False
-        if phases_of(self.parts.drivers[outlet.name]) and (phases := named_phases(needs)):
+        phases = named_phases(needs) if phases_of(self.parts.drivers[outlet.name]) else 0
+        if phases:
             slowdown = outlet.slowdown(needs.power_w_max, phases=phases)
             needs = replace(needs, energy_wh=round(needs.energy_wh * slowdown))
         return self.sun.would_wait(needs, outlet_w=outlet.power_w_max)

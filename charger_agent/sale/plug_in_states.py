@@ -53,7 +53,7 @@ class Gap(NamedTuple):
         return self.until_us - self.from_us > limit_s * US_PER_S
 
 
-# The states. An outlet without a plug-in can be unseen, too; `unseen_since_s` is otherwise None.
+# The states. `unseen_since_s` is None while the site sees the outlet, with or without a plug-in.
 
 
 class Empty(Struct, frozen=True):
@@ -109,7 +109,10 @@ class CableChanged(Struct, frozen=True):
 
 
 class MayHaveMoved(Struct, frozen=True):
-    """During a fault here, a cable came at another outlet, and the car finds its outlet itself."""
+    """During a fault at this outlet, a cable was plugged in at another one.
+
+    This applies only to a car that finds its outlet by itself.
+    """
 
 
 class RegisterRead(Struct, frozen=True):
@@ -165,7 +168,8 @@ class SeenAgain(Struct, frozen=True):
     def gap(self) -> Gap:
         """The part of the unseen time for which nothing shows the same car."""
         from_us, until_us = self.unseen
-        if self.transaction_began_us is not None:  # A station's register outlasts its cars.
+        if self.transaction_began_us is not None:
+            # A station's register counts for all cars, so only a running transaction shows the car.
             return Gap(from_us, self.transaction_began_us or until_us)
         return Gap(from_us, from_us if self.register.shows_same_car else until_us)
 
@@ -216,4 +220,5 @@ def next_state(state: PlugInState, event: PlugInEvent, *, speed: float) -> PlugI
 
 def is_overdue(state: PlugInState, now_s: float, speed: float) -> bool:
     """Return whether an outlet is unseen for so long that only its device can show the same car."""
-    return state.unseen_since_s is not None and now_s - state.unseen_since_s > UNSEEN_MAX_S * speed
+    since_s = state.unseen_since_s
+    return since_s is not None and now_s - since_s > UNSEEN_MAX_S * speed
