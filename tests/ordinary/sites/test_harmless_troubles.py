@@ -130,6 +130,12 @@ def test_sale_ends_when_its_car_leaves_a_wallbox_that_refuses_commands():
     assert played_rightly(plan).shown[120][1].text.startswith("faulted")
 
 
+def test_next_car_is_no_replug_after_a_car_has_charged_without_a_sale():
+    """The wallbox cannot be switched off, so the second car gets energy that is not billed."""
+    stays = car(1, 0, leaves_s=60), car(1, 100, leaves_s=260), car(1, 275)
+    played_rightly(site("own", *stays, troubles=[Trouble("limits refused", 1, 40, 300)], for_s=30))
+
+
 def test_station_that_ignores_limits_keeps_charging_if_the_site_fuse_allows_it():
     troubles, habits = [Trouble("limits ignored", 1, 100, 900)], ("full while ignoring",)
     stays = car(1, 0), car(2, 20)
