@@ -190,13 +190,13 @@ class _Finder:
 class _Loader(SourceFileLoader):
     def exec_module(self, module: ModuleType) -> None:
         super().exec_module(module)
+        for old, new in ALIASES.get(self.name, {}).items():
+            setattr(module, old, getattr(module, new))  # `import *` asks no `__getattr__`.
         own = vars(module).get("__getattr__")
         vars(module)["__getattr__"] = partial(_renamed_class, self.name, own)
 
 
 def _renamed_class(module: str, otherwise: Callable[[str], object] | None, name: str) -> object:
-    if name in ALIASES.get(module, ()):
-        return getattr(sys.modules[module], ALIASES[module][name])
     endings = (f":{name}", f" as {name}")
     for key, modules in MODULES.items():
         if key.endswith(endings) and module in modules.split():
