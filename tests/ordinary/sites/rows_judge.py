@@ -75,7 +75,8 @@ def _may_wait(plan, record, outlet, at_s):
         return True
     # A purchase without energy waits for a replug, or for a cable that the site has not seen.
     got_wh = record.traces[outlet].between_wh(stay.comes_s, stay.leaves_s)
-    waits_s = 600 if _lasts(outages, stay.comes_s + 15, more_s=RECOVERS_S) else SETTLES_S
+    hiding = plan.troubles_at(outlet, *HIDING)
+    waits_s = 600 if _lasts(hiding, stay.comes_s + 15, more_s=RECOVERS_S) else SETTLES_S
     is_waiting = record.shown[at_s][outlet].text.startswith("waiting")
     return is_waiting and got_wh < 20 and at_s <= stay.leaves_s + waits_s
 
