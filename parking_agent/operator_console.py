@@ -489,6 +489,8 @@ class ParkingByHand:
             return f"the car has {bay}, and owes for its time until it pays or is let out"
         if parked := named_car or self._guess_car():
             return await self._end_stay(parked, is_let_out=True)
+        if not self._backend.cars:
+            return "no cars are listed as inside, so no parking session has ended"
         await self._backend.note_unknown_exit(None)
         return (
             "its bay is still taken: name the car that has left with tangleway gate left"

@@ -82,6 +82,16 @@ def test_staff_can_let_out_a_car_whose_agent_has_crashed():
     assert min(bench.bills) < HOUR * 30 // 3_600
 
 
+def test_manual_exit_from_an_empty_car_park_raises_no_alert():
+    """After a restore, cars that entered since the backup leave like this."""
+
+    async def scenario(bench):
+        assert "no cars are listed as inside" in await order(bench, Verb.OPEN, "exit")
+        assert bench.backend.status["faults"] == {}
+
+    play(car("anna", 20, after_s=30), script=scenario)
+
+
 def test_manual_exit_keeps_the_bay_taken_until_staff_name_the_car_that_left():
 
     async def scenario(bench):
