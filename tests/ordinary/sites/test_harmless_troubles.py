@@ -146,19 +146,20 @@ def test_station_that_ignores_limits_keeps_charging_if_the_site_fuse_allows_it()
 
 
 @pytest.mark.parametrize(
-    ("driver", "kind"),
+    ("driver", "kind", "comes_s"),
     slow_after(
         1,
         [
-            ("own", "limits refused"),
-            ("bender", "limits ignored"),
-            ("keba", "limits refused"),
-            ("goe", "limits refused"),
-            ("everest", "limits ignored"),
+            ("own", "limits refused", 200),
+            ("bender", "limits ignored", 530),
+            ("keba", "limits refused", 530),
+            ("goe", "limits refused", 530),
+            ("everest", "limits ignored", 200),
         ],
     ),
 )
-def test_wallbox_that_obeys_its_limits_again_is_allowed_to_charge_again(driver, kind):
-    stays = car(1, 0, leaves_s=150), car(2, 0), car(1, 200)
+def test_wallbox_that_obeys_its_limits_again_is_allowed_to_charge_again(driver, kind, comes_s):
+    """Some wallboxes show their trouble and sell nothing, so their next driver comes after it."""
+    stays = car(1, 0, leaves_s=150), car(2, 0), car(1, comes_s)
     plan = site(driver, *stays, troubles=[Trouble(kind, 1, 100, 400)], site_a=22, for_s=600)
     assert least_final_a(plan, play(plan)) >= 6

@@ -244,7 +244,7 @@ def test_go_e_that_loses_its_energy_counter_in_a_power_cut_resumes_and_bills_cor
         at.draw(FULL_W)
         await wait(60)
         assert at.power_w == FULL_W
-        assert bool(MARK.search(await at.page())) == (for_s > 900)
+        assert MARK.search(await at.page()), "a fallen count marks the sale after any outage"
 
         await at.person.press("Stop")
         await wait(40)
