@@ -67,10 +67,7 @@ def _mark_fault(plan, record, stay):
     excess = visit.paid - got_wh * PRICE / 1_000
     if mark is None:
         is_long = hidden_s(plan, stay) > LONG_GAP_S + NOTICED_S
-        # A count can only fall if a slow meter has shown it before the car left.
-        shown_until_s = max(visit.plugged_s, visit.unplugged_s - plan.devices[stay.outlet].age_s)
-        shown_wh = record.traces[stay.outlet].between_wh(visit.plugged_s, shown_until_s)
-        is_shown = shown_wh >= TRACELESS_WH and has_lost_count(plan, record, stay)
+        is_shown = got_wh >= TRACELESS_WH and has_lost_count(plan, record, stay)
         is_due = (is_long or is_shown) and excess > 0.02 and is_hidden_swap(plan, record, stay)
         return "missing mark" * is_due
 
