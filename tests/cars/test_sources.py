@@ -1,5 +1,6 @@
 """Ordinary visits with the habits of real sources, and the rare days with a cable in doubt."""
 
+from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
@@ -12,6 +13,29 @@ from tests.ordinary.days.plan import CarPlan
 from tests.visits.virtual_time import MINUTE, now, wait
 
 # Cables.
+
+
+@pytest.mark.heavy
+@trip
+@pytest.mark.parametrize("own_is_newest", [True, False])
+async def test_order_delivered_between_two_polls_is_bought_again_only_if_another_car_got_it(
+    road, own_is_newest
+):
+    await open_site(road)
+    anna = await parked(road, battery_wh=20_000, first_percent=90, **assistant(30))
+    await wait(30 * MINUTE)
+    anna.plan = replace(anna.plan, first_percent=75)  # A new value, so that the order is small.
+    cables = [anna.plug, lambda: road.station.plug_in(1, 11_000)]
+    for plug in reversed(cables) if own_is_newest else cables:
+        await wait(MINUTE)
+        plug()
+    await charged(anna, within_min=90)
+    await wait(45 * MINUTE)
+
+    stranger_wh = road.outlet(1).energy_wh
+    assert stranger_wh == pytest.approx(0 if own_is_newest else 1_200, abs=100)
+    assert reported(anna, "has charged another car") == (0 if own_is_newest else 1)
+    assert reported(anna, "Nothing bought") == 0
 
 
 @pytest.mark.heavy

@@ -6,7 +6,7 @@ from tangleway.buying import NOT_OUR_CAR, PurchaseProgress
 from tangleway.negotiation import Cause
 from tests.support.town.home_car import CarData
 from vehicle_agent.drivers import CarValue
-from vehicle_agent.real.cable_check import CHARGES_ELSEWHERE, CableCheck
+from vehicle_agent.real.cable_check import CHARGES_ELSEWHERE, NOT_ARRIVED, CableCheck
 
 
 class Cable:
@@ -14,11 +14,11 @@ class Cable:
 
     waits_until_us = 0
 
-    def __init__(self, *, looks_s=30, step_wh=1):
+    def __init__(self, *, looks_s=30, step_wh=1, **battery):
         self._now_s, self._energy_wh, self._step_wh = 10**9, 0, step_wh
         self.car = CarData(self, plugged=1, charging=0, charge=50)
         self.car.look_interval_s = looks_s
-        self.check = CableCheck(self.car, self)
+        self.check = CableCheck(self.car, self, **battery)
         self.check.begin(energy_wh=0, power_w=3_600)
 
     def now_us(self):
@@ -53,6 +53,26 @@ def test_metered_energy_is_blamed_on_another_car_if_ours_reports_no_charging_in_
 ):
     cable = Cable(looks_s=looks_s, step_wh=step_wh)
     assert (cable.go_on(after_s - 5), cable.go_on(5)) == ("", NOT_OUR_CAR)
+
+
+@pytest.mark.parametrize(
+    ("flow_s", "percent", "is_trusted", "contradiction"),
+    [
+        (600, 50, False, NOT_ARRIVED),
+        (595, 50, False, ""),
+        (600, 52, False, ""),
+        (600, 47, False, ""),
+        (600, 50, True, ""),
+    ],
+    ids=["unchanged", "too little to show", "risen", "was out of date", "configured outlet"],
+)
+def test_flow_between_two_polls_is_blamed_on_another_car_if_the_state_of_charge_is_unchanged(
+    flow_s, percent, is_trusted, contradiction
+):
+    cable = Cable(looks_s=1_800, capacity_wh=20_000)
+    cable.check.is_trusted = is_trusted
+    assert (cable.go_on(flow_s), cable.go_on(600, Cause.CAR_RESTS)) == ("", "")
+    assert cable.go_on(5, Cause.CAR_RESTS, charge=percent) == contradiction
 
 
 @pytest.mark.parametrize("report", [{"charging": 1}, {"charge": 51}])
