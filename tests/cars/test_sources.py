@@ -29,8 +29,8 @@ async def test_order_delivered_between_two_polls_is_bought_again_only_if_another
     for plug in reversed(cables) if own_is_newest else cables:
         await wait(MINUTE)
         plug()
-    await charged(anna, within_min=90)
-    await wait(45 * MINUTE)
+    await charged(anna, within_min=120)
+    await wait(75 * MINUTE)
 
     stranger_wh = road.outlet(1).energy_wh
     assert stranger_wh == pytest.approx(0 if own_is_newest else 1_200, abs=100)

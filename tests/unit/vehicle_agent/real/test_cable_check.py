@@ -75,6 +75,24 @@ def test_flow_between_two_polls_is_blamed_on_another_car_if_the_state_of_charge_
     assert cable.go_on(5, Cause.CAR_RESTS, charge=percent) == contradiction
 
 
+def test_source_that_sends_only_changes_gets_two_polls_to_show_a_short_charge():
+    cable = Cable(looks_s=1_800, capacity_wh=20_000)
+    cable.go_on(600)
+    assert cable.go_on(75 + 2 * 1_800, Cause.CAR_RESTS) == ""
+    assert cable.go_on(5, Cause.CAR_RESTS) == NOT_ARRIVED
+
+
+@pytest.mark.parametrize("report", [{"charge": 53}, {"plugged": 0}])
+def test_state_of_charge_that_returns_to_its_old_value_is_not_blamed_on_the_cable(report):
+    cable = Cable(looks_s=1_800, capacity_wh=20_000)
+    cable.go_on(600)
+    cable.go_on(600, Cause.CAR_RESTS)
+    cable.car.say(**report)
+    cable.check.record_battery()
+    cable.car.say(plugged=1, charge=50)
+    assert cable.go_on(9_000, Cause.CAR_RESTS) == ""
+
+
 @pytest.mark.parametrize("report", [{"charging": 1}, {"charge": 51}])
 @pytest.mark.parametrize("cause", [None, Cause.CAR_RESTS])
 def test_cable_is_confirmed_as_ours_only_if_energy_flows_while_the_car_reports_charging(
