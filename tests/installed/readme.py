@@ -29,7 +29,7 @@ RUN_UNTIL_STOPPED = {
 }
 """Commands that keep running, and a text that each shows once it works."""
 
-NEED_MORE = {"compare_strategies.py", "learning.py", "tangle_graph.py"}
+NEED_MORE = {"compare_strategies.py", "congestion.py", "learning.py", "tangle_graph.py"}
 """Scripts that need libraries which the README does not install; the test suite runs them."""
 
 
