@@ -42,7 +42,7 @@ from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import Town, key_of
 
 SALES_A_WEEK = 700
-"""A start loads the last eight days of sales, for price functions."""
+"""A start loads the sales since Monday, for the week's totals: from none to about this many."""
 
 PARTS = ("message", "chunk", "voucher")
 
@@ -285,4 +285,4 @@ def test_year_of_sales_takes_under_10_kb_each_and_startup_reads_few_rows(tmp_pat
 
     with counting_rows(tmp_path) as counts, year_of_sales.running_site(tmp_path):
         asyncio.run(year_of_sales.buy(tmp_path, [2_000]))
-    assert SALES_A_WEEK < sum(counts) < 3 * SALES_A_WEEK
+    assert 0 < sum(counts) < 3 * SALES_A_WEEK
