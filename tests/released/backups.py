@@ -17,6 +17,8 @@ from tests.support.processes.owners_business import START_KIOSK, START_SITE, new
 ROOT = "/home/owner"
 """Takes the place of the temporary folder in all paths."""
 
+HOME = str(Path.home())
+
 
 def backed_up(folder):
     """Return the facts that tests compare, and each file of the backup as text."""
@@ -35,7 +37,7 @@ def backed_up(folder):
 
     files = sorted(each for each in (folder / "backup").rglob("*") if each.is_file())
     return {"facts": facts} | {
-        str(each.relative_to(folder)): written(each).replace(str(folder), ROOT)
+        str(each.relative_to(folder)): written(each).replace(str(folder), ROOT).replace(HOME, ROOT)
         for each in files
         if not each.name.endswith("-journal")  # SQLite has finished with it.
     }

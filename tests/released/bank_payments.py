@@ -60,11 +60,8 @@ async def left_at(stage, localstripe):
 
 
 async def main(output, localstripe):
-    """Record all stages, and a charge that was paid through a link shared by all visitors."""
     with patch.object(SimulatedCharger, "capabilities", frozenset()):
         left = {stage: await left_at(stage, localstripe) for stage in STAGES}
-        with patch("tangleway.kiosk.bank.sales.PAGES_MAX", 0):
-            left["charging on a link"] = await left_at("charging", localstripe)
     output.write_text("".join(json.dumps(each) + "\n" for each in left.items()), "utf-8")
 
 

@@ -9,25 +9,31 @@ from pathlib import Path
 
 import pytest
 
-from tests.released.releases import record_file
+from tests.released.releases import record_file, record_files
 from tests.released.stored import put_back
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop, new_shop
 
-FILES = dict(map(json.loads, record_file("backup", "a1c7b6cc").read_bytes().splitlines()))
-"""Recorded by `backups.py` with that release. The site's bill is in the packed format."""
 
-FACTS = FILES.pop("facts")
+@pytest.fixture(params=list(record_files("backup")))
+def backup(request: pytest.FixtureRequest) -> dict:
+    """Return what `backups.py` has recorded. The site's bill is in the packed format."""
+    return dict(map(json.loads, record_file("backup", request.param).read_bytes().splitlines()))
 
 
 @pytest.fixture
-def shop(tmp_path: Path) -> Iterator[Shop]:
+def facts(backup: dict) -> dict:
+    return backup.pop("facts")
+
+
+@pytest.fixture
+def shop(tmp_path: Path, backup: dict, facts: dict) -> Iterator[Shop]:
     """Return the restored folder, whose settings name ports that are free here."""
-    for name, text in FILES.items():
+    for name, text in backup.items():
         put_back(text, tmp_path / name)
     with new_shop(tmp_path / "new machine") as shop:
         shop.do("tangleway restore ../backup --to mill")
         shop.folder /= "mill"
-        free = {str(port): str(shop.ports[name]) for name, port in FACTS["ports"].items()}
+        free = {str(port): str(shop.ports[name]) for name, port in facts["ports"].items()}
         for file in shop.folder.rglob("*.toml"):
             text = re.sub(rf"\b({'|'.join(free)})\b", lambda old: free[old[0]], file.read_text())
             file.write_text(text)
@@ -40,21 +46,21 @@ def sold(shop: Shop) -> list[int]:
     return [round(float(row["tokens"]) * 1e6) for row in csv.DictReader(table.splitlines())]
 
 
-def test_all_sales_are_restored(shop: Shop) -> None:
+def test_all_sales_are_restored(shop: Shop, facts: dict) -> None:
     (receipt,) = shop.folder.glob("data/receipts/*.json")
     shop.do(f"tangleway receipt verify '{receipt}' --policy data/policy.toml")
     shop.do("tangleway ledger verify data")
-    assert sold(shop) == [FACTS["cards"]["spent"]]
+    assert sold(shop) == [facts["cards"]["spent"]]
 
 
-def test_prepaid_card_can_pay_for_a_charge_after_the_restore(shop: Shop) -> None:
+def test_prepaid_card_can_pay_for_a_charge_after_the_restore(shop: Shop, facts: dict) -> None:
     shop.do("tangleway ledger confirm-clock")  # The last payment is more than a day old.
     shop.start(START_SITE)
     shop.start(START_KIOSK)
-    assert shop.ask("tangleway kiosk cards kiosk.toml")["owed"] == FACTS["cards"]["owed"]
+    assert shop.ask("tangleway kiosk cards kiosk.toml")["owed"] == facts["cards"]["owed"]
 
-    asyncio.run(shop.charge(FACTS["code"]))
+    asyncio.run(shop.charge(facts["code"]))
 
     cards = shop.ask("tangleway kiosk cards kiosk.toml")
     assert cards["sum_holds"]
-    assert cards["spent"] == sum(sold(shop)) > FACTS["cards"]["spent"]
+    assert cards["spent"] == sum(sold(shop)) > facts["cards"]["spent"]

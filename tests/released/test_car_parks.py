@@ -22,7 +22,15 @@ LISTED = {"in doubt", "presumed gone", "said left, claimed", "slipped in, with c
 
 LISTED_BY_RELEASE = {
     f"said left, counted at {release}"
-    for release in ("c509a979", "38c4e5b8", "db993cd4", "105a37eb", "53238072", "24a4a97c")
+    for release in (
+        "c509a979",
+        "38c4e5b8",
+        "db993cd4",
+        "105a37eb",
+        "53238072",
+        "24a4a97c",
+        "a54fc366",
+    )
 }
 """These releases have themselves saved an entry for staff."""
 

@@ -25,7 +25,9 @@ def show_logs(home):
         print(log, *log.read_text().splitlines()[-12:], sep="\n")  # noqa: T201 (shown if it fails)
 
 
-@pytest.mark.parametrize("release", slow_after(1, ["24a4a97c", "53238072", "105a37eb", "db993cd4"]))
+@pytest.mark.parametrize(
+    "release", slow_after(1, ["a54fc366", "24a4a97c", "53238072", "105a37eb", "db993cd4"])
+)
 def test_three_machine_cluster_keeps_balances_and_sells_again_after_an_upgrade(
     release, server_program, monkeypatch
 ):

@@ -11,7 +11,7 @@ from tests.released.sites import put_folders_back
 from tests.released.towns import JOIN
 
 
-@pytest.mark.parametrize("release", ["24a4a97c"])
+@pytest.mark.parametrize("release", ["24a4a97c", "a54fc366"])
 def test_parked_car_and_uncollected_toll_of_an_old_release_survive_an_upgrade(
     release, tmp_path, monkeypatch
 ):

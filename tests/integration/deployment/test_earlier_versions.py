@@ -37,7 +37,16 @@ from tests.support.shares import slow_after
 
 PROJECT = Path(__file__).parents[3]
 
-VERSIONS = ("440eed2", "86395d08", "d4799dc2", "a1c7b6cc", "105a37eb", "53238072", "24a4a97c")
+VERSIONS = (
+    "440eed2",
+    "86395d08",
+    "d4799dc2",
+    "a1c7b6cc",
+    "105a37eb",
+    "53238072",
+    "24a4a97c",
+    "a54fc366",
+)
 """Commits that count as released."""
 
 SPEED = 10.0
