@@ -22,7 +22,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test test-changed check architecture second-tier plain slow long search \
-	wheel installed lowest windows lint manual pictures rates format translations audit clean python
+	wheel extras installed unlocked lowest windows lint manual pictures rates format translations audit clean python
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-12s %s\n", $$1, $$2}' Makefile
@@ -111,6 +111,24 @@ wheel: | python $(filter .uv/bin/uv,$(UV))  ## try the README's commands from a 
 	@rm -rf build/wheel build/image && $(OTHER_PYTHON) tests/installed/image_files.py build/image
 	@$(UV) build --quiet --wheel --out-dir build/wheel build/image
 	@$(OTHER_PYTHON) tests/installed/readme.py build/wheel/*.whl $(README_OPTIONS)
+
+extras: $(SETUP)  ## install the wheel with all extras, without the lock file, and try each
+	@rm -rf build/extras && $(UV) build --quiet --wheel --out-dir build/extras
+	@$(BIN)/python -m tests.installed.extras build/extras/*.whl
+
+# The tests of the extras that the quick tests leave out.
+EXTRAS_TESTS := tests/modbus tests/bank_cards tests/unit/ledger_core tests/unit/tangleway/kiosk \
+	tests/unit/tangleway/records tests/conformance/test_stores.py \
+	tests/integration/ledger/test_postgres.py
+
+UNLOCKED := .venv/unlocked
+
+unlocked: $(SETUP)  ## run the quick tests and those of the extras on the newest allowed libraries
+	@$(UV) venv --quiet --clear $(UNLOCKED)
+	@$(UV) pip install --quiet --python $(UNLOCKED) --compile-bytecode --all-extras \
+		-r pyproject.toml --group dev -e .
+	@$(UNLOCKED)/bin/pytest -n 2 $(BY_FILE) $(NO_CACHE) --tier first
+	@$(UNLOCKED)/bin/pytest -n 4 $(BY_FILE) $(NO_CACHE) --tier second $(EXTRAS_TESTS)
 
 installed: README_OPTIONS := --examples
 installed: wheel  ## also try all examples and the quick tests on OTHER_PYTHON

@@ -70,8 +70,9 @@ def read(terminal):
     return os.read(terminal, 65_536) if select.select([terminal], [], [], 0.2)[0] else b""
 
 
-def install(wheel, folder, uv):
-    extras = re.search(r"^pip install '\.(\[.*])'", README, re.MULTILINE)[1]
+def install(wheel, folder, uv, extras=""):
+    """Install the wheel into a new environment, by default with the README's extras."""
+    extras = extras or re.search(r"^pip install '\.(\[.*])'", README, re.MULTILINE)[1]
     run(shlex.join([sys.executable, "-m", "venv", "env"]))
     for name in ("CI", "PYTHONPATH", "VIRTUAL_ENV"):
         os.environ.pop(name, None)

@@ -15,7 +15,7 @@ from typer import Argument
 
 from ledger_core import InputError, TanglewayError
 from tangleway import kiosk
-from tangleway.basics.command_name import install_advice
+from tangleway.basics.extra_libraries import import_problem
 from tangleway.basics.heartbeat import start_heartbeat
 from tangleway.basics.staff_link import CheckPlace
 from tangleway.basics.terminal_lines import say
@@ -74,7 +74,7 @@ def run(config: Config) -> None:
     try:
         from tangleway.kiosk import run_kiosk
     except ImportError as error:
-        raise InputError(f"{error}: {install_advice('kiosk')}") from error
+        raise InputError(import_problem(error, "kiosk", if_missing=str(error))) from error
     set_up_logging()
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(WARNING_LEVEL))
 

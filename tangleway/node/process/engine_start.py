@@ -33,6 +33,7 @@ from ledger_core.engines.compiled_code import (
     start_compiler,
 )
 from tangleway.basics.command_name import install_advice
+from tangleway.basics.extra_libraries import find_broken_library
 
 
 class EngineStart:
@@ -133,7 +134,8 @@ class EngineStart:
             name_to_numba(folder)
             use_judging("kernels")
         except EngineMissingError as error:
-            advised = EngineMissingError(error.cause, install_advice("fast"))
+            cause = find_broken_library("fast") or error.cause
+            advised = EngineMissingError(cause, install_advice("fast"))
             return EngineChoice("sodium", str(advised))
         except Exception as error:  # Such as a cache that was damaged after its check.
             if self._name == "lanes":

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sqlalchemy import Engine, create_engine, event, text
 from sqlalchemy.exc import DBAPIError
 
-from tangleway.basics.command_name import install_advice
+from tangleway.basics.extra_libraries import import_problem
 from tangleway.node.errors import NoLedgerError, StoreError, StoreUnavailableError
 from tangleway.node.store.postgres_database import (
     LOOK_AGAIN_S,
@@ -184,8 +184,9 @@ def _create_engine(
             hide_parameters=True,
         )
     except ImportError as error:
+        missing = "PostgreSQL needs a driver that is not installed"
         raise StoreUnavailableError(
-            f"PostgreSQL needs a driver that is not installed: {install_advice('postgres')}"
+            import_problem(error, "postgres", if_missing=missing)
         ) from error
 
     @event.listens_for(engine, "connect")

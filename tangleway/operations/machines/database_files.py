@@ -12,7 +12,7 @@ from string import Template
 from typing import NamedTuple
 
 from ledger_core import InputError, UnavailableError
-from tangleway.basics.command_name import install_advice
+from tangleway.basics.extra_libraries import import_problem
 from tangleway.basics.private_files import FOLDER_MODE, write_new_private
 from tangleway.operations.machines.machine import DATABASE, Host, member_name
 from tangleway.runtime import is_loopback
@@ -112,7 +112,9 @@ class DatabaseFiles:
             self._key, self._certificate = _new_certificate(hosts)
         except ImportError as error:
             raise UnavailableError(
-                f"several machines need the extra postgres: {install_advice('postgres')}"
+                import_problem(
+                    error, "postgres", if_missing="several machines need the extra postgres"
+                )
             ) from error
 
     def node_settings(self, number: int) -> dict[str, object]:

@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 
 from ledger_core import InputError, TanglewayError, UnavailableError
 from tangleway.basics.alerts import fault_alerts
-from tangleway.basics.command_name import install_advice
+from tangleway.basics.extra_libraries import import_problem
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.dashboard.model import RUNNER, Model
 from tangleway.node import NodeSettings
@@ -278,7 +278,7 @@ def _own_database(folder: Path, machine: TownMachine) -> "OwnDatabase | None":
         from tangleway.operations.machines.own_database import OwnDatabase
     except ImportError as error:
         raise InputError(
-            f"several machines need the extra postgres: {install_advice('postgres')}"
+            import_problem(error, "postgres", if_missing="several machines need the extra postgres")
         ) from error
     return OwnDatabase(folder, machine)
 
