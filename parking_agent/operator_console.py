@@ -55,6 +55,7 @@ from parking_agent.operator_commands import (
 )
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import ENTRY, EXIT
+from tangleway.basics.faults import plain_faults
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import (
     Clock,
@@ -286,7 +287,7 @@ class OperatorConsole:
         return Reply(
             text=f"NOT ALL BARRIERS ARE OPEN, go there now ({shut}): the site keeps trying",
             exit_code=UnavailableError.exit_code,
-            facts={"shut": faults},
+            facts={"shut": plain_faults(faults)},
         )
 
     async def _set_and_save_standing(self, standing: SiteStanding, reason: str = "") -> None:
@@ -348,7 +349,7 @@ class OperatorConsole:
             "standing": self.standing,
             "barriers": list(self._site.gates),
             "lanes": msgspec.to_builtins(lanes),
-            "faults": self._site.faults,
+            "faults": plain_faults(self._site.faults),
             "sensors": self._sensor_values(),
             "inside": (),
             "paid": [_payment_of(sale) for sale in sales if sale.paid],

@@ -9,6 +9,9 @@ from urllib.parse import urlsplit
 import msgspec
 from msgspec.structs import replace
 
+from tangleway.basics.alert_kinds.kind import GENERAL, Problem, Severity
+from tangleway.basics.faults import Faults, problems_in, together
+
 NOTIFY_AFTER_S = 120
 """How long an alert usually lasts before it is sent: longer than a restart. [s]"""
 
@@ -16,6 +19,9 @@ NotifyDelay = Annotated[float, msgspec.Meta(ge=1, le=3_600)]
 
 FAULT_READERS = "fault readers"
 """The key under which a site's drivers share a set of functions that return alerts by topic."""
+
+OPEN_ALERTS = "open_alerts"
+"""The field of a seller's telemetry that lists its alerts with their kinds."""
 
 CAR_PARK = "car park "
 KIOSK_DEBTS = "kiosk's debts"
@@ -67,11 +73,30 @@ class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Since when it lasts; 0 if unknown. [µs since 1970]"""
     id: str = ""
     """A viewer's number for it, such as `A17`."""
+    kind: str = GENERAL
+    """The code of its entry in the catalogue."""
+    action: str = ""
+    """The remedy with which `problem` ends; empty if another program has worded that."""
+    is_warning: bool = False
+    """Whether it needs no action today, so that it fails no check, and is not sent."""
 
     @property
     def key(self) -> str:
         """The alert's identity, which stays when its words change."""
+        is_one_of_several = self.code is AlertCode.FAULT and self.kind != GENERAL
+        return f"{self.place} {self.kind}" if is_one_of_several else self.place
+
+    @property
+    def place(self) -> str:
+        """The alert's identity without its kind."""
         return f"{self.code} {self.subject} {self.about}".rstrip()
+
+    @property
+    def severity(self) -> Severity:
+        """How soon a person must act."""
+        if self.is_warning:
+            return Severity.WARNING
+        return Severity.URGENT if self.level is Level.ERROR else Severity.SOON
 
     @property
     def text(self) -> str:
@@ -81,12 +106,14 @@ class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     @property
     def cause(self) -> str:
         """What is wrong."""
+        if self.action:
+            return self.problem.removesuffix(f": {self.action}")
         return cause_and_remedy(self.problem)[0]
 
     @property
     def remedy(self) -> str:
         """What to do; empty if the problem names nothing."""
-        return cause_and_remedy(self.problem)[1]
+        return self.action or cause_and_remedy(self.problem)[1]
 
 
 def cause_and_remedy(problem: str) -> tuple[str, str]:
@@ -120,17 +147,45 @@ def without_subject(problem: str, about: str) -> str:
     return re.sub(rf"(^|(?<=: )){name}(: | is | )", "", problem)
 
 
+def alert_of(
+    problem: str,
+    *,
+    subject: str = "",
+    about: str = "",
+    code: AlertCode = AlertCode.FAULT,
+    at_us: int = 0,
+) -> Alert:
+    """Return the alert for a kind's sentence, or for free text."""
+    alert = Alert(subject=subject, about=about, code=code, problem="", at_us=at_us)
+    if not isinstance(problem, Problem) or problem.kind == GENERAL:
+        level = Level.WARN if about in WARNINGS else Level.ERROR
+        return replace(alert, problem=without_subject(problem, about), level=level)
+    return replace(
+        alert,
+        problem=str.__str__(problem) if problem.remedy else without_subject(problem, about),
+        level=Level.ERROR if problem.severity is Severity.URGENT else Level.WARN,
+        kind=problem.kind,
+        action=problem.remedy,
+        is_warning=problem.severity is Severity.WARNING,
+    )
+
+
 def fault_alerts(faults: Mapping[str, str], subject: str = "") -> list[Alert]:
-    """Return an alert for the problem of each part."""
+    """Return an alert for each problem of each part, with the warnings."""
     return [
-        Alert(
-            subject=subject,
-            about=about,
-            problem=without_subject(problem, about),
-            level=Level.WARN if about in WARNINGS else Level.ERROR,
-        )
-        for about, problem in faults.items()
+        alert_of(problem, subject=subject, about=about)
+        for about, text in faults.items()
+        for problem in problems_in(text)
     ]
+
+
+def faults_of(alerts: Iterable[Alert]) -> Faults:
+    """Return the table for another program's alerts: the reverse of `fault_alerts`."""
+    faults = Faults()
+    for each in alerts:
+        problem = Problem.of(each.problem, each.kind, each.severity, remedy=each.action)
+        faults[each.about] = together(faults.get(each.about, ""), problem)
+    return faults
 
 
 def merged(alerts: Iterable[Alert]) -> list[Alert]:

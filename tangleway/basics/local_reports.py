@@ -4,10 +4,15 @@ A car publishes nothing, and a seller's telemetry may be off. The file is no sto
 replaces it while it runs, and works without it.
 """
 
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import Self
 
 import msgspec
+
+from tangleway.basics.alerts import Alert, fault_alerts, faults_of
+from tangleway.basics.faults import plain_faults
 
 CAR = "car"
 """The name of a car's report in the folder of its card."""
@@ -18,6 +23,8 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     faults: dict[str, str] = {}
     """Cause and remedy, by the part that has the problem."""
+    alerts: tuple[Alert, ...] = ()
+    """All its alerts and warnings, with their kinds; empty in a report of 0.10.0 or earlier."""
     runner_faults: dict[str, str] = {}
     """The faults that `site run` sees from outside."""
     at_us: int = 0
@@ -38,6 +45,16 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """The sentence about the car's latest purchase or refusal, which outlasts a restart."""
     latest_us: int = 0
     """When that was; 0 for never. [µs since 1970]"""
+
+    @classmethod
+    def of(cls, faults: Mapping[str, str]) -> Self:
+        """Return the report with a table's problems."""
+        return cls(faults=plain_faults(faults), alerts=tuple(fault_alerts(faults)))
+
+    @property
+    def problems(self) -> Mapping[str, str]:
+        """The agent's own problems, with their kinds if it has reported them."""
+        return faults_of(self.alerts) if self.alerts else self.faults
 
 
 def report_file(folder: Path, name: str) -> Path:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from ledger_core import RefusedError, TanglewayError, format_money
 from ledger_core.units import US_PER_DAY
+from tangleway.basics.faults import plain_faults
 from tangleway.basics.staff_link import (
     FREE_GROUP,
     LINK_EXPIRED,
@@ -227,9 +228,9 @@ class SiteStaffDesk:
             purchases=tuple(sorted(purchases, key=lambda each: each.began_us)),
             unknown_badges=tuple([each for each in unknown.values() if await self._is_new(each)]),
             member_problems=tuple(self._member_problems()[:PROBLEMS_REPORTED_MAX]),
-            alerts=self._payments.alerts
-            | self._alerts()
-            | shortfalls_of(self._kiosk, request.seller),
+            alerts=plain_faults(
+                self._payments.alerts | self._alerts() | shortfalls_of(self._kiosk, request.seller)
+            ),
         )
 
     def _purchases(self, request: AskForReport) -> Iterator[KioskPurchase]:

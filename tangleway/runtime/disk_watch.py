@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ledger_core.units import BYTES_PER_MB, S_PER_HOUR, US_PER_S
+from tangleway.basics.alert_kinds.operations import DISK_LOW
 from tangleway.runtime.discovery import Telemetry
 from tangleway.runtime.errors import JournalUnavailableError
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
@@ -95,10 +96,10 @@ def disk_problem(folder: Path, samples: Sequence[DiskSample]) -> str:
     free_bytes = shutil.disk_usage(folder).free
     if not _is_low(free_bytes, days := days_left(samples, free_bytes)):
         return ""
-    left = f"only {free_bytes // BYTES_PER_MB:,} MB are left"
+    left = f"{free_bytes // BYTES_PER_MB:,} MB are left"
     if days is not None:
         left += f", enough for about {days:,} day{'' if days == 1 else 's'}"
-    return f"{left}: delete files, or use a larger disk"
+    return DISK_LOW(left=left)
 
 
 async def watch_disk(runtime: Runtime, telemetry: Telemetry) -> None:

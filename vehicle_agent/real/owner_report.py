@@ -11,6 +11,8 @@ from msgspec.structs import replace
 
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
+from tangleway.basics.alerts import fault_alerts
+from tangleway.basics.faults import plain_faults
 from tangleway.basics.local_reports import (
     CAR,
     LocalReport,
@@ -83,9 +85,11 @@ class OwnerReport:
         signals = self._car.signals
         budget = self._car.budget
         outcome = self._car.lines if self._car.lines.latest else self._earlier
+        faults = self.faults()
         return LocalReport(
             at_us=self._runtime.clock.now_us(),
-            faults=self.faults(),
+            faults=plain_faults(faults),
+            alerts=tuple(fault_alerts(faults)),
             activity=self._activity(),
             balance=self._balance,
             limit_left=budget.left() if budget.has_limit else None,

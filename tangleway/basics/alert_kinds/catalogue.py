@@ -1,0 +1,34 @@
+"""All kinds of alerts, by subject and by code."""
+
+from types import ModuleType
+
+from tangleway.basics.alert_kinds import (
+    bank,
+    cars,
+    charging,
+    data,
+    lanes,
+    network,
+    operations,
+    outcomes,
+    payments,
+    power,
+    prices,
+    service,
+)
+from tangleway.basics.alert_kinds.kind import AlertKind
+
+SUBJECTS = (
+    *(outcomes, charging, power, lanes, prices, payments, bank),
+    *(operations, service, network, cars, data),
+)
+"""The modules with declarations, in the manual's order. Their docstrings are its headings."""
+
+
+def kinds_in(subject: ModuleType) -> list[AlertKind]:
+    """Return the kinds that a module declares, without their other wordings."""
+    declared = (each for each in vars(subject).values() if isinstance(each, AlertKind))
+    return [each for each in declared if not any(each is other for other in each.wordings)]
+
+
+KINDS = {kind.code: kind for subject in SUBJECTS for kind in kinds_in(subject)}

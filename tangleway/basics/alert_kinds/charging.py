@@ -1,0 +1,1 @@
+"""Outlets and charging stations."""

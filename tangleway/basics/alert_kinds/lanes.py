@@ -1,0 +1,1 @@
+"""Barriers, sensors and cameras."""

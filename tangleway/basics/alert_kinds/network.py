@@ -1,0 +1,1 @@
+"""The ledger, the broker and the town."""

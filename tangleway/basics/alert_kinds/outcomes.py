@@ -1,0 +1,1 @@
+"""Bad outcomes, whatever their cause."""

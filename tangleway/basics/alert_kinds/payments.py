@@ -1,0 +1,1 @@
+"""The kiosk, its cards and its receipts."""

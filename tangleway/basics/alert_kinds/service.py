@@ -1,0 +1,1 @@
+"""The installed service, backups and upgrades."""
