@@ -1,7 +1,8 @@
 """The devices of all outlets of a site."""
 
 import asyncio
-from collections.abc import Iterable, Mapping
+import math
+from collections.abc import Collection, Iterable, Mapping
 
 from charger_agent.drivers import (
     ChargerDriver,
@@ -13,13 +14,17 @@ from charger_agent.drivers import (
     phases_of,
     voltage_of,
 )
-from charger_agent.settings import ChargerSettings
+from charger_agent.drivers.phases import THREE_PHASES, phases_by_rating
+from charger_agent.settings import ChargerSettings, OutletSettings
 from charger_agent.site import Site
 from charger_agent.traces import trace_outlet
 from tangleway.runtime import Clock, DeviceCallQueue, DevicePorts, SystemClock
 
 DRIVER_NOTE = "driver/"
 """The prefix of all journal entries of drivers."""
+
+SMALL_FUSES_A = (10, 13, 15)
+"""The fuses below 16 A that connections with three phases have. [A]"""
 
 
 class PrefixedNotes:
@@ -64,6 +69,7 @@ def new_drivers(
                 fallback_w=each.fallback_w,
                 carried_w=site.alone_w(each.name),
                 voltage_v=settings.site_voltage_v,
+                site_phases=settings.site_phases,
                 has_room=has_room,
                 options=settings.options_of(each),
                 clock=ports.clock,
@@ -85,27 +91,54 @@ def new_drivers(
 def always_has_room(settings: ChargerSettings) -> bool:
     """Return whether a site always carries all its outlets at once, on each phase."""
     site = settings.new_site()
-    single = {
-        each.name: int(settings.options_of(each).get("phases") == 1) for each in settings.outlets
-    }
-    _connect_phases(settings, site, single)
+    single = {each.name: int(_may_use_one_phase(settings, each)) for each in settings.outlets}
+    assumed = [each.name for each in settings.outlets if "phases" not in settings.options_of(each)]
+    _connect_phases(settings, site, single, measured=assumed)
     return not settings.has_variable_power and site.carries_all
 
 
+def _may_use_one_phase(settings: ChargerSettings, outlet: OutletSettings) -> bool:
+    if declared := settings.options_of(outlet).get("phases"):
+        return bool(declared == 1)
+    phases = phases_by_rating(
+        outlet.power_w_max, voltage_v=settings.site_voltage_v, site_phases=settings.site_phases
+    )
+    return phases.number == 1 or phases.is_assumed
+
+
 def connect_outlets(
-    settings: ChargerSettings, site: Site, drivers: Mapping[str, ChargerDriver]
+    settings: ChargerSettings,
+    site: Site,
+    drivers: Mapping[str, ChargerDriver],
+    *,
+    measured: Collection[str] = (),
 ) -> None:
-    """Store how many phases each outlet's device uses, and to which phases it is connected."""
+    """Store how many phases each outlet's device uses, and to which phases it is connected.
+
+    Args:
+        measured: The outlets that may have more phases than their present car shows.
+    """
     for name, driver in drivers.items():
         site.outlets[name].voltage_v = voltage_of(driver)
-    _connect_phases(settings, site, {name: phases_of(driver) for name, driver in drivers.items()})
+    phases = {name: phases_of(driver) for name, driver in drivers.items()}
+    _connect_phases(settings, site, phases, measured=measured)
 
 
-def _connect_phases(settings: ChargerSettings, site: Site, phases: Mapping[str, int]) -> None:
+def _connect_phases(
+    settings: ChargerSettings, site: Site, phases: Mapping[str, int], *, measured: Collection[str]
+) -> None:
     for each in settings.outlets:
         if phases[each.name]:
             site.outlets[each.name].connect(phases[each.name], each.phase_rotation)
+    if _may_be_three_phase_fuse(settings):  # A car with one phase says nothing about that fuse.
+        phases = {**phases, **dict.fromkeys(measured, THREE_PHASES)}
     site.wires = settings.wire_limit(phases)
+
+
+def _may_be_three_phase_fuse(settings: ChargerSettings) -> bool:
+    current_a = settings.site_power_w / THREE_PHASES / settings.site_voltage_v
+    is_small_fuse = any(math.isclose(current_a, each, rel_tol=0.01) for each in SMALL_FUSES_A)
+    return is_small_fuse or current_a > max(SMALL_FUSES_A)
 
 
 async def close_all(drivers: Iterable[ChargerDriver], *, clock: Clock | None = None) -> None:

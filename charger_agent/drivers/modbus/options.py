@@ -18,8 +18,8 @@ class ModbusOptions(DeviceOptions, frozen=True, kw_only=True, forbid_unknown_fie
     """The options of the Modbus driver, from the settings file."""
 
     phases: Literal[0, 1, 3] = 0
-    """The number of phases. With 0, an outlet of up to 7.36 kW counts as having one phase, and a
-    stronger outlet as having three."""
+    """The number of connected phases, 1 or 3. An outlet below 11 kW needs it, unless `site_phases`
+    is 1."""
     voltage_v: Annotated[int, msgspec.Meta(ge=100, le=300)] = 230
     """The voltage of a phase; if it is left out, `site_voltage_v`. [V]"""
     meter: MeterOptions | None = None

@@ -37,9 +37,9 @@ class OcppOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     """For `wss`: the file with the certificate and its chain."""
     certificate_key: str = ""
     """For `wss`: the file with the certificate's key."""
-    phases: Literal[1, 3, "dc"] = 3
-    """Number of phases that are connected to the outlet, to convert watts to amperes. `dc` is for
-    direct current, which all outlets above 44 kW give."""
+    phases: Literal[0, 1, 3, "dc"] = 0
+    """The number of connected phases, 1 or 3. An outlet below 11 kW needs it, unless `site_phases`
+    is 1. `dc` is for direct current, which all outlets above 44 kW give."""
     rate_unit: Literal["", "A", "W"] = ""
     """The unit of limits; empty for the unit that the station supports, or amperes if it supports
     both."""

@@ -1,0 +1,75 @@
+"""Follows the meter of an outlet whose settings do not name its phases.
+
+Power on several phases proves that the outlet has three, until the site restarts. Power on one
+phase proves that only for the present car, because it may be a car with one phase. So the next car
+begins with the assumed number again.
+"""
+
+import math
+
+from charger_agent.drivers import ChargerDriver, metered_phases_of, phases_of, voltage_of
+from charger_agent.drivers.phases import THREE_PHASES, fits_three_phases, shown_phases
+from charger_agent.station_outlet import OutletLoad
+
+SETTLES_S = {1: 20.0, THREE_PHASES: 5.0}
+"""How long a meter must show a number of phases. A car that is starting may use one phase first,
+or pass through a third of its power. [simulated s]"""
+
+
+class PhaseWatch:
+    """The phases that an outlet's meter has shown.
+
+    Args:
+        driver: A driver that `has_assumed_phases`.
+        rated_w: The outlet's rated power. [W]
+    """
+
+    def __init__(self, driver: ChargerDriver, *, rated_w: int) -> None:
+        self._driver = driver
+        self._rated_w = rated_w
+        self._assumed = phases_of(driver)
+        self._highest_a = 0.0
+        self._candidate = 0
+        self._first = OutletLoad(math.inf)  # the first value that has shown `_candidate`
+        self.measured = 0
+        """The number of phases by the meter; 0 if it has shown none."""
+
+    @property
+    def phases(self) -> int:
+        """The number of phases among which the outlet's limits should be divided."""
+        return self.measured or self._assumed
+
+    def add(self, load: OutletLoad, *, offered_w: int) -> None:
+        """Process a meter value of a sale, with the limit that the device has. [W]"""
+        if self.measured == THREE_PHASES or metered_phases_of(self._driver):
+            return
+        voltage_v = voltage_of(self._driver)
+        offered_a = offered_w / voltage_v / phases_of(self._driver)
+        self._highest_a = max(self._highest_a, offered_a)
+        shown = offered_w and shown_phases(
+            load.power_w,
+            voltage_v=voltage_v,
+            offered_a=offered_a,
+            highest_a=self._highest_a,
+            current_a=load.current_a,
+        )
+        if shown != self._candidate:
+            self._candidate = shown
+            self._first = load
+        # A slow meter repeats its value, so the register must have moved, too.
+        is_new = load.energy_wh > self._first.energy_wh
+        if shown and is_new and load.at_s >= self._first.at_s + SETTLES_S[shown]:
+            self.measured = shown
+
+    def forget_car(self) -> None:
+        """Forget what holds only for the car that has left."""
+        self._highest_a = 0.0
+        self._candidate = 0
+        if self.measured != THREE_PHASES:
+            self.measured = 0
+
+    @property
+    def needs_setting(self) -> bool:
+        """Whether the outlet may have three phases, so that its rating does not settle it."""
+        fits_both = fits_three_phases(self._rated_w, voltage_v=voltage_of(self._driver))
+        return fits_both or self.measured == THREE_PHASES
