@@ -2,6 +2,7 @@
 
 Nothing is enforced here. There are these findings:
 
+- the settings do not name the phases of an outlet whose rating leaves them open;
 - an outlet or the site has too little power for 6 A on each of the outlet's phases;
 - an outlet's device takes no power limits, so it needs its whole rated power to be free;
 - an outlet has one phase, which carries less than its rated power;
@@ -19,6 +20,7 @@ from charger_agent.drivers import (
     keeps_limits,
     whole_ampere_w,
 )
+from charger_agent.drivers.phases import has_assumed_phases
 from charger_agent.policy import LIVES_PER_SLICE
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import Outlet, Site
@@ -45,6 +47,8 @@ def unkept_limits(
         site: The site; its outlets must be connected.
     """
     for name, outlet in site.outlets.items():
+        if has_assumed_phases(drivers[name]):
+            yield UnkeptLimit(name, _unknown_phases(outlet))
         if text := _too_little_current(outlet, settings, drivers[name]):
             yield UnkeptLimit(name, text)
         if text := _too_little_power(outlet, site, drivers[name]):
@@ -55,6 +59,14 @@ def unkept_limits(
     fallbacks_w = {each.name: each.fallback_w for each in settings.outlets if each.fallback_w}
     if text := _too_high_fallbacks(fallbacks_w, settings, site):
         yield from (UnkeptLimit(name, text, is_exceeded=True) for name in fallbacks_w)
+
+
+def _unknown_phases(outlet: Outlet) -> str:
+    assumed = "one phase is" if outlet.phases == 1 else "three phases are"
+    return (
+        f"{assumed} only assumed for its {outlet.power_w_max / W_PER_KW:g} kW: set phases = 1 or"
+        " phases = 3 in its options"
+    )
 
 
 def _too_little_current(outlet: Outlet, settings: ChargerSettings, driver: ChargerDriver) -> str:

@@ -34,12 +34,12 @@ async def test_car_stays_within_the_sites_16_a_beside_a_low_rated_single_phase_s
 @pytest.mark.parametrize(
     ("rated_w", "site_w", "options", "warning"),
     [
-        (3_700, 11_000, {}, "or set phases = 1 if it has one phase"),
+        (3_700, 11_000, {}, "one phase is only assumed for its 3.7 kW: set phases = 1"),
         (3_700, 11_000, {"phases": 3}, "6 A need 4.14 kW and power_w_max is 3.7 kW"),
         (11_000, 3_700, {}, "6 A need 4.14 kW and site_power_w is 3.7 kW"),
         (1_200, 11_000, {"phases": 1}, "6 A need 1.38 kW and power_w_max is 1.2 kW"),
         (3_700, 11_000, {"phases": 1}, None),
-        (4_140, 11_000, {}, None),
+        (4_140, 11_000, {"phases": 3}, None),
     ],
 )
 def test_outlet_or_site_rated_below_the_6_a_minimum_gets_a_warning(

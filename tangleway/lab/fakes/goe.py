@@ -82,7 +82,7 @@ class FakeGoe(MqttFakeCharger):
         self.topic = f"{slash}go-eCharger/{setup.name}"
         """Prefix of the charger's topics."""
         self._phases = int(setup.options.get("phases", "3"))
-        is_small = setup.power_w <= SMALL_W
+        is_small = setup.power_w <= SMALL_W * self._phases / 3
         self._keys: dict[str, Any] = {
             "frc": 0,
             "amp": 16,
@@ -149,8 +149,9 @@ class FakeGoe(MqttFakeCharger):
         power_w = self.outlet.power_w
         amps = round(power_w / VOLTAGE_V / self._active_phases(), 2)
         volts = [VOLTAGE_V] * 3
-        currents = [amps] * 3
-        powers = [power_w // 3] * 3
+        phases = self._active_phases()
+        currents = [amps if each < phases else 0 for each in range(3)]
+        powers = [power_w // phases if each < phases else 0 for each in range(3)]
         return self._keys | {
             "mcc": True,
             "car": None if self.outlet.fault == INTERNAL else self._car_state(),
