@@ -14,7 +14,7 @@ from tests.support.chargers.mqtt_site import play, plug_in
 
 def test_a_session_is_delivered_and_paid():
     """A car gets what it came for, in one session, and pays for it."""
-    bench = play("openevse")
+    bench = play("openevse", phases=1)
     bench.check(risk_wh=5)
     assert len(bench.sold.ends) == 1
     assert not bench.log
