@@ -1,6 +1,7 @@
 """A kiosk's payments by bank card for accountants: a row links payout, receipt and ledger.
 
 In each row, `ledger` + `rounding` - `lost` = `paid`. A refund has a row of its own, on its own day.
+A test payment has its sums only in the column `test`.
 """
 
 import datetime as dt
@@ -16,7 +17,7 @@ from tangleway.settings import load
 
 HEAD = (
     *("ended", "payment id", "receipt", "site", "place", "service", "currency"),
-    *("paid", "refunded", "lost", "rounding", "ledger", "sessions"),
+    *("paid", "refunded", "lost", "rounding", "ledger", "sessions", "test"),
 )
 
 CENTS = Decimal("0.01")
@@ -38,10 +39,12 @@ def bank_payments_table(
         paid = _sums(paid=payment.taken, lost=lost, ledger=payment.cost)
         refunds = [(at_us, _sums(refunded=amount)) for at_us, amount in payment.refunds]
         for at_us, sums in ((payment.closed_us, paid), *refunds):
+            test: Cell = sums[0] - sums[1] if payment.is_test else ""
             ended = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone(zone)
             if (since or dt.date.min) <= ended.date() <= (until or dt.date.max):
-                cells: list[Cell] = [*about, payment.order.currency, *sums]
-                rows.append((at_us, (ended.replace(tzinfo=None), *cells, sessions)))
+                cells: list[Cell] = [*about, payment.order.currency]
+                cells += _sums() if payment.is_test else sums
+                rows.append((at_us, (ended.replace(tzinfo=None), *cells, sessions, test)))
 
     rows.sort(key=lambda each: each[0])
     return SalesTable("bank payments", HEAD, [row for _, row in rows], has_cents=True)

@@ -29,6 +29,9 @@ DEBT = "debt"
 LOST = "lost"
 DIFFERENCE = "difference"
 
+TEST = "test"
+"""A sale or refund with a payment provider's test money. It counts as 0, and is in no total."""
+
 
 class Movement(NamedTuple):
     """A sale or its refund, on the day on which it counts."""
@@ -54,6 +57,8 @@ class Movement(NamedTuple):
 
     @property
     def kind(self) -> str:
+        if self.other == TEST and self.is_refund:
+            return f"{TEST} refund"
         return self.other or ("refund" if self.is_refund else "sale")
 
     @property
@@ -110,6 +115,9 @@ class IssuedDocuments:
                 self._add(book.of_sale(sales[dialogue]))
         return [each for _, each in sorted(self._found.get(dialogue, {}).items())]
 
+    def is_test(self, dialogue: str) -> bool:
+        return any(each.is_test for each in self.of_session(dialogue))
+
     def taxes_of(self, sale: BookedSale) -> tuple[TaxSettings, ...] | None:
         """Return the rates on a sale's receipt, or else those of its day; None if unknown."""
         documents = self.of_session(sale.dialogue)
@@ -165,12 +173,17 @@ def movements_of(
             others = filter(None, (sessions.named(each) for each in names if each not in paid))
             paid |= {each.sale.dialogue: movement(each) for each in others}
             if parts := [paid[each] for each in names if each in paid]:
-                found += _of_documents(documents, parts, days)
+                rows = _of_documents(documents, parts, days)
+                found += map(_as_test, rows) if documents[0].is_test else rows
 
     first = days.first or dt.date.min
     last = days.last or dt.date.max
     found = [each for each in found if first <= each.ended.date() <= last]
     return sorted(found, key=lambda each: (each.ended.timestamp(), each.sale.dialogue))
+
+
+def _as_test(movement: Movement) -> Movement:
+    return movement._replace(other=TEST, stated=(0, 0))
 
 
 def _without_documents(payment: Movement, days: Days) -> Iterator[Movement]:

@@ -9,7 +9,8 @@ own ledger counts with its network.
 Add new columns at the end, so that those of earlier releases keep their positions: up to "session"
 in the table of sales, and up to "given back" in totals.
 
-Money that is on no document has lines of its own in the totals, and is on no member's bill.
+Money that is on no document has lines of its own in the totals, and is on no member's bill. Test
+money is in no total.
 
 A `Currency` is false for plain tokens, which are neither rounded to cents nor have that line.
 """
@@ -20,7 +21,7 @@ from decimal import Decimal
 
 from ledger_core import TOKEN, TOKENS, Currency, currency_in_use
 from ledger_core.units import S_PER_HOUR, WH_PER_KWH
-from tangleway.accounting.movements import Movement
+from tangleway.accounting.movements import TEST, Movement
 from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.negotiation import SERVICES, ElementKind
 from tangleway.records import RECEIPT_NUMBER_DIGITS, RecordSettings, TaxSettings, included_taxes
@@ -109,13 +110,14 @@ class AccountTables:
         if by == "member":
             return self._members_table()
         rows = []
-        for name, group in _grouped(self._movements, PERIODS[by]):
+        real = [each for each in self._movements if each.other != TEST]
+        for name, group in _grouped(real, PERIODS[by]):
             for other, part in _grouped(group, lambda each: each.other):
                 rows.append(self._totals_row(f"{other} {name}" if other else name, part))
             if by == "month" and group[0].origin.currency:
                 rows.append(self._rounding_row(f"{ROUNDING} {name}", group))
         if by != "month":
-            in_cents = [each for each in self._movements if each.origin.currency]
+            in_cents = [each for each in real if each.origin.currency]
             rows += [self._rounding_row(*each) for each in _grouped(in_cents, lambda _: ROUNDING)]
 
         head = (by, "sales", "kWh", "hours", self._money, "given back")

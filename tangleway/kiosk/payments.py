@@ -62,6 +62,14 @@ class RefundingPayments(Payments, Protocol):
 
 
 @runtime_checkable
+class ExternalRefundPayments(Payments, Protocol):
+    """A payment service whose payers can also get money back without the kiosk."""
+
+    async def is_refunded(self, sale: str, amount: int) -> bool:
+        """Return whether the payer of a sale has got a total back. [base units]"""
+
+
+@runtime_checkable
 class ForgettingPayments(Payments, Protocol):
     """A payment service whose records of ended sales can be deleted."""
 

@@ -79,7 +79,12 @@ class Reason(StrEnum):
     NO_LIMIT = translatable("this is no daily limit: type a number above 0")
 
     # Bank cards.
-    BANK_OFFLINE = translatable("bank cards cannot be used now: try again in a minute")
+    BANK_OFFLINE = translatable(
+        "bank cards cannot be used now: try again later, use a prepaid card, or ask the staff"
+    )
+    BANK_OFFLINE_AT_EXIT = translatable(
+        "bank cards cannot be used now: use a prepaid card, or call the staff to open the exit"
+    )
     PAYMENT_PAGE_EXPIRED = translatable("this payment page has expired: scan the code again")
     LATE_PAYMENT = translatable("your payment has arrived too late: scan the code again")
     AUTHORISATION_ENDS = translatable("your bank does not reserve the money any longer")

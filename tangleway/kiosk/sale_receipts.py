@@ -4,6 +4,7 @@ The *proof* is the file with the signed offer, bill and payment, which `tanglewa
 checks. It arrives some seconds after the payment, and all numbers of the receipt come from it.
 A charge that was bought in several parts has one proof for each part that has cost something.
 All sales of a stay get one receipt, when the car has left. It is stored under the last of them.
+Those that test money has paid get one of their own.
 """
 
 import asyncio
@@ -117,7 +118,7 @@ class ReceiptIssuer:
     def _read_or_issue(
         self, sale: VisitorSale, visit: list[VisitorSale], now: dt.datetime
     ) -> list[SaleDocument]:
-        unissued = [each for each in visit if _has_cost(each)]
+        unissued = [each for each in visit if _has_cost(each) and each.is_test == sale.is_test]
         for stored in filter(None, [self._book.of_sale(each.number) for each in unissued]):
             sessions = set(stored[0].sessions)
             covered = [each for each in unissued if sessions.intersection(_sessions_of(each))]

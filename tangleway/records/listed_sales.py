@@ -37,7 +37,8 @@ class ListedSale(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """One row of a seller's accounts, with its customer. Money is in base units."""
 
     kind: str
-    """`sale` or `refund`; `debt`, `lost` or `difference` for money that is on no document."""
+    """`sale` or `refund`; `debt`, `lost` or `difference` for money that is on no document; `test`
+    or `test refund` for test money."""
     began: dt.datetime
     """In the site's time zone, like `ended`."""
     ended: dt.datetime

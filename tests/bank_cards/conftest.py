@@ -10,10 +10,8 @@ from tests.support.kiosk.bank_card_town import MILL, Street, open_street
 
 
 @pytest.fixture
-async def street(
-    localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> AsyncIterator[Street]:
+async def street(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Street]:
     """Return a street whose outlet reports its cable, as real ones do."""
     monkeypatch.setattr(SimulatedCharger, "capabilities", frozenset())
-    async with open_street(localstripe, tmp_path, MILL) as found:
+    async with open_street(tmp_path, MILL) as found:
         yield found

@@ -17,12 +17,11 @@ TWO_OUTLETS = charger(
 
 @pytest.fixture
 async def street(
-    localstripe: str,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> AsyncIterator[Street]:
     monkeypatch.setattr(SimulatedCharger, "capabilities", frozenset())
-    async with open_street(localstripe, tmp_path, TWO_OUTLETS) as found:
+    async with open_street(tmp_path, TWO_OUTLETS) as found:
         await found.shop.runtime.discovery.advertise(
             endpoint=found.shop.desk.endpoint,
             services=("charge",),

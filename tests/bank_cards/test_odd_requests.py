@@ -19,9 +19,9 @@ FORM = b"POST /card HTTP/1.1\r\nContent-Type: application/x-www-form-urlencoded;
     ids=["cookie", "form"],
 )
 async def test_invalid_unicode_in_a_cookie_or_form_causes_no_server_error(
-    localstripe: str, tmp_path: Path, head: bytes, body: bytes, status: bytes
+    tmp_path: Path, head: bytes, body: bytes, status: bytes
 ) -> None:
-    async with open_street(localstripe, tmp_path, SQUARE) as street:
+    async with open_street(tmp_path, SQUARE) as street:
         host, origin = street.settings.listen, street.settings.origin
         headers = f"\r\nHost: {host}\r\nOrigin: {origin}\r\nContent-Length: {len(body)}\r\n\r\n"
         reader, writer = await asyncio.open_connection(*host.split(":"))

@@ -9,15 +9,15 @@ import pytest
 from tangleway.kiosk.bank import stripe
 from tangleway.kiosk.old_names import payment_links
 from tests.support.kiosk.bank_card_town import MILL, SECRET, Street, Visitor, open_street
-from tests.support.kiosk.stripe_checkout import Session
+from tests.support.kiosk.stripe_account import Session
 
 MARK = hmac.digest(SECRET, b"bank links ", "sha256").hex()[:32]
 """What a1c7b6cc has stored with the links of this kiosk."""
 
 
 @pytest.fixture
-async def street(localstripe: str, tmp_path: Path) -> AsyncIterator[Street]:
-    async with open_street(localstripe, tmp_path, MILL) as found:
+async def street(tmp_path: Path) -> AsyncIterator[Street]:
+    async with open_street(tmp_path, MILL) as found:
         yield found
 
 
@@ -35,7 +35,7 @@ async def upgrade(street: Street) -> None:
 
 async def on_link(street: Street, mark: str) -> Visitor:
     """Return a phone that has opened a link, for which Stripe has made a session."""
-    name = f"cs_test_{len(street.stripe.sessions)}"
+    name = f"cs_live_{len(street.stripe.sessions)}"
     order = {
         "line_items[0][price_data][currency]": "eur",
         "line_items[0][price_data][unit_amount]": "3000",

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tangleway.kiosk import KioskSettings
-from tangleway.kiosk.bank.stripe import read_stripe_key
+from tangleway.kiosk.bank.stripe_key import read_stripe_key
 from tangleway.settings import KeyFileError
 
 

@@ -22,8 +22,8 @@ REFUND = "tangleway site refund {} --reason test"
 
 
 @pytest.fixture
-def stripe(localstripe: str) -> Iterator[Checkout]:
-    with checkout_in_thread(localstripe) as found:
+def stripe() -> Iterator[Checkout]:
+    with checkout_in_thread() as found:
         yield found
 
 
@@ -128,7 +128,7 @@ def test_prepaid_card_bank_card_and_account_are_each_refunded_once_despite_crash
 
         stripe.faults.append(("lost", "refunds"))
         assert "bank card Visa •••• 4242" in shop.do(REFUND.format(f"{bank} 0,60"))
-        run(until(lambda: not stripe.faults and not stripe.waiting, "a refund at Stripe"))
+        run(until(lambda: not stripe.faults, "a refund at Stripe"))
         kill(shop, "kiosk")
         assert shop.ask(REFUND.format(f"{account} '0.40 €'"))["amount"] == 400_000
         shop.start(START_KIOSK)

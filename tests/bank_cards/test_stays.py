@@ -28,8 +28,8 @@ FOREVER = 10**9
 
 
 @pytest.fixture
-async def street(localstripe: str, tmp_path: Path) -> AsyncIterator[Street]:
-    async with open_street(localstripe, tmp_path, SQUARE, speed=10) as found:
+async def street(tmp_path: Path) -> AsyncIterator[Street]:
+    async with open_street(tmp_path, SQUARE, speed=10) as found:
         yield found
 
 
@@ -108,10 +108,10 @@ async def test_car_that_entered_with_a_prepaid_card_can_pay_its_exit_by_bank_car
     assert not street.shop.backend.cars
 
 
-async def test_lost_ticket_fee_can_be_paid_by_bank_card(localstripe: str, tmp_path: Path) -> None:
+async def test_lost_ticket_fee_can_be_paid_by_bank_card(tmp_path: Path) -> None:
     square = car_park(pricing=SQUARE.pricing, exit=SENSED)
     async with (
-        open_street(localstripe, tmp_path, square, speed=10) as street,
+        open_street(tmp_path, square, speed=10) as street,
         beside(street.shop.backend.watch()),
     ):
         seller, visitor = street.shop.backend, await street.visitor()
@@ -156,7 +156,7 @@ async def test_refund_is_made_only_once_although_stripes_response_is_lost(
 
     street.stripe.faults = [("lost", "refunds")]
     await refund(street.town, street.shop.runtime, 20 * CENT)
-    await street.until(lambda: not street.stripe.faults and not street.stripe.waiting)
+    await street.until(lambda: not street.stripe.faults)
     street.stripe._answers.clear()
     await visitor.until("back.")
     assert (await street.sale()).refunded == 20 * CENT
@@ -206,10 +206,10 @@ async def test_a_car_leaves_while_the_ledger_is_offline(street: Street) -> None:
 
 
 async def test_car_that_owes_nothing_more_leaves_without_a_second_card_payment(
-    localstripe: str, tmp_path: Path
+    tmp_path: Path,
 ) -> None:
     flat = ParkingPricing(tariff=tariff(flat=2 * TOKEN), occupancy_percent=0)
-    async with open_street(localstripe, tmp_path, car_park(pricing=flat), speed=10) as street:
+    async with open_street(tmp_path, car_park(pricing=flat), speed=10) as street:
         visitor = await parked(street)
         await street.kill()
         await street.start()
@@ -239,7 +239,7 @@ async def test_a_car_leaves_while_stripe_is_offline(street: Street, has_expired:
     cents = (await street.sale()).paid // CENT
     await street.kill()
     if has_expired:
-        await street.stripe.end_authorisations()
+        street.stripe.end_authorisations()
     street.stripe.is_offline = False
     await street.start()
     await street.town.clock.sleep(30)
@@ -250,14 +250,12 @@ async def test_a_car_leaves_while_stripe_is_offline(street: Street, has_expired:
     assert (sale.paid // CENT, sale.unpaid // CENT) == ((0, cents) if has_expired else (cents, 0))
 
 
-async def test_parking_can_be_paid_in_several_amounts_below_stripes_minimum(
-    localstripe: str, tmp_path: Path
-) -> None:
+async def test_parking_can_be_paid_in_several_amounts_below_stripes_minimum(tmp_path: Path) -> None:
     """The driver pays in the bay whenever the exit has stopped waiting for the car."""
     prices = tariff(flat=TOKEN, time=TOKEN // 2, parking_time=TOKEN // 2)
     pricing = ParkingPricing(tariff=prices, occupancy_percent=0)
     square = car_park(pricing=pricing, exit=SENSED, leave_within_s=60)
-    async with open_street(localstripe, tmp_path, square, speed=10) as street:
+    async with open_street(tmp_path, square, speed=10) as street:
         visitor = await parked(street)
         await visitor.tap("I am at the exit")
         for _ in range(4):
@@ -326,12 +324,12 @@ async def test_stripe_return_url_in_another_browser_shows_the_parking_only_after
 
 @pytest.mark.parametrize("is_late", [False, True])
 async def test_car_can_exit_while_its_payment_waits_for_the_offline_ledger(
-    localstripe: str, tmp_path: Path, *, is_late: bool
+    tmp_path: Path, *, is_late: bool
 ) -> None:
     """The driver has paid, but comes too late to the exit, or another car takes the opening."""
     square = car_park(pricing=SQUARE.pricing, exit=SENSED, leave_within_s=60)
     async with (
-        open_street(localstripe, tmp_path, square) as street,
+        open_street(tmp_path, square) as street,
         beside(street.shop.backend.watch()),
         street.town.clock.timeout(3_600),
     ):
@@ -360,12 +358,12 @@ async def test_car_can_exit_while_its_payment_waits_for_the_offline_ledger(
 
 @pytest.mark.parametrize("then", ["nothing", "restart", "refund", "expiry"])
 async def test_exit_paid_again_while_the_ledger_is_down_reserves_only_the_missing_amount(
-    localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, then: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, then: str
 ) -> None:
     monkeypatch.setattr(refunds, "CHECK_S", 5.0)
     square = car_park(pricing=SQUARE.pricing, exit=SENSED, ledger=LONG_HOLDS)
     async with (
-        open_street(localstripe, tmp_path, square) as street,
+        open_street(tmp_path, square) as street,
         beside(street.shop.backend.watch()),
         street.town.clock.timeout(7_200),
     ):
@@ -412,11 +410,11 @@ async def test_exit_paid_again_while_the_ledger_is_down_reserves_only_the_missin
 
 
 @asynccontextmanager
-async def car_that_owes(localstripe: str, tmp_path: Path) -> AsyncIterator[tuple[Street, Visitor]]:
+async def car_that_owes(tmp_path: Path) -> AsyncIterator[tuple[Street, Visitor]]:
     """Park a car whose first sale a restart has ended, at a car park with long holds."""
     square = car_park(pricing=SQUARE.pricing, exit=SENSED, ledger=LONG_HOLDS)
     async with (
-        open_street(localstripe, tmp_path, square) as street,
+        open_street(tmp_path, square) as street,
         beside(street.shop.backend.watch()),
         street.town.clock.timeout(7_200),
     ):
@@ -429,10 +427,10 @@ async def car_that_owes(localstripe: str, tmp_path: Path) -> AsyncIterator[tuple
 
 
 async def test_crash_while_carrying_credit_over_to_a_later_card_payment_counts_nothing_twice(
-    localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise the next form would ask the bank for too little."""
-    async with car_that_owes(localstripe, tmp_path) as (street, visitor):
+    async with car_that_owes(tmp_path) as (street, visitor):
         street.town.ledger.offline = FOREVER
         await visitor.choose_bank("/at/square")
         await visitor.pay()
@@ -494,14 +492,14 @@ async def test_phone_whose_prepaid_card_is_in_use_can_park_a_second_car_by_bank_
 
 
 async def test_kiosk_sets_aside_one_shared_sum_for_exit_fees_instead_of_one_per_parked_car(
-    localstripe, tmp_path
+    tmp_path,
 ) -> None:
     """Each stop releases the card authorisation.
 
     A session that a restart has ended keeps its own price.
     """
     square = msgspec.structs.replace(SQUARE, bays=6, exit=SENSED)
-    async with open_street(localstripe, tmp_path, square, speed=10) as street:
+    async with open_street(tmp_path, square, speed=10) as street:
         await parked(street)
         booked = (await street.sale()).quote.at_most
         for _ in range(4):

@@ -35,8 +35,8 @@ def answer_instead(street: Street, change) -> None:
     """Let Stripe do its work, and then answer with `change(method, path, status, answer)`."""
     usual = street.stripe._do
 
-    async def changed(method: str, path: str, fields: dict) -> tuple[int, dict]:
-        return change(method, path, *await usual(method, path, fields))
+    def changed(request, fields: dict) -> tuple[int, dict]:
+        return change(request.method, request.match_info["path"], *usual(request, fields))
 
     street.stripe._do = changed
 
@@ -61,8 +61,7 @@ async def test_failing_refund_keeps_its_idempotency_key_and_alerts_staff(
     assert await street.stripe.money() == [("succeeded", 50)], "Stripe may still pay the first one"
     assert "is not confirmed" in alert(street)
 
-    by_hand = {"payment_intent": (await street.sale()).payment_id, "amount": 50 - street.earned()}
-    await street.stripe.ask("POST", "refunds", by_hand)
+    street.stripe.refund(street.stripe.latest, 50 - street.earned())
     await street.until(lambda: not alert(street))
     assert await street.stripe.money() == [("succeeded", street.earned())]
 
@@ -96,7 +95,8 @@ async def test_unconfirmed_refund_survives_a_restart_but_is_not_retried_after_a_
     after = BankRefunds(replace(runtime, clock=tomorrow), street.payments.provider)
     street.stripe.faults = [("500", "refunds")]
     try:
-        await before.order((await street.sale()).payment_id, 200_000, purpose="refund")
+        (payment,) = (await street.payments.records.all()).values()
+        await before.order(payment, 200_000, purpose="refund")
         await after.load()
         await after.check_next()
     finally:
@@ -142,7 +142,10 @@ async def test_abandoned_checkout_page_causes_few_stripe_read_requests(
 
 async def test_log_has_stripes_error_message_and_request_id_but_no_api_key(street: Street) -> None:
     message = f"Name your business first. The key was {KEY}, or rk_live_****x7Qa."
-    street.stripe._create_session = lambda _: (400, {"error": {"message": message}})
+    refusal = 400, {"error": {"message": message}}
+    answer_instead(
+        street, lambda *each: refusal if each[:2] == ("POST", "checkout/sessions") else each[2:]
+    )
     with capture_logs() as logs:
         page = await (await street.visitor()).choose_bank()
 
@@ -184,8 +187,7 @@ async def test_manual_capture_in_stripes_dashboard_still_ends_with_the_right_amo
     street: Street,
 ) -> None:
     visitor = await charging(street, 70)
-    (session,) = street.stripe.sessions.values()
-    await street.stripe.ask("POST", f"payment_intents/{session.intent}/capture")
+    street.stripe.capture(street.stripe.latest, 3_000)
     await stop_and_pay(street, visitor)
 
 

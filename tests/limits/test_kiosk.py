@@ -109,7 +109,7 @@ async def test_price_requests_without_a_sale_do_not_fill_the_journal(town, monke
 
 @pytest.mark.parametrize("addresses", [1, 15])
 async def test_flood_of_price_requests_for_bays_does_not_delay_the_barrier_pages(
-    addresses, localstripe, tmp_path, monkeypatch
+    addresses, tmp_path, monkeypatch
 ) -> None:
     """This car park names no bays, so it is asked about invented ones. These answers wait."""
     monkeypatch.setattr(selling, "ADVERT_PLACES_MAX", 1)
@@ -130,7 +130,7 @@ async def test_flood_of_price_requests_for_bays_does_not_delay_the_barrier_pages
 
     monkeypatch.setattr(SellerOffers, "_request_price", slow_for_bays)
     settings = car_park(pricing=SQUARE.pricing, exit=SENSED)
-    async with open_street(localstripe, tmp_path, settings) as street:
+    async with open_street(tmp_path, settings) as street:
         flood = [asyncio.create_task(load(f"/at/square/{each}", each)) for each in range(15)]
         try:
             await asyncio.wait(flood, return_when=asyncio.FIRST_COMPLETED)  # The queue is full.
@@ -205,7 +205,7 @@ async def test_repeated_purchases_without_a_car_block_an_outlet_under_a_third_of
     short=8,
 )
 async def test_unpaid_checkout_pages_are_capped_and_a_real_visitor_can_still_pay(
-    flood, seller, localstripe, tmp_path, monkeypatch
+    flood, seller, tmp_path, monkeypatch
 ) -> None:
     """Each is opened on a new phone, which then asks whether it is paid.
 
@@ -221,7 +221,7 @@ async def test_unpaid_checkout_pages_are_capped_and_a_real_visitor_can_still_pay
         assert "Checkout" in await phone.choose_bank(code)
         return phone
 
-    async with open_street(localstripe, tmp_path, seller) as street:
+    async with open_street(tmp_path, seller) as street:
         for index, owner in enumerate(flood.owners()):
             stranger = await phone_at(owner)
             *_, latest = street.stripe.sessions.values()

@@ -1,8 +1,7 @@
 """Records the state of a kiosk and of Stripe at each stage of a payment by bank card.
 
 Copy this file and `debts.py` into a release's source, and run
-`python -m tests.released.bank_payments FILE LOCALSTRIPE` there, with the address that
-`tests/support/kiosk/localstripe_server.py` serves. Each case stops as if all agents were killed.
+`python -m tests.released.bank_payments FILE` there. Each case stops as if all agents were killed.
 """
 
 import asyncio
@@ -38,10 +37,10 @@ async def go_until(stage, street, visitor):
     await street.until(lambda: street.town.receipts["kiosk"].kept)
 
 
-async def left_at(stage, localstripe):
+async def left_at(stage):
     """Return the town at a stage, with Stripe's page and the state of the visitor's phone."""
     with tempfile.TemporaryDirectory() as folder:
-        async with open_street(localstripe, Path(folder), MILL) as street:
+        async with open_street(Path(folder), MILL) as street:
             visitor = await street.visitor()
             await go_until(stage, street, visitor)
             (page,), kept = street.stripe.sessions.values(), street.town.receipts["kiosk"].kept
@@ -59,11 +58,11 @@ async def left_at(stage, localstripe):
                 return killed.args[0] | facts
 
 
-async def main(output, localstripe):
+async def main(output):
     with patch.object(SimulatedCharger, "capabilities", frozenset()):
-        left = {stage: await left_at(stage, localstripe) for stage in STAGES}
+        left = {stage: await left_at(stage) for stage in STAGES}
     output.write_text("".join(json.dumps(each) + "\n" for each in left.items()), "utf-8")
 
 
 if __name__ == "__main__":
-    asyncio.run(main(Path(sys.argv[1]), sys.argv[2]))
+    asyncio.run(main(Path(sys.argv[1])))

@@ -12,7 +12,8 @@ from charger_agent.drivers.simulated import SimulatedCharger
 from tests.released.releases import recorded
 from tests.released.stored_town import town_of
 from tests.support.kiosk.bank_card_town import FUNDS, MILL, Street, Visitor
-from tests.support.kiosk.stripe_checkout import Checkout, Session, checkout
+from tests.support.kiosk.stripe_account import OLD_VERSION, Session
+from tests.support.kiosk.stripe_checkout import Checkout, checkout
 from tests.support.patience import beside
 from tests.support.town import memory_ledger
 from tests.support.town.shops import open_shop
@@ -26,26 +27,22 @@ def stages(*beginnings: str) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("left", [name for name in LEFT if name.startswith(beginnings)])
 
 
-async def repeat_payment(stripe: Checkout, left: dict, visitor: Visitor) -> Session:
-    """Recreate the page and the payment at Stripe. The payment gets a new id."""
+def repeat_payment(stripe: Checkout, left: dict) -> None:
+    """Recreate the page and the payment at Stripe."""
     # With a link's mark, the repeated payment would be reported as a second one.
     order = {key: value for key, value in left["page"]["order"].items() if "metadata" not in key}
     page = stripe.sessions[left["page"]["id"]] = Session(left["page"]["id"], order)
     if left["intent"]:
-        await visitor.visit(f"{stripe.address}/pay/{page.id}")
-        await visitor.pay(closes="yes")
+        stripe.authorise(page, left["intent"])
         page.paid_s = left["page"]["paid_s"]
     for status, cents in left["money"]:
         if status == "succeeded":
-            amount = {"amount_to_capture": str(cents)}
-            await stripe.ask("POST", f"payment_intents/{page.intent}/capture", amount)
-    return page
+            stripe.capture(stripe.latest, cents, OLD_VERSION)
 
 
 @pytest.fixture
 async def upgraded(
     left: str,
-    localstripe: str,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> AsyncIterator[tuple[Street, Visitor, str]]:
@@ -53,10 +50,11 @@ async def upgraded(
     monkeypatch.setattr(SimulatedCharger, "capabilities", frozenset())
     with patch.object(memory_ledger, "SUPPLY", FUNDS):
         town = Town(speed=1.0)
-    async with checkout(localstripe, lambda: town.clock.now_us() / 1e6) as stripe:
+    async with checkout(lambda: town.clock.now_us() / 1e6) as stripe:
         street = Street(town, stripe, tmp_path, MILL.name)
         old_addresses = LEFT[left]["addresses"]
         moved = dict(zip(old_addresses, (street.settings.address, stripe.address), strict=True))
+        moved["cs_test_"] = "cs_live_"  # The payments were recorded with a test key.
         saved = json.loads(replaced(json.dumps(LEFT[left]), moved))
         for name, text in saved["receipts"].items():
             (tmp_path / name).write_text(text)
@@ -64,8 +62,7 @@ async def upgraded(
         async with street.phones, street.seller:
             visitor = await street.visitor()
             visitor._session.cookie_jar.update_cookies(saved["cookies"])
-            page = await repeat_payment(stripe, saved, visitor)
-            moved |= {saved["intent"]: page.intent} if page.intent else {}
+            repeat_payment(stripe, saved)
             notes = saved["journals"]["kiosk"]["notes"]
             for name in [each for each in notes if each.startswith(("kiosk bank", "kiosk sale"))]:
                 notes[name] = b64encode(replaced(b64decode(notes[name]).decode(), moved).encode())

@@ -94,8 +94,8 @@ async def test_card_is_debited_exactly_what_the_gate_received_despite_a_kiosk_cr
         assert before - await at.cards.balance(card) == town.balance("gate")
 
 
-async def test_a_bank_card_pays_a_toll(localstripe, tmp_path):
-    async with open_street(localstripe, tmp_path, BRIDGE) as street:
+async def test_a_bank_card_pays_a_toll(tmp_path):
+    async with open_street(tmp_path, BRIDGE) as street:
         visitor = await street.visitor()
         assert "exit code" not in await visitor.choose_bank("/at/gate")
         await visitor.pay()

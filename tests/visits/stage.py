@@ -36,7 +36,6 @@ from tangleway.runtime.ledger.proofs import ReceiptFolder
 from tangleway.settings import load
 from tangleway.wallet import encode_address
 from tests.support.drivers.setups import fake_setup
-from tests.support.kiosk.localstripe_process import localstripe_running
 from tests.support.kiosk.stripe_checkout import checkout
 from tests.support.parking.queued_gate import QUEUED_GATE, Lane, QueuedGate
 from tests.support.processes.fake_station import KINDS
@@ -244,11 +243,9 @@ class Site:
 
     async def _prepare_kiosk(self, seller, *, bank=False, **more):
         if bank:
-            address = self.stack.enter_context(localstripe_running(self.folder))
             self.stripe = await self.stack.enter_async_context(
-                checkout(address, lambda: self.clock.now_us() / 1e6)
+                checkout(lambda: self.clock.now_us() / 1e6)
             )
-            asyncio.get_running_loop().stripe = self.stripe
             more |= self.stripe.settings(self.folder)
         self.name, listen, data = seller, f"127.0.0.1:{free_port()}", str(self.folder)
         self.kiosk = KioskSettings(

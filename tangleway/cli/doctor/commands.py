@@ -29,8 +29,10 @@ SCHEMA = "tangleway.doctor/1"
 BROKER = "TANGLEWAY_BROKER_URL"
 """The variable that sets the broker of every agent; without it, each run starts its own."""
 
-LABELS = {"descriptors": "open files"}
+LABELS = {"descriptors": "open files", "bank": "bank cards"}
 """The names that people read, where they differ from the keys in `--json`."""
+
+ALWAYS_SHOWN = frozenset({"processor", "bank"})
 
 EXIT_CODES = {CheckStatus.AWAY: 3, CheckStatus.FAILED: 6}
 """Exit code for each result of a check; the others count as 0. The highest code is used."""
@@ -61,7 +63,7 @@ def machine(
     *,
     verbose: Annotated[bool, Option("-v", "--verbose", help="Show passed checks, too.")] = False,
     site: Annotated[
-        Path | None, Option(metavar="DIR", help="Also check the file and data of this site.")
+        Path | None, Option(metavar="DIR", help="Also check this site's file, data and bank cards.")
     ] = None,
     json: Json = False,
 ) -> int:
@@ -80,7 +82,7 @@ def machine(
     found = []
     for finding in chain(_site_findings(site), findings(broker)):
         found.append(finding)
-        is_notable = finding.standing is not CheckStatus.OK or finding.name == "processor"
+        is_notable = finding.standing is not CheckStatus.OK or finding.name in ALWAYS_SHOWN
         if not json and (verbose or is_notable):
             _show(finding)
             sys.stdout.flush()
@@ -120,6 +122,11 @@ def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
     page = reach_problem(site.kiosk) if site.kiosk else ""
     for warning in filter(None, [*sellers, *site.settings_warnings(), page]):
         yield MachineFinding(name="site", standing=CheckStatus.WARNING, text=warning)
+    if site.kiosk and site.kiosk.stripe_key_file:
+        from tangleway.cli.doctor.bank_checks import check_bank_cards
+
+        finding = check_bank_cards(site.kiosk, site.layout.currency)
+        yield msgspec.structs.replace(finding, name="bank")
 
 
 def findings(broker: str | None) -> Iterator[MachineFinding]:

@@ -7,9 +7,12 @@ money for some days. At the end, the kiosk *captures* the cost, and the bank rel
 |---|---|
 | `provider` | what a provider must do |
 | `stripe` | Stripe as a provider |
+| `stripe_key` | the file with the operator's key |
 | `records` | the journal's record of a payment |
 | `payments` | moves the money of sales: `Payments` for bank cards and prepaid cards |
 | `refunds` | orders refunds, and follows them until they are paid |
+| `refund_shares` | compares ordered refunds with the money that a visitor has got |
+| `page_check` | knows whether payment pages can be opened |
 | `sales` | opens payment pages, and begins a sale when its page is paid |
 | `setup` | starts all this for a kiosk's settings |
 """

@@ -10,26 +10,31 @@ payment then keeps what is `owed`, and `BankSales` closes it later.
 
 A way out can take over the authorisation of a stuck sale (`move`). Its payment then has several
 *parts*: each sum is taken from the first one as far as that goes, and then from the next.
+
+A provider knows a test payment only under a test key. After a change of key, such a payment is
+closed and refunded in the journal alone.
 """
 
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from weakref import WeakValueDictionary
 
 from msgspec.structs import replace
 
-from ledger_core import Currency, RefusedError, UnavailableError
+from ledger_core import Currency, UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
 from tangleway.kiosk.bank.provider import (
     BankProvider,
+    KeyMode,
     PaymentState,
     PaymentStatus,
     ProviderError,
     SumTooSmallError,
 )
 from tangleway.kiosk.bank.records import ARCHIVE_NOTE, PAYMENT_NOTE, BankPayment
-from tangleway.kiosk.bank.refunds import BankRefunds
+from tangleway.kiosk.bank.refunds import ALERT_US, BankRefunds
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import PaymentServiceUnavailableError, ReservationDeclinedError
 from tangleway.kiosk.payments import TakenPayment
@@ -37,6 +42,7 @@ from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.saved_sales import SaleStage, load_sale, store_sale
 from tangleway.negotiation import Service
 from tangleway.runtime import JournalNotes, Runtime
+from tangleway.runtime.accounts import TEST_CARD
 
 AUTHORISATION_US = 4 * US_PER_DAY
 """How long an authorisation is taken to last if its provider does not say it: less than Visa's
@@ -47,10 +53,24 @@ shortest online, four days and 18 hours. [µs]"""
 RETRY_SHARE = 4
 RETRY_PAUSE_MAX_US = S_PER_HOUR * US_PER_S
 
+FAILING_ALERT_US = 30 * US_PER_S
+"""How long the requests for a payment must have failed to raise an alert. [µs]"""
+
 NOT_PAID = (
     "a visitor's bank has not paid the cost of a sale, so you have lost this sum: see in the"
     " provider's dashboard whether the authorisation had ended"
 )
+
+
+@dataclass
+class _Attempts:
+    """The unsuccessful requests for one payment. Times are µs since the Unix epoch."""
+
+    work: str
+    """What cannot be done, for staff."""
+    since_us: int
+    paused_until_us: int = 0
+    reason: str = ""
 
 
 class BankPayments:
@@ -72,8 +92,39 @@ class BankPayments:
         self.records = JournalNotes(runtime.journal, PAYMENT_NOTE, BankPayment)
         self._archive = JournalNotes(runtime.journal, ARCHIVE_NOTE, BankPayment)
         self._locks = WeakValueDictionary[str, asyncio.Lock]()
-        self._failing: dict[str, tuple[int, int, str]] = {}
-        """For each sale whose payment gets errors: since when, until when it pauses, and why."""
+        self._failing: dict[str, _Attempts] = {}  # by the number of a sale
+        self._losses: dict[str, BankPayment] = {}
+        """The closed payments whose banks have paid too little."""
+
+    async def load(self) -> None:
+        """Load the refunds and losses of earlier starts."""
+        saved = await self.records.all()
+        self._losses = {number: each for number, each in saved.items() if _is_loss(each)}
+        parts = (part for each in saved.values() for part in each.parts)
+        await self.refunds.load(without={it.payment_id for it in parts if self.is_left_test(it)})
+
+    @property
+    def alerts(self) -> dict[str, str]:
+        """The payments that need staff, by what each is about."""
+        now_us = self._clock.now_us()
+        alerts = self.refunds.alerts
+        stuck = [it for it in self._failing.values() if now_us >= it.since_us + FAILING_ALERT_US]
+        if stuck:
+            more = f", and {len(stuck) - 1} more" if stuck[1:] else ""
+            reason = stuck[0].reason or "the provider does not answer"
+            alerts["bank payments"] = f"the kiosk cannot {stuck[0].work}{more}: {reason}"
+        for each in self._losses.values():
+            if now_us < each.closed_us + ALERT_US:
+                alerts[f"payment {each.payment_id}"] = (
+                    f"a visitor's bank has not paid {_sum_text(each, each.due - each.taken)} for a"
+                    f" sale at {each.quote.seller}: see in Stripe's dashboard why the authorisation"
+                    f" {each.payment_ids} has ended, and cancel none there"
+                )
+        return alerts
+
+    def is_left_test(self, payment: BankPayment) -> bool:
+        """Return whether a payment was made with a test key that the kiosk no longer has."""
+        return payment.has_test_money and self.provider.mode is not KeyMode.TEST
 
     async def reserve(self, sale: str, payer: str, amount: int) -> int:
         """See `Payments`. Return how much of the amount the bank has authorised."""
@@ -101,6 +152,8 @@ class BankPayments:
             return None
         amount = payment.taken if payment.closed_us else payment.owed or 0
         cards = ", ".join(dict.fromkeys(each.card for each in payment.parts if each.card))
+        if payment.has_test_money:
+            cards = f"{TEST_CARD} {cards}".strip()
         return TakenPayment(amount=amount, payment_id=payment.payment_ids, card=cards)
 
     async def refund(self, sale: str, amount: int) -> None:
@@ -113,19 +166,30 @@ class BankPayments:
                     "the provider has not completed the payment yet"
                 )
             elif (total := min(amount, payment.taken)) > payment.refunded:
-                with self._backing_off(sale):
-                    await self._refund_parts(payment, total)
+                with self._backing_off(payment, "refund", total - payment.refunded):
+                    for part, share, purpose in self._refund_shares(payment, total):
+                        await self.refunds.order(part, share, purpose=purpose)
                 refunds = (*payment.refunds, (self._clock.now_us(), total - payment.refunded))
                 await self._save(replace(payment, refunded=total, refunds=refunds))
 
-    async def _refund_parts(self, payment: BankPayment, total: int) -> None:
-        """Refund what is missing of a total, but for no part more than it has paid."""
+    async def is_refunded(self, sale: str, amount: int) -> bool:
+        """See `ExternalRefundPayments`."""
+        if (payment := await self.records.get(sale)) is None:
+            return False
+        for part, share, purpose in self._refund_shares(payment, min(amount, payment.taken)):
+            if not await self.refunds.is_returned(part, share, purpose=purpose):
+                return False
+        return True
+
+    def _refund_shares(
+        self, payment: BankPayment, total: int
+    ) -> Iterator[tuple[BankPayment, int, str]]:
+        """Yield each part that has to refund more for a total, with the sum and its purpose."""
         limits = [each.taken for each in payment.parts]
         shares = zip(_split(payment.refunded, limits), _split(total, limits), strict=True)
         for part, (before, after) in zip(payment.parts, shares, strict=True):
-            if after > before:
-                purpose = f"refund after {before}" if before else "refund"
-                await self.refunds.order(part.payment_id, after - before, purpose=purpose)
+            if after > before and not self.is_left_test(part):
+                yield part, after - before, f"refund after {before}" if before else "refund"
 
     async def forget(self, sale: str) -> None:
         """See `ForgettingPayments`. A payment with a cost moves to the archive."""
@@ -135,6 +199,8 @@ class BankPayments:
             elif payment.closed_us or not payment.payment_id:
                 kept = self._archive.change(sale, payment) if payment.cost or payment.taken else {}
                 await self._journal.note_all(kept | self.records.change(sale, None))
+                self._failing.pop(sale, None)
+                self._losses.pop(sale, None)
 
     async def reduce(self, sale: str, amount: int) -> None:
         """See `ReducingPayments`. A bank releases money only once, together with the capture."""
@@ -148,7 +214,7 @@ class BankPayments:
             if old is None or new is None:
                 return await self._cards.move(earlier, sale, keep=keep, amount=amount)
 
-            if _is_open(old) and not keep:
+            if _is_open(old) and not keep and old.has_test_money == new.has_test_money:
                 expires_us = min(old.expires_us, new.expires_us)
                 new = replace(new, earlier=new.earlier + old.parts, expires_us=expires_us)
                 old = replace(old, earlier=(), passed_to=sale, closed_us=self._clock.now_us())
@@ -189,7 +255,7 @@ class BankPayments:
             if payment is None or payment.closed_us or payment.captured:
                 return
             if owed:
-                with self._backing_off(sale):
+                with self._backing_off(payment, "capture", owed):
                     await self._settle_parts(payment, owed)
 
     async def _end_sale(self, sale: str, *, due: int) -> bool:
@@ -222,7 +288,8 @@ class BankPayments:
             if payment is None or payment.closed_us:
                 return payment is not None
 
-            with self._backing_off(sale):
+            work = ("capture", due) if due else ("release", payment.order.amount)
+            with self._backing_off(payment, *work):
                 if not payment.captured:
                     payment = await self._settle_parts(payment, due)
                 parts = [
@@ -239,9 +306,15 @@ class BankPayments:
                 if sold.stage is SaleStage.ENDED and sold.paid != taken:
                     unpaid = sold.paid + sold.unpaid - taken
                     await store_sale(self._journal, replace(sold, paid=taken, unpaid=unpaid))
-            await self._save(replace(closed, due=due, taken=taken))
-            if taken < due:
-                self._report(NOT_PAID, payment, due - taken)
+            closed = replace(closed, due=due, taken=taken, is_test=payment.has_test_money)
+            if _is_loss(await self._save(closed)):
+                self._losses[sale] = closed
+                self._log.warning(
+                    NOT_PAID,
+                    amount=_sum_text(closed, due - taken),
+                    payment=closed.payment_ids,
+                    seller=closed.quote.seller,
+                )
             return True
 
     async def _settle_parts(self, payment: BankPayment, amount: int) -> BankPayment:
@@ -259,6 +332,8 @@ class BankPayments:
             PaymentServiceUnavailableError: The money is still authorised, or its state is unknown.
         """
         assert payment.page is not None, "only a payment page authorises money"
+        if self.is_left_test(payment):
+            return amount
         state = await self.provider.state(payment.page)
         if state.status is PaymentStatus.AUTHORISED:
             await self._capture_or_cancel(payment, amount)
@@ -291,38 +366,31 @@ class BankPayments:
 
     async def _refund_excess(self, payment: BankPayment, due: int) -> int:
         """Refund money that was captured but is not due; return what the kiosk keeps."""
-        if (excess := payment.captured - due) <= 0:
-            return payment.captured
-        try:
-            await self.refunds.order(payment.payment_id, excess, purpose="excess")
-        except RefusedError:
-            text = "a visitor has paid too much, and the refund has failed: refund this sum by hand"
-            self._report(text, payment, excess)
-            return payment.captured
-        return due
+        if payment.captured > due and not self.is_left_test(payment):
+            await self.refunds.order(payment, payment.captured - due, purpose="excess")
+        return min(payment.captured, due)
 
     @contextmanager
-    def _backing_off(self, sale: str) -> Iterator[None]:
-        """Repeat a sale's latest error instead of a block's requests, until its pause is over."""
+    def _backing_off(self, payment: BankPayment, verb: str, amount: int) -> Iterator[None]:
+        """Repeat a payment's latest error instead of a block's requests, until its pause is over.
+
+        Args:
+            verb: What the block does with the amount.
+        """
         now_us = self._clock.now_us()
-        since_us, until_us, reason = self._failing.get(sale, (now_us, now_us, ""))
-        if since_us <= now_us < until_us:
-            raise PaymentServiceUnavailableError(reason)
+        work = f"{verb} {_sum_text(payment, amount)} of the payment {payment.payment_ids}"
+        attempts = self._failing.setdefault(payment.number, _Attempts(work, now_us))
+        if attempts.since_us <= now_us < attempts.paused_until_us:
+            raise PaymentServiceUnavailableError(attempts.reason)
         try:
             yield
-        except ProviderError as error:
-            pause_us = min((now_us - since_us) // RETRY_SHARE, RETRY_PAUSE_MAX_US)
-            self._failing[sale] = since_us, now_us + pause_us, str(error)
+        except UnavailableError as error:
+            attempts.reason = str(error)
+            if isinstance(error, ProviderError):
+                pause_us = min((now_us - attempts.since_us) // RETRY_SHARE, RETRY_PAUSE_MAX_US)
+                attempts.paused_until_us = now_us + pause_us
             raise
-        self._failing.pop(sale, None)
-
-    def _report(self, text: str, payment: BankPayment, amount: int) -> None:
-        self._log.warning(
-            text,
-            amount=Currency.announced(payment.order.currency).format_sum(amount),
-            payment=payment.payment_ids,
-            seller=payment.quote.seller,
-        )
+        self._failing.pop(payment.number, None)
 
     async def _save(self, payment: BankPayment) -> BankPayment:
         await self.records.set(payment.number, payment)
@@ -334,7 +402,15 @@ class BankPayments:
 
 def _is_open(payment: BankPayment) -> bool:
     """Return whether a payment is authorised, and its sale has not ended."""
-    return bool(payment.payment_id) and not payment.closed_us and payment.owed is None
+    return payment.is_open and payment.owed is None
+
+
+def _is_loss(payment: BankPayment) -> bool:
+    return payment.taken < payment.due and not payment.has_test_money
+
+
+def _sum_text(payment: BankPayment, amount: int) -> str:
+    return Currency.announced(payment.order.currency).format_sum(amount)
 
 
 def _limit(part: BankPayment) -> int:

@@ -65,6 +65,15 @@ class PaymentStatus(StrEnum):
     """The page or the authorisation has expired, or was cancelled."""
 
 
+class KeyMode(StrEnum):
+    """The kind of money that a provider's key moves."""
+
+    LIVE = "live"
+    TEST = "test"
+    NO_KEY = "no key"
+    """The provider cannot be asked."""
+
+
 class RefundStatus(StrEnum):
     """The status of a refund at its provider."""
 
@@ -74,6 +83,29 @@ class RefundStatus(StrEnum):
     PAID = "paid"
     """A bank can still send it back, which makes it fail."""
     FAILED = "failed"
+    DISPUTED = "disputed"
+    """The provider refuses it, because the visitor's bank has taken money back."""
+
+
+class ListedRefund(msgspec.Struct, frozen=True, kw_only=True):
+    """A refund that a provider has."""
+
+    amount: int
+    """[base units]"""
+    status: RefundStatus
+    purpose: str
+    """Empty if staff have made it in the provider's dashboard."""
+
+
+class Repayments(msgspec.Struct, frozen=True, kw_only=True):
+    """All money that has gone back to the visitor of a captured payment."""
+
+    refunds: tuple[ListedRefund, ...]
+    disputed: int | None = 0
+    """What the visitor's bank has taken back; None if a dispute's sum is unknown. [base units]"""
+    is_dispute_open: bool = False
+    """Whether the operator may still get that sum back."""
+    may_read_disputes: bool = True
 
 
 class PaymentState(msgspec.Struct, frozen=True, kw_only=True):
@@ -99,6 +131,8 @@ class BankProvider(Protocol):
     it should be repeated: there was no answer, or the operator must correct the key. The times of
     payments are by the kiosk's clock: a provider converts them if its own differs.
     """
+
+    mode: KeyMode
 
     def minimum(self, currency: str) -> int:
         """Return the smallest amount that can be authorised or captured."""
@@ -137,11 +171,11 @@ class BankProvider(Protocol):
         """Release an authorised amount."""
 
     async def refund(self, payment_id: str, amount: int, *, purpose: str) -> RefundStatus:
-        """Return captured money, only once for each purpose, however late it is repeated.
+        """Order a refund. Within a day, a second order with the same purpose moves no money."""
 
-        Raises:
-            RefusedError: The provider will not refund it.
+    async def repayments(self, payment_id: str, *, may_list_rest: bool) -> Repayments:
+        """Return the refunds and disputes of a payment, whoever has made them.
+
+        Args:
+            may_list_rest: See `BankPayment`.
         """
-
-    async def refund_status(self, payment_id: str, amount: int, *, purpose: str) -> RefundStatus:
-        """Return the status of a refund. It is also paid if staff have refunded the same sum."""

@@ -28,6 +28,11 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
     """When the visitor has asked for the payment page."""
     page: PaymentPage | None = None
     """None until the provider has answered."""
+    is_test: bool = False
+    """Whether the accounts count it as a test. See also `has_test_money`."""
+    may_list_rest: bool = True
+    """Whether the provider may list the released rest of the authorisation as a refund, as it did
+    for releases up to 0.10.0."""
 
     payment_id: str = ""
     """The provider's id; empty until the money is authorised."""
@@ -70,6 +75,16 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
         """The authorisations that pay the sale, in the order in which they are captured."""
         own_taken = self.taken - sum(each.taken for each in self.earlier)
         return (msgspec.structs.replace(self, earlier=(), taken=own_taken), *self.earlier)
+
+    @property
+    def has_test_money(self) -> bool:
+        """Whether it was made with a test key. For earlier releases, only its page shows that."""
+        return self.is_test or (self.page is not None and self.page.id.startswith("cs_test_"))
+
+    @property
+    def is_open(self) -> bool:
+        """Whether its money is authorised, and neither taken nor released yet."""
+        return bool(self.payment_id) and not self.closed_us
 
     @property
     def payment_ids(self) -> str:

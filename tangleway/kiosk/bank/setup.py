@@ -7,15 +7,31 @@ from pathlib import Path
 
 from aiohttp import ClientSession
 
-from ledger_core import InputError
+from ledger_core import Currency, InputError
 from tangleway.kiosk.bank.payments import BankPayments
+from tangleway.kiosk.bank.provider import KeyMode
 from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
 from tangleway.kiosk.bank.sales import BankSales
-from tangleway.kiosk.bank.stripe import WITHOUT_CENTS, Stripe, read_stripe_key
+from tangleway.kiosk.bank.stripe import WITHOUT_CENTS, Stripe
+from tangleway.kiosk.bank.stripe_key import read_stripe_key
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.runtime import JournalNotes, Runtime, end_tasks
+
+
+def check_currency(currency: Currency) -> None:
+    """Check that bank cards can pay in a network's currency.
+
+    Raises:
+        InputError: They cannot.
+    """
+    if not currency:
+        raise InputError(
+            "bank cards need a network with a currency: set one with tangleway ledger currency"
+        )
+    if currency.code in WITHOUT_CENTS:
+        raise InputError(f"Stripe counts {currency.code} without cents: remove stripe_key_file")
 
 
 @asynccontextmanager
@@ -24,32 +40,29 @@ async def bank_payments(
 ) -> AsyncIterator[BankPayments | None]:
     """Yield the payment service for bank cards and prepaid cards; None without a provider.
 
+    Without a key, there is one only to end the test payments that are still open.
+
     Raises:
         InputError: The key file is invalid, the currency is unfit, or the settings name no
             provider although payments are open.
     """
-    if not settings.stripe_key_file:
+    key = read_stripe_key(Path(settings.stripe_key_file)) if settings.stripe_key_file else ""
+    if not key:
         saved = await JournalNotes(runtime.journal, PAYMENT_NOTE, BankPayment).all()
-        if any(each.payment_id and not each.closed_us for each in saved.values()):
+        still_open = [each for each in saved.values() if each.is_open]
+        if not still_open:
+            yield None
+            return
+        if not all(each.has_test_money for each in still_open):
             raise InputError(
                 "sales by bank card are still open: keep stripe_key_file until they have ended"
             )
-        yield None
-        return
 
-    key = read_stripe_key(Path(settings.stripe_key_file))
-    if not runtime.currency:
-        raise InputError(
-            "bank cards need a network with a currency: set one with tangleway ledger currency"
-        )
-    if runtime.currency.code in WITHOUT_CENTS:
-        raise InputError(
-            f"Stripe counts {runtime.currency.code} without cents: remove stripe_key_file"
-        )
+    check_currency(runtime.currency)
     async with ClientSession() as client:
         stripe = Stripe(client, address=settings.stripe_address, key=key, clock=runtime.clock)
         payments = BankPayments(runtime, stripe, cards)
-        await payments.refunds.load()
+        await payments.load()
         yield payments
 
 
@@ -66,6 +79,6 @@ async def bank_sales(
     await sales.load()
     watching = asyncio.create_task(sales.run())
     try:
-        yield sales
+        yield None if payments.provider.mode is KeyMode.NO_KEY else sales
     finally:
         await end_tasks(watching)

@@ -64,7 +64,7 @@ class OnAccountPayments:
     @property
     def alerts(self) -> dict[str, str]:
         """The problems with payments that staff must see, by what each is about."""
-        return self._others.refunds.alerts if isinstance(self._others, BankPayments) else {}
+        return self._others.alerts if isinstance(self._others, BankPayments) else {}
 
     async def allowance(self, badge: str) -> dict[str, int]:
         """Return the member with a badge as a payer, with the rest of the limit; else nothing."""
@@ -172,6 +172,11 @@ class OnAccountPayments:
             return TakenPayment(amount=charge.cost or 0, payment_id="", card="")
         others = self._others
         return await others.taken_for(sale) if isinstance(others, ReportingPayments) else None
+
+    async def is_refunded(self, sale: str, amount: int) -> bool:
+        """See `ExternalRefundPayments`."""
+        others = self._others
+        return isinstance(others, BankPayments) and await others.is_refunded(sale, amount)
 
     async def refund(self, sale: str, amount: int) -> None:
         """See `RefundingPayments`. A member's refund lowers the bill, and what the limit counts."""

@@ -52,6 +52,7 @@ class BankForm(NamedTuple):
     """What the bank reserves."""
     minimum: int = 0
     """The provider's smallest payment if the sale can cost less; otherwise 0."""
+    is_test: bool = False
 
 
 class BankPages:
@@ -86,7 +87,7 @@ class BankPages:
         """Return the values of the form with which a bank card pays a sealed price."""
         least = max(quote.tariff.minimum, quote.tariff.cost(Usage()))
         minimum = self._sales.minimum if least < self._sales.minimum else 0
-        return BankForm(seal, self._sales.amount_for(quote), minimum)
+        return BankForm(seal, self._sales.amount_for(quote), minimum, self._sales.is_test)
 
     def exit_code(self, sale: VisitorSale) -> str:
         """Return the code that brings a stay to another phone; empty for a prepaid card's stay."""
@@ -118,7 +119,8 @@ class BankPages:
                 number, payer, quote, order=order, client=client_of(request)
             )
         except UnavailableError as error:
-            raise ReservationDeclinedError(Reason.BANK_OFFLINE) from error
+            reason = Reason.BANK_OFFLINE_AT_EXIT if quote.stay else Reason.BANK_OFFLINE
+            raise ReservationDeclinedError(reason) from error
 
         response = _redirect(f"/bank/{payment.number}?go")
         self._phones.keep_bank_payer(request, response, payment.payer)
@@ -184,6 +186,9 @@ class BankPages:
         elif quote.service is Service.PARK and not quote.stay:
             code = words.gettext("Your exit code is %(code)s.", code=self._sales.code_of(payer))
             note = f"{note} {code.unescape()}"
+        if self._sales.is_test:
+            test = words.gettext("Test mode: no real money is paid.")
+            note = f"{test.unescape()} {note}"
 
         return PageOrder(
             key="",

@@ -362,11 +362,13 @@ class SiteLayout:
 
     def _kiosk(self) -> Table:
         own = self._inner("kiosk")
-        usual = {"card": str(self.kiosk_data / "money.toml")}
+        usual: Table = {"card": str(self.kiosk_data / "money.toml")}
         if "card" not in own:  # A kiosk that has moved in listens where it did.
             usual |= _listen_for(str(own.get("address")))
         if operator := self._inner("records").get("operator"):
             usual["name"] = str(operator)[:80]
+        if self.table.get("emulated") is True:
+            usual["emulated"] = True
 
         sellers = [self._seller_name(each) for each in self.sellers]
         names = [each.partition("@")[0] for each in sellers]

@@ -8,6 +8,7 @@ from .book_opening import (
 from .documents import (
     KIOSK_REFUNDS_US as KIOSK_REFUNDS_US,
     ON_ACCOUNT as ON_ACCOUNT,
+    TEST_CARD as TEST_CARD,
     SaleDocument as SaleDocument,
     after_refunds as after_refunds,
     completed_copies as completed_copies,

@@ -20,6 +20,9 @@ KIOSK_REFUNDS_US = 90 * US_PER_DAY
 ON_ACCOUNT = "on account"
 """The `card` of a member, who is billed later."""
 
+TEST_CARD = "TEST"
+"""The first word of the `card` of a payment with a provider's test money."""
+
 
 class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
     """A receipt, or a credit note."""
@@ -56,6 +59,11 @@ class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
     def dated_us(self) -> int:
         """[µs since 1970]"""
         return round(self.dated.timestamp() * US_PER_S)
+
+    @property
+    def is_test(self) -> bool:
+        """Whether test money has paid it, so that it counts in no total."""
+        return self.card.startswith(TEST_CARD)
 
     @property
     def has_sellers_data(self) -> bool:

@@ -31,16 +31,15 @@ ADDRESS = 'address = "https://charge.example"'
 async def test_visitor_without_an_account_pays_a_charge_by_bank_card_in_a_real_browser(
     mill: Mill,
     tmp_path: Path,
-    localstripe: str,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The kiosk's security headers allow the redirect to the payment page and back."""
     monkeypatch.setattr("tangleway.kiosk.bank.stripe.USUAL_MINIMUM", 1)
-    monkeypatch.setattr("tests.support.kiosk.stripe_checkout.MINIMUM", 1)
+    monkeypatch.setattr("tests.support.kiosk.stripe_account.MINIMUM", 1)
     card = msgspec.structs.replace(mill.card(), currency="EUR")
     write_card(tmp_path / "kiosk-money.toml", card)
-    async with checkout(localstripe, time.time) as stripe:
+    async with checkout(time.time) as stripe:
         settings = kiosk_settings(mill, tmp_path, up_to=30 * TOKEN, **stripe.settings(tmp_path))
         async with running_kiosk(mill, settings), browser(tmp_path) as page:
             await page.open(f"{settings.address}/at/mill/2", **PHONE)

@@ -21,7 +21,6 @@ from tangleway.runtime.accounts import ReceiptBook
 from tests.integration.support.whole_site import owner_in, wait_for
 from tests.released.releases import record_file
 from tests.released.sites import put_folders_back
-from tests.support.kiosk.localstripe_process import localstripe_running
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, checkout_in_thread
 from tests.support.processes.forked_process import MAY_CUSTOMIZE_LATE
 from tests.support.shares import slow_after
@@ -304,12 +303,12 @@ def kill_all(owner):
 
 @pytest.mark.timeout(900)
 def test_receipts_and_bills_agree_after_refunds_a_crash_a_vat_change_and_a_restore(
-    owner, tmp_path, set_clock
+    owner, set_clock
 ):
     chance, customers = random.Random(1), Customers(owner)
     new_year = dt.datetime(dt.datetime.now(dt.UTC).year + 2, 1, 1, tzinfo=dt.UTC)
     set_clock(new_year - dt.timedelta(minutes=7))
-    with localstripe_running(tmp_path) as address, checkout_in_thread(address) as stripe:
+    with checkout_in_thread() as stripe:
         owner.create()
         keys = "".join(
             f'\n{key} = "{value}"' for key, value in stripe.settings(owner.folder).items()

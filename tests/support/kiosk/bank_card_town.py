@@ -174,11 +174,10 @@ class Street:
         return EURO.round(self.town.balance(self.settings.sellers[0])) // CENT
 
     async def pass_time(self) -> None:
-        """Let time pass until this is cancelled, but not while localstripe works."""
+        """Let time pass until this is cancelled."""
         while True:
-            await SystemClock().sleep(0.001 if self.stripe.waiting else 0)
-            if not self.stripe.waiting:
-                await self.town.clock.advance(STEP_S)
+            await SystemClock().sleep(0)
+            await self.town.clock.advance(STEP_S)
 
     @asynccontextmanager
     async def _kiosk(self) -> AsyncIterator[None]:
@@ -208,13 +207,13 @@ class Street:
 
 @asynccontextmanager
 async def open_street(
-    localstripe: str, folder: Path, seller: Settings, *, speed: float = 1.0
+    folder: Path, seller: Settings, *, speed: float = 1.0
 ) -> AsyncIterator[Street]:
     """Run a seller, a kiosk and Stripe for the length of a block."""
     with patch.object(memory_ledger, "SUPPLY", FUNDS):
         town = Town(speed=speed)
     await town.grant("kiosk", FUNDS)
-    async with checkout(localstripe, lambda: town.clock.now_us() / 1e6) as stripe:
+    async with checkout(lambda: town.clock.now_us() / 1e6) as stripe:
         street = Street(town, stripe, folder, seller.name)
         async with beside(street.pass_time()), street.phones, street.seller:
             street.shop = await street.seller.enter_async_context(open_shop(town, seller))

@@ -1,0 +1,50 @@
+"""The file with an operator's key at Stripe."""
+
+import re
+from contextlib import suppress
+from pathlib import Path
+
+from tangleway.kiosk.settings import KioskSettings
+from tangleway.settings import KeyFileError, text_of
+
+KEY_SIZE_MAX = 1024
+"""How much of a key file is read; Stripe's keys have up to 255 characters. [bytes]"""
+
+
+def is_test_key(key: str) -> bool:
+    return key.startswith(("rk_test_", "sk_test_"))
+
+
+def sells_for_test_money(settings: KioskSettings) -> bool:
+    """Return whether a kiosk with real devices has a test key."""
+    if settings.stripe_key_file and not settings.emulated:
+        with suppress(KeyFileError):  # The kiosk reports that when it starts.
+            return is_test_key(read_stripe_key(Path(settings.stripe_key_file)))
+    return False
+
+
+def read_stripe_key(file: Path) -> str:
+    """Return the key in a file.
+
+    Raises:
+        KeyFileError: The file cannot be read, other users can read it, or it has no such key.
+    """
+    try:
+        is_private = not file.stat().st_mode & 0o077
+        with file.open("rb") as opened:
+            key = text_of(opened.read(KEY_SIZE_MAX)).strip()
+    except UnicodeDecodeError:
+        key = ""
+    except OSError as error:
+        raise KeyFileError(
+            f"cannot read {file} ({error.strerror}): correct the setting stripe_key_file"
+        ) from error
+
+    if not is_private:
+        raise KeyFileError(f"{file}: other users can read this key file: run chmod 600 {file}")
+    if not re.fullmatch(r"[rs]k_\w+", key, re.ASCII):
+        raise KeyFileError(
+            f"{file} contains no secret key of Stripe: save only the key, which starts with rk_"
+            " or sk_"
+        )
+    return key
