@@ -34,6 +34,7 @@ from tangleway.operations.sites.site_file import check_files_and_devices, read_p
 from tangleway.operations.sites.supply import GridSupply, outlet_power, power_text, watts, with_unit
 from tangleway.runtime.accounts import machine_zone
 from tangleway.settings import SettingsError, read_table
+from tangleway.settings.quantities import LOOKS_LIKE_BASE_UNITS
 
 PER_EURO = {
     **dict.fromkeys(("EUR", "CHF", "GBP", "USD"), 1),
@@ -224,6 +225,14 @@ class SiteDraft(msgspec.Struct):
         }
         return usual.get(key, str)()
 
+    def _sum(self, key: str) -> str:
+        """Return an amount of money; a large one needs its currency's code in the file."""
+        text = self.value(key)
+        is_large = re.fullmatch(r"[0-9]{1,20}([.,]00?)?", text.strip()) and (
+            self._currency.parse(text) >= LOOKS_LIKE_BASE_UNITS * TOKEN
+        )
+        return f"{text} {self._currency.code}" if is_large and self._currency else text
+
     def _suggested(self, euros: Decimal) -> str:
         return f"{euros * self._per_euro:.2f}" if self._per_euro else ""
 
@@ -248,6 +257,7 @@ class SiteDraft(msgspec.Struct):
     def _text(self) -> str:
         self._check_prices()
         values = {key: self.value(key) for key in (*QUESTIONS, "up_to")}
+        values["up_to"] = self._sum("up_to")
         values |= {"name": self.name, "currency": self._currency.code or ""}
         quoted = {key: _quoted(value) for key, value in values.items()}
         return _template("site").substitute(
@@ -293,7 +303,7 @@ class SiteDraft(msgspec.Struct):
             driver=self._ocpp_driver,
             no_ocpp="" if self._has_ocpp else "# ",
             listen=_quoted(f"ws://{host}:{port}/ocpp"),
-            price=_quoted(self.value("price")),
+            price=_quoted(self._sum("price")),
         )
 
     def _gate_tables(self) -> str:
@@ -301,11 +311,11 @@ class SiteDraft(msgspec.Struct):
             return car_park_hint(price=_quoted(self._suggested(USUAL_HOUR) or "2.00"))
         text = ""
         if "parking" in self.services:
-            price = _quoted(self.value("parking_price"))
+            price = _quoted(self._sum("parking_price"))
             text += car_park_tables(bays=self._bays, price=price, is_emulated=self.is_emulated)
         if "tolls" in self.services:
             text += toll_gate_tables(
-                price=_quoted(self.value("toll")),
+                price=_quoted(self._sum("toll")),
                 is_gantry=self.is_gantry,
                 heading=self.heading,
                 is_emulated=self.is_emulated,
