@@ -46,7 +46,6 @@ from tangleway.wallet import (
     encode_address,
     keystore_network,
     new_words,
-    open_keystore,
     reseal_keystore,
     statement,
 )
@@ -176,6 +175,9 @@ def restore(
     words_file: Annotated[Path | None, Option(metavar="FILE", help="File with the words.")] = None,
     ask_passphrase: AskPassphrase = False,
     passphrase_file: PassphraseFile = None,
+    raw_passphrase: Annotated[
+        bool, Option("--raw-passphrase", help="Read that file as versions up to 0.10.0 did.")
+    ] = False,
     json: Json = False,
 ) -> None:
     """Restore a wallet's file from its words.
@@ -185,7 +187,9 @@ def restore(
     _refuse_secrets(context.args)
     keystore = _prepare_keystore_path(wallet, network)
     words = secrets.read_known_words(words_file)
-    passphrase = secrets.read_passphrase(passphrase_file, is_asked=ask_passphrase, is_new=False)
+    passphrase = secrets.read_passphrase(
+        passphrase_file, is_asked=ask_passphrase, is_new=False, is_raw=raw_passphrase
+    )
     password = secrets.read_password(password_file, is_new=True)
     opened = OpenWallet(network, Seed.from_words(words, passphrase=passphrase))
     create_keystore(keystore, opened, password)
@@ -209,7 +213,7 @@ def password(
     _refuse_secrets(context.args)
     path = wallet or usual_keystore()
     keystore_network(path)  # report a damaged file before asking for the password
-    opened = open_keystore(path, secrets.read_password(password_file))
+    opened = secrets.open_wallet(path, password_file)
     reseal_keystore(path, opened, secrets.read_next_password(new_password_file))
     say(f"{path} has the new password; earlier copies of it still open with the old one")
 
@@ -548,7 +552,7 @@ def _open_network_and_group(
     """Ask for the password; return the network's name and the account group."""
     path = wallet or usual_keystore()
     own = keystore_network(path)  # report a damaged file before asking for the password
-    opened = open_keystore(path, secrets.read_password(password_file))
+    opened = secrets.open_wallet(path, password_file)
     return network or own, AccountGroup(opened.seed, number=group)
 
 

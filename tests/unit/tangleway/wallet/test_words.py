@@ -57,6 +57,17 @@ def test_passphrase_gives_a_different_seed_and_is_unicode_normalised() -> None:
     assert len({seed, Seed.from_words(WORDS)}) == 2
 
 
+@pytest.mark.parametrize("letters", [4, 5])
+def test_words_cut_after_four_letters_are_completed(letters: int) -> None:
+    assert check_words(" ".join(each[:letters].upper() for each in WORDS.split())) == WORDS
+
+
+@pytest.mark.parametrize("word", ["leg4", "lega1", "legals", "aba"])
+def test_word_that_is_too_short_or_goes_on_wrongly_is_not_guessed(word: str) -> None:
+    with pytest.raises(UnknownWordError, match=r"^Word 1 of"):
+        check_words(" ".join([word, *WORDS.split()[1:]]))
+
+
 @pytest.mark.parametrize("number", [1, 7, 24])
 def test_unknown_word_is_reported_by_its_position_without_echoing_it(number: int) -> None:
     words = WORDS.split()

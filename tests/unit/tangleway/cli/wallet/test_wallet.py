@@ -198,6 +198,100 @@ def test_restore_reads_the_passphrase_from_a_file(home: Path, capsys: Output) ->
     assert json.loads(capsys.readouterr().out)["public_key"] == key
 
 
+def restored(home: Path, capsys: Output, content: bytes, *more: str) -> tuple[str, str]:
+    """Restore with a passphrase file; return the main key and the warnings."""
+    (home / "tangleway" / "wallet.json").unlink(missing_ok=True)
+    (home / "passphrase").unlink(missing_ok=True)
+    write_secret(home / "passphrase", content)
+    files = [f"--{name}-file={home / name}" for name in ("words", "passphrase", "password")]
+    assert run("restore", "--json", *files, *more) == 0
+    out, err = capsys.readouterr()
+    return json.loads(out)["public_key"], err
+
+
+def key_with(passphrase: str) -> str:
+    return AccountGroup(Seed.from_words(WORDS, passphrase=passphrase)).main.public_key.hex()
+
+
+@pytest.mark.parametrize(
+    ("content", "released"),
+    [
+        (b"\xef\xbb\xbfbeside\r\n", "\ufeffbeside"),
+        (b"\nbeside\n", ""),
+        (b" \r\nbeside", " "),
+        ("beside".encode("utf-16-le"), "b\0e\0s\0i\0d\0e\0"),
+        ("beside\r\n".encode("utf-16"), None),
+    ],
+)
+def test_passphrase_file_opens_the_plain_wallet_and_the_released_one_stays_within_reach(
+    home: Path, capsys: Output, content: bytes, released: str | None
+) -> None:
+    """`released` is what 0.10.0 has read; it crashed on the last file."""
+    key, warnings = restored(home, capsys, content)
+    assert (key, "--raw-passphrase" in warnings) == (key_with("beside"), released is not None)
+    if released is not None:
+        assert restored(home, capsys, content, "--raw-passphrase") == (key_with(released), "")
+
+
+@pytest.mark.parametrize(("text", "warning"), [("", "no passphrase"), ("beside ", "spaces")])
+def test_passphrase_file_that_is_empty_or_ends_with_a_space_gets_a_warning(
+    home: Path, capsys: Output, text: str, warning: str
+) -> None:
+    key, warnings = restored(home, capsys, f"{text}\n".encode())
+    assert (key, warning in warnings) == (key_with(text), True)
+
+
+def test_passphrase_file_in_latin_1_is_refused_in_a_sentence(home: Path, capsys: Output) -> None:
+    write_secret(home / "passphrase", b"geh\xe4im\n")
+    files = [f"--{name}-file={home / name}" for name in ("words", "passphrase", "password")]
+    assert complaint(capsys, "restore", *files).endswith("save it as UTF-8")
+    assert not (home / "tangleway" / "wallet.json").exists()
+
+
+@pytest.mark.parametrize("sealed_with", [PASSWORD, f"\ufeff{PASSWORD}"])
+def test_password_file_with_a_byte_order_mark_opens_wallets_of_every_release(
+    home: Path, monkeypatch: pytest.MonkeyPatch, sealed_with: str
+) -> None:
+    monkeypatch.setenv(wallet_secrets.PASSWORD_VARIABLE, sealed_with)
+    assert run("restore", f"--words-file={home / 'words'}") == 0
+    write_secret(home / "marked", f"{PASSWORD}\r\n".encode("utf-8-sig"))
+    assert run("address", f"--password-file={home / 'marked'}") == 0
+
+
+def lines_of(words: str) -> list[str]:
+    return [" ".join(words.split()[start : start + 4]) for start in range(0, words.count(" "), 4)]
+
+
+TWELVE = "legal winner thank year wave sausage worth useful legal winner thank yellow"
+
+STARTS_WITH_TWELVE = f"{TWELVE} {'abandon ' * 11}army"
+
+
+@pytest.mark.parametrize(("words", "end"), [(TWELVE, [""]), (STARTS_WITH_TWELVE, [])])
+def test_words_can_be_typed_on_several_lines_even_if_the_first_twelve_are_valid(
+    monkeypatch: pytest.MonkeyPatch, words: str, end: list[str]
+) -> None:
+    typing(monkeypatch, *lines_of(words), *end)
+    assert wallet_secrets.read_known_words(None) == words
+
+
+def test_words_pasted_on_several_lines_are_all_read_and_not_shown(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    keyboard, terminal = os.openpty()
+
+    class Screen(io.StringIO):
+        def flush(self) -> None:
+            os.write(keyboard, "\n\n".join(lines_of(WORDS)).encode() + b"\n")
+
+    with open(keyboard, "rb", buffering=0) as echo, open(terminal) as typed:  # noqa: PTH123
+        monkeypatch.setattr(sys, "stdin", typed)
+        monkeypatch.setattr(sys, "stderr", Screen())
+        assert wallet_secrets.read_known_words(None) == WORDS
+        os.write(keyboard, b"shown")
+        assert echo.read(5) == b"shown"
+
+
 @pytest.mark.parametrize("verb", ["new", "restore"])
 @pytest.mark.parametrize("given", [WORDS.split(), ["--ask-passphrase", "sausage"]])
 def test_secrets_on_the_command_line_are_refused_without_being_echoed(
