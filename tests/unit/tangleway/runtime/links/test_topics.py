@@ -55,3 +55,10 @@ def test_each_service_and_its_role_are_documented() -> None:
     text = (ROOT / "docs" / "formats/discovery.md").read_text("utf-8")
     names = [*SERVICES, *(each.seller for each in SERVICES.values())]
     assert [name for name in names if f"`{name}`" not in text] == []
+
+
+def test_hash_at_the_end_of_a_filter_matches_its_parent_and_all_levels_below() -> None:
+    topics = ("a", "a/b", "a/b/c", "ab", "b/b")
+    assert [topic for topic in topics if matches("a/#", topic)] == ["a", "a/b", "a/b/c"]
+    assert [topic for topic in topics if matches("+/b/#", topic)] == ["a/b", "a/b/c", "b/b"]
+    assert all(matches("#", topic) for topic in topics)
