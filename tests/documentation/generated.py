@@ -10,7 +10,7 @@ from tests.documentation.reference.limits import limits
 from tests.documentation.reference.metrics import metrics
 from tests.documentation.reference.python import python
 from tests.documentation.reference.scenario_keys import scenario_list
-from tests.documentation.reference.settings import drivers, settings
+from tests.documentation.reference.settings import drivers, register_maps, settings
 from tests.support.manual_pages import ROOT
 
 FOLDER = ROOT / "docs" / "reference"
@@ -20,6 +20,7 @@ MARK = "<!-- Generated from the code by `python -m tests.documentation.generated
 PAGES = {
     "settings.md": settings,
     "drivers.md": drivers,
+    "register-maps.md": register_maps,
     "scenarios.md": scenario_list,
     "commands.md": commands,
     "json.md": documents,

@@ -116,7 +116,7 @@ def keep_a_ledger_on_postgresql():
     programs = Path(shutil.which("postgres") or shutil.which("postgres", path=debian))
     with PostgresServer(programs.resolve().parent) as server:
         (file,) = Path("street").rglob("node.toml")
-        file.write_text(f'store = "{store_of(server)}"\n{file.read_text()}')
+        file.write_text(f"store = {json.dumps(store_of(server))}\n{file.read_text()}")
         with running(f"tangleway node --config {file}", '"ready"'):
             pass
 

@@ -1,6 +1,8 @@
 """Register maps: what they say is read and written as a device means it."""
 
+import re
 import sys
+from importlib import resources
 from pathlib import Path
 
 import pytest
@@ -21,7 +23,8 @@ def test_each_bundled_register_map_loads_and_is_listed_in_the_manual():
         (MeterMap, "tangleway.devices.modbus"),
     ):
         for name in known_maps(package):
-            assert load_map(name, kind, package=package)
+            file = resources.files(package).joinpath(f"maps/{name}.toml")
+            assert load_map(name, kind, package=package) == load_map(str(file), kind)
             assert f"`{name}`" in page, name
 
 
@@ -66,7 +69,7 @@ def test_current_limits_are_rounded_down_when_written_to_a_register(fields, valu
     ("options", "reason"),
     [
         ({"map": "nobody"}, "there is no register map 'nobody'"),
-        ({"map": "missing.toml"}, "No such file"),
+        ({"map": "missing.toml"}, "missing.toml: this file does not exist"),
         ({"address": "http://box"}, "is not a Modbus address"),
         ({"map": "eastron_sdm630"}, "there is no register map 'eastron_sdm630'"),
         ({"unit": 256}, "<= 255"),
@@ -95,3 +98,9 @@ def test_wallbox_without_a_meter_requires_an_external_one(tmp_path):
         load_driver("modbus")(driver_setup(options=options))
     options["meter"] = {"map": "eastron_sdm630", "address": "127.0.0.2"}
     assert load_driver("modbus")(driver_setup(options=options))
+
+
+def test_example_map_in_the_manual_loads(tmp_path):
+    (text,) = re.findall(r"```toml\n(title = .*?)```", PAGE.read_text("utf-8"), re.DOTALL)
+    (tmp_path / "my-box.toml").write_text(text)
+    assert load_map(str(tmp_path / "my-box.toml"), ChargerMap).limit.read_back.at == 110

@@ -30,10 +30,20 @@ class StateRegister(ModbusRegister, frozen=True, kw_only=True):
     passing: tuple[int | str, ...] = ()
     """The values that mean that the car's state is unknown, but only briefly, for example while the
     wallbox starts."""
+    faulted_unless: tuple[int | str, ...] = ()
+    """The only values that mean no fault, such as `[0]` for an error code. Any other value is a
+    fault, whatever the other registers show."""
+
+    def shown(self, words: Words) -> str:
+        """Return a register value for a message, even if all its bits are set."""
+        raw = self.raw(words)
+        return "0x" + "".join(f"{word:04X}" for word in words) if raw is None else str(raw)
 
     def state(self, words: Words) -> str | None:
         """Return the state that a register value stands for, or None if no state lists it."""
         raw = self.raw(words)
+        if self.faulted_unless and raw not in self.faulted_unless:
+            return str(ConnectionState.FAULTED)
         states = (*map(str, ConnectionState), PASSING)
         return next((state for state in states if raw in getattr(self, state)), None)
 
@@ -45,13 +55,24 @@ class WrittenRegister(ModbusRegister, frozen=True, kw_only=True):
     """The Modbus function that writes a single register. Coils and longer values use other
     functions."""
     readable: bool = True
-    """Whether the register can be read. If so, it is written again when it has lost its value."""
+    """Whether the value can be read back. If so, it is written again when the device has lost it;
+    otherwise once a minute."""
+    read_at: Address | None = None
+    """The address at which the value is read back, in the same format; None if that is `at`."""
+    read_table: Literal["holding", "input", "coil", "discrete"] | None = None
+    """The table from which the value is read back; None if that is `table`."""
     repeat_s: Seconds = 0.0
     """The interval at which the register is written again, for devices that forget its value; 0
-    means never. [s]"""
+    means only as `readable` says. [s]"""
     stored: bool = False
     """Whether the device keeps the value without power. It is then written only if it differs,
     because such memory wears out."""
+
+    @property
+    def read_back(self) -> ModbusRegister:
+        """The register from which the value is read back."""
+        at = self.at if self.read_at is None else self.read_at
+        return msgspec.structs.replace(self, at=at, table=self.read_table or self.table)
 
 
 class LimitRegister(WrittenRegister, frozen=True, kw_only=True):
@@ -61,6 +82,9 @@ class LimitRegister(WrittenRegister, frozen=True, kw_only=True):
     """The lowest current that the register accepts. [A]"""
     most_a: float = 80.0
     """The highest current that the register accepts. [A]"""
+    tenths_from: Annotated[int, msgspec.Meta(ge=0)] = 0
+    """For makes whose firmware counts either whole amperes or tenths: if the register contains at
+    least this number at the start, it counts tenths. 0 means that `scale` always applies."""
     also_at: tuple[Address, ...] = ()
     """Further registers that get the same value: some boxes have one for each phase."""
     in_watts: bool = False
@@ -74,6 +98,13 @@ class LimitRegister(WrittenRegister, frozen=True, kw_only=True):
     recovery_a: float = 0.0
     """A current with which no car charges. If the state stays unknown while the switch is off, the
     box gets this current and is switched on until it reports a state; 0 means never. [A]"""
+
+    def scaled_for(self, words: Words) -> "LimitRegister":
+        """Return this register with the scale that its value shows; see `tenths_from`."""
+        raw = self.raw(words)
+        if not raw or isinstance(raw, str):
+            return self
+        return msgspec.structs.replace(self, scale=0.1 if raw >= self.tenths_from else 1.0)
 
 
 class SwitchRegister(WrittenRegister, frozen=True, kw_only=True):
@@ -118,8 +149,11 @@ class ChargerMap(MeterMap, frozen=True, kw_only=True):
     """The registers of a wallbox."""
 
     states: Annotated[tuple[StateRegister, ...], msgspec.Meta(min_length=1)]
-    """The registers that may contain the outlet's state; the first one with a known value is
-    used."""
+    """The registers that may contain the outlet's state; the first one with a listed value is
+    used. If none has one, the outlet has a fault."""
+    currents: tuple[ModbusRegister, ...] = ()
+    """The registers with the current on each phase. They are read only at an outlet that lacks the
+    option `phases`, to find out how many it has. [A]"""
     limit: LimitRegister
     """The register that limits the current."""
     switch: SwitchRegister | None = None

@@ -7,10 +7,11 @@ other file. Addresses count from 0, as they are sent.
 import math
 import struct
 from importlib import resources
-from pathlib import Path
 from typing import Annotated, Literal, TypeVar
 
 import msgspec
+
+from tangleway.settings import SettingsError, load
 
 Words = tuple[int, ...]
 """The values of registers as they were read, 16 bits each."""
@@ -43,7 +44,8 @@ class ModbusRegister(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     at: Address
     """The address of the first register."""
     table: Literal["holding", "input", "coil", "discrete"] = "holding"
-    """The table, which determines the Modbus function for reading."""
+    """The table, which determines the Modbus function for reading: 3 for `holding`, 4 for `input`,
+    1 for `coil` and 2 for `discrete`."""
     type: Literal["u16", "i16", "u32", "i32", "u64", "i64", "f32", "f64", "acc32", "text"] = "u16"
     """The format of the value; `acc32` is a SunSpec counter, which has no value while it is 0."""
     text_words: Annotated[int, msgspec.Meta(ge=1, le=32)] = 1
@@ -51,7 +53,7 @@ class ModbusRegister(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     low_first: bool = False
     """Whether the lowest word comes first."""
     mask: Annotated[int, msgspec.Meta(ge=0)] = 0
-    """The bits of a whole number that are used; 0 means all."""
+    """The bits of a whole number that are used, without a shift; 0 means all."""
     scale: Annotated[float, msgspec.Meta(gt=0)] = 1.0
     """Factor that converts the register's number to amperes, watts, watt-hours or seconds."""
 
@@ -249,8 +251,11 @@ def load_map(name: str, kind: type[MapT], *, package: str = __package__) -> MapT
         known = ", ".join(known_maps(package))
         raise ValueError(f"there is no register map {name!r}: name a file, or one of {known}")
     place = resources.files(package).joinpath("maps", f"{name}.toml")
+    if not is_own:
+        return msgspec.toml.decode(place.read_bytes(), type=kind)
     try:
-        text = (Path(name) if is_own else place).read_bytes()
-        return msgspec.toml.decode(text, type=kind)
-    except (OSError, msgspec.MsgspecError) as error:
+        return load(name, kind, environment={})
+    except SettingsError as error:
+        raise ValueError(f"cannot use the register map {error}") from error
+    except msgspec.MsgspecError as error:
         raise ValueError(f"cannot use the register map {name!r}: {error}") from error

@@ -4,11 +4,23 @@ import inspect
 import pkgutil
 import re
 
+from msgspec.structs import fields
+
 from charger_agent.drivers.loading import DRIVERS as CHARGERS
+from charger_agent.drivers.modbus.register_map import (
+    ChargerMap,
+    FallbackRegister,
+    FixedWrite,
+    LimitRegister,
+    StateRegister,
+    SwitchRegister,
+    WrittenRegister,
+)
 from charger_agent.drivers.ocpp.options import OcppOptions
 from parking_agent.drivers.loading import CAMERAS, DRIVERS as BARRIERS, SENSORS
 from tangleway.capacity.drivers import METERS, OPERATORS
 from tangleway.cli.processes import settings_class
+from tangleway.devices.modbus import MeasuredRegister, ModbusRegister
 from tangleway.extras.community.settings import CommunitySettings
 from tangleway.kiosk import KioskSettings
 from tangleway.operations.sites.site_file import SiteKeys
@@ -17,6 +29,26 @@ from tangleway.runtime import AgentSettings
 from tests.documentation.reference.keys import Keys, Shape
 from tests.documentation.reference.texts import about, page
 from vehicle_agent.real import CarSettings
+
+REGISTER_MAPS = """# Modbus register maps
+
+All keys of a register map. To write one, start with
+[the example](../charging/modbus.md#another-wallbox).
+"""
+
+MAP_FILE = "The map of a meter has only the keys from `title` to `phase_power`."
+
+REGISTER = """Addresses count from 0, as they are sent. A type names unsigned (`u`), signed (`i`)
+or floating-point (`f`) numbers, and their bits."""
+
+ALSO = "It also takes the keys of [a register](#a-register)."
+
+WRITTEN_VALUES = {
+    "The limit": LimitRegister,
+    "The switch": SwitchRegister,
+    "The fallback": FallbackRegister,
+    "A fixed value": FixedWrite,
+}
 
 SETTINGS = """# Settings
 
@@ -115,6 +147,25 @@ def drivers() -> str:
             heading = f"### {device.capitalize()} {' and '.join(each)}"
             parts.append(keys.section(heading, shape, of=f" ({device} {each[0]})", text=""))
     return page(*parts)
+
+
+def register_maps() -> str:
+    """Return the page on the keys of a Modbus register map."""
+    keys = Keys()
+    common = keys.section("## A register", ModbusRegister, text=REGISTER)
+    shared = [each.name for each in fields(ModbusRegister)]
+    parts = [
+        keys.section("## A measured value", MeasuredRegister, text=ALSO, skip=shared),
+        keys.section("## A written value", WrittenRegister, text=ALSO, skip=shared),
+    ]
+    written = [each.name for each in fields(WrittenRegister)]
+    for title, shape in WRITTEN_VALUES.items():
+        text = "It also takes the keys of [a written value](#a-written-value)."
+        parts.append(keys.section(f"### {title}", shape, text=text, skip=written))
+    parts.append(keys.section("## A state", StateRegister, text=ALSO, skip=shared))
+    return page(
+        REGISTER_MAPS, keys.section("## The file", ChargerMap, text=MAP_FILE), common, *parts
+    )
 
 
 def options_of(place: str) -> Shape:

@@ -133,7 +133,9 @@ class VirtualSite:
         assert not broken, f"{broken} {about}"
 
 
-def site_scenario(outlets, cars, *, slice_wh, limit_s, site_w=None, pricing=None, budget=5_000_000):
+def site_scenario(
+    outlets, cars, *, slice_wh, limit_s, site_w=None, pricing=None, budget=5_000_000, meter=None
+):
     """Return the scenario of a site, and of cars whose batteries take whatever a charger gives.
 
     Args:
@@ -144,6 +146,7 @@ def site_scenario(outlets, cars, *, slice_wh, limit_s, site_w=None, pricing=None
         site_w: What its connection carries; None: enough for all. [W]
         pricing: Its table, if the site sells otherwise than at `PRICE`.
         budget: What each car may spend. [base units]
+        meter: The table of its building's meter, if it has one.
     """
     site = {
         "name": "site",
@@ -157,6 +160,8 @@ def site_scenario(outlets, cars, *, slice_wh, limit_s, site_w=None, pricing=None
             "tariff": {"elements": [{"kind": "energy", "price": PRICE}]},
         },
     }
+    if meter is not None:
+        site["meter"] = meter
     tables = {
         "title": "A site",
         "speed": 1.0,

@@ -3,6 +3,7 @@
 from tests.support.modbus.device import COILS, HOLDING, INPUT, ModbusBox, words_of
 from tests.support.modbus.documented_boxes import AlfenEve, AmtronCompact, MeteredPhoenixController
 from tests.support.modbus.vendor_boxes import (
+    AbbTerra,
     BenderController,
     HeidelbergEnergyControl,
     KebaP30,
@@ -179,6 +180,23 @@ class XtraBox(PlainBox):
         }
 
 
+class EvlinkProBox(PlainBox):
+    """Schneider EVlink Pro AC, by evcc (`charger/schneider-v3.go`)."""
+
+    unit = 255
+    defaults = settings((4004, 32), (4000, 0))
+
+    def changed(self):
+        self.offer(self.written[HOLDING, 4004])
+
+    def values(self, table):
+        return {
+            1: [{"A": 2, "B": 4, "C": 8, "E": 10}[self.letter()]],
+            3059: words_of("f", self.outlet.power_w / 1_000, low_first=True),
+            3203: words_of("Q", int(self.outlet.energy_wh), low_first=True),
+        }
+
+
 BOXES = {
     "heidelberg": HeidelbergEnergyControl,
     "wallbe": WallbeBox,
@@ -192,5 +210,7 @@ BOXES = {
     "webasto_next": NextBox,
     "mennekes_xtra": XtraBox,
     "mennekes_compact": AmtronCompact,
+    "abb_terra": AbbTerra,
+    "schneider_pro_ac": EvlinkProBox,
 }
 """The emulated box of each register map."""

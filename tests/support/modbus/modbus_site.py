@@ -88,6 +88,7 @@ def sell(
     beside=None,
     neighbours=(),
     site_w=None,
+    building_meter=None,
     **options,
 ):
     """Play a site with one box, and return it as it was at the end.
@@ -105,6 +106,7 @@ def sell(
         beside: Takes the box's physics and returns a meter, which is the host `meter`.
         neighbours: Tables of more outlets.
         site_w: What the connection carries; None: enough for all. [W]
+        building_meter: The site's table `meter`, if it has one.
         options: The driver's own.
     """
     with virtual_loop() as loop:
@@ -117,7 +119,9 @@ def sell(
             "options": {"map": map_name, "address": address, **options},
         }
         outlets = [outlet, *neighbours]
-        tables = site_scenario(outlets, buyers, slice_wh=slice_wh, limit_s=limit_s, site_w=site_w)
+        tables = site_scenario(
+            outlets, buyers, slice_wh=slice_wh, limit_s=limit_s, site_w=site_w, meter=building_meter
+        )
         world = World(tables, loop=loop)
         device = box(world.new_clock())
         wires = Wires(box=device)

@@ -151,10 +151,12 @@ class BenderController(VendorBox):
     table of Tinkerforge's WARP charger, `software/src/modules/modbus_tcp/modbus_tcp.cpp`. That
     any unit id is answered and gaps are read as 0: Bender's own page on its Modbus API, revision
     0.14. Seen on a real box of firmware 5.33: only functions 3, 6 and 16; after 30 s without a
-    request 0 A flow, and the next one brings the old limit back.
+    request 0 A flow, and the next one brings the old limit back. That the safe current and its time
+    can be written: Mennekes' "ECU-BRx and ECU-BBx Modbus TCP Server Specification" 1.07.
     """
 
-    silence_s = 30.0
+    silence_s = 30
+    safe_a = 0
 
     def begin(self):
         super().begin()
@@ -171,7 +173,8 @@ class BenderController(VendorBox):
             self.changed()
 
     def changed(self):
-        self.offer(0 if self.is_silent or self.available else self.limit_a)
+        amps = self.safe_a if self.is_silent else self.limit_a
+        self.offer(0 if self.available else amps)
 
     def vehicle(self):
         """Return the state of the vehicle, from 1, A, to 5, E."""
@@ -192,8 +195,8 @@ class BenderController(VendorBox):
             104: {1: 0, 5: 4}.get(vehicle, 1),
             122: vehicle,
             124: self.available,
-            131: 0,
-            132: 30,
+            131: self.safe_a,
+            132: self.silence_s,
             134: 16,
             **doubles({200: int(self.outlet.energy_wh), 202: NO_METER, 204: NO_METER}),
             **doubles({206: power_w, 208: power_w, 210: power_w}),
@@ -218,7 +221,11 @@ class BenderController(VendorBox):
             self.limit_a = value
         elif address == 124 and value <= 1:
             self.available = value
-        elif address in (124, 1000):
+        elif address == 131 and value <= 32:
+            self.safe_a = value
+        elif address == 132 and value:
+            self.silence_s = value
+        elif address in (124, 131, 132, 1000):
             raise IllegalDataValueError
         else:
             self.refuse()
@@ -324,6 +331,56 @@ class KebaP30(VendorBox):
             self.refuse()
         self.is_silent = False
         super().heard()
+        self.changed()
+
+
+class AbbTerra(VendorBox):
+    """ABB Terra AC, by ABB's "Terra AC Charger Modbus Communication" 1.11.
+
+    Its settings are written at one address and read at another. A paused box shows state 5, in
+    which only the cable's register tells whether a car is there: evcc, `charger/abb.go`.
+    """
+
+    def begin(self):
+        super().begin()
+        self.written = {0x4100: 0, 0x4101: 16_000, 0x4106: 60, 0x4109: 16}
+        self.changed()
+
+    @property
+    def silence_s(self):
+        return self.written[0x4106]
+
+    def heard(self):
+        super().heard()
+        if self.is_silent:
+            self.is_silent = False
+            self.changed()
+
+    def changed(self):
+        self.offer(self.written[0x4109] if self.is_silent else self.written[0x4101] / 1_000)
+
+    def registers(self, table):
+        if table != HOLDING:
+            raise IllegalFunctionError
+        outlet = self.outlet
+        state = (0x84 if outlet.power_w else 5) if outlet.is_plugged else 0
+        milliamps = round(self.amps * 1_000)
+        return {0x4020: self.written[0x4106], 0x4024: self.written[0x4109]} | doubles(
+            {
+                0x4008: 0x0400 if outlet.fault else 0,
+                0x400A: 0x111 if outlet.is_plugged else 1,
+                0x400C: state << 8,
+                **dict.fromkeys((0x4010, 0x4012, 0x4014)[: self.phases], milliamps),
+                0x401C: outlet.power_w,
+                0x401E: int(outlet.session_wh),
+                0x4022: self.written[0x4101],
+            }
+        )
+
+    def write(self, table, address, value):
+        if table != HOLDING or address not in self.written:
+            self.refuse()
+        self.written[address] = value
         self.changed()
 
 
