@@ -21,11 +21,13 @@ from .messages import (
     SiteReply as SiteReply,
     SiteView as SiteView,
     ask_site as ask_site,
-    runner_alerts as runner_alerts,
-    runner_socket as runner_socket,
     site_socket as site_socket,
 )
-from .notifications import notifications_in as notifications_in, site_notifier as site_notifier
+from .notifications import (
+    notification_event as notification_event,
+    notifications_in as notifications_in,
+    site_notifier as site_notifier,
+)
 from .releasing import release_without_site as release_without_site
 from .report import (
     OutletReport as OutletReport,

@@ -1,15 +1,15 @@
 """Converts a site's answer to `show` into the alerts that the dashboard and `status` list."""
 
 from charger_agent.staff.messages import SiteEvent, SiteEventKind, SiteView
-from tangleway.basics.alerts import Alert, Level
+from tangleway.basics.alerts import Alert, Level, alert_of
 from tangleway.basics.staff_link import LINK_EXPIRED, REFUSAL_SHOWN_US, SeenBadge
 
 
 def faults_in(view: SiteView) -> list[Alert]:
     """Return an alert for each outlet or other part that has a problem."""
     return [
-        Alert(subject=view.name, about=about, problem=each.text, at_us=each.since_us)
-        for each in view.alerts
+        alert_of(each.problem, subject=view.name, about=about, at_us=each.since_us)
+        for each in (*view.alerts, *view.warnings)
         for about in each.about
     ]
 

@@ -167,9 +167,11 @@ def events_of_receipt(file: Connection, number: str) -> list[SiteEvent]:
 def last_of_each(
     file: Connection, kind: SiteEventKind, *, before_us: int | None = None
 ) -> list[SiteEvent]:
-    """Return the latest event of a kind for each outlet, or for each subject of an alert."""
+    """Return the latest event of a kind for each outlet, or for each part and kind of alert."""
     row = EVENTS.c
     latest = select(func.max(row.id)).where(row.kind == kind).group_by(row.outlet, row.target)
+    if kind is SiteEventKind.ALERT:
+        latest = latest.group_by(row.reason)
     if before_us is not None:
         latest = latest.where(row.at_us < before_us)
     return _select(file, row.id.in_(latest))

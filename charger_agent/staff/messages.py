@@ -2,17 +2,19 @@
 
 import datetime as dt
 import math
-import os
 from enum import StrEnum
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 
 import msgspec
 
 from ledger_core import Currency
 from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.basics.alert_kinds.kind import GENERAL, Problem, Severity
+from tangleway.basics.alerts import Alert, fault_alerts
 from tangleway.basics.staff_link import SeenBadge
 from tangleway.runtime import PeerUnreachableError, ask_agent
+from tangleway.runtime.runner_link import runner_alerts, site_socket as site_socket
 
 MINUTE_US = S_PER_MINUTE * US_PER_S
 
@@ -23,9 +25,6 @@ TEXT_LENGTH_MAX = 500
 
 REPLY_TIMEOUT_S = 60.0
 """How long a client waits for the site: longer than a station may take to answer. [s]"""
-
-RUNNER_TIMEOUT_S = 3.0
-"""How long `site run` may take to name its alerts, which it has in memory. [s]"""
 
 
 class SiteCommand(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -170,7 +169,7 @@ class SiteEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     target: str = ""
     """What a command names, or what an alert is about."""
     reason: str = ""
-    """The reason that was given for a command, or how a sale ended in words for staff."""
+    """The reason that was given for a command, how a sale ended, or an alert's kind."""
     receipt: str = ""
     """A sale's id, hexadecimal; its first digits are the receipt's number."""
     energy_wh: int = 0
@@ -188,11 +187,33 @@ class SiteAlert(msgspec.Struct, frozen=True, kw_only=True):
     text: str
     since_us: int
     """[µs since 1970]"""
+    kind: str = GENERAL
+    """Its code in the catalogue of alerts."""
+    severity: Severity = Severity.URGENT
+    remedy: str = ""
+    """The end of `text`; empty if a device or another program has worded that."""
+
+    @classmethod
+    def of(cls, alert: Alert) -> Self:
+        """Return an alert in the form of the reply."""
+        return cls(
+            about=tuple(alert.about.split(", ")),
+            text=alert.problem,
+            since_us=alert.at_us,
+            kind=alert.kind,
+            severity=alert.severity,
+            remedy=alert.action,
+        )
+
+    @property
+    def problem(self) -> str:
+        """The text with its kind."""
+        return Problem.of(self.text, self.kind, self.severity, remedy=self.remedy)
 
     @property
     def sentence(self) -> str:
         """The problem, after what it is about."""
-        return f"{', '.join(self.about)}: {self.text}"
+        return Alert(about=", ".join(self.about), problem=self.text).text
 
 
 class SiteView(msgspec.Struct, frozen=True, kw_only=True):
@@ -225,6 +246,8 @@ class SiteView(msgspec.Struct, frozen=True, kw_only=True):
     """None if the site knows no kiosk."""
     outlets: tuple[OutletView, ...] = ()
     alerts: tuple[SiteAlert, ...] = ()
+    warnings: tuple[SiteAlert, ...] = ()
+    """Lasting facts that need no action today."""
     unknown_badges: tuple[SeenBadge, ...] = ()
     member_problems: tuple[str, ...] = ()
     """A sentence for each row of the members' file that cannot be used."""
@@ -324,27 +347,6 @@ class SiteHistory(msgspec.Struct, frozen=True, kw_only=True):
     """Today's sales, oldest first."""
 
 
-def site_socket(journal: Path, name: str) -> Path:
-    """Return the path of a charging site's operator socket, which is beside its journal."""
-    return journal.with_name(f"{name}.sock")
-
-
-def runner_socket(socket: Path) -> Path:
-    """Return the socket of `site run`, which is beside that of its site."""
-    return socket.with_suffix(".run.sock")
-
-
-def runner_alerts(socket: Path) -> dict[str, str]:
-    """Return the alerts of `site run` by subject, given the site's socket; none without it."""
-    if not os.path.exists(runner_socket(socket)):  # noqa: PTH110 (its folder may be private)
-        return {}
-    try:
-        answer = ask_agent(runner_socket(socket), b"alerts", within_s=RUNNER_TIMEOUT_S)
-    except PeerUnreachableError:
-        return {}
-    return msgspec.json.decode(answer, type=dict[str, str])
-
-
 def ask_site(socket: Path, command: SiteCommand, *, within_s: float = REPLY_TIMEOUT_S) -> SiteReply:
     """Send a command to a running site, and return its reply.
 
@@ -355,7 +357,7 @@ def ask_site(socket: Path, command: SiteCommand, *, within_s: float = REPLY_TIME
     try:
         answer = ask_agent(socket, question, within_s=within_s, otherwise="check its log")
     except PeerUnreachableError as error:
-        if causes := [f"{name}: {text}" for name, text in runner_alerts(socket).items()]:
+        if causes := [each.text for each in fault_alerts(runner_alerts(socket))]:
             raise PeerUnreachableError(f"the site is not open; {'; '.join(causes)}") from error
         raise
     return msgspec.json.decode(answer, type=SiteReply)

@@ -6,6 +6,7 @@ from structlog.typing import FilteringBoundLogger
 
 from charger_agent.settings import ChargerSettings
 from charger_agent.staff.messages import SiteEvent, SiteEventKind
+from tangleway.basics.alert_kinds.kind import GENERAL
 from tangleway.basics.alerts import Alert
 from tangleway.runtime import Clock
 from tangleway.supervision.notifier import Notification, Notifier, Recipient
@@ -21,18 +22,31 @@ def site_notifier(
     """Return a notifier that passes an event for each sent alert to `record`."""
 
     def save(notifications: Sequence[Notification]) -> None:
-        now_us = clock.now_us()
-        kind = SiteEventKind.ALERT
         for alert, state in notifications:
-            about = alert.about
-            text = alert.problem
-            record(SiteEvent(at_us=now_us, kind=kind, code=state, target=about, text=text))
+            record(notification_event(alert, state, at_us=clock.now_us()))
 
     recipient = Recipient(settings.name, settings.notify, settings.notify_after_s)
     outlets = [each.name for each in settings.outlets]
     return Notifier(recipient, clock=clock, log=log, save=save, outlets=outlets)
 
 
+def notification_event(alert: Alert, state: str, *, at_us: int) -> SiteEvent:
+    """Return the event that records a notification."""
+    return SiteEvent(
+        at_us=at_us,
+        kind=SiteEventKind.ALERT,
+        code=state,
+        target=alert.about,
+        text=alert.problem,
+        reason="" if alert.kind == GENERAL else alert.kind,
+    )
+
+
 def notifications_in(events: Iterable[SiteEvent]) -> list[Notification]:
     """Return the notifications that some events have recorded."""
-    return [Notification(Alert(about=each.target, problem=each.text), each.code) for each in events]
+    return [
+        Notification(
+            Alert(about=each.target, problem=each.text, kind=each.reason or GENERAL), each.code
+        )
+        for each in events
+    ]

@@ -62,6 +62,7 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         is_kiosk_up=site.kiosk.is_up,
         outlets=tuple(with_binding_limit(site, each) for each in outlets),
         alerts=tuple(monitor.alerts),
+        warnings=tuple(monitor.warnings),
         unknown_badges=site.kiosk.report.unknown_badges,
         member_problems=site.kiosk.report.member_problems,
         events=tuple(events),

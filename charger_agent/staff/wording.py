@@ -6,6 +6,7 @@ import re
 from charger_agent.staff.messages import STARTED, OutletView, SiteEvent, SiteEventKind, SiteView
 from ledger_core import format_sum
 from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S, W_PER_KW, WH_PER_KWH
+from tangleway.basics.alerts import Alert
 from tangleway.basics.staff_text import staff_text
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 
@@ -34,7 +35,7 @@ def event_words(event: SiteEvent) -> tuple[str, str]:
             command = f"{event.who or f'user {event.user}'}: {event.code} {event.target}"
             return "command", f"{command} ({event.reason}): {event.text or 'outcome unknown'}"
         case SiteEventKind.ALERT:
-            return "alert", f"{event.code}: {event.target}: {event.text}"
+            return "alert", f"{event.code}: {Alert(about=event.target, problem=event.text).text}"
         case SiteEventKind.RUN:
             return "site", "started"
 

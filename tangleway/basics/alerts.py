@@ -28,6 +28,26 @@ KIOSK_DEBTS = "kiosk's debts"
 TOLL_GATE = "toll gate "
 """How a site names the faults that it passes on for its other parts."""
 
+PROCESS = " process"
+"""The end of the part's name in an alert of `site run` about one of its processes."""
+
+PART_NAMES = {
+    "books": "",
+    "site": "",
+    "date": "clock",
+    "notify": "notifications",
+    "own ledger": "site's ledger",
+    "own broker": "site's broker",
+    f"{CAR_PARK}books": "car park",
+    f"{CAR_PARK}site": "car park",
+    f"{TOLL_GATE}gate": "toll gate",
+    f"{TOLL_GATE}site": "toll gate",
+}
+"""What people read instead of the keys that `about` keeps for programs."""
+
+NUMBERED_PARTS = ("refund ", "shortfall ")
+"""The starts of keys that end with a payment's id."""
+
 WARNINGS = frozenset({"card", "debts", "disk", KIOSK_DEBTS})
 """The faults during which sales go on."""
 
@@ -99,9 +119,14 @@ class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         return Severity.URGENT if self.level is Level.ERROR else Severity.SOON
 
     @property
+    def part(self) -> str:
+        """What people call the parts in `about`; empty if the problem needs no introduction."""
+        return ", ".join(dict.fromkeys(filter(None, map(part_name, self.about.split(", ")))))
+
+    @property
     def text(self) -> str:
         """The problem, after the part that has it."""
-        return f"{self.about}: {self.problem}" if self.about else self.problem
+        return f"{self.part}: {self.problem}" if self.part else self.problem
 
     @property
     def cause(self) -> str:
@@ -114,6 +139,28 @@ class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     def remedy(self) -> str:
         """What to do; empty if the problem names nothing."""
         return self.action or cause_and_remedy(self.problem)[1]
+
+
+def part_name(about: str) -> str:
+    """Return what people call a part.
+
+    >>> [part_name(each) for each in ("exit", "books", "toll gate gate", "refund pi_3Nq")]
+    ['exit', '', 'toll gate', 'refund']
+    """
+    return (
+        about.partition(" ")[0]
+        if about.startswith(NUMBERED_PARTS)
+        else PART_NAMES.get(about, about)
+    )
+
+
+def without_gates(faults: Mapping[str, str]) -> dict[str, str]:
+    """Return the table of `site run` without the problems that its gates publish themselves."""
+    return {
+        about: text
+        for about, text in faults.items()
+        if about.endswith(PROCESS) or not about.startswith((CAR_PARK, TOLL_GATE))
+    }
 
 
 def cause_and_remedy(problem: str) -> tuple[str, str]:
@@ -162,7 +209,7 @@ def alert_of(
         return replace(alert, problem=without_subject(problem, about), level=level)
     return replace(
         alert,
-        problem=str.__str__(problem) if problem.remedy else without_subject(problem, about),
+        problem=without_subject(problem, about),
         level=Level.ERROR if problem.severity is Severity.URGENT else Level.WARN,
         kind=problem.kind,
         action=problem.remedy,

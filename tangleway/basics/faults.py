@@ -75,6 +75,18 @@ def plain_faults(faults: Mapping[str, str]) -> dict[str, str]:
     }
 
 
+def introduced(words: str, problem: str) -> str:
+    """Return a problem after some words, as the same kind."""
+    own = _copy(problem)
+    return Problem.of(words + own, own.kind, own.severity, remedy=own.remedy)
+
+
+def completed(problem: str, remedy: str) -> str:
+    """Return a problem with a remedy added, as the same kind."""
+    own = _copy(problem)
+    return Problem.of(f"{own}: {remedy}", own.kind, own.severity, remedy=remedy)
+
+
 def _copy(text: str) -> Problem:
     if isinstance(text, Problem):
         return Problem.of(text, text.kind, text.severity, remedy=text.remedy)

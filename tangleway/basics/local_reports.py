@@ -17,6 +17,9 @@ from tangleway.basics.faults import plain_faults
 CAR = "car"
 """The name of a car's report in the folder of its card."""
 
+KIOSK = "kiosk"
+"""The name of a kiosk's report in its data folder."""
+
 
 class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The state of an agent; a seller reports only its faults."""
@@ -27,6 +30,8 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """All its alerts and warnings, with their kinds; empty in a report of 0.10.0 or earlier."""
     runner_faults: dict[str, str] = {}
     """The faults that `site run` sees from outside."""
+    runner_alerts: tuple[Alert, ...] = ()
+    """The same with their kinds."""
     at_us: int = 0
     """When the car has written it; 0 if there is no report. [µs since 1970]"""
     has_stopped: bool = False
@@ -55,6 +60,11 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     def problems(self) -> Mapping[str, str]:
         """The agent's own problems, with their kinds if it has reported them."""
         return faults_of(self.alerts) if self.alerts else self.faults
+
+    @property
+    def runner_problems(self) -> Mapping[str, str]:
+        """The problems that `site run` knows, with their kinds if it has reported them."""
+        return faults_of(self.runner_alerts) if self.runner_alerts else self.runner_faults
 
 
 def report_file(folder: Path, name: str) -> Path:

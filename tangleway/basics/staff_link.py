@@ -6,9 +6,13 @@ The site knows outlets and sales. Only the kiosk knows who pays, and which purch
 import msgspec
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.basics.alerts import Alert
 
 FREE_GROUP = "free of charge"
 """The price group of a charge that staff have started. No group in settings can have this name."""
+
+MEMBERS = "members"
+"""The part that an alert about the members' file names."""
 
 LINK_EXPIRED = "link_expired"
 """The code of an attempt with a card or car whose link to a prepaid card has expired."""
@@ -123,4 +127,6 @@ class KioskReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     member_problems: tuple[str, ...] = ()
     """A sentence for each row of the members' file that cannot be used."""
     alerts: dict[str, str] = {}
-    """The kiosk's other problems, by what each is about. The site shows and posts them."""
+    """The kiosk's problems by part, which a site without `site run` shows and posts."""
+    open_alerts: tuple[Alert, ...] = ()
+    """The same with their kinds; empty from a kiosk of 0.10.0 or earlier."""

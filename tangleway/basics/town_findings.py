@@ -9,7 +9,8 @@ from typing import Annotated, Self
 import msgspec
 
 from ledger_core.units import US_PER_S
-from tangleway.basics.alerts import Alert
+from tangleway.basics.alert_kinds.network import SELLER_UNREACHABLE
+from tangleway.basics.alerts import Alert, alert_of
 
 TOWN = "town"
 """The role and the name in the topic of the findings that concern no single seller."""
@@ -44,5 +45,4 @@ class TownFindings(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
 def unreachable_alert(seller: str, endpoint: str) -> Alert:
     """Return the alert about a seller that does not answer at its advertised address."""
-    problem = f"no car can reach {endpoint}: check listen, public_endpoint, router and firewall"
-    return Alert(subject=seller, about="address", problem=problem)
+    return alert_of(SELLER_UNREACHABLE(endpoint=endpoint), subject=seller, about="address")

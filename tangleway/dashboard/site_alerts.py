@@ -42,7 +42,8 @@ def merge_alerts(model: Model, view: SiteView | None, *, is_last_look: bool = Fa
 
 
 def _printable(alert: Alert) -> Alert:
-    return replace(alert, about=visible(alert.about), problem=visible(alert.problem))
+    about, problem, action = map(visible, (alert.about, alert.problem, alert.action))
+    return replace(alert, about=about, problem=problem, action=action)
 
 
 def _command_text(event: SiteEvent) -> str:

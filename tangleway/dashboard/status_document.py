@@ -203,6 +203,8 @@ class AlertStatus(msgspec.Struct, frozen=True, kw_only=True):
     """Always false: an alert that is over leaves the list."""
     code: str = ""
     """`evidence`, `offline`, `silent`, `unsigned` or `fault`."""
+    kind: str = ""
+    """Its code in the catalogue of alerts, such as `disk-low`; `general` for free text."""
     about: str = ""
     """The subject's parts that have the problem, such as outlets; empty for the whole subject."""
     cause: str = ""

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
+from tangleway.basics.alert_kinds.kiosk import RECEIPT_NOT_ISSUED
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SaleStage, VisitorSale
 from tangleway.negotiation import Service, SessionReceipt, SessionReceiptError
@@ -59,7 +60,11 @@ class ReceiptIssuer:
     def alerts(self) -> dict[str, str]:
         """Return the problem that keeps documents from being issued, if any, for staff."""
         problem = next(iter(self._failing.values()), "")
-        return {"receipts": f"a receipt cannot be issued: {problem}"} if problem else {}
+        return (
+            {"receipts": RECEIPT_NOT_ISSUED.quoting(f"a receipt cannot be issued: {problem}")}
+            if problem
+            else {}
+        )
 
     async def run(self) -> None:
         """Warn of doubtful seller's data, and then issue documents until this is cancelled."""

@@ -14,10 +14,13 @@ from msgspec.structs import replace
 
 from ledger_core import RefusedError, TanglewayError, format_money
 from ledger_core.units import US_PER_DAY
-from tangleway.basics.faults import plain_faults
+from tangleway.basics.alert_kinds.kiosk import MEMBERS_INVALID, SHORTFALL
+from tangleway.basics.alerts import fault_alerts
+from tangleway.basics.faults import gathered, plain_faults
 from tangleway.basics.staff_link import (
     FREE_GROUP,
     LINK_EXPIRED,
+    MEMBERS,
     REFUSAL_SHOWN_US,
     AskForReport,
     CheckPlace,
@@ -103,7 +106,7 @@ class SiteStaffDesk:
 
     Args:
         otherwise: Answers the other requests. Its refusals of badges are remembered for staff.
-        alerts: Returns the problems of the kiosk's other parts.
+        alerts: Returns all the kiosk's problems, for a charging site that runs without `site run`.
     """
 
     def __init__(
@@ -222,16 +225,26 @@ class SiteStaffDesk:
         }
         purchases = [*self._purchases(request)]
         purchases += [each for each, _ in refused if each.began_us >= request.since_us]
+        others = (
+            shortfalls_of(self._kiosk).keys() - shortfalls_of(self._kiosk, request.seller).keys()
+        )
+        faults = {about: text for about, text in self._alerts().items() if about not in others}
         return KioskReport(
             account=self._payments.account.hex(),
             time_zone=self._payments.time_zone,
             purchases=tuple(sorted(purchases, key=lambda each: each.began_us)),
             unknown_badges=tuple([each for each in unknown.values() if await self._is_new(each)]),
             member_problems=tuple(self._member_problems()[:PROBLEMS_REPORTED_MAX]),
-            alerts=plain_faults(
-                self._payments.alerts | self._alerts() | shortfalls_of(self._kiosk, request.seller)
-            ),
+            alerts=plain_faults(faults),
+            open_alerts=tuple(fault_alerts(faults)),
         )
+
+    def faults(self) -> dict[str, str]:
+        """Return the problems with payments and members."""
+        problems = self._member_problems()
+        others = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
+        members = {MEMBERS: MEMBERS_INVALID.quoting(problems[0] + others)} if problems else {}
+        return gathered(self._payments.alerts, shortfalls_of(self._kiosk), members)
 
     def _purchases(self, request: AskForReport) -> Iterator[KioskPurchase]:
         for sale in islice(self._kiosk.sales.latest_first(), SALES_SEARCHED_MAX):
@@ -323,22 +336,20 @@ class SiteStaffDesk:
         return not await self._ids.allowances(self._ids.hash_of(seen.badge))
 
 
-def shortfalls_of(kiosk: Kiosk, seller: str) -> dict[str, str]:
+def shortfalls_of(kiosk: Kiosk, seller: str | None = None) -> dict[str, str]:
     """Return an alert for each recent charge whose payer has not paid the whole bill."""
     return {
-        f"shortfall {sale.dialogue[:8]}": (
-            f"{_payer_text(sale)} has paid {format_money(sale.shortfall)} less than the bill at"
-            f" outlet {sale.quote.place} after an outage, and the kiosk's account has paid that:"
-            f" dismiss this with tangleway site resume {sale.quote.place}"
+        f"shortfall {sale.dialogue[:8]}": SHORTFALL(
+            payer=_payer_text(sale), amount=format_money(sale.shortfall), outlet=sale.quote.place
         )
         for sale in islice(_sales_with_shortfall(kiosk, seller), PROBLEMS_REPORTED_MAX)
     }
 
 
-def _sales_with_shortfall(kiosk: Kiosk, seller: str) -> Iterator[VisitorSale]:
+def _sales_with_shortfall(kiosk: Kiosk, seller: str | None) -> Iterator[VisitorSale]:
     since_us = kiosk.now_us() - SHORTFALL_SHOWN_US
     for sale in islice(kiosk.sales.latest_first(), SALES_SEARCHED_MAX):
-        is_recent = sale.quote.seller == seller and sale.ended_us >= since_us
+        is_recent = seller in {None, sale.quote.seller} and sale.ended_us >= since_us
         if is_recent and sale.rounded(sale.shortfall) and not sale.is_shortfall_dismissed:
             yield sale
 

@@ -15,7 +15,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ledger_core.units import BYTES_PER_MB, S_PER_HOUR, US_PER_S
-from tangleway.basics.alert_kinds.operations import DISK_LOW
+from tangleway.basics.alert_kinds.operations import (
+    DISK_FULL,
+    DISK_READ_ONLY,
+    DISK_UNUSABLE,
+    disk_low,
+)
 from tangleway.runtime.discovery import Telemetry
 from tangleway.runtime.errors import JournalUnavailableError
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
@@ -78,11 +83,11 @@ def unusable_disk(folder: Path) -> str:
     """Return an alert's text if nothing can be written to a folder's disk; otherwise ""."""
     try:
         if is_read_only(folder):
-            return f"the disk with {folder} is read-only, so nothing is sold: repair or replace it"
+            return DISK_READ_ONLY(folder=folder)
         if shutil.disk_usage(folder).free < FULL_BYTES:
-            return f"the disk with {folder} is full, so nothing is sold: delete files"
+            return DISK_FULL(folder=folder)
     except OSError as error:
-        return f"{folder} cannot be used ({error.strerror}): check its disk"
+        return DISK_UNUSABLE(folder=folder, reason=error.strerror)
     return ""
 
 
@@ -96,10 +101,7 @@ def disk_problem(folder: Path, samples: Sequence[DiskSample]) -> str:
     free_bytes = shutil.disk_usage(folder).free
     if not _is_low(free_bytes, days := days_left(samples, free_bytes)):
         return ""
-    left = f"{free_bytes // BYTES_PER_MB:,} MB are left"
-    if days is not None:
-        left += f", enough for about {days:,} day{'' if days == 1 else 's'}"
-    return DISK_LOW(left=left)
+    return disk_low(free_bytes // BYTES_PER_MB, days)
 
 
 async def watch_disk(runtime: Runtime, telemetry: Telemetry) -> None:

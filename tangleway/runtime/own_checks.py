@@ -5,6 +5,7 @@ from contextlib import suppress
 
 from ledger_core import RefusedError, TanglewayError, UnavailableError
 from ledger_core.units import US_PER_S
+from tangleway.basics.alert_kinds.network import NO_BROKER, NO_NODE, SELLER_UNREACHABLE
 from tangleway.basics.heartbeat import has_runner
 from tangleway.basics.town_findings import TownFindings, unreachable_alert
 from tangleway.runtime.disk_watch import DiskSample, disk_problem, saved_samples, unusable_disk
@@ -19,12 +20,6 @@ NODE_TIMEOUT_S = 10.0
 
 SAMPLES_INTERVAL_US = 600 * US_PER_S
 """Interval between two readings of the disk's samples, which get a new one only once a day. [µs]"""
-
-NO_NODE = "the node does not answer: check that it runs, and the network"
-NO_BROKER = (
-    "the broker does not answer, so cars find no sellers: check that it runs; if it has a new"
-    " password, join again with the new invitation, or renew the card"
-)
 
 
 class OwnChecks:
@@ -83,7 +78,7 @@ class OwnChecks:
         """Report a broker that is missing at two checks, so that a start is no fault."""
         is_missing = not on.discovery.has_broker
         was_missing = self._lacked_broker.get(about)
-        self._runtime.problems[about] = NO_BROKER if is_missing and was_missing else ""
+        self._runtime.problems[about] = NO_BROKER() if is_missing and was_missing else ""
         self._lacked_broker[about] = is_missing
 
     async def _check_node(self, about: str, on: Runtime) -> None:
@@ -94,7 +89,7 @@ class OwnChecks:
                 async with on.clock.timeout(NODE_TIMEOUT_S):
                     await on.ledger.tips()
         except (UnavailableError, TimeoutError):
-            self._runtime.problems[about] = NO_NODE
+            self._runtime.problems[about] = NO_NODE()
         else:
             self._runtime.problems[about] = ""
             self._answered_us[about] = on.clock.now_us()
@@ -107,4 +102,6 @@ class OwnChecks:
         own = unreachable_alert("", self._endpoint())
         alerts = findings.alerts if findings.is_current(self._runtime.clock.now_us()) else ()
         is_named = any(each.problem == own.problem for each in alerts)
-        self._runtime.problems[own.about] = own.problem if is_named else ""
+        self._runtime.problems[own.about] = (
+            SELLER_UNREACHABLE(endpoint=self._endpoint()) if is_named else ""
+        )

@@ -8,23 +8,37 @@ from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel, select
 
 from ledger_core import UnavailableError
+from tangleway.basics.alert_kinds.kind import GENERAL
 from tangleway.basics.alerts import Alert, AlertCode
 from tangleway.supervision.notifier import ENDED, Notification
 from tangleway.supervision.small_database import transaction
 
 
 class _NotificationTables(SQLModel, registry=registry()):
-    """The base class of this module's table."""
+    """The base class of this module's tables."""
 
 
-class NotificationRow(_NotificationTables, table=True):
-    """An alert whose end was not sent yet."""
+class _ReleasedRow(_NotificationTables, table=True):
+    """A `NotificationRow` of releases up to 0.10.0, which have no kinds."""
 
     __tablename__ = "post"
 
     subject: str = Field(primary_key=True)
     code: str = Field(primary_key=True)
     about: str = Field(primary_key=True)
+    problem: str
+    state: str
+
+
+class NotificationRow(_NotificationTables, table=True):
+    """An alert whose end was not sent yet."""
+
+    __tablename__ = "notification"
+
+    subject: str = Field(primary_key=True)
+    code: str = Field(primary_key=True)
+    about: str = Field(primary_key=True)
+    kind: str = Field(primary_key=True)
     problem: str
     state: str
 
@@ -43,6 +57,9 @@ class NotificationBook:
                 suppress(UnavailableError),
                 transaction(self._file, NotificationRow.metadata) as file,
             ):
+                for released in file.exec(select(_ReleasedRow)).all():
+                    file.merge(NotificationRow(**released.model_dump(), kind=GENERAL))
+                    file.delete(released)
                 rows = file.exec(select(NotificationRow)).all()
         return [Notification(_alert_of(each), each.state) for each in rows]
 
@@ -51,6 +68,7 @@ class NotificationBook:
         with suppress(UnavailableError), transaction(self._file, NotificationRow.metadata) as file:
             for alert, state in notifications:
                 key = {"subject": alert.subject, "code": str(alert.code), "about": alert.about}
+                key["kind"] = alert.kind if alert.key != alert.place else GENERAL
                 if state != ENDED:
                     file.merge(NotificationRow(**key, problem=alert.problem, state=state))
                 elif row := file.get(NotificationRow, key):
@@ -59,5 +77,9 @@ class NotificationBook:
 
 def _alert_of(row: NotificationRow) -> Alert:
     return Alert(
-        subject=row.subject, code=AlertCode(row.code), about=row.about, problem=row.problem
+        subject=row.subject,
+        code=AlertCode(row.code),
+        about=row.about,
+        problem=row.problem,
+        kind=row.kind,
     )

@@ -4,6 +4,7 @@ import time
 from collections import defaultdict, deque
 from pathlib import Path
 
+from tangleway.basics.alert_kinds.operations import PROCESS_DYING, PROCESS_STOPPED
 from tangleway.node.process import clock_warning
 from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.supervision.events import ProcessDied, ProcessEvent
@@ -51,8 +52,8 @@ class RunnerFaults:
         death = self._deaths[name]
         times_s = self._death_times_s[name]
         if is_hopeless(death):
-            return f"it has stopped ({death.last_line}): correct that, and start everything again"
+            return PROCESS_STOPPED(reason=death.last_line)
         is_often = len(times_s) == DEATHS_ALERTED and times_s[-1] - times_s[0] < DEATHS_WITHIN_S
         if not is_often or time.monotonic() - times_s[-1] > self._stable_s:
             return ""
-        return f"it keeps dying ({death.how}): see {self._data}/logs/{name}.log"
+        return PROCESS_DYING(how=death.how, log=f"{self._data}/logs/{name}.log")

@@ -7,6 +7,7 @@ from tangleway.basics.alert_kinds import (
     cars,
     charging,
     data,
+    kiosk,
     lanes,
     network,
     operations,
@@ -19,7 +20,7 @@ from tangleway.basics.alert_kinds import (
 from tangleway.basics.alert_kinds.kind import AlertKind
 
 SUBJECTS = (
-    *(outcomes, charging, power, lanes, prices, payments, bank),
+    *(outcomes, charging, power, lanes, prices, kiosk, payments, bank),
     *(operations, service, network, cars, data),
 )
 """The modules with declarations, in the manual's order. Their docstrings are its headings."""
@@ -32,3 +33,8 @@ def kinds_in(subject: ModuleType) -> list[AlertKind]:
 
 
 KINDS = {kind.code: kind for subject in SUBJECTS for kind in kinds_in(subject)}
+
+
+def impersonal(code: str) -> str:
+    """Return the sentence that replaces a kind's alerts where no person may be named, if any."""
+    return KINDS[code].impersonal if code in KINDS else ""

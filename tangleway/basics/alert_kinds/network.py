@@ -1,1 +1,117 @@
 """The ledger, the broker and the town."""
+
+from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
+
+NODE_OFFLINE = AlertKind(
+    code="node-offline",
+    sales=Sales.STOP,
+    cause="the node does not answer{place}",
+    remedy="{remedy}",
+    meaning="The ledger's node does not answer, so no payment can be made. Alerts that follow from"
+    " this are hidden until 30 seconds after it answers again.",
+    steps="Check that the node runs, and the network to it. On a site's own ledger, read"
+    " `data/logs/node.log`; in a town, call its operator.",
+)
+NO_NODE = NODE_OFFLINE.worded("the node does not answer", "check that it runs, and the network")
+AWAITS_NODE = NODE_OFFLINE.worded(
+    "the site is waiting for its node, and sells nothing", "start the node"
+)
+
+BROKER_OFFLINE = AlertKind(
+    code="broker-offline",
+    sales=Sales.LIMITED,
+    cause="does not answer{place}, so cars find no sellers",
+    remedy="check that it runs, and the network",
+    meaning="Sellers advertise and report through the MQTT broker. Without it, running sessions go"
+    " on, but cars find no sellers, and dashboards see little.",
+    steps="Check that the broker runs, and the network to it. If it has a new password, join again"
+    " with the new invitation, or renew the card.",
+)
+BROKER_REFUSES = BROKER_OFFLINE.worded(
+    "refuses the password{place}", "start this again with the new invitation or card"
+)
+NO_BROKER = BROKER_OFFLINE.worded(
+    "the broker does not answer, so cars find no sellers",
+    "check that it runs; if it has a new password, join again with the new invitation, or renew"
+    " the card",
+)
+
+AGENT_SILENT = AlertKind(
+    code="agent-silent",
+    sales=Sales.STOP_THERE,
+    cause="is silent",
+    remedy="start it, or check its machine and network{or_forget}",
+    meaning="A program that should run was stopped, or has not reported for 30 seconds.",
+    steps="Start it: a site with `tangleway site run`, a car with `tangleway vehicle`. If it runs,"
+    " check its machine and network. If a town's seller has left for good, run"
+    " `tangleway ledger forget`.",
+)
+AGENT_STOPPED = AGENT_SILENT.worded("was stopped", "start it{or_forget}")
+SITE_STOPPED = AGENT_SILENT.worded("does not run", "start it with tangleway site run")
+CAR_SILENT = AGENT_SILENT.worded(
+    "its agent {state}, so the car pays nothing", "run tangleway vehicle"
+)
+RUNNER_FROZEN = AGENT_SILENT.worded("is frozen, so it posts and restarts nothing", "start it again")
+AGENT_DIED = AGENT_SILENT.worded("ended unexpectedly", "its runner restarts it if it can")
+RUN_SILENT = AGENT_SILENT.worded("does not answer{place}", "check that it runs")
+
+SELLER_UNREACHABLE = AlertKind(
+    code="seller-unreachable",
+    sales=Sales.STOP_THERE,
+    cause="no car can reach {endpoint}",
+    remedy="check listen, public_endpoint, router and firewall",
+    meaning="The seller runs, but cannot be reached at the address that it advertises.",
+    steps="Check the settings `listen` and `public_endpoint`, the router's port forwarding, and the"
+    " firewall.",
+)
+
+VALIDATOR_SILENT = AlertKind(
+    code="validator-silent",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="does not sign{danger}",
+    remedy="start this validator, or read its log",
+    meaning="A validator has not answered the node, or has left a transaction unsigned, for 20"
+    " seconds. Payments become final as long as enough others sign.",
+)
+
+NO_QUORUM = AlertKind(
+    code="no-quorum",
+    sales=Sales.STOP,
+    cause="too few validators sign, so no payment becomes final",
+    remedy="start them",
+    meaning="Sellers that wait for final payments cannot sell until enough validators sign.",
+    steps="Start the validators that the other alerts name, or read their logs.",
+)
+
+LEDGER_WRONG = AlertKind(
+    code="ledger-wrong",
+    sales=Sales.UNKNOWN,
+    cause="balances and holds are {found}, but {minted} were minted",
+    remedy="run ledger verify",
+    meaning="The money does not add up, or a validator has signed a different ledger. This is the"
+    " only alert that does not end by itself.",
+    steps="Audit the ledger with `tangleway ledger verify`. Then clear the alert with"
+    " `tangleway ledger forget --evidence`, or with the key `a` in a dashboard.",
+)
+
+CLOCK_WRONG = AlertKind(
+    code="clock-wrong",
+    sales=Sales.UNKNOWN,
+    cause="the node's clock is {difference}",
+    remedy="let both machines use a time server",
+    meaning="This machine's clock differs from the node's. Offers and holds expire by the clock, so"
+    " a large difference stops sales.",
+)
+
+DEBTS_OVERDUE = AlertKind(
+    code="debts-overdue",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="{amount} are overdue, first a {kind}",
+    remedy="see the debts in tangleway status",
+    meaning="A refund or a payment has been open for more than a minute. It is retried, and is not"
+    " lost.",
+    steps="`tangleway status` lists each debt with its obstacle. Remove that, for example by"
+    " paying into an empty account, or by starting the other side.",
+)

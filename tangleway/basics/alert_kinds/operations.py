@@ -16,8 +16,75 @@ DISK_LOW = AlertKind(
     code="disk-low",
     severity=Severity.SOON,
     sales=Sales.GO_ON,
-    cause="only {left}",
+    cause="only {free_mb:,} MB are left{forecast}",
     remedy="delete files, or use a larger disk",
     meaning="Less than 500 MB are free, or the disk will be full within six weeks. Sales stop when"
     " it is full.",
 )
+
+DISK_FULL = AlertKind(
+    code="disk-full",
+    sales=Sales.STOP,
+    cause="the disk with {folder} is full, so nothing is sold",
+    remedy="delete files",
+    meaning="Nothing can be saved, so no payment can be taken.",
+    steps="Delete old logs and backups, but nothing else in the data folder. Under `site run`,"
+    " sales resume by themselves.",
+)
+
+DISK_UNUSABLE = AlertKind(
+    code="disk-unusable",
+    sales=Sales.STOP,
+    cause="{folder} cannot be used ({reason})",
+    remedy="check its disk",
+    meaning="The data folder cannot be written. Linux makes a disk read-only after errors, as on a"
+    " worn SD card.",
+    steps="Copy the data folder to another disk, then repair or replace the old one.",
+)
+DISK_READ_ONLY = DISK_UNUSABLE.worded(
+    "the disk with {folder} is read-only, so nothing is sold", "repair or replace it"
+)
+
+PROCESS_FROZEN = AlertKind(
+    code="process-frozen",
+    sales=Sales.STOP_THERE,
+    cause="it is frozen, and sells nothing",
+    remedy="it is restarted after two minutes",
+    meaning="A process of the site has sent no heartbeat for 20 seconds. Without its kiosk,"
+    " visitors cannot pay; without its node, nobody can.",
+    steps="Wait for the restart. If it happens again, read the process's log in `data/logs`, and"
+    " check the machine's memory and disk.",
+)
+
+PROCESS_DYING = AlertKind(
+    code="process-dying",
+    sales=Sales.LIMITED,
+    cause="it keeps dying ({how})",
+    remedy="see {log}",
+    meaning="A process has crashed three times within an hour. It is restarted each time.",
+    steps="Read the end of the log that the alert names. `SIGKILL` often means too little memory.",
+)
+
+PROCESS_STOPPED = AlertKind(
+    code="process-stopped",
+    sales=Sales.STOP_THERE,
+    cause="it has stopped ({reason})",
+    remedy="correct that, and start everything again",
+    meaning="A process has found invalid settings or damaged data, so it is not restarted.",
+)
+
+NOTIFY_FAILS = AlertKind(
+    code="notify-fails",
+    sales=Sales.GO_ON,
+    cause="alerts cannot be posted ({reason})",
+    remedy="check the setting notify, and the internet connection",
+    meaning="The webhook does not accept notifications, so no alert reaches your phone. They are"
+    " retried.",
+)
+
+
+def disk_low(free_mb: int, days: int | None) -> str:
+    """Return `DISK_LOW`, with the days until the disk is full if they are known."""
+    unit = "day" if days == 1 else "days"
+    forecast = "" if days is None else f", enough for about {days:,} {unit}"
+    return DISK_LOW(free_mb=free_mb, forecast=forecast)

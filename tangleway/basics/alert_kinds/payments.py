@@ -1,1 +1,1 @@
-"""The kiosk, its cards and its receipts."""
+"""Payments."""

@@ -10,6 +10,7 @@ from typer import Argument
 
 from charger_agent.staff import (
     OutletView,
+    SiteAlert,
     SiteEvent,
     SiteEventKind,
     SiteReply,
@@ -24,6 +25,7 @@ from charger_agent.staff import (
 )
 from ledger_core import Currency, currency_in_use, format_sum
 from ledger_core.units import W_PER_KW
+from tangleway.basics.alerts import fault_alerts, without_gates
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.basics.text_table import table_lines
 from tangleway.cli.arguments.options import Json
@@ -32,7 +34,8 @@ from tangleway.cli.site.sending import ask, print_reply
 from tangleway.cli.terminal.site_zone import adopt_time_zone
 from tangleway.operations.folders.network_currency import adopt_currency
 from tangleway.operations.sites.finding import find_site, has_outlets
-from tangleway.operations.sites.gates import gates_at
+from tangleway.operations.sites.gates import FoundGate, gates_at
+from tangleway.runtime.runner_link import runner_alerts, site_socket
 
 # Number of events below one outlet, and of commands below all outlets; `--json` has more.
 EVENTS_PRINTED = 30
@@ -62,10 +65,14 @@ def show(
     from tangleway.cli.gate_orders import send_to_each
 
     outlets = ask(site, "show") if has_outlets(site) else None
-    replies = send_to_each(gates, {"verb": "show"}, has_others=outlets is not None)
+    alerts = [] if outlets else _runner_alerts(gates[0])  # A charger's answer includes them.
+    if alerts and not json:  # They come first, since they may explain why a gate does not answer.
+        say(*(f"ALERT {each.sentence}" for each in alerts), "")
+    replies = send_to_each(gates, {"verb": "show"}, has_others=bool(outlets or alerts))
     exit_code = max(outlets.exit_code if outlets else 0, *(each.exit_code for each in replies))
     if json:
         facts: dict[str, object] = {"ok": not exit_code, "text": replies[0].text}
+        facts["alerts"] = msgspec.to_builtins(alerts)
         if outlets is not None:
             facts |= {"text": outlets.text, **outlets.facts}
         for gate, reply in zip(gates, replies, strict=True):
@@ -77,6 +84,12 @@ def show(
         say("")
     say(*gate_lines(gates, replies, has_names=True))
     return exit_code
+
+
+def _runner_alerts(first: FoundGate) -> list[SiteAlert]:
+    """Return the site's alerts that its gates' own lines do not show."""
+    faults = without_gates(runner_alerts(site_socket(first.journal, first.name)))
+    return [SiteAlert.of(each) for each in fault_alerts(faults) if not each.is_warning]
 
 
 def _show_outlets(reply: SiteReply, site: Path | None, *, is_one: bool, json: bool) -> int:
@@ -141,6 +154,7 @@ def _notices(view: SiteView) -> Iterator[str]:
     """Yield the alerts that no outlet's row shows, unknown badges and expired links."""
     shown = {each.name for each in view.outlets if not each.state.is_up} | {"members"}
     yield from (f"ALERT {each.sentence}" for each in view.alerts if set(each.about) - shown)
+    yield from (f"warning {each.sentence}" for each in view.warnings)
     yield from (f"ALERT members: {each}" for each in view.member_problems)
     for each in view.unknown_badges:
         moment = moment_text(each.at_us, now_us=view.as_of_us, has_seconds=True)

@@ -9,16 +9,17 @@ from functools import partial
 from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
 from charger_agent.staff import (
     SiteCommand,
     SiteView,
     ask_site,
-    runner_alerts,
-    runner_socket,
     site_socket,
 )
 from ledger_core import InputError
+from tangleway.basics.alerts import fault_alerts
+from tangleway.basics.faults import plain_faults
 from tangleway.basics.local_reports import CAR, LocalReport, read_local_report, report_file
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.model import Model
@@ -28,6 +29,7 @@ from tangleway.operations.folders.watched_site import card_in, is_car
 from tangleway.operations.sites.finding import FoundSite, find_site
 from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import PeerUnreachableError, ask_agent
+from tangleway.runtime.runner_link import runner_alerts, runner_socket
 
 SITE_TIMEOUT_S = 2.0
 """How long `status` waits for a site, which may be frozen. [s]"""
@@ -98,9 +100,10 @@ def _runs_own_ledger(path: Path) -> bool:
 def _read_seller(journal: Path, name: str, *, is_host: bool) -> LocalReport:
     socket = site_socket(journal, name)
     runner_faults = runner_alerts(socket)
-    return LocalReport(
-        faults=read_local_report(report_file(journal.parent, name)).faults,
-        runner_faults=runner_faults,
+    return replace(
+        read_local_report(report_file(journal.parent, name)),
+        runner_faults=plain_faults(runner_faults),
+        runner_alerts=tuple(fault_alerts(runner_faults)),
         has_stopped=is_host and _is_closed(runner_socket(socket)),
         is_waiting=is_host and not WAITED_FOR.isdisjoint(runner_faults) and _is_closed(socket),
     )

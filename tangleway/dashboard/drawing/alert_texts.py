@@ -30,7 +30,7 @@ def heading(model: Model, alert: Alert) -> str:
     site = model.site
     owner = model.owner
     is_site = alert.subject == site.name
-    about = alert.about
+    about = alert.part
     if parts := site.outlets_in(alert):
         about = f"outlet {about}" if len(parts) == 1 else f"outlets {about}"
         about = count(len(parts), "outlet") if len(parts) > OUTLETS_NAMED_MAX else about
@@ -41,7 +41,7 @@ def heading(model: Model, alert: Alert) -> str:
     is_alone = is_site
     if owner is not None:
         names = [each.name for each in owner.sellers]
-        is_only_seller = names == [alert.subject] and bool(about) and not owner.cars
+        is_only_seller = names == [alert.subject] and bool(alert.about) and not owner.cars
         is_alone = (is_site or is_only_seller) and len(names) <= 1 and not owner.has_town
     text = ": ".join(filter(None, ("" if is_alone else alert.subject, about, alert.cause)))
     return _capitalised(text) if is_alone or alert.subject in model.sources else text

@@ -6,10 +6,12 @@ from typing import Any
 
 import msgspec
 
+from tangleway.basics.alerts import Alert
 from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.dashboard.model.amounts import count
 from tangleway.dashboard.model.numbers import number, whole
 from tangleway.dashboard.model.old_names import activity_in
+from tangleway.dashboard.model.reported_alerts import alerts_in
 from tangleway.dashboard.model.series import Series
 from tangleway.dashboard.model.sources import SourceState
 from tangleway.dashboard.plain_text import LINE_LENGTH_MAX, NAME_LENGTH_MAX, plain
@@ -101,6 +103,8 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """Number of faults that the agent reports."""
     fault_reasons: dict[str, str] = {}
     """Descriptions of faults that a person must repair, by the name of the device."""
+    open_alerts: tuple[Alert, ...] = ()
+    """The same with their kinds, and its warnings; empty for a seller up to 0.10.0."""
     services: tuple[str, ...] = ()
     """Services that the agent sells."""
     passages: int = 0
@@ -258,6 +262,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         )
         self.fault_reasons = _parse_faults(fields.get("faults"))
         self.faults = len(self.fault_reasons)
+        self.open_alerts = alerts_in(fields)
 
         if outlets:
             free = sum(state in {"free", "available"} for state in outlets.values())

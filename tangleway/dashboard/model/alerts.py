@@ -5,7 +5,8 @@ from collections.abc import Iterable
 import msgspec
 from msgspec.structs import replace
 
-from tangleway.basics.alerts import Alert, AlertCode, Level, merged
+from tangleway.basics.alert_kinds.network import LEDGER_WRONG
+from tangleway.basics.alerts import Alert, AlertCode, Level, alert_of, merged
 
 EVIDENCE_KEPT = 16
 """Maximum number of alerts about a wrong ledger; each validator has at most one."""
@@ -64,7 +65,9 @@ class Alerts(msgspec.Struct, kw_only=True):
 
     def add_evidence(self, subject: str, problem: str, at_us: int) -> bool:
         """Keep evidence of a wrong ledger; return whether it is new."""
-        alert = Alert(subject=subject, code=AlertCode.EVIDENCE, problem=problem, at_us=at_us)
+        alert = alert_of(
+            LEDGER_WRONG.quoting(problem), subject=subject, code=AlertCode.EVIDENCE, at_us=at_us
+        )
         is_new = alert.key not in self.evidence and len(self.evidence) < EVIDENCE_KEPT
         if is_new:
             self.evidence[alert.key] = alert

@@ -5,6 +5,7 @@ from typing import Any, Self
 
 import msgspec
 
+from tangleway.basics.alert_kinds.operations import disk_low
 from tangleway.dashboard.model.numbers import whole
 
 
@@ -26,8 +27,4 @@ class LowDisk(msgspec.Struct, frozen=True, kw_only=True):
 
     def sentence(self) -> str:
         """Return the text of the alert."""
-        state = f"only {self.free_mb:,} MB are left"
-        if self.days_left is not None:
-            days = f"{self.days_left:,} day{'' if self.days_left == 1 else 's'}"
-            state += f", enough for about {days}"
-        return f"{state}: delete files, or use a larger disk"
+        return disk_low(self.free_mb, self.days_left)

@@ -1,7 +1,10 @@
 """What a model does once a second: it forgets old reports, and updates its alerts and log."""
 
+from msgspec.structs import replace
+
 from ledger_core.units import US_PER_S
-from tangleway.basics.alerts import AlertCode, Level, merged
+from tangleway.basics.alert_kinds.network import LEDGER_WRONG
+from tangleway.basics.alerts import Alert, AlertCode, Level, merged
 from tangleway.basics.recent_warnings import WARNING_LASTS_S
 from tangleway.dashboard.model.agents import ShownAgent
 from tangleway.dashboard.model.alert_rules import may_last, present_alerts
@@ -26,7 +29,7 @@ QUICK = frozenset(
 def end_second(model: Model) -> None:
     """Update a model at the end of a second."""
     oldest_us = model.now_us - REPORT_VALID_US
-    for reports in (model.debts, model.low_disks):
+    for reports in (model.debts, model.low_disks, model.kiosk_alerts):
         for name in [name for name, each in reports.items() if each.heard_us < oldest_us]:
             del reports[name]
     if not model.run.began_us:  # A run's summary has all of them.
@@ -52,7 +55,9 @@ def update_alerts(model: Model, *, is_last_look: bool = False) -> None:
     _check_supply(model)
     date_unsigned_records(model)
     present = present_alerts(model, is_last_look=is_last_look)
-    begun, ended = model.alerts.update(present, model.now_us)
+    _update_warnings(model, [each for each in present if each.is_warning])
+    alerts = [each for each in present if not each.is_warning]
+    begun, ended = model.alerts.update(alerts, model.now_us)
     if model.run.ended_us:
         return
 
@@ -69,12 +74,22 @@ def update_alerts(model: Model, *, is_last_look: bool = False) -> None:
             model.add_log_line(each.subject, f"alert is over: {model.site.text_of(each)}")
 
 
+def _update_warnings(model: Model, warnings: list[Alert]) -> None:
+    before = model.lasting_warnings
+    model.lasting_warnings = {}
+    for each in warnings:
+        if (known := before.get(each.key)) is None:
+            known = replace(each, id=f"W{model.log.written}", at_us=each.at_us or model.now_us)
+            model.add_log_line(each.subject, model.site.text_of(each), Level.WARN)
+        model.lasting_warnings[each.key] = replace(each, id=known.id, at_us=known.at_us)
+
+
 def _check_supply(model: Model) -> None:
     ledger = model.ledger
     if ledger.is_conserved is False:
         found = money(ledger.balances + ledger.holds)
         minted = tokens(ledger.supply)
-        problem = f"balances and holds are {found}, but {minted} were minted: run ledger verify"
+        problem = str.__str__(LEDGER_WRONG(found=found, minted=minted))
         if model.alerts.add_evidence(LEDGER, problem, model.now_us):
             model.add_log_line(LEDGER, problem, Level.ERROR)
 

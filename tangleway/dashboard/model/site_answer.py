@@ -14,7 +14,7 @@ class SiteAnswer(msgspec.Struct, frozen=True, kw_only=True):
     heard_us: int = 0
     """When it arrived; 0 if the site does not answer. [µs since 1970]"""
     faults: tuple[Alert, ...] = ()
-    """One for each part."""
+    """One for each problem of each part."""
     warnings: tuple[Alert, ...] = ()
     stations: dict[str, str] = {}
     """The name of each outlet's station; empty for other devices."""
@@ -25,9 +25,13 @@ class SiteAnswer(msgspec.Struct, frozen=True, kw_only=True):
         """Return whether the next answer is overdue, as that of a frozen site is."""
         return 0 < self.heard_us < now_us - LOST_AFTER_S * US_PER_S
 
+    def current_alerts(self, now_us: int) -> tuple[Alert, ...]:
+        """Return the alerts and lasting warnings; none once the answer is stale."""
+        return () if self.is_stale(now_us) else self.faults
+
     def current_faults(self, now_us: int) -> dict[str, Alert]:
-        """Return the faults by part; none once the answer is stale."""
-        return {} if self.is_stale(now_us) else {each.about: each for each in self.faults}
+        """Return an alert for each part that has one; none once the answer is stale."""
+        return {each.about: each for each in self.current_alerts(now_us) if not each.is_warning}
 
     def outlets_in(self, alert: Alert) -> list[str]:
         """Return the outlets that an alert is about; none if it is about anything else."""

@@ -14,9 +14,12 @@ from charger_agent.staff import OutletCondition, SiteCommand, SiteView, ask_site
 from ledger_core import TanglewayError
 from parking_agent.gate_view import GateView
 from parking_agent.operator_commands import send_command
+from tangleway.basics.alerts import Alert, without_gates
+from tangleway.basics.faults import gathered, is_warning, kind_of, plain_faults, problems_in
 from tangleway.basics.local_reports import read_local_report, report_file
 from tangleway.operations.folders.in_use import is_journal_in_use
 from tangleway.operations.sites.evidence import TracedSeller
+from tangleway.runtime.runner_link import runner_alerts
 from tangleway.runtime.traces.alerts import impersonal_alert
 
 PACKAGES = (
@@ -59,13 +62,19 @@ def status_lines(seller: TracedSeller, view: SiteView | None) -> Iterator[str]:
         yield f"  free disk space: {shutil.disk_usage(seller.journal.parent).free // 10**6:,} MB"
 
     report = read_local_report(report_file(seller.journal.parent, seller.name))
-    faults = report.runner_faults | report.faults
+    runner = runner_alerts(site_socket(seller.journal, seller.name))
+    faults = gathered(without_gates(runner), report.problems)
     if view is not None:
-        faults = {", ".join(each.about): each.text for each in view.alerts}
-    label = "alert" if is_running else "last alert"
+        faults = gathered(
+            *({", ".join(it.about): it.problem} for it in view.alerts + view.warnings)
+        )
     for about, text in faults.items():
-        yield f"  {label}: {about}: {impersonal_alert(about, text)}"
-    if is_running and not faults:
+        for each in problems_in(text):
+            label = "warning" if is_warning(each) else "alert"
+            label = label if is_running else f"last {label}"
+            sentence = Alert(about=about, problem=impersonal_alert(about, each)).text
+            yield f"  {label}: {sentence} [{kind_of(each)}]"
+    if is_running and not plain_faults(faults):
         yield "  no alerts"
 
     if view is not None:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import structlog
 from msgspec.structs import replace
 
+from tangleway.basics.alert_metric import alert_metric
 from tangleway.basics.alerts import Alert
 from tangleway.dashboard.model import Model, advance, may_last
 from tangleway.runtime import Clock, run_until_first_done
@@ -83,10 +84,10 @@ def serving_metrics(bind: str, services: Iterable[AlertService]) -> Iterator[Non
             "Present alerts: cause and remedy.",
             labels=["who", "about", "reason"],
         )
-        alerts = (each for service in services for each in service.alerts())
+        alerts = [each for service in services for each in service.alerts()]
         for labels in {(each.subject, each.about or each.code, each.problem) for each in alerts}:
             faults.add_metric(labels, 1)
-        return [faults]
+        return [faults, alert_metric(alerts, has_subjects=True)]
 
     with Exporter(bind, gather=gather, setting="--prometheus"):
         yield

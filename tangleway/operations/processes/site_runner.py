@@ -127,6 +127,7 @@ class SiteRunner:
             await running.enter_async_context(emulated_lanes(site))
             await running.enter_async_context(emulated_stations(site))
         await self._runner.start(running, parts)
+        running.callback(self._watch.expect_stop)
 
         if site.barriers:
             uptime = record_uptime(data, self._watch.barrier_states, clock=SystemClock())

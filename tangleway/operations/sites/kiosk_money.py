@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from ledger_core import SUPPLY_MAX, TanglewayError, UnavailableError, format_money
+from tangleway.basics.alert_kinds.kiosk import KIOSK_MONEY_LOW
 from tangleway.buying import read_card
 from tangleway.kiosk import KioskSettings
 from tangleway.node import LedgerClient
@@ -78,10 +79,10 @@ class KioskMoney:
         elif now_s >= self._next_warning_s:
             self._next_warning_s = now_s + WARNING_INTERVAL_S
             address = encode_address(card.key_pair.public_key, network=card.network)
-            self.problem = (
-                f"the kiosk's account holds only {format_money(balance)}, and without money it"
-                f" sells nothing: have {format_money(PURCHASES_WARNED * self._up_to)} or more"
-                f" paid to {address} (tangleway ledger credit)"
+            self.problem = KIOSK_MONEY_LOW(
+                balance=format_money(balance),
+                amount=format_money(PURCHASES_WARNED * self._up_to),
+                address=address,
             )
             self._warn(self.problem)
 

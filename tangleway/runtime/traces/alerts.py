@@ -3,20 +3,20 @@
 import re
 from collections.abc import Mapping
 
+from tangleway.basics.alert_kinds.catalogue import impersonal
+from tangleway.basics.alert_kinds.kind import GENERAL
+from tangleway.basics.faults import kind_of, problems_in
 from tangleway.runtime.traces.files import TraceKind
 from tangleway.runtime.traces.recorder import DeviceTrace
 
 ALERTS = "alerts"
 """The name of that trace."""
 
-WITHOUT_NAMES = {"members": "a row of the members' file cannot be used: see tangleway site show"}
-"""The texts that replace alerts which name people."""
+PERSONAL_PARTS = {"members": "members-invalid", "shortfall": "shortfall"}
+"""The kinds of the alerts in which programs up to 0.10.0 name people, by their part."""
 
 CLOSURE_REASON = re.compile(r" \(.*\)(?=: to sell again)", re.DOTALL)
 """Matches what staff have typed to close a car park or a gate, which may be a name or a plate."""
-
-SHORTFALL_PAYER = re.compile(r"\A.*(?= has paid .* less than the bill )", re.DOTALL)
-"""Matches the member or the card in the kiosk's alert about a shortfall."""
 
 
 class AlertTracer:
@@ -24,23 +24,27 @@ class AlertTracer:
 
     def __init__(self, trace: DeviceTrace) -> None:
         self._trace = trace
-        self._open: dict[str, str] = {}
+        self._open: dict[tuple[str, str], str] = {}
 
     def update(self, faults: Mapping[str, str]) -> None:
         """Record the changes, given the problem of each part. Changed figures are no change."""
-        present = {about: impersonal_alert(about, text) for about, text in faults.items()}
-        for about in [each for each in self._open if each not in present]:
-            self._trace.add(TraceKind.ALERT_ENDED, _sentence(about, self._open.pop(about)))
-        for about, text in present.items():
-            if _words(text) != _words(self._open.get(about, "")):
-                self._open[about] = text
-                self._trace.add(TraceKind.ALERT, _sentence(about, text))
+        present = {
+            (about, kind_of(each)): impersonal_alert(about, each)
+            for about, text in faults.items()
+            for each in problems_in(text)
+        }
+        for key in [each for each in self._open if each not in present]:
+            self._trace.add(TraceKind.ALERT_ENDED, _sentence(key[0], self._open.pop(key)))
+        for key, text in present.items():
+            if _words(text) != _words(self._open.get(key, "")):
+                self._open[key] = text
+                self._trace.add(TraceKind.ALERT, _sentence(key[0], text))
 
 
 def impersonal_alert(about: str, text: str) -> str:
     """Return an alert's text without members' names, and without what staff have typed."""
-    text = SHORTFALL_PAYER.sub("a driver", CLOSURE_REASON.sub("", text))
-    return WITHOUT_NAMES.get(about, text)
+    kind = PERSONAL_PARTS.get(about.partition(" ")[0], "") if kind_of(text) == GENERAL else ""
+    return impersonal(kind or kind_of(text)) or CLOSURE_REASON.sub("", str.__str__(text))
 
 
 def _sentence(about: str, text: str) -> str:

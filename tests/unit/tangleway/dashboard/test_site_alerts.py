@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from charger_agent.staff import SiteAlert, SiteEvent, SiteEventKind
+from tangleway.basics.alert_kinds import network
 from tangleway.basics.local_reports import LocalReport
 from tangleway.basics.staff_link import SeenBadge
 from tangleway.dashboard.app import DashboardApp
@@ -17,7 +18,6 @@ from tangleway.dashboard.recording import Recorder
 from tangleway.dashboard.site_alerts import merge_alerts
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
-from tangleway.runtime.own_checks import NO_BROKER, NO_NODE
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.evening_site import HISTORY, VIEW
 from tests.unit.tangleway.dashboard.still import StillViewer
@@ -40,6 +40,8 @@ def view_with(faults, **more):
     return replace(VIEW, alerts=tuple(alerts), **more)
 
 
+NO_BROKER = str.__str__(network.NO_BROKER())
+NO_NODE = str.__str__(network.NO_NODE())
 THREE_TROUBLES = view_with({"2": FAULT, "ledger": NO_NODE}, unknown_badges=(BADGE,))
 
 

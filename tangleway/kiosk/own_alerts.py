@@ -1,0 +1,58 @@
+"""A kiosk's alerts, which it publishes as a seller does: in its report, and as telemetry."""
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+
+import msgspec
+from msgspec.structs import replace
+
+from tangleway.basics.alert_kinds.catalogue import impersonal
+from tangleway.basics.alerts import KIOSK_DEBTS, OPEN_ALERTS, Alert, fault_alerts
+from tangleway.basics.faults import gathered
+from tangleway.basics.local_reports import KIOSK, report_file
+from tangleway.kiosk.offers.own_debts import public_telemetry
+from tangleway.runtime import Runtime, run_until_first_done
+from tangleway.runtime.debts import REPORT_EVERY_S
+from tangleway.runtime.own_report import LOCAL_REPORT_S, keep_report
+
+ALERTS_PUBLISHED_MAX = 8
+"""Maximum number of alerts in a message, which must also have room for the debts."""
+
+
+class KioskAlerts:
+    """Collects and publishes the problems of a kiosk's parts, and `Runtime.problems`."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime = runtime
+        self.readers: list[Callable[[], Mapping[str, str]]] = []
+        """Functions that return problems by part."""
+        self._latest: dict[str, str] = {}
+
+    def faults(self) -> dict[str, str]:
+        """Return all present problems by part."""
+        debts = {KIOSK_DEBTS: self._runtime.debts.problem}
+        self._latest = gathered(*(read() for read in self.readers), debts, self._runtime.problems)
+        return self._latest
+
+    async def publish(self, folder: Path) -> None:
+        """Publish until cancelled."""
+        report = keep_report(report_file(folder, KIOSK), self.faults, self._runtime.clock)
+        await run_until_first_done(report, self._send_telemetry())
+
+    async def _send_telemetry(self) -> None:
+        """Add the alerts to the message about debts.
+
+        At any other kind of message, released dashboards would list the kiosk, and then miss it.
+        """
+        runtime = self._runtime
+        telemetry = public_telemetry(runtime)
+        while True:
+            alerts = [_public(each) for each in fault_alerts(self._latest)[:ALERTS_PUBLISHED_MAX]]
+            if alerts:
+                own = {OPEN_ALERTS: msgspec.to_builtins(alerts)}
+                telemetry.publish("debts", **runtime.debts.news, **own)
+            await runtime.clock.sleep(REPORT_EVERY_S if alerts else LOCAL_REPORT_S)
+
+
+def _public(alert: Alert) -> Alert:
+    return replace(alert, problem=text, action="") if (text := impersonal(alert.kind)) else alert

@@ -1,0 +1,74 @@
+"""Asks `site run` for a site's alerts: its own, and those that its kiosk and gates report.
+
+The answer comes over a socket, because a file could not report a full disk.
+"""
+
+import os
+from pathlib import Path
+
+import msgspec
+
+from tangleway.basics.alerts import Alert, fault_alerts, faults_of
+from tangleway.basics.faults import Faults, plain_faults
+from tangleway.runtime.errors import PeerUnreachableError
+from tangleway.runtime.links import ask_agent
+
+RUNNER_TIMEOUT_S = 3.0
+"""How long `site run` may take to name its alerts, which it has in memory. [s]"""
+
+RUNNER_INTERVAL_S = 2.0
+"""Interval at which a site's first seller asks, for its telemetry and metrics. [real s]"""
+
+ASK_FOR_REPORT = b"report"
+"""The question for a `RunnerReport`. Up to 0.10.0, every answer was a table of texts."""
+
+
+class RunnerReport(msgspec.Struct, frozen=True, kw_only=True):
+    """The answer of `site run`."""
+
+    open_alerts: tuple[Alert, ...]
+    runs_kiosk: bool = False
+
+    @property
+    def faults(self) -> Faults:
+        """Its problems by part."""
+        return faults_of(self.open_alerts)
+
+
+def site_socket(journal: Path, name: str) -> Path:
+    """Return the path of a seller's operator socket, which is beside its journal."""
+    return journal.with_name(f"{name}.sock")
+
+
+def runner_socket(socket: Path) -> Path:
+    """Return the socket of `site run`, which is beside that of its first seller."""
+    return socket.with_suffix(".run.sock")
+
+
+def ask_runner(socket: Path) -> RunnerReport | None:
+    """Return the report of `site run`, given its first seller's socket; None without an answer."""
+    if not os.path.exists(runner_socket(socket)):  # noqa: PTH110 (its folder may be private)
+        return None
+    try:
+        answer = ask_agent(runner_socket(socket), ASK_FOR_REPORT, within_s=RUNNER_TIMEOUT_S)
+    except PeerUnreachableError:
+        return None
+    try:
+        return msgspec.json.decode(answer, type=RunnerReport)
+    except msgspec.ValidationError:
+        texts = msgspec.json.decode(answer, type=dict[str, str])
+        return RunnerReport(open_alerts=tuple(fault_alerts(texts)))
+
+
+def runner_alerts(socket: Path) -> dict[str, str]:
+    """Return the problems that `site run` knows by part, given its first seller's socket."""
+    report = ask_runner(socket)
+    return report.faults if report else {}
+
+
+def runner_answer(question: bytes, faults: dict[str, str], *, runs_kiosk: bool) -> bytes:
+    """Return the answer of `site run` to a program of any release."""
+    if question.strip() != ASK_FOR_REPORT:
+        return msgspec.json.encode(plain_faults(faults))
+    alerts = tuple(fault_alerts(faults))
+    return msgspec.json.encode(RunnerReport(open_alerts=alerts, runs_kiosk=runs_kiosk))
