@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable
 
 from ledger_core import TanglewayError
 from parking_agent.drivers import GateDriver, outage_of, trouble_of
+from tangleway.basics.alert_kinds.barriers import BARRIER_FAULT
 from tangleway.basics.alerts import cause_and_remedy
 from tangleway.runtime import Clock, DevicePorts, DriverError, DriverSilentError, end_tasks
 
@@ -79,7 +80,7 @@ class BarrierConnections:
 
     def trouble(self, gate: GateDriver) -> str:
         """Return a barrier's most urgent problem, and what to do; empty if it has none."""
-        return self.fault(gate) or trouble_of(gate)
+        return BARRIER_FAULT.quoting(self.fault(gate) or trouble_of(gate))
 
     def outage(self, gate: GateDriver) -> str:
         """Return why a barrier cannot open now, without the remedy; empty if it can."""

@@ -1,6 +1,7 @@
 """What drivers and staff are told while staff have closed a site, or hold its barriers open."""
 
 from parking_agent.operator_commands import SiteStanding
+from tangleway.basics.alert_kinds.barriers import ALL_HELD_OPEN, SITE_CLOSED
 from tangleway.negotiation import Cause, CodedReason, without_cause
 
 TURNED_AWAY = {
@@ -13,10 +14,7 @@ TURNED_AWAY = {
 """For each state of a site, the reason why no car can enter. It is sent to drivers, and is empty if
 cars can enter."""
 
-STAFF_STATES = {
-    SiteStanding.CLOSED: "this site is closed by staff",
-    SiteStanding.ALL_OPEN: "staff hold all barriers open in an emergency",
-}
+STAFF_ALERTS = {SiteStanding.CLOSED: SITE_CLOSED, SiteStanding.ALL_OPEN: ALL_HELD_OPEN}
 
 
 class StaffClosure(CodedReason):
@@ -32,7 +30,7 @@ def closure_of(standing: SiteStanding, reason: str) -> str:
         return for_drivers
     closure = StaffClosure(without_cause(for_drivers), for_drivers.cause)
     why = f" ({reason})" if reason else ""
-    closure.alert = f"{STAFF_STATES[standing]}{why}: to sell again, run tangleway gate resume"
+    closure.alert = STAFF_ALERTS[standing](why=why)
     return closure
 
 

@@ -10,6 +10,7 @@ from parking_agent.drivers.push_sensor import PushSensor
 from parking_agent.drivers.sensing import last_value_of
 from parking_agent.settings import SensorSettings
 from parking_agent.traces import trace_sensor
+from tangleway.basics.alert_kinds.barriers import SENSOR_FAULT
 from tangleway.runtime import DEVICE_ERRORS, DeviceCallQueue, DevicePorts
 
 POLL_INTERVAL_S = 1.0
@@ -65,7 +66,8 @@ class BaySensors:
     def faults(self) -> dict[str, str]:
         """The problems of the first few sensors that have one, by bay."""
         troubles = ((bay, getattr(sensor, "trouble", "")) for bay, sensor in self._sensors.items())
-        return dict(islice(((bay, text) for bay, text in troubles if text), FAULTS_MAX))
+        faults = ((bay, SENSOR_FAULT.quoting(text)) for bay, text in troubles if text)
+        return dict(islice(faults, FAULTS_MAX))
 
     async def run(self, see: SeeBay) -> None:
         """Check all bays with a sensor, until cancelled.

@@ -7,6 +7,7 @@ from ledger_core.units import US_PER_S
 from parking_agent.cameras import Cameras
 from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.plates import Plate
+from tangleway.basics.alert_kinds.barriers import SENSOR_FAULT, SENSOR_STUCK
 
 DRIVE_OFF_S = 10.0
 """How long after the end of the exit's opening time its sensor may still detect a car that gets
@@ -122,6 +123,5 @@ class ExitBarrier:
         if len(self.unseen_openings) < MISSED_MAX:
             return ""
         if self._sensor_value:
-            return "its sensor always detects a car: check the sensor"
-        count = len(self.unseen_openings)
-        return f"its sensor did not detect the last {count} cars: check the sensor"
+            return SENSOR_STUCK()
+        return SENSOR_FAULT(count=len(self.unseen_openings))

@@ -17,6 +17,7 @@ from parking_agent.car_parks.stays import ParkedCar, StayBook
 from parking_agent.drivers import GateDriver
 from parking_agent.errors import PassbackError
 from parking_agent.plates import Plate
+from tangleway.basics.alert_kinds.barriers import SENSOR_FAULT
 from tangleway.negotiation import Cause, CodedReason
 from tangleway.runtime import DevicePorts, DriverError
 
@@ -85,7 +86,7 @@ class WayIn:
         """A sentence about the entry's sensor if it has missed several cars; otherwise empty."""
         if self._undetected_cars < UNSEEN_MAX:
             return ""
-        return f"its sensor did not detect the last {self._undetected_cars} cars: check the sensor"
+        return SENSOR_FAULT(count=self._undetected_cars)
 
     async def find_car(self, lane: str, *, others: Callable[[], Iterable[Arrival]]) -> Arrival:
         """Return a buyer's car: the one at the entry, or else a stranger inside.

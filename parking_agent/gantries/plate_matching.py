@@ -17,6 +17,7 @@ from parking_agent.gantries.unpaid_crossings import (
     UnpaidCrossings,
 )
 from parking_agent.gate_view import UnpaidPlates
+from tangleway.basics.alert_kinds.barriers import CROSSINGS_NOT_SAVED, GANTRY_CAMERA_OFFLINE
 from tangleway.basics.plate_text import in_latin, plate_letters
 from tangleway.runtime import Clock
 
@@ -69,9 +70,7 @@ class PlateMatching:
         """A sentence about the camera and the file, if they do not work."""
         faults = {"unpaid passages": self._file_fault} if self._file_fault else {}
         if not self.camera.is_online:
-            faults["camera"] = (
-                "it is offline, so unpaid crossings are not listed: check its power and broker"
-            )
+            faults["camera"] = GANTRY_CAMERA_OFFLINE()
         return faults
 
     async def run(self) -> None:
@@ -101,7 +100,7 @@ class PlateMatching:
             except UnavailableError as error:
                 self._seen += seen
                 self._paid += paid
-                self._file_fault = str(error)
+                self._file_fault = CROSSINGS_NOT_SAVED.quoting(str(error))
             else:
                 self._unmatched += unmatched
                 self._saved_us = now_us

@@ -39,6 +39,7 @@ from parking_agent.operator_console import check_barrier
 from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing, toll_limits, toll_tariff
 from parking_agent.settings import TollSettings
+from tangleway.basics.faults import together
 from tangleway.basics.python_versions import shielded
 from tangleway.negotiation import (
     Cause,
@@ -271,7 +272,9 @@ class TollGateSeller(TollSeller):
     @property
     def faults(self) -> dict[str, str]:
         """Problems that need attention, as sentences by the name of the device."""
-        trouble = self._connections.trouble(self._driver) or self._cameras.faults.get(BARRIER, "")
+        trouble = together(
+            self._connections.trouble(self._driver), self._cameras.faults.get(BARRIER, "")
+        )
         faults = {BARRIER: trouble, "site": closure_alert(self.turned_away)} | self._prices.faults
         if self.held:
             faults |= self.held.faults

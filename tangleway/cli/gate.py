@@ -25,7 +25,7 @@ from ledger_core import (
 from ledger_core.units import US_PER_S
 from parking_agent.gate_view import UNCOLLECTED
 from parking_agent.operator_commands import ALL_BARRIERS, Reply
-from tangleway.basics.alerts import without_subject
+from tangleway.basics.alerts import fault_alerts
 from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.gate_orders import (
@@ -296,9 +296,7 @@ def _status_lines(facts: Mapping[str, Any]) -> list[str]:
     """Return a site's status as lines of text."""
     lines = [f"barriers  {', '.join(facts['barriers']) or 'none'}"]
     lines += [
-        f"FAULT     {name}: {without_subject(fault, name)}"
-        for name, fault in facts["faults"].items()
-        if name != "site"
+        f"FAULT     {each.text}" for each in fault_alerts(facts["faults"]) if each.about != "site"
     ]
     if closure := facts["faults"].get("site"):
         lines.append(f"CLOSED    {closure}")

@@ -4,6 +4,7 @@ from types import ModuleType
 
 from tangleway.basics.alert_kinds import (
     bank,
+    barriers,
     cars,
     charging,
     data,
@@ -20,7 +21,7 @@ from tangleway.basics.alert_kinds import (
 from tangleway.basics.alert_kinds.kind import AlertKind
 
 SUBJECTS = (
-    *(outcomes, charging, power, lanes, prices, kiosk, payments, bank),
+    *(outcomes, charging, power, barriers, lanes, prices, kiosk, payments, bank),
     *(operations, service, network, cars, data),
 )
 """The modules with declarations, in the manual's order. Their docstrings are its headings."""

@@ -1,1 +1,1 @@
-"""Barriers, sensors and cameras."""
+"""Lanes."""

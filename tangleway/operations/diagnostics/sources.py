@@ -13,9 +13,10 @@ import msgspec
 from charger_agent.staff import OutletCondition, SiteEvent, SiteEventKind, event_words
 from charger_agent.staff.events import events_between, read_stored
 from ledger_core.units import US_PER_S
+from tangleway.basics.alert_kinds.kiosk import MEMBERS_INVALID
 from tangleway.basics.visible_text import visible
 from tangleway.operations.diagnostics.timeline import TimedLine
-from tangleway.runtime.traces.alerts import ALERTS, WITHOUT_NAMES
+from tangleway.runtime.traces.alerts import ALERTS
 from tangleway.runtime.traces.files import TraceEntry, TraceKind, entries_between
 from tangleway.runtime.traces.recorder import STARTED, STOPPED
 from tangleway.settings.log_lines import for_people
@@ -86,7 +87,7 @@ def _event_text(event: dict[str, Any]) -> str:
         left_out.update(COMMAND_FIELDS)
     fields = {key: value for key, value in event.items() if key not in left_out}
     if name == MEMBER_EVENT:
-        fields["reason"] = WITHOUT_NAMES["members"]
+        fields["reason"] = MEMBERS_INVALID.impersonal
     return for_people(None, "", fields | {"event": name}).removeprefix(": ")
 
 

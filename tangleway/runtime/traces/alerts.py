@@ -12,11 +12,8 @@ from tangleway.runtime.traces.recorder import DeviceTrace
 ALERTS = "alerts"
 """The name of that trace."""
 
-PERSONAL_PARTS = {"members": "members-invalid", "shortfall": "shortfall"}
-"""The kinds of the alerts in which programs up to 0.10.0 name people, by their part."""
-
-CLOSURE_REASON = re.compile(r" \(.*\)(?=: to sell again)", re.DOTALL)
-"""Matches what staff have typed to close a car park or a gate, which may be a name or a plate."""
+PERSONAL_PARTS = {"members": "members-invalid", "shortfall": "shortfall", "site": "site-closed"}
+"""The kinds of the alerts in which programs up to 0.10.0 name people, by a word of their part."""
 
 
 class AlertTracer:
@@ -43,8 +40,9 @@ class AlertTracer:
 
 def impersonal_alert(about: str, text: str) -> str:
     """Return an alert's text without members' names, and without what staff have typed."""
-    kind = PERSONAL_PARTS.get(about.partition(" ")[0], "") if kind_of(text) == GENERAL else ""
-    return impersonal(kind or kind_of(text)) or CLOSURE_REASON.sub("", str.__str__(text))
+    if (kind := kind_of(text)) == GENERAL:
+        kind = next((PERSONAL_PARTS[each] for each in about.split() if each in PERSONAL_PARTS), "")
+    return impersonal(kind) or str.__str__(text)
 
 
 def _sentence(about: str, text: str) -> str:

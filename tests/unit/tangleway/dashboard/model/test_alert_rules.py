@@ -50,7 +50,7 @@ def keys(model, **look):
     found = present_alerts(model, **look)
     assert msgspec.json.encode(model) == before, "the function is pure"
     assert all(": " in each.problem for each in found), "each names a remedy"
-    return sorted(each.key for each in found)
+    return sorted(each.place for each in found)
 
 
 def beat(second, **faults):

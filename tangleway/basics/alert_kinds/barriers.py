@@ -1,0 +1,119 @@
+"""Car parks and toll gates."""
+
+from tangleway.basics.alert_kinds.kind import AlertKind, Sales
+
+BARRIER_FAULT = AlertKind(
+    code="barrier-fault",
+    sales=Sales.STOP_THERE,
+    cause="it has not answered yet",
+    remedy="check the device",
+    meaning="A barrier's relay or sensor is offline, or reports a problem. The site keeps trying;"
+    " drivers may be waiting.",
+    steps="Follow the alert's text, and check the device's power and network. Let waiting cars"
+    " through at the barrier itself.",
+)
+
+EXIT_SHUT = AlertKind(
+    code="exit-shut",
+    sales=Sales.LIMITED,
+    cause="does not open for cars that may leave ({bays})",
+    remedy="go there",
+    meaning="A driver has paid, and cannot leave the car park.",
+    steps="Go to the exit, and let the car out: `tangleway gate open exit`, or at the barrier"
+    " itself. Then check the barrier and its sensor.",
+)
+DRIVER_LOCKED_IN = EXIT_SHUT.worded(
+    "a driver who has paid gets no opening", "go there, and check the car"
+)
+
+EXIT_BLOCKED = AlertKind(
+    code="exit-blocked",
+    sales=Sales.LIMITED,
+    cause="a car waits, and nobody pays for it",
+    remedy="go there, and check your kiosk",
+    meaning="A car has stood at the exit for minutes without a payment, and blocks the others. Its"
+    " driver may be unable to pay.",
+    steps="Go to the exit, and help the driver to pay, or let the car out with"
+    " `tangleway gate open exit`. Check that the kiosk's page opens.",
+)
+
+SENSOR_FAULT = AlertKind(
+    code="sensor-fault",
+    sales=Sales.GO_ON,
+    cause="its sensor did not detect the last {count} cars",
+    remedy="check the sensor",
+    meaning="The sensor of a barrier or a bay is offline, misses cars, or always sees one. The"
+    " count of free bays may become wrong.",
+)
+SENSOR_STUCK = SENSOR_FAULT.worded("its sensor always detects a car")
+
+CAMERA_FAULT = AlertKind(
+    code="camera-fault",
+    sales=Sales.GO_ON,
+    cause="its camera is offline, so cars are only counted",
+    remedy="check its power and broker",
+    meaning="A camera reads no plates. A car park only counts cars meanwhile, and a gantry cannot"
+    " list unpaid crossings.",
+    steps="Check the camera's power, its connection to the broker, and its view of the lane.",
+)
+CAMERA_READS_NOTHING = CAMERA_FAULT.worded(
+    "its camera has not read the plates of the last {count} cars", "check its view and its options"
+)
+GANTRY_CAMERA_OFFLINE = CAMERA_FAULT.worded("it is offline, so unpaid crossings are not listed")
+
+CROSSINGS_NOT_SAVED = AlertKind(
+    code="crossings-not-saved",
+    sales=Sales.GO_ON,
+    cause="{reason}",
+    remedy="check its disk",
+    meaning="A gantry cannot write its list of unpaid crossings. It keeps trying.",
+    steps="Check the file that the alert names, its owner and its disk.",
+)
+
+WIRING_UNKNOWN = AlertKind(
+    code="wiring-unknown",
+    sales=Sales.GO_ON,
+    cause="its settings omit `opens_on_fault`, so it may close when a driver pays",
+    remedy="set that to true if the barrier opens while its relay has no power, or else to false",
+    meaning="The site does not know which state of the relay opens this exit.",
+    steps="Cut the relay's power. If the barrier opens, set `opens_on_fault = true` for this exit,"
+    " or else `false`. Then restart the site.",
+)
+
+SITE_CLOSED = AlertKind(
+    code="site-closed",
+    sales=Sales.STOP_THERE,
+    cause="this site is closed by staff{why}",
+    remedy="to sell again, run tangleway gate resume",
+    meaning="Staff have closed a car park or a gate, or hold its barriers open. This lasts through"
+    " restarts, so the alert reminds you of it.",
+    steps="When the reason is gone, run `tangleway gate resume`.",
+    impersonal="this site is closed by staff, or all its barriers are held open: to sell again, run"
+    " tangleway gate resume",
+)
+ALL_HELD_OPEN = SITE_CLOSED.worded("staff hold all barriers open in an emergency{why}")
+
+CARS_TO_CHECK = AlertKind(
+    code="cars-to-check",
+    sales=Sales.GO_ON,
+    cause="{cars} a check",
+    remedy="see the dashboard (key 0) or tangleway gate show",
+    meaning="The car park's list may not match the cars inside, for example because a car has"
+    " followed another through a barrier.",
+    steps="Press `0` in the dashboard, or run `tangleway gate show`. Each line says how to settle"
+    " it.",
+)
+
+HOLIDAYS_UNUSED = AlertKind(
+    code="holidays-unused",
+    sales=Sales.GO_ON,
+    cause="all dates in pricing.holidays are past",
+    remedy="add the coming holidays",
+    meaning="Holidays cost as much as other days, although the settings list some.",
+    steps='List the coming dates in `pricing.holidays`, add a rate with `days = ["holiday"]`, and'
+    " restart the site.",
+)
+HOLIDAYS_WITHOUT_RATE = HOLIDAYS_UNUSED.worded(
+    "pricing.holidays has no effect, so holidays cost as much as other days",
+    'add a rate with days = ["holiday"]',
+)
