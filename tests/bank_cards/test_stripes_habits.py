@@ -49,6 +49,7 @@ def alert(street: Street) -> str:
     return " ".join(street.payments.refunds.alerts.values())
 
 
+@pytest.mark.alerts("bank-refund-unconfirmed")
 async def test_failing_refund_keeps_its_idempotency_key_and_alerts_staff(
     street: Street,
 ) -> None:

@@ -1,1 +1,110 @@
 """Bank cards."""
+
+from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
+
+NO_BANK_PAGES = AlertKind(
+    code="bank-cards-unavailable",
+    sales=Sales.LIMITED,
+    cause="visitors cannot pay by bank card, because {cause}",
+    remedy="{remedy}",
+    meaning="Stripe has refused the key or a payment page, or does not answer. Prepaid cards still"
+    " work. The kiosk tries again by itself, and ends the alert when it succeeds.",
+    steps="Run `tangleway doctor --site .`, which shows Stripe's reason. After saving a new key,"
+    " restart the site. Meanwhile, open the exit for visitors who cannot pay.",
+)
+
+BANK_REQUESTS_FAIL = AlertKind(
+    code="bank-payment-stuck",
+    sales=Sales.GO_ON,
+    cause="the kiosk cannot {work}, because {cause}",
+    remedy="{remedy}",
+    meaning="The requests to capture, release or refund a payment have failed for 30 seconds. The"
+    " kiosk keeps trying, but an authorisation expires after about a week.",
+    steps="Run `tangleway doctor --site .`. If the key has expired, save a new one of the same"
+    " Stripe account, and restart the site.",
+)
+
+BANK_HAS_NOT_PAID = AlertKind(
+    code="bank-payment-lost",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="a visitor's bank has not paid {amount} for a sale at {seller} (payment {payment})",
+    remedy="see in Stripe's dashboard why the authorisation has ended, and cancel none there",
+    meaning="The authorisation was cancelled, or had expired, before the kiosk could capture the"
+    " cost. `kiosk export` has the sum in its column `lost`. The alert ends after a week.",
+)
+
+PAYMENT_WITHOUT_SALE = AlertKind(
+    code="bank-payment-without-sale",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="the bank payment {payment} was taken for a sale that the journal lacks",
+    remedy="add it to your accounts by hand",
+    meaning="The journal is older than the payment, as after a restored backup. The alert ends"
+    " after a week, or with a restart.",
+)
+
+REFUND_FAILED = AlertKind(
+    code="bank-refund-failed",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="the refund of {amount} for the payment {payment} has failed at Stripe",
+    remedy="refund this sum in its dashboard, or else pay the visitor in another way",
+    meaning="The visitor lacks this much of a credit note: Stripe or the bank has refused the"
+    " refund, or you have won a dispute that was booked. The alert ends when Stripe has the refund,"
+    " or after a week.",
+)
+
+REFUND_UNCONFIRMED = AlertKind(
+    code="bank-refund-unconfirmed",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="the refund of {amount} for the payment {payment} is not confirmed by Stripe",
+    remedy="if its dashboard still lacks it a day after the order, refund it there",
+    meaning="Stripe has had a server error, and may still pay the refund. The alert ends when"
+    " Stripe has it, or after a week.",
+)
+
+REFUND_WAITS = AlertKind(
+    code="bank-refund-waiting",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="the refund of {amount} for the payment {payment} is still pending at Stripe",
+    remedy="check your balance there",
+    meaning="Stripe holds a refund back while your balance is too low, and pays none during a"
+    " dispute. Do not pay the visitor yourself.",
+    steps="Look at the payment in Stripe's dashboard. Add to your balance, or answer the dispute.",
+)
+REFUND_BLOCKED = REFUND_WAITS.worded(
+    "the refund of {amount} for the payment {payment} waits for the end of a dispute",
+    "answer that in Stripe's dashboard",
+)
+DISPUTE_UNREAD = REFUND_WAITS.worded(
+    "the refund of {amount} for the payment {payment} meets a dispute whose sum is unknown",
+    "let the key in stripe_key_file read Disputes",
+)
+
+REFUND_UNBOOKED = AlertKind(
+    code="bank-refund-unbooked",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="the visitor of the payment {payment} has got {amount} more back than your books say",
+    remedy="book it with tangleway site refund, or else tell your accountant",
+    meaning="Refunds in Stripe's dashboard, or a dispute, have returned more than the sale's credit"
+    " notes. A sale that has a credit note may get no second one. The alert ends after a week.",
+)
+
+TEST_KEY = AlertKind(
+    code="bank-test-key",
+    sales=Sales.GO_ON,
+    cause="the key in stripe_key_file is a test key, so anybody can buy without real money",
+    remedy="save Stripe's live key there, and restart",
+    meaning="Stripe's test cards pay at this site, although its devices are real. Their sales are"
+    " marked as tests, and count in no total.",
+)
+
+
+def cause_and_remedy(error: str) -> dict[str, str]:
+    """Return the two halves of a provider's error, as the values of an alert."""
+    cause, _, remedy = error.partition(": ")
+    return {"cause": cause, "remedy": remedy or "check this machine's connection to the internet"}

@@ -40,8 +40,9 @@ def sessions_to_refund(issued: SaleDocument) -> list[str]:
     """
     age = dt.datetime.now(dt.UTC) - issued.dated
     if issued.site and age > dt.timedelta(microseconds=KIOSK_REFUNDS_US):
+        unless = ", unless Stripe's dashboard shows a refund or a dispute"
         raise RefusedError(
             f"a kiosk can refund a sale only for {KIOSK_REFUNDS_US // US_PER_DAY} days: pay the"
-            " visitor yourself"
+            f" visitor yourself{unless if issued.payment_id else ''}"
         )
     return [each[:RECEIPT_NUMBER_DIGITS] for each in issued.sessions]

@@ -10,6 +10,7 @@ money for some days. At the end, the kiosk *captures* the cost, and the bank rel
 | `stripe_key` | the file with the operator's key |
 | `records` | the journal's record of a payment |
 | `payments` | moves the money of sales: `Payments` for bank cards and prepaid cards |
+| `payment_alerts` | the payments that need staff |
 | `refunds` | orders refunds, and follows them until they are paid |
 | `refund_shares` | compares ordered refunds with the money that a visitor has got |
 | `page_check` | knows whether payment pages can be opened |

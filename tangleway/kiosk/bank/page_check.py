@@ -4,8 +4,12 @@ from msgspec.structs import replace
 
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.kiosk.bank.provider import PAGE_US, BankProvider, PageOrder
-from tangleway.runtime import Clock
+from tangleway.basics.alert_kinds.bank import NO_BANK_PAGES, cause_and_remedy
+from tangleway.kiosk.bank.provider import PAGE_US, BankProvider, KeyMode, PageOrder
+from tangleway.runtime import Runtime
+
+BANK_CARDS = "bank cards"
+"""What the alert is about."""
 
 # A failure is checked again after a quarter of its age, within these limits. [µs]
 RETRY_SHARE = 4
@@ -26,27 +30,28 @@ async def try_page(provider: BankProvider, order: PageOrder, *, now_us: int) -> 
 class PageCheck:
     """The result of the check of the key, and of the latest order for a payment page."""
 
-    def __init__(self, provider: BankProvider, clock: Clock) -> None:
+    def __init__(self, provider: BankProvider, runtime: Runtime) -> None:
         self._provider = provider
-        self._clock = clock
+        self._clock = runtime.clock
+        self._problems = runtime.problems
         self._failed_order: PageOrder | None = None
-        self._is_key_checked = False
+        self._is_key_checked = provider.mode is KeyMode.NO_KEY
         self._since_us = 0
+        """When the present failures began; 0 if there are none."""
         self._tried_us = 0
-        self.problem = ""
-        """Why visitors cannot pay; empty if nothing is known against it."""
 
     def note_failure(self, error: UnavailableError, order: PageOrder | None = None) -> None:
         self._tried_us = self._clock.now_us()
-        self._since_us = self._since_us if self.problem else self._tried_us
+        self._since_us = self._since_us or self._tried_us
         self._failed_order = order or self._failed_order
-        self.problem = str(error)
+        self._problems.add(BANK_CARDS, NO_BANK_PAGES(**cause_and_remedy(str(error))))
 
     def note_page(self) -> None:
         """Record that a page was opened. That does not prove the key's other permissions."""
         self._failed_order = None
         if self._is_key_checked:
-            self.problem = ""
+            self._since_us = 0
+            self._problems.end(BANK_CARDS, NO_BANK_PAGES)
 
     async def check_if_due(self) -> None:
         """Check the key until it has passed once, and repeat an order that has failed.
@@ -54,6 +59,8 @@ class PageCheck:
         Raises:
             UnavailableError: The check has failed.
         """
+        if self._is_key_checked and self._failed_order is None:
+            return
         now_us = self._clock.now_us()
         pause_us = (self._tried_us - self._since_us) // RETRY_SHARE
         if abs(now_us - self._tried_us) < min(max(pause_us, RETRY_MIN_US), RETRY_MAX_US):

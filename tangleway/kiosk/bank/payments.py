@@ -17,24 +17,24 @@ closed and refunded in the journal alone.
 
 import asyncio
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from contextlib import suppress
 from weakref import WeakValueDictionary
 
 from msgspec.structs import replace
 
-from ledger_core import Currency, UnavailableError
-from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
+from ledger_core import UnavailableError
+from ledger_core.units import US_PER_DAY
+from tangleway.basics.faults import Faults, gathered
+from tangleway.kiosk.bank.payment_alerts import PaymentAlerts, sum_text
 from tangleway.kiosk.bank.provider import (
     BankProvider,
     KeyMode,
     PaymentState,
     PaymentStatus,
-    ProviderError,
     SumTooSmallError,
 )
 from tangleway.kiosk.bank.records import ARCHIVE_NOTE, PAYMENT_NOTE, BankPayment
-from tangleway.kiosk.bank.refunds import ALERT_US, BankRefunds
+from tangleway.kiosk.bank.refunds import BankRefunds
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import PaymentServiceUnavailableError, ReservationDeclinedError
 from tangleway.kiosk.payments import TakenPayment
@@ -48,29 +48,10 @@ AUTHORISATION_US = 4 * US_PER_DAY
 """How long an authorisation is taken to last if its provider does not say it: less than Visa's
 shortest online, four days and 18 hours. [µs]"""
 
-# After an error, a payment pauses for a quarter of the time since its first one, but at most this
-# long. Each attempt reads the payment, and a provider limits reads. [µs]
-RETRY_SHARE = 4
-RETRY_PAUSE_MAX_US = S_PER_HOUR * US_PER_S
-
-FAILING_ALERT_US = 30 * US_PER_S
-"""How long the requests for a payment must have failed to raise an alert. [µs]"""
-
 NOT_PAID = (
     "a visitor's bank has not paid the cost of a sale, so you have lost this sum: see in the"
     " provider's dashboard whether the authorisation had ended"
 )
-
-
-@dataclass
-class _Attempts:
-    """The unsuccessful requests for one payment. Times are µs since the Unix epoch."""
-
-    work: str
-    """What cannot be done, for staff."""
-    since_us: int
-    paused_until_us: int = 0
-    reason: str = ""
 
 
 class BankPayments:
@@ -92,35 +73,21 @@ class BankPayments:
         self.records = JournalNotes(runtime.journal, PAYMENT_NOTE, BankPayment)
         self._archive = JournalNotes(runtime.journal, ARCHIVE_NOTE, BankPayment)
         self._locks = WeakValueDictionary[str, asyncio.Lock]()
-        self._failing: dict[str, _Attempts] = {}  # by the number of a sale
-        self._losses: dict[str, BankPayment] = {}
-        """The closed payments whose banks have paid too little."""
+        self.problems = PaymentAlerts(runtime.clock)
 
     async def load(self) -> None:
         """Load the refunds and losses of earlier starts."""
         saved = await self.records.all()
-        self._losses = {number: each for number, each in saved.items() if _is_loss(each)}
+        for payment in saved.values():
+            if payment.lost:
+                self.problems.note_loss(payment)
         parts = (part for each in saved.values() for part in each.parts)
         await self.refunds.load(without={it.payment_id for it in parts if self.is_left_test(it)})
 
     @property
-    def alerts(self) -> dict[str, str]:
-        """The payments that need staff, by what each is about."""
-        now_us = self._clock.now_us()
-        alerts = self.refunds.alerts
-        stuck = [it for it in self._failing.values() if now_us >= it.since_us + FAILING_ALERT_US]
-        if stuck:
-            more = f", and {len(stuck) - 1} more" if stuck[1:] else ""
-            reason = stuck[0].reason or "the provider does not answer"
-            alerts["bank payments"] = f"the kiosk cannot {stuck[0].work}{more}: {reason}"
-        for each in self._losses.values():
-            if now_us < each.closed_us + ALERT_US:
-                alerts[f"payment {each.payment_id}"] = (
-                    f"a visitor's bank has not paid {_sum_text(each, each.due - each.taken)} for a"
-                    f" sale at {each.quote.seller}: see in Stripe's dashboard why the authorisation"
-                    f" {each.payment_ids} has ended, and cancel none there"
-                )
-        return alerts
+    def alerts(self) -> Faults:
+        """The payments and refunds that need staff."""
+        return gathered(self.refunds.alerts, self.problems.faults)
 
     def is_left_test(self, payment: BankPayment) -> bool:
         """Return whether a payment was made with a test key that the kiosk no longer has."""
@@ -166,7 +133,7 @@ class BankPayments:
                     "the provider has not completed the payment yet"
                 )
             elif (total := min(amount, payment.taken)) > payment.refunded:
-                with self._backing_off(payment, "refund", total - payment.refunded):
+                with self.problems.backing_off(payment, "refund", total - payment.refunded):
                     for part, share, purpose in self._refund_shares(payment, total):
                         await self.refunds.order(part, share, purpose=purpose)
                 refunds = (*payment.refunds, (self._clock.now_us(), total - payment.refunded))
@@ -199,8 +166,7 @@ class BankPayments:
             elif payment.closed_us or not payment.payment_id:
                 kept = self._archive.change(sale, payment) if payment.cost or payment.taken else {}
                 await self._journal.note_all(kept | self.records.change(sale, None))
-                self._failing.pop(sale, None)
-                self._losses.pop(sale, None)
+                self.problems.forget(sale)
 
     async def reduce(self, sale: str, amount: int) -> None:
         """See `ReducingPayments`. A bank releases money only once, together with the capture."""
@@ -255,7 +221,7 @@ class BankPayments:
             if payment is None or payment.closed_us or payment.captured:
                 return
             if owed:
-                with self._backing_off(payment, "capture", owed):
+                with self.problems.backing_off(payment, "capture", owed):
                     await self._settle_parts(payment, owed)
 
     async def _end_sale(self, sale: str, *, due: int) -> bool:
@@ -289,7 +255,7 @@ class BankPayments:
                 return payment is not None
 
             work = ("capture", due) if due else ("release", payment.order.amount)
-            with self._backing_off(payment, *work):
+            with self.problems.backing_off(payment, *work):
                 if not payment.captured:
                     payment = await self._settle_parts(payment, due)
                 parts = [
@@ -307,11 +273,12 @@ class BankPayments:
                     unpaid = sold.paid + sold.unpaid - taken
                     await store_sale(self._journal, replace(sold, paid=taken, unpaid=unpaid))
             closed = replace(closed, due=due, taken=taken, is_test=payment.has_test_money)
-            if _is_loss(await self._save(closed)):
-                self._losses[sale] = closed
+            await self._save(closed)
+            if closed.lost:
+                self.problems.note_loss(closed)
                 self._log.warning(
                     NOT_PAID,
-                    amount=_sum_text(closed, due - taken),
+                    amount=sum_text(closed, closed.lost),
                     payment=closed.payment_ids,
                     seller=closed.quote.seller,
                 )
@@ -370,28 +337,6 @@ class BankPayments:
             await self.refunds.order(payment, payment.captured - due, purpose="excess")
         return min(payment.captured, due)
 
-    @contextmanager
-    def _backing_off(self, payment: BankPayment, verb: str, amount: int) -> Iterator[None]:
-        """Repeat a payment's latest error instead of a block's requests, until its pause is over.
-
-        Args:
-            verb: What the block does with the amount.
-        """
-        now_us = self._clock.now_us()
-        work = f"{verb} {_sum_text(payment, amount)} of the payment {payment.payment_ids}"
-        attempts = self._failing.setdefault(payment.number, _Attempts(work, now_us))
-        if attempts.since_us <= now_us < attempts.paused_until_us:
-            raise PaymentServiceUnavailableError(attempts.reason)
-        try:
-            yield
-        except UnavailableError as error:
-            attempts.reason = str(error)
-            if isinstance(error, ProviderError):
-                pause_us = min((now_us - attempts.since_us) // RETRY_SHARE, RETRY_PAUSE_MAX_US)
-                attempts.paused_until_us = now_us + pause_us
-            raise
-        self._failing.pop(payment.number, None)
-
     async def _save(self, payment: BankPayment) -> BankPayment:
         await self.records.set(payment.number, payment)
         return payment
@@ -403,14 +348,6 @@ class BankPayments:
 def _is_open(payment: BankPayment) -> bool:
     """Return whether a payment is authorised, and its sale has not ended."""
     return payment.is_open and payment.owed is None
-
-
-def _is_loss(payment: BankPayment) -> bool:
-    return payment.taken < payment.due and not payment.has_test_money
-
-
-def _sum_text(payment: BankPayment, amount: int) -> str:
-    return Currency.announced(payment.order.currency).format_sum(amount)
 
 
 def _limit(part: BankPayment) -> int:

@@ -82,6 +82,11 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
         return self.is_test or (self.page is not None and self.page.id.startswith("cs_test_"))
 
     @property
+    def lost(self) -> int:
+        """The real money that the bank has not paid for a closed payment."""
+        return 0 if self.has_test_money else self.due - self.taken
+
+    @property
     def is_open(self) -> bool:
         """Whether its money is authorised, and neither taken nor released yet."""
         return bool(self.payment_id) and not self.closed_us

@@ -8,6 +8,7 @@ else is ever ordered a second time, because staff may have paid it in cash.
 """
 
 import asyncio
+from collections import Counter
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from weakref import WeakValueDictionary
@@ -18,6 +19,8 @@ from sqlmodel import Field, SQLModel
 
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
+from tangleway.basics.alert_kinds import bank as kinds
+from tangleway.basics.faults import Faults
 from tangleway.kiosk.bank.provider import BankProvider, RefundStatus
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.refund_shares import OrderStatus, RefundOrder, compared
@@ -40,23 +43,16 @@ CHECK_MIN_US = 10 * US_PER_S
 CHECK_MAX_US = S_PER_HOUR * US_PER_S
 DISPUTE_CHECK_MAX_US = US_PER_DAY
 
-_REFUND = "the refund of {amount} for the payment {payment}"
-
 PROBLEMS = {
-    OrderStatus.UNKNOWN: f"{_REFUND} is not confirmed by Stripe: if its dashboard still lacks it a"
-    " day after the order, refund it there",
-    OrderStatus.PENDING: f"{_REFUND} is still pending at Stripe: check your balance there",
-    OrderStatus.FAILED: f"{_REFUND} has failed at Stripe: refund this sum in its dashboard, or else"
-    " pay the visitor in another way",
-    OrderStatus.BLOCKED: f"{_REFUND} waits for the end of a dispute: answer that in Stripe's"
-    " dashboard",
-    OrderStatus.UNVERIFIED: f"{_REFUND} is booked against a dispute whose sum is unknown: let the"
-    " key in stripe_key_file read Disputes",
-    OrderStatus.EXCEEDED: "the visitor of the payment {payment} has got {amount} more back than the"
-    " credit notes say: book it with tangleway site refund, or else in your accounts",
+    OrderStatus.UNKNOWN: kinds.REFUND_UNCONFIRMED,
+    OrderStatus.PENDING: kinds.REFUND_WAITS,
+    OrderStatus.FAILED: kinds.REFUND_FAILED,
+    OrderStatus.BLOCKED: kinds.REFUND_BLOCKED,
+    OrderStatus.UNVERIFIED: kinds.DISPUTE_UNREAD,
+    OrderStatus.EXCEEDED: kinds.REFUND_UNBOOKED,
 }
 
-_WAITING = frozenset({OrderStatus.PENDING, OrderStatus.BLOCKED})
+_WAITING = frozenset({OrderStatus.PENDING, OrderStatus.BLOCKED, OrderStatus.UNVERIFIED})
 """The problems whose end the kiosk sees."""
 
 _NEW_COLUMNS = {"difference": "INTEGER", "may_list_rest": "BOOLEAN NOT NULL DEFAULT 1"}
@@ -107,13 +103,18 @@ class BankRefunds:
         self._locks = WeakValueDictionary[str, asyncio.Lock]()
 
     @property
-    def alerts(self) -> dict[str, str]:
-        """A sentence for each payment whose visitor has not got exactly what was ordered."""
-        problems = {
-            f"refund {payment_id}": "; ".join(map(self._problem, filter(self._is_alert, refunds)))
-            for payment_id, refunds in self._followed.items()
-        }
-        return {subject: problem for subject, problem in problems.items() if problem}
+    def alerts(self) -> Faults:
+        """The problems of each payment whose visitor has not got exactly what was ordered."""
+        alerts = Faults()
+        for payment_id, refunds in self._followed.items():
+            sums = Counter[OrderStatus]()
+            for order in (each.as_order() for each in refunds if self._is_alert(each)):
+                sums[order.status] += order.difference
+            for status, amount in sums.items():
+                shown = self._runtime.currency.format_sum(amount)
+                problem = PROBLEMS[status](amount=shown, payment=payment_id)
+                alerts.add(f"refund {payment_id}", problem)
+        return alerts
 
     async def load(self, *, without: Collection[str] = ()) -> None:
         """Load the refunds of earlier starts, except those of some payments."""
@@ -231,11 +232,6 @@ class BankRefunds:
     def _is_over(self, refund: _BankRefund) -> bool:
         is_open = refund.status in {*_WAITING, OrderStatus.DISPUTED}
         return not is_open and self._clock.now_us() >= refund.since_us + FOLLOWED_US
-
-    def _problem(self, refund: _BankRefund) -> str:
-        order = refund.as_order()
-        amount = self._runtime.currency.format_sum(order.difference)
-        return PROBLEMS[order.status].format(amount=amount, payment=refund.payment_id)
 
     async def _save(self, refunds: list[_BankRefund]) -> None:
         rows = [each.model_dump() for each in refunds]

@@ -8,12 +8,13 @@ from pathlib import Path
 from aiohttp import ClientSession
 
 from ledger_core import Currency, InputError
+from tangleway.basics.alert_kinds.bank import TEST_KEY
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.bank.provider import KeyMode
 from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
 from tangleway.kiosk.bank.sales import BankSales
 from tangleway.kiosk.bank.stripe import WITHOUT_CENTS, Stripe
-from tangleway.kiosk.bank.stripe_key import read_stripe_key
+from tangleway.kiosk.bank.stripe_key import read_stripe_key, sells_for_test_money
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.settings import KioskSettings
@@ -59,6 +60,9 @@ async def bank_payments(
             )
 
     check_currency(runtime.currency)
+    if sells_for_test_money(settings):
+        runtime.problems.add("stripe key", TEST_KEY())
+        runtime.log.warning("bank cards pay with test money", reason=TEST_KEY())
     async with ClientSession() as client:
         stripe = Stripe(client, address=settings.stripe_address, key=key, clock=runtime.clock)
         payments = BankPayments(runtime, stripe, cards)

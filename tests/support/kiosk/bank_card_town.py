@@ -12,6 +12,8 @@ from aiohttp import ClientSession, CookieJar
 from charger_agent import Pricing
 from ledger_core import TOKEN, Currency
 from parking_agent import ParkingPricing
+from tangleway.basics.alerts import fault_alerts
+from tangleway.basics.faults import gathered
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import Kiosk, KioskSettings, LinkedIds, PrepaidCards, VisitorSale
 from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
@@ -169,6 +171,11 @@ class Street:
     async def until_ended(self) -> None:
         await self.until(lambda: not self.kiosk._live)
 
+    def alerts(self) -> dict[str, str]:
+        """Return the sentences of the kiosk's alerts about bank cards, by their kind."""
+        found = fault_alerts(gathered(self._problems, self.payments.alerts))
+        return {each.kind: each.problem for each in found}
+
     def earned(self) -> int:
         """Return what the seller has received. [cents]"""
         return EURO.round(self.town.balance(self.settings.sellers[0])) // CENT
@@ -197,7 +204,7 @@ class Street:
                     ) as self.kiosk,
                     bank_sales(self.kiosk, payments, runtime, secret=SECRET) as bank,
                 ):
-                    self.payments = payments
+                    self.payments, self._problems = payments, runtime.problems
                     more = {"secret": SECRET, "receipts": self.folder, "bank": bank}
                     pages = Pages(self.kiosk, self.cards, ids, settings=settings, **more)
                     async with serve_pages(pages, settings.listen):

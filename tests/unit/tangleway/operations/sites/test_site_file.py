@@ -261,3 +261,20 @@ def test_existing_custom_driver_file_is_kept_and_its_syntax_error_is_reported(fo
     done = run_here("site", "run", "yard")
     assert done.returncode == 2
     assert "typo.py, line 1" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("options", "limit"),
+    [
+        (["COP", "--bays", "9", "--parking-price", "6000"], 140_000),
+        (["IDR", "--price", "2500"], 400_000),
+        (["IDR", "--toll", "150000", "--up-to", "2000000"], 2_000_000),
+    ],
+)
+def test_site_new_takes_the_large_sums_of_some_currencies(folder, options, limit):
+    assert new_site("--currency", *options).kiosk.up_to == limit * TOKEN
+
+
+def test_site_new_refuses_yen_because_they_have_no_cents(folder):
+    done = run_here("site", "new", "mill", "--emulated", "--currency", "JPY", "--price", "50")
+    assert (done.returncode, "not a currency with cents" in done.stderr) == (2, True)

@@ -1,0 +1,196 @@
+"""Bank cards at a site that runs with `site run`, as its owner and its visitors see them."""
+
+import csv
+import os
+import re
+from decimal import Decimal
+
+import pytest
+
+from tests.integration.support.whole_site import owner_in, released_sources, wait_for
+from tests.support.kiosk.stripe_checkout import GOOD_CARD, KEY, TEST_KEY, checkout_in_thread
+from tests.support.processes.running_command import run_here
+from tests.support.processes.servers import free_port
+
+TOLL = ("--toll", "2.50", "--postal-address", "Weir 1, Brook", "--tax-number", "DE1")
+
+
+@pytest.fixture
+def owner(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    with checkout_in_thread() as stripe, owner_in(tmp_path) as owner:
+        owner.stripe = stripe
+        yield owner
+
+
+def create(owner, *options, key=KEY):
+    page = f"http://127.0.0.1:{free_port()}"
+    made = run_here("site", "new", owner.folder, "--yes", "--address", page, *options)
+    assert made.returncode == 0, made.stderr
+    add_stripe(owner, key)
+
+
+def add_stripe(owner, key=KEY):
+    settings = owner.stripe.settings(owner.folder, key)
+    owner.edit(
+        r"^\[kiosk].*", "\n".join(["[kiosk]", *(f'{a} = "{b}"' for a, b in settings.items())])
+    )
+
+
+def text_of(page):
+    return " ".join(re.sub("<[^>]*>", " ", page).split())
+
+
+def pay(owner, place):
+    """Pay by bank card; return the address of the sale, or else the page that refuses it."""
+
+    async def visit(phone):
+        await phone.load(f"/at/{place}")
+        owner.pages = [await phone.until('name="bank"')]
+        form = {"seal": re.search('name="seal" value="([^"]*)"', phone.text)[1], "bank": ""}
+        answer = await phone.session.post(phone.address, data=form, headers={"Origin": owner.page})
+        if not (page := answer.headers.get("Refresh", "").partition("url=")[2]):
+            return text_of(await answer.text())
+        owner.pages.append(await (await phone.session.get(page)).text())
+        answer = await phone.session.post(page, data={"number": GOOD_CARD})
+        await phone.load(answer.url.path_qs)
+        await phone.until("/sale/")
+        return f"/sale/{answer.url.name}"
+
+    return owner.on_phone(visit)
+
+
+def document(owner, path):
+    async def visit(phone):
+        await phone.load(path)
+        return text_of(await phone.until("Net amount"))
+
+    return owner.on_phone(visit)
+
+
+def total_on(document):
+    return Decimal(re.search(r"Total (\S+) €", document)[1])
+
+
+def table(owner, command):
+    return list(csv.DictReader(owner.do(command).splitlines()))
+
+
+def alerts(owner):
+    return re.findall(r'"kind": "(bank-[a-z-]+)"', owner.attempt("status --json").stdout)
+
+
+@pytest.mark.timeout(300)
+def test_test_sale_at_a_real_toll_gate_is_marked_and_later_trouble_raises_alerts(owner):
+    create(owner, *TOLL, key=TEST_KEY)
+    owner.start()
+    assert "is a test key" in owner.said
+    trial = pay(owner, "mill-toll")
+    assert all("Test mode" in each for each in (*owner.pages, document(owner, f"{trial}/receipt")))
+    assert "TEST: no real money" in owner.do("receipt show 1 --data .")
+    wait_for(lambda: alerts(owner) == ["bank-test-key"], "the alert about the key")
+
+    owner.stripe.settings(owner.folder, KEY)
+    owner.restart()
+    assert "test key" not in owner.said
+    sale = pay(owner, "mill-toll")
+    assert "Test mode" not in "".join([*owner.pages, document(owner, f"{sale}/receipt")])
+    owner.do("site refund 1 --reason trial")
+    owner.do("site refund 2 1.00 --reason goodwill")
+    assert "Test mode" in document(owner, f"{trial}/credit-note")
+    document(owner, f"{sale}/credit-note")
+
+    rows = sorted((each["kind"], each["EUR"], each["given back"]) for each in owner.sales())
+    assert rows == [
+        *(("refund", "0.00", "1.00"), ("sale", "2.50", "0.00")),
+        *(("test", "0.00", "0.00"), ("test refund", "0.00", "0.00")),
+    ]
+    totals = [(it["EUR"], it["given back"]) for it in table(owner, "sessions export --by month")]
+    assert totals == [("2.50", "1.00"), ("0.00", "0.00")]
+    listed = owner.ask("sessions list")
+    assert (listed["sales"], listed["revenue"]) == (1, 1_500_000)
+    rows = sorted((it["paid"], it["refunded"], it["test"]) for it in table(owner, "kiosk export"))
+    assert rows == [
+        *(("0.00", "0.00", "-2.50"), ("0.00", "0.00", "2.50")),
+        *(("0.00", "1.00", ""), ("2.50", "0.00", "")),
+    ]
+    assert alerts(owner) == []
+
+    owner.stripe.fail_refund(owner.stripe.latest, owner.stripe.latest.refunds[0])
+    wait_for(lambda: alerts(owner) == ["bank-refund-failed"], "the alert about the refund")
+    owner.stripe.keys.clear()
+    assert "Bank cards cannot be used now" in pay(owner, "mill-toll")
+    wait_for(lambda: "bank-cards-unavailable" in alerts(owner), "the alert about the expired key")
+    assert owner.attempt("status --check").returncode
+
+
+@pytest.mark.timeout(300)
+def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgrade(owner, tmp_path):
+    released, stripe = released_sources("a54fc3668", tmp_path / "sources"), owner.stripe
+    stripe.has_managed_payments = False  # That release works only at an older account.
+    owner.create()
+    owner.edit('price = "9"', 'price = "200"')
+    owner.edit(r'^up_to = "\d+"', 'up_to = "900"')
+    add_stripe(owner)
+    owner.start(env=os.environ | {"PYTHONPATH": str(released)})
+
+    def charge(outlet, path):
+        owner.do(f"site plug {outlet}")
+        owner.until_outlet(
+            outlet, r"charging +\S+ +\S+ +\S+ +[2-9]\d*\.\d\d |charging.* \d\d\.\d\d "
+        )
+        owner.do(f"site unplug {outlet}")
+        return total_on(document(owner, f"{path}/receipt"))
+
+    captured = pay(owner, "mill/1")
+    first_cost = charge("1", captured)
+    receipt = document(owner, f"{captured}/receipt")
+    still_open = pay(owner, "mill/2")
+    first, second = stripe.payments.values()
+    owner.restart()
+    assert (len(first.refunds), second.status) == (1, "requires_capture")
+
+    second_cost = charge("2", still_open)
+    assert second.balance == [("charge", second_cost * 100)]
+    stripe.refund(first, 100)
+    owner.do("site refund 1 1.50 --reason test")
+    assert total_on(document(owner, f"{captured}/credit-note")) == Decimal("-1.50")
+    assert "only once" in owner.attempt("site refund 1 1.50 --reason test").stderr
+
+    assert [each["amount"] for each in first.refunds[1:]] == [100, 50]
+    assert first.kept == first_cost * 100 - 150
+    assert document(owner, f"{captured}/receipt") == receipt
+    expected = [(first_cost, 0), (second_cost, 0), (0, Decimal("1.50"))]
+    assert [(Decimal(it["EUR"]), Decimal(it["given back"])) for it in owner.sales()] == expected
+    rows = table(owner, "kiosk export")
+    assert [(Decimal(it["paid"]), Decimal(it["refunded"])) for it in rows] == expected
+    assert alerts(owner) == []
+
+
+def test_emulated_site_in_rupiah_sells_with_a_test_key_and_no_warning(owner):
+    create(owner, "--emulated", "--currency", "IDR", "--toll", "150000", key=TEST_KEY)
+    owner.start()
+    owner.do("site drive gate")
+    assert "150,000.00" in document(owner, f"{pay(owner, 'mill-toll')}/receipt")
+    assert (owner.stripe.latest.kept, alerts(owner)) == (15_000_000, [])
+    assert "test key" not in owner.said
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "standing", "words"),
+    [
+        ("is_activated", True, "ok", "opened a payment page in live mode"),
+        ("is_activated", False, "failed", "cannot make live charges"),
+        ("keys", (), "failed", "check the key"),
+        ("is_offline", True, "away", "does not answer"),
+        ("forbidden", {"GET disputes"}, "warning", "read Disputes"),
+    ],
+)
+def test_doctor_opens_a_payment_page_and_leaves_none_open(owner, name, value, standing, words):
+    create(owner, *TOLL)
+    setattr(owner.stripe, name, value)
+    said = owner.attempt("doctor --site .").stdout
+    assert re.search(f"(?m)^{standing} +bank cards", said), said
+    assert (words in said, KEY in said) == (True, False)
+    pages = [each.status for each in owner.stripe.sessions.values()]
+    assert pages == (["expired"] if standing in {"ok", "warning"} else [])
