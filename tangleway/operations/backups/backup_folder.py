@@ -7,6 +7,7 @@
       files/         the items, as they lie below the *root*: the folder that contains them all
         .state/      cars' data from the user's state folder, if that is outside the root
         .shm/        files from shared memory, likewise
+      gone/          the last backups of programs that were removed on purpose
 
 A journal in `files` is a single SQLite file, and a ledger is a data directory.
 """
@@ -23,7 +24,7 @@ import msgspec
 
 from ledger_core import DamagedError, InputError, UnavailableError
 from ledger_core.units import US_PER_S
-from tangleway.basics.whole_files import whole_file
+from tangleway.basics.whole_files import settle_folder, whole_file, write_whole
 from tangleway.operations.folders.program_files import (
     CARD_FOLDERS,
     MANIFEST,
@@ -34,6 +35,11 @@ from tangleway.operations.folders.program_files import (
 from tangleway.operations.folders.site_folder import journal_changed_ns
 
 FILES = "files"
+GONE = "gone"
+
+# The files and the manifest of a new layout, until they replace the earlier ones.
+NEXT_FILES = "files.next"
+NEXT_MANIFEST = f"{MANIFEST}.next"
 
 DAMAGE = {sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB}
 """SQLite's codes for a damaged file."""
@@ -72,6 +78,12 @@ class BackupManifest(msgspec.Struct, frozen=True, kw_only=True):
             return folder / ".state" / path.relative_to(self.state)
         return folder / ".shm" / path.relative_to(SHARED_MEMORY)
 
+    def original(self, place: Path) -> Path:
+        """Return the path whose copy lies at a place in `files`; the reverse of `place`."""
+        first, *rest = place.parts
+        distant = {".state": self.state, ".shm": SHARED_MEMORY}.get(first)
+        return Path(distant, *rest) if distant else self.root / place
+
     def moved(self, path: str | Path, *, root: Path, state: Path) -> Path:
         """Return where programs need an item if the root or the state folder is another one."""
         path = Path(path)
@@ -105,6 +117,7 @@ def read_manifest(backup: Path) -> BackupManifest:
     """
     file = backup / MANIFEST
     try:
+        finish_rearranging(backup)
         return msgspec.json.decode(file.read_bytes(), type=BackupManifest)
     except OSError as error:
         raise InputError(
@@ -113,6 +126,26 @@ def read_manifest(backup: Path) -> BackupManifest:
         ) from error
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise DamagedError(f"{file} is damaged ({error}): use another backup") from error
+
+
+def write_manifest(file: Path, manifest: BackupManifest) -> None:
+    """Write a manifest, completely or not at all."""
+    write_whole(file, msgspec.json.format(msgspec.json.encode(manifest)) + b"\n")
+
+
+def finish_rearranging(backup: Path) -> None:
+    """Put a backup's new layout in place if it is complete, even after a crash in this function."""
+    if not (backup / NEXT_MANIFEST).exists():
+        return
+    replaced = backup / f"{FILES}.old"
+    if (backup / NEXT_FILES).exists():
+        if (backup / FILES).exists():
+            (backup / FILES).rename(replaced)
+        (backup / NEXT_FILES).rename(backup / FILES)
+        settle_folder(backup)
+    shutil.rmtree(replaced, ignore_errors=True)
+    (backup / NEXT_MANIFEST).replace(backup / MANIFEST)
+    settle_folder(backup)
 
 
 def check_plain_files(files: Path) -> None:

@@ -32,8 +32,9 @@ from tangleway.operations.backups.backup_folder import (
     copy_file,
     copy_journal,
     is_card_data,
-    read_manifest,
+    write_manifest,
 )
+from tangleway.operations.backups.earlier_backup import fit_earlier_backup
 from tangleway.operations.folders.network_folder import NAMES, TREASURY
 from tangleway.operations.folders.program_files import (
     MANIFEST,
@@ -143,8 +144,9 @@ def write_backup(
     )
     check_plain_files(files)
     if (output / MANIFEST).exists():
-        _check_same_programs(manifest, output)
-        items += _lost_data(manifest, read_manifest(output))
+        earlier = fit_earlier_backup(output, manifest)
+        manifest = msgspec.structs.replace(manifest, root=earlier.root)
+        items += _lost_data(earlier)
 
     order = list(ItemKind)
     for item in sorted(manifest.items, key=lambda item: order.index(item.kind)):
@@ -160,47 +162,26 @@ def write_backup(
         settle_folder(folder)
 
     manifest = msgspec.structs.replace(manifest, items=tuple(saved))
-    write_whole(output / MANIFEST, msgspec.json.format(msgspec.json.encode(manifest)) + b"\n")
+    write_manifest(output / MANIFEST, manifest)
     return manifest
 
 
-def _lost_data(manifest: BackupManifest, earlier: BackupManifest) -> tuple[Item, ...]:
+def _lost_data(earlier: BackupManifest) -> tuple[Item, ...]:
     """Return the items of the earlier backup whose originals have disappeared.
 
     This covers only items whose loss cannot be seen from any program's settings.
     """
-    root = Path(manifest.root)
-    state = Path(manifest.state)
     lost = []
     for item in earlier.items:
-        path = earlier.moved(item.path, root=root, state=state)
+        path = Path(item.path)
         is_treasurers = path.name == NAMES or (path.name == TREASURY and item.kind is ItemKind.KEY)
-        is_cards = item.kind is ItemKind.JOURNAL and is_card_data(path, state)
+        is_cards = item.kind is ItemKind.JOURNAL and is_card_data(path, earlier.state)
         is_needed = (is_treasurers or is_cards) and not marker_of(path).exists()
         if path.exists():
             continue
         if is_needed or item.kind is ItemKind.RECEIPTS or not path.parent.exists():
-            lost.append(Item(str(path), item.kind))
+            lost.append(item)
     return tuple(lost)
-
-
-def _check_same_programs(manifest: BackupManifest, output: Path) -> None:
-    """Refuse to update a backup that has a program which the new one lacks."""
-    earlier = read_manifest(output)
-    places = {
-        manifest.place(path, output)
-        for program in manifest.programs
-        for path in (program.settings_file, program.site_folder)
-        if path
-    }
-    for program in earlier.programs:
-        # Cards are handed out, so only a backup of nothing else insists on them.
-        may_leave = program.verb == "card" and any(each.verb != "card" for each in earlier.programs)
-        if not may_leave and earlier.place(program.label, output) not in places:
-            raise RefusedError(
-                f"{output} has the backup of {program.label}, which is now missing or lies"
-                " elsewhere: name it too, restore it, or name a new folder"
-            )
 
 
 def _copy_item(item: Item, new: Path, earlier: Path) -> None:
@@ -342,8 +323,5 @@ def neighbours(manifest: BackupManifest, named: Sequence[Path], output: Path) ->
     if not others:
         return
 
-    everything = [*named, *map(Path, others)]
-    if root_of(everything, *find_items(everything)) != manifest.root:  # Its layout would change.
-        output = Path(f"{output.absolute()}-all")
-    command = command_line("backup", *everything, "-o", output)
+    command = command_line("backup", *named, *map(Path, others), "-o", output)
     yield f"{', '.join(others)}: to copy everything, run {command}"
