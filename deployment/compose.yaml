@@ -50,7 +50,7 @@ services:
     restart: always
     stop_grace_period: 60s
     volumes: ["./sites:/sites"]
-    ports: ["8080:8080", "9016:9016"]  # the kiosk's page, and OCPP 1.6 stations
+    ports: ["8080:8080", "9016:9016", "9201:9201"]  # the kiosk's page, OCPP 1.6, OCPP 2
     healthcheck:
       test: [CMD, tangleway, status, "/sites/${SITE:-mill}"]
       interval: 30s

@@ -1,4 +1,7 @@
-"""Lines on standard output that show `site run` or `ledger run` that a part is not frozen."""
+"""Shows a program's runner, or systemd, that the program has started and is not frozen.
+
+`site run` and `ledger run` get lines on the standard output of their parts.
+"""
 
 import asyncio
 import os
@@ -6,10 +9,15 @@ import select
 import sys
 from contextlib import suppress
 
+from tangleway.basics.service_manager import report_started
+
 VARIABLE = "HEARTBEAT_FOR_TANGLEWAY"
 """The variable by which a runner asks for heartbeats. The usual prefix would make it a setting."""
 
 HEARTBEAT = b'{"event": "heartbeat"}\n'
+
+WAITING = "waiting for the node"
+"""The event, and the status for systemd, of a program that cannot open without its node."""
 
 HEARTBEAT_INTERVAL_S = 2.0
 
@@ -23,10 +31,25 @@ def has_runner() -> bool:
 
 
 def start_heartbeat() -> None:
-    """Print heartbeats as long as the event loop runs, if a runner has asked for them."""
-    if not has_runner():
-        return
+    """Send heartbeats as long as the event loop runs, if a runner or systemd has asked for them."""
+    report_started()
+    if has_runner():
+        _print_heartbeats()
+
+
+def report_waiting() -> None:
+    """Tell systemd or the runner that this program has started, and waits for its node."""
+    report_started(WAITING)
+    if has_runner():
+        _print(f'{{"event": "{WAITING}"}}\n'.encode())
+
+
+def _print(line: bytes) -> None:
     with suppress(OSError):
         if select.select([], [sys.stdout], [], 0)[1]:  # A frozen runner must not block its parts.
-            os.write(sys.stdout.fileno(), HEARTBEAT)
-    asyncio.get_running_loop().call_later(HEARTBEAT_INTERVAL_S, start_heartbeat)
+            os.write(sys.stdout.fileno(), line)
+
+
+def _print_heartbeats() -> None:
+    _print(HEARTBEAT)
+    asyncio.get_running_loop().call_later(HEARTBEAT_INTERVAL_S, _print_heartbeats)

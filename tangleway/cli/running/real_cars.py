@@ -17,6 +17,7 @@ import structlog
 
 from ledger_core import InputError, TanglewayError
 from tangleway.basics.private_files import write_new_private
+from tangleway.basics.service_manager import report_started
 from tangleway.basics.terminal_lines import remark, say
 from tangleway.buying import SOLD_BY, SellerUnavailableError, find_sellers, read_card
 from tangleway.negotiation import SERVICES
@@ -201,6 +202,7 @@ async def _run_car(file: Path, label: str, *, on_ready: Callable[[], object]) ->
         )
     async with Vehicle.open(file, tell=report):
         on_ready()
+        report_started()
         report("The car is ready, and pays its listed sellers by itself.")
         await asyncio.Event().wait()
 

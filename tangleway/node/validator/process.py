@@ -21,6 +21,7 @@ from ledger_core import (
     policy_terms,
     validator_key,
 )
+from tangleway.basics.heartbeat import report_waiting
 from tangleway.node.client import LedgerClient
 from tangleway.node.cosigning import read_changes, read_policy
 from tangleway.node.errors import DivergedError, NodeSilentError, PolicyFileError
@@ -226,6 +227,7 @@ class _Validator:
                     )
                 except NodeSilentError as error:
                     log_lines.warning("away", message=str(error))
+                    report_waiting()
                     continue  # the request itself has waited for the node
                 log_lines.info("joined", position=position or 0)
                 return

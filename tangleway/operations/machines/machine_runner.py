@@ -18,6 +18,7 @@ from ledger_core import InputError, TanglewayError, UnavailableError
 from tangleway.basics.alerts import fault_alerts
 from tangleway.basics.extra_libraries import import_problem
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
+from tangleway.basics.service_manager import report_started
 from tangleway.dashboard.model import RUNNER, Model
 from tangleway.node import NodeSettings
 from tangleway.node.operators import serve_machines
@@ -133,6 +134,7 @@ class MachineRunner:
 
         needs = ", which needs most of the machines (at first, all)" if self._database else ""
         emit(f"{machine.name_of(machine.number)} waits for the town's database{needs}")
+        report_started()
         await run_until_first_done(
             self._node.keep_running(running, self._node_revision),
             self._follow_views(),

@@ -9,6 +9,7 @@ from pathlib import Path
 import structlog
 
 from ledger_core import InputError
+from tangleway.basics.service_manager import report_started
 from tangleway.basics.terminal_lines import say
 from tangleway.dashboard.headless import BrokerTarget, LedgerTarget, Targets
 from tangleway.node.operators import INVITATION, Invitation
@@ -91,7 +92,9 @@ async def announce_opening(
         if awaited and awaited != printed:
             waits = "is open only to" if is_single or awaits_date else "waits for"
             emit(f"{invitation.network} {waits} its validators: {', '.join(printed := awaited)}")
+        report_started("waiting for the validators or the clock")
         await asyncio.sleep(OPEN_INTERVAL_S)
+    report_started()
     _welcome(folder, invitation)
 
 

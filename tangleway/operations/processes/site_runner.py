@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 from ledger_core import TanglewayError, UnavailableError
 from tangleway.basics.connections import listen_advice
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
+from tangleway.basics.service_manager import report_started
 from tangleway.operations.folders.in_use import is_journal_in_use
 from tangleway.operations.folders.network_folder import TREASURY
 from tangleway.operations.folders.site_folder import JOURNAL
@@ -134,6 +135,7 @@ class SiteRunner:
             running.push_async_callback(end_tasks, asyncio.create_task(uptime))
 
         await self._on_open(site)
+        report_started()
         self._watch.money = money
         self._watch.is_starting = False
         if money:

@@ -15,6 +15,7 @@ import aiomqtt
 import pytest
 import yaml
 
+from tangleway.operations.sites.layout import OCPP_PORTS
 from tests.support.processes.postgres_server import PostgresServer, store_of
 from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
@@ -183,3 +184,28 @@ def test_compose_nodes_run_as_active_and_standby_and_pass_the_healthcheck(
         done = run_command(*check)
         assert done.returncode == 0, done.stdout + done.stderr
     assert run_command(*check).returncode == 3
+
+
+@pytest.mark.parametrize("unit", sorted(each.name for each in DEPLOYMENT.glob("*.service")))
+def test_systemd_rates_the_exposure_of_each_unit_below_4(unit):
+    program = shutil.which("systemd-analyze")
+    if program is None:
+        pytest.skip("systemd-analyze is not installed")
+    words = [program, "security", "--offline=true", "--threshold=39", DEPLOYMENT / unit]
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("unit", ["tangleway@", "tangleway-site@", "tangleway-ledger@"])
+def test_hardening_leaves_serial_lines_compiled_engines_and_the_clocks_state_usable(unit):
+    text = (DEPLOYMENT / f"{unit}.service").read_text("utf-8")
+    settings = dict(re.findall(r"^(\w+)=(.*)", text, re.MULTILINE))
+
+    assert settings.keys().isdisjoint({"MemoryDenyWriteExecute", "ProcSubset", "ProtectClock"})
+    assert not {"SupplementaryGroups", "PrivateDevices"} <= settings.keys()
+    assert {"adjtimex", "clock_adjtime"} <= set(settings["SystemCallFilter"].split())
+
+
+def test_container_of_a_site_publishes_the_ports_of_both_ocpp_versions():
+    published = compose()["services"]["site"]["ports"]
+    assert {f"{port}:{port}" for port in OCPP_PORTS.values()} <= set(published)
