@@ -105,6 +105,13 @@ def replaceable(path: Path) -> Path | None:
     return Path(os.path.realpath(path))
 
 
+def is_standard_output(path: Path) -> bool:
+    """Return whether a path, such as `/dev/stdout`, names the process's standard output."""
+    with suppress(OSError):
+        return _standard_stream(path) == 1
+    return False
+
+
 def _open_stream(path: Path) -> BinaryIO:
     """Open a stream for writing; if standard output is a file, write after its current content."""
     number = _standard_stream(path)

@@ -8,6 +8,7 @@ import os
 from pathlib import Path
 
 from ledger_core import KeyPair
+from tangleway.basics.denied_files import why_unreadable
 from tangleway.basics.platforms import GROUP_AND_OTHERS, is_open_to
 from tangleway.basics.private_files import write_new_private
 from tangleway.settings.errors import KeyFileError
@@ -75,7 +76,7 @@ def _read_private(path: Path) -> bytes:
             f" key new {path}"
         ) from error
     except OSError as error:
-        raise KeyFileError(f"{path}: cannot read the key file: {error.strerror}") from error
+        raise KeyFileError(f"{path}: cannot read the key file: {why_unreadable(error)}") from error
 
 
 def _parse_seed(text: bytes, path: str | Path) -> bytes:

@@ -3,7 +3,7 @@
 import os
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import chdir
+from contextlib import chdir, nullcontext
 from itertools import chain
 from pathlib import Path
 from typing import Annotated
@@ -108,7 +108,7 @@ def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
     from tangleway.operations.sites.preparing import checked_site
 
     try:
-        with chdir(Path.cwd()):
+        with chdir(Path.cwd()) if os.access(Path(), os.X_OK) else nullcontext():
             site = checked_site(path)
     except InputError as error:
         yield MachineFinding(name="site", standing=CheckStatus.FAILED, text=str(error))

@@ -11,6 +11,7 @@ import statistics
 import tempfile
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
@@ -62,6 +63,8 @@ def check_folder(folder: Path) -> MachineFinding:
         with tempfile.TemporaryFile(dir=place):
             return MachineFinding(f"runs are saved in {folder}")
     except OSError as error:
+        if not os.environ.get("XDG_STATE_HOME") and not os.access(Path.home(), os.W_OK):
+            return MachineFinding("this user has no home folder, which only scenarios need")
         return MachineFinding(
             f"cannot write to {place} ({error.strerror}), so no run can be saved there",
             "change its owner, or set another folder with XDG_STATE_HOME or --data",
@@ -70,7 +73,7 @@ def check_folder(folder: Path) -> MachineFinding:
 
 
 def _nearest_existing(folder: Path) -> Path:
-    return next(each for each in (folder, *folder.parents) if each.is_dir())
+    return next(each for each in (folder, *folder.parents) if os.path.isdir(each))  # noqa: PTH112 (never raises)
 
 
 def check_secrets(folder: Path, wallet: Path) -> MachineFinding:
@@ -80,8 +83,10 @@ def check_secrets(folder: Path, wallet: Path) -> MachineFinding:
         folder: The state folder.
         wallet: The default wallet's file.
     """
-    keys = [wallet, *folder.glob("*/*/*.key"), *folder.glob("*/*/*/*.key")]
-    bare = [key for key in keys if key.exists() and stat.S_IMODE(key.stat().st_mode) & 0o077]
+    bare = []
+    with suppress(PermissionError):  # It is another user's home folder.
+        keys = [wallet, *folder.glob("*/*/*.key"), *folder.glob("*/*/*/*.key")]
+        bare = [key for key in keys if key.exists() and stat.S_IMODE(key.stat().st_mode) & 0o077]
     if bare:
         more = f" and {len(bare) - 1} more" if len(bare) > 1 else ""
         return MachineFinding(
@@ -206,6 +211,8 @@ async def _test_broker(broker: BrokerSettings) -> str:
 
 def check_runs(folder: Path) -> MachineFinding:
     """Check whether processes of ended runs are still running, and how much space runs take."""
+    if not os.access(folder, os.R_OK):
+        return MachineFinding(f"0 runs in progress; 0 saved in {folder / 'runs'}, 0 MB")
     active = list(_active_runs(folder / "runs"))
     orphans = [number for has_runner, numbers in active if not has_runner for number in numbers]
     if orphans:

@@ -1,6 +1,7 @@
 """`tangleway site diagnostics`: one file with a site's evidence, to send to others."""
 
 import datetime as dt
+import sys
 from pathlib import Path
 from typing import Annotated
 
@@ -8,7 +9,8 @@ import typer
 from typer import Option
 
 from ledger_core import InputError
-from tangleway.basics.terminal_lines import say, say_json
+from tangleway.basics.terminal_lines import remark, say, say_json
+from tangleway.basics.whole_files import is_standard_output
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.site.options import SitePath
 from tangleway.cli.site.period import Since, Until, period_us
@@ -53,9 +55,12 @@ def diagnostics(
         period = range(min(period.stop, now_us) - USUAL_PERIOD_US, period.stop)
 
     target = output or Path()
+    is_printed = is_standard_output(target)
+    if is_printed and sys.stdout.isatty():
+        raise InputError("a ZIP file cannot be shown: add > diagnostics.zip")
     if target.is_dir():
         target /= f"diagnostics-{dt.datetime.now().astimezone():%Y%m%d-%H%M%S}.zip"
-    elif target.exists() and target.suffix != ".zip":
+    elif target.is_file() and target.suffix != ".zip" and not is_printed:
         raise InputError(f"{target} exists and is not a ZIP file: choose another name")
     try:
         written = write_diagnostics(evidence, target, period=period, now_us=now_us)
@@ -64,17 +69,19 @@ def diagnostics(
             f"cannot write {target} ({error.strerror}): name another place with --output"
         ) from error
 
-    if json:
+    if json and not is_printed:
         contents = [each._asdict() for each in written.contents]
         facts = {"file": str(target), "contents": contents, "notes": written.notes}
         say_json({"schema": "tangleway.diagnostics/1", **facts})
         return
     width = max(len(each.name) for each in written.contents)
-    say(f"Wrote {target} ({target.stat().st_size / 1_000:,.0f} kB) with:", "")
+    tell = remark if is_printed else say
+    size = "" if is_printed else f" ({target.stat().st_size / 1_000:,.0f} kB)"
+    tell(f"Wrote {target}{size} with:", "")
     for name, lines in written.contents:
-        say(f"  {name:{width}}  {lines:>7,} {'line' if lines == 1 else 'lines'}")
-    say("", *(f"Note: {each}" for each in written.notes))
-    say(
+        tell(f"  {name:{width}}  {lines:>7,} {'line' if lines == 1 else 'lines'}")
+    tell("", *(f"Note: {each}" for each in written.notes))
+    tell(
         "Keys, passwords, tokens, card codes, badges, plates and members' names are left out.",
         "Nothing was sent. The files are plain text, so you can read them first.",
     )

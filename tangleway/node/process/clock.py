@@ -14,11 +14,9 @@ or the operator. After a long time without records, the ledger waits for that (`
 
 import asyncio
 import ctypes
-import os
 import shlex
 import time
 from collections.abc import Callable, Coroutine
-from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -348,11 +346,7 @@ def clock_warning(directory: Path) -> str:
 
 def confirm_clock(directory: Path) -> None:
     """Tell a data directory's node that the time is right. This holds until the next reboot."""
-    note = directory / NOTE_FILE
-    owner = directory.stat()
-    ClockNote(note).save(LedgerClock())
-    with suppress(OSError):  # After sudo, the node must still be able to use its note.
-        os.chown(note, owner.st_uid, owner.st_gid)
+    ClockNote(directory / NOTE_FILE).save(LedgerClock())
     (directory / CLOCK_WARNING_FILE).unlink(missing_ok=True)
 
 

@@ -71,13 +71,21 @@ class DataDirectory:
 
         The file `home.is` contains the inode number and the time of the file `home`. If `home` is
         copied, the copy has another inode number and time. If one of the two files is missing,
-        both are written now, and the directory counts as confirmed.
+        both are written now, and the directory counts as confirmed. `chown` changes that time too,
+        so the same inode with another owner is no copy.
         """
         try:
-            return self.home_is.read_bytes() != self._identity().encode()
+            noted = self.home_is.read_bytes()
+            is_same = noted == self._identity().encode()
         except OSError:  # the directory is new, or the operator has deleted the file
             self.confirm_latest()
             return False
+        if is_same:
+            self._note_owner()
+        elif self._was_handed_over(noted):
+            self.confirm_latest()
+            return False
+        return not is_same
 
     def confirm_latest(self) -> None:
         """Confirm that this directory contains the latest state, not an old copy.
@@ -87,6 +95,23 @@ class DataDirectory:
         with contextlib.suppress(OSError):
             self._home.touch()
             write_whole(self.home_is, self._identity().encode())
+        self._note_owner()
+
+    def _note_owner(self) -> None:
+        with contextlib.suppress(OSError):
+            owner = str(self._home.stat().st_uid).encode()
+            if not self._owner_note.exists() or self._owner_note.read_bytes() != owner:
+                write_whole(self._owner_note, owner)
+
+    def _was_handed_over(self, identity: bytes) -> bool:
+        """Return whether `home` is the file of a noted identity, and has got another owner."""
+        with contextlib.suppress(OSError, ValueError):
+            home = self._home.stat()
+            inode, changed_ns = map(int, identity.split())
+            # A copy may get the inode number of a deleted original, but `cp` gives it a new time.
+            is_same_file = inode == home.st_ino and home.st_mtime_ns == changed_ns
+            return is_same_file and int(self._owner_note.read_bytes()) != home.st_uid
+        return False
 
     @property
     def is_new(self) -> bool:
@@ -161,6 +186,10 @@ class DataDirectory:
     @property
     def _home(self) -> Path:
         return self.path / "home"
+
+    @property
+    def _owner_note(self) -> Path:
+        return self.path / "home.owner"
 
     @property
     def home_is(self) -> Path:

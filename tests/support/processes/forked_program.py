@@ -8,6 +8,7 @@ from pathlib import Path
 from types import ModuleType
 
 import tangleway.basics.plain_structlog  # noqa: F401 (first, as in each program)
+from tangleway.cli.running.acting_user import act_as_owner
 from tangleway.cli.running.shared_modules import shared_modules
 from tangleway.supervision import early_fork, fork_server, launch
 from tests.support.processes.forked_parts import forking_parts
@@ -62,6 +63,7 @@ def fork_parts(arguments):
     """Let a command that has no fork server, such as `ledger run`, fork its parts all the same."""
     if shared_modules(arguments):
         return
+    act_as_owner(arguments)  # As in the command, root switches before it starts a process.
     if request := early_fork.fork_early(()):
         fork_server.run(request)
         sys.exit()  # This is a part, and its program has ended.
