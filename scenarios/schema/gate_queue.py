@@ -1,4 +1,4 @@
-"""The queue at a scenario's toll gate: one car passes at a time, in the order of arrival.
+"""The queue at a scenario's toll gate: cars take the first free booth, in the order of arrival.
 
 Cars announce their arrival while they drive. So the order does not depend on the network's delays,
 and the wait that the gate names includes the cars on their way. Times are simulated seconds.
@@ -6,8 +6,15 @@ and the wait that the gate names includes the cars on their way. Times are simul
 
 import math
 from bisect import bisect_right
+from collections import deque
 from dataclasses import dataclass
 from operator import attrgetter
+from typing import Annotated
+
+import msgspec
+
+Booths = Annotated[int, msgspec.Meta(ge=1, le=100)]
+"""The number of a gate's booths; the largest toll plazas have fewer than 100."""
 
 CARS_KEPT = 100_000
 """Maximum number of cars whose latest turn is remembered: far more than a scenario can have."""
@@ -26,12 +33,15 @@ class GateQueue:
 
     Args:
         service_s: The time in which one car passes.
+        booths: The number of cars that can pass at once.
     """
 
-    def __init__(self, service_s: float) -> None:
+    def __init__(self, service_s: float, booths: int = 1) -> None:
         self.service_s = service_s
-        self.free_s = 0.0
-        """When all cars that have arrived will have passed. Their turns no longer change."""
+        self.booths = booths
+        self.free_s = deque([0.0] * booths, maxlen=booths)
+        """When each booth will have served the cars that have arrived, the earliest first. Their
+        turns no longer change."""
         self._coming: list[_Turn] = []  # The turns of cars on their way, by arrival.
         self._turns: dict[bytes, _Turn] = {}
 
@@ -58,17 +68,17 @@ class GateQueue:
 
         known_s = self._free_after_s(self._position_of(arrival_s)) - arrival_s
         # Cars that have not set off yet may keep the present queue as long as it is.
-        present_s = self.free_s - now_s - self.service_s
+        present_s = self.free_s[-1] - now_s - self.service_s
         return max(0.0, known_s, present_s)
 
     def length(self, now_s: float) -> int:
-        """Return the number of cars that wait, without the one that is passing."""
+        """Return the number of cars that wait, without those that are passing."""
         self._admit_arrivals(now_s)
-        return max(0, math.ceil((self.free_s - now_s) / self.service_s) - 1)
+        return sum(max(0, math.ceil((each - now_s) / self.service_s) - 1) for each in self.free_s)
 
     def _admit_arrivals(self, now_s: float) -> None:
         arrived = self._position_of(now_s)
-        self.free_s = self._free_after_s(arrived)
+        self.free_s.extend(turn.start_s + self.service_s for turn in self._coming[:arrived])
         del self._coming[:arrived]
 
     def _add(self, car: bytes, turn: _Turn) -> None:
@@ -88,10 +98,12 @@ class GateQueue:
             self._plan_from(position)
 
     def _plan_from(self, first: int) -> None:
+        unchanged = 0
         for position in range(first, len(self._coming)):
             turn = self._coming[position]
             start_s = max(turn.ready_s, self._free_after_s(position))
-            if start_s == turn.start_s:
+            unchanged = unchanged + 1 if start_s == turn.start_s else 0
+            if unchanged == self.booths:
                 return
             turn.start_s = start_s
 
@@ -100,5 +112,10 @@ class GateQueue:
         return bisect_right(self._coming, at_s, key=attrgetter("ready_s"))
 
     def _free_after_s(self, cars: int) -> float:
-        """Return when the present queue and this many of the coming cars have passed."""
-        return self._coming[cars - 1].start_s + self.service_s if cars else self.free_s
+        """Return when a booth is free behind the present queue and this many of the coming cars.
+
+        All cars take equally long, so the booths become free in turn.
+        """
+        if cars < self.booths:
+            return self.free_s[cars]
+        return self._coming[cars - self.booths].start_s + self.service_s

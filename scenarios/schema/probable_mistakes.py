@@ -97,7 +97,7 @@ def _passed_warnings(passed: Mapping[str, object]) -> Iterator[str]:
         key, time = next(iter(passed.items()))
         more = f" (and {len(passed) - 1} more)" if len(passed) > 1 else ""
         yield (
-            f"{key}{more}: {time} is shortly before begins_at or the previous departure, so it"
+            f"{key}{more}: {time} is shortly before begins_at or the previous order, so it"
             " means the next day: correct it, or write it with its date"
         )
 

@@ -13,13 +13,13 @@ from parking_agent.agent import GateDeviceHost
 from parking_agent.gantries.gantry import GantrySeller
 from parking_agent.gates.toll_seller import TollGateSeller
 from parking_agent.toll import KIND as PLAIN_KIND, TollAgent
-from scenarios.schema.gate_queue import GateQueue
+from scenarios.schema.gate_queue import Booths, GateQueue
 from tangleway.negotiation import Cfp, DialogueState, Opening, Refusal
 from tangleway.runtime import AgentKind, DevicePorts, JournalNotes, Runtime
 from vehicle_agent.simulated.roads.road_map import ServiceSeconds
 
 FREE_NOTE = "queue ends"
-"""The journal key of the time by which all cars that have arrived will have passed."""
+"""The journal key of the times by which the booths will have served the cars that have arrived."""
 
 
 class QueuedGateSettings(TollSettings, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -27,6 +27,8 @@ class QueuedGateSettings(TollSettings, frozen=True, kw_only=True, forbid_unknown
 
     service_s: ServiceSeconds = 0.0
     """The time in which one car passes; 0 for no queue. [simulated s]"""
+    booths: Booths = 1
+    """The number of cars that can pass at once."""
 
 
 class QueuedGateSeller(TollGateSeller):
@@ -34,16 +36,20 @@ class QueuedGateSeller(TollGateSeller):
 
     def __init__(self, settings: QueuedGateSettings, ports: DevicePorts, *, account: bytes) -> None:
         super().__init__(settings, ports, account=account)
-        self._queue = GateQueue(settings.service_s) if settings.service_s else None
-        self._free_us: JournalNotes[int] | None = None
-        self._saved_free_s = 0.0
+        self._queue = None
+        if settings.service_s:
+            self._queue = GateQueue(settings.service_s, settings.booths)
+        self._free_us: JournalNotes[int | list[int]] | None = None
+        self._saved_free_s: list[float] = []
         self._prices.queue_wait_s = self.queue_wait_s
 
     async def load_queue(self, runtime: Runtime) -> None:
         """Continue behind the cars that were waiting when the gate stopped."""
-        self._free_us = JournalNotes(runtime.journal, FREE_NOTE, int)
+        self._free_us = JournalNotes(runtime.journal, FREE_NOTE, int | list[int])
         if self._queue is not None and (free_us := await self._free_us.get()):
-            self._queue.free_s = self._clock.story_s() + self._ahead_s(free_us)
+            times_us = free_us if isinstance(free_us, list) else [free_us]
+            now_s = self._clock.story_s()
+            self._queue.free_s.extend(now_s + self._ahead_s(each) for each in times_us)
 
     @property
     def status(self) -> dict[str, object]:
@@ -74,11 +80,12 @@ class QueuedGateSeller(TollGateSeller):
     async def save_queue(self) -> None:
         if self._queue is None or self._free_us is None:
             return
-        left_s = self._queue.free_s - self._clock.story_s()
-        if left_s > 0 and self._queue.free_s != self._saved_free_s:
-            self._saved_free_s = self._queue.free_s
-            left_us = round(left_s / self._clock.speed * US_PER_S)
-            await self._free_us.set("", self._clock.now_us() + left_us)
+        clock = self._clock
+        free_s = list(self._queue.free_s)
+        if free_s[-1] > clock.story_s() and free_s != self._saved_free_s:
+            self._saved_free_s = free_s
+            left_us = (round((each - clock.story_s()) / clock.speed * US_PER_S) for each in free_s)
+            await self._free_us.set("", [clock.now_us() + each for each in left_us])
 
 
 class QueuedGantrySeller(QueuedGateSeller, GantrySeller):

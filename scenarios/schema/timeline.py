@@ -21,6 +21,7 @@ MOMENT_KEYS = ("starts_s", "depart_s", "at_s", "by_s", "leaves_s")
 """The keys that name a moment, in the order in which these follow each other within a table."""
 
 _LIKE_TIME_OF_DAY = re.compile(r"\s*\d\d?(:\d\d|\s*[ap]\.?m)", re.IGNORECASE)
+_LATER_STEP = re.compile(r"\.itinerary\[[1-9]")
 
 
 class _Moment(NamedTuple):
@@ -48,6 +49,7 @@ def spell_times(scenario: Table) -> dict[str, object]:
 
     Returns:
         The times of day that had just passed, and so were taken for the next day's, by their keys.
+        A car's time after its first step or departure has no other meaning, and is left out.
 
     Raises:
         ScenarioError: A time is invalid, or a car's moment is before the beginning.
@@ -69,12 +71,15 @@ def spell_times(scenario: Table) -> dict[str, object]:
 
     def count(moments: list[_Moment], *, offset_s: int = 0, may_be_past: bool = False) -> None:
         earliest_s = 0  # A time of day follows the latest departure or order.
+        has_departed = False
         for moment in moments:
             if (at_s := day_s(moment.value)) is not None:
                 if at_s == begins_s - begins_s % S_PER_MINUTE:  # "08:00" in a run from 08:00:30.
                     at_s = begins_s
                 after_s = earliest_s + (at_s - begins_s - earliest_s) % S_PER_DAY
-                if has_just_passed(after_s - earliest_s, now_s=begins_s + earliest_s):
+                is_clear = has_departed or _LATER_STEP.search(moment.path)
+                wait_s = after_s - earliest_s
+                if not is_clear and has_just_passed(wait_s, now_s=begins_s + earliest_s):
                     passed[moment.path] = moment.value
             elif (local := local_time(moment.value, zone)) is not None:
                 after_s = int((local - midnight).total_seconds()) - begins_s
@@ -94,6 +99,7 @@ def spell_times(scenario: Table) -> dict[str, object]:
                 continue
             moment.table[moment.key] = offset_s + max(0, after_s)
             earliest_s = earliest_s if moment.key == "by_s" else max(0, after_s)
+            has_departed = has_departed or moment.key not in {"by_s", "at_s"}
 
     for moments in trips:
         count(moments)

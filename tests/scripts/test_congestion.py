@@ -11,6 +11,7 @@ import tangleway as tw
 from ledger_core import InputError
 from scenarios.schema.gate_queue import GateQueue
 from tangleway.cli.example import examples_folder
+from tests.support.shares import slow_after
 
 DRIVE = {"step": "drive", "to": "east"}
 BRIDGE_S, RING_S = 360, 720
@@ -29,12 +30,12 @@ def bridge(starts_s, *, service_s, has_ring=False, car=None, **gate):
     }
 
 
-def exact_waits_s(arrivals_s, service_s):
-    free_s = 0
+def exact_waits_s(arrivals_s, service_s, booths=1):
+    free_s = [0] * booths
     waits_s = []
     for arrival_s in arrivals_s:
-        waits_s.append(max(0, free_s - arrival_s))
-        free_s = arrival_s + waits_s[-1] + service_s
+        waits_s.append(max(0, min(free_s) - arrival_s))
+        free_s[free_s.index(min(free_s))] = arrival_s + waits_s[-1] + service_s
     return waits_s
 
 
@@ -61,6 +62,31 @@ def test_cars_pass_one_at_a_time_in_the_order_of_their_arrival(gate, paid):
     assert not run.warnings
     if paid:  # A request for a turn is no negotiation.
         assert {row["outcome"] for row in run.negotiations} == {"agreed"}
+
+
+@pytest.mark.parametrize("booths", [1, 2, 5, 10])
+@pytest.mark.parametrize("cars", slow_after(1, [40, 300]))
+def test_cars_at_a_plaza_share_one_queue_and_take_the_first_free_booth(booths, cars):
+    dice = random.Random(booths)
+    gaps_s = (dice.expovariate(1.1 * booths / 14.4) for _ in range(cars))
+    starts_s = [round(each, 2) for each in itertools.accumulate(gaps_s)]
+    town = bridge(starts_s, service_s=14.4, booths=booths)
+    town["vehicle"] = [car | {"name": f"car-{n:03}"} for n, car in enumerate(town["vehicle"])]
+
+    run = tw.simulate(town)
+
+    due_s = exact_waits_s(starts_s, 14.4, booths)
+    assert max(due_s) > 1
+    assert waits_s(run) == pytest.approx(due_s, abs=0.1)
+    assert not run.warnings
+
+
+def test_restarted_plaza_remembers_when_each_booth_is_free():
+    starts_s = [0, 100, 110, 700, 710]
+    town = bridge(starts_s, service_s=900, booths=2)
+    town["fault"] = [{"kill": "bridge", "at_s": 500, "away_s": 60}]
+
+    assert waits_s(tw.simulate(town)) == pytest.approx(exact_waits_s(starts_s, 900, 2), abs=1)
 
 
 @pytest.mark.parametrize("starts_s", [[0, 600, 1_200], [0, 0, 0]], ids=["foreseen", "unforeseen"])
@@ -124,7 +150,12 @@ def test_price_function_receives_the_current_queue_wait():
 
 @pytest.mark.parametrize(
     ("gate", "sentence"),
-    [({"service_s": -1}, "service_s"), ({"behaviour": "denies_payment"}, "delete service_s")],
+    [
+        ({"service_s": -1}, "service_s"),
+        ({"behaviour": "denies_payment"}, "delete service_s"),
+        ({"booths": 0}, "booths"),
+        ({"service_s": 0, "booths": 2}, "has booths, but no service_s"),
+    ],
 )
 def test_invalid_gate_queue_settings_are_refused(gate, sentence):
     with pytest.raises(InputError, match=sentence):
@@ -137,7 +168,8 @@ def test_gate_serves_cars_by_arrival_time_in_whatever_order_they_join_the_queue(
     arrivals_s = sorted(dice.uniform(100, 400) for _ in range(30))
     events = [(at_s - dice.uniform(0, 100), at_s) for at_s in arrivals_s]
     events += [(at_s, at_s) for at_s in arrivals_s]
-    queue = GateQueue(12)
+    booths = (1, 2, 3, 5)[seed % 4]
+    queue = GateQueue(12 * booths, booths)
     queue.join(b"restarts", arrival_s=150, now_s=0)
     queue.join(b"restarts", arrival_s=9_000, now_s=0)
 
@@ -145,7 +177,7 @@ def test_gate_serves_cars_by_arrival_time_in_whatever_order_they_join_the_queue(
     for now_s, at_s in sorted(events):
         found_s[at_s] = queue.join(str(at_s).encode(), arrival_s=at_s, now_s=now_s)
 
-    due_s = exact_waits_s(arrivals_s, 12)
+    due_s = exact_waits_s(arrivals_s, 12 * booths, booths)
     assert [found_s[each] for each in arrivals_s] == pytest.approx(due_s)
     now_s = arrivals_s[-1]
     waiting = sum(at_s + wait_s > now_s for at_s, wait_s in zip(arrivals_s, due_s, strict=True))

@@ -260,3 +260,23 @@ def test_solar_roof_lets_vans_charge_fully_that_the_building_load_would_limit(
     assert column(without, "kwh") == pytest.approx([24, 24, 40, 40], abs=0.1)
     assert column(with_roof, "kwh") == pytest.approx([40] * 4, abs=0.1)
     assert column(with_roof, "paid")[2] < 40 * 0.22  # At 18:00, a kWh costs 0.30.
+
+
+@pytest.mark.parametrize(("outlet_kw", "site_kw"), [(11, 11), (22, 22), (22, 15), (50, 50)])
+@pytest.mark.parametrize("percent", [20, 80, 95])
+def test_charge_to_100_percent_ends_when_the_battery_is_full(outlet_kw, site_kw, percent):
+    curve = [{"percent": 0, "power_w": 200_000}, {"percent": 80, "power_w": 50_000}]
+    battery = {"capacity_wh": 58_000, "curve": [*curve, {"percent": 100, "power_w": 8_000}]}
+    full = {"step": "charge", "to_percent": 100}
+    charger = site([{"name": "1", "power_w_max": 1_000 * outlet_kw}], site_kw)
+    anna = {"itinerary": [full], "battery": battery, "charge_percent": percent}
+
+    [step] = tw.simulate(town(anna, charger=[charger])).steps
+
+    levels = np.linspace(percent, 100, 10_000)
+    kw = np.minimum(site_kw, np.interp(levels, [0, 80, 100], [200, 50, 8]))
+    due_s = 3_600 * 0.58 * (100 - percent) * np.mean(1 / kw)
+    # A car learns a site's lower limit from its first bill, which is the last one from 95 %.
+    error_s = 30 if site_kw < outlet_kw and percent == 95 else 5
+    assert step["charge_percent"] == 100
+    assert 3_600 * (step["charged_h"] - step["start_h"]) == pytest.approx(due_s, abs=error_s)

@@ -72,7 +72,7 @@ def test_departure_time_that_passed_long_ago_means_the_next_day_without_a_warnin
     ("town", "key"),
     [
         (line("07:55"), "vehicle[0].itinerary[0].depart_s: 07:55"),
-        (line("09:00", "07:01", "06:00"), "itinerary[1].depart_s (and 1 more): 07:01"),
+        (depot(van(step={"by_s": "07:00", "leaves_s": "07:30"})), "by_s (and 1 more): 07:00"),
         (depot(van(step={"leaves_s": "07:30"})), "leaves_s: 07:30"),
         (depot(van(step={"by_s": dt.time(7, 30)})), "by_s: 07:30"),
         (
@@ -86,11 +86,26 @@ def test_departure_time_that_passed_long_ago_means_the_next_day_without_a_warnin
         ),
     ],
 )
-def test_itinerary_time_just_before_the_previous_one_warns_that_it_means_the_next_day(town, key):
+def test_itinerary_time_just_before_the_beginning_warns_that_it_means_the_next_day(town, key):
     [warning] = read(town).settings_warnings
 
     assert key in warning
     assert "means the next day" in warning
+
+
+@pytest.mark.parametrize("as_function", [False, True], ids=["list", "function"])
+def test_departure_shortly_before_the_previous_one_means_the_next_day_without_a_warning(
+    as_function,
+):
+    run = tw.simulate(line("09:00", "08:30", "08:00", as_function=as_function))
+
+    assert (times(run), run.warnings) == ([(9, 0), (32.5, 0), (56, 0)], ())
+
+
+def test_function_that_returns_the_same_departure_each_day_gets_no_warning():
+    run = tw.simulate(line("09:00", "09:00", as_function=True))
+
+    assert (times(run), run.warnings) == ([(9, 0), (33, 0)], ())
 
 
 @pytest.mark.parametrize("town", [line("06:00"), line("09:00", "09:00"), line("2026-06-02 07:55")])

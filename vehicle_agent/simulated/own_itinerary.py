@@ -90,6 +90,7 @@ class OwnItinerary:
         histories = _HISTORIES.setdefault(asyncio.get_running_loop(), {})
         self._history = histories.setdefault(name, NumberHistory())
         self._second_began = (0, clock.story_s())  # At which step, and when.
+        self._departure_s = 0.0  # The latest that the function has named.
 
     async def next_steps(self, index: int, *, skipped: str, balance: int) -> Itinerary:
         """Return the car's next steps; none if it is done.
@@ -157,7 +158,8 @@ class OwnItinerary:
         earliest_s = self._settings.starts_s + state.time_s
         for number, each in enumerate(answers, state.step + 1):
             steps.append(step := self._as_step(each, number, earliest_s=earliest_s))
-            departures_s = (getattr(step, key, None) or 0 for key in ("depart_s", "leaves_s"))
+            departures_s = [getattr(step, key, None) or 0 for key in ("depart_s", "leaves_s")]
+            self._departure_s = max(self._departure_s, *departures_s)
             earliest_s = max(earliest_s, *departures_s)
         return tuple(steps)
 
@@ -196,7 +198,10 @@ class OwnItinerary:
         """Return the moment that a time of day or a date names; else None. [simulated s]"""
         if (at_s := day_s(value)) is not None:
             minute_s = earliest_s // S_PER_MINUTE * S_PER_MINUTE
-            if has_just_passed(wait_s := (at_s - minute_s) % S_PER_DAY, now_s=minute_s):
+            wait_s = (at_s - minute_s) % S_PER_DAY
+            # A delay cannot have made the car miss a time that lies before its last departure.
+            may_be_missed = minute_s + wait_s - S_PER_DAY > self._departure_s
+            if may_be_missed and has_just_passed(wait_s, now_s=minute_s):
                 self._car.alerts[f"passed {key}"] = (
                     f"its itinerary function returned {key} = {value} shortly after that time, so"
                     " it means the next day: write the time with its date"

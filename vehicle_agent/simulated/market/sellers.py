@@ -12,6 +12,7 @@ from tangleway.runtime import Advert, Runtime
 from vehicle_agent.errors import NoRouteError, NoSellerError
 from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.market.request import PurchaseRequest
+from vehicle_agent.simulated.roads.road import Route
 from vehicle_agent.simulated.roads.ways import Way, Ways
 
 SEEK_S = 5.0
@@ -90,7 +91,7 @@ class NearbySellers:
             self._obstacle = self._obstacle or "it does not buy at its own shop: add another one"
             return False
         try:
-            if self._car.can_reach(self.place_of(advert)):
+            if self._car.has_energy_for(self._usual_route(self._car.place, self.place_of(advert))):
                 return True
             self._obstacle = "its battery is too low for the way: let it charge earlier"
         except NoRouteError as error:
@@ -139,7 +140,12 @@ class NearbySellers:
 
     def way(self, origin: str, destination: str) -> Way:
         chosen = self._chosen_ways.get((origin, destination))
-        return chosen or Way(self._car.roads.route(origin, destination))
+        return chosen or Way(self._usual_route(origin, destination))
+
+    def _usual_route(self, origin: str, destination: str) -> Route:
+        if self._ways is None:
+            return self._car.roads.route(origin, destination)
+        return self._ways.usual_route(origin, destination)
 
     def detour(self, via: str, destination: str | None) -> tuple[float, float, int]:
         """Return the added length [m] and time [simulated s] of a visit, and all its tolls."""
@@ -149,7 +155,7 @@ class NearbySellers:
             return one_way
         try:
             onward = self.way(via, destination)
-            direct = self._car.roads.route(self._car.place, destination)
+            direct = self._usual_route(self._car.place, destination)
         except InputError:  # No road leads onwards, or none from here.
             return one_way
         return (

@@ -1,4 +1,4 @@
-"""Routes on the road map: the fastest way, its gates, and detours."""
+"""Routes on the road map: the best way, its gates, and detours."""
 
 import math
 from collections.abc import Iterator
@@ -130,37 +130,60 @@ class Route(msgspec.Struct, frozen=True):
             driven_s += stretch.duration_s
 
 
+class RouteCosts(msgspec.Struct, frozen=True):
+    """What a route costs besides its driving time, as the time that is worth as much."""
+
+    s_per_m: float = 0.0
+    """The cost of its length. [simulated s/m]"""
+    gates_s: frozenset[tuple[str, float]] = frozenset()
+    """The names of gates with their costs; an infinite cost closes a gate. [simulated s]"""
+
+
+ONLY_TIME = RouteCosts()
+"""The default for routes: the fastest is the best."""
+
+
 class _RouteSearch:
     """Dijkstra's search from one place, which continues when a farther destination is needed.
 
-    Places are numbers in the order of their names, which decides between equally fast routes.
+    Places are numbers in the order of their names, which decides between equally good routes.
 
     Args:
         onward: The roads that leave each place, with their driving time and their other end.
+        avoid: The gates that no route may pass.
     """
 
     def __init__(
-        self, onward: list[list[tuple[float, int, Stretch]]], origin: int, avoid: frozenset[str]
+        self,
+        onward: list[list[tuple[float, int, Stretch]]],
+        origin: int,
+        *,
+        avoid: frozenset[str],
+        costs: RouteCosts,
     ) -> None:
         self._onward = onward
-        self._avoid = avoid
+        self._s_per_m = costs.s_per_m
+        self._gates_s = dict(costs.gates_s) | dict.fromkeys(avoid, math.inf)
         self._frontier = [(0.0, origin)]
         self._times_s = [math.inf] * len(onward)
         self._times_s[origin] = 0.0
         self._arrived_by: list[Stretch | None] = [None] * len(onward)
 
     def last_road_to(self, goal: int) -> Stretch | None:
-        """Return the end of the fastest route; None for the origin and for unreachable places."""
+        """Return the end of the best route; None for the origin and for unreachable places."""
         frontier = self._frontier
         times_s = self._times_s
-        avoid = self._avoid
+        gates_s = self._gates_s
+        s_per_m = self._s_per_m
         while frontier and frontier[0][0] <= times_s[goal]:
             after_s, place = heappop(frontier)
             if after_s > times_s[place]:
                 continue
             for duration_s, target, stretch in self._onward[place]:
-                at_s = after_s + duration_s
-                if at_s < times_s[target] and not (avoid and _is_blocked(stretch, avoid)):
+                at_s = after_s + duration_s + s_per_m * stretch.length_m
+                if gates_s and stretch.gates:
+                    at_s += sum(gates_s.get(gate, 0) for gate, _ in stretch.gates)
+                if at_s < times_s[target]:
                     times_s[target] = at_s
                     self._arrived_by[target] = stretch
                     heappush(frontier, (at_s, target))
@@ -190,7 +213,7 @@ class RoadNetwork:
         ]
         searches_max = 1 + SEARCHED_PLACES_MAX // max(1, len(onward))
         self._search = lru_cache(maxsize=searches_max)(partial(_RouteSearch, onward))
-        self._fastest_path = lru_cache(maxsize=REMEMBERED_MAX)(self._find_fastest_path)
+        self._best_path = lru_cache(maxsize=REMEMBERED_MAX)(self._find_best_path)
         self._nearest = lru_cache(maxsize=REMEMBERED_MAX)(self._find_nearest)
         self.gantries = frozenset(gate.name for gate in road_map.gates if gate.gantry)
         """Names of the gates that have no barrier."""
@@ -252,13 +275,21 @@ class RoadNetwork:
             self._positions, key=lambda name: (math.dist(self._positions[name], position_m), name)
         )
 
-    def route(self, origin: str, destination: str, *, avoid: frozenset[str] = NO_GATES) -> Route:
-        """Return the fastest route.
+    def route(
+        self,
+        origin: str,
+        destination: str,
+        *,
+        avoid: frozenset[str] = NO_GATES,
+        costs: RouteCosts = ONLY_TIME,
+    ) -> Route:
+        """Return the fastest route, or the best one by other costs.
 
         Args:
             origin: The first place.
             destination: The last place.
             avoid: Gates to avoid, because they refused this car or cost too much.
+            costs: What counts besides the driving time.
 
         Raises:
             UnknownPlaceError: One of the places is not on the map.
@@ -266,7 +297,8 @@ class RoadNetwork:
         """
         origin_m = self.position_m(origin)
         self.position_m(destination)
-        return Route(origin, origin_m, self._fastest_path(origin, destination, frozenset(avoid)))
+        path = self._best_path(origin, destination, avoid=frozenset(avoid), costs=costs)
+        return Route(origin, origin_m, path)
 
     def detour(self, origin: str, via: str, destination: str) -> tuple[float, float]:
         """Return the added length [m] and time [simulated s] of driving via a third place."""
@@ -291,13 +323,13 @@ class RoadNetwork:
             gates=tuple(sorted(((gate.name, gate.at_m) for gate in gates), key=lambda at: at[1])),
         )
 
-    def _find_fastest_path(
-        self, origin: str, destination: str, avoid: frozenset[str]
+    def _find_best_path(
+        self, origin: str, destination: str, *, avoid: frozenset[str], costs: RouteCosts
     ) -> tuple[Stretch, ...]:
         path: list[Stretch] = []
         place = destination
         while place != origin:
-            search = self._search(self._numbers[origin], avoid)
+            search = self._search(self._numbers[origin], avoid=avoid, costs=costs)
             try:
                 stretch = search.last_road_to(self._numbers[place])
             except KeyboardInterrupt:  # A notebook's next run must not continue from half a step.
@@ -314,7 +346,3 @@ class RoadNetwork:
 def shared_network(road_map: RoadMap) -> RoadNetwork:
     """Return one network for all cars of a process that have the same map."""
     return RoadNetwork(road_map)
-
-
-def _is_blocked(stretch: Stretch, avoid: frozenset[str]) -> bool:
-    return any(gate in avoid for gate, _ in stretch.gates)

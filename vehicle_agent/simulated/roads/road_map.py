@@ -87,7 +87,7 @@ class RoadMap(
 
     places: tuple[Place, ...]
     roads: tuple[Road, ...] = ()
-    """All roads. Of several between the same places, cars take the fastest."""
+    """All roads. Of several between the same places, cars take the best."""
     gates: tuple[Gate, ...] = ()
     """All toll gates."""
 

@@ -14,11 +14,14 @@ from vehicle_agent.battery import Battery
 ESTIMATES = 5
 """Number of rounds in which a mean power is estimated; each removes most of the error."""
 
-ON_TIME_S = 20
+ON_TIME_S = 2
 """A smaller difference from the battery's curve may come from rounding, and stays. [simulated s]"""
 
-SERVED_SHARE = 0.9
+SERVED_SHARE = 0.98
 """A car that gets less than this share of its demand is slowed down by the site."""
+
+OFFERED_SHARE = 1.1
+"""An offer names this multiple of its outlet's rated power, to allow for a high voltage."""
 
 
 class Taper:
@@ -34,6 +37,7 @@ class Taper:
         self._level_wh = battery.energy_wh
         self._time_s = charge.bill.usage.time_s
         self._late_s = 0.0  # Behind the curve; negative if ahead of it.
+        self._supply_w: int | None = None  # The site's limit, if it has lately given too little.
 
     def next_demand_w(self, charge: DialogueState) -> int:
         """Return the power to ask for, once the battery has the billed energy. [W]"""
@@ -42,8 +46,16 @@ class Taper:
         if terms is None or not battery.demand_w or not terms.limits.power_w_max:
             return battery.demand_w
 
-        limit_w = terms.limits.power_w_max
-        self._count_delay(charge, limit_w)
+        rated_w = round(terms.limits.power_w_max / OFFERED_SHARE)
+        self._count_delay(charge, rated_w)
+        for limit_w in filter(None, (self._supply_w, rated_w)):
+            if (mean_w := self._mean_w(charge, terms, limit_w)) < limit_w:
+                return mean_w
+        return max(battery.demand_w, rated_w)
+
+    def _mean_w(self, charge: DialogueState, terms: Terms, limit_w: int) -> int:
+        """Return the mean power until the next voucher, if the site gives at most `limit_w`."""
+        battery = self._battery
         left_wh = terms.limits.energy_wh_max - charge.bill.usage.energy_wh
         mean_w = min(battery.demand_w, limit_w)
         for _ in range(ESTIMATES):  # The energy until the next voucher depends on the mean, too.
@@ -56,9 +68,7 @@ class Taper:
                 time_s = min(max(time_s - self._late_s, time_s / 3), 2 * time_s)
             earlier_w = mean_w
             mean_w = min(round(next_wh * S_PER_HOUR / time_s), battery.model.power_w_max)
-            if mean_w >= limit_w:
-                return max(battery.demand_w, limit_w)
-            if mean_w == earlier_w:
+            if mean_w >= limit_w or mean_w == earlier_w:
                 break
         return mean_w
 
@@ -74,8 +84,13 @@ class Taper:
 
         asked_wh = min(charge.demand_w, limit_w) * took_s / S_PER_HOUR
         if to_wh - from_wh < SERVED_SHARE * asked_wh - 1:
+            self._supply_w = round((to_wh - from_wh) * S_PER_HOUR / took_s)
+        elif self._supply_w and charge.demand_w > self._supply_w:
+            self._supply_w = None
+        limit_w = self._supply_w or limit_w
+        if min(charge.demand_w, self._battery.demand_w) >= limit_w:
             self._late_s = 0.0
-        elif min(charge.demand_w, self._battery.demand_w) < limit_w:
+        else:
             self._late_s += took_s - self._battery.model.time_to_charge_s(
                 from_wh=from_wh, to_wh=to_wh, power_w_limit=limit_w
             )

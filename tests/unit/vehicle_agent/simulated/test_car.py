@@ -3,7 +3,6 @@
 import pytest
 
 from tests.support.town.cars import car
-from vehicle_agent import UnknownPlaceError
 from vehicle_agent.simulated.car import Car
 
 pytestmark = pytest.mark.heavy
@@ -14,7 +13,7 @@ SPEED_M_S = 50 / 3.6
 
 def test_driving_deducts_the_journeys_energy_exactly_once() -> None:
     anna = Car(car())
-    journey = anna.plan("square", at_s=100)
+    journey = anna.journey_on(anna.roads.route(anna.place, "square"), at_s=100)
     anna.depart(journey)
     for at_s in (100, 150, 150, 200):
         anna.use_energy(at_s)
@@ -23,24 +22,21 @@ def test_driving_deducts_the_journeys_energy_exactly_once() -> None:
     assert 25_000 - anna.battery.energy_wh == journey.energy_wh_total
 
 
-def test_planning_a_route_does_not_move_the_car() -> None:
-    anna = Car(car())
-    assert anna.plan("far", at_s=0).route.length_m == 4_000
-    assert anna.plan("far", at_s=0, avoid=frozenset({"gate"})).route.length_m == 10_000
-    with pytest.raises(UnknownPlaceError):
-        anna.plan("nowhere", at_s=0)
-    assert (anna.place, anna.journey) == ("home", None)
-
-
 @pytest.mark.parametrize(("percent", "reaches"), [(50, True), (0, False)])
 def test_destination_is_reachable_only_with_enough_charge(percent: float, reaches: bool) -> None:
-    assert Car(car(charge_percent=percent)).can_reach("far") is reaches
+    anna = Car(car(charge_percent=percent))
+    assert anna.has_energy_for(anna.roads.route("home", "far")) is reaches
+
+
+def planned_journey():
+    anna = Car(car())
+    return anna.journey_on(anna.roads.route(anna.place, "far"), at_s=0)
 
 
 def standing() -> tuple[Car, float]:
     """Return a car that stands at the gate, and since when."""
     anna = Car(car())
-    journey = anna.plan("far", at_s=0)
+    journey = anna.journey_on(anna.roads.route(anna.place, "far"), at_s=0)
     anna.depart(journey)
     (crossing,) = journey.route.passages
     reaches_s = journey.reaches_s(crossing)
@@ -64,13 +60,13 @@ def test_car_arrives_later_by_its_wait_and_uses_no_extra_energy() -> None:
     assert anna.journey.arrival_s == pytest.approx(since_s + 60 + 1_000 / SPEED_M_S)
     anna.arrive(anna.journey.arrival_s)
     assert anna.place == "far"
-    journey = Car(car()).plan("far", at_s=0)
+    journey = planned_journey()
     assert 25_000 - anna.battery.energy_wh == journey.energy_wh_total
 
 
 def test_turning_back_to_the_last_place_costs_time_and_energy() -> None:
     anna, since_s = standing()
-    there_wh = Car(car()).plan("far", at_s=0).energy_wh(since_s)
+    there_wh = planned_journey().energy_wh(since_s)
     assert anna.turn_back(since_s) == pytest.approx(1_000 / SPEED_M_S)
     assert (anna.place, anna.journey, anna.doing) == ("square", None, "turning back to square")
     assert 25_000 - anna.battery.energy_wh == pytest.approx(there_wh * 4 / 3, abs=2)

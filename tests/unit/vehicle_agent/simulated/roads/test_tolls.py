@@ -28,7 +28,7 @@ async def driving(
     settings = car(name)
     async with town.runtime(settings, "vehicle") as runtime, BuyerSessions.open(runtime) as desk:
         anna = Car(settings)
-        journey = anna.plan("far", at_s=town.clock.story_s())
+        journey = anna.journey_on(anna.roads.route(anna.place, "far"), at_s=town.clock.story_s())
         anna.depart(journey)
         yield Tolls(runtime, anna, desk), anna, journey.route.passages[0]
 
