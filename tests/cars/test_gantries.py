@@ -181,6 +181,7 @@ async def test_car_with_infrequent_positions_pays_only_on_enough_evidence_that_i
         await wait(gap_s)
     (line,) = car.lines
     assert (car.spent, "no positions came for 60 s" in line) == (spent, not spent)
+    assert line.endswith("a source that reports a position at least every 15 s.") == (not spent)
 
 
 @pytest.mark.heavy

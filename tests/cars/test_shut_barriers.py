@@ -53,6 +53,25 @@ async def test_car_that_reached_the_gate_while_its_agent_was_down_reports_the_do
 
 @pytest.mark.heavy
 @trip
+@pytest.mark.parametrize("down_s", [25, 45, 70])
+async def test_owner_is_told_at_the_first_position_if_the_agent_was_down_at_a_blind_entry(
+    road, down_s
+):
+    await road.car_park(has_camera=False)
+    plan = CarPlan(source="tracker", moving_s=10, parked_s=60, has_heading=False)
+    anna = await Car.on(road, plan)
+    await anna.drive_to(AT_M["entry"] - 100)
+    restart = road.beside(anna.restart(after_s=down_s))
+    await anna.drive_to(AT_M["entry"] - 4)
+    await restart
+
+    await wait(72)
+
+    assert sum("pay by phone" in each and "was not running" in each for each in anna.lines) == 1
+
+
+@pytest.mark.heavy
+@trip
 @pytest.mark.parametrize("ahead_s", [[9, 28], [12, 15, 18]])
 async def test_car_far_back_in_a_queue_passes_within_30_s_for_at_most_two_tolls(road, ahead_s):
     await road.toll_gate(has_camera=False)

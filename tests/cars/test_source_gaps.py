@@ -204,3 +204,35 @@ async def test_evcc_vehicle_matches_by_title_or_name_and_a_mismatch_lists_the_ch
     assert anna.is_charging() is is_own
     assert reported(anna, '"id3" ("db:3"), not "golf"') == (0 if is_own else 1)
     assert ("db:3" in anna.report.present().latest) is not is_own
+
+
+@trip
+@pytest.mark.parametrize(
+    ("habits", "gap", "after_min", "stored", "restarts"),
+    [
+        (TRACKER, "silent", 25, 0.95, True),
+        (ASSISTANT, "unavailable", 0, 0.9, False),
+        slow(TESLA, "offline", 25, 0.86, False),
+        slow(TESLA, "offline", 0, 0.9, True),
+        slow(EVCC, "stopped", 25, 0.9, False),
+    ],
+)
+async def test_charge_ends_near_to_percent_although_the_source_has_lost_the_car(
+    road, habits, gap, after_min, stored, restarts
+):
+    await open_site(road)
+    anna = await parked(road, {}, battery_wh=20_000, first_percent=30.5, stored=stored, **habits)
+    await wait(2 * MINUTE)
+    await confirmed_charge(road, anna)
+    await wait(after_min * MINUTE)
+
+    anna.source.lose_car(gap)
+    for _ in range(3):
+        await wait(25 * MINUTE)
+        if restarts:
+            await anna.restart()
+    anna.source.find_car()
+    await wait(10 * MINUTE)
+
+    assert 79 <= anna.percent <= 82.5
+    assert reported(anna, "Charging at") == 1

@@ -6,11 +6,12 @@ The agent does not see the barrier. Where the car may only stand beside it, a li
 from collections.abc import Container
 
 from ledger_core.units import US_PER_S
+from tangleway.basics.locations import Location
 from tangleway.negotiation import Cause, cause_of
 from tangleway.runtime import Advert, Runtime
 from vehicle_agent.drivers import CarSignals, CarValue
 from vehicle_agent.real.approach import Approach
-from vehicle_agent.real.barrier_geometry import BarrierGeometry
+from vehicle_agent.real.barrier_geometry import BARRIER_M, BarrierGeometry
 from vehicle_agent.real.listed_sellers import ListedSellers, list_entry
 from vehicle_agent.real.owner_lines import OwnerLines
 from vehicle_agent.real.places import BarrierPlaces
@@ -41,6 +42,7 @@ class BarrierLines:
     ) -> None:
         self._clock = runtime.clock
         self._has_restarted = runtime.boot > 1
+        self._restarted_at: Location | None = None  # Where a restarted agent has found its car.
         self._signals = signals
         self._places = places
         self._sellers = sellers
@@ -134,11 +136,14 @@ class BarrierLines:
         is_queueing = approach.turn.held_back_us and signals.moved_us > self._ago(MISREAD_S)
         exits_us = (each.exit_opened_us for each in self._places.car_parks.values())
         is_long = max(approach.began_us, self._latest_opening_us, *exits_us) < self._ago(MISREAD_S)
-        if is_inside or is_asking or is_queueing or not is_long:
+        if is_inside or is_asking or is_queueing:
             return
-        if not any(map(self._car.may_wait_at, approach.barriers)):
+        has_come_unseen = self._has_come_unseen(approach)
+        may_wait = is_long and any(map(self._car.may_wait_at, approach.barriers))
+        if not (has_come_unseen or may_wait) or not await self._sellers.admits(advert):
             return
-        if not await self._sellers.admits(advert):
+        if has_come_unseen:
+            self._explain_restart(advert)
             return
 
         camera = approach.camera_answer if approach.has_camera else "it has no camera to ask"
@@ -152,6 +157,18 @@ class BarrierLines:
             f" car's position {position}.",
             advert.agent,
         )
+
+    def _has_come_unseen(self, approach: Approach) -> bool:
+        """Return whether the car has stood since a restart at a barrier that cannot recognise it.
+
+        Its heading is then unknown, or comes from its receiver's noise.
+        """
+        signals = self._signals
+        has_stayed = signals.distance_m(self._restarted_at) <= BARRIER_M and signals.is_standing
+        can_be_read = approach.has_camera and self._places.checksum is not None
+        if not has_stayed or can_be_read or self._latest_opening_us:
+            return False
+        return any(map(self._car.is_before, approach.barriers))
 
     def _explain_if_left_behind(self, approach: Approach) -> None:
         """Explain a barrier without a camera that has opened, but perhaps for another car."""
@@ -174,6 +191,9 @@ class BarrierLines:
             return
         await self._clock.sleep(OPEN_AGAIN_S)
         signals = self._signals
+        while signals.location is None:  # A standing car may report only once a minute.
+            await signals.changed()
+        self._restarted_at = signals.location
         if signals.heading is not None or signals.is_slow or signals.last(CarValue.PLUGGED):
             return
         for advert in self._places.adverts():
@@ -183,11 +203,14 @@ class BarrierLines:
             is_watched = any((advert.public_key, each) in watched for each in kinds)
             is_missed = not is_watched and any(map(self._car.is_before, ahead))
             if is_missed and await self._sellers.has(advert):
-                self._lines.show_once(
-                    f"If the car waits at {advert.agent}, pay by phone or call the staff: the agent"
-                    " was not running, and has not seen the car move since.",
-                    advert.agent,
-                )
+                self._explain_restart(advert)
+
+    def _explain_restart(self, advert: Advert) -> None:
+        self._lines.show_once(
+            f"If the car waits at {advert.agent}, pay by phone or call the staff: the agent was not"
+            " running, and has not seen the car move since.",
+            advert.agent,
+        )
 
     def _ago(self, time_s: float) -> int:
         return self._clock.now_us() - int(time_s * US_PER_S)

@@ -105,7 +105,8 @@ class GantryWatch:
         if await self._sellers.has(advert):
             self._lines.tell_outcome(
                 f"Nothing bought at {advert.agent}: no positions came for {leg.time_s:.0f} s near"
-                " this gantry. If the car has passed it, pay its operator."
+                " this gantry. If the car has passed it, pay its operator. If that happens often,"
+                f" use a source that reports a position at least every {NEEDED_INTERVAL_S} s."
             )
 
     async def _warn_if_missed(self, advert: Advert) -> None:

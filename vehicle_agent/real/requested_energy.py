@@ -3,8 +3,6 @@
 A car's data is often old: it may be from before the drive home, or from before the last charge.
 """
 
-import math
-
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import Clock
@@ -19,6 +17,15 @@ PREHEAT_WH = 5_000
 ORDERED_SHARE = 1.2
 """An order is a fifth larger than what the battery lacks, because charging loses some energy. The
 state of charge ends the purchase."""
+
+USUAL_SHARE = 1.14
+"""What a meter usually counts for a watt-hour in the battery, until a charge shows its own loss."""
+
+USUAL_SHARE_PERCENT = 5
+"""`USUAL_SHARE` counts as much as a measured rise by this, because sources round their values."""
+
+ROUNDING_PERCENT = 0.5
+"""How much lower than its reported value a state of charge may be."""
 
 TOP_UP_SHARE = 0.05
 """After a complete charge, a new one begins only if more than this share of the battery is missing:
@@ -60,54 +67,85 @@ class RequestedEnergy:
         since the Unix epoch]"""
         self._percent_after_charge: float | None = None
         self._undelivered_wh: int | None = None
+        self.expected_wh: int | None = None
+        """The energy from this cable at which the car probably has enough. [Wh]"""
+        self._cable_wh = 0
+        self._first_report: tuple[float, int] | None = None  # A state of charge, and `_cable_wh`.
         self.begin_charge()
 
     def begin_charge(self) -> None:
         """Start to follow the energy of an agreement."""
         self._percent = self._car.last(CarValue.CHARGE)
-        self._energy_wh = 0
-        self._enough_wh = math.inf
 
-    def record_energy(self, energy_wh: int) -> None:
+    def begin_order(self) -> None:
+        """Expect the energy that the battery lacks, if its state of charge is known."""
+        if (percent := self._usable_percent()) is not None:
+            self._expect(percent)
+
+    def record_energy(self, cable_wh: int) -> None:
         """Estimate from each new state of charge when the car will have enough.
 
-        Without this, a charge that began without a state of charge would run until a slow source
-        reports again, which can be half an hour too long.
+        Without this, a charge would run on while its source is slow, or has lost the car.
+
+        Args:
+            cable_wh: The energy of all agreements at this cable, without that for heating. [Wh]
         """
         percent = self._car.last(CarValue.CHARGE)
-        self._energy_wh = energy_wh
-        if percent is not None and percent != self._percent and self._car.looks_rarely:
-            lacking_wh = (self._to_percent - percent) / 100 * self.capacity_wh
-            self._percent = percent
-            self._enough_wh = energy_wh + lacking_wh * ORDERED_SHARE
+        self._cable_wh = cable_wh
+        if percent is None or percent == self._percent:
+            return
+        if self._percent is not None:  # A first value may be an old one, which a broker has kept.
+            self._first_report = self._first_report or (percent, self._cable_wh)
+        if self._percent is not None or self.expected_wh is None:
+            self._expect(percent)
+        self._percent = percent
+
+    def _expect(self, percent: float) -> None:
+        first_percent, first_wh = self._first_report or (percent, self._cable_wh)
+        usual_wh = USUAL_SHARE_PERCENT / 100 * self.capacity_wh
+        stored_wh = max(0, percent - first_percent) / 100 * self.capacity_wh
+        share = (self._cable_wh - first_wh + USUAL_SHARE * usual_wh) / (stored_wh + usual_wh)
+        metered_wh = self._lacking_wh(percent - ROUNDING_PERCENT) * min(
+            max(1, share), ORDERED_SHARE
+        )
+        self.expected_wh = self._cable_wh + round(metered_wh)
+
+    def _lacking_wh(self, percent: float) -> float:
+        return max(0, (self._to_percent - percent) / 100 * self.capacity_wh)
 
     def is_enough(self) -> bool:
         """Return whether the car has what its owner wants, by its report or the estimate."""
         percent = self._car.read(CarValue.CHARGE, within_s=CHARGE_AGE_S)
         is_reported = percent is not None and percent >= self._to_percent
-        return self._has_target and (is_reported or self._energy_wh >= self._enough_wh)
+        is_expected = self.expected_wh is not None and self._cable_wh >= self.expected_wh
+        return self._has_target and (is_reported or is_expected)
 
     def missing_wh(self) -> int | None:
         """Return how much energy to order, or None if that is unknown. [Wh]
 
         After a charge, this is the rest of the order, until the car reports a new value.
         """
+        has_target_level = (self._car.last(CarValue.CHARGE) or 0) >= self._to_percent
+        if self.charge_ended_us and self._has_target and has_target_level:
+            return 0  # After a restart, the value that has ended the charge is an old one.
+        if (percent := self._usable_percent()) is None:
+            return self._undelivered_wh
+        lacking_wh = self._lacking_wh(percent)
+        if lacking_wh <= self.capacity_wh * TOP_UP_SHARE and self._undelivered_wh == 0:
+            return 0
+        return round(lacking_wh * ORDERED_SHARE) + (0 if self._has_target else PREHEAT_WH)
+
+    def _usable_percent(self) -> float | None:
+        """Return the state of charge; None if it may be from before a drive or the last charge."""
         age_s = CHARGE_AGE_S
         if not self._ages_while_parked and (
             parked_us := self._car.moved_us or self._car.plugged_us
         ):
             age_s += (self._clock.now_us() - parked_us) / US_PER_S
         if self.charge_ended_us:
-            if self._has_target and (self._car.last(CarValue.CHARGE) or 0) >= self._to_percent:
-                return 0  # After a restart, the value that has ended the charge is an old one.
             age_s = (self._clock.now_us() - self.charge_ended_us) / US_PER_S
         percent = self._car.read(CarValue.CHARGE, within_s=age_s)
-        if percent is None or percent == self._percent_after_charge:
-            return self._undelivered_wh
-        lacking_wh = max(0, (self._to_percent - percent) / 100 * self.capacity_wh)
-        if lacking_wh <= self.capacity_wh * TOP_UP_SHARE and self._undelivered_wh == 0:
-            return 0
-        return round(lacking_wh * ORDERED_SHARE) + (0 if self._has_target else PREHEAT_WH)
+        return None if percent == self._percent_after_charge else percent
 
     def record_charge(self, charge: DialogueState, *, is_full: bool, heating_wh: int = 0) -> None:
         """Record a charge that has ended, perhaps because the car `is_full`.

@@ -221,7 +221,8 @@ def test_owner_is_notified_if_the_parking_session_did_not_end_at_the_exit(car, s
         (298, "", 0),
         (-2, "parked", 0),
         (298, "parked", 1),
-        *[(-2, each, 0) for each in ("first run", "unlisted", "slow", "cable", "heading", "seen")],
+        *[(-2, each, 0) for each in ("first run", "unlisted", "slow", "cable", "heading")],
+        (-2, "seen", 1),
     ],
 )
 def test_owner_is_warned_if_a_restart_finds_only_a_stale_position_at_a_barrier(
