@@ -511,6 +511,8 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """For an outlet: the number of its plug-in if a gap has moved `since_us`; otherwise 0."""
     gap_us: tuple[int, int] | None = None
     """For an outlet: from when to when cars may have changed unseen. [µs since 1970]"""
+    count_fell_us: int = 0
+    """For an outlet: when an outage last reset the count of its car's energy. [µs since 1970]"""
     payer: str = msgspec.field(default="", name="buyer")
     """The account that has last paid for the car, hexadecimal; empty if nobody has."""
     claimed_until_us: int | None = None
