@@ -69,7 +69,7 @@ def test_cars_pass_one_at_a_time_in_the_order_of_their_arrival(gate, paid):
 def test_cars_at_a_plaza_share_one_queue_and_take_the_first_free_booth(booths, cars):
     dice = random.Random(booths)
     gaps_s = (dice.expovariate(1.1 * booths / 14.4) for _ in range(cars))
-    starts_s = [round(each, 2) for each in itertools.accumulate(gaps_s)]
+    starts_s = list(itertools.accumulate(gaps_s))
     town = bridge(starts_s, service_s=14.4, booths=booths)
     town["vehicle"] = [car | {"name": f"car-{n:03}"} for n, car in enumerate(town["vehicle"])]
 

@@ -8,10 +8,12 @@ import pytest
 from ledger_core import Kind, Records, RefusedError, UnavailableError, transfer
 from tangleway.node import Answer, LimitSettings
 from tangleway.node.server.admission import AdmissionLimits
+from tangleway.runtime import MemoryJournal
 from tests.support.town.memory_ledger import NETWORK
 from tests.support.town.till import (
     VALUE,
     CrashError,
+    be_near_next_epoch,
     check_all_is_there,
     die_at,
     live_again,
@@ -134,3 +136,46 @@ async def test_busy_node_at_startup_does_not_make_the_till_treat_its_journal_as_
         await tokens.redeem(trip(2), 2)
         assert till.is_old_copy is False
     assert town.balance("trip 2") == 2 * VALUE
+
+
+async def restore_empty_journal_in_next_quarter(town: Town, *, spent: int, is_pruned: bool) -> None:
+    """Sell three tokens, and then replace the till's journal by one from before its first start."""
+
+    async def buy() -> None:
+        async with open_till(town), token_store(town) as (tokens, anna):
+            await tokens.buy(anna.wallet, 3)
+            if spent:
+                await tokens.redeem(trip(1), spent)
+
+    await town.play(buy())
+    await be_near_next_epoch(town)
+    await town.clock.advance(120)
+    if is_pruned:
+        town.ledger.pruned |= set(town.ledger.records)
+    town.journals["till"] = MemoryJournal()
+
+
+@pytest.mark.parametrize("is_pruned", [False, True])
+async def test_till_from_an_early_backup_accepts_the_tokens_of_earlier_quarters(
+    town: Town, *, is_pruned: bool
+) -> None:
+    await restore_empty_journal_in_next_quarter(town, spent=0, is_pruned=is_pruned)
+
+    async with town.playing(), open_till(town), token_store(town) as (tokens, _):
+        await tokens.redeem(trip(2), 3)
+
+    assert town.balance("trip 2") == 3 * VALUE
+
+
+@pytest.mark.alerts("till-journal-old")
+@pytest.mark.parametrize("is_pruned", [False, True])
+async def test_till_from_an_early_backup_that_lacks_payouts_alerts_and_cars_keep_their_tokens(
+    town: Town, *, is_pruned: bool
+) -> None:
+    await restore_empty_journal_in_next_quarter(town, spent=1, is_pruned=is_pruned)
+
+    async with town.playing(), open_till(town) as till, token_store(town) as (tokens, _):
+        with pytest.raises(RefusedError, match="keep your trip tokens"):
+            await tokens.redeem(trip(2), 2)
+        assert await tokens.count() == 2
+        assert "restore the latest journal" in till._runtime.problems["journal"]

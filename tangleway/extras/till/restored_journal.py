@@ -22,7 +22,10 @@ async def is_old_copy(spent: SpentTokens, payments: SignedPayments) -> bool:
         UnavailableError: The node is offline.
     """
     is_old = False
-    async for payment in payments.unknown(await spent.next_number()):
+    number = await spent.next_number()
+    if number is None and spent.accepts_earlier_tokens and await payments.has_pruned_payments():
+        return True  # Any token may have been spent before this empty journal began.
+    async for payment in payments.unknown(number):
         if isinstance(payment, Forgotten):
             # The journal cannot be checked. It is only trusted if it has no number for this
             # account yet, like the journals of earlier versions.

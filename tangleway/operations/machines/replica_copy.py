@@ -19,7 +19,7 @@ import psycopg
 
 from ledger_core import UnavailableError
 from tangleway.basics.whole_files import settle_folder, write_whole
-from tangleway.node.store import LedgerHead
+from tangleway.node.store import LedgerHead, first_line
 from tangleway.operations.machines.database_files import DATA, Login
 from tangleway.operations.machines.database_programs import tied_to_parent
 from tangleway.operations.machines.database_servers import DatabaseServers, last_boundary
@@ -34,6 +34,8 @@ STEP_MAX_S = 6 * 3_600.0
 STOP_S = 30.0
 
 POLL_INTERVAL_S = 0.2
+
+NOT_REWOUND = "the replica was not rewound, so the whole database is copied, which takes longer"
 
 _SIZE = "SELECT pg_database_size(current_database())"
 
@@ -68,11 +70,13 @@ class ReplicaCopy:
         # `pg_rewind` cannot tell two histories with one timeline apart, so it never runs twice.
         may_rewind = self._may_rewind
         self._may_rewind = True
-        with suppress(UnavailableError, psycopg.Error):
+        try:
             if is_urgent and may_rewind and self._rewind(primary):
                 self._check(head)
                 self._may_rewind = False
                 return
+        except (UnavailableError, psycopg.Error) as error:
+            warn(f"{NOT_REWOUND}: {first_line(error)}")
         self._copy_whole(primary)
         self._check(head)
 
@@ -110,7 +114,11 @@ class ReplicaCopy:
         self._run("pg_basebackup", "-w", "-c", "fast", "-d", address, login=login)
 
     def _rewind(self, primary: str) -> bool:
-        """Return whether a rewound copy of this machine's database was made."""
+        """Make a rewound copy of this machine's database; return False if that is too small.
+
+        Raises:
+            UnavailableError: The rewind has failed.
+        """
         servers = self._servers
         [(size_bytes,)] = servers.session(servers.own).execute(_SIZE)
         if size_bytes < REWIND_MIN_BYTES:
@@ -123,7 +131,9 @@ class ReplicaCopy:
         with psycopg.connect(address, password=login.password, autocommit=True) as session:
             session.execute("CHECKPOINT")  # Until then, its files name the former timeline.
         said = self._run("pg_rewind", "--source-server", address, login=login)
-        return "no rewind required" not in said
+        if "no rewind required" in said:  # Then it has fetched nothing, not even the log.
+            raise UnavailableError("pg_rewind has found no fork in the two histories")
+        return True
 
     def _check(self, head: LedgerHead) -> None:
         with self._started() as session:

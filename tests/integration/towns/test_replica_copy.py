@@ -108,7 +108,20 @@ def play(town, programs):
     with pytest.raises(UnavailableError, match="lacks acknowledged"):
         copy.make("machine-2", head._replace(size=3), is_urgent=False)
     replica_copy.REWIND_MIN_BYTES = 0
+    warnings = []
+    replica_copy.warn = warnings.append
+    without_rewind = town / "programs"
+    without_rewind.mkdir()
+    for name in ("postgres", "pg_basebackup"):
+        (without_rewind / name).symlink_to(programs / name)
+    broken = replica_copy.ReplicaCopy(own.parent, servers, programs=without_rewind)
+    broken.make("machine-2", head, is_urgent=True)
+    [warning] = warnings
+    assert warning.startswith("the replica was not rewound, so the whole database is copied")
+    assert "pg_rewind" in warning
+
     copy.make("machine-2", head, is_urgent=True)
+    assert warnings == [warning]
     assert "pg_rewind" in (own.with_suffix(".draft") / "backup_label.old").read_text()
     assert servers.has("machine-1", head) is False  # It has run all the time.
 
