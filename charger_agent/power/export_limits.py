@@ -18,12 +18,6 @@ from tangleway.runtime import driver_options
 CUT_W = 50
 """A smaller difference from a `control` function's answer is rounding. [W]"""
 
-NOT_NETTED = (
-    "an answer of the control function was cut although its net flow fits, because charging and"
-    " selling must each keep the limits: raise site_power_w or the circuit's power_w_max, and check"
-    " the net flow in run.power"
-)
-
 
 class ExportLimits:
     """The limits that a site's selling cars share with each other, and with its roof."""

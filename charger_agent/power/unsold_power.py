@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from charger_agent.outlet_meter import FLOWS_W
 from charger_agent.station_outlet import OutletLoad
+from tangleway.basics.alert_kinds.outlets import UNSOLD_POWER
 from tangleway.runtime import DevicePorts
 
 LATE_VALUE_S = 65.0
@@ -16,11 +17,6 @@ LATE_VALUE_S = 65.0
 
 READ_INTERVAL_S = 10.0
 """The interval at which the meter of a wallbox with an unsold cable is read. [real s]"""
-
-FLOWS_UNSOLD = (
-    "power flows without a sale, although the charger was told to switch off: unplug the car, and"
-    " have the charger and its driver checked"
-)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -78,7 +74,7 @@ class UnsoldPower:
 
     @property
     def alerts(self) -> dict[str, str]:
-        return {name: FLOWS_UNSOLD for name, each in self._flows.items() if each.is_certain}
+        return {name: UNSOLD_POWER() for name, each in self._flows.items() if each.is_certain}
 
     def _begin(self, name: str, load: OutletLoad) -> None:
         self._flows[name] = _Flow(load=load, began_s=load.at_s, rose_at_s=load.at_s)

@@ -8,6 +8,7 @@ see `OutletMeter`.
 import math
 
 from ledger_core.units import S_PER_HOUR
+from tangleway.basics.alert_kinds.outlets import METER_WRONG
 
 LAG_S = 95.0
 """How far a meter's power and its register may be apart in time: it may be read once a minute, and
@@ -66,8 +67,5 @@ class RegisterCheck:
 
         self._disagrees_since_s = min(self._disagrees_since_s, at_s)
         if at_s - self._disagrees_since_s > LAG_S:  # By now, a late power would have caught up.
-            self.alert = self.alert or (
-                f"its meter has counted {counted_wh:.0f} Wh, but its power shows {expected_wh:.0f}"
-                " Wh, so bills may be wrong: have the meter and its units checked"
-            )
+            self.alert = self.alert or METER_WRONG(counted_wh=counted_wh, expected_wh=expected_wh)
             self.begin_again()

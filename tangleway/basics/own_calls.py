@@ -25,6 +25,7 @@ from contextlib import AbstractAsyncContextManager
 from functools import partial
 from typing import Generic, TypeVar, cast
 
+from tangleway.basics.alert_kinds.prices import OWN_CODE_FAILS
 from tangleway.basics.daemon_executor import DaemonExecutor, SerialDaemonExecutor
 from tangleway.basics.interrupting import OverdueError, await_limited, run_limited
 from tangleway.basics.own_code import OwnFunctionError, is_simulation, report_alert, report_failure
@@ -197,7 +198,7 @@ class OwnCaller:
     @property
     def alerts(self) -> dict[str, str]:
         """The alert by its key, if there is one."""
-        return {self._key: self.alert} if self.alert else {}
+        return {self._key: OWN_CODE_FAILS.quoting(self.alert)} if self.alert else {}
 
     def call(self, work: Callable[[], Result]) -> Result | OwnFunctionError:
         """Return what `work` returns, which calls the function and checks its answer.

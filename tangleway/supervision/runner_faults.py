@@ -4,7 +4,11 @@ import time
 from collections import defaultdict, deque
 from pathlib import Path
 
-from tangleway.basics.alert_kinds.operations import PROCESS_DYING, PROCESS_STOPPED
+from tangleway.basics.alert_kinds.operations import (
+    CLOCK_UNCONFIRMED,
+    PROCESS_DYING,
+    PROCESS_STOPPED,
+)
 from tangleway.node.process import clock_warning
 from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.supervision.events import ProcessDied, ProcessEvent
@@ -43,7 +47,7 @@ class RunnerFaults:
         """Return the present problems by subject."""
         problems = {
             "disk space": unusable_disk(self._data),
-            "date": clock_warning(self._ledger) if self._ledger else "",
+            "date": CLOCK_UNCONFIRMED.quoting(clock_warning(self._ledger)) if self._ledger else "",
             **{f"{name} process": self._process_problem(name) for name in self._deaths},
         }
         return {name: text for name, text in problems.items() if text}

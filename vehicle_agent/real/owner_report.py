@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
+from tangleway.basics.alert_kinds.vehicles import CAR_SOURCE_LOST, CARD_LOW, PURCHASE_FAILED
 from tangleway.basics.alerts import fault_alerts
 from tangleway.basics.faults import plain_faults
 from tangleway.basics.local_reports import (
@@ -104,11 +105,11 @@ class OwnerReport:
         faults = dict(self._runtime.problems)
         if self._balance is not None and self._balance < car.budget.daily_need():
             low = LowCardError.of(self._balance, ", less than a day may need")
-            faults["card"] = str(low).replace("the card", "it", 1)
+            faults["card"] = CARD_LOW.quoting(str(low).replace("the card", "it", 1))
         if self._runtime.clock.now_us() - self._began_us >= CONNECTING_US:
-            faults["signals"] = car.signals.source_problem
+            faults["signals"] = CAR_SOURCE_LOST.quoting(car.signals.source_problem)
         if (trouble := car.lines.trouble) and trouble.kind is not CarTroubleKind.QUEUE:
-            faults[trouble.seller or "purchase"] = trouble.line.rstrip(".")
+            faults[trouble.seller or "purchase"] = PURCHASE_FAILED.quoting(trouble.line.rstrip("."))
         return {about: text for about, text in faults.items() if text}
 
     async def read_balance(self) -> None:

@@ -8,21 +8,24 @@ from tangleway.basics.alert_kinds import (
     cars,
     charging,
     data,
+    grid,
     kiosk,
     lanes,
     network,
     operations,
     outcomes,
+    outlets,
     payments,
     power,
     prices,
     service,
+    vehicles,
 )
 from tangleway.basics.alert_kinds.kind import AlertKind
 
 SUBJECTS = (
-    *(outcomes, charging, power, barriers, lanes, prices, kiosk, payments, bank),
-    *(operations, service, network, cars, data),
+    *(outcomes, outlets, charging, grid, power, barriers, lanes, prices, kiosk, payments, bank),
+    *(operations, service, network, vehicles, cars, data),
 )
 """The modules with declarations, in the manual's order. Their docstrings are its headings."""
 

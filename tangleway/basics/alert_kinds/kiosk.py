@@ -38,7 +38,7 @@ RECEIPT_NOT_ISSUED = AlertKind(
     sales=Sales.GO_ON,
     cause="a receipt cannot be issued: {reason}",
     remedy="correct that",
-    meaning="A visitor has paid, but has no receipt yet. The kiosk keeps trying.",
+    meaning="A customer has paid, but has no receipt yet. The kiosk or seller keeps trying.",
     steps="Correct what the alert names, which is usually the seller's data or the folder of"
     " receipts.",
 )

@@ -115,3 +115,42 @@ DEBTS_OVERDUE = AlertKind(
     steps="`tangleway status` lists each debt with its obstacle. Remove that, for example by"
     " paying into an empty account, or by starting the other side.",
 )
+
+NAME_IN_USE = AlertKind(
+    code="name-in-use",
+    sales=Sales.LIMITED,
+    cause="{reason}",
+    remedy="give one of them another name",
+    meaning="Another agent uses this seller's name on the broker, so cars may not find this one.",
+    steps="Stop the other agent, or give one of them another `name`.",
+)
+
+LEDGER_BEHIND = AlertKind(
+    code="ledger-behind",
+    sales=Sales.STOP,
+    cause="{reason}",
+    remedy="start the validators",
+    meaning="The node accepts no payment until its validators confirm that its ledger is the"
+    " longest. After a restore, one of them may have a longer one.",
+    steps="Start the validators that the alert names, or run the command in the alert.",
+)
+
+MACHINE_FAULT = AlertKind(
+    code="machine-fault",
+    sales=Sales.UNKNOWN,
+    cause="{reason}",
+    remedy="check that machine",
+    meaning="One of a town's three machines, or its database, has a problem. The town sells as long"
+    " as the other two work.",
+    steps="Follow the alert's text on the machine that it names, before a second one fails.",
+)
+
+SELLERS_NOT_SAVED = AlertKind(
+    code="sellers-not-saved",
+    sales=Sales.GO_ON,
+    cause="it remembers no more than {count:,}",
+    remedy="run tangleway ledger forget with --silent",
+    meaning="`ledger run` cannot remember a new seller, so it would not miss that one after a"
+    " restart.",
+    steps="Run `tangleway ledger forget` with `--silent`, or repair the file that the alert names.",
+)

@@ -82,6 +82,27 @@ NOTIFY_FAILS = AlertKind(
     " retried.",
 )
 
+CLOCK_UNCONFIRMED = AlertKind(
+    code="clock-unconfirmed",
+    sales=Sales.STOP,
+    cause="after more than a day without payments, the ledger waits until this machine's clock is"
+    " confirmed: it shows {time}",
+    remedy="if that is right, run {command}, otherwise set the clock",
+    meaning="The machine has no time server, and its clock has jumped. A date in the future would"
+    " stay in the ledger.",
+    steps="Check the date in the alert. If it is right, run the alert's command; otherwise set the"
+    " clock.",
+)
+
+START_FAILED = AlertKind(
+    code="start-failed",
+    sales=Sales.STOP,
+    cause="the site does not open: {reason}",
+    remedy="correct that",
+    meaning="A process did not start, so `site run` has ended. This alert is sent at once.",
+    steps="Correct what the alert names, and start the site again.",
+)
+
 
 def disk_low(free_mb: int, days: int | None) -> str:
     """Return `DISK_LOW`, with the days until the disk is full if they are known."""

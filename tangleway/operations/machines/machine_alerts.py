@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+from tangleway.basics.alert_kinds.network import MACHINE_FAULT
 from tangleway.node.store import SERVES
 from tangleway.operations.machines.machine import TownMachine, member_name
 from tangleway.operations.machines.presence import TownView
@@ -69,7 +70,7 @@ class MachineAlerts:
             }
         )
         self.of_town = {
-            self._machine.name_of(number): problems[number]
+            self._machine.name_of(number): MACHINE_FAULT.quoting(problems[number])
             for number, views in self._views.items()
             if views >= VIEWS_MIN
         }
@@ -93,10 +94,10 @@ class MachineAlerts:
         own = self._machine.name_of(self._machine.number)
         if now_s - self._served_s > OUTAGE_S:
             if now_s - self._viewed_s > VIEWS_MIN:
-                return {own: NO_DATABASE}
-            return (
-                {self._machine.name_of(1): NOT_IMPORTED} if awaits_import else {own: NOBODY_SERVES}
-            )
+                return {own: MACHINE_FAULT.quoting(NO_DATABASE)}
+            if awaits_import:
+                return {self._machine.name_of(1): MACHINE_FAULT.quoting(NOT_IMPORTED)}
+            return {own: MACHINE_FAULT.quoting(NOBODY_SERVES)}
         cut_off = {name: each for name, each in self.of_town.items() if name in self._cut_off}
         return cut_off if self._is_first_witness else {}
 

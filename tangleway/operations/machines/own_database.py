@@ -3,6 +3,7 @@
 from contextlib import AsyncExitStack
 from pathlib import Path
 
+from tangleway.basics.alert_kinds.network import MACHINE_FAULT
 from tangleway.node import NodeSettings
 from tangleway.node.store import Etcd, has_ledger
 from tangleway.operations.folders.site_folder import NODE_SETTINGS
@@ -73,6 +74,6 @@ class OwnDatabase:
             zip(self._members, map(self._machine.name_of, self._machine.numbers), strict=True)
         )
         return {
-            " and ".join(names[each] for each in members): problem
+            " and ".join(names[each] for each in members): MACHINE_FAULT.quoting(problem)
             for members, problem in self._keeper.problems.items()
         }

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
+from tangleway.basics.alert_kinds.network import LEDGER_BEHIND
 from tangleway.node.store import Doubt, DoubtReason, longest_ledgers
 from tangleway.operations.machines.machine import DATABASE, is_machine
 from tangleway.operations.machines.restoring import rebuilding_command, validators_beside
@@ -61,7 +62,7 @@ class CopyAlert:
         if self._is_reported and not size:
             missing = f" (missing: {', '.join(awaited)})" if awaited else ""
             self._problems = {"ledger": WAITING.format(missing=missing)}
-        return self._problems
+        return {about: LEDGER_BEHIND.quoting(text) for about, text in self._problems.items()}
 
     def _old_copy_problem(self, longest: list[Doubt]) -> dict[str, str]:
         beside = validators_beside(self._folder)

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from ledger_core import UnavailableError
+from tangleway.basics.alert_kinds.network import SELLERS_NOT_SAVED
 from tangleway.basics.alerts import AlertCode
 from tangleway.dashboard.model import Model, ShownAgent
 from tangleway.negotiation import SELLERS
@@ -12,8 +13,6 @@ from tangleway.operations.networks.known_sellers import (
     KnownSeller,
     KnownSellers,
 )
-
-IS_FULL = f"it remembers no more than {SELLERS_MAX:,}: run tangleway ledger forget with --silent"
 
 
 class TownMemory:
@@ -49,7 +48,7 @@ class TownMemory:
                 self._read_ns = changed_ns
             self._save_changes()
         except (UnavailableError, OSError) as error:
-            self.faults["sellers"] = str(error)
+            self.faults["sellers"] = SELLERS_NOT_SAVED.quoting(str(error))
         return forgotten
 
     def _follow_model(self) -> None:
@@ -64,7 +63,7 @@ class TownMemory:
             if agent.role in SELLERS and agent.endpoint and not agent.is_remembered:
                 agent.is_remembered, room = room > 0, room - 1
         if room < 0:
-            self.faults["sellers"] = IS_FULL
+            self.faults["sellers"] = SELLERS_NOT_SAVED(count=SELLERS_MAX)
 
     def _read_sellers(self) -> list[ShownAgent]:
         model = self._model

@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from urllib.parse import urlsplit
 
+from tangleway.basics.alert_kinds.network import SELLER_UNREACHABLE
 from tangleway.runtime.endpoint_exposure import advertised_endpoint, is_loopback
 from tangleway.runtime.errors import EndpointError, EndpointInUseError
 from tangleway.runtime.links import (
@@ -88,7 +89,7 @@ class SellerSockets:
                 self.fault = ""
             except (EndpointError, EndpointInUseError) as error:
                 self.fault = f"the network's cars cannot connect: {error}"
-            self._runtime.problems["listen"] = self.fault
+            self._runtime.problems["listen"] = SELLER_UNREACHABLE.quoting(self.fault)
             if self.fault and self.fault != earlier_fault:
                 self._runtime.log.warning(self.fault)
             await self._runtime.clock.sleep(ADDRESS_INTERVAL_S)

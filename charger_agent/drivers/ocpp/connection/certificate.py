@@ -9,6 +9,7 @@ from pathlib import Path
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core.units import US_PER_S
+from tangleway.basics.alert_kinds.outlets import CERTIFICATE_EXPIRES, CERTIFICATE_UNUSABLE
 from tangleway.runtime import UnknownDriverError
 
 RSA_CIPHER_SUITES = "AES128-GCM-SHA256:AES256-GCM-SHA384"
@@ -59,12 +60,9 @@ class ServerCertificate:
         verb = "expires" if left.total_seconds() > 0 else "expired"
         expiry = f"{verb} on {self._expires:%Y-%m-%d}"
         if self._problem:
-            return (
-                f"{self._file.name} cannot be loaded ({self._problem}), and the certificate in use"
-                f" {expiry}: check the files of certificate and certificate_key"
-            )
+            return CERTIFICATE_UNUSABLE(file=self._file.name, reason=self._problem, expiry=expiry)
         if left <= min(ALERT_BEFORE_EXPIRY, (self._expires - self._begins) * ALERT_SHARE):
-            return f"{self._file.name} {expiry}, which locks stations out: renew it"
+            return CERTIFICATE_EXPIRES(file=self._file.name, expiry=expiry)
         return ""
 
     def _refresh(self) -> None:

@@ -1,0 +1,113 @@
+"""Outlets and their meters."""
+
+from tangleway.basics.alert_kinds.kind import AlertKind, Sales
+
+OUTLET_OFFLINE = AlertKind(
+    code="outlet-offline",
+    sales=Sales.STOP_THERE,
+    cause="station {station!r} is offline since {time}",
+    remedy="check its power and network",
+    meaning="A charger does not answer. A running charge waits for it, and the outlet is sold again"
+    " as soon as it is back.",
+    steps="Check the charger's fuse and its network connection. A new station also needs the site's"
+    " address.",
+)
+
+OUTLET_FAULT = AlertKind(
+    code="outlet-fault",
+    sales=Sales.STOP_THERE,
+    cause="{reason}",
+    remedy="check the device",
+    meaning="A charger reports a fault, refuses a command, or gives no power. The site tests it"
+    " again at least every five minutes.",
+    steps="Follow the alert's text. Otherwise, unplug the car and restart the charger; a station"
+    " restarts with `tangleway site reset`. If the fault stays, have it repaired.",
+)
+
+ELECTRICAL_FAULT = AlertKind(
+    code="electrical-fault",
+    sales=Sales.STOP_THERE,
+    cause="{reason}",
+    remedy="have it checked",
+    meaning="A charger has reported a second ground or overcurrent fault with the same cable. The"
+    " site does not try again by itself.",
+    steps="Unplug the car, and have cable and charger checked. A new cable, or"
+    " `tangleway site resume`, ends the alert.",
+)
+
+CHARGE_NOT_STARTED = AlertKind(
+    code="charge-not-started",
+    sales=Sales.LIMITED,
+    cause="{reason}",
+    remedy="ask the driver to plug in again",
+    meaning="A car is plugged in, but does not charge: its station refuses to start, or the site"
+    " cannot tell whether it is still the car that was paid for.",
+    steps="Ask the driver to unplug, plug in again, and start a new charge.",
+)
+
+CAR_ASLEEP = AlertKind(
+    code="car-asleep",
+    sales=Sales.LIMITED,
+    cause="its car has taken no power since its planned start, and may be asleep",
+    remedy='wake it, and let it charge without "ready by" unless the charger can wake it',
+    meaning="Some cars fall asleep while they wait for a planned start, and are not full in time.",
+    steps='Wake the car, for example by unlocking it. In future, let it charge without "ready by".',
+)
+
+LIMIT_REFUSED = AlertKind(
+    code="limit-refused",
+    sales=Sales.LIMITED,
+    cause="{reason}",
+    remedy="check the device",
+    meaning="A charger has not accepted its power limit, or was stopped because it drew more. Other"
+    " cars may get less power meanwhile.",
+    steps="See whether another program sets the charger's limits, and have the charger checked.",
+)
+
+OUTLET_TOO_LARGE = AlertKind(
+    code="outlet-too-large",
+    sales=Sales.STOP_THERE,
+    cause="its station cannot be limited, and its rating is more than the site has, so it is not"
+    " sold",
+    remedy="limit the current in the device, and lower power_w_max",
+    meaning="The site can only switch this outlet on or off, and its full power would overload the"
+    " connection.",
+)
+
+UNSOLD_POWER = AlertKind(
+    code="unsold-power",
+    sales=Sales.LIMITED,
+    cause="power flows without a sale, although the charger was told to switch off",
+    remedy="unplug the car, and have the charger and its driver checked",
+    meaning="A car charges for free, and the other outlets share less power.",
+)
+
+METER_WRONG = AlertKind(
+    code="meter-wrong",
+    sales=Sales.LIMITED,
+    cause="its meter has counted {counted_wh:.0f} Wh, but its power shows {expected_wh:.0f} Wh, so"
+    " bills may be wrong",
+    remedy="have the meter and its units checked",
+    meaning="An outlet's meter stands still, shows impossible values, or disagrees with its power.",
+    steps="Check the meter's units in the settings, and have the meter checked. Until then, close"
+    " the outlet with `tangleway site close`.",
+)
+METER_DEAD = METER_WRONG.worded(
+    "its meter is not counting, so the car may charge for free",
+    "unless the car is full, close the outlet, and have it checked",
+)
+
+CERTIFICATE_EXPIRES = AlertKind(
+    code="certificate-expires",
+    sales=Sales.GO_ON,
+    cause="{file} {expiry}, which locks stations out",
+    remedy="renew it",
+    meaning="The TLS certificate for stations expires within 14 days, or its new files cannot be"
+    " loaded. Once it has expired, stations cannot connect.",
+    steps="Renew the files that `certificate` and `certificate_key` name. The site loads them"
+    " without a restart.",
+)
+CERTIFICATE_UNUSABLE = CERTIFICATE_EXPIRES.worded(
+    "{file} cannot be loaded ({reason}), and the certificate in use {expiry}",
+    "check the files of certificate and certificate_key",
+)
