@@ -17,12 +17,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} serves old figures: read its log, and restart it"
 
+      # An alert's sentence may change, which would restart `for`; its kind does not. Programs up to
+      # 0.10.0 have only the sentence.
       - alert: TanglewayFault
-        expr: tangleway_fault
+        expr: >
+          tangleway_alert{severity!="warning"}
+          or (max without (reason) (tangleway_fault) unless on (job, instance) tangleway_alert)
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.about }}: {{ $labels.reason }}"
+          summary: >-
+            {{ $labels.about }}:
+            {{ with printf "tangleway_fault{instance=%q,who=%q,about=%q}" $labels.instance
+            $labels.who $labels.about | query }}{{ . | first | label "reason" }}{{ end }}
 
       # A site without a meter has no building. A high voltage adds a few percent to each outlet.
       - alert: TanglewayOverload

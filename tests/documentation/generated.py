@@ -3,6 +3,7 @@
 `python -m tests.documentation.generated` writes them anew; a test fails when one is out of date.
 """
 
+from tests.documentation.reference.alerts import alerts
 from tests.documentation.reference.commands import commands
 from tests.documentation.reference.documents import documents
 from tests.documentation.reference.formats import messages, verdicts
@@ -25,6 +26,7 @@ PAGES = {
     "commands.md": commands,
     "json.md": documents,
     "python.md": python,
+    "alerts.md": alerts,
     "metrics.md": metrics,
     "limits.md": limits,
     "messages.md": messages,

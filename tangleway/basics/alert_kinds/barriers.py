@@ -85,13 +85,21 @@ SITE_CLOSED = AlertKind(
     sales=Sales.STOP_THERE,
     cause="this site is closed by staff{why}",
     remedy="to sell again, run tangleway gate resume",
-    meaning="Staff have closed a car park or a gate, or hold its barriers open. This lasts through"
-    " restarts, so the alert reminds you of it.",
+    meaning="Staff have closed a car park or a gate. This lasts through restarts.",
     steps="When the reason is gone, run `tangleway gate resume`.",
-    impersonal="this site is closed by staff, or all its barriers are held open: to sell again, run"
-    " tangleway gate resume",
+    impersonal="this site is closed by staff: to sell again, run tangleway gate resume",
 )
-ALL_HELD_OPEN = SITE_CLOSED.worded("staff hold all barriers open in an emergency{why}")
+
+ALL_HELD_OPEN = AlertKind(
+    code="barriers-held-open",
+    sales=Sales.STOP_THERE,
+    cause="staff hold all barriers open in an emergency{why}",
+    remedy="to sell again, run tangleway gate resume",
+    meaning="Staff have opened all barriers, so cars pass for free. This lasts through restarts.",
+    steps="When the emergency is over, run `tangleway gate resume`.",
+    impersonal="staff hold all barriers open in an emergency: to sell again, run tangleway gate"
+    " resume",
+)
 
 CARS_TO_CHECK = AlertKind(
     code="cars-to-check",

@@ -18,7 +18,7 @@ NotifyAfter = Annotated[
     ),
 ]
 Prometheus = Annotated[
-    str, Option(metavar="HOST:PORT", help="Serve the alerts as the metric tangleway_fault.")
+    str, Option(metavar="HOST:PORT", help="Serve the alerts as metrics for Prometheus.")
 ]
 
 

@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 
 from ledger_core.units import US_PER_DAY, US_PER_S
+from tangleway.basics.alert_kinds.catalogue import KINDS
+from tangleway.basics.alert_kinds.kind import GENERAL
 from tangleway.basics.alerts import Alert, Level
 from tangleway.basics.text_width import cell_len, wrapped_text
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
@@ -62,6 +64,19 @@ def alert_lines(model: Model, alert: Alert, signs: Signs, *, columns: int) -> li
     start = Span(f"{_start_text(model, alert):>{MINUTES}} ", Tone.DIM)
     first = (start, Span(f"{signs.of(sign)} ", sign.tone), *lines[0])
     return [first, *((Span(" " * INDENT), *each) for each in lines[1:])]
+
+
+def explanation(alert: Alert, *, columns: int) -> list[Line]:
+    """Return an alert's entry in the catalogue; nothing if this release does not know its kind."""
+    kind = KINDS.get(alert.kind)
+    if kind is None or (kind.code == GENERAL and alert.level is not Level.ERROR):
+        return []  # A warning in free text, such as an unknown badge, says everything itself.
+    paragraphs = ((f"{kind.meaning} {kind.sales}", Tone.DIM), (kind.advice, Tone.PLAIN))
+    return [
+        (Span(line, tone),)
+        for text, tone in paragraphs
+        for line in wrapped_text(text.replace("`", ""), max(10, columns))
+    ]
 
 
 def fitted_alerts(

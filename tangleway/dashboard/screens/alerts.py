@@ -11,7 +11,7 @@ from textual.binding import Binding, BindingType
 from ledger_core import TanglewayError, currency_in_use, format_sum
 from tangleway.basics.alerts import AlertCode
 from tangleway.basics.text_width import cell_len
-from tangleway.dashboard.drawing.alert_texts import alert_lines, sign_of
+from tangleway.dashboard.drawing.alert_texts import alert_lines, explanation, sign_of
 from tangleway.dashboard.drawing.alerts_bar import alerts_bar, is_informed
 from tangleway.dashboard.drawing.query import parse
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
@@ -22,6 +22,7 @@ from tangleway.dashboard.screens.confirm import ConfirmScreen
 from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.widgets.alert_list import AlertList
 from tangleway.dashboard.widgets.live_table import LiveTable
+from tangleway.dashboard.widgets.painted import Painted
 from tangleway.dashboard.widgets.titled_frame import TitledFrame
 
 # The cells that a frame takes, with its padding.
@@ -30,12 +31,15 @@ FRAME_HEIGHT = 2
 
 NAME_WIDTH_MIN = 8
 
+LIST_ROWS_MIN = 6
+"""The rows that the alerts keep, with their frame, however long an explanation is."""
+
 ROSTER_ROWS_MIN = 7
 """The rows that the roster keeps, with its frame, however many alerts there are."""
 
 
 class AlertsPane(Pane):
-    """The alerts above, and a row for each part below; the worst come first.
+    """The alerts, what to do about the chosen one, and a row for each part; the worst come first.
 
     Args:
         forget: Removes a seller from the town, and returns a sentence about that. None unless the
@@ -58,6 +62,7 @@ class AlertsPane(Pane):
         table = SortedTable(self._columns(NAME_WIDTH_MIN), lambda row: row.name, signs=self.signs)
         self._table = LiveTable(table, lambda: self._rows, id="roster")
         self._top_frame = TitledFrame(dashboard, self._list, leads_to=self.NAME, id="alert-frame")
+        self._help_frame = TitledFrame(dashboard, Painted(), id="alert-help")
         self._lower_frame = TitledFrame(
             dashboard, self._table, leads_to="agents", id="roster-frame"
         )
@@ -65,6 +70,7 @@ class AlertsPane(Pane):
     def compose(self) -> ComposeResult:
         """Create the widgets."""
         yield self._top_frame
+        yield self._help_frame
         if self.dashboard.is_on_call:
             yield self._lower_frame
 
@@ -130,7 +136,9 @@ class AlertsPane(Pane):
         wanted = [each for each in alerts if query.matches(f"{each.subject} {each.text}")]
 
         draw = partial(alert_lines, model, signs=self.signs, columns=columns)
-        used = self._list.show_alerts(wanted, draw, rows_max=max(2, rows - FRAME_HEIGHT))
+        self._list.choose_among(wanted)
+        rows -= self._show_help(rows_max=rows - LIST_ROWS_MIN, columns=columns)
+        used = self._list.show_alerts(draw, rows_max=max(2, rows - FRAME_HEIGHT))
         if not wanted:
             is_known = is_informed(model) or model.site.heard_us or model.run.ended_us
             calm = "Nothing is wrong." if is_known else "Waiting for everybody's report."
@@ -143,6 +151,20 @@ class AlertsPane(Pane):
         place = f"{self._list.place + 1} of {len(wanted)}; the arrow keys show the others"
         notes = [] if self._list.is_complete else [place]
         frame.label("Alerts now", *notes, foot=(Span(town.posts, Tone.DIM),) if town else ())
+
+    def _show_help(self, *, rows_max: int, columns: int) -> int:
+        """Explain the chosen alert if that fits; return the rows that it takes."""
+        alert = self._list.chosen
+        lines = explanation(alert, columns=columns) if alert and not self._table.has_focus else []
+        lines = lines[-(rows_max - FRAME_HEIGHT) :] if rows_max > FRAME_HEIGHT else []
+        frame = self._help_frame
+        frame.display = bool(lines)
+        if alert is None or not lines:
+            return 0
+        frame.styles.height = len(lines) + FRAME_HEIGHT
+        frame.label("What to do", alert.kind)
+        frame.show(lines)
+        return len(lines) + FRAME_HEIGHT
 
     @property
     def main_table(self) -> LiveTable | None:

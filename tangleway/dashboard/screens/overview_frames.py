@@ -39,10 +39,10 @@ class AlertsFrame(TitledFrame):
         columns = self._dashboard.size.width - FRAME_COLUMNS
         signs = self._dashboard.signs
         lines, is_complete = fitted_alerts(model, alerts, signs, columns=columns, rows=rows)
-        more = Span(str(ALERTS_KEY), Tone.MARK), Span(f" shows all {len(alerts)} in full")
+        more = " explains what to do" if is_complete else f" shows all {len(alerts)} in full"
         self.styles.height = len(lines) + BORDERS
         self.colour(sign_of(alerts[0]).tone)
-        self.label("Alerts", foot=() if is_complete else more)
+        self.label("Alerts", foot=(Span(str(ALERTS_KEY), Tone.MARK), Span(more)))
         self.show(lines)
         return len(lines) + BORDERS
 

@@ -43,17 +43,17 @@ class AlertList(Painted, can_focus=True):
         """The alert under the cursor."""
         return self.alerts[self.place] if self.alerts else None
 
-    def show_alerts(
-        self, alerts: Sequence[Alert], draw: Callable[[Alert], list[Line]], *, rows_max: int
-    ) -> int:
-        """Replace the alerts, and return the number of lines that they take."""
+    def choose_among(self, alerts: Sequence[Alert]) -> None:
+        """Replace the alerts."""
         name = self.chosen.id if self.chosen and self.place else None  # At the top, it stays there.
         same = (place for place, each in enumerate(alerts) if name and each.id == name)
         self.alerts = alerts
         self.place = next(same, max(0, min(self.place, len(alerts) - 1)))
 
+    def show_alerts(self, draw: Callable[[Alert], list[Line]], *, rows_max: int) -> int:
+        """Draw the alerts, and return the number of lines that they take."""
         # Begin as late as the cursor needs, but not so late that rows stay empty.
-        blocks = [draw(each) for each in alerts]
+        blocks = [draw(each) for each in self.alerts]
         self._top = min(self._top, self.place)
         while self._top and sum(map(len, blocks[self._top - 1 :])) <= rows_max:
             self._top -= 1

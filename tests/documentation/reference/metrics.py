@@ -7,6 +7,7 @@ from pathlib import Path
 
 from prometheus_client.core import Metric
 
+from tangleway.basics.alert_metric import alert_metric
 from tangleway.basics.metrics_exporter import Exporter
 from tangleway.node.process import ValidatorCounts, ValidatorExposition
 from tangleway.runtime.sessions.seller_status import seller_metrics
@@ -35,7 +36,10 @@ async def families() -> dict[str, list[Metric]]:
         with Exporter("127.0.0.1:0", gather=list, data=folder) as exporter:
             of_all = list(exporter.collect())
     return {
-        "Charging site, car park and toll gate": seller_metrics({}, sales=0, earned=0),
+        "Charging site, car park and toll gate": [
+            *seller_metrics({}, sales=0, earned=0),
+            alert_metric(()),
+        ],
         "Node": of_node,
         "Validator": ValidatorExposition(counts=ValidatorCounts()).gather(),
         "The process": of_all,

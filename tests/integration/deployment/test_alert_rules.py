@@ -99,3 +99,25 @@ def test_sites_metrics_pass_the_promtool_lint_and_use_base_units(server_program)
         'tangleway_outlet_energy_joules_total{outlet="1"} 7.2e+06',
         'tangleway_outlet_energy_joules_total{outlet="2"} 0.0',
     } <= set(text.splitlines())
+
+
+def test_alert_fires_although_its_sentence_keeps_changing(server_program, tmp_path):
+    series = {
+        'tangleway_alert{instance="mill",about="disk",kind="disk-low",severity="soon"}': "1+0x5",
+        'tangleway_alert{instance="mill",about="CP1",kind="old",severity="warning"}': "1+0x5",
+    }
+    for minute in range(4):
+        name = f'tangleway_fault{{instance="mill",about="disk",reason="{90 - minute} MB are left"}}'
+        series[name] = "_ " * minute + "1 stale"
+    labels = {"instance": "mill", "about": "disk", "kind": "disk-low", "severity": "warning"}
+    firing = {"exp_labels": labels, "exp_annotations": {"summary": "disk: 87 MB are left"}}
+    test = {
+        "interval": "1m",
+        "input_series": [{"series": name, "values": values} for name, values in series.items()],
+        "alert_rule_test": [
+            {"alertname": "TanglewayFault", "eval_time": "3m", "exp_alerts": [firing]}
+        ],
+    }
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
+
+    promtool(server_program, "test", "rules", tmp_path / "test.yml")

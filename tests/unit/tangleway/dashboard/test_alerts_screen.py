@@ -4,6 +4,8 @@ import re
 
 import pytest
 
+from tangleway.basics.alert_kinds.catalogue import KINDS
+from tangleway.basics.alerts import Alert
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
@@ -52,3 +54,23 @@ def test_a_cars_row_in_status_has_its_latest_purchase():
     (row,) = [line for line in summary(fleet(5)) if line.startswith("car       van-5")]
 
     assert row.endswith("; 2 min ago: Paid 2.50 for the toll at bridge.")
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("on_call", [False, True])
+async def test_chosen_alert_is_explained_in_full_on_a_small_terminal(on_call):
+    model = town(0)
+    shown = [kind for kind in KINDS.values() if kind.code != "general"]
+    longest = sorted(shown, key=lambda kind: len(kind.meaning + kind.sales + kind.advice))[-3:]
+    model.alerts.update(
+        [Alert(subject="mill", problem=each.code, kind=each.code) for each in longest], 1
+    )
+    app = DashboardApp(StillViewer(model), on_call=on_call)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.press("9")
+        for kind in longest:
+            await pilot.pause()
+            words = " ".join(picture(app).replace("│", " ").split())
+            assert f"What to do {kind.code}" in words
+            assert f"{kind.meaning} {kind.sales} {kind.advice}".replace("`", "") in words
+            await pilot.press("down")

@@ -48,5 +48,5 @@ def test_dashboard_shows_the_low_disk_space_alert_only_while_agents_keep_reporti
     assert alert.text.startswith("disk: only 1,200 MB are left, enough for about 30 days: ")
 
     take(model, news(3, "kiosk-1", "disk", free_mb="much", days_left=None))
-    assert "fault kiosk-1 disk" in until(model, 12).alerts.present
+    assert "fault kiosk-1 disk disk-low" in until(model, 12).alerts.present
     assert not until(model, 15).alerts.open

@@ -1,0 +1,37 @@
+"""Tidies sentences that the catalogue has not worded: a driver's, or a released seller's.
+
+The result is only shown. No decision depends on it.
+"""
+
+import re
+
+
+def cause_and_remedy(problem: str) -> tuple[str, str]:
+    """Read the one text in which other programs and users' drivers report both.
+
+    >>> cause_and_remedy("gate 'exit': it is offline: check its power")
+    ("gate 'exit': it is offline", 'check its power')
+    >>> cause_and_remedy("it is offline")
+    ('it is offline', '')
+    """
+    cause, _, remedy = problem.rpartition(": ")
+    return (cause, remedy) if cause else (problem, "")
+
+
+def without_subject(problem: str, about: str) -> str:
+    """Return a part's problem without the part's name, which stands before it in every list.
+
+    >>> without_subject("outlet '2' is faulted (hot): have it repaired", "2")
+    'faulted (hot): have it repaired'
+    >>> without_subject("the meter of outlet '2' does not count", "2")
+    'its meter does not count'
+    >>> without_subject("gate 'bridge': 'relay' is offline", "gate")
+    "'relay' is offline"
+    """
+    if "'" not in problem and '"' not in problem:
+        return str.__str__(problem)  # msgspec encodes no subclass, such as `CodedReason`.
+    by_name = f"(?:outlet|gate|barrier|lane|bay) {re.escape(repr(about))}"
+    only_one = f"{re.escape(about)} '[^']*'"  # A toll gate's barrier is just called `gate`.
+    name = f"(?:{by_name}|{only_one})" if about else by_name
+    problem = re.sub(rf"the (\w+) of {name}", r"its \1", problem)
+    return re.sub(rf"(^|(?<=: )){name}(: | is | )", "", problem)
