@@ -95,6 +95,8 @@ def test_test_sale_at_a_real_toll_gate_is_marked_and_later_trouble_raises_alerts
     assert "test key" not in owner.said
     sale = pay(owner, "mill-toll")
     assert "Test mode" not in "".join([*owner.pages, document(owner, f"{sale}/receipt")])
+    assert alerts(owner) == []
+    owner.stripe.refund_status = "failed"
     owner.do("site refund 1 --reason trial")
     owner.do("site refund 2 1.00 --reason goodwill")
     assert "Test mode" in document(owner, f"{trial}/credit-note")
@@ -114,9 +116,7 @@ def test_test_sale_at_a_real_toll_gate_is_marked_and_later_trouble_raises_alerts
         *(("0.00", "0.00", "-2.50"), ("0.00", "0.00", "2.50")),
         *(("0.00", "1.00", ""), ("2.50", "0.00", "")),
     ]
-    assert alerts(owner) == []
 
-    owner.stripe.fail_refund(owner.stripe.latest, owner.stripe.latest.refunds[0])
     wait_for(lambda: alerts(owner) == ["bank-refund-failed"], "the alert about the refund")
     owner.stripe.keys.clear()
     assert "Bank cards cannot be used now" in pay(owner, "mill-toll")

@@ -13,6 +13,7 @@ import typer
 from typer import Option
 
 from ledger_core import InputError
+from tangleway.basics.add_ons import load_add_on
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.lazy_verbs import lazy_group
 from tangleway.cli.arguments.options import Json
@@ -123,10 +124,8 @@ def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
     for warning in filter(None, [*sellers, *site.settings_warnings(), page]):
         yield MachineFinding(name="site", standing=CheckStatus.WARNING, text=warning)
     if site.kiosk and site.kiosk.stripe_key_file:
-        from tangleway.cli.doctor.bank_checks import check_bank_cards
-
-        finding = check_bank_cards(site.kiosk, site.layout.currency)
-        yield msgspec.structs.replace(finding, name="bank")
+        bank = load_add_on("kiosk", "bank").check_account(site.kiosk, site.layout.currency)
+        yield MachineFinding(bank.text, bank.advice, CheckStatus(bank.standing), name="bank")
 
 
 def findings(broker: str | None) -> Iterator[MachineFinding]:

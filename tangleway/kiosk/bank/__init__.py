@@ -14,6 +14,7 @@ money for some days. At the end, the kiosk *captures* the cost, and the bank rel
 | `refunds` | orders refunds, and follows them until they are paid |
 | `refund_shares` | compares ordered refunds with the money that a visitor has got |
 | `page_check` | knows whether payment pages can be opened |
+| `account_check` | the doctor's check of key and account |
 | `sales` | opens payment pages, and begins a sale when its page is paid |
 | `setup` | starts all this for a kiosk's settings |
 """

@@ -84,7 +84,7 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def lost(self) -> int:
         """The real money that the bank has not paid for a closed payment."""
-        return 0 if self.has_test_money else self.due - self.taken
+        return 0 if self.has_test_money else max(0, self.due - self.taken)
 
     @property
     def is_open(self) -> bool:

@@ -14,7 +14,7 @@ from tangleway.kiosk.bank.provider import KeyMode
 from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
 from tangleway.kiosk.bank.sales import BankSales
 from tangleway.kiosk.bank.stripe import WITHOUT_CENTS, Stripe
-from tangleway.kiosk.bank.stripe_key import read_stripe_key, sells_for_test_money
+from tangleway.kiosk.bank.stripe_key import is_test_key, read_stripe_key
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.settings import KioskSettings
@@ -60,7 +60,7 @@ async def bank_payments(
             )
 
     check_currency(runtime.currency)
-    if sells_for_test_money(settings):
+    if is_test_key(key) and not settings.emulated:
         runtime.problems.add("stripe key", TEST_KEY())
         runtime.log.warning("bank cards pay with test money", reason=TEST_KEY())
     async with ClientSession() as client:

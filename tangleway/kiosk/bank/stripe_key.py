@@ -4,7 +4,6 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
-from tangleway.kiosk.settings import KioskSettings
 from tangleway.settings import KeyFileError, text_of
 
 KEY_SIZE_MAX = 1024
@@ -15,11 +14,9 @@ def is_test_key(key: str) -> bool:
     return key.startswith(("rk_test_", "sk_test_"))
 
 
-def sells_for_test_money(settings: KioskSettings) -> bool:
-    """Return whether a kiosk with real devices has a test key."""
-    if settings.stripe_key_file and not settings.emulated:
-        with suppress(KeyFileError):  # The kiosk reports that when it starts.
-            return is_test_key(read_stripe_key(Path(settings.stripe_key_file)))
+def has_test_key(file: Path) -> bool:
+    with suppress(KeyFileError):  # The kiosk reports that when it starts.
+        return is_test_key(read_stripe_key(file))
     return False
 
 

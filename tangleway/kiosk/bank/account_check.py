@@ -2,36 +2,44 @@
 
 import asyncio
 from pathlib import Path
+from typing import Literal, NamedTuple
 
 from aiohttp import ClientSession
 
 from ledger_core import Currency, InputError, UnavailableError
-from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
-from tangleway.kiosk import KioskSettings
 from tangleway.kiosk.bank.page_check import try_page
 from tangleway.kiosk.bank.provider import PageOrder
 from tangleway.kiosk.bank.setup import check_currency
 from tangleway.kiosk.bank.stripe import Stripe, StripeRefusalError
 from tangleway.kiosk.bank.stripe_key import read_stripe_key
+from tangleway.kiosk.settings import KioskSettings
 from tangleway.runtime import SystemClock
 
 
-def check_bank_cards(settings: KioskSettings, currency: Currency) -> MachineFinding:
+class AccountFinding(NamedTuple):
+    """The result of the check, in the doctor's terms."""
+
+    standing: Literal["ok", "warning", "away", "failed"]
+    text: str
+    advice: str = ""
+
+
+def check_account(settings: KioskSettings, currency: Currency) -> AccountFinding:
     """Test the key's permissions, open a payment page, and let it expire. No money moves."""
     try:
         check_currency(currency)
         return asyncio.run(_try_account(settings, currency))
     except InputError as error:
-        return MachineFinding(str(error), standing=CheckStatus.FAILED)
+        return AccountFinding("failed", str(error))
     except StripeRefusalError as error:
-        status = CheckStatus.AWAY if error.is_temporary else CheckStatus.FAILED
-        return MachineFinding(str(error), error.message and f"Stripe says: {error.message}", status)
+        advice = error.message and f"Stripe says: {error.message}"
+        return AccountFinding("away" if error.is_temporary else "failed", str(error), advice)
     except UnavailableError as error:
         advice = "check this machine's connection to the internet, and stripe_address"
-        return MachineFinding(str(error), advice, CheckStatus.AWAY)
+        return AccountFinding("away", str(error), advice)
 
 
-async def _try_account(settings: KioskSettings, currency: Currency) -> MachineFinding:
+async def _try_account(settings: KioskSettings, currency: Currency) -> AccountFinding:
     key = read_stripe_key(Path(settings.stripe_key_file))
     clock = SystemClock()
     async with ClientSession() as client:
@@ -51,5 +59,5 @@ async def _try_account(settings: KioskSettings, currency: Currency) -> MachineFi
         if not await stripe.may_read_disputes():
             text = "visitors can pay, but the key may not read disputes"
             advice = "in Stripe's dashboard, let the key read Disputes"
-            return MachineFinding(text, advice, CheckStatus.WARNING)
-    return MachineFinding(f"Stripe has opened a payment page in {stripe.mode} mode")
+            return AccountFinding("warning", text, advice)
+    return AccountFinding("ok", f"Stripe has opened a payment page in {stripe.mode} mode")
