@@ -15,9 +15,15 @@ from parking_agent.policy import (
     long_stay_tariff,
     open_ended_tariff,
     priced_s,
+    running_caps,
 )
 from tangleway.negotiation import Element, ElementKind, Tariff, Usage
-from tangleway.negotiation.long_tariffs import complete_until_s, for_agreement, joined
+from tangleway.negotiation.long_tariffs import (
+    complete_until_s,
+    for_agreement,
+    joined,
+    with_rest_of_caps,
+)
 
 FIRST_AGREEMENT_S = S_PER_HOUR
 """The time that a kiosk's visitor agrees to at the entry. [simulated s]"""
@@ -58,7 +64,11 @@ def stay_debt(
     tariff = long_stay_tariff(pricing, begins=begins, stay_s=until_s)
     if parked.is_open_ended:
         tariff = open_ended_tariff(tariff, longest_s=pricing.longest_s)
-    usual = UsualPrices(tariff=tariff, from_s=math.floor(agreed_s), until_s=until_s)
+    from_s = math.floor(agreed_s)
+    if pricing.occupancy_percent:  # The agreed prices have used up more of a cap than these.
+        caps = running_caps(pricing, begins, fold=begins.fold, at_s=from_s)
+        tariff = with_rest_of_caps(tariff, parked.tariff, caps, at_s=from_s) if caps else tariff
+    usual = UsualPrices(tariff=tariff, from_s=from_s, until_s=until_s)
     return debt_of(parked, at_us, speed=speed, usual=usual)
 
 

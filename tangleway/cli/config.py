@@ -89,6 +89,8 @@ def show(
 
         shape = CarSettings
     if (layout := whole_site(config)) is not None:
+        for warning in layout.ignored_key_warnings():
+            remark(f"tangleway: WARNING: {warning}")
         config = _file_of_part(layout, process)
     adopt_currency(settings_currency(config))
     found = _with_price_units(settings_with_origins(config, shape))

@@ -19,6 +19,7 @@ from tangleway.operations.folders.network_currency import (
     settings_currency,
 )
 from tangleway.operations.sites.gates import FoundGate
+from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime.accounts import zone_named
 from tangleway.settings import UNITS, quantity
 
@@ -70,6 +71,9 @@ def show_prices(gates: Sequence[FoundGate], *, at: str, stays: Sequence[str], js
         for alert in settings.pricing.alerts(begins.date()).values():
             remark(f"tangleway: {gate.name}: {alert}")
 
+    layout = whole_site(gates[0].settings_file)
+    for warning in layout.ignored_key_warnings() if layout else ():
+        remark(f"tangleway: WARNING: {warning}")
     if json:
         say_json({"sellers": sellers})
     else:

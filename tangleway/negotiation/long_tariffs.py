@@ -6,8 +6,10 @@ of it as fits into a message (`for_agreement`), and the time after that becomes 
 
 import math
 from bisect import bisect_left
+from collections import deque
 from collections.abc import Sequence
 from operator import attrgetter
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -19,7 +21,7 @@ from tangleway.negotiation.bands import (
     stay_cost,
     with_additive_fees,
 )
-from tangleway.negotiation.rates import FREE, PRICED_BY_LENGTH
+from tangleway.negotiation.rates import FREE, PRICED_BY_LENGTH, Ticket, with_tickets
 from tangleway.negotiation.services import ElementKind
 from tangleway.negotiation.terms import BANDS_MAX, LENGTH_MAX_S, Element, Tariff
 
@@ -112,6 +114,78 @@ def with_day_maximum(tariff: Tariff, maximum: int, *, stay_s: int) -> LongTariff
             day = elements_up_to_maximum(day, maximum, exceeded_at_s=until_s)
         capped += day
     return replace(LongTariff.of(tariff), elements=(*capped, *others) or (FREE,))
+
+
+def with_tickets_and_day_maximum(
+    tariff: Tariff, tickets: Sequence[Ticket], maximum: int, *, stay_s: int
+) -> LongTariff:
+    """Return `with_day_maximum` for a stay's rates.
+
+    The cap of each day and the maximum of a rate that lasts for days, such as a week's, both count
+    only what the other has left to pay.
+    """
+    days_s = range(0, stay_s + 1, S_PER_DAY)
+    end_s = days_s[-1] + S_PER_DAY
+    weeks = [
+        Cap(each.from_s, round(min(each.until_s, end_s)), each.maximum)
+        for each in tickets
+        if each.spans_days and each.maximum is not None
+    ]
+    if not weeks:
+        return with_day_maximum(with_tickets(tariff, tickets), maximum, stay_s=stay_s)
+
+    uncapped = (each.without_maximum() if each.spans_days else each for each in tickets)
+    days = [Cap(from_s, from_s + S_PER_DAY, maximum) for from_s in days_s]
+    lines, others = _split(with_tickets(tariff, uncapped))
+    capped = _within_caps(elements_until(lines, end_s), [*days, *weeks])
+    return replace(LongTariff.of(tariff), elements=(*capped, *others) or (FREE,))
+
+
+class Cap(NamedTuple):
+    """The most that a part of a stay may cost."""
+
+    from_s: int
+    until_s: int
+    maximum: int
+
+
+def with_rest_of_caps(
+    usual: Tariff, agreed: Tariff, caps: Sequence[Cap], *, at_s: int
+) -> LongTariff:
+    """Return the prices that follow agreed ones from `at_s` on, so that both share some caps."""
+    early, _ = _split(agreed)
+    rests = []
+    for cap in caps:
+        used = stay_cost(early, at_s) - (stay_cost(early, cap.from_s) if cap.from_s else 0)
+        rests.append(Cap(at_s, cap.until_s, max(0, cap.maximum - used)))
+    lines, others = _split(usual)
+    return replace(LongTariff.of(usual), elements=(*_within_caps(lines, rests), *others) or (FREE,))
+
+
+def _within_caps(lines: Sequence[Element], caps: Sequence[Cap]) -> list[Element]:
+    """Return prices that keep all caps, which may overlap. A fee or step counts where it begins."""
+    waiting = deque(sorted(lines, key=_BEGINS_S))
+    coming = deque(sorted(set(caps)))
+    running: list[Element] = []
+    left: dict[Cap, int] = {}
+    capped: list[Element] = []
+    for until_s in sorted({length_s for cap in caps for length_s in (cap.from_s, cap.until_s)}):
+        while waiting and waiting[0].begins_s < until_s:
+            running.append(waiting.popleft())
+        part = elements_until(running, until_s)
+        running = elements_after(running, until_s)
+
+        cost = stay_cost(part, until_s)
+        if cost > (most := min(left.values(), default=cost)):
+            part = elements_up_to_maximum(part, most, exceeded_at_s=until_s)
+            cost = most
+        capped += part
+
+        left = {cap: rest - cost for cap, rest in left.items() if cap.until_s > until_s}
+        while coming and coming[0].from_s == until_s:
+            cap = coming.popleft()
+            left[cap] = cap.maximum
+    return [*capped, *running, *waiting]
 
 
 def _beginning_within(fees: Sequence[Element], from_s: int, until_s: int) -> Sequence[Element]:

@@ -178,7 +178,9 @@ class UnknownDriverError(InputError):
     def __init__(self, name: str, *, reason: str, known: tuple[str, ...]) -> None:
         remedy = f"choose one of {', '.join(known)}, or your own as package.module:Class"
         remedy = remedy if known else "correct this in the settings"
-        super().__init__(f"cannot load the driver {name!r} ({reason}): {remedy}")
+        is_included = name in known  # Then a library has failed, and the reason has the remedy.
+        details = f": {reason}" if is_included else f" ({reason}): {remedy}"
+        super().__init__(f"cannot load the driver {name!r}{details}")
         self.name = name
 
 

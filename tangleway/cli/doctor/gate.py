@@ -59,6 +59,8 @@ def gate(
     layout = whole_site(config)
     if layout is not None:
         os.chdir(layout.folder)  # Drivers look there for their files and modules.
+        for warning in layout.ignored_key_warnings():
+            remark(f"tangleway: WARNING: {warning}")
     find_modules_here()
     found = find_gates(config)
     lanes = _new_lanes(found, only=barrier, report=(lambda _: None) if json else _show)

@@ -209,6 +209,22 @@ class SiteLayout:
         gates = tuple(part for part in GATE_PARTS if part in self.table)
         return ("charger", *gates) if self.table.get("outlets") or not gates else gates
 
+    def ignored_key_warnings(self) -> list[str]:
+        """Return a warning for the keys of a charger at a site without outlets."""
+        used = {*SITE_KEYS, *COMMON_KEYS, *NETWORK_KEYS, *INHERITED_KEYS, "outlets"}
+        unused = [] if "charger" in self.sellers else [key for key in self.table if key not in used]
+        warnings = []
+        if "pricing" in unused:
+            unused.remove("pricing")
+            tables = " or ".join(f"[{part}.pricing]" for part in self.sellers)
+            warnings.append(
+                f"[pricing] has no effect, because the site has no outlets: move it to {tables}"
+            )
+        if unused:
+            keys = ", ".join(unused)
+            warnings.append(f"the site has no outlets, so these keys have no effect: {keys}")
+        return warnings
+
     @property
     def device_broker(self) -> str:
         """The URL of the emulated devices' broker. Before the first start, it is unused."""

@@ -10,16 +10,21 @@ from tests.ordinary.tariffs.signs import DAY, HOUR, MINUTE, WEEK, Bands
 QUARTER = 15 * MINUTE
 """All times on the signs are quarter hours."""
 
+NO_CAP = 10**12
+
 _ROW = re.compile(r"(up to|over) (?=\d+ [hm])(?:(\d+) h ?)?(?:(\d+) min)? ?(free|[\d,]+\.\d\d)")
 
 
 def due(sign, arrival, stay_s):
     """Return the price of a stay. [cents]"""
     by_day = Counter()
-    for after_s, cents in _charges(sign, arrival, stay_s):
-        by_day[after_s // DAY] += cents
-    total = sum(min(cents, sign.day_cap or cents) for cents in by_day.values())
-    total = max(total, sign.minimum or 0)
+    by_week = Counter()
+    for after_s, cents, (week, week_cap) in _charges(sign, arrival, stay_s):
+        day = after_s // DAY
+        paid = min(cents, (sign.day_cap or NO_CAP) - by_day[day], week_cap - by_week[week])
+        by_day[day] += paid
+        by_week[week] += paid
+    total = max(by_day.total(), sign.minimum or 0)
     return min(total, sign.session_cap or total)
 
 
@@ -51,7 +56,11 @@ def _is_one_price(sign, arrival):
 
 
 def _charges(sign, arrival, stay_s):
-    """Yield each sum that falls due, with the length of stay after which it does."""
+    """Yield each sum that falls due, with the length of stay after which it does.
+
+    The third value is the start and the cap of its rate, if that lasts for days. Such a cap counts
+    only what is left to pay after each day's cap.
+    """
     at_s = sign.free_minutes * MINUTE
     while at_s < stay_s:
         now = int(arrival.timestamp()) + at_s
@@ -60,12 +69,16 @@ def _charges(sign, arrival, stay_s):
         price = rate.price if rate and rate.price else sign.price
         ticket, paid_until_s = _ticket(price, length_s)
 
-        left = rate.cap if rate and rate.cap else 10**12
+        left = rate.cap if rate and rate.cap else NO_CAP
         if sum(cents for _, cents in ticket) > left:  # The cap pays for no time beyond the rate.
             paid_until_s = length_s
+        week = (at_s, NO_CAP)
+        if rate and rate.lasts_hours > 24:
+            week = (at_s, left)
+            left = NO_CAP
         for after_s, cents in ticket:
             if at_s + after_s < stay_s:
-                yield at_s + after_s, min(cents, left)
+                yield at_s + after_s, min(cents, left), week
                 left -= min(cents, left)
         at_s += paid_until_s
 

@@ -98,7 +98,17 @@ def drawn_case(seed, *, is_visit=False):
         lost_ticket=draw.choice((None, 2_500)),
         minimum=draw.choice((None, None, None, None, 500)),
     )
+    if random.Random(f"cap {seed}").random() < 0.2:  # The other seeds keep their cases.
+        sign = _with_weekly_cap(sign, draw)
     return Case(sign, dt.datetime.combine(day, time, ZoneInfo(zone)), stay_s)
+
+
+def _with_weekly_cap(sign, draw):
+    """Return the sign of an airport or a hospital: a cap for a day, and one for several days."""
+    days = draw.choice((7, 7, 7, 3, 14))
+    day_cap = draw.randrange(50, 300) * 10
+    week = SignRate(lasts_hours=24 * days, cap=day_cap * draw.randrange(11, 10 * days) // 100 * 10)
+    return replace(sign, rates=(week,), holidays=(), day_cap=draw.choice((*[day_cap] * 4, None)))
 
 
 def _price(draw, steps):

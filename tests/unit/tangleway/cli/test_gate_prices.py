@@ -38,7 +38,8 @@ def test_the_manuals_example_prints_what_the_manual_shows(car_park, capsys):
 
 
 def test_toll_listing_shows_each_price_change_in_the_next_24_hours(tmp_path, capsys):
-    (tmp_path / "toll.toml").write_text(AGENT + TOLL, "utf-8")
+    site = f'name = "bridge"\ntime_zone = "America/New_York"\n{TOLL}'
+    (tmp_path / "site.toml").write_text(site, "utf-8")
     assert prices(tmp_path, "--at", "2027-03-01 4:00", "--json") == 0
     (gate,) = json.loads(capsys.readouterr().out)["sellers"]
     tolls = [(each["from"][11:16], each["prices"]["car"]) for each in gate["crossings"]]
@@ -77,3 +78,13 @@ def test_invalid_time_or_duration_option_is_refused_with_a_message(car_park, cap
     printed = capsys.readouterr()
     assert not printed.out
     assert f"{option} {text!r} is not" in printed.err
+
+
+@pytest.mark.parametrize("command", ["gate prices", "config show toll"])
+def test_prices_in_a_table_that_the_site_ignores_get_a_warning(tmp_path, capsys, command):
+    tolls = 'toll_gate.pricing.classes = { car = "2" }\npricing.classes = { car = "3" }'
+    (tmp_path / "site.toml").write_text(f'name = "bridge"\n{tolls}\n')
+
+    run_command([*command.split(), "--config", str(tmp_path)])
+
+    assert re.search(r"\[pricing] has no effect.*\[toll_gate.pricing]", capsys.readouterr().err)
