@@ -36,6 +36,8 @@ class Loadpoint:
         self._received_at_s: dict[str, float] = {}
         self.is_down = False
         """Whether evcc has stopped or lost its broker, and has not published its mode since."""
+        self.is_in_turn = False
+        """Whether evcc has read the cable. The mode follows just before it controls the wallbox."""
 
     def store(self, key: str, value: str, *, at_s: float) -> None:
         """Store a value. If evcc erases one, as at each stop and start, the last one stays."""
@@ -43,6 +45,7 @@ class Loadpoint:
             self._values[key] = value
             self._received_at_s[key] = at_s
             self.is_down &= key != "mode"
+            self.is_in_turn = key == "connected" or (self.is_in_turn and key != "mode")
         elif key in ERASED:
             self.is_down = True
             self._values[SESSION] = "0"

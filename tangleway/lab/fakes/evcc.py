@@ -7,6 +7,7 @@ habits matter to a seller:
 - Each interval reads the power of all loadpoints, and gives one of them its *turn*. Only in its
   turn are a loadpoint's meter and cable read and its settings applied. A changed `mode` or
   `limitEnergy` causes an extra turn; a changed `maxCurrent` does not.
+- A wallbox with a fault ends its turn after the meter's values. No message says so.
 - A setting that is refused, or has that value already, gets no answer.
 - evcc sets the loadpoint's default mode when a car leaves and when it starts, and a known car's own
   mode when it recognises that car.
@@ -24,7 +25,6 @@ from tangleway.lab.fakes.mqtt_charger import MqttFakeCharger
 from tangleway.runtime import run_until_first_done
 
 VOLTAGE_V = 230
-PHASES = 3
 
 UPDATED_EVERY_S = 1.0
 """The topic `updated` comes before a value, but not more often than this. [real s]"""
@@ -36,6 +36,7 @@ OPTIONS = {
     "start_kwh": "100",  # the meter's reading at the start; evcc does not publish 0
     "loadpoints": "1",  # the others are idle, but take their turns
     "loadpoint": "1",  # the one with the simulated wallbox
+    "phases": "3",
     "default_mode": "",
     "min_current": "6",  # [A]
     "sun_a": "0",  # the current that solar power allows in the modes pv, minpv and smart [A]
@@ -143,7 +144,7 @@ class FakeEvcc(MqttFakeCharger):
 
         await self._publish_topic(f"{self._root}/loadpoints", self._options["loadpoints"])
         await self._publish_topic(f"{self._root}/site/interval", str(int(self._beat_s)))
-        await self._publish(**self.settings, phasesActive=str(PHASES), vehicleName="")
+        await self._publish(**self.settings, phasesActive=self._options["phases"], vehicleName="")
         if self.outlet.is_closed:
             await self._offer(self._min_a)
         self._is_starting = False
@@ -200,6 +201,8 @@ class FakeEvcc(MqttFakeCharger):
         session_wh = self.outlet.energy_wh - self._session_start_wh
         await self._publish(**self._meter_values(session_wh))
         await self._publish_effective_currents()
+        if self.outlet.fault:
+            return
 
         is_plugged = self.outlet.is_plugged
         is_charging = self.outlet.power_w > 0
@@ -278,7 +281,7 @@ class FakeEvcc(MqttFakeCharger):
         is_on = current_a >= self._min_a
         self._offered_a = int(current_a) if is_on else 0
         if is_on:
-            self.outlet.limit(int(self._offered_a * VOLTAGE_V * PHASES))
+            self.outlet.limit(int(self._offered_a * VOLTAGE_V * self._option("phases")))
         # `is_closed` is about the contactor: closed means that the power is on.
         if is_on != self.outlet.is_closed:
             self.outlet.switch(on=is_on)
