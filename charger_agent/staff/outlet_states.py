@@ -2,11 +2,12 @@
 
 import datetime as dt
 
+from charger_agent.drivers import session_token
 from charger_agent.site import Outlet
 from charger_agent.staff.marked_sales import SaleMark
 from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.running_site import RunningSite
-from charger_agent.visit import ChargingVisit
+from charger_agent.visit import ChargingVisit, Stage
 from ledger_core.units import US_PER_S
 from tangleway.basics.free_text import without_subject
 from tangleway.basics.staff_link import KioskPurchase
@@ -179,6 +180,8 @@ def _guest_state(site: RunningSite, outlet: Outlet, *, power_w: int) -> tuple[Ou
         return OutletCondition.WAITING, NO_TURN
     if power_w or site.seller.power.stations[outlet.name].load is None:
         return OutletCondition.CHARGING, ""
+    if claim.most_w and not claim.limit_w:
+        return OutletCondition.WAITING, _why_no_share(site, outlet.name)
     return OutletCondition.CAR_IDLE, "the car takes no power"
 
 
@@ -192,6 +195,20 @@ def _why_no_share(site: RunningSite, name: str) -> str:
     if shared.claims[name].is_resting:
         return "the car took no power; it is offered some every 15 minutes"
     return NO_TURN + kept_share_note(site, name)
+
+
+def _why_no_offer(site: RunningSite, visit: ChargingVisit) -> str:
+    """Return why a car that has charged is offered no power; empty if it is offered some."""
+    name = visit.outlet.name
+    power = site.seller.power
+    if not power.limit_w(name) and power.is_full(visit):
+        return "the car had stopped charging, so others have its share until its next probe"
+    if not (visit.is_on and power.limit_w(name)):
+        return visit.obstacle or "the outlet has no power limit above 0 W yet"
+    runs_session = getattr(site.seller.drivers[name], "runs_session", None)
+    if runs_session is not None and not runs_session(session_token(visit.terms.dialogue)):
+        return "the charger has no transaction for the car"
+    return ""
 
 
 def _why_deferred(site: RunningSite, visit: ChargingVisit) -> str:
@@ -241,7 +258,11 @@ def _sold_state(
         why = _why_deferred(site, visit)
     elif site.seller.power.waits_for_turn(visit):
         why = _why_no_share(site, outlet.name)
-    elif delivered_wh(sale) and (visit.is_on or not visit.obstacle):
+    elif delivered_wh(sale) and visit.stage is Stage.CHARGED:
+        return OutletCondition.PLUGGED, "the car has got its energy"
+    elif delivered_wh(sale) and (no_offer := _why_no_offer(site, visit)):
+        why = no_offer
+    elif delivered_wh(sale):
         return OutletCondition.CAR_IDLE, visit.obstacle or "the car takes no power"
     else:
         why = visit.obstacle or "the car has taken no power yet"

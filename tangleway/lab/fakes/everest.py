@@ -11,6 +11,7 @@ Faults, tokens and the boot follow a run of the release 2026.02.1. These propert
 - A session begins with the cable or a token, a transaction with both. A token expires if no car
   comes, and cannot be withdrawn. After a transaction was stopped, the state is `Finished`, and the
   same car cannot start another one until it was unplugged.
+- A transaction is `Preparing` until its car takes power, or EVerest has tried to wake it in vain.
 - A fault pauses the transaction, which continues when the fault is cleared. A fault before the
   transaction uses up the cable's start, while the state stays `AuthRequired`. Errors are published
   by a separate module; they are never events of the session.
@@ -54,6 +55,11 @@ TOKEN_S = 30.0
 """Time after which a token expires if no car comes. In EVerest, each site sets it as
 `connection_timeout` of the module Auth. [simulated s]"""
 
+WAKES_S = 40.0
+"""How long a transaction is `Preparing` if its car does not begin. [simulated s]"""
+
+VOLTAGE_V = 230
+
 STAYS_PAUSED_S = 3.0
 """With `request_zero_power_in_idle`, a longer pause never ends. [simulated s]"""
 
@@ -69,15 +75,19 @@ class FakeEverest(MqttFakeCharger):
             `beat`
             (interval between two datasets [real s]), `clock_off` (how far its clock is ahead [s]),
             `latches` (`false` for a charger that does not answer `get`, like the release
-            2026.02.1), `errors` (`false` for a charger without the module that publishes errors)
-            and `request_zero_power_in_idle` (`true` for a charger whose pauses never end).
+            2026.02.1), `errors` (`false` for a charger without the module that publishes errors),
+            `request_zero_power_in_idle` (`true` for a charger whose pauses never end) and `phases`
+            (1 or 3 for a charger that follows limits of the current, too).
 
     Raises:
         FakeOptionError: There is an unknown option.
     """
 
     def __init__(self, setup: FakeSetup) -> None:
-        super().__init__(setup, "clock_off", "latches", "errors", "request_zero_power_in_idle")
+        super().__init__(
+            setup, "clock_off", "latches", "errors", "request_zero_power_in_idle", "phases"
+        )
+        self._phases = int(setup.options.get("phases", "0"))
         self._clock_off_us = round(float(setup.options.get("clock_off", "0")) * US_PER_S)
         self._latches = setup.options.get("latches", "true") == "true"
         self._reports_errors = setup.options.get("errors", "true") == "true"
@@ -93,6 +103,7 @@ class FakeEverest(MqttFakeCharger):
         self._finds_cable = False  # whether its boot ends with the next beat
         self._has_stored_transaction = False
         self._paused_at_s = math.inf
+        self._prepares_until_s = -math.inf
         self._is_finished = False
         self._is_paused = False
         self._fault = ""
@@ -226,7 +237,11 @@ class FakeEverest(MqttFakeCharger):
             return "AuthRequired"
         if self._is_paused or not self.outlet.is_closed:
             return "ChargingPausedEVSE"
-        return "Charging" if self.outlet.power_w else "ChargingPausedEV"
+        if self.outlet.power_w:
+            self._prepares_until_s = -math.inf
+            return "Charging"
+        is_early = self._setup.clock.story_s() < self._prepares_until_s
+        return "Preparing" if is_early else "ChargingPausedEV"
 
     @property
     def _sees_cable(self) -> bool:
@@ -247,6 +262,7 @@ class FakeEverest(MqttFakeCharger):
         self._update_faults()
         if has_cable and self._token and not (self._has_transaction or self._is_start_used):
             self._has_transaction = True
+            self._prepares_until_s = self._setup.clock.story_s() + WAKES_S
             tag = {"id_token": {"value": self._token}}
             started = {"id_tag": tag, "meter_value": self._dataset()}
             self._add_event("TransactionStarted", transaction_started=started)
@@ -396,7 +412,10 @@ class FakeEverest(MqttFakeCharger):
             self._enforce(self._setup.power_w)
         speed = self._setup.clock.speed
         for number, entry in enumerate(entries):
-            power_w = int(entry["limits_to_root"]["total_power_W"]["value"])
+            limits = entry["limits_to_root"]
+            power_w = int(limits["total_power_W"]["value"])
+            if self._phases and (current := limits.get("ac_max_current_A")):
+                power_w = min(power_w, round(current["value"] * VOLTAGE_V * self._phases))
             if number == 0:
                 self._enforce(power_w)
                 continue

@@ -51,6 +51,50 @@ async def follow_the_advice_to_replug(stage):
     assert await stage.charges()
 
 
+@pytest.mark.parametrize("late_s", slow_after(1, [60, 0]))
+def test_stop_before_the_car_has_begun_costs_no_replug(late_s):
+    async def steps(stage):
+        stage.bay.plug_in(Stay(1, 0, late_s=late_s))
+        await stage.pay()
+        await wait(25)
+        assert stage.bay.fake._state() == ("Preparing" if late_s else "Charging")
+        await stage.stop()
+        await wait(10)
+        assert not stage.power_w
+        await stage.pay()
+        assert await stage.charges(120)
+        assert not stage.bay.ends_s
+
+    play_at_everest(steps, "everest")
+
+
+@pytest.mark.parametrize("driver", DRIVERS)
+def test_staff_read_resting_only_for_a_car_that_is_offered_power(driver):
+    async def row(stage):
+        (view,) = (await stage._show()).outlets
+        return f"{view.state}: {view.why}"
+
+    async def steps(stage):
+        await stage.start_charge()
+        await wait(60)
+        stage.bay.troubles.add("starts refused")
+        await stage.trouble("reboot", 20)
+        for _ in range(30):
+            await wait(3)
+            assert not stage.power_w
+            assert "takes no power" not in await row(stage)
+
+    async def steps_with_full_car(stage):
+        await stage.start_charge()
+        await wait(60)
+        stage.draw(0)
+        await wait(70)
+        assert await row(stage) == "resting: the car takes no power"
+
+    play_at_everest(steps, driver)
+    play_at_everest(steps_with_full_car, driver)
+
+
 @pytest.mark.parametrize("stays_paused", [True, False])
 def test_doctor_command_warns_if_power_does_not_return_after_a_pause(stays_paused):
     found = []
