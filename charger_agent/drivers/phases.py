@@ -6,7 +6,7 @@ as *assumed*. The site then asks for the key `phases`, and follows the meter: se
 `power.phase_watch`.
 """
 
-from typing import Literal, NamedTuple, Protocol
+from typing import Literal, NamedTuple, Protocol, runtime_checkable
 
 from charger_agent.drivers.contract import LEAST_A, ChargerDriver, DriverSetup
 
@@ -37,8 +37,9 @@ class OutletPhases(NamedTuple):
     """Whether the settings leave it open."""
 
 
+@runtime_checkable
 class PhaseFollower(Protocol):
-    """A driver that `has_assumed_phases`."""
+    """A driver whose number of phases the site can correct."""
 
     def use_phases(self, phases: int) -> None:
         """Divide the next limits among another number of phases."""

@@ -76,13 +76,17 @@ class LimitWatch:
         power_w = unconfirmed_w(self._drivers[name])
         if (draw := self.draws.get(name)) is None:
             return power_w
-        rated_w = self._ratings_w.get(name, 0) if draw.is_on and self.ignores_limits(name) else 0
-        return max(power_w, rated_w, draw.exceeding_w)
+        whole_w = self._whole_w(name) if draw.is_on and self.ignores_limits(name) else 0
+        return max(power_w, whole_w, draw.exceeding_w)
+
+    def _whole_w(self, name: str) -> int:
+        """Return what an outlet draws without a limit. [W]"""
+        return self._state.overdrawn_w.get(name) or self._ratings_w.get(name, 0)
 
     def may_be_on(self, name: str, power_w: int) -> bool:
         """Return whether an outlet's device can keep a limit while it is on. [W]"""
         if self.ignores_limits(name) or not keeps_limits(self._drivers[name]):
-            return power_w >= self._ratings_w[name]
+            return power_w >= self._whole_w(name)
         station = self._stations[name]
         is_unguarded = station is not None and station.is_unguarded  # 0 A may not last there.
         return power_w >= max(least_limit_w(self._drivers[name]), int(is_unguarded))
@@ -113,4 +117,6 @@ class LimitWatch:
             limit_w=self.draws[name].limit_w,
             is_proven=is_proven,
         )
+        if self.draws[name].exceeds_rating:
+            self._state.overdrawn_w[name] = self.draws[name].metered_load_w
         self.suspicions.record_overload(name, is_proven=is_proven)

@@ -1,15 +1,28 @@
-"""Follows the meter of an outlet whose settings do not name its phases.
+"""Compares an outlet's meter with its number of phases, if that is assumed or is one.
 
-Power on several phases proves that the outlet has three, until the site restarts. Power on one
-phase proves that only for the present car, because it may be a car with one phase. So the next car
-begins with the assumed number again.
+Power on several phases proves that the outlet has three, whatever its settings say, until the site
+restarts. Power on one phase proves that only for the present car, because it may be a car with one
+phase. So the next car begins with the assumed number again.
 """
 
 import math
 
-from charger_agent.drivers import ChargerDriver, metered_phases_of, phases_of, voltage_of
-from charger_agent.drivers.phases import THREE_PHASES, fits_three_phases, shown_phases
+from charger_agent.drivers import (
+    ONE_PHASE_W,
+    ChargerDriver,
+    metered_phases_of,
+    phases_of,
+    voltage_of,
+)
+from charger_agent.drivers.phases import (
+    THREE_PHASES,
+    fits_three_phases,
+    has_assumed_phases,
+    shown_phases,
+)
 from charger_agent.station_outlet import OutletLoad
+from ledger_core.units import W_PER_KW
+from tangleway.basics.alert_kinds.power import PHASES_UNKNOWN, PHASES_WRONG
 
 SETTLES_S = {1: 20.0, THREE_PHASES: 5.0}
 """How long a meter must show a number of phases. A car that is starting may use one phase first,
@@ -20,14 +33,15 @@ class PhaseWatch:
     """The phases that an outlet's meter has shown.
 
     Args:
-        driver: A driver that `has_assumed_phases`.
         rated_w: The outlet's rated power. [W]
     """
 
     def __init__(self, driver: ChargerDriver, *, rated_w: int) -> None:
         self._driver = driver
         self._rated_w = rated_w
-        self._assumed = phases_of(driver)
+        self._first_phases = phases_of(driver)
+        self._is_assumed = has_assumed_phases(driver)
+        self._drawn_w = 0  # the power that has shown several phases
         self._highest_a = 0.0
         self._candidate = 0
         self._first = OutletLoad(math.inf)  # the first value that has shown `_candidate`
@@ -37,7 +51,12 @@ class PhaseWatch:
     @property
     def phases(self) -> int:
         """The number of phases among which the outlet's limits should be divided."""
-        return self.measured or self._assumed
+        return self.measured or self._first_phases
+
+    @property
+    def is_raised(self) -> bool:
+        """Whether the outlet counts as one phase only because of its present car."""
+        return self.phases < self._first_phases
 
     def add(self, load: OutletLoad, *, offered_w: int) -> None:
         """Process a meter value of a sale, with the limit that the device has. [W]"""
@@ -46,6 +65,8 @@ class PhaseWatch:
         voltage_v = voltage_of(self._driver)
         offered_a = offered_w / voltage_v / phases_of(self._driver)
         self._highest_a = max(self._highest_a, offered_a)
+        if self._first_phases == 1:  # Up to this current, it may only ignore its limit.
+            self._highest_a = max(self._rated_w, ONE_PHASE_W) / voltage_v
         shown = offered_w and shown_phases(
             load.power_w,
             voltage_v=voltage_v,
@@ -60,6 +81,7 @@ class PhaseWatch:
         is_new = load.energy_wh > self._first.energy_wh
         if shown and is_new and load.at_s >= self._first.at_s + SETTLES_S[shown]:
             self.measured = shown
+            self._drawn_w = load.power_w
 
     def forget_car(self) -> None:
         """Forget what holds only for the car that has left."""
@@ -69,7 +91,10 @@ class PhaseWatch:
             self.measured = 0
 
     @property
-    def needs_setting(self) -> bool:
-        """Whether the outlet may have three phases, so that its rating does not settle it."""
+    def alert(self) -> str:
+        """What the owner should set; empty if nothing."""
+        rated_kw = self._rated_w / W_PER_KW
+        if self._first_phases == 1 and self.measured == THREE_PHASES:
+            return PHASES_WRONG(rated_kw=rated_kw, drawn_kw=self._drawn_w / W_PER_KW)
         fits_both = fits_three_phases(self._rated_w, voltage_v=voltage_of(self._driver))
-        return fits_both or self.measured == THREE_PHASES
+        return PHASES_UNKNOWN(rated_kw=rated_kw) if self._is_assumed and fits_both else ""

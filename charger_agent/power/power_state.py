@@ -32,6 +32,9 @@ class PowerState:
         """The register when each present guest came. [Wh]"""
         self.silent: set[str] = set()
         """The outlets whose sales get no answer from their devices."""
+        self.overdrawn_w: dict[str, int] = {}
+        """What outlets drew above their ratings when they were stopped. While they are only
+        switched, they need this power instead. [W]"""
         self.stopping: set[str] = set()
         """The outlets that get nothing until they are off, because they have ignored a limit."""
         self.restart_delays = RestartDelays()

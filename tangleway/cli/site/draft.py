@@ -18,6 +18,8 @@ import msgspec
 import typer
 
 from charger_agent.drivers import VOLTAGE_V
+from charger_agent.drivers.contract import DIRECT_CURRENT_W
+from charger_agent.drivers.phases import phases_by_rating
 from ledger_core import TOKEN, Currency, InputError, using_currency
 from parking_agent.settings import BAYS_MAX
 from tangleway.basics.terminal_lines import remark
@@ -67,10 +69,6 @@ NAME_LENGTH_MAX = 56
 PAGE_PORT = 8080
 PORTS_TRIED = 100
 CONNECTORS_MAX = 16
-
-# Outlets up to the first rating usually have one phase; above the second, all give DC. [W]
-ONE_PHASE_W_MAX = 7_400
-ALTERNATING_W_MAX = 44_000
 
 QUESTIONS = {
     "sells": "What the site sells, one or more of: charging, parking, tolls",
@@ -333,24 +331,26 @@ class SiteDraft(msgspec.Struct):
         supply = self._supply
         limit = self.value("grid_limit")
         most_w = (
-            supply.power_w(is_direct=self._phases == "dc")
-            if supply
-            else watts(self.value("supply"))
+            supply.power_w(is_direct=self.phases == "dc") if supply else watts(self.value("supply"))
         )
         if watts(limit) > most_w:
             raise InputError(f"the supply gives only {power_text(most_w)}: lower --grid-limit")
         return with_unit(limit) if limit else power_text(most_w)
 
     def _outlet_lines(self) -> list[str]:
-        phases = self._phases
-        rating = _quoted(
-            outlet_power(self.value("rating"), phases=phases, voltage_v=self._voltage_v)
-        )
+        phases = self.phases
+        power = with_unit(self.value("rating"))
+        if phases:
+            power = outlet_power(self.value("rating"), phases=phases, voltage_v=self._voltage_v)
+        rating = _quoted(power)
         if not self._has_ocpp:
             outlet = f'name = "1", power_w_max = {rating}, driver = "{self.driver}"'
             return [f"    {{ {outlet}, options = {EXAMPLE_OPTIONS} }},"]
         lines: list[str] = []
-        wiring = {"1": ", phases = 1", "3": "", "dc": ', phases = "dc"'}[phases]
+        wiring = {"": "", "dc": ', phases = "dc"'}.get(phases, f", phases = {phases}")
+        by_rating = phases_by_rating(watts(power), voltage_v=self._voltage_v)
+        if phases == "3" and not by_rating.is_assumed:
+            wiring = ""  # The rating says it.
         for word in self.value("station").replace(",", " ").split():
             name, _, count = word.partition(":")
             if (count or "1") not in map(str, range(1, CONNECTORS_MAX + 1)):
@@ -374,9 +374,13 @@ class SiteDraft(msgspec.Struct):
         return "22 kW" if self._has_ocpp else "11 kW"
 
     def _usual_phases(self) -> str:
-        if (rating_w := watts(self.value("rating"))) > ALTERNATING_W_MAX:
+        """Return the phases that the rating shows; empty if it fits one as well as three."""
+        if (rating_w := watts(self.value("rating"))) > DIRECT_CURRENT_W:
             return "dc"
-        return "1" if self.has_one_phase or 0 < rating_w <= ONE_PHASE_W_MAX else "3"
+        if self.has_one_phase or not rating_w:  # A rating in amperes is right for any phases.
+            return "1" if self.has_one_phase else "3"
+        number, is_assumed = phases_by_rating(rating_w, voltage_v=self._voltage_v)
+        return "" if is_assumed and number > 1 else str(number)
 
     def _suitable_limit(self) -> str:
         """Return a round sum that fills any battery, and pays for a day's parking and a toll."""
@@ -413,8 +417,9 @@ class SiteDraft(msgspec.Struct):
         return self._supply is not None and self._supply.outlet_phases == 1
 
     @property
-    def _phases(self) -> str:
-        if (phases := self.value("phases").lower()) not in {"1", "3", "dc"}:
+    def phases(self) -> str:
+        """The phases of each outlet: `1`, `3` or `dc`; empty if they are unknown."""
+        if (phases := self.value("phases").lower()) not in {"", "1", "3", "dc"}:
             raise InputError(f"an outlet cannot have {phases!r} phases: write 1, 3 or dc")
         if phases == "3" and self.has_one_phase:
             raise InputError("an outlet cannot have three phases at this supply: write 1 or dc")

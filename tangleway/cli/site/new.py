@@ -63,7 +63,7 @@ def new(
         list[str] | None, _option("NAME[:N]", "A station with N connectors. Repeatable.")
     ] = None,
     rating: Annotated[str | None, _option("POWER", "Of each outlet: 22 kW, or 48 A.")] = None,
-    phases: Annotated[str | None, _option("1|3|dc", "Of each outlet; default: by rating.")] = None,
+    phases: Annotated[str | None, _option("1|3|dc", "Of each outlet; needed below 11 kW.")] = None,
     up_to: Annotated[str | None, _option("AMOUNT", "The limit of one purchase.")] = None,
     driver: Annotated[
         str | None,
@@ -82,7 +82,8 @@ def new(
     if (folder / SITE_FILE).exists() or folder.is_file():
         raise InputError(f"{folder} has a site or is a file: name a new folder")
     draft = SiteDraft.of_options(folder, options)
-    own_file = _own_file(folder, draft.driver, has_ocpp_options=bool(emulated or station or phases))
+    is_ocpp = bool(emulated or station) or (phases or "").lower() == "dc"
+    own_file = _own_file(folder, draft.driver, has_ocpp_options=is_ocpp)
     draft.place(folder, join=join, location=location)
     if is_asked := sys.stdin.isatty() and not yes:
         draft.ask()
@@ -94,7 +95,7 @@ def _own_file(folder: Path, driver: str, *, has_ocpp_options: bool) -> Path | No
     """Return the file for the owner's own driver; None for OCPP stations."""
     own_file = None if driver in OCPP_PORTS else driver_file(folder, driver)
     if own_file and has_ocpp_options:
-        raise InputError("--phases, --emulated and --station are for OCPP stations: leave them out")
+        raise InputError("--phases dc, --emulated and --station are for OCPP: leave them out")
     return own_file
 
 
@@ -107,6 +108,8 @@ def _say_next_steps(
         say(f"check these defaults in it: {'; '.join(defaults)}")
     if draft.has_outlets and watts(draft.value("supply")):
         say("unless the supply has three phases of 230 V, set site_phases and site_voltage_v in it")
+    if draft.has_outlets and not draft.phases:
+        say("the rating fits one phase as well as three: set phases in each outlet's options")
     if own_file:
         say(f"adapt {own_file} to your wallbox, and enter its address under `outlets`")
         say(f"check it in that folder, with a car plugged in: {command_name()} doctor charger")
@@ -126,7 +129,7 @@ def _write_folder(folder: Path, draft: SiteDraft, *, own_file: Path | None) -> N
         if draft.invitation:
             write_membership(folder, draft.invitation)
         if own_file and not own_file.exists():
-            source = driver_source(draft.driver, has_one_phase=draft.has_one_phase)
+            source = driver_source(draft.driver, phases=draft.phases)
             write_whole(own_file, source.encode())
         if draft.has_outlets and draft.is_emulated and not members.exists():
             write_whole(members, f"name,badge,group,monthly limit\nTest badge,{BADGE},,\n".encode())

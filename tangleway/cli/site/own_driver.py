@@ -30,8 +30,8 @@ def driver_file(folder: Path, driver: str) -> Path:
     return folder / f"{module}.py"
 
 
-def driver_source(driver: str, *, has_one_phase: bool = False) -> str:
-    """Return the text of a driver's new file."""
+def driver_source(driver: str, *, phases: str = "3") -> str:
+    """Return the text of a driver's new file; without `phases`, it leaves them to the settings."""
     example = examples_folder() / "web_charger" / "web_charger.py"
     text = example.read_text("utf-8").replace("WebCharger", driver.partition(":")[2])
-    return text.replace("phases = 3", "phases = 1") if has_one_phase else text
+    return text.replace("    phases = 3\n", f"    phases = {phases}\n" if phases else "")

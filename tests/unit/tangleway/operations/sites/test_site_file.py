@@ -144,7 +144,7 @@ def test_site_new_with_an_invalid_option_prints_one_error_line_and_creates_no_fo
 
 def test_interactive_setup_repeats_each_question_until_the_answer_is_valid(monkeypatch):
     answers = ['Müller "&" $Söhne', "Weir 1", "chf", "8,1", "", "Zurich", "Europe/Zurich", "11"]
-    typed = ["", *answers, "0,60", "", "A:2 B", "fast", "7,4", "2", "", ""]
+    typed = ["", *answers, "0,60", "", "A:2 B", "fast", "7,4", "2", "1", ""]
     keyboard = io.StringIO("\n".join(typed))
     keyboard.isatty = lambda: True
     monkeypatch.setattr("sys.stdin", keyboard)
@@ -160,6 +160,30 @@ def test_interactive_setup_repeats_each_question_until_the_answer_is_valid(monke
     )
     assert (list(site.stations), len(site.charger.outlets)) == (["A", "B"], 3)
     assert {(it.power_w_max, it.options["phases"]) for it in site.charger.outlets} == {(7_400, 1)}
+
+
+@pytest.mark.parametrize(
+    ("options", "phases", "is_asked_for"),
+    [
+        ("--rating 3.7kW", 1, False),
+        ("--rating 4.2kW", None, True),
+        ("--rating 7.4kW --phases 3", 3, False),
+        ("--rating 7.4kW --supply 1x40A", 1, False),
+        ("--rating 11kW", None, False),
+    ],
+)
+def test_site_new_writes_only_the_phases_that_it_knows(folder, options, phases, is_asked_for):
+    done = run_here("site", "new", "mill", "--emulated", *options.split())
+    outlets = read_parts(find_layout(folder / "mill")).charger.outlets
+    assert {each.options.get("phases") for each in outlets} == {phases}
+    assert ("set phases in each outlet's options" in done.stdout) == is_asked_for
+
+
+@pytest.mark.parametrize(("phases", "lines"), [((), []), (("--phases", "1"), ["    phases = 1"])])
+def test_new_custom_driver_for_a_low_rating_declares_only_known_phases(folder, phases, lines):
+    run_here("site", "new", "mill", "--driver", "box:Box", "--rating", "7.4kW", *phases)
+    source = (folder / "mill" / "box.py").read_text().splitlines()
+    assert [each for each in source if "phases =" in each] == lines
 
 
 def test_real_stations_get_a_hexadecimal_password_in_an_owner_only_file():
