@@ -23,7 +23,9 @@ PACKAGE = "tests.ordinary."
 
 GENERATORS = {
     "sites": sites.generated_plan,
-    "sites_with_limits": lambda seed: with_limits(sites.generated_plan(seed), seed),
+    "sites_with_limits": lambda seed: with_limits(
+        sites.generated_plan(seed, is_varied=False), seed
+    ),
     "nights": generated_night,
     "buildings": buildings.generated_plan,
 }

@@ -19,7 +19,7 @@ from tests.ordinary.pins import plan_of
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.judge import Accepted, Failure, findings, outcome
 from tests.ordinary.sites.page_judge import marked_sales
-from tests.ordinary.sites.plan import AMPERE_W, STATIONS, Device, Plan, generated_plan
+from tests.ordinary.sites.plan import STATIONS, Device, Plan, generated_plan
 from tests.ordinary.sites.supply_judge import judged
 from tests.ordinary.sites.supply_plan import with_limits
 from tests.ordinary.sites.supply_stage import play
@@ -68,7 +68,7 @@ def played_aloud(plan):
             record = play(plan, note)
         traces = record.traces.values()
         for at_s in {at_s for each in traces for at_s in each.changes_s}:
-            amperes = [round(each.power_w(at_s) / AMPERE_W, 1) for each in traces]
+            amperes = [round(each.power_w(at_s) / plan.ampere_w, 1) for each in traces]
             lines.append((at_s, f"A: {amperes}"))
     finally:
         for at_s, line in sorted(lines, key=lambda each: each[0]):
@@ -108,7 +108,12 @@ def findings_in_child(plan, *, is_verbose):
 def chosen_plan(seed, options):
     if not (options.perfect or options.calm):
         return plan_of("sites_with_limits" if options.limits else "sites", seed)
-    plan = generated_plan(seed, is_imperfect=not options.perfect, is_troubled=not options.calm)
+    plan = generated_plan(
+        seed,
+        is_imperfect=not options.perfect,
+        is_troubled=not options.calm,
+        is_varied=not options.limits,
+    )
     return with_limits(plan, seed) if options.limits else plan
 
 
@@ -138,7 +143,10 @@ def main():
         causes.update({each.cause for each in found})
 
         took_s, kinds = sum(os.times()[2:4]) - began_s, [each.kind for each in plan.troubles]
-        say(f"site {seed} is {outcome(found)}: {plan.driver}, {took_s:.1f} s,", kinds)
+        say(
+            f"site {seed} is {outcome(found)}: {plan.driver}, {plan.rated_w} W, {took_s:.1f} s,",
+            kinds,
+        )
         for each in found:
             kind = "accepted: " * isinstance(each, Accepted)
             say(f"    {kind}{each.cause} at outlet {each.outlet}: {each.detail}")

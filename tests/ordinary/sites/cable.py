@@ -4,7 +4,7 @@ import asyncio
 import math
 
 from tangleway.lab.fakes.outlet_physics import OutletPhysics
-from tests.ordinary.sites.plan import AMPERE_W, WELDED
+from tests.ordinary.sites.plan import VOLTS, WELDED
 from tests.ordinary.sites.record import Trace
 from tests.visits.virtual_time import now
 
@@ -22,11 +22,12 @@ class Cable(OutletPhysics):
     `on_change` is called when the power changes by itself.
     """
 
-    def __init__(self, clock, rated_a, delay_s):
+    def __init__(self, clock, rated_a, delay_s, *, phases=3):
         self.stay, self.trace, self.on_change = None, Trace(), lambda: None
         self.has_supply, self.is_late, self._welded_w = True, False, 0
         self._delay_s, self._wanted_w, self._pending, self._start = delay_s, None, [], None
-        super().__init__(clock, rated_w=rated_a * AMPERE_W, phases=3)
+        self.ampere_w = phases * VOLTS
+        super().__init__(clock, rated_w=rated_a * self.ampere_w, phases=phases)
 
     def receive(self, stay):
         """Prepare for a stay's car, which is about to be plugged in."""
@@ -72,7 +73,8 @@ class Cable(OutletPhysics):
             return self._welded_w
         if not super()._power_w() or self.is_late or not self.has_supply:
             return 0
-        bent_w = self._limit_w * (1 + self.stay.more_percent / 100) + self.stay.more_a * AMPERE_W
+        more_w = self.stay.more_a * self.ampere_w
+        bent_w = self._limit_w * (1 + self.stay.more_percent / 100) + more_w
         return min(self._demand_w, round(bent_w))
 
     def _count_energy(self, until_us):
@@ -83,6 +85,8 @@ class Cable(OutletPhysics):
 
 class Meter:
     """A cable as its device's meter shows it."""
+
+    first_wh = 0
 
     def __init__(self, cable, device):
         self._cable, self._device = cable, device
@@ -109,7 +113,7 @@ class Meter:
 
     @property
     def energy_wh(self):
-        return self._cable.trace.energy_wh(self._read_s()) + 1e-6
+        return self._cable.trace.energy_wh(self._read_s()) + self.first_wh + 1e-6
 
     @property
     def session_wh(self):
@@ -129,7 +133,7 @@ class Bay:
 
     def __init__(self, site, plan, number):
         self.device, self.troubles = plan.devices[number], set()
-        self.cable = Cable(site.clock, plan.outlet_a, self.device.delay_s)
+        self.cable = Cable(site.clock, plan.outlet_a, self.device.delay_s, phases=plan.phases)
         self.meter = Meter(self.cable, self.device)
 
     def begin(self, trouble):

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from tests.ordinary.sites.energy_judge import energy_faults, interruption_faults
 from tests.ordinary.sites.page_judge import may_end, page_faults
-from tests.ordinary.sites.plan import AMPERE_W, PRICE
+from tests.ordinary.sites.plan import PRICE
 from tests.ordinary.sites.rows_judge import is_stuck, row_faults
 from tests.ordinary.sites.swaps import OUTAGES, accepted_swap
 from tests.ordinary.sites.trouble_judge import FAIR, starved_cars
@@ -69,8 +69,8 @@ def _got_wh(record, stay):
     return record.traces[stay.outlet].between_wh(visit.plugged_s, visit.unplugged_s)
 
 
-def _amperes(record, at_s):
-    return [round(each.power_w(at_s) / AMPERE_W, 1) for each in record.traces.values()]
+def _amperes(plan, record, at_s):
+    return [round(each.power_w(at_s) / plan.ampere_w, 1) for each in record.traces.values()]
 
 
 def _is_overload(plan, amperes):
@@ -81,6 +81,7 @@ def _overloads(plan, record):
     """An overload ends in time. The clock stops while the site cannot see it, or cannot act."""
     can_stop = {"node down", *(OF_LIMITS if plan.is_ocpp else ())}
     helpless = [each for each in plan.troubles if each.kind not in can_stop]
+    helpless = [each for each in helpless if each.outlet != plan.sleeper]
     allowed_s = OVERLOAD_S + max(each.age_s for each in plan.devices.values())
     allowed_s += (
         plan.sample_s * any(each.kind in OF_LIMITS for each in plan.troubles) * plan.is_ocpp
@@ -90,7 +91,7 @@ def _overloads(plan, record):
     times_s |= {at_s for each in helpless for at_s in (each.at_s, each.ends_s)}
     over_s = 0
     for from_s, to_s in pairwise(sorted(times_s | {_judged_s(plan)})):
-        if not _is_overload(plan, amperes := _amperes(record, from_s)):
+        if not _is_overload(plan, amperes := _amperes(plan, record, from_s)):
             over_s = 0
         elif not any(each.at_s <= from_s < each.ends_s for each in helpless):
             over_s += to_s - from_s
@@ -118,7 +119,7 @@ def _starved_cars(plan, record):
         share_a = plan.outlet_a if stay.outlet in unlimited else rest_a / len(sharing - unlimited)
         fair_a = min(plan.outlet_a, max(6, share_a))
         for_s = min(180, plan.heals_s / 2)
-        mean_a = trace.between_wh(at_s - for_s, at_s) * 3_600 / for_s / AMPERE_W
+        mean_a = trace.between_wh(at_s - for_s, at_s) * 3_600 / for_s / plan.ampere_w
         if mean_a >= FAIR * fair_a - max(0, -stay.more_a):
             continue
 
@@ -149,7 +150,7 @@ def _starved_in_troubles(plan, record):
 def _has_overloaded(plan, record, outlet):
     """Return whether the site was overloaded while an outlet ignored its limits."""
     return any(
-        record.traces[outlet].power_w(at_s) and _is_overload(plan, _amperes(record, at_s))
+        record.traces[outlet].power_w(at_s) and _is_overload(plan, _amperes(plan, record, at_s))
         for each in plan.troubles_at(outlet, "limits ignored")
         for at_s in range(each.at_s, each.ends_s)
     )
@@ -245,7 +246,7 @@ def _shown_powers(plan, record):
 
 
 def _is_plausible(plan, shown_w, recent_w):
-    highest_w = min(ESTIMATE_OFF * max(recent_w), 1.1 * plan.outlet_a * AMPERE_W)
+    highest_w = min(ESTIMATE_OFF * max(recent_w), 1.1 * plan.outlet_a * plan.ampere_w)
     return min(recent_w) / ESTIMATE_OFF <= shown_w <= highest_w
 
 

@@ -15,9 +15,9 @@ from tests.visits.virtual_time import SkippingLoop, wait
 BADGE = "04A1B2C1"
 
 
-def play(steps, driver, payer="visitor", *, habits=(), stores_sales=False):
+def play(steps, driver, payer="visitor", *, habits=(), stores_sales=False, plan=None):
     """Run `steps` with a `OneDriver`: a visitor, a linked card, a member, or an outlet's owner."""
-    plan = Plan(driver, 16, 32, {1: Device(habits=habits)}, sample_s=60)
+    plan = plan or Plan(driver, 16, 32, {1: Device(habits=habits)}, sample_s=60)
 
     async def scenario(site):
         stage = OneDriver(site, plan, Record(), lambda *_: None)

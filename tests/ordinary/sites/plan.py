@@ -1,11 +1,13 @@
 """What one seed draws: a site, its imperfect devices, its visitors and some passing troubles."""
 
+import math
 import random
 from dataclasses import dataclass, field, fields
 
 from tests.ordinary.stacks import drawn_stack
 
-AMPERE_W = 690
+VOLTS = 230
+AMPERE_W = 3 * VOLTS
 PRICE = 0.40
 """[€/kWh]"""
 
@@ -17,6 +19,12 @@ STATIONS = ("ocpp16", "ocpp201")
 DRIVERS = (*STATIONS * 4, "own", "own", "alfen", "keba", "goe", "goe")
 SIMILAR = {"keba": ("keba", "keba", "bender", "vestel"), "goe": ("goe", "everest")}
 """`alfen`, `keba`, `bender` and `vestel` use Modbus; `goe` and `everest` use MQTT."""
+
+ON_A_LINE = "heidelberg"
+"""The make whose wallboxes share an RS-485 line. It has at most 16 A."""
+
+LOW_RATINGS = ((1, 16), (1, 20), (1, 32), (1, 32), (3, 6), (3, 10))
+"""The phases and amperes of outlets from 3.7 to 7.4 kW. All others have 11 or 22 kW."""
 
 TROUBLES = (
     "link down", "messages lost", "reboot", "limits refused", "limits ignored", "starts refused",
@@ -45,6 +53,10 @@ HABITS = {
     "cars change in a trouble": 0.25,
     "long trouble": 0.04,
     "medium trouble": 0.15,
+    "low rating": 0.45,
+    "no key phases": 0.4,
+    "single-phase supply": 0.3,
+    "shared line": 0.6,
 }
 """How often each occurs, among devices, cars, troubles or sites."""
 
@@ -128,6 +140,33 @@ class Plan(Brief):
     story_s: int = STORY_S
     heals_s: int = 600
     """The time between the story's end and the judgement, by guarantee 8."""
+    phases: int = 3
+    """Those of each outlet. Outlets with one phase all use the same."""
+    site_phases: int = 0
+    """The setting; without it, the supply has three phases."""
+    names_phases: bool = True
+    """Whether the outlets' settings have the key `phases`."""
+    sleeper: int = 0
+    """An outlet whose unit is silent for a while, on a line that all outlets share."""
+
+    @property
+    def ampere_w(self):
+        return VOLTS * self.phases
+
+    @property
+    def rated_w(self):
+        """An outlet's rating; a low one as on its plate, such as 7.4 kW."""
+        exact_w = self.outlet_a * self.ampere_w
+        return math.ceil(exact_w / 100) * 100 if self.site_phases else exact_w
+
+    @property
+    def site_w(self):
+        return self.site_a * VOLTS * (self.site_phases or 3)
+
+    def lacks_key(self, alert):
+        """Return whether an alert rightly asks for the key `phases`."""
+        fits_both = 6 * AMPERE_W <= self.rated_w < 11_000 and self.site_phases != 1
+        return fits_both and not self.names_phases and "set phases = 1 or" in alert
 
     @property
     def is_ocpp(self):
@@ -154,8 +193,11 @@ class Plan(Brief):
         return [each for each in chosen if self.affects(each, outlet)]
 
 
-def generated_plan(seed, *, is_imperfect=True, is_troubled=True):
-    """Return a seed's plan. Perfect devices leave its visitors and troubles as they are."""
+def generated_plan(seed, *, is_imperfect=True, is_troubled=True, is_varied=True):
+    """Return a seed's plan. Perfect devices leave its visitors and troubles as they are.
+
+    Unless it `is_varied`, its outlets have 11 or 22 kW, and share no line.
+    """
     chance, flaws, luck = (random.Random(f"{seed}/{each}") for each in ("site", "flaws", "luck"))
     count, outlet_a = chance.choice((2, 2, 3, 3, 4)), chance.choice((16, 16, 32))
     # Each car can have 6 A and its excess, but not all can have their maximum.
@@ -169,11 +211,37 @@ def generated_plan(seed, *, is_imperfect=True, is_troubled=True):
         plan.stays += _stays(outlet, chance)
     if is_troubled:
         _add_troubles(plan, luck, first_s=_medium_length_s(seed))
+    if is_varied:
+        _vary_rating(plan, random.Random(f"{seed}/rating"))
+        _add_sleeper(plan, random.Random(f"{seed}/line"))
     if is_imperfect:
         _add_flaws(plan, flaws)
         _add_stacks(plan, random.Random(f"{seed}/stacks"))
         _add_boot_habits(plan, random.Random(f"{seed}/boots"))
     return plan
+
+
+def _vary_rating(plan, chance):
+    if chance.random() >= HABITS["low rating"]:
+        return
+    plan.phases, plan.outlet_a = chance.choice(LOW_RATINGS)
+    count = len(plan.devices)
+    plan.site_a = max(8 * count + 1, min(plan.site_a, plan.outlet_a * 3 // 4 * count))
+    is_single = plan.phases == 1 and chance.random() < HABITS["single-phase supply"]
+    plan.site_phases = 1 if is_single else 3
+    plan.names_phases = chance.random() >= HABITS["no key phases"]
+
+
+def _add_sleeper(plan, chance):
+    """Put Modbus wallboxes on one line, with one more that has no car and falls silent."""
+    if plan.driver not in SIMILAR["keba"] or chance.random() >= HABITS["shared line"]:
+        return
+    plan.driver = ON_A_LINE
+    plan.outlet_a = min(plan.outlet_a, 16)
+    plan.sleeper = len(plan.devices) + 1
+    plan.devices[plan.sleeper] = Device()
+    at_s = chance.randint(0, STORY_S // 2)
+    plan.troubles.append(Trouble("messages lost", plan.sleeper, at_s, plan.story_s - at_s))
 
 
 def _add_boot_habits(plan, chance):
@@ -259,6 +327,7 @@ def _add_flaws(plan, chance):
             device.habits = tuple(each for each in names if chance.random() < HABITS[each])
         if "no limits" in device.habits:  # An installer would not connect it otherwise.
             plan.site_a = max(plan.site_a, plan.outlet_a + 1)
+            plan.names_phases = True
 
     for stay in plan.stays:
         stay.more_a = round(flaw("inexact car", -2, 2), 1)

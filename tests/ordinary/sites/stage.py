@@ -29,7 +29,7 @@ from tests.harm_search.shortcuts import shortcuts
 from tests.ordinary.nights.garage import Garage
 from tests.ordinary.nights.staffed_garage import RARER
 from tests.ordinary.sites.cable import story_s
-from tests.ordinary.sites.plan import AMPERE_W, PRICE, Stay
+from tests.ordinary.sites.plan import PRICE, Stay
 from tests.ordinary.sites.record import Record, Row, Visit
 from tests.ordinary.sites.stations import StationBay
 from tests.ordinary.sites.wallboxes import WALLBOXES
@@ -189,7 +189,8 @@ class Stage:
         if self._kiosk_watch:  # The product asks its kiosk every two seconds, the stage rarely.
             await self._kiosk_watch.refresh()
         view = await self._show()
-        alerts = {name: each.text for each in view.alerts for name in each.about}
+        others = (each for each in view.alerts if not self.plan.lacks_key(each.text))
+        alerts = {name: each.text for each in others for name in each.about}
         self.record.shown[at_s] = rows = {
             int(it.name): Row(
                 it.power_w, f"{it.state}, {it.why}", alerts.pop(it.name, ""), it.is_power_estimated
@@ -365,7 +366,8 @@ class Stage:
             example,
             outlets=tuple(self._outlets(example.outlets[0])),
             drivers=example.drivers if plan.is_ocpp else {},
-            site_power_w=plan.site_a * AMPERE_W,
+            site_power_w=plan.site_w,
+            site_phases=plan.site_phases,
             journal=str(self._file),
             listen="tcp://127.0.0.1:40000",  # It is in memory.
             pricing=changed(example.pricing, kiosks=(kiosk,), time_zone="Etc/UTC"),
@@ -392,7 +394,8 @@ class Stage:
                 bay = WALLBOXES[plan.driver](site, plan, number)
                 own = {"driver": bay.driver, "options": bay.options}
             self.bays[number], self.record.traces[number] = bay, bay.cable.trace
-            yield changed(example, name=str(number), power_w_max=plan.outlet_a * AMPERE_W, **own)
+            own["options"] = own["options"] | ({"phases": plan.phases} if plan.names_phases else {})
+            yield changed(example, name=str(number), power_w_max=plan.rated_w, **own)
 
     async def _new_visitor(self, stay):
         code = await new_card(self.site.kiosk, EUROS * TOKEN)

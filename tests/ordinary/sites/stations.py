@@ -7,7 +7,6 @@ from tangleway.lab.fakes.ocpp_link import QueuedCall
 from tangleway.lab.fakes.ocpp_profiles import TX_DEFAULT, Profile
 from tangleway.lab.fakes.ocpp_station import FakeConnector
 from tests.ordinary.sites.cable import Bay, story_s
-from tests.ordinary.sites.plan import AMPERE_W
 from tests.ordinary.sites.record import Form
 from tests.support.drivers.setups import fake_setup
 from tests.support.processes.fake_station import KINDS
@@ -25,7 +24,7 @@ class Connector(FakeConnector):
 
     def currents_a(self, measurands):
         phases = super().currents_a(measurands)
-        return dict.fromkeys(phases, round(self.meter.power_w / AMPERE_W, 1))
+        return dict.fromkeys(phases, round(self.meter.power_w / self.outlet.ampere_w, 1))
 
     def activity(self):
         activity = super().activity()
@@ -167,7 +166,9 @@ class FullAfterRepeat:
             if is_repeat:
                 schedule = request["chargingSchedule"]
                 schedule = schedule[0] if isinstance(schedule, list) else schedule
-                schedule["chargingSchedulePeriod"][0]["limit"] = bay.cable.rated_w // AMPERE_W
+                schedule["chargingSchedulePeriod"][0]["limit"] = (
+                    bay.cable.rated_w // bay.cable.ampere_w
+                )
         return super().install_profile(number, request)
 
 
@@ -280,7 +281,7 @@ class StationBay(Bay):
         count = sum(plan.station_of(each) == number for each in plan.devices)
         resumes = any(each.variant for each in plan.troubles_at(number, "reboot"))
         options = {"connectors": str(count), "unit": "A", "resumes": str(resumes).lower()}
-        options["habits"] = ""
+        options |= {"habits": "", "phases": str(plan.phases)}
         setup = fake_setup(
             url, name=self._name, clock=self.site.clock, power_w=self.cable.rated_w, options=options
         )

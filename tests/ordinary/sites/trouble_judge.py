@@ -1,6 +1,6 @@
 """Judges the energy that cars get while a trouble lasts, those at other outlets included."""
 
-from tests.ordinary.sites.plan import AMPERE_W, OF_SITE
+from tests.ordinary.sites.plan import OF_SITE
 
 FAIR = 0.6
 """The part of an equal share that each car must get."""
@@ -26,7 +26,7 @@ def starved_cars(plan, record, *, is_excused):
         for trouble, from_s in _windows(plan, record, stay):
             due_a = _equal_share_a(plan, from_s)
             energy_wh = record.traces[stay.outlet].between_wh(from_s, from_s + WINDOW_S)
-            mean_a = energy_wh * 3_600 / WINDOW_S / AMPERE_W
+            mean_a = energy_wh * 3_600 / WINDOW_S / plan.ampere_w
             is_short = due_a >= LEAST_A and mean_a < FAIR * due_a - max(0, -stay.more_a)
             if is_short and not is_excused(stay.outlet, from_s):
                 detail = f"{mean_a:.1f} of {due_a:.1f} A from {from_s} s, during {trouble}"
@@ -58,6 +58,8 @@ def _equal_share_a(plan, from_s):
         for outlet in plan.devices
         if any(_is_near(each, from_s) for each in plan.troubles_at(outlet, *HOLDS_POWER))
     }
+    if not plan.troubles_at(plan.sleeper or 1, "site restart"):
+        held.discard(plan.sleeper)  # The site has seen it switch off.
     sharing = {
         each.outlet
         for each in plan.stays

@@ -12,11 +12,12 @@ from tangleway.lab.fakes.everest import FakeEverest
 from tangleway.lab.fakes.goe import FakeGoe
 from tangleway.lab.fakes.openevse import FakeOpenEvse
 from tests.ordinary.sites.cable import Bay, story_s
-from tests.ordinary.sites.plan import AMPERE_W
+from tests.ordinary.sites.plan import ON_A_LINE
 from tests.support.chargers import mqtt_site
 from tests.support.chargers.memory_broker import MemoryBroker, cut_client
 from tests.support.drivers.setups import fake_setup
 from tests.support.modbus.boxes import BOXES
+from tests.support.modbus.device import ModbusBox
 from tests.support.modbus.modbus_site import Wires
 
 STATE_METHODS = {"bender": "vehicle", "vestel": "letter"}
@@ -95,7 +96,7 @@ class OwnDriver(SimpleCharger):
         if bay.refuses(allows_power=amperes):
             raise OSError("HTTP 503")
         if "limits ignored" not in bay.troubles:
-            bay.cable.limit(amperes * AMPERE_W)
+            bay.cable.limit(amperes * bay.cable.ampere_w)
             bay.cable.switch(on=bool(amperes))
 
 
@@ -107,6 +108,8 @@ class ModbusBay(Wallbox):
         bay, host = self, f"box{number}"
 
         class Box(BOXES[plan.driver]):
+            phases = plan.phases
+
             def registers(self, table):
                 """Take the values from the slow meter, but the state from the cable."""
                 name = STATE_METHODS.get(plan.driver, "state")
@@ -127,9 +130,14 @@ class ModbusBay(Wallbox):
         self._box = Box(site.clock)
         self._box.outlet = self.cable
         self._box.begin()
-        self.options = {"map": plan.driver, "address": host, "phases": 3}
+        self.options = {"map": plan.driver, "address": host}
+        self._connect(host, number)
 
-        loop, wires = asyncio.get_running_loop(), Wires(**{host: self._box})
+    def _connect(self, host, _number):
+        self._listen(host, self._box)
+
+    def _listen(self, host, box):
+        loop, wires = asyncio.get_running_loop(), Wires(**{host: box})
         connect = loop.create_connection
         loop.create_connection = lambda protocol, *to, **more: (
             wires.connect if to[:1] == (host,) else connect
@@ -141,6 +149,33 @@ class ModbusBay(Wallbox):
 
     def lose_memory(self):
         self._box.begin()
+
+
+class Adapter(ModbusBox):
+    """An RS-485 adapter. It stays connected while one of its units is silent."""
+
+    answer_s = 0.03
+
+    def begin(self):
+        self.units = {}
+
+    def answer(self, unit, pdu):
+        box = self.units[unit]
+        return box.answer(box.unit, pdu) if box.is_linked else None
+
+
+class LineBay(ModbusBay):
+    """A Modbus wallbox on a line that all outlets share."""
+
+    adapter = None
+
+    def _connect(self, _host, number):
+        self.meter.first_wh = 1_234_567  # The emulator counts from there since its power came.
+        if number == 1:
+            LineBay.adapter = Adapter(self.cable._clock)
+            self._listen("adapter", LineBay.adapter)
+        LineBay.adapter.units[number] = self._box
+        self.options |= {"address": "rtu://adapter:4196", "unit": number}
 
 
 class MqttBay(Wallbox):
@@ -200,7 +235,7 @@ class GoeBay(MqttBay):
                 is_ignored = "limits ignored" in bay.troubles
                 return "success" if is_ignored else super()._write(key, payload)
 
-        self.start(Goe, serial, beat="1")
+        self.start(Goe, serial, beat="1", phases=str(plan.phases))
         self.options = {"broker": mqtt_site.URL, "serial": serial}
 
 
@@ -240,7 +275,7 @@ class EverestBay(MqttBay):
                     return False
                 return super()._run_command(command, message)
 
-        self.start(Everest, name, latches="false")
+        self.start(Everest, name, latches="false", phases=str(plan.phases))
         modules = ("evse_manager", "auth", "limits", "cost", "errors")
         self.options = {"broker": mqtt_site.URL} | dict.fromkeys(modules, name)
 
@@ -253,8 +288,8 @@ class OpenEvseBay(MqttBay):
     def __init__(self, site, plan, number):
         super().__init__(site, plan, number)
         name = f"openevse-000{number}"
-        self.start(FakeOpenEvse, name, phases="3")
-        self.options = {"broker": mqtt_site.URL, "base_topic": name, "phases": 3}
+        self.start(FakeOpenEvse, name, phases=str(plan.phases))
+        self.options = {"broker": mqtt_site.URL, "base_topic": name}
 
     def end(self, trouble):
         if trouble.code == "ground fault":  # Only the controller itself resets that trip.
@@ -270,7 +305,7 @@ class EvccBay(MqttBay):
 
     def __init__(self, site, plan, number):
         super().__init__(site, plan, number)
-        self.start(FakeEvcc, f"evcc{number}")
+        self.start(FakeEvcc, f"evcc{number}", phases=str(plan.phases))
         self.options = {"broker": mqtt_site.URL, "topic": f"evcc{number}"}
 
     def lose_memory(self):
@@ -281,6 +316,7 @@ class EvccBay(MqttBay):
 WALLBOXES = {
     "own": OwnBay,
     **dict.fromkeys(("alfen", "keba", "bender", "vestel"), ModbusBay),
+    ON_A_LINE: LineBay,
     "goe": GoeBay,
     "everest": EverestBay,
     "openevse": OpenEvseBay,

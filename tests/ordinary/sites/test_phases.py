@@ -1,0 +1,231 @@
+"""Outlets on one and three phases, with the key `phases` right, missing or wrong."""
+
+import asyncio
+from unittest.mock import patch
+
+import pytest
+from msgspec.structs import replace
+
+from charger_agent import OutletSettings, check_up
+from tests.ordinary.sites.cable import story_s
+from tests.ordinary.sites.one_driver import play
+from tests.ordinary.sites.plan import Device, Plan, Stay
+from tests.ordinary.sites.stage import Stage
+from tests.ordinary.sites.stations import StationBay, Troubled
+from tests.ordinary.sites.wallboxes import WALLBOXES
+from tests.support.processes.servers import free_port
+from tests.support.shares import slow_after
+from tests.support.town.shops import charger
+from tests.visits.stage import _play
+from tests.visits.virtual_time import SkippingLoop, wait
+
+pytestmark = pytest.mark.heavy
+
+DRIVERS = ["keba", "ocpp16", "goe", "evcc", "everest", "own", "ocpp201", "alfen"]
+PERIODS = "chargingSchedulePeriod"
+ASKS = "set phases = 1 or phases = 3"
+
+
+def outlet(driver, phases, outlet_a, *, site_a=32, site_phases=3, **flaws):
+    """Return the plan of one outlet without the key."""
+    keys = {"phases": phases, "site_phases": site_phases, "names_phases": False}
+    return Plan(driver, outlet_a, site_a, {1: Device(**flaws)}, **keys)
+
+
+def with_settings(*, power_w_max=None, **options):
+    """Let the settings say something else than the plan."""
+
+    def outlets(stage, example, usual=Stage._outlets):
+        for each in usual(stage, example):
+            rated_w = power_w_max or each.power_w_max
+            yield replace(each, power_w_max=rated_w, options=each.options | options)
+
+    return patch.object(Stage, "_outlets", outlets)
+
+
+def highest_w(stage):
+    stage.bay.cable.pass_time()
+    return max(stage.bay.cable.trace.powers_w(0, story_s()))
+
+
+@pytest.mark.alerts("phases-unknown")
+@pytest.mark.parametrize("driver", slow_after(4, DRIVERS))
+def test_single_phase_outlet_without_the_key_gives_its_7_4_kw_and_the_site_asks_for_it(driver):
+    async def steps(stage):
+        await stage.start_charge()
+        await wait(150)
+        assert stage.power_w == pytest.approx(7_400, abs=50)
+        assert ASKS in await stage.alerts()
+
+    play(steps, driver, plan=outlet(driver, 1, 32))
+
+
+@pytest.mark.parametrize(
+    ("driver", "outlet_a"),
+    slow_after(2, [("heidelberg", 6), ("everest", 10), *((each, 6) for each in DRIVERS)]),
+)
+def test_three_phase_outlet_without_the_key_never_exceeds_its_low_rating(driver, outlet_a):
+    plan = outlet(driver, 3, outlet_a)
+
+    async def steps(stage):
+        stage.bay.cable.rated_w = 11_040
+        await stage.start_charge()
+        await wait(100)
+        assert outlet_a * 690 <= stage.power_w <= highest_w(stage) <= plan.rated_w
+
+    play(steps, driver, plan=plan)
+
+
+@pytest.mark.parametrize(
+    ("driver", "phases", "outlet_a", "site_phases"),
+    slow_after(1, [("ocpp16", 1, 16, 3), ("keba", 1, 16, 3), ("goe", 1, 32, 1), ("own", 3, 16, 3)]),
+)
+def test_rating_or_supply_that_allows_one_number_of_phases_needs_no_key(
+    driver, phases, outlet_a, site_phases
+):
+    async def steps(stage):
+        await stage.start_charge()
+        assert stage.power_w == pytest.approx(outlet_a * phases * 230, abs=50)
+        assert not await stage.alerts()
+
+    play(steps, driver, plan=outlet(driver, phases, outlet_a, site_phases=site_phases))
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["keba", "ocpp16", "own"]))
+def test_single_phase_car_does_not_raise_the_current_of_the_next_car(driver):
+    async def steps(stage):
+        cable = stage.bay.cable
+        cable.rated_w = 22_080
+        with patch.object(cable, "_power_w", lambda usual=cable._power_w: usual() // 3):
+            await stage.start_charge()
+            await wait(60)
+            stage.bay.unplug()
+        await wait(60)
+        stage.plug_in()
+        await stage.pay(await stage.new_person())
+        assert await stage.charges()
+        assert highest_w(stage) <= 6_900
+
+    play(steps, driver, plan=outlet(driver, 3, 10))
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["keba", "goe", "ocpp16"]))
+def test_car_that_draws_a_third_and_then_all_of_its_offer_is_soon_back_within_the_rating(driver):
+    async def steps(stage):
+        stage.bay.cable.rated_w = 22_080
+        stage.plug_in()
+        stage.draw(2_300)
+        await stage.pay()
+        await wait(100)
+        stage.draw(22_080)
+        await wait(20)
+        assert stage.power_w == 6_900
+        assert driver == "keba" or highest_w(stage) == 6_900, "measured currents show the phases"
+
+    play(steps, driver, plan=outlet(driver, 3, 10))
+
+
+def test_measured_phase_gets_no_more_than_its_fuse_carries():
+    async def steps(stage):
+        await stage.start_charge()
+        await wait(100)
+        assert stage.power_w == highest_w(stage) == 16 * 230
+
+    play(steps, "keba", plan=outlet("keba", 1, 32, site_a=16, site_phases=0))
+
+
+@pytest.mark.alerts("phases-wrong")
+@pytest.mark.parametrize(
+    ("driver", "options", "rated_w"),
+    slow_after(
+        3,
+        [
+            ("heidelberg", {"phases": 1}, 4_200),
+            ("ocpp16", {"phases": 1}, 4_200),
+            ("keba", {}, 3_700),
+            ("goe", {"phases": 1}, 4_200),
+            ("evcc", {"phases": 1}, 4_200),
+            ("own", {"phases": 1}, 4_200),
+            ("ocpp201", {}, 3_700),
+        ],
+    ),
+)
+def test_three_phases_that_count_as_one_are_soon_limited_as_three(driver, options, rated_w):
+    async def steps(stage):
+        stage.plug_in()
+        await stage.pay()
+        await wait(130)
+        assert highest_w(stage) == 11_040
+        assert stage.power_w <= rated_w
+        assert "if it has three phases, set phases = 3" in await stage.alerts()
+
+    def ignoring_number_of_phases(station, number, request, install=Troubled.install_profile):
+        schedule = request["chargingSchedule"]
+        for period in (schedule[0] if isinstance(schedule, list) else schedule)[PERIODS]:
+            period.pop("numberPhases", None)
+        return install(station, number, request)
+
+    with (
+        with_settings(power_w_max=rated_w, **options),
+        patch.object(Troubled, "install_profile", ignoring_number_of_phases),
+    ):
+        play(steps, driver, plan=outlet(driver, 3, 16, site_a=19, site_phases=1 if options else 3))
+
+
+def test_outlet_that_ignores_its_limits_above_its_rating_stays_off_after_its_stop():
+    async def steps(stage):
+        stage.bay.cable.limit(11_040)
+        with patch.object(stage.bay.cable, "limit"):
+            await stage.start_charge()
+            await wait(500)
+        assert stage.bay.cable.trace.between_wh(0, story_s()) < 11_040 * 150 / 3_600
+        assert "its charge was stopped" in await stage.alerts()
+
+    with with_settings(power_w_max=4_200, phases=3):
+        play(steps, "own", plan=outlet("own", 3, 16, site_a=8))
+
+
+def examined(driver, options, *, phases, rated_w):
+    """Return the doctor's complaints about an outlet that could give 16 A, by their checks."""
+    found = []
+
+    async def examine(site):
+        plan = Plan(driver, 16, 64, {1: Device()}, phases=phases)
+        if plan.is_ocpp:
+            url = f"ws://127.0.0.1:{free_port()}/ocpp"
+            bay = StationBay(site, plan, 1, url=url)
+            own = {"driver": driver, "options": bay.options | options | {"listen": url}}
+        else:
+            bay = WALLBOXES[driver](site, plan, 1)
+            own = {"driver": bay.driver, "options": bay.options | options}
+        bay.plug_in(Stay(1, 0))
+        outlets = (OutletSettings(name="1", power_w_max=rated_w, **own),)
+        found.extend(await check_up(charger(outlets=outlets, site_power_w=44_160), site.clock))
+
+    with asyncio.Runner(loop_factory=SkippingLoop) as runner:
+        runner.run(_play(examine, driver))
+    checks = (it for it in found[0].checks if it.verdict in {"warning", "failed"})
+    return {it.name: f"{it.verdict}: {it.text}" for it in checks}
+
+
+@pytest.mark.parametrize(
+    ("driver", "phases", "rated_w", "options", "verdict", "remedy"),
+    [
+        ("heidelberg", 3, 4_200, {"phases": 1}, "failed", "set phases = 3"),
+        ("heidelberg", 3, 4_200, {}, "warning", "set phases = 3"),
+        ("keba", 3, 3_700, {}, "failed", "set phases = 3"),
+        ("goe", 1, 7_400, {}, "warning", "set phases = 1"),
+        ("ocpp16", 1, 7_400, {"phases": 3}, "warning", "set phases = 1"),
+    ],
+)
+def test_doctor_names_the_key_that_fits_the_test_charge(
+    *, driver, phases, rated_w, options, verdict, remedy
+):
+    complaints = examined(driver, options, phases=phases, rated_w=rated_w)
+    assert complaints["phases"].startswith(verdict)
+    assert remedy in complaints["phases"]
+    assert "ignores" not in str(complaints)
+
+
+def test_doctor_has_no_complaint_about_the_right_key():
+    assert not examined("keba", {"phases": 1}, phases=1, rated_w=3_700)
