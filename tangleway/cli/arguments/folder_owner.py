@@ -3,6 +3,7 @@
 This happens before the command runs, so it only looks at names and owners, and loads no code.
 """
 
+import json
 import os
 import tomllib
 from collections.abc import Iterator, Sequence
@@ -43,6 +44,9 @@ INPUTS = frozenset(
 CREATING = {("site", "new"), ("ledger", "new"), ("key", "new"), ("key", "password")}
 """The commands whose first argument is a new file or folder."""
 
+IMPORTING = {("ledger", "restore"), ("ledger", "import")}
+"""The commands that write a ledger into `--data`."""
+
 
 @dataclass(frozen=True, kw_only=True)
 class CommandPaths:
@@ -70,11 +74,16 @@ class CommandPaths:
                 if value != "-" and not value.startswith(("/dev/std", "/dev/fd/", "/dev/null")):
                     paths._add(Path(os.path.realpath(value)), option)
             option = ""
+        if paths.verbs == ("restore",) and paths.subjects and not paths.outputs:
+            paths.outputs.extend(_root_of(paths.subjects[0]))
         return paths
 
     def _add(self, path: Path, option: str) -> None:
-        if option in OUTPUTS:
+        fills_data = self.verbs in IMPORTING or self.verbs[0] in PROGRAMS
+        if option in OUTPUTS or (option == "--data" and fills_data):
             self.outputs.append(path)
+        elif option == "--config" and self.verbs[0] == "ledger":  # It names the ledger to change.
+            self.subjects.insert(0, path)
         elif option in INPUTS:
             self.inputs.append(path)
         else:
@@ -85,10 +94,17 @@ def owned_place(paths: CommandPaths) -> Path | None:
     """Return the file or folder whose owner should run a command; None if there is none."""
     with suppress(OSError, ValueError):
         existing = [each for each in paths.subjects if os.path.lexists(each)]
-        if paths.verbs == ("backup",):
+        if paths.verbs in {("backup",), ("ledger", "backup")}:
             return _place_of_backup(existing or [Path.cwd()], paths.outputs)
-        if paths.verbs == ("restore",):
-            return _place_of_restore(existing[0], paths.outputs) if existing else None
+        if paths.verbs in {("restore",), *IMPORTING} and paths.outputs:
+            # Restored files belong to the owner of the target, or else to that of the backup.
+            folder = nearest_existing(paths.outputs[-1])
+            sources = [] if folder.stat().st_uid else existing
+            return _place_around(folder) or next(iter(sources), folder)
+        if paths.verbs[0] in PROGRAMS and paths.outputs:
+            folder = nearest_existing(paths.outputs[-1])
+            if not _is_shared(folder):
+                return folder
         if paths.verbs in CREATING:
             new = (paths.outputs or paths.subjects or [Path.cwd()])[0]
             return _place_around(nearest_existing(new))
@@ -97,7 +113,8 @@ def owned_place(paths: CommandPaths) -> Path | None:
         for path in existing:
             if place := _place_of(path):
                 return place
-        return _place_around(Path.cwd())
+        may_create = paths.verbs[0] in {"ledger", *PROGRAMS}
+        return _place_around(Path.cwd()) if may_create else _place_of(Path.cwd())
     return None
 
 
@@ -108,21 +125,16 @@ def nearest_existing(path: Path) -> Path:
 
 def _place_of_backup(sources: list[Path], outputs: list[Path]) -> Path | None:
     """An existing backup stays its owner's. A new one belongs to the owner of all that it has."""
-    if outputs and (outputs[-1] / MANIFEST).exists():
-        return outputs[-1] / MANIFEST
+    if outputs and (marks := _marks_in(outputs[-1])):
+        return marks[0]
     places = [_place_of(each) or _shared_place(each) or each for each in sources]
     return places[0] if len({each.stat().st_uid for each in places}) == 1 else None
 
 
-def _place_of_restore(backup: Path, targets: list[Path]) -> Path:
-    """Restored files belong to the owner of the target, or else to that of the backup."""
-    import json
-
-    if not targets:
-        with suppress(ValueError, LookupError, TypeError):  # The command reports the damage.
-            targets = [Path(json.loads((backup / MANIFEST).read_bytes())["root"]).absolute()]
-    folder = nearest_existing(targets[-1] if targets else backup)
-    return _place_around(folder) or (folder if folder.stat().st_uid else backup / MANIFEST)
+def _root_of(backup: Path) -> Iterator[Path]:
+    """Yield the folder from which a backup was made, unless the backup is damaged."""
+    with suppress(OSError, ValueError, LookupError, TypeError):
+        yield Path(json.loads((backup / MANIFEST).read_bytes())["root"]).absolute()
 
 
 def _place_around(folder: Path) -> Path | None:

@@ -44,7 +44,7 @@ def act_as_owner(arguments: Sequence[str]) -> None:
         return
     paths = CommandPaths.of(arguments)
     place = owned_place(paths)
-    if place is None or (owner := place.stat()).st_uid == 0:
+    if place is None or not os.path.exists(place) or (owner := place.stat()).st_uid == 0:  # noqa: PTH110 (never raises)
         return
 
     if os.geteuid() == 0:
@@ -65,8 +65,8 @@ def _switch(owner: os.stat_result, paths: CommandPaths) -> None:
     read = [*(named or here), *installation, Path(__file__)]
 
     outputs = paths.outputs or (here if paths.verbs in WRITE_HERE else [])
-    if paths.verbs == ("restore",) and not outputs:
-        outputs = [Path("/")]  # The backup's own folders may lie anywhere.
+    if paths.verbs == ("ledger", "renew"):  # It rewrites the cards that it is given.
+        outputs = named
     written = [each if each.is_dir() else nearest_existing(each.parent) for each in outputs]
 
     def needs() -> Privilege:

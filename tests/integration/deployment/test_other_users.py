@@ -162,6 +162,17 @@ def test_root_backs_up_restores_and_changes_a_key_with_folders_of_its_own(owner,
     assert file.read_bytes() == key
 
 
+def test_ledger_that_root_restores_from_its_own_backup_belongs_to_the_nodes_user(owner, home):
+    assert not run_here(
+        "ledger", "backup", owner.folder / "data/ledger", "-o", home / "b"
+    ).returncode
+
+    as_root("ledger", "restore", "b", "--data", second := owner.folder / "second", cwd=home)
+
+    assert (second / "log.sqlite").stat().st_uid == SERVICE
+    shutil.rmtree(second)
+
+
 def test_roots_own_backup_of_another_users_site_stays_roots(owner, home):
     assert run_here("backup", owner.folder, "-o", home / "backup").returncode == 0
 
