@@ -25,6 +25,16 @@ FROZEN_S = 120.0
 """How long a part may be frozen before it is restarted: longer than a slow disk blocks it. [s]"""
 
 
+def check_heartbeat(url: str) -> None:
+    """Raise a `ValueError` unless the setting `heartbeat` is empty, or a web address."""
+    from tangleway.basics.alerts import check_notify
+
+    try:
+        check_notify(url)
+    except ValueError:
+        raise ValueError("heartbeat must be an address like https://hc.example/secret") from None
+
+
 def has_runner() -> bool:
     """Return whether `site run` or `ledger run` has started this process."""
     return VARIABLE in os.environ

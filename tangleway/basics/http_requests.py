@@ -1,5 +1,6 @@
 """Sends HTTP requests within limits of time and size, and returns answers of any status."""
 
+import base64
 import socket
 import urllib.request
 from collections.abc import Callable, Mapping
@@ -11,7 +12,7 @@ from http.client import HTTPException, HTTPResponse
 from ipaddress import ip_address
 from typing import Any, NamedTuple, cast
 from urllib.error import HTTPError
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 from ledger_core.units import US_PER_S
 
@@ -41,6 +42,25 @@ class HttpAnswer(NamedTuple):
     @property
     def is_server_error(self) -> bool:
         return self.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+
+
+def split_login(url: str) -> tuple[str, dict[str, str]]:
+    """Return an address without its login, and the header that carries that login, if any.
+
+    >>> split_login("https://ann:pw@example.org/topic")
+    ('https://example.org/topic', {'Authorization': 'Basic YW5uOnB3'})
+    """
+    address = urlsplit(url)
+    login, at, place = address.netloc.rpartition("@")
+    basic = f"Basic {base64.b64encode(unquote(login).encode()).decode()}"
+    return address._replace(netloc=place).geturl(), {"Authorization": basic} if at else {}
+
+
+def reason_of(error: Exception) -> str:
+    """Return why a request has failed, without the address that some errors quote."""
+    if isinstance(error, OSError):
+        return str(getattr(error, "reason", error))
+    return type(error).__name__
 
 
 class _NoRedirects(urllib.request.HTTPRedirectHandler):

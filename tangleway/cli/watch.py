@@ -179,14 +179,20 @@ def status(
         config=config,
     ).resolved
     model = asyncio.run(collect(source.targets(), timeout_s=timeout, clock=SystemClock()))
+    backup_us = None
+    further = []
     if config:
-        from tangleway.cli.watching.own_reports import add_site_alerts  # A run needs no site.
+        # A run needs no site.
+        from tangleway.cli.watching.last_backup import backup_line, last_backup_us
+        from tangleway.cli.watching.own_reports import add_site_alerts
 
         add_site_alerts(model, config)
+        if (backup_us := last_backup_us(config[0])) is not None:
+            further.append(backup_line(backup_us, now_us=model.now_us))
     if json:
-        _print_status(model, as_line=False)
+        _print_status(model, as_line=False, backup_us=backup_us)
     else:
-        say(*summary(model))
+        say(*summary(model, *further))
     found = status_of(model)
     if not is_sound(found):
         return CheckFailedError.exit_code
@@ -242,7 +248,7 @@ def _print_line(observation: Observation, model: Model) -> None:
     say(line_of(observation, model))
 
 
-def _print_status(model: Model, *, as_line: bool) -> None:
+def _print_status(model: Model, *, as_line: bool, backup_us: int | None = None) -> None:
     """Print the status as JSON."""
-    text = msgspec.json.encode(status_of(model))
+    text = msgspec.json.encode(msgspec.structs.replace(status_of(model), backup_at_us=backup_us))
     say_encoded(text if as_line else msgspec.json.format(text))

@@ -274,6 +274,9 @@ class Status(msgspec.Struct, frozen=True, kw_only=True):
     """Open debts, at most the oldest 20 of each agent."""
     cars: tuple[CarStatus, ...] = ()
     """The cars in `--config`."""
+    backup_at_us: int | None = None
+    """When `tangleway backup` has last copied the site or network in `--config`; 0 for never, and
+    null if that is unknown. [µs since 1970]"""
     alerts: tuple[AlertStatus, ...]
     """The present alerts, the worst first."""
     warnings: tuple[AlertStatus, ...] = ()

@@ -20,8 +20,8 @@ from tangleway.dashboard.status import car_statuses
 from tangleway.negotiation import SELLERS
 
 
-def summary(model: Model) -> Iterator[str]:
-    """Yield the lines of a short status report."""
+def summary(model: Model, *further: str) -> Iterator[str]:
+    """Yield the lines of a short status report, with further ones before the alerts."""
     if model.run.title:
         yield f"run       {model.run.title}  {model.run.clock}  {model.run.step}".rstrip()
     for source in model.sources.values():
@@ -69,6 +69,7 @@ def summary(model: Model) -> Iterator[str]:
             yield f"debt      and {report.more} more at {name}"
 
     yield from _car_lines(model)
+    yield from further
     for alert in model.alerts.open:
         yield f"alert     {alert.id} {alert.level} {alert.subject}: {model.site.text_of(alert)}"
     for warning in model.shown_warnings():

@@ -26,7 +26,7 @@ SECRET_WORDS = ("password", "secret", "token")
 SECRET_OPTION = re.compile(r"auth|bearer|code|cookie|key|login|psk", re.IGNORECASE)
 """Matches further such names among an own driver's options."""
 
-SECRET_ADDRESSES = frozenset({"notify", "prices_url"})
+SECRET_ADDRESSES = frozenset({"notify", "heartbeat", "prices_url"})
 """The settings with an address of which any part may be a token."""
 
 PLAIN_ADDRESS = re.compile(r"(\w+://)?([\w-]+(\.[\w-]+)*\.([a-z]+|\d{1,3})|localhost)(:\d+)?/?")

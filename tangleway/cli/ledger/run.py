@@ -8,10 +8,11 @@ from pathlib import Path
 from typing import Annotated
 
 import typer
-from typer import Argument
+from typer import Argument, Option
 
 from ledger_core import InputError, UnavailableError
 from tangleway.basics.alerts import NOTIFY_AFTER_S
+from tangleway.basics.heartbeat import check_heartbeat
 from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.basics.whole_files import write_whole
 from tangleway.cli.arguments.alert_options import (
@@ -63,6 +64,10 @@ def run(
     broker: OwnBroker = None,
     notify: Notify = "",
     notify_after: NotifyAfter = NOTIFY_AFTER_S,
+    heartbeat: Annotated[
+        str,
+        Option(metavar="URL", help="Fetch this address every minute while the network is open."),
+    ] = "",
     prometheus: Prometheus = "",
     accept_copy: AcceptNodeCopy = False,
 ) -> int:
@@ -77,15 +82,21 @@ def run(
     """
     check_system("node")
     check_alert_options(notify, notify_after)
+    try:
+        check_heartbeat(heartbeat)
+    except ValueError as error:
+        raise InputError(f"--{error}") from None
     set_up_logging()
     try:
         invitation = _prepare(folder, broker)
     except OSError as error:
         if error.errno in {errno.ENOSPC, errno.EDQUOT}:  # A service is then started again.
             raise UnavailableError(f"the disk of {folder} is full: free some space") from error
-        is_denied = isinstance(error, PermissionError)
-        advice = f"run this as the owner of {folder}" if is_denied else "check its disk"
-        raise InputError(f"cannot use {error.filename} ({error.strerror}): {advice}") from error
+        if isinstance(error, PermissionError):
+            raise  # The command names the file's owner, and the remedy.
+        raise InputError(
+            f"cannot use {error.filename} ({error.strerror}): check its disk"
+        ) from error
     inner = node_folder(folder).absolute()
     recipient = Recipient(invitation.network, notify, notify_after)
     machine = TownMachine.in_folder(inner)
@@ -95,15 +106,21 @@ def run(
         # A single machine does not load this.
         from tangleway.operations.machines.machine_runner import MachineRunner
 
-        runner = MachineRunner(inner, machine, recipient, accepts_copy=accept_copy)
+        runner = MachineRunner(
+            inner, machine, recipient, accepts_copy=accept_copy, heartbeat=heartbeat
+        )
         code = asyncio.run(runner.run(prometheus))
     else:
-        code = asyncio.run(_run_alone(folder, inner, recipient, prometheus=prometheus))
+        code = asyncio.run(
+            _run_alone(folder, inner, recipient, prometheus=prometheus, heartbeat=heartbeat)
+        )
     emit(f"{invitation.network} has stopped")
     return code
 
 
-async def _run_alone(folder: Path, inner: Path, recipient: Recipient, *, prometheus: str) -> int:
+async def _run_alone(
+    folder: Path, inner: Path, recipient: Recipient, *, prometheus: str, heartbeat: str
+) -> int:
     """Run a town's only machine, whose node has the folder `inner`; return the exit code."""
     data = Path(load(inner / NODE_SETTINGS, NodeSettings).data)
     faults = RunnerFaults(inner, ledger=data, notify_after_s=recipient.after_s)
@@ -119,7 +136,7 @@ async def _run_alone(folder: Path, inner: Path, recipient: Recipient, *, prometh
 
     async def serve(running: AsyncExitStack) -> None:
         running.enter_context(serving_metrics(prometheus, [service]))
-        watch = watch_town(folder, service, problems, has_broker=has_broker)
+        watch = watch_town(folder, service, problems, has_broker=has_broker, heartbeat=heartbeat)
         await run_until_first_done(run_parts(running), watch)
 
     async def run_parts(running: AsyncExitStack) -> None:

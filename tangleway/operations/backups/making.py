@@ -11,7 +11,7 @@ backup has; `backup_folder` describes it, and the folder's layout.
 import asyncio
 import os
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -50,6 +50,7 @@ from tangleway.operations.folders.program_files import (
 from tangleway.operations.folders.settings_files import kind_of
 from tangleway.operations.folders.watched_site import is_car
 from tangleway.operations.networks.account_names import AccountNames
+from tangleway.operations.sites.layout import whole_site
 from tangleway.runtime import JournalReader, SystemClock, marker_of
 from tangleway.runtime.accounts import (
     BOOK_FILE,
@@ -64,6 +65,10 @@ NEW_FILES = "unfinished"
 LOCK = "backup.lock"
 
 ADVICE = "restore it, or name a new folder for the backup"
+
+
+class BackupRunningError(UnavailableError):
+    """Another backup is writing to the same folder."""
 
 
 def find_items(paths: Sequence[Path]) -> tuple[list[OwnedProgram], tuple[Item, ...]]:
@@ -105,6 +110,19 @@ def root_of(named: Sequence[Path], programs: Sequence[OwnedProgram], items: Sequ
     return os.path.commonpath([Path(item.path).parent for item in items if not is_distant(item)])
 
 
+def history_folders(programs: Iterable[OwnedProgram]) -> Iterator[Path]:
+    """Yield the folders in which sites and nodes keep the history of their backups."""
+    for program in programs:
+        if program.site_folder:
+            yield Path(program.site_folder)
+        elif program.verb == "node":
+            yield Path(program.settings_file).parent
+        elif program.verb == "site":
+            with suppress(InputError):  # The earlier backup's site may have a mistake by now.
+                if layout := whole_site(Path(program.settings_file)):
+                    yield layout.data
+
+
 def _has_settings(program: OwnedProgram) -> bool:
     return bool(program.settings_file)
 
@@ -119,7 +137,7 @@ def locked_folder(output: Path) -> Iterator[None]:
     try:
         lock = ProcessLock(output / LOCK)
     except LockHeldError as error:
-        raise UnavailableError(f"another backup is writing to {output}: wait for it") from error
+        raise BackupRunningError(f"another backup is writing to {output}: wait for it") from error
 
     try:
         shutil.rmtree(output / NEW_FILES, ignore_errors=True)  # left by a crash

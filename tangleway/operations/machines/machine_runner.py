@@ -79,6 +79,7 @@ class MachineRunner:
 
     Args:
         accepts_copy: Whether to remove the ledger's copy mark once, when a node has taken the lock.
+        heartbeat: The address to fetch while this machine serves.
 
     Raises:
         InputError: The folder is invalid, or a program that it needs cannot run here.
@@ -91,7 +92,9 @@ class MachineRunner:
         recipient: Recipient,
         *,
         accepts_copy: bool = False,
+        heartbeat: str = "",
     ) -> None:
+        self._heartbeat = heartbeat
         self._accepts_copy = accepts_copy
         self._folder = folder
         self._machine = machine
@@ -219,7 +222,9 @@ class MachineRunner:
         broker = asyncio.create_task(keep_broker())
         welcome = asyncio.create_task(announce_opening(self._folder, data, has_broker=has_broker))
         try:
-            await watch_town(self._folder, service, faults, has_broker=has_broker)
+            await watch_town(
+                self._folder, service, faults, has_broker=has_broker, heartbeat=self._heartbeat
+            )
         finally:
             self._services.remove(service)
             await end_tasks(welcome, broker)  # Last, so that the watch can disconnect.

@@ -4,6 +4,7 @@ import asyncio
 import socket
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from functools import partial
 from pathlib import Path
 
 import structlog
@@ -15,10 +16,12 @@ from tangleway.dashboard.headless import BrokerTarget, LedgerTarget, Targets
 from tangleway.node.operators import INVITATION, Invitation
 from tangleway.node.process import clock_warning
 from tangleway.node.store import awaited_validators
+from tangleway.operations.backups.backup_history import backup_faults
 from tangleway.operations.folders.network_folder import POLICY
 from tangleway.operations.networks.alert_service import AlertService
 from tangleway.operations.networks.operators import node_folder
 from tangleway.operations.networks.town_watch import TownWatch
+from tangleway.operations.processes.heartbeat_sender import HeartbeatSender, is_node_serving
 from tangleway.operations.processes.part_runner import emit
 from tangleway.runtime import (
     BrokerSettings,
@@ -27,6 +30,7 @@ from tangleway.runtime import (
     local_broker,
     run_until_first_done,
 )
+from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.runtime.links import running_broker
 
 INVITATION_INTERVAL_S = 2.0
@@ -123,9 +127,22 @@ async def watch_town(
     faults: Callable[[], dict[str, str]],
     *,
     has_broker: asyncio.Event,
+    heartbeat: str = "",
 ) -> None:
-    """Watch until cancelled, with the broker's present password. No failure ends the node."""
+    """Watch until cancelled, with the broker's present password. No failure ends the node.
+
+    Args:
+        heartbeat: The address to fetch while the town is open.
+    """
     inner = node_folder(folder)
+    clock = SystemClock()
+    sender = HeartbeatSender(heartbeat, clock)
+
+    def problems() -> dict[str, str]:
+        return faults() | backup_faults(inner, clock.now_us()) | sender.faults
+
+    async def is_open(node: str, key: bytes) -> bool:
+        return has_broker.is_set() and not unusable_disk(inner) and await is_node_serving(node, key)
 
     async def until_new_password(url: str) -> None:
         await _next_login(inner, BrokerSettings(url=url))
@@ -142,8 +159,9 @@ async def watch_town(
                 ledger=LedgerTarget(endpoint=first.node, node_key=key, policy_file=inner / POLICY),
                 broker=BrokerTarget(url=first.broker, network=own.network, receives_findings=False),
             )
-            watch = TownWatch(folder, targets, service=service, faults=faults, clock=SystemClock())
-            await run_until_first_done(watch.run(), until_new_password(first.broker))
+            watch = TownWatch(folder, targets, service=service, faults=problems, clock=clock)
+            beats = sender.run(partial(is_open, first.node, key))
+            await run_until_first_done(watch.run(), beats, until_new_password(first.broker))
         except Exception:  # noqa: BLE001 (it is logged)
             structlog.get_logger().exception("background task failed; restarting it")
             await asyncio.sleep(NODE_START_S)

@@ -136,6 +136,9 @@ class SiteRunner:
 
         await self._on_open(site)
         report_started()
+        running.push_async_callback(
+            end_tasks, asyncio.create_task(self._watch.send_heartbeats(site))
+        )
         self._watch.money = money
         self._watch.is_starting = False
         if money:

@@ -60,13 +60,13 @@ DATA = "data"
 RUN = ".run"
 RECORDS = "records.toml"
 
-SITE_KEYS = ("currency", "time_zone", "emulated", "records", "kiosk", *GATE_PARTS)
+SITE_KEYS = ("currency", "time_zone", "emulated", "heartbeat", "records", "kiosk", *GATE_PARTS)
 """The keys that a whole site has in addition to those of a charger."""
 
 NETWORK_KEYS = ("network", "ledger", "broker")
 """The keys that name a site's network, which all its sellers share."""
 
-COMMON_KEYS = ("name", "notify", "notify_after_s")
+COMMON_KEYS = ("name", "notify", "notify_after_s", "heartbeat")
 """Further keys that belong to the site itself."""
 
 INHERITED_KEYS = ("listen", "telemetry", "location", "position_m", "log_level", "trace_size_mb")
