@@ -11,7 +11,7 @@ After the sale, `BetweenBills` counts the fee.
 
 from dataclasses import dataclass
 
-from charger_agent.drivers import ChargerStatus
+from charger_agent.drivers import ChargerStatus, ConnectionState
 from charger_agent.outlet_meter import USABLE_W
 from charger_agent.power.site_power import SitePower
 from charger_agent.sale.between_bills import SAVE_S, BetweenBills
@@ -85,8 +85,11 @@ class IdleFee:
         has_yielded = self.power.is_full(visit) and not self.power.limit_w(visit.outlet.name)
         is_offered = status.enabled or has_yielded
         owes_idle_fee = is_offered and visit.agreed.has_blocking_fee and self.was_served
+        # When a timer ends, the station reports the charge before its meter shows it.
+        is_charging = status.connection is ConnectionState.CHARGING
         is_full_or_pausing = (
             status.is_car_resting
+            or (is_charging and visit.obstacle == CAR_TAKES_NOTHING)
             or has_yielded
             or (is_offered and visit.agreed.goes_on and visit.meter.has_delivered)
         )
