@@ -1,5 +1,7 @@
 """Where EVerest's libocpp is stricter about charging profiles than most stations."""
 
+import pytest
+
 from tangleway.lab.fakes.ocpp_profiles import TX_DEFAULT, Profile
 from tests.visits.habit_stage import Watch, alerts_of, arrive, having, record_requests
 from tests.visits.stage import visit
@@ -18,6 +20,7 @@ def owned(**values):
     return Owned
 
 
+@pytest.mark.alerts("station-profile-conflict")
 @visit(usual=0, drivers=["ocpp201"])
 async def test_alert_names_a_conflicting_charging_profile(site):
     await site.charger(site_kw=11, habit=owned(**{"SmartChargingCtrlr.ProfileStackLevel": "0"}))

@@ -133,6 +133,7 @@ async def test_station_that_rejects_a_lower_limit_keeps_its_transaction_and_defa
     fuse.check()
 
 
+@pytest.mark.alerts("limit-ignored", "car-held-up")
 @in_both
 async def test_station_that_exceeds_its_limit_but_not_the_site_fuse_is_reported_but_not_stopped(
     site,

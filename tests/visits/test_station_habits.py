@@ -2,6 +2,8 @@
 
 import pytest
 
+from tangleway.basics.alerts import fault_alerts
+from tangleway.lab.fakes.ocpp_profiles import MAXIMUM, Profile
 from tests.support.shares import slow_after
 from tests.visits.habit_stage import (
     Watch,
@@ -142,6 +144,7 @@ async def test_second_car_waits_if_the_station_would_charge_unlimited_after_a_po
     assert advice in seen.open_alerts
 
 
+@pytest.mark.alerts("station-ignores-limits-offline", "car-held-up")
 @visit(usual=4, drivers=["ocpp16"])
 async def test_station_that_ignores_limits_offline_is_budgeted_at_its_full_rating(site):
     seen = await charge(site, reporting(IgnoredProfilePurposesOffline="TxDefaultProfile,TxProfile"))
@@ -155,6 +158,24 @@ async def test_cars_take_turns_at_a_station_without_a_default_profile(site):
     assert (seen.end_w, seen.overload_s) == ([0, 11_000], 0)
 
 
+@pytest.mark.parametrize("habits", ["no_default", "no_profiles"])
+@visit(usual=4, drivers=["ocpp16"])
+async def test_fact_about_the_firmware_is_only_a_warning_while_no_car_waits(site, habits):
+    await site.charger(kw=11, outlets=2, site_kw=11, habit=having(habits))
+    await arrive(site, 1)
+    await wait(2 * MINUTE)
+    assert [each.is_warning for each in fault_alerts(alerts_of(site))] == [True]
+
+    second = await arrive(site, 2)
+    await wait(MINUTE)
+    assert [each.kind for each in fault_alerts(alerts_of(site))] == ["car-held-up"]
+
+    second.unplug()
+    await wait(MINUTE)
+    assert [each.is_warning for each in fault_alerts(alerts_of(site))] == [True]
+
+
+@pytest.mark.alerts("fuse-at-risk", "station-loses-limits")
 @visit(usual=4, drivers=["ocpp16"])
 async def test_outlet_rated_above_the_site_limit_is_throttled_even_without_a_default_profile(site):
     await site.charger(kw=22, site_kw=11, habit=having("no_default"))
@@ -165,6 +186,7 @@ async def test_outlet_rated_above_the_site_limit_is_throttled_even_without_a_def
     assert "keeps no default limit" in alerts_of(site)["CP1"]
 
 
+@pytest.mark.alerts("station-without-limits")
 @visit(usual=4, drivers=["ocpp16"])
 async def test_outlet_rated_above_the_site_limit_is_not_sold_if_it_takes_no_profiles(site):
     await site.charger(kw=22, site_kw=11, habit=having("no_profiles"))
@@ -300,3 +322,15 @@ async def test_next_driver_charges_and_pays_only_for_their_own_energy_despite_qu
     await wait(3 * MINUTE)
     assert await overpaid(site, first, first_wh) == pytest.approx(0, abs=0.035)
     assert await overpaid(site, second, second.got_wh) == pytest.approx(0, abs=0.035)
+
+
+@pytest.mark.alerts("station-withholds-power")
+@visit(usual=4, drivers=["ocpp16"])
+async def test_station_whose_own_schedule_allows_no_power_raises_an_alert(site):
+    await site.charger(kw=11, outlets=2, site_kw=11)
+    site.station.profiles.append(
+        Profile(number=99, connector=0, level=0, word=MAXIMUM, periods=((0, 0),))
+    )
+    await arrive(site, 1)
+    await wait(15 * MINUTE)
+    assert "station-withholds-power" in [each.kind for each in fault_alerts(alerts_of(site))]

@@ -67,7 +67,7 @@ async def _play(plan, broker, journal):
             await bay.serve(at_s)
         await site.clock.advance(1)
         if at_s % 10 == 0:
-            record.alerts += [(at_s, f"{key}: {text}") for key, text in site.power.alerts.items()]
+            record.alerts += site.alerts(at_s)
 
     if running.done():
         running.result()
@@ -106,6 +106,9 @@ class Bench(PowerBench):
             drivers=self.drivers,
             visits=lambda: self.visits,
         )
+
+    def alerts(self, at_s):
+        return [(at_s, f"{key}: {text}") for key, text in self.power.alerts.items()]
 
 
 class Bay:

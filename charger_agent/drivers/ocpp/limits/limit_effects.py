@@ -10,6 +10,7 @@ from charger_agent.drivers.ocpp.limits.power_limits import StationLimits
 from charger_agent.drivers.ocpp.limits.station_profiles import LimitedStation
 from charger_agent.station_outlet import OutletLoad
 from ledger_core.units import US_PER_S
+from tangleway.basics.alert_kinds.outcomes import EXCEEDS_LIMITS, WITHHOLDS_POWER
 from tangleway.runtime import DriverFaultedError
 
 DISAGREES_S = 10.0
@@ -48,16 +49,6 @@ STARTS_A = 10
 VOLTAGE_SHARE = 30
 """A limit in amperes of direct current is sent again when the voltage has changed by one part in
 this number."""
-
-EXCEEDS = (
-    'exceeds its power limits, however they are sent: update its firmware, or set limits = "none"'
-)
-
-WITHHOLDS = (
-    "gives no power although its limit allows it, however that is sent: check its own schedule and"
-    ' load management, or set limits = "none"'
-)
-"""The alerts about a station with which no way has an effect."""
 
 
 class _Comparison(NamedTuple):
@@ -213,7 +204,7 @@ class LimitEffects:
     def record_forced_stop(self) -> None:
         """Raise the alert if the site ends a transaction that still exceeds its limit."""
         if self._meter.transaction.excess_since_us:
-            self._connector.session.limit_fault = EXCEEDS
+            self._connector.session.limit_fault = EXCEEDS_LIMITS
 
     @property
     def _is_repeat_due(self) -> bool:
@@ -360,7 +351,7 @@ class LimitEffects:
         connector = self._connector
         if self._has_tried_all:
             if is_excess or connector.state.withheld_since_us:
-                connector.session.limit_fault = EXCEEDS if is_excess else WITHHOLDS
+                connector.session.limit_fault = EXCEEDS_LIMITS if is_excess else WITHHOLDS_POWER
             if not self._is_repeat_due:
                 return
 
@@ -388,7 +379,7 @@ class LimitEffects:
         connector = self._connector
         flows = self._does_power_flow
         if flows:
-            connector.session.limit_fault = ""
+            connector.session.limit_fault = None
         if self._exceeded_w is None:
             is_tried = connector.session.trial_way is not None  # The start's limit had no effect.
             agrees = flows and (is_tried or self._meter.times.measured_s > self._start_limit_ends_s)
@@ -406,7 +397,7 @@ class LimitEffects:
         delay_s = min(DELAY_MAX_S, (now_us - (self._disagreed_since_us or now_us)) / US_PER_S)
         self._exceeded_w = None
         self._disagreed_since_us = 0
-        connector.session.limit_fault = ""
+        connector.session.limit_fault = None
         self._is_lost_at_resume = False
         self._may_be_chance = False
         self._has_tried_all = False

@@ -9,6 +9,7 @@ from enum import Enum, auto
 from charger_agent.drivers.contract import SessionCost
 from charger_agent.drivers.ocpp.limits.limit_ways import LimitWay
 from charger_agent.drivers.ocpp.limits.possible_limits import PowerLimit
+from tangleway.basics.alert_kinds.kind import AlertKind
 from tangleway.negotiation import StopReason
 
 
@@ -94,8 +95,8 @@ class ConnectorSession:
     """Whether the transaction is from before a restart of the agent, and not taken over yet."""
     trial_way: LimitWay | None = None
     """The way in which limits are sent until the meter agrees; None for the station's own."""
-    limit_fault: str = ""
-    """Why no way of sending limits works, as the rest of a sentence about the station."""
+    limit_fault: AlertKind | None = None
+    """The alert about the station if no way of sending limits works."""
     phase: TransactionPhase = TransactionPhase.NONE
     start_requested_at_us: int = 0
     """When the station was first asked to start. [µs since 1970]"""

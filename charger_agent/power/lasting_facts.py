@@ -1,0 +1,77 @@
+"""Turns a warning about a station into an alert while a car waits, or the fuse is at risk."""
+
+from collections.abc import Iterator, Mapping
+
+from charger_agent.drivers import LEAST_A
+from charger_agent.power.site_power import SitePower
+from tangleway.basics.alert_kinds.kind import AlertKind, Problem
+from tangleway.basics.alert_kinds.outcomes import (
+    CAR_HELD_UP,
+    FUSE_AT_RISK,
+    IGNORES_LIMIT,
+    IGNORES_LIMITS_OFFLINE,
+    LOSES_LIMITS,
+    PROFILE_CONFLICT,
+    TAKES_NO_LIMITS,
+)
+from tangleway.basics.faults import kind_of, problems_in, together
+
+FACTS = (TAKES_NO_LIMITS, IGNORES_LIMITS_OFFLINE, LOSES_LIMITS, PROFILE_CONFLICT, IGNORES_LIMIT)
+CODES = frozenset(kind.code for kind in FACTS)
+
+
+def with_consequences(faults: Mapping[str, str], power: SitePower) -> dict[str, str]:
+    """Return a site's faults, with an alert in place of each warning that does harm now."""
+    facts = {
+        about: text
+        for about, text in faults.items()
+        if any(kind_of(each) in CODES for each in problems_in(text))
+    }
+    if not facts:
+        return dict(faults)
+
+    harms = dict.fromkeys(_holding_up(power), CAR_HELD_UP)
+    harms |= dict.fromkeys(_risking_fuse(power), FUSE_AT_RISK)
+    stations = power.stations
+    by_text = {stations[name].station_alert: it for name, it in harms.items() if name in stations}
+    return dict(faults) | {
+        about: together(
+            *(_raised(each, harms.get(about) or by_text.get(each)) for each in problems_in(text))
+        )
+        for about, text in facts.items()
+    }
+
+
+def _raised(text: str, harm: AlertKind | None) -> str:
+    if harm is None or not isinstance(text, Problem) or text.kind not in CODES:
+        return text
+    return harm(fact=text.removesuffix(f": {text.remedy}"), remedy=text.remedy)
+
+
+def _holding_up(power: SitePower) -> Iterator[str]:
+    """Yield the outlets without reliable limits because of which a car gets no power."""
+    site = power.site
+    keeping = {name for name, is_on in site.switched.items() if is_on}
+    keeping |= {name for name, draw in site.draws.items() if draw.is_offender}
+    for visit in power.visits():
+        outlet = visit.outlet
+        name = outlet.name
+        if not power.waits_for_turn(visit) or site.claims[name].is_resting or name in site.delayed:
+            continue
+        if site.alone_w(name) < LEAST_A * outlet.voltage_v * outlet.phases:
+            continue  # It would wait at any station.
+
+        bottleneck = site.allocation.bottleneck(name)
+        if name in site.switched or (outlet.is_unguarded and bottleneck is None):
+            yield name
+        if bottleneck is not None:
+            yield from keeping.intersection(bottleneck.outlets)
+
+
+def _risking_fuse(power: SitePower) -> Iterator[str]:
+    """Yield the outlets in use that would overload the site if they lost their limits."""
+    site = power.site
+    for name, demand_w in site.demands_w.items():
+        may_lose_limit = site.outlets[name].is_unguarded or site.switched.get(name)
+        if demand_w and may_lose_limit and not site.carries(name):
+            yield name
