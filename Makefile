@@ -159,6 +159,10 @@ rates: $(SETUP)  ## measure how often ordinary days, nights, sites and studies w
 	-$(BIN)/python -m tests.ordinary.tariffs $(SEED) 1000
 	-$(BIN)/python -m tests.ordinary.tariffs $(SEED) 30 --visits
 	-$(BIN)/python -m tests.ordinary.buildings $(SEED) 200
+	-$(BIN)/python -m tests.ordinary.silence sites $(SEED) 100
+	-$(BIN)/python -m tests.ordinary.silence buildings $(SEED) 100
+	-$(BIN)/python -m tests.ordinary.silence nights $(SEED) 20
+	-$(BIN)/python -m tests.ordinary.silence parking $(SEED) 50
 	-$(BIN)/python -m tests.ordinary.solar $(SEED) 45
 	-$(BIN)/python -m tests.ordinary.solar $(SEED) 45 --studies
 

@@ -93,7 +93,7 @@ IGNORES_LIMIT = AlertKind(
     code="limit-ignored",
     severity=Severity.WARNING,
     sales=Sales.GO_ON,
-    cause="it draws more than its limit, so other cars may have to wait",
+    cause="this outlet draws more than its limit, so others get less",
     remedy="see whether another program sets its limits, or stop this charge",
     meaning="An outlet draws more than the site has allowed, but overloads nothing. The other cars"
     " share the rest.",

@@ -100,7 +100,8 @@ def drawn(seed):
     """Return a seed's plan, and its mistake."""
     chance = random.Random(f"{seed}/silence")
     (kind,) = chance.choices(list(SHARES), SHARES.values())
-    plan = with_limits(generated_plan(seed, is_troubled=kind == "failures"), seed)
+    plan = generated_plan(seed, is_troubled=kind == "failures", is_varied=False)
+    plan = with_limits(plan, seed)
     mistake = chance.choice([*MISREADINGS, *WRONG_SETTINGS]) if kind == "mistake" else ""
     for source in filter(None, (plan.supply.building, plan.supply.operator)):
         source.silence = source.silence if kind == "failures" else None
