@@ -11,6 +11,7 @@ import pytest
 from tests.integration.support.service_manager import WATCHDOG_US, service_manager, unit_command
 from tests.integration.support.whole_site import owner_in
 from tests.support.processes import forked_process
+from tests.support.processes.owners_business import START_SITE, new_shop
 from tests.support.processes.postgres_server import store_of
 from tests.support.processes.running_command import COMMAND, END_S, run_here
 from tests.support.processes.servers import two_ports
@@ -113,3 +114,14 @@ def test_active_node_and_its_standby_have_both_started(street, tmp_path, postgre
         active.until("READY=1")
         with service(words, TANGLEWAY_DATA=str(tmp_path / "second"), **shared) as standby:
             standby.until("READY=1")
+
+
+def test_separate_charger_and_its_kiosk_have_started(tmp_path):
+    with (
+        new_shop(tmp_path / "shop") as shop,
+        service(START_SITE.split()[1:], cwd=shop.folder) as site,
+    ):
+        site.until("READY=1")
+        shop.add_kiosk()
+        with service(["kiosk", "run", "kiosk.toml"], cwd=shop.folder) as kiosk:
+            kiosk.until("STATUS=running")

@@ -250,3 +250,8 @@ def test_user_who_cannot_enter_a_site_is_told_whose_it_is(home, verbs):
 
     assert code == 2
     assert f"{folder} belongs to 4711: put sudo -u '#4711' before the command" in complaint
+
+
+@pytest.mark.usefixtures("needs_readable_installation")
+def test_doctor_passes_without_a_home_folder(home):
+    assert as_service("doctor", cwd=home) == (0, "")
