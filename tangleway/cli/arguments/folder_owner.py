@@ -67,7 +67,8 @@ class CommandPaths:
             if word.startswith("--"):
                 option, _, value = word.partition("=")
             elif word.startswith("-") and word != "-":
-                option, value = word[:2], word[2:]
+                option = word[:2]
+                value = word[2:]
             if not value:
                 continue
             with suppress(OSError, ValueError):  # The working folder may have been deleted.

@@ -3,12 +3,16 @@
 import re
 import signal
 import subprocess
-import time
 from contextlib import contextmanager
 
 import pytest
 
-from tests.integration.support.service_manager import WATCHDOG_US, service_manager, unit_command
+from tests.integration.support.service_manager import (
+    WATCHDOG_US,
+    ask_in_vain,
+    service_manager,
+    unit_command,
+)
 from tests.integration.support.whole_site import owner_in
 from tests.support.processes import forked_process
 from tests.support.processes.owners_business import START_SITE, new_shop
@@ -57,9 +61,9 @@ def test_site_is_ready_once_it_is_open_and_a_frozen_one_feeds_no_watchdog(tmp_pa
 
         owner.process.send_signal(signal.SIGSTOP)
         try:
-            time.sleep(WATCHDOG_US / 1e6)
+            ask_in_vain(owner.folder, within_s=WATCHDOG_US / 1e6)
             fed = manager.feeds
-            time.sleep(3 * WATCHDOG_US / 1e6)
+            ask_in_vain(owner.folder, within_s=2 * WATCHDOG_US / 1e6)
             assert manager.feeds == fed
         finally:
             owner.process.send_signal(signal.SIGCONT)

@@ -17,6 +17,7 @@ import pytest
 
 from tangleway.operations.folders.in_use import is_ledger_in_use
 from tests.integration.support.alert_phone import alert_phone
+from tests.integration.support.service_manager import ask_in_vain
 from tests.integration.support.whole_site import owner_in, wait_for
 from tests.support.processes import forked_process
 from tests.support.processes.running_command import END_S, run_here
@@ -74,11 +75,16 @@ def until_beating(service):
     wait_for(lambda: len(service.beats) > before + 1, "heartbeats")
 
 
-def assert_silent(service):
-    time.sleep(5 * BEAT_S)  # One may be under way.
+def assert_silent(service, ask):
+    """Count heartbeats during two questions without an answer; one may arrive during the first."""
+    ask()
     before = len(service.beats)
-    time.sleep(5 * BEAT_S)
+    ask()
     assert len(service.beats) == before
+
+
+def ask_node_in_vain(folder):
+    assert run_here("status", folder, "--timeout", 5 * BEAT_S).returncode == 3
 
 
 @contextmanager
@@ -124,15 +130,17 @@ def test_heartbeats_stop_while_the_site_or_its_node_is_down_and_resume(owner, se
     until_beating(service)
     assert set(service.beats) == {f"/{SECRET}?status=up"}
 
-    for process_id in (owner.process.pid, node_in(owner.said)):
-        with frozen(process_id):
-            assert_silent(service)
-        until_beating(service)
+    with frozen(owner.process.pid):
+        assert_silent(service, lambda: ask_in_vain(owner.folder, within_s=5 * BEAT_S))
+    until_beating(service)
+    with frozen(node_in(owner.said)):
+        assert_silent(service, lambda: ask_node_in_vain(owner.folder))
+    until_beating(service)
 
     owner.process.kill()
     owner.process.wait(END_S)
-    assert_silent(service)
     wait_for(lambda: not is_ledger_in_use(owner.folder / "data/ledger"), "the node's end")
+    assert_silent(service, lambda: ask_node_in_vain(owner.folder))
     start_site(owner)
     until_beating(service)
 
@@ -180,7 +188,7 @@ def test_network_sends_heartbeats_while_its_node_serves_and_reports_its_backups(
     try:
         until_beating(service)
         with frozen(node_in(log.read_text())):
-            assert_silent(service)
+            assert_silent(service, lambda: ask_node_in_vain(street))
         until_beating(service)
 
         for _ in range(2):

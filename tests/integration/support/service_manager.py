@@ -8,6 +8,11 @@ import threading
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+import pytest
+
+from charger_agent.staff import site_socket
+from tangleway.runtime import PeerUnreachableError, ask_agent
+from tangleway.runtime.runner_link import runner_socket
 from tests.integration.support.whole_site import wait_for
 from tests.support.project import ROOT
 
@@ -70,3 +75,11 @@ def service_manager(*, is_abstract=False):
         finally:
             channel.shutdown(socket.SHUT_RDWR)
             reader.join()
+
+
+def ask_in_vain(site, *, within_s):
+    """Ask the main process of a site, which is frozen or dead, for its alerts."""
+    path = runner_socket(site_socket(site / "data/journal.db", site.name))
+    assert path.exists()
+    with pytest.raises(PeerUnreachableError):
+        ask_agent(path, b"alerts", within_s=within_s)
