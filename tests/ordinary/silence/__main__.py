@@ -20,7 +20,7 @@ PROCESSOR_MAX_S = 300
 """A play that needs more has a busy loop."""
 
 NOISY_SHARE = 0.02
-"""The share of the healthy runs that may fail `status --check`."""
+"""The share of the healthy runs that may fail `status --check` although no car waits."""
 
 
 def played(generator, seed):
@@ -92,7 +92,7 @@ def main():
         f"of {totals['healthy']} healthy runs, {totals['failing']} fail the check:"
         f" {totals['needless']} needlessly, the others for a real wait or overload"
     )
-    is_noisy = totals["failing"] > NOISY_SHARE * totals["healthy"]
+    is_noisy = totals["needless"] > NOISY_SHARE * totals["healthy"]
     return int(is_noisy or any(totals[each] for each in ("silent", "untrue", "crashed")))
 
 

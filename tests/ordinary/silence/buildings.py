@@ -62,15 +62,15 @@ def watched(plan, mistake=""):
 
 def _cars_without_power(plan, record):
     for number, car in enumerate(plan.cars):
-        dark_s = (s for s in range(car.comes_s, car.wants[1]) if not record.cars[s][number])
-        for a, b in spans((s for s in dark_s if s < LEAVES_S), 1):
+        dark_s = (s for s in range(car.comes_s, LEAVES_S) if not record.cars[s][number])
+        for a, b in spans(dark_s, 1):
             served_s = sum(map(any, record.offers[a:b]))
             is_turn = served_s > TURN_SHARE * (b - a) and b - a <= TURN_S * len(plan.cars)
-            # A timer shows only when the car is offered power.
-            has_timer = car.wants[0] > a and any(row[number] for row in record.offers[a:b])
-            if has_timer:
-                a = min(b, car.wants[0])
-            yield Outcome(NO_POWER, "abcd"[number], a, b, is_bad=not is_turn)
+            # Neither a timer nor a full battery shows before the car is offered power.
+            is_known = any(row[number] for row in record.offers[a + car.follows_s + 1 : b])
+            from_s, to_s = car.wants if is_known else (a, b)
+            span = max(a, from_s), min(b, to_s)
+            yield Outcome(NO_POWER, "abcd"[number], *span, is_bad=not is_turn)
 
 
 def _overloads(plan, record, causes):

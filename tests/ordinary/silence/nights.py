@@ -21,6 +21,9 @@ from tests.visits.virtual_time import wait
 MISTAKE_SHARE = 1 / 3
 LOOK_S, STEP_S = 120, 30
 
+PURCHASE_S = 86_400
+"""A purchase ends after a day without power, so that its car is no longer a paid one."""
+
 FORGOTTEN = {
     "driver": "simulated",
     "guaranteed_w": 0,
@@ -108,4 +111,5 @@ def _outcomes(night, cables, mistake, misled):
             is_turn &= sum(map(bool, map(drawn_a.get, range(a, b, STEP_S)))) * STEP_S > (b - a) / 2
             is_bad = not (is_unwanted or is_planned or is_turn)
             is_visible = len(offers_s) * STEP_S < (b - a) / 2
-            yield Outcome(NO_POWER, str(stay.outlet), from_s, b, is_visible, is_bad)
+            to_s = min(b, a + PURCHASE_S)
+            yield Outcome(NO_POWER, str(stay.outlet), from_s, to_s, is_visible, is_bad)
