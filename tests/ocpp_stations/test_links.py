@@ -150,7 +150,9 @@ def test_agent_restart_causes_no_misbilling_at_stations_with_meter_quirks(kind):
         await in_session(bench)
         await bench.restart(after_s=3)
 
-    play(kind, restart).check(wanted_wh=0)
+    bench = play(kind, restart)
+    bench.check(risk_wh=10)
+    assert [(end, energy_wh) for end, energy_wh, _ in bench.sold["odd"].ends] == [("settled", 200)]
 
 
 class ReplaysValues(ChargePoint):

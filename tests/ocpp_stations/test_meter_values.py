@@ -343,9 +343,9 @@ def test_session_whose_energy_register_freezes_while_power_flows_is_ended_and_pa
     bench.check(wanted_wh=90)
 
 
-def test_meter_with_whole_kwh_readings_leaves_at_most_one_micropayment_unpaid():
-    """Start and stop are in Wh, so all is paid, or no more flows than a slice."""
-    play(WholeKilowattHours, wanted_wh=400, slice_wh=200).check(wanted_wh=0)
+def test_order_below_one_kwh_is_delivered_and_paid_at_a_meter_with_whole_kwh_readings():
+    """Its values at the start and the stop are in Wh."""
+    play(WholeKilowattHours, wanted_wh=400, slice_wh=200).check(risk_wh=10)
 
 
 class StopAsStart(ChargePoint):

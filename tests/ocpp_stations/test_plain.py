@@ -107,7 +107,9 @@ def test_energy_delivered_before_an_agent_crash_is_paid_after_its_restart(
         await bench.clock.sleep(15)
         await bench.restart(after_s=4)
 
-    play(kind, restart).check(wanted_wh=0)
+    bench = play(kind, restart)
+    bench.check(risk_wh=10)
+    assert [(end, energy_wh) for end, energy_wh, _ in bench.sold["odd"].ends] == [("settled", 200)]
 
 
 def test_ocpp201_charge_completes_after_an_agent_restart() -> None:

@@ -95,10 +95,10 @@ def test_id_tags_are_case_insensitive():
     play(SmallLetters).check(risk_wh=STOP_WH)
 
 
-def test_start_with_an_unexpected_id_tag_is_served_or_the_tag_is_logged():
+def test_start_with_an_unexpected_id_tag_is_served_with_a_warning():
     bench = play(OwnTag)
-    bench.check(wanted_wh=0)
-    assert bench.sold["odd"].wh or "REMOTE" in str(bench.log)
+    bench.check()
+    assert "different tag than requested" in str(bench.log)
 
 
 def test_duplicate_start_and_stop_messages_count_once():

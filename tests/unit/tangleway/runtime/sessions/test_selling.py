@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 from unittest import mock
+from unittest.mock import AsyncMock
 
 import msgspec
 import pytest
@@ -367,16 +368,25 @@ async def test_seller_serves_the_next_car_after_freeing_an_outlet_has_failed(tow
     await town.check_books("anna", "mill")
 
 
-async def test_ended_session_accepts_a_repeated_message_without_error(town: Town) -> None:
+async def test_ended_session_neither_answers_a_repeated_withdrawal_nor_changes(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         purchase = await anna.agree(Service.CHARGE, CHARGE)
         await purchase.withdraw("it was only a test")
         await town.until_idle(shop.desk)
         (session,) = shop.desk._ended.values()
-        assert session.memory.ended
-        await session.receive_from_peer(
-            unseal(purchase.memory.last_frame), purchase.memory.last_frame, peer=session.memory.peer
-        )
+        memory = session.memory
+        assert memory.ended
+        before = (memory.phase, memory.paid, memory.reason, town.balance("anna"))
+        monkeypatch.setattr(session._listener, "send", send := AsyncMock())
+
+        repeated = purchase.memory.last_frame
+        await session.receive_from_peer(unseal(repeated), repeated, peer=memory.peer)
+
+        send.assert_not_awaited()
+        assert (list(shop.desk._ended.values()), memory.paid) == ([session], 0)
+        assert (memory.phase, memory.paid, memory.reason, town.balance("anna")) == before
 
 
 @pytest.mark.heavy
