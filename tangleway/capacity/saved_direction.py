@@ -19,6 +19,7 @@ class _Knowledge(msgspec.Struct, frozen=True):
     follows_cars: bool = False
     has_large_roof: bool = False
     has_shown_power: bool = False
+    has_shown_watts: bool = False
 
 
 class SavedDirection:
@@ -45,6 +46,7 @@ class SavedDirection:
         if self._saved.meter == self._meter:
             self._check.has_large_roof = self._saved.has_large_roof
             self._size.has_shown_power |= self._saved.has_shown_power or self._saved.follows_cars
+            self._size.has_shown_watts |= self._saved.has_shown_watts or self._saved.follows_cars
             if self._saved.follows_cars:
                 self._check.score = FOLLOWS
 
@@ -55,6 +57,7 @@ class SavedDirection:
             follows_cars=self._check.score == FOLLOWS,
             has_large_roof=self._check.has_large_roof,
             has_shown_power=self._size.has_shown_power,
+            has_shown_watts=self._size.has_shown_watts,
         )
         if known != self._saved:
             with contextlib.suppress(JournalDamagedError, JournalUnavailableError):  # Sales notice.

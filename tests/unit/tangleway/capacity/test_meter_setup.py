@@ -109,6 +109,27 @@ async def test_implausibly_low_readings_raise_an_alert_after_five_minutes_of_cha
         assert site.meter.fault == ""
 
 
+@pytest.mark.parametrize("fuse_a", [25, 63, 250, 1_000])
+@pytest.mark.parametrize("voltage_v", [120, 230])
+async def test_amperes_read_as_watts_raise_an_alert_at_any_size_of_connection(fuse_a, voltage_v):
+    connection_w = 3 * fuse_a * voltage_v
+    async with running({"phase_paths": PHASES}, connection_w=connection_w) as site:
+        site.cars_w = connection_w // 2
+        await site.send(dict.fromkeys(PHASES, 1.4 * fuse_a), for_s=360)
+        assert site.meter.fault.startswith(TOO_LOW)
+
+        await site.send(dict.fromkeys(PHASES, fuse_a * voltage_v))
+        assert site.meter.fault == ""
+
+
+async def test_home_battery_that_keeps_the_meter_around_zero_is_not_taken_for_amperes():
+    async with running() as site:
+        site.cars_w = 11_000
+        for shown_w in (150, 40, -30, 120, 60, 5) * 4:
+            await site.send(shown_w)
+        assert site.meter.fault == ""
+
+
 async def test_low_readings_raise_no_alert_if_the_meter_excludes_the_outlets():
     async with running(counts_outlets=False) as site:
         site.cars_w = 11_000
