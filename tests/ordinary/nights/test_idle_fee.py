@@ -7,6 +7,7 @@ import pytest
 from tests.ordinary.nights.garage import play
 from tests.ordinary.nights.judge import failures, fair_idle_h
 from tests.ordinary.nights.plan import Night, Outage, Stay
+from tests.support.shares import slow_after
 
 
 @pytest.mark.parametrize(
@@ -42,3 +43,13 @@ def test_the_fee_ends_when_a_full_car_begins_to_preheat():
     assert outcomes[stay].has_preheated
     idle_h = fair_idle_h(night, stay, outcomes[stay].cable)
     assert idle_h - 0.3 < outcomes[stay].billed_idle_h <= idle_h + 10 / 3600
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "ocpp201"]))
+@pytest.mark.parametrize("kwh", slow_after(1, [1.85, 1.0, 2.3]))
+def test_idle_time_begins_when_the_car_stops_although_no_meter_value_shows_that(driver, kwh):
+    stay = Stay(1, "member", 10, 10.7, kwh)
+    night = Night([stay], fee=0.5, outlets=1, driver=driver, habits={1: ("values_on_request",)})
+    outcome = play(night)[stay]
+    idle_h = fair_idle_h(night, stay, outcome.cable)
+    assert idle_h - 0.1 < outcome.billed_idle_h <= idle_h + 10 / 3600
