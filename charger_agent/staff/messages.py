@@ -102,6 +102,8 @@ class OutletView(msgspec.Struct, frozen=True, kw_only=True):
     power_w: int = 0
     is_power_estimated: bool = False
     """Whether the power is calculated from the register, because the device measures none."""
+    is_power_unknown: bool = False
+    """Whether its device cannot be read, so that power may flow although `power_w` is 0."""
     energy_wh: int = 0
     cost: int = 0
     """[base units]"""

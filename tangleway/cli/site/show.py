@@ -134,17 +134,19 @@ def _outlet_lines(view: SiteView) -> list[str]:
 
 
 def _outlet_row(outlet: OutletView, *, now_us: int) -> tuple[str, ...]:
+    kw = f"{'~' * outlet.is_power_estimated}{outlet.power_w / W_PER_KW:.1f}"
     figures = (
-        f"{'~' * outlet.is_power_estimated}{outlet.power_w / W_PER_KW:.1f}",
+        "?" if outlet.is_power_unknown else kw,
         kwh_text(outlet.energy_wh),
         currency_in_use().sum_digits(outlet.cost),
     )
+    shows_power = outlet.power_w or outlet.is_power_unknown
     return (
         outlet.name,
         outlet.station and f"{outlet.station}/{outlet.connector}",
         outlet.state,
         moment_text(outlet.since_us, now_us=now_us),
-        *(figures if outlet.receipt else (figures[0] if outlet.power_w else "", "", "")),
+        *(figures if outlet.receipt else (figures[0] if shows_power else "", "", "")),
         outlet.receipt,
         ": ".join(filter(None, (outlet.who, why_text(outlet)))),
     )

@@ -230,6 +230,10 @@ def _shown_powers(plan, record):
                 break
             if any(each.at_s <= at_s <= each.ends_s + age_s for each in unseen):
                 continue
+            refusals = plan.troubles_at(outlet, "limits refused")
+            is_refusing = any(each.at_s <= at_s <= each.ends_s + age_s for each in refusals)
+            if is_refusing and rows[outlet].is_unknown:
+                continue
             true_w, shown_w = trace.powers_w(at_s - age_s, at_s), rows[outlet].power_w
             measured = (w for s, w in trace.measured_w.items() if at_s - age_s <= s <= at_s)
             true_w = [*set().union(*measured), *true_w]

@@ -48,6 +48,7 @@ class Row(NamedTuple):
     text: str = ""
     alert: str = ""
     is_estimate: bool = False
+    is_unknown: bool = False
 
 
 @dataclass

@@ -193,7 +193,11 @@ class Stage:
         alerts = {name: each.text for each in others for name in each.about}
         self.record.shown[at_s] = rows = {
             int(it.name): Row(
-                it.power_w, f"{it.state}, {it.why}", alerts.pop(it.name, ""), it.is_power_estimated
+                it.power_w,
+                f"{it.state}, {it.why}",
+                alerts.pop(it.name, ""),
+                it.is_power_estimated,
+                it.is_power_unknown,
             )
             for it in view.outlets
         }

@@ -2,10 +2,13 @@
 
 import pytest
 
+from tangleway.cli.site.show import _outlet_row
+from tests.ordinary.sites import one_driver
 from tests.ordinary.sites.energy_judge import HALF_CENT_WH, unaccounted_wh
 from tests.ordinary.sites.plan import Stay, Trouble
 from tests.ordinary.sites.scripted import played_rightly, site
 from tests.ordinary.sites.stage import play
+from tests.visits.virtual_time import wait
 
 pytestmark = pytest.mark.heavy
 
@@ -27,3 +30,21 @@ def test_outlets_first_meter_values_are_counted_even_if_they_were_queued_offline
     record = play(site("ocpp201", stay, troubles=[restart], site_a=32, for_s=60, habits=habits))
     assert record.traces[1].energy_wh(115) > 150
     assert abs(unaccounted_wh(record, 1)) < HALF_CENT_WH + 2
+
+
+def test_wallbox_that_refuses_all_commands_after_a_restart_shows_unknown_power():
+    async def steps(stage):
+        await stage.start_charge()
+        stage.site.beside(stage.trouble("limits refused", 200))
+        await stage.trouble("site restart", 20)
+        await wait(60)
+
+        [outlet] = (await stage._show()).outlets
+        assert stage.power_w > 10_000
+        assert outlet.is_power_unknown
+        assert "?" in _outlet_row(outlet, now_us=0)
+
+        await wait(240)
+        assert not (await stage._show()).outlets[0].is_power_unknown
+
+    one_driver.play(steps, "own")
