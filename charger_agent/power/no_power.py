@@ -4,7 +4,8 @@ A car's wait counts unless the site can explain it:
 
 - The car wants no power: it is full, has a timer, or its buyer has paused it.
 - The wait is planned, for lower prices, the sun, or a later departure time.
-- It waits for a fair turn: other cars have the power, and must hand it over.
+- It waits for a fair turn: other cars have the power, and must hand it over, at the latest when
+  they have their minimum charge.
 """
 
 import math
@@ -14,6 +15,7 @@ from dataclasses import dataclass
 from charger_agent.drivers import LEAST_A, meant_w
 from charger_agent.outlet_meter import FLOWS_W
 from charger_agent.power.allocation import TURN_S
+from charger_agent.power.ranks import MINIMUM_RANK
 from charger_agent.power.site_power import SitePower
 from charger_agent.power.wiring import Headroom
 from charger_agent.site import Outlet
@@ -66,7 +68,7 @@ class NoPowerWatch:
         for name, visit in cars.items():
             wait = waits[name]
             step_s = passed_s if name in self._waits else 0.0
-            wait.total_s += step_s
+            wait.total_s += 0.0 if self._is_behind_minimum(name) else step_s
             if visit is not None and self._is_offered(visit):
                 continue  # The car may be starting; one that does not will count as idle.
             has_time = visit is not None and now_s < visit.agreed.leaves_at_s < math.inf
@@ -89,6 +91,12 @@ class NoPowerWatch:
         if visit.agreed.is_for_visitor:  # The driver has paid the kiosk, whatever that does now.
             return True
         return visit.demand_w > 0 and not visit.awaits_voucher
+
+    def _is_behind_minimum(self, name: str) -> bool:
+        """Return whether other cars get their minimum charge first, so that no turn is due."""
+        claims = self._site.claims
+        is_served = any(each.limit_w and each.rank == MINIMUM_RANK for each in claims.values())
+        return is_served and claims[name].rank != MINIMUM_RANK
 
     def _is_idle(self, name: str) -> bool:
         """Return whether a car took nothing when it was last offered power."""
@@ -126,7 +134,7 @@ class NoPowerWatch:
                 for each, share_w in shares_w.items()
                 if name in site.switched
                 or each in site.switched
-                or (site.claims[each].rank < claim.rank and not has_time)
+                or (MINIMUM_RANK < site.claims[each].rank < claim.rank and not has_time)
             }
         least_w = max(1, min(claim.least_w, claim.most_w))
         return Headroom(site.limits, kept_w).highest_w(name) >= least_w

@@ -38,6 +38,7 @@ def totals_of(night, outcomes):
         totals["apart" if is_counted_apart(night, stay, outcome) else "stays"] += 1
         totals[outcome_of(found)] += bool(found) or not is_counted_apart(night, stay, outcome)
         totals["cold"] += any(each.cause == "no preheating" for each in found)
+        totals["early"] += stay.payer != "visitor" and stay.leaves < stay.ready
         totals["preheating"] += outcome.has_preheated
         is_overnight = stay.comes < 24 < stay.ready <= stay.leaves
         if stay.payer == "member" and is_overnight and not stay.timer:
@@ -64,18 +65,21 @@ def _steps(outcome):
 
 def show_rates(totals, found):
     counts = Counter(failure.cause for _, failure in found)
-    served = totals["stays"] - counts["short battery"] - counts["no power"]
+    short = ("short battery", "short minimum charge", "no power")
+    served = totals["stays"] - sum(counts[each] for each in short)
     saved = totals["at once"] - totals["paid"]
     say(f"\nstays served: {served} of {totals['stays']} ({served / (totals['stays'] or 1):.1%})")
     say("cars:", ", ".join(f"{totals[it]} {it}" for it in ("right", "accepted", "empty", "wrong")))
     say(f"visitors refused during an outage, counted apart: {totals['apart']}")
     say(f"{totals['members']} overnight members save {saved / (totals['at once'] or 1):.1%}")
+    say(f"cars that left before their standing departure time: {totals['early']}")
     say(f"preheated: {totals['preheating'] - totals['cold']} of {totals['preheating']}")
     say(
         "overloads by a station's habit, ended within two minutes:",
         f"{totals['brief overloads']}, together {totals['brief overloads s']:.0f} s",
     )
-    for cause in dict.fromkeys(("overload", "wrong bill", "unfair fee", *counts)):
+    always = ("overload", "wrong bill", "unfair fee", "short minimum charge")
+    for cause in dict.fromkeys((*always, *counts)):
         say(f"{cause}: {counts[cause]}")
         for seed, failure in found:
             if failure.cause == cause:

@@ -80,11 +80,18 @@ def test_checker_counts_a_car_whose_power_stayed_off_as_left_uncharged():
     assert outcome_of(findings(Night([stay]), {stay: cut_off})) == "empty"
 
 
-@pytest.mark.parametrize(("kwh", "causes"), [(10, []), (8.9, ["short battery"])])
+@pytest.mark.parametrize(("kwh", "causes"), [(10, []), (8.9, ["short minimum charge"])])
 def test_checker_requires_the_minimum_charge_for_a_member_who_leaves_early(kwh, causes):
     stay = replace(STAY, kwh=20, ready=31)
     found = failures(Night([stay]), {stay: outcome(kwh=kwh, idle_h=0.25)})
     assert [each.cause for each in found] == causes
+
+
+def test_checker_does_not_accept_an_equal_share_instead_of_the_minimum_charge():
+    stay = replace(STAY, kwh=20, ready=31)
+    visitors = [Stay(outlet, "visitor", 20, 26, 60) for outlet in range(2, 9)]
+    found = failures(Night([stay, *visitors]), {stay: outcome(kwh=8.9, idle_h=0.25)})
+    assert [each.cause for each in found] == ["short minimum charge"]
 
 
 @pytest.mark.parametrize(

@@ -84,3 +84,20 @@ async def test_cars_share_power_equally_while_the_custom_ranking_function_fails(
     rule.return_value = 1
     await bench.read(16, 16, after_s=(300,))
     assert not bench.power.alerts
+
+
+@pytest.mark.parametrize("sharing", ["", RULE])
+async def test_minimum_charge_comes_first_and_its_car_then_shares_with_the_others(
+    monkeypatch, sharing
+):
+    monkeypatch.setitem(globals(), "rank", lambda _: 0)
+    bench = PowerBench(40, sharing=sharing or None)
+    await bench.come("a")
+    member = await bench.come("b", minimum_wh=1_000)
+    await bench.read(8, 32, after_s=(5, 5))
+    assert bench.limits_a == [8, 32]
+
+    member.meter.add(1_000)
+    await bench.read(8, 32, after_s=(170, 5))
+    await bench.read(8, 20, after_s=(5, 5))
+    assert bench.limits_a == [20, 20]
