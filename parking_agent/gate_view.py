@@ -20,6 +20,14 @@ UNCOLLECTED = {
 """The explanation of each state of a toll that is not collected."""
 
 
+UNMATCHED = "paid by phone, but settles no crossing"
+
+
+def card_text(card: str) -> str:
+    """Return a `CarView.card` in words."""
+    return "bank card" if card == "bank" else f"card {card}"
+
+
 class LaneView(msgspec.Struct, frozen=True, kw_only=True):
     """A barrier, and the lane in front of it."""
 
@@ -61,6 +69,8 @@ class CarView(msgspec.Struct, frozen=True, kw_only=True):
     paid: int = 0
     """What it has paid or signed vouchers for."""
     state: ParkedCarState | None = None
+    card: str = ""
+    """The public number of the prepaid card that has paid the entry, or `bank`; else empty."""
 
 
 class CheckView(msgspec.Struct, frozen=True, kw_only=True):
@@ -73,6 +83,9 @@ class CheckView(msgspec.Struct, frozen=True, kw_only=True):
     """Empty if the car is unknown."""
     owed: int = 0
     """[base units]"""
+    card: str = ""
+    since_us: int = 0
+    """Like `card`, as in `CarView`."""
 
 
 class UncollectedView(msgspec.Struct, frozen=True, kw_only=True):
@@ -94,6 +107,16 @@ class UnpaidPlates(msgspec.Struct, frozen=True, kw_only=True):
     """The times of the latest ones, the newest first. [µs since 1970]"""
 
 
+class UnmatchedPayment(msgspec.Struct, frozen=True, kw_only=True):
+    """A toll that was paid by phone for a plate without an unpaid crossing."""
+
+    session: str
+    at_us: int
+    vehicle_class: str
+    amount: int
+    """[base units]"""
+
+
 class GateView(msgspec.Struct, frozen=True, kw_only=True):
     """The facts in the answer to `show`."""
 
@@ -105,6 +128,8 @@ class GateView(msgspec.Struct, frozen=True, kw_only=True):
     faults: dict[str, str] = {}
     """A sentence for each barrier or other part that has a problem."""
     orders: tuple[NotedOrder, ...] = ()
+    newer_orders: tuple[NotedOrder, ...] = ()
+    """The commands with `NEWER_VERBS`. They are moved to `orders`."""
 
     bays: int = 0
     free_bays: int = 0
@@ -113,17 +138,26 @@ class GateView(msgspec.Struct, frozen=True, kw_only=True):
     """The empty bays that cannot be sold, because the entry is out of order."""
     inside: tuple[CarView, ...] = ()
     to_check: tuple[CheckView, ...] = ()
+    with_plate: tuple[str, ...] = ()
+    """The sessions in those lists that have the plate for which the command has asked."""
     occupancy: tuple[tuple[int, int], ...] = ()
     """The start of each recent quarter hour in which the car park has run, and the most cars that
     were inside during it. [µs since 1970]"""
 
     prices: dict[str, int] = {}
     """The list price of a crossing now, by vehicle class. [base units]"""
+    free_crossings: dict[str, int] = {}
+    """The openings for a toll of 0 in the last 24 hours, by vehicle class."""
     uncollected: tuple[UncollectedView, ...] = ()
     unpaid_plates: UnpaidPlates | None = None
     """None unless it is a gantry with a camera."""
+    unmatched: tuple[UnmatchedPayment, ...] = ()
 
     def __post_init__(self) -> None:
+        if self.newer_orders:
+            orders = sorted((*self.orders, *self.newer_orders), key=lambda each: each.at_us)
+            msgspec.structs.force_setattr(self, "orders", tuple(orders))
+            msgspec.structs.force_setattr(self, "newer_orders", ())
         if not self.lanes:
             lanes = tuple(LaneView(name=name) for name in self.barriers)
             msgspec.structs.force_setattr(self, "lanes", lanes)

@@ -3,7 +3,7 @@
 `tangleway gate` and the dashboard's keys share this module. `operator_console` answers.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from enum import StrEnum
 from pathlib import Path
 from typing import Protocol
@@ -42,7 +42,18 @@ class Verb(StrEnum):
     REFUND = "refund"
     """Refund a session."""
     SHOW = "show"
-    """Show the site's state and the latest commands."""
+    """Show the site's state and the latest commands. A car park also looks for the plate in `who`,
+    which is not saved."""
+    DISMISS = "dismiss"
+    """Take a warning off the list for staff, or a payment off a gantry's unmatched ones."""
+    SETTLE = "settle"
+    """Record that a gantry's unpaid crossing was paid in another way."""
+    WAIVE = "waive"
+    """Record that a gantry's unpaid crossing need not be paid."""
+
+
+NEWER_VERBS = frozenset({Verb.DISMISS, Verb.SETTLE, Verb.WAIVE})
+"""Released dashboards cannot read these, so `show` lists their commands apart."""
 
 
 class SiteStanding(StrEnum):
@@ -68,7 +79,8 @@ class OperatorCommand(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
     barrier: str = ""
     """The barrier to open."""
     who: str = ""
-    """The car: its bay, or the beginning of a session's id."""
+    """The car: its bay, its card's number, or the beginning of a session's id. For `NEWER_VERBS`,
+    the ids of the lines, separated by spaces."""
     amount: int | None = None
     """The amount to refund, None for everything that was paid. [base units]"""
     by: str = ""
@@ -103,6 +115,20 @@ class Reply(msgspec.Struct, frozen=True, kw_only=True):
     """0 if done, otherwise the exit code of the error."""
     facts: dict[str, object] = {}
     """The result as data, for programs."""
+
+
+def check_barrier(name: str, known: Collection[str]) -> None:
+    """Check that a site has a barrier with the given name.
+
+    Args:
+        known: The names of its barriers.
+
+    Raises:
+        InputError: There is no such barrier.
+    """
+    if name not in known:
+        names = " or ".join((*known, ALL_BARRIERS))
+        raise InputError(f"there is no barrier {name!r}: choose {names}")
 
 
 class _SocketSettings(Protocol):

@@ -10,13 +10,13 @@ and each contains a name and a reason.
 
 If somebody opens a barrier by hand, a car can pass that has no dialogue. A car that enters in this
 way occupies a bay and owes for its time like any other, until it pays or is let out by hand. A car
-that leaves in this way counts as gone, even if it has not paid. If the command does not name the
-car, the exit is listed for staff, and the bay stays occupied until another command does.
+that leaves in this way is marked as gone, even if it has not paid. If the car is unknown, its bay
+stays occupied until its driver or another command reports it.
 """
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Collection, Mapping
+from collections.abc import AsyncIterator, Mapping
 from pathlib import Path
 from typing import Protocol
 
@@ -24,7 +24,6 @@ import msgspec
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core import (
-    InputError,
     RefusedError,
     TanglewayError,
     UnavailableError,
@@ -34,27 +33,27 @@ from ledger_core import (
     format_sum,
 )
 from parking_agent.car_parks.occupancy import OccupancyLog
-from parking_agent.car_parks.staff_list import ToCheck
-from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.closures import TURNED_AWAY as TURNED_AWAY, closure_of
 from parking_agent.drivers import GateDriver
 from parking_agent.drivers.sensing import last_value_of
+from parking_agent.gantries.gantry import GantrySeller
 from parking_agent.gates.uncollected_tolls import UncollectedTolls
 from parking_agent.held_open import HeldOpen
 from parking_agent.lane_watch import LaneWatch
 from parking_agent.operator_commands import (
     ALL_BARRIERS as ALL_BARRIERS,
     EVERYBODY as EVERYBODY,
+    NEWER_VERBS,
     TEXT_LENGTH_MAX as TEXT_LENGTH_MAX,
     NotedOrder as NotedOrder,
     OperatorCommand as OperatorCommand,
     Reply as Reply,
     SiteStanding as SiteStanding,
     Verb as Verb,
+    check_barrier as check_barrier,
     operator_socket_path as operator_socket_path,
 )
-from parking_agent.parking_seller import ParkingSeller
-from parking_agent.settings import ENTRY, EXIT
+from parking_agent.parking_by_hand import ParkingByHand as ParkingByHand
 from tangleway.basics.faults import plain_faults
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import (
@@ -68,24 +67,6 @@ from tangleway.runtime import (
     serve_operator_socket,
 )
 from tangleway.runtime.sessions.receipt_refunds import refund_receipt
-
-
-def check_barrier(name: str, known: Collection[str]) -> None:
-    """Check that a site has a barrier with the given name.
-
-    Args:
-        known: The names of its barriers.
-
-    Raises:
-        InputError: There is no such barrier.
-    """
-    if name not in known:
-        names = " or ".join((*known, ALL_BARRIERS))
-        raise InputError(f"there is no barrier {name!r}: choose {names}")
-
-
-# --- the console
-
 
 ORDER_NOTE = "order/"
 """Prefix of the journal key for a command. The time at which the command arrived follows it."""
@@ -150,6 +131,13 @@ class OperatedSite(Protocol):
 
         Raises:
             InputError: There is no such car.
+        """
+
+    async def clear_lines(self, verb: Verb, ids: list[str]) -> str:
+        """Carry out one of `NEWER_VERBS` for some lines of a list; return the result as text.
+
+        Raises:
+            InputError: There is no such line, or the verb is not for this kind of site.
         """
 
 
@@ -255,7 +243,7 @@ class OperatorConsole:
     async def _dispatch(self, order: OperatorCommand) -> Reply:
         match order.verb:
             case Verb.SHOW:
-                return await self._describe_site()
+                return await self._describe_site(plate=order.who)
             case Verb.OPEN if order.barrier == ALL_BARRIERS:
                 return await self._open_all(order.reason)
             case Verb.OPEN:
@@ -263,6 +251,8 @@ class OperatorConsole:
                 return Reply(text=f"{order.barrier} opens for one car: {text}")
             case Verb.LEFT:
                 return Reply(text=await self._site.note_left(order.who))
+            case Verb.DISMISS | Verb.SETTLE | Verb.WAIVE:
+                return Reply(text=await self._site.clear_lines(order.verb, order.who.split()))
             case Verb.CLOSE if self.standing is SiteStanding.ALL_OPEN:
                 raise RefusedError(
                     "all barriers stay open and nothing is sold: run `tangleway gate resume` first"
@@ -323,6 +313,8 @@ class OperatorConsole:
         is_all = order.amount == currency_in_use().round(entry.paid)
         amount = entry.paid if is_all else order.amount
         refund = await self.refunds.give_back(entry, amount, within_s=ANSWER_S)
+        if isinstance(self._site, GantrySeller):
+            await self._site.note_refunded([entry.dialogue])
         return Reply(
             text=f"{format_sum(refund.amount)} of {format_money(entry.paid)} were"
             " refunded to the payer",
@@ -339,9 +331,12 @@ class OperatorConsole:
         values |= getattr(self._site, "bay_values", {})  # A toll gate has no bays.
         return {name: value for name, value in values.items() if value}
 
-    async def _describe_site(self) -> Reply:
-        """Return the site's state and the latest commands."""
-        commands = [*(await self._journal.notes(ORDER_NOTE)).values()]
+    async def _describe_site(self, *, plate: str) -> Reply:
+        """Return the site's state and the latest commands, and the cars with a typed plate."""
+        # Commands are kept forever, so there may be many.
+        saved = [*(await self._journal.notes(ORDER_NOTE)).values()][-ORDERS_SHOWN:]
+        commands = [msgspec.json.decode(each) for each in saved]
+        newer = [each for each in commands if each["order"]["verb"] in NEWER_VERBS]
         sales = await self._journal.latest_sales(SESSIONS_SHOWN)
         lanes = await self._lanes.views(exits=getattr(self._site, "exits", ()))
         facts: dict[str, object] = {
@@ -353,9 +348,12 @@ class OperatorConsole:
             "sensors": self._sensor_values(),
             "inside": (),
             "paid": [_payment_of(sale) for sale in sales if sale.paid],
-            # Commands are kept forever, so there may be many.
-            "orders": [msgspec.json.decode(command) for command in commands[-ORDERS_SHOWN:]],
+            "orders": [each for each in commands if each not in newer],
         }
+        if newer:
+            facts["newer_orders"] = newer
+        if plate and isinstance(self._site, ParkingByHand):
+            facts["with_plate"] = self._site.sessions_with_plate(plate)
         facts |= msgspec.to_builtins(await self._site.staff_facts())
         if self._occupancy is not None:
             facts["occupancy"] = self._occupancy.quarters
@@ -384,6 +382,7 @@ def _payment_of(entry: Entry) -> dict[str, object]:
     return {
         "session": entry.dialogue,
         "place": memory.terms.place if memory.terms else "",
+        **({"class": memory.vehicle_class} if memory.vehicle_class else {}),
         "paid": entry.paid,
         "credited": memory.credited,
         "at_us": entry.changed_at_us,
@@ -412,152 +411,3 @@ async def accept_commands(
         except (EndpointError, EndpointInUseError) as error:
             log.warning("`tangleway gate` does not work for this site", reason=str(error))
         yield
-
-
-# --- at a car park
-
-
-BAYS_NAMED = 5
-"""Maximum number of bays in an answer; `tangleway gate show` lists all bays."""
-
-
-class ParkingByHand:
-    """The part of a car park that its operator controls."""
-
-    def __init__(self, seller: ParkingSeller) -> None:
-        self._backend = seller
-
-    @property
-    def turned_away(self) -> str:
-        """The reason why nobody can enter, in one sentence for drivers; empty if everybody can."""
-        return self._backend.turned_away
-
-    @turned_away.setter
-    def turned_away(self, why: str) -> None:
-        self._backend.turned_away = why
-
-    @property
-    def gates(self) -> Mapping[str, GateDriver]:
-        """All barriers by name."""
-        return self._backend.gates
-
-    @property
-    def faults(self) -> Mapping[str, str]:
-        """Problems that need attention, by the name of the barrier."""
-        return self._backend.faults
-
-    @property
-    def to_check(self) -> list[ToCheck]:
-        """What staff should check, because the counts at the barriers do not add up."""
-        return self._backend.to_check
-
-    @property
-    def exits(self) -> tuple[str, ...]:
-        """The names of the barriers through which cars leave."""
-        return self._backend.exits
-
-    @property
-    def bay_values(self) -> Mapping[str, str]:
-        """The latest value of each bay's sensor, and what it was taken for."""
-        return self._backend.bay_values
-
-    def count_cars(self) -> int:
-        """Return the number of cars inside."""
-        return len(self._backend.cars)
-
-    async def staff_facts(self) -> dict[str, object]:
-        """Return the bays, the cars inside, and the list for staff."""
-        return self._backend.staff_facts
-
-    async def pass_by_hand(self, barrier: str, who: str) -> str:
-        """Open a barrier for one car, even if it has not paid; return the new state as text.
-
-        Args:
-            barrier: The barrier's name. With `entry` or `exit`, the barrier is opened whose sensor
-                detects the car.
-            who: The car that leaves: its bay or the beginning of its session's id; empty if not
-                given.
-
-        Raises:
-            InputError: There is no such barrier or car.
-            DriverError: The barrier does not open.
-        """
-        check_barrier(barrier, {ENTRY: None, EXIT: None, **self.gates})
-        named_car = self._find_car(who) if who else None
-        is_exit = await self._backend.open_by_hand(barrier)
-        if not is_exit:
-            bay = (await self._backend.note_entered()).bay or "no bay"
-            return f"the car has {bay}, and owes for its time until it pays or is let out"
-        if parked := named_car or self._guess_car():
-            return await self._end_stay(parked, is_let_out=True)
-        if not self._backend.cars:
-            return "no cars are listed as inside, so no parking session has ended"
-        await self._backend.note_unknown_exit(None)
-        return (
-            "its bay is still taken: name the car that has left with tangleway gate left"
-            f" {self._occupied_bays_text}"
-        )
-
-    async def note_left(self, who: str) -> str:
-        """Record that a car has left through an open barrier; return the new state as text.
-
-        Args:
-            who: The car's bay or the beginning of its session's id; `all` if no cars are inside.
-
-        Raises:
-            InputError: There is no such car.
-        """
-        everybody = (*self._backend.cars, *self._backend.unconfirmed_departures)
-        cars = everybody if who == EVERYBODY else (self._find_car(who),)
-        results = [await self._end_stay(parked) for parked in cars]
-        if who == EVERYBODY:
-            await self._backend.note_empty()
-        return "; ".join(results) or "no cars were inside"
-
-    async def _end_stay(self, parked: ParkedCar, *, is_let_out: bool = False) -> str:
-        """Record that a car has left; return which bay is free now, and what was not paid."""
-        if parked.is_out:  # Its bay may have another car by now.
-            await self._backend.note_left(parked, is_let_out=is_let_out)
-            return f"the car from {parked.bay or 'no bay'} has left"
-        owed = self._backend.owed(parked)
-        await self._backend.note_left(parked, is_let_out=is_let_out)
-        waived = f", {format_money(owed)} were not paid" if owed else ""
-        return f"{parked.bay or 'the car'} is free{waived}"
-
-    def _guess_car(self) -> ParkedCar | None:
-        """Return the car that an operator probably means without naming one.
-
-        This is the only car that a camera sees at the exit, or that waits there with a pass, or
-        else the only one inside.
-        """
-        cars = self._backend.cars
-        with_pass = [parked for parked in cars if parked.out_since_us]
-        waiting = self._backend.cars_at_exit or with_pass or cars
-        return waiting[0] if len(waiting) == 1 else None
-
-    def _find_car(self, who: str) -> ParkedCar:
-        """Return the car that an operator has named.
-
-        Raises:
-            InputError: There is no such car, or more than one.
-        """
-        found = [
-            parked
-            for parked in (*self._backend.cars, *self._backend.unconfirmed_departures)
-            if (parked.bay == who and not parked.is_out)
-            or parked.stay.hex().startswith(who.lower())
-        ]
-        if len(found) != 1:
-            choice = f"choose one of {self._occupied_bays_text}"
-            advice = choice if self._backend.cars else "the car park is empty"
-            raise InputError(f"{len(found)} cars inside match {who!r}: {advice}")
-        return found[0]
-
-    @property
-    def _occupied_bays_text(self) -> str:
-        """Return the occupied bays as text."""
-        cars = self._backend.cars
-        if not cars:
-            return "none: no cars are inside"
-        names = " or ".join(parked.bay or parked.stay.hex()[:8] for parked in cars[:BAYS_NAMED])
-        return f"{names} …" if len(cars) > BAYS_NAMED else names

@@ -54,8 +54,29 @@ class BarrierRequests:
         if call.needs.is_at_entry:
             return self._open_entry_again(call)
         if call.needs.time_s <= 0 and call.needs.place != PAID_LATER:
-            return self._open_exit_again(memory, call) or self._let_out_if_paid(memory, call)
+            return (
+                self._resume_marked_car(memory, call)
+                or self._open_exit_again(memory, call)
+                or self._let_out_if_paid(memory, call)
+            )
         return self._await_promising_car(memory, call)
+
+    def _resume_marked_car(self, memory: DialogueState, call: Cfp) -> Opening | None:
+        """Resume the stay of a car that was marked as gone, but asks for the exit."""
+        says_more = call.has_no_ticket or call.needs.has_left
+        if call.stay is None or says_more or self._departures.is_open_by_hand:
+            return None
+        parked = self._site.find_recorded_car(memory.partner, call.stay)
+        parked = parked or self._site.stays.latest_of(memory.partner)
+        if parked is None or not parked.is_marked_gone:
+            return None
+
+        self._departures.resume_marked(parked)
+        if call.stay != UNKNOWN_STAY or call.car is not None:
+            return None
+        # A kiosk that asks for a second opening cannot pay, and staff have waived the debt.
+        self._departures.way_out.let_out_soon(parked)
+        return Opening.EXIT
 
     def _let_out_if_paid(self, memory: DialogueState, call: Cfp) -> Opening | None:
         parked = self._finder.identify_car(memory, call)

@@ -23,6 +23,9 @@ EXIT_HAS_OPENED = Refusal(
 NOTHING_IS_DUE = Refusal(WAY_IS_FREE)
 """There is no offer, because the car owes nothing."""
 
+MARKED_GONE = Refusal(WAY_IS_FREE, Cause.LET_OUT)
+"""The same for a car that is marked as gone. A kiosk then lets its driver object."""
+
 
 class CarFinder:
     """Finds the stay of each request to a car park."""
@@ -67,8 +70,10 @@ class CarFinder:
         if gone is not None and call.stay is not None:
             return gone if gone.promised else NOTHING_IS_DUE
         if parked := self._site.find_recorded_car(memory.partner, call.stay):
+            if parked.has_left and not parked.promised:
+                return MARKED_GONE if parked.is_marked_gone else NOTHING_IS_DUE
             if parked.has_left:
-                return parked if parked.promised else NOTHING_IS_DUE
+                return parked
             return self._car_or_wait(parked, call.needs)
 
         return self._identify_unrecorded_car(memory, call)

@@ -1,6 +1,7 @@
 """The end of a stay: its car has gone through the exit, or has probably left in another way.
 
-`parking_agent.car_parks.staff_list` explains *unknown exits*, and cars that are *presumed gone*.
+`parking_agent.car_parks.staff_list` explains *unknown exits*, and cars that are *presumed gone* or
+*marked as gone*.
 """
 
 from functools import partial
@@ -8,6 +9,7 @@ from functools import partial
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from parking_agent.car_parks.bays import Bay
 from parking_agent.car_parks.billing import StayBilling
+from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.car_parks.stays import LostTicket, ParkedCar, Passback
@@ -31,8 +33,8 @@ OVERDUE_S = 24 * S_PER_HOUR
 """Unpaid time after which a car that may have left is presumed gone. [simulated s]"""
 
 SAID_LEFT_KEPT_S = 30 * 24 * S_PER_HOUR
-"""How long a car stays listed, with its plate, if only its driver has reported that it left. If it
-is still inside, it comes to the exit within this time: few cars park for longer. [real s]"""
+"""How long a stay keeps its plate if only its driver or staff have reported that the car left. If
+it is still inside, it comes to the exit within this time: few cars park for longer. [real s]"""
 
 
 class Departures:
@@ -45,6 +47,7 @@ class Departures:
         self.way_out = WayOut(self._exit_ports(), barriers.exit_barrier, barriers.rules)
         self._started_us = site.now_us()
         self._assigned_us = self._started_us
+        barriers.exit_cameras.on_vehicle = self._note_cars_at_exit
 
     def _exit_ports(self) -> ExitPorts:
         return ExitPorts(
@@ -57,7 +60,7 @@ class Departures:
             note_expired=self._note_missed_exit,
             note_unknown_exit=self.note_unknown_exit,
             note_seen_leaving=self._note_seen_leaving,
-            note_inside=self.take_back_left,
+            note_inside=self._note_plate_at_exit,
         )
 
     async def _note_passed(self, parked: ParkedCar, *, is_seen: bool = True) -> None:
@@ -71,7 +74,7 @@ class Departures:
         await self._site.save(parked)
 
     async def note_left(self, parked: ParkedCar, *, is_let_out: bool = False) -> None:
-        """Record that a car has left because staff say so, and free its bay.
+        """Mark a car as gone, and free its bay. The stay resumes if the car appears.
 
         Args:
             is_let_out: Whether it leaves only now, and so explains no earlier unknown exit.
@@ -80,9 +83,26 @@ class Departures:
             self._site.staff_list.note_inside(parked)
         else:
             self._site.staff_list.note_gone(parked)
-        parked.note_gone()
+        parked.note_marked_gone(self._site.now_us())
         self._release(parked)
         await self._site.save_all([parked])
+
+    async def note_exit_by_hand(self, stay: bytes) -> None:
+        """Record an exit that staff have opened. It is not listed: only drivers are asked about it.
+
+        Args:
+            stay: The car that staff have named, which may be wrong; empty if it is unknown.
+        """
+        now_us = self._site.now_us()
+        self._site.staff_list.add_exit(now_us, stay=stay)
+        self._site.staff_list.dismiss(now_us)
+        await self._site.save_all()
+
+    @property
+    def is_open_by_hand(self) -> bool:
+        """Whether a car for which staff have opened the exit may still be driving through."""
+        closes_us = self._barriers.opened_by_hand_us + self._barriers.exit_barrier.pulse_us
+        return self._site.now_us() <= closes_us + DRIVE_OFF_S * US_PER_S
 
     def _release(self, parked: ParkedCar) -> None:
         """Take the pass and the bay from a stay that has ended. The caller saves the car."""
@@ -172,6 +192,8 @@ class Departures:
             seen: The car whose plate was read; None if any car may have left.
             is_paid: See `UnknownExit.is_paid`.
         """
+        if seen is None and not is_paid and self.is_open_by_hand:  # The command has recorded it.
+            return
         stay = b"" if seen is None else seen.stay
         self._site.staff_list.add_exit(self._site.now_us(), is_paid=is_paid, stay=stay)
         if seen is not None:
@@ -316,10 +338,38 @@ class Departures:
 
     def take_back_left(self, parked: ParkedCar) -> None:
         """Withdraw a driver's report that the car has left, unless a promise is still unpaid."""
-        if parked.said_left_us is not None and not parked.promised:
+        if parked.is_marked_gone:
+            self.resume_marked(parked)
+        elif parked.said_left_us is not None and not parked.promised:
             parked.note_still_inside()
             self._site.start_task(self._site.save_all([parked]))
             self._site.log.info("a car is still inside after all", bay=parked.bay)
+
+    def resume_marked(self, parked: ParkedCar) -> None:
+        """Continue the stay of a car that was marked as gone, with the pass that it had."""
+        now_us = self._site.now_us()
+        parked.note_still_inside()
+        parked.seen_inside_us = now_us
+        self.resume_if_presumed_gone(parked)
+        if parked.revoked_exit_by_us > now_us:
+            parked.note_pass(until_us=parked.revoked_exit_by_us)
+            self.way_out.resume(parked)
+
+    def _note_plate_at_exit(self, parked: ParkedCar) -> None:
+        if not parked.is_marked_gone:  # Staff may be letting it out: see `_note_cars_at_exit`.
+            self.take_back_left(parked)
+
+    def _note_cars_at_exit(self) -> None:
+        """Wake the sales of the cars that the exit's cameras see, or resume their stays."""
+        for sighting in self._barriers.exit_cameras.sightings():
+            cars = self._barriers.rules.cars_matching(sighting)
+            for parked in cars:
+                has_come_since = sighting.since_us > (parked.said_left_us or 0)
+                is_back = len(cars) == 1 and has_come_since and not self.is_open_by_hand
+                if parked.is_marked_gone and is_back:
+                    self.resume_marked(parked)
+                if not parked.has_left:
+                    self._site.sales.wake(parked)
 
     async def tidy_departures(self) -> None:
         """Forget the plates of cars that have left, and old lines of the list for staff."""
@@ -335,4 +385,5 @@ class Departures:
             if self._site.now_us() > kept_until_us and not self.way_out.has_just_left(parked):
                 parked.plate = None
                 parked.is_word_unconfirmed = False
+                parked.is_marked_gone = False
                 await self._site.save(parked)

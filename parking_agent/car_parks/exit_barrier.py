@@ -13,6 +13,10 @@ DRIVE_OFF_S = 10.0
 """How long after the end of the exit's opening time its sensor may still detect a car that gets
 through: barriers close slowly, and sensors with a radio link report late. [real s]"""
 
+TRAILER_GAP_S = 2.0
+"""A vehicle that reaches the sensor sooner than this after a car may be that car's trailer: a loop
+does not detect the drawbar. [real s]"""
+
 MISSED_MAX = 3
 """Number of openings in a row without a change of the sensor's value, after which the sensor is
 ignored until its value changes."""
@@ -28,6 +32,8 @@ class DetectedVehicle:
     """The lane that has opened for it; empty before that, and if no camera tells lanes apart."""
     car: ParkedCar | None = None
     """The only car that has its plate; None if there is no such car."""
+    may_be_counted: bool = False
+    """Whether it may belong to the latest recorded exit; see `ExitBarrier.same_car_by_us`."""
     has_had_opening: bool = False
     can_pass: bool | None = False
     """Whether the exit was open when the sensor has last detected it; None if its opening time was
@@ -55,6 +61,9 @@ class ExitBarrier:
     vehicle: DetectedVehicle | None = field(default=None, init=False)
     closes_us: int = field(default=0, init=False)
     """The end of the latest opening time for a pass. [µs since 1970]"""
+    same_car_by_us: int = field(default=0, init=False)
+    """Until when a new vehicle may be the trailer of the car that has just left, or that car itself
+    if the sensor did not work at its opening. [µs since 1970]"""
     opened_lane: str = field(default="", init=False)
     """The lane of the latest opening; empty if the sensors have chosen it."""
     refused_us: int | None = field(default=None, init=False)
@@ -83,6 +92,15 @@ class ExitBarrier:
         self.cameras.ignores_sensors = bool(self.fault)
         self.has_working_sensor = value is not None and not self.fault
         return value if self.has_working_sensor else None
+
+    def follow_vehicle(self) -> DetectedVehicle:
+        """Return the vehicle that the sensor detects now."""
+        if self.vehicle is None:
+            now_us = self.now_us()
+            may_be_counted = now_us < self.same_car_by_us
+            self.vehicle = DetectedVehicle(waits_since_us=now_us, may_be_counted=may_be_counted)
+            self.same_car_by_us = 0
+        return self.vehicle
 
     async def open(self, lane: str, plate: Plate | None) -> None:
         """Open a lane for the car with a plate.

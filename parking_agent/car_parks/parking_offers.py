@@ -133,7 +133,8 @@ class ParkingOffers:
     def seen_car(self, terms: Terms) -> SeenCar:
         """Return how long a car has been in an offered bay, or whether a car inside has left."""
         if self._site.sales.get(terms.dialogue).quoted is not None:
-            return SeenCar(may_have_left_s=self._may_have_left_s(terms))
+            is_exit_offline = bool(self._barriers.connections.outage(self._barriers.exit))
+            return SeenCar(may_have_left_s=self._may_have_left_s(terms), must_wait=is_exit_offline)
         return SeenCar(plugged_in_s=self._site.access.present_s(terms.bay))
 
     def _may_have_left_s(self, terms: Terms) -> int | None:

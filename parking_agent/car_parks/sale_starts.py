@@ -4,6 +4,7 @@ from parking_agent.barriers import simulate_arrival
 from parking_agent.car_parks.bays import ParkingVisit, Stay
 from parking_agent.car_parks.billing import StayBilling
 from parking_agent.car_parks.departures import Departures
+from parking_agent.car_parks.entry_watch import EntryWatch
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.car_parks.stays import NO_BAY, Debt, ParkedCar
@@ -40,6 +41,7 @@ class SaleStarts:
         self._billing = billing
         self._barriers = barriers
         self._departures = departures
+        self._entry_watch = EntryWatch(site, barriers, departures)
 
     async def arrived(self, memory: DialogueState) -> None:
         """Check that the car is at the entry, unless it is already inside.
@@ -208,6 +210,7 @@ class SaleStarts:
                 stay=terms.dialogue,
                 car=terms.buyer,
                 entry_account=terms.buyer,
+                card="" if call is None else call.needs.card or "",
                 bay=terms.bay,
                 tariff=terms.tariff,
                 is_open_ended=call is not None and call.is_open_ended,
@@ -225,6 +228,7 @@ class SaleStarts:
                 await self._site.save_all()
             else:
                 await self._barriers.open_entry(arrival.lane or terms.entry)
+                self._entry_watch.follow(parked, arrival.lane or terms.entry)
         except DriverError:
             await self._site.stays.forget(parked)
             raise

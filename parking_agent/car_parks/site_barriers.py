@@ -40,13 +40,14 @@ class SiteBarriers:
         self.exit_settings = next(iter(settings.ways_out.values()))
         self.entry_cameras = self._cameras_of(self.entry, settings.ways_in)
         self.exit_cameras = self._cameras_of(self.exit, settings.ways_out)
-        self.exit_cameras.on_vehicle = self._wake_cars_at_exit
 
         self.way_in = self._new_way_in()
         self.rules = PassRules(site.stays)
         self.exit_barrier = self._new_exit_barrier()
         self.opened_by_hand_us = 0
         """When staff have last opened the exit in this run. [µs since 1970]"""
+        self.entry_closes_us = 0
+        """The end of the entry's latest opening time. [µs since 1970]"""
         self.gate_faults = 0
         """How often a barrier has failed to open."""
 
@@ -123,10 +124,6 @@ class SiteBarriers:
         matches = (car for each in sightings for car in self.rules.cars_matching(each))
         return [car for car in matches if not car.has_left]
 
-    def _wake_cars_at_exit(self) -> None:
-        for parked in self.cars_at_exit:
-            self._site.sales.wake(parked)
-
     def is_seen_at_exit(self, parked: ParkedCar) -> bool:
         """Return whether a camera at the exit sees the plate of this stay, and of no other."""
         return parked.plate is not None and any(
@@ -155,11 +152,18 @@ class SiteBarriers:
         if is_exit:
             self.exit_barrier.refused_us = None  # Staff have helped the driver at the exit.
             self.opened_by_hand_us = self._site.now_us()
+        else:
+            self._note_entry_opened()
         return is_exit
 
     async def open_entry(self, lane: str) -> None:
         await self._open_barrier(self.entry, self._entry_settings, lane=lane)
         self.entry_cameras.note_opening(lane)
+        self._note_entry_opened()
+
+    def _note_entry_opened(self) -> None:
+        pulse_s = max(each.pulse_s for each in self._site.settings.ways_in.values())
+        self.entry_closes_us = self._site.now_us() + self._site.real_us(pulse_s)
 
     async def _open_exit(self, lane: str) -> None:
         await self._open_barrier(self.exit, self.exit_settings, lane=lane)

@@ -1,9 +1,18 @@
 """What staff see of a car park's cars: what each one owes, and whether it has paid."""
 
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
 from parking_agent.car_parks.billing import StayBilling
 from parking_agent.car_parks.parking_site import ParkingSite
+from parking_agent.car_parks.staff_list import ToCheck
 from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.gate_view import CarView, CheckView, ParkedCarState
+from parking_agent.plates import Plate
+from tangleway.basics.alert_kinds.barriers import CARS_TO_CHECK
+from tangleway.basics.alert_kinds.lanes import UNEXPLAINED_CARS
+from tangleway.basics.faults import together
 
 
 def car_views(site: ParkingSite, billing: StayBilling) -> list[CarView]:
@@ -17,6 +26,7 @@ def car_views(site: ParkingSite, billing: StayBilling) -> list[CarView]:
                 bay=parked.bay,
                 session=parked.stay.hex(),
                 since_us=parked.since_us,
+                card=parked.card.strip(),
                 owed=owed,
                 paid=paid,
                 state=_state(site, parked, owed=owed),
@@ -30,16 +40,32 @@ def check_views(site: ParkingSite, billing: StayBilling) -> list[CheckView]:
     if not (lines := site.to_check):
         return []
     cars = {each.stay.hex(): each for each in (*site.cars, *site.stays.unconfirmed_departures)}
-    return [
-        CheckView(
-            at_us=line.at_us,
-            text=line.text,
-            bay=line.bay,
-            session=line.session,
-            owed=billing.owed(cars[line.session]) if line.session in cars else 0,
-        )
-        for line in lines
-    ]
+    views = []
+    for line in lines:
+        view = CheckView(at_us=line.at_us, text=line.text, bay=line.bay, session=line.session)
+        if parked := cars.get(line.session):
+            owed = billing.owed(parked)
+            view = replace(view, owed=owed, card=parked.card.strip(), since_us=parked.since_us)
+        views.append(view)
+    return views
+
+
+def list_problems(lines: Sequence[ToCheck]) -> str:
+    """Return the alert about the listed cars, and the warning about the lines without a car."""
+    problems = []
+    if named := sum(bool(each.session) for each in lines):
+        problems.append(CARS_TO_CHECK(cars="1 car needs" if named == 1 else f"{named} cars need"))
+    if unknown := len(lines) - named:
+        cars = "1 car has" if unknown == 1 else f"{unknown} cars have"
+        problems.append(UNEXPLAINED_CARS(cars=cars))
+    return together(*problems)
+
+
+def sessions_with_plate(site: ParkingSite, typed: str) -> list[str]:
+    """Return the ids of the stays whose plates are the typed one, or else resemble it."""
+    key = site.ports.secret
+    cars = site.stays.with_plate(Plate.of_text(typed, key=key)) if key else []
+    return [each.stay.hex() for each in cars if not each.is_out or each.needs_confirmation]
 
 
 def _vouched(site: ParkingSite, parked: ParkedCar) -> int:

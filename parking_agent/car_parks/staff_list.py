@@ -3,12 +3,13 @@
 A vehicle that leaves without ending a stay is an *unknown exit*: it has followed another car, or
 used a second opening or a lost ticket. That stops nobody's bill. Its stay ends like this:
 
-- Staff confirm that the car is gone.
+- Staff *mark it as gone*, which waives its debt.
 - Its driver says that it has left, and pays for the time until that exit.
 - It is *presumed gone*: a camera or its bay's sensor has seen it leave, or it has not used its pass
   or is a day overdue. That frees its bay, and ends its bill.
 
-In the last two cases, the stay resumes if the car appears, and it pays for all of its time.
+In each case, the stay resumes if the car appears, and it pays for all of its time. A line without a
+car is only a warning: staff can *dismiss* it, which ends no stay.
 """
 
 from collections.abc import Iterable
@@ -74,10 +75,14 @@ class StaffList:
                 each.stay = b""
 
     def note_gone(self, parked: ParkedCar) -> None:
-        """Remove the unknown exit that a car explains, which staff have not found inside."""
+        """Take an unknown exit for that of a car which staff have not found inside."""
         own = self.exit_of(parked)
-        if own is not None and (own.stay or not parked.is_out):
-            self._exits.remove(own)
+        if own is not None and not parked.is_out:
+            own.stay = parked.stay
+
+    def dismiss(self, at_us: int) -> None:
+        """Hide the line without a car that has this time. Drivers can still name that exit."""
+        self._stays.site.dismissed_us.add(at_us)
 
     def clear(self) -> None:
         """Remove all miscounts, because the car park is empty."""
@@ -94,6 +99,7 @@ class StaffList:
             each for each in self._exits if each.at_us > oldest_us or each.stay in listed
         ]
         site.strangers_us = [at_us for at_us in site.strangers_us if at_us > from_us]
+        site.dismissed_us &= {*site.strangers_us, *(each.at_us for each in self._exits)}
 
     def lines(self, overdue: Iterable[ParkedCar]) -> list[ToCheck]:
         """Return the list, the oldest line first.
@@ -111,6 +117,7 @@ class StaffList:
             if not each.stay:
                 how = "on a lost ticket" if each.is_paid else "without ending a parking session"
                 lines.append(ToCheck(at_us=each.at_us, text=f"a car has left {how}"))
+        lines = [each for each in lines if each.at_us not in self._stays.site.dismissed_us]
 
         cars = {
             each.stay: _line(each, each.paid_until_us, "has not paid since") for each in overdue

@@ -215,6 +215,8 @@ class ParkedCar(StayWhereabouts, kw_only=True):
     `since_us`. Later prices must continue from the same moment. [µs since 1970]"""
     entry_account: bytes = b""
     """The account that has paid for the entry; empty if unknown."""
+    card: str = ""
+    """For staff: the `Needs.card` that has paid for the entry."""
     plate: Plate | None = None
     """The plate that the entry has read; None if it has read none, or the car has been gone for
     some time."""
@@ -529,11 +531,13 @@ class SiteRecord(msgspec.Struct, kw_only=True):
     earliest first. [µs since 1970]"""
     stranger_plates: dict[int, Plate] = {}
     """The plates that the entry has read of these cars, by the same times."""
+    dismissed_us: set[int] = set()
+    """The times of the unknown exits and strangers that staff need not check. [µs since 1970]"""
     emptied_us: dict[str, int] = {}
     """Since when each bay is empty whose car may only be moving, by name. [µs since 1970]"""
     paid_twice: dict[bytes, int] = {}
-    """The agreements to refund because a lost ticket has paid their time, too: the highest refund
-    by dialogue. [base units]"""
+    """The agreements to refund, because a lost ticket has paid their time too, or their car has
+    never entered: the highest refund by dialogue. [base units]"""
 
 
 class StayBook:
@@ -608,9 +612,12 @@ class StayBook:
 
     @property
     def departed_with_traces(self) -> list[ParkedCar]:
-        """The cars that have left, and whose plates are still known or that are still listed."""
-        departed = (each for each in self._cars.values() if each.has_left)
-        return [each for each in departed if each.plate is not None or each.is_word_unconfirmed]
+        """The cars that have left, but whose plates are still known or whose stays may resume."""
+        return [
+            each
+            for each in self._cars.values()
+            if each.has_left and (each.plate or each.is_word_unconfirmed or each.is_marked_gone)
+        ]
 
     def latest_of(self, account: bytes) -> ParkedCar | None:
         """Return an account's latest stay, if its car may still be inside."""
@@ -670,7 +677,7 @@ class StayBook:
         if self._journal is not None:
             name = PARKED_NOTE + parked.stay.hex()
             await self._journal.note(name, msgspec.msgpack.encode(parked))
-        gone = (car for car in self._cars.values() if car.has_left)
+        gone = (car for car in self._cars.values() if car.has_left and not car.is_marked_gone)
         departed = [car for car in gone if not (car.promised or car.needs_confirmation)]
         for car in departed[:-LEFT_MAX]:
             await self.forget(car)

@@ -47,9 +47,14 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
     is_presumed_gone: bool = False
     """Whether the stay has ended only by a guess. Its bay is free, but its debt grows."""
     said_left_us: int | None = None
-    """When the car has left, if only its driver says so; otherwise None. [µs since 1970]"""
+    """When the car has left, if only its driver or staff say so; otherwise None. [µs since 1970]"""
     is_word_unconfirmed: bool = False
     """Whether staff should check that, because the exit has not opened for this stay."""
+    is_marked_gone: bool = False
+    """Whether staff have ended the stay, or the car seems never to have entered. It owes nothing,
+    unless it appears."""
+    revoked_exit_by_us: int = 0
+    """The `exit_by_us` of such a car, whose pass is valid again if it appears. [µs since 1970]"""
 
     @property
     def has_left(self) -> bool:
@@ -58,7 +63,7 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
 
     @property
     def may_be_inside(self) -> bool:
-        """Whether neither the exit nor staff have seen the car go."""
+        """Whether no device has seen the car go."""
         return not self.has_left or self.said_left_us is not None
 
     @property
@@ -155,6 +160,7 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
         self.is_out = True
         self.is_presumed_gone = False
         self.is_word_unconfirmed = False
+        self.is_marked_gone = False
         self.may_have_left_us = None
         self.said_left_us = None
 
@@ -193,9 +199,18 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
             if self.may_have_used_own_opening:
                 self.counted_within_us = self.unclear_us
 
+    def note_marked_gone(self, now_us: int) -> None:
+        """End the stay of a car that no device has seen go, and waive its debt."""
+        left_us = self.said_left_us or now_us
+        self.note_gone()
+        self.said_left_us = left_us
+        self.is_marked_gone = True
+        self.revoked_exit_by_us = self.exit_by_us
+
     def note_still_inside(self, *, resumes: bool = True) -> None:
-        """Take back a driver's word. Until the car pays, it is presumed gone."""
+        """Take back that the car has left. Until it pays, it is presumed gone."""
         if resumes and self.said_left_us is not None:
+            self.is_marked_gone = False
             self.may_have_left_us, self.said_left_us = self.said_left_us, None
             self.out_since_us = 0  # It waits at no exit, so its time costs money.
         self.is_word_unconfirmed = self.said_left_us is not None

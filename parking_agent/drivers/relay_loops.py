@@ -121,7 +121,7 @@ class RelayLoop(PushSensor):
         if is_closed is None:
             return
         self._presence.forget()  # Messages come in order, even if this machine's clock is set back.
-        value = "closed" if is_closed else "open"
+        value = "contact closed" if is_closed else "contact open"
         self._process_value(message, value, is_present=is_closed != self._is_inverted, sent_us=None)
         if self._failure:
             self._log.info("a vehicle sensor sends again", gate=self._gate)

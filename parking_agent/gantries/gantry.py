@@ -1,24 +1,33 @@
 """A gantry: a toll gate without a barrier, whose cars pay after they have passed.
 
-A car names the time of its crossing as its arrival, and pays the price of that time. No answer
-depends on what the camera has read, so nobody can ask whether a plate has passed.
+A car names the time of its crossing as its arrival, and pays the price of that time. A kiosk names
+only a plate, and pays today's price for its oldest unpaid crossing. No answer depends on what the
+camera has read, so nobody can ask whether a plate has passed.
 """
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
-from ledger_core import InputError, RefusedError
+from ledger_core import InputError, RefusedError, UnavailableError
 from ledger_core.units import US_PER_S
 from parking_agent.drivers import GateDriver, SensorSetup, load_camera
 from parking_agent.gantries.past_prices import PastPrices
 from parking_agent.gantries.plate_matching import PlateMatching
 from parking_agent.gantries.sold_crossings import SoldCrossings
-from parking_agent.gantries.unpaid_crossings import KEPT_US, PaidCrossing, UnpaidCrossings
+from parking_agent.gantries.unpaid_crossings import (
+    KEPT_US,
+    TIMES_LISTED,
+    PaidCrossing,
+    PhonePayment,
+    UnpaidCrossings,
+)
 from parking_agent.gates.toll_seller import TollGateSeller
 from parking_agent.gates.uncollected_tolls import UncollectedTolls
+from parking_agent.operator_commands import EVERYBODY, Verb
 from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing
 from parking_agent.settings import FREE_FLOW, TollSettings
@@ -55,7 +64,7 @@ class GantrySeller(TollGateSeller):
         super().__init__(without_devices, ports, account=account, service=service)
         self._sold = SoldCrossings(ports.clock.now_us)
         self._past_prices = PastPrices(settings.pricing)
-        self._paying: dict[bytes, PaidCrossing] = {}
+        self._paying: dict[bytes, PaidCrossing | PhonePayment] = {}
         """The crossings whose payments are on their way to the ledger, by dialogue."""
         self._matching: PlateMatching | None = None
         self._reading: asyncio.Task[None] | None = None
@@ -136,9 +145,24 @@ class GantrySeller(TollGateSeller):
 
     def _record_arrival(self, memory: DialogueState) -> None:
         super()._record_arrival(memory)
-        crossing = _crossing_in(memory.call, payer=memory.partner) if memory.call else None
-        if crossing:
-            self._paying[memory.dialogue] = crossing
+        if memory.call and (
+            payment := _crossing_in(memory.call, payer=memory.partner) or self._by_phone(memory)
+        ):
+            self._paying[memory.dialogue] = payment
+
+    def _by_phone(self, sale: DialogueState) -> PhonePayment | None:
+        car = sale.call.car if sale.call else None
+        if car is None or sale.terms is None or not (car.plate_hash and car.plate_typed_us):
+            return None
+        return PhonePayment(
+            session=sale.dialogue.hex(),
+            at_us=self._clock.now_us(),
+            vehicle_class=sale.vehicle_class,
+            amount=sale.terms.limits.amount_max,
+            payer=sale.partner,
+            typed_us=car.plate_typed_us,
+            plate_hash=car.plate_hash,
+        )
 
     def _ahead_s(self, arrival_us: int) -> float:
         """Return the time until a crossing, which is negative for a past one. [simulated s]"""
@@ -190,7 +214,36 @@ class GantrySeller(TollGateSeller):
         unpaid = await self._matching.unpaid_plates() if self._matching else None
         if unpaid:
             facts["unpaid_plates"] = unpaid
+        if self._matching and self._matching.unmatched_by_phone:
+            facts["unmatched"] = self._matching.unmatched_by_phone[-TIMES_LISTED:]
         return facts
+
+    async def clear_lines(self, verb: Verb, ids: list[str]) -> str:
+        """Dismiss unmatched payments, or remove unpaid crossings; return the result as text.
+
+        Raises:
+            InputError: None of them is listed.
+            UnavailableError: The list cannot be changed.
+        """
+        if self._matching is None:
+            return await super().clear_lines(verb, ids)
+        if verb is Verb.DISMISS:
+            sessions = [""] if ids == [EVERYBODY] else [each.lower() for each in ids]
+            if not (count := await self._matching.dismiss(sessions)):
+                raise InputError("there is no such unmatched payment: see tangleway gate show")
+            payments = "1 payment is" if count == 1 else f"{count} payments are"
+            return f"{payments} no longer listed; nothing was refunded"
+
+        if not (count := len(await self._matching.remove(ids))):
+            raise InputError("this crossing is no longer unpaid: see tangleway gate unpaid")
+        crossings = "1 crossing is" if count == 1 else f"{count} crossings are"
+        return f"{crossings} {'waived' if verb is Verb.WAIVE else 'settled'}"
+
+    async def note_refunded(self, sessions: Collection[str]) -> None:
+        """Stop listing unmatched payments, because staff have refunded them."""
+        if self._matching:
+            with suppress(UnavailableError):  # The refund is made, and `faults` names the file.
+                await self._matching.dismiss(sessions)
 
     async def pass_by_hand(self, barrier: str, who: str) -> str:
         """Raise an `InputError`, since nothing can be opened."""
@@ -200,6 +253,7 @@ class GantrySeller(TollGateSeller):
 def _crossing_in(call: Cfp, *, payer: bytes) -> PaidCrossing | None:
     """Return the crossing that a request names; None if it names no plate or no possible time."""
     is_possible_time = 0 < call.needs.arrival_us < 2**62
-    if call.car is None or not call.car.plate_hash or not is_possible_time:
+    car = call.car
+    if car is None or not car.plate_hash or car.plate_typed_us or not is_possible_time:
         return None
-    return PaidCrossing(call.needs.arrival_us, payer, call.car.plate_hash)
+    return PaidCrossing(call.needs.arrival_us, payer, car.plate_hash)

@@ -5,7 +5,7 @@ Either may come first. A plate waits for its payment on disk, and a payment for 
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_S
@@ -13,11 +13,13 @@ from parking_agent.drivers.plate_cameras import PlateCamera
 from parking_agent.gantries.unpaid_crossings import (
     MATCH_US,
     PaidCrossing,
+    PhonePayment,
     SeenCrossing,
     UnpaidCrossings,
 )
-from parking_agent.gate_view import UnpaidPlates
+from parking_agent.gate_view import UnmatchedPayment, UnpaidPlates
 from tangleway.basics.alert_kinds.barriers import CROSSINGS_NOT_SAVED, GANTRY_CAMERA_OFFLINE
+from tangleway.basics.alert_kinds.lanes import UNMATCHED_TOLLS
 from tangleway.basics.plate_text import in_latin, plate_letters
 from tangleway.runtime import Clock
 
@@ -61,6 +63,9 @@ class PlateMatching:
         self._paid: deque[PaidCrossing] = deque(maxlen=WAITING_MAX)
         self._unmatched: deque[PaidCrossing] = deque(maxlen=WAITING_MAX)
         """Payments whose plate the camera may still report."""
+        self._by_phone: list[PhonePayment] = []
+        self.unmatched_by_phone: list[UnmatchedPayment] = []
+        """The payments by phone that have settled nothing so far."""
         self._saved_us = 0
         self._file_fault = ""
         self._lock = asyncio.Lock()
@@ -71,6 +76,9 @@ class PlateMatching:
         faults = {"unpaid passages": self._file_fault} if self._file_fault else {}
         if not self.camera.is_online:
             faults["camera"] = GANTRY_CAMERA_OFFLINE()
+        if count := len(self.unmatched_by_phone):
+            payments = "1 payment settles" if count == 1 else f"{count} payments settle"
+            faults["payments"] = UNMATCHED_TOLLS(payments=payments)
         return faults
 
     async def run(self) -> None:
@@ -79,9 +87,12 @@ class PlateMatching:
             await self.save()
             await self._clock.sleep(POLL_INTERVAL_S)
 
-    def add(self, paid: PaidCrossing) -> None:
+    def add(self, paid: PaidCrossing | PhonePayment) -> None:
         """Add a payment; the next `save` deletes its plate."""
-        self._paid.append(paid)
+        if isinstance(paid, PhonePayment):
+            self._by_phone.append(paid)
+        else:
+            self._paid.append(paid)
 
     async def save(self) -> None:
         """Write new plates and payments to the file; after a failure, keep them for next time."""
@@ -90,7 +101,8 @@ class PlateMatching:
             self._read_camera(now_us)
             seen = list(self._seen)
             paid = list(self._paid)
-            if not (seen or paid) and abs(now_us - self._saved_us) < EXPIRY_INTERVAL_US:
+            is_expiry_due = abs(now_us - self._saved_us) >= EXPIRY_INTERVAL_US
+            if not (seen or paid or self._by_phone or is_expiry_due):
                 return
 
             self._seen.clear()
@@ -105,6 +117,31 @@ class PlateMatching:
                 self._unmatched += unmatched
                 self._saved_us = now_us
                 self._file_fault = ""
+                if self._by_phone or self.unmatched_by_phone or is_expiry_due:
+                    await self._settle_by_phone(now_us)
+
+    async def _settle_by_phone(self, now_us: int) -> None:
+        new = list(self._by_phone)
+        try:
+            unmatched = await asyncio.to_thread(self._unpaid.settle, new, now_us=now_us)
+        except UnavailableError as error:
+            self._file_fault = str(error)
+        else:
+            self.unmatched_by_phone = unmatched
+            del self._by_phone[: len(new)]
+
+    async def dismiss(self, sessions: Collection[str]) -> int:
+        """See `UnpaidCrossings.dismiss`."""
+        async with self._lock:
+            now_us = self._clock.now_us()
+            count = await asyncio.to_thread(self._unpaid.dismiss, sessions, now_us=now_us)
+            await self._settle_by_phone(now_us)
+            return count
+
+    async def remove(self, ids: Collection[str]) -> list[int]:
+        """See `UnpaidCrossings.remove`."""
+        async with self._lock:
+            return await asyncio.to_thread(self._unpaid.remove, ids, now_us=self._clock.now_us())
 
     async def unpaid_plates(self) -> UnpaidPlates | None:
         """Return the number and the latest times of the unpaid crossings; None if unknown."""

@@ -1,24 +1,25 @@
 """A gantry's file of the crossings that are not paid, with their number plates as text.
 
 It is apart from the journal, so that no backup keeps a plate. It has no write-ahead log, and SQLite
-overwrites deleted rows, so a deleted plate is no longer in the file.
+overwrites deleted rows, so a deleted plate is no longer in the file. The file also has the tolls
+that were paid by phone, so that each of them settles only one crossing.
 """
 
 import sqlite3
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple, Self
 
-from sqlalchemy import Connection, NullPool, create_engine, func, select
+from sqlalchemy import Connection, NullPool, String, create_engine, func, literal_column, select
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel
 
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
-from parking_agent.gate_view import UnpaidPlates
-from tangleway.basics.plate_text import plate_hash, spellings
+from parking_agent.gate_view import UnmatchedPayment, UnpaidPlates
+from tangleway.basics.plate_text import in_latin, plate_hash, plate_letters, spellings
 from tangleway.basics.private_files import make_private
 
 KEPT_US = 30 * US_PER_DAY
@@ -56,6 +57,22 @@ class PaidCrossing(NamedTuple):
         )
 
 
+class PhonePayment(NamedTuple):
+    """A toll whose payer has typed a plate, but has named no crossing."""
+
+    session: str
+    at_us: int
+    vehicle_class: str
+    amount: int
+    payer: bytes
+    typed_us: int
+    plate_hash: bytes
+
+    def is_for(self, plate: str) -> bool:
+        hashes = (plate_hash(it, payer=self.payer, at_us=self.typed_us) for it in spellings(plate))
+        return self.plate_hash in hashes
+
+
 class _Row(SQLModel, registry=registry()):
     """The base class of this file's table."""
 
@@ -67,7 +84,26 @@ class _CrossingRow(_Row, table=True):
     plate: str = Field(primary_key=True)
 
 
+class _PaymentRow(_Row, table=True):
+    """A `PhonePayment`."""
+
+    __tablename__ = "phone_payment"
+
+    session: str = Field(primary_key=True)
+    at_us: int = Field(index=True)
+    vehicle_class: str
+    amount: int
+    payer: bytes
+    typed_us: int
+    plate_hash: bytes | None
+    """Erased once the payment has settled a crossing, or staff have dealt with it."""
+
+
 CROSSINGS = _Row.metadata.tables["unpaid_passage"]
+PAYMENTS = _Row.metadata.tables["phone_payment"]
+
+CROSSING_ID = literal_column("at_us || '-' || rowid", type_=String)
+"""Names a crossing in the staff's commands, which are kept forever, and so must have no plate."""
 
 
 class UnpaidCrossings:
@@ -94,6 +130,58 @@ class UnpaidCrossings:
                 file.execute(CROSSINGS.insert().prefix_with("OR IGNORE"), rows)
             return [each for each in paid if not _delete_nearest(file, each)]
 
+    def settle(self, new: Sequence[PhonePayment], *, now_us: int) -> list[UnmatchedPayment]:
+        """Delete the oldest crossing of each payment's plate; return the payments that have none.
+
+        A payment also settles a crossing that follows within `MATCH_US`, because a passenger may
+        have paid on the way there.
+        """
+        row = PAYMENTS.c
+        with self._transaction(now_us) as file:
+            for each in new:  # After a crash, the same payment may come again.
+                added = file.execute(PAYMENTS.insert().prefix_with("OR IGNORE"), each._asdict())
+                if added.rowcount:
+                    _settle_oldest(file, each, since_us=0)
+            unmatched = select(PAYMENTS).where(row.plate_hash.is_not(None)).order_by(row.at_us)
+            for values in file.execute(unmatched.where(row.at_us > now_us - MATCH_US)).all():
+                payment = PhonePayment(*values)
+                _settle_oldest(file, payment, since_us=payment.at_us - MATCH_US)
+            return _unmatched(file)
+
+    def unmatched(self, *, now_us: int) -> list[UnmatchedPayment]:
+        """Return the payments by phone that have settled nothing, oldest first."""
+        with self._transaction(now_us) as file:
+            return _unmatched(file)
+
+    def dismiss(self, sessions: Collection[str], *, now_us: int) -> int:
+        """Stop listing the unmatched payments whose ids begin so; return how many there were."""
+        with self._transaction(now_us) as file:
+            listed = (each.session for each in _unmatched(file))
+            named = [each for each in listed if each.startswith(tuple(sessions))]
+            for session in named:
+                _close_payment(file, session)
+            return len(named)
+
+    def of_plate(self, typed: str, *, now_us: int) -> dict[str, int]:
+        """Return the times of a plate's unpaid crossings by their ids, oldest first."""
+        letters = plate_letters(in_latin(typed))
+        row = CROSSINGS.c
+        with self._transaction(now_us) as file:
+            rows = file.execute(select(CROSSING_ID, row.at_us, row.plate).order_by(row.at_us))
+            return {
+                name: at_us
+                for name, at_us, plate in rows
+                if plate_letters(in_latin(plate)) == letters
+            }
+
+    def remove(self, ids: Collection[str], *, now_us: int) -> list[int]:
+        """Delete the crossings with some ids from `of_plate`, and return their times."""
+        with self._transaction(now_us) as file:
+            is_named = CROSSING_ID.in_(ids)
+            times_us = [*file.execute(select(CROSSINGS.c.at_us).where(is_named)).scalars()]
+            file.execute(CROSSINGS.delete().where(is_named))
+            return times_us
+
     def all(self, *, now_us: int) -> list[SeenCrossing]:
         """Return the unpaid crossings, oldest first."""
         with self._transaction(now_us) as file:
@@ -115,7 +203,8 @@ class UnpaidCrossings:
             with self._engine.begin() as file:
                 file.exec_driver_sql("PRAGMA secure_delete = ON")
                 _Row.metadata.create_all(file)
-                file.execute(CROSSINGS.delete().where(CROSSINGS.c.at_us <= now_us - KEPT_US))
+                for table in (CROSSINGS, PAYMENTS):
+                    file.execute(table.delete().where(table.c.at_us <= now_us - KEPT_US))
                 yield file
         except (DBAPIError, OSError) as error:
             cause = error.orig if isinstance(error, DBAPIError) else error.strerror
@@ -123,6 +212,27 @@ class UnpaidCrossings:
                 f"cannot use the list of unpaid crossings {self.file} ({cause}): check the disk, or"
                 " move the file away"
             ) from None  # The original error shows its statement, with plates.
+
+
+def _unmatched(file: Connection) -> list[UnmatchedPayment]:
+    row = PAYMENTS.c
+    shown = select(row.session, row.at_us, row.vehicle_class, row.amount)
+    rows = file.execute(shown.where(row.plate_hash.is_not(None)).order_by(row.at_us))
+    return [UnmatchedPayment(**each) for each in rows.mappings()]
+
+
+def _settle_oldest(file: Connection, payment: PhonePayment, *, since_us: int) -> None:
+    row = CROSSINGS.c
+    oldest = select(row.plate, func.min(row.at_us)).where(row.at_us >= since_us).group_by(row.plate)
+    own = [(at_us, plate) for plate, at_us in file.execute(oldest) if payment.is_for(plate)]
+    if own:
+        at_us, plate = min(own)
+        file.execute(CROSSINGS.delete().where(row.at_us == at_us, row.plate == plate))
+        _close_payment(file, payment.session)
+
+
+def _close_payment(file: Connection, session: str) -> None:
+    file.execute(PAYMENTS.update().filter_by(session=session).values(plate_hash=None))
 
 
 def _delete_nearest(file: Connection, paid: PaidCrossing) -> bool:

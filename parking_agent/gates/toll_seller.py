@@ -6,7 +6,7 @@ and recorded. Calling a method twice for one dialogue gives the same answer and 
 The seller calls `TollGateSeller`: `offer_or_refuse`, `arrived`, `deliver` (which opens) and `free`.
 `TollGate` only records the crossings, and `TrustBook` the trusted payments. While a camera still
 sees the car that has paid last, `serve_at_barrier` opens again for free. It also serves a toll of
-0, for which there are no terms.
+0, for which there are no terms: such crossings are only counted.
 """
 
 import asyncio
@@ -15,11 +15,12 @@ import dataclasses
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from enum import StrEnum
+from functools import partial
 
 import msgspec
 
 from ledger_core import InputError, TanglewayError
-from ledger_core.units import US_PER_MS, US_PER_S
+from ledger_core.units import US_PER_DAY, US_PER_MS, US_PER_S
 from parking_agent.barrier_connections import BarrierConnections
 from parking_agent.barriers import (
     let_through,
@@ -32,10 +33,11 @@ from parking_agent.closures import closure_alert
 from parking_agent.drivers import GateDriver
 from parking_agent.errors import SiteClosedError, UnknownCrossingError
 from parking_agent.first_car import FirstCarCheck
+from parking_agent.gates.free_crossings import add_free_crossing, free_crossings
 from parking_agent.gates.node_watch import NodeWatch
 from parking_agent.gates.trust_book import TrustBook
 from parking_agent.held_open import HeldOpen
-from parking_agent.operator_console import check_barrier
+from parking_agent.operator_commands import Verb, check_barrier
 from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing, toll_limits, toll_tariff
 from parking_agent.settings import TollSettings
@@ -63,6 +65,7 @@ from tangleway.pricing import BuyerPrices
 from tangleway.runtime import (
     Deadlines,
     DevicePorts,
+    SqlJournal,
     check_arrival,
     clock_us,
     end_tasks,
@@ -296,7 +299,13 @@ class TollGateSeller(TollSeller):
         for name in self._settings.pricing.classes:
             if tariff := self._toll_tariff(Needs(vehicle_class=name), arrival_us=0):
                 prices[name] = tariff.cost(Usage())
-        return {"prices": prices}
+        facts: dict[str, object] = {"prices": prices}
+        if isinstance(journal := self._ports.journal, SqlJournal):
+            now_us = self._clock.now_us()
+            count = partial(free_crossings, since_us=now_us - US_PER_DAY, until_us=now_us + 1)
+            with contextlib.suppress(TanglewayError):
+                facts["free_crossings"] = await journal.transact(count)
+        return facts
 
     async def pass_by_hand(self, barrier: str, who: str) -> str:
         """Open the gate for one car without payment.
@@ -323,9 +332,15 @@ class TollGateSeller(TollSeller):
         """
         raise InputError("this is a toll gate, so no cars are inside")
 
+    async def clear_lines(self, verb: Verb, ids: list[str]) -> str:
+        """Raise an `InputError`, since only a gantry with a camera has such lists."""
+        raise InputError(f"this gate lists no unpaid plates, so there is nothing to {verb}")
+
     async def why_not_at_barrier(self, call: Cfp) -> Refusal | None:
         """Refuse a car while the lane is empty, or another car is first."""
         assert call.car is not None, "only such requests are checked"
+        if call.car.only_looks:
+            return None
         refusal = await self._first_car.refusal(call.car, has_paid=False)
         is_free = not self._settings.pricing.hook and self._has_no_toll(call.needs, arrival_us=0)
         if is_free or self._plate_that_has_paid(call):
@@ -338,8 +353,9 @@ class TollGateSeller(TollSeller):
         """Open while the crossing is free, and again for a car that has paid but is still there."""
         if self._is_free(memory.partner, call, arrival_us=call.needs.arrival_us):
             # Otherwise a car could pass by day, by announcing that it comes at night.
-            if self._is_free(memory.partner, call, arrival_us=0):
-                self._open_soon()
+            only_looks = call.car is not None and call.car.only_looks
+            if self._is_free(memory.partner, call, arrival_us=0) and not only_looks:
+                self._open_soon(free_class=call.needs.vehicle_class)
             return Opening.ENTRY
 
         plate = self._plate_that_has_paid(call)
@@ -368,9 +384,9 @@ class TollGateSeller(TollSeller):
         tariff = self._toll_tariff(needs, arrival_us=arrival_us)
         return tariff is not None and tariff.cost(Usage()) == 0
 
-    def _open_soon(self, plate: Plate | None = None) -> None:
+    def _open_soon(self, plate: Plate | None = None, *, free_class: str = "") -> None:
         if self._reopening is None or self._reopening.done():
-            self._reopening = asyncio.create_task(self._open_unpaid(plate))
+            self._reopening = asyncio.create_task(self._open_unpaid(plate, free_class))
 
     def _plate_that_has_paid(self, call: Cfp) -> Plate | None:
         """Return the plate of the toll that a request names, if its car is still at the gate."""
@@ -379,11 +395,22 @@ class TollGateSeller(TollSeller):
             return None
         return next((each.served for each in self._cameras.sightings()), None)
 
-    async def _open_unpaid(self, plate: Plate | None) -> None:
+    async def _open_unpaid(self, plate: Plate | None, free_class: str) -> None:
         try:
             await self._open_once(plate)
         except (OSError, TanglewayError) as error:
             self._ports.log.warning("the gate does not open again", reason=str(error))
+            return
+        if free_class:
+            await self._record_free_crossing(free_class)
+
+    async def _record_free_crossing(self, vehicle_class: str) -> None:
+        journal = self._ports.journal
+        if isinstance(journal, SqlJournal):
+            now_us = self._clock.now_us()
+            add = partial(add_free_crossing, vehicle_class=vehicle_class, at_us=now_us)
+            with contextlib.suppress(TanglewayError):  # A full disk has its own alert.
+                await journal.transact(add)
 
     def offer_or_refuse(
         self, memory: DialogueState, call: Cfp, counter: Counter | None

@@ -83,6 +83,12 @@ class Movement(NamedTuple):
         return ": ".join(dict.fromkeys(filter(None, (self.site, bay))))
 
     @property
+    def vehicle_class(self) -> str:
+        """The class that a toll has paid for; empty if neither journal nor receipt has it."""
+        on_receipt = self.document.content.vehicle_class if self.document else ""
+        return self.sale.vehicle_class or on_receipt
+
+    @property
     def time_s(self) -> int:
         """How long the sale has used its place. [s]"""
         return (self.quantity("s") or self.sale.stay_s) if self.is_sale else 0

@@ -23,7 +23,7 @@ from ledger_core import TOKEN, TOKENS, Currency, currency_in_use
 from ledger_core.units import S_PER_HOUR, WH_PER_KWH
 from tangleway.accounting.movements import TEST, Movement
 from tangleway.basics.workbooks import Cell, SalesTable
-from tangleway.negotiation import SERVICES, ElementKind
+from tangleway.negotiation import SERVICES, ElementKind, Service
 from tangleway.records import RECEIPT_NUMBER_DIGITS, RecordSettings, TaxSettings, included_taxes
 
 ROUNDING = "rounding"
@@ -103,6 +103,9 @@ class AccountTables:
             *("start fee", "price", "at least", self._money, "given back", "buyer", "session"),
             *("receipt", "kind", *self._tax_head, *ORIGIN_HEAD, "clock", "number"),
         )
+        if any(each.sale.service is Service.TOLL for each in self._movements):
+            rows = ((*self._movement_row(each), each.vehicle_class) for each in self._movements)
+            return self._table("sales", (*head, "class"), rows)
         return self._table("sales", head, map(self._movement_row, self._movements))
 
     def totals_table(self, by: str) -> SalesTable:

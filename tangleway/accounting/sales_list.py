@@ -173,6 +173,7 @@ def _row(
         refunded=refunded if is_sale else 0,
         currency=currency.code or "",
         reason=reason if is_sale else "",
+        vehicle_class=each.vehicle_class,
     )
 
 

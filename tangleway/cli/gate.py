@@ -4,9 +4,7 @@ They use the site's operator socket (`tangleway.runtime.serve_operator_socket`),
 node and broker are offline. Verbs are few and short, because they are typed in emergencies.
 """
 
-import sys
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Annotated, Any
@@ -15,30 +13,30 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import (
-    Currency,
     InputError,
-    UnavailableError,
-    currency_in_use,
     format_money,
     format_sum,
 )
 from ledger_core.units import US_PER_S
-from parking_agent.gate_view import UNCOLLECTED
-from parking_agent.operator_commands import ALL_BARRIERS, Reply
+from parking_agent.gate_view import UNCOLLECTED, UNMATCHED, card_text
+from parking_agent.operator_commands import ALL_BARRIERS, EVERYBODY, NEWER_VERBS, Reply
 from tangleway.basics.alerts import fault_alerts
-from tangleway.basics.terminal_lines import remark, say, say_json
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.gate_orders import (
     joined_facts,
     owner_of,
+    reason_or_ask,
     send_and_print,
     send_order,
     send_to_each,
+    sites_currency,
 )
+from tangleway.cli.refund import SESSION_DIGITS_MIN, refund
 from tangleway.cli.terminal.site_zone import adopt_time_zone
 from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm
 from tangleway.negotiation import Service
-from tangleway.operations.folders.network_currency import adopt_currency, settings_currency
+from tangleway.operations.folders.network_currency import adopt_currency
 from tangleway.operations.sites.gates import FoundGate, find_gates, gate_selling
 
 Config = Annotated[
@@ -54,8 +52,13 @@ Reason = Annotated[
     str, Option(metavar="TEXT", help="The reason, for the site's journal; asked for if missing.")
 ]
 
-SESSION_DIGITS_MIN = 4
-"""Fewer digits are always a receipt's number, and never the start of a session's id."""
+Plate = Annotated[str, Argument(metavar="PLATE", help="A plate that `gate unpaid` lists.")]
+CrossingTime = Annotated[
+    str,
+    Option(
+        metavar="TIME", help="The crossing's time as in that list; default: the plate's oldest."
+    ),
+]
 
 verbs = typer.Typer(
     name="gate",
@@ -82,7 +85,7 @@ def open_barrier(
     config: Config,
     *,
     who: Annotated[
-        str, Option(metavar="BAY", help="The car that passes: its bay or session.")
+        str, Option(metavar="BAY", help="The car that passes: its bay, card or session.")
     ] = "",
     reason: Reason = "",
     seller: Seller = "",
@@ -96,7 +99,7 @@ def open_barrier(
     if barrier == ALL_BARRIERS:
         order = {"verb": "open", "barrier": barrier, "reason": reason}
         return send_and_print(gates, order, json=json)
-    order = {"verb": "open", "barrier": barrier, "who": who, "reason": _reason_or_ask(reason)}
+    order = {"verb": "open", "barrier": barrier, "who": who, "reason": reason_or_ask(reason)}
     return send_and_print([owner_of(gates, barrier)], order, json=json)
 
 
@@ -104,14 +107,14 @@ def open_barrier(
 def close(config: Config, *, reason: Reason = "", seller: Seller = "", json: Json = False) -> int:
     """Admit no new cars; cars inside can still leave."""
     gates = find_gates(config, seller=seller)
-    return send_and_print(gates, {"verb": "close", "reason": _reason_or_ask(reason)}, json=json)
+    return send_and_print(gates, {"verb": "close", "reason": reason_or_ask(reason)}, json=json)
 
 
 @verbs.command(epilog='Example: tangleway gate resume --config parking.toml --reason "all clear"')
 def resume(config: Config, *, reason: Reason = "", seller: Seller = "", json: Json = False) -> int:
     """Sell again, after `close` or `open all`."""
     gates = find_gates(config, seller=seller)
-    return send_and_print(gates, {"verb": "resume", "reason": _reason_or_ask(reason)}, json=json)
+    return send_and_print(gates, {"verb": "resume", "reason": reason_or_ask(reason)}, json=json)
 
 
 @verbs.command(epilog='Example: tangleway gate left bay-7 --config parking.toml --reason "fire"')
@@ -120,7 +123,7 @@ def left(
         str,
         Argument(
             metavar="BAY",
-            help="Bay or session of the car that has left; `all` means that no car is inside.",
+            help="Bay, card number or session of the car; `all` means that no car is inside.",
         ),
     ],
     config: Config,
@@ -128,56 +131,98 @@ def left(
     reason: Reason = "",
     json: Json = False,
 ) -> int:
-    """Record that a car has left through an open barrier."""
+    """Record that a car has left. If it is inside after all, its session resumes."""
     car_park = gate_selling(config, Service.PARK)
     return send_and_print(
-        [car_park], {"verb": "left", "who": car, "reason": _reason_or_ask(reason)}, json=json
+        [car_park], {"verb": "left", "who": car, "reason": reason_or_ask(reason)}, json=json
     )
 
 
-@verbs.command(
-    epilog="Example: tangleway gate refund 3f9a12c4 --config parking.toml --amount 1.50"
-    ' --reason "barrier stuck"'
-)
-def refund(
-    session: Annotated[
-        str, Argument(metavar="SESSION", help="A receipt's number or id, or a session's id.")
+@verbs.command(epilog='Example: tangleway gate dismiss 14:35:02 --reason "only a bicycle"')
+def dismiss(
+    line: Annotated[
+        str,
+        Argument(
+            metavar="LINE",
+            help="A warning's time or an unmatched payment's id, as in `gate show`; or `all`.",
+        ),
     ],
     config: Config,
     *,
-    amount: Annotated[
-        str | None, Option(metavar="AMOUNT", help="How much to refund; default: the whole payment.")
-    ] = None,
     reason: Reason = "",
+    seller: Seller = "",
     json: Json = False,
 ) -> int:
-    """Refund the payment of a session, once.
+    """Take a warning off the list for staff. No session ends, and nothing is refunded."""
+    found = []
+    for gate in find_gates(config, seller=seller):
+        adopt_time_zone(gate.settings_file)
+        if ids := _lines_named(send_order(gate, {"verb": "show"}).facts, line):
+            found.append((gate, EVERYBODY if line == EVERYBODY else " ".join(ids)))
+    if not found:
+        raise InputError(f"no warning matches {line!r}: see tangleway gate show")
+    order = {"verb": "dismiss", "reason": reason_or_ask(reason)}
+    return max(send_and_print([gate], order | {"who": who}, json=json) for gate, who in found)
 
-    A receipt covers a parking session with its extensions. `tangleway gate show` lists the latest
-    sessions. A refund is never more than was paid.
-    """
-    gate, sessions = _sessions_named(session, config)
-    who = " ".join(sessions)
-    order: dict[str, Any] = {"verb": "refund", "who": who, "reason": _reason_or_ask(reason)}
-    if amount is not None:
-        adopt_currency(
-            settings_currency(gate.settings_file)
-            or _sites_currency(send_order(gate, {"verb": "show"}))
-        )
-        order["amount"] = currency_in_use().parse(amount)
-    return send_and_print([gate], order, json=json)
+
+def _lines_named(facts: Mapping[str, Any], typed: str) -> list[str]:
+    """Return the ids of the warnings and the unmatched payments that a text names."""
+    is_all = typed == EVERYBODY
+    times_us = [each["at_us"] for each in facts.get("to_check", ()) if not each["session"]]
+    sessions = [each["session"] for each in facts.get("unmatched", ())]
+    is_id = len(typed) >= SESSION_DIGITS_MIN
+    return [
+        *(str(at) for at in times_us if is_all or typed in {_time_text(at), _time_text(at)[-8:]}),
+        *(each for each in sessions if is_all or (is_id and each.startswith(typed.lower()))),
+    ]
+
+
+verbs.command(epilog='Example: tangleway gate refund 17 --amount 1.50 --reason "barrier stuck"')(
+    refund
+)
 
 
 @verbs.command(epilog="Example: tangleway gate show --config parking.toml")
-def show(config: Config, *, seller: Seller = "", json: Json = False) -> int:
+def show(
+    config: Config,
+    *,
+    plate: Annotated[
+        str,
+        Option(metavar="TEXT", help="Only list the car with this plate, which is not saved."),
+    ] = "",
+    seller: Seller = "",
+    json: Json = False,
+) -> int:
     """Show the site's status, the cars inside, and tolls that are not collected yet."""
     gates = find_gates(config, seller=seller)
+    if plate:
+        return _show_plate(gates[0], plate, json=json)
     replies = send_to_each(gates, {"verb": "show"})
     if json:
         say_json(joined_facts(gates, [each.facts for each in replies]))
     else:
         say(*gate_lines(gates, replies, has_names=len(gates) > 1))
     return max(each.exit_code for each in replies)
+
+
+def _show_plate(gate: FoundGate, plate: str, *, json: bool) -> int:
+    if gate.part != "car_park":
+        raise InputError("only a car park finds cars by plate: for a gantry, use gate unpaid")
+    reply = send_order(gate, {"verb": "show", "who": plate})
+    facts: Any = reply.facts
+    found = {
+        name: [
+            each for each in facts.get(name, ()) if each["session"] in facts.get("with_plate", ())
+        ]
+        for name in ("inside", "to_check")
+    }
+    if json:
+        say_json(found)
+        return reply.exit_code
+    adopt_currency(sites_currency(reply))
+    adopt_time_zone(gate.settings_file)
+    say(*_car_lines(found) or ["no camera has read this plate for a car that is inside"])
+    return reply.exit_code
 
 
 def gate_lines(
@@ -188,7 +233,7 @@ def gate_lines(
     for gate, reply in zip(gates, replies, strict=True):
         lines += ["", f"{gate.name}: {reply.text}" if has_names else reply.text]
         if not reply.exit_code:
-            adopt_currency(_sites_currency(reply))
+            adopt_currency(sites_currency(reply))
             adopt_time_zone(gate.settings_file)
             lines += _status_lines(reply.facts)
     return lines[1:]
@@ -205,6 +250,30 @@ def unpaid(
     from tangleway.cli.terminal.unpaid_crossings import show_unpaid
 
     show_unpaid(config, output=output, form=form, json=json)
+
+
+@verbs.command(epilog='Example: tangleway gate settle "F-RE 2024" --reason "bank transfer"')
+def settle(
+    plate: Plate, config: Config, *, at: CrossingTime = "", reason: Reason = "", json: Json = False
+) -> int:
+    """Record that an unpaid crossing under a gantry was paid in another way."""
+    return _clear_crossing(plate, config, {"verb": "settle", "reason": reason}, at=at, json=json)
+
+
+@verbs.command(epilog='Example: tangleway gate waive "F-RE 2024" --reason "ambulance"')
+def waive(
+    plate: Plate, config: Config, *, at: CrossingTime = "", reason: Reason = "", json: Json = False
+) -> int:
+    """Record that an unpaid crossing under a gantry need not be paid."""
+    return _clear_crossing(plate, config, {"verb": "waive", "reason": reason}, at=at, json=json)
+
+
+def _clear_crossing(plate: str, config: Path, order: dict[str, str], *, at: str, json: bool) -> int:
+    from tangleway.cli.terminal.unpaid_crossings import find_crossing
+
+    gantry, crossing = find_crossing(config, plate, at=at)
+    order |= {"who": crossing, "reason": reason_or_ask(order["reason"])}
+    return send_and_print([gantry], order, json=json)
 
 
 @verbs.command(
@@ -237,61 +306,6 @@ def prices(
     show_prices(find_gates(config, seller=seller), at=at, stays=stay or (), json=json)
 
 
-def _sessions_named(typed: str, config: Path) -> tuple[FoundGate, list[str]]:
-    """Return the seller, and all sessions of a receipt if a text names one; else that text."""
-    # Commands that open a barrier start sooner without these modules.
-    from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
-    from tangleway.runtime.accounts import receipt_id
-
-    gates = find_gates(config)
-    near = [config, gates[0].socket.parent, *(each.journal.parent for each in gates)]
-    try:
-        issued = find_receipt(typed, near=near)
-    except InputError:
-        if len(typed) < SESSION_DIGITS_MIN or not typed.isdecimal():
-            raise
-        issued = None
-    if issued is None:
-        return _seller_of_session(gates, typed), [typed]
-    if issued.content.service is Service.CHARGE:
-        raise InputError(f"receipt {typed} is for a charge: use tangleway site refund")
-
-    gate = gate_selling(config, issued.content.service)
-    name = receipt_id(typed)
-    is_session = len(name) >= SESSION_DIGITS_MIN and name != issued.content.number
-    if is_session and any(each.startswith(name) for each in issued.sessions):
-        return gate, [typed]
-    return gate, sessions_to_refund(issued)
-
-
-def _seller_of_session(gates: Sequence[FoundGate], session: str) -> FoundGate:
-    """Return the seller that lists a paid session which has no receipt yet; else the first."""
-    for gate in gates[1:]:
-        with suppress(UnavailableError):
-            paid: Any = send_order(gate, {"verb": "show"}).facts.get("paid", ())
-            if any(each["session"].startswith(session.lower()) for each in paid):
-                return gate
-    return gates[0]
-
-
-def _sites_currency(status: Reply) -> Currency:
-    return Currency.announced(status.facts.get("currency"))
-
-
-def _reason_or_ask(reason: str) -> str:
-    """Return the reason for a command; on a terminal, ask for it if it is missing.
-
-    Raises:
-        InputError: There is no reason.
-    """
-    if not reason.strip() and sys.stdin.isatty():
-        remark("Why? ", end="")
-        reason = sys.stdin.readline()
-    if not reason.strip():
-        raise InputError("a reason is missing: add --reason TEXT")
-    return reason.strip()
-
-
 def _status_lines(facts: Mapping[str, Any]) -> list[str]:
     """Return a site's status as lines of text."""
     lines = [f"barriers  {', '.join(facts['barriers']) or 'none'}"]
@@ -309,13 +323,13 @@ def _status_lines(facts: Mapping[str, Any]) -> list[str]:
         lines.append(f"price     {name}: {format_money(amount)}")
     if unpaid := facts.get("unpaid_plates"):
         lines.append(f"unpaid    {unpaid['count']}; list their plates with tangleway gate unpaid")
-    lines.append(f"inside    {len(facts['inside'])}")
-    for car in facts["inside"]:
-        debt = f", owes {format_money(car['owed'])}" if car.get("owed") else ""
-        lines.append(f"  {car['bay'] or '?':<8} {car['session'][:8]}{debt}")
-    for line in facts.get("to_check", ()):
-        car = f"{line['bay'] or '?'} {line['session'][:8]}: " if line["session"] else ""
-        lines.append(f"CHECK     {_time_text(line['at_us'])}  {car}{line['text']}")
+    for name, count in facts.get("free_crossings", {}).items():
+        lines.append(f"free      {name}: {count} in the last 24 hours")
+    lines += [f"inside    {len(facts['inside'])}", *_car_lines(facts)]
+    for toll in facts.get("unmatched", ()):
+        paid = f"{toll['vehicle_class']}, {format_money(toll['amount'])}"
+        text = f"{toll['session'][:8]}  {_time_text(toll['at_us'])}  {paid}"
+        lines.append(f"UNMATCHED {text}: {UNMATCHED}")
 
     for toll in facts.get("uncollected", ()):
         text = f"{toll['session'][:8]}  {_time_text(toll['at_us'])}  {format_money(toll['amount'])}"
@@ -325,17 +339,38 @@ def _status_lines(facts: Mapping[str, Any]) -> list[str]:
         paid = format_money(sale["paid"])
         refunded = sale["credited"]
         refund_text = f", {format_sum(refunded)} refunded" if refunded else ""
-        text = f"{sale['session'][:8]}  {_time_text(sale['at_us'])}  {sale['place']}, {paid}"
+        what = ", ".join(filter(None, (sale["place"], sale.get("class"), paid)))
+        text = f"{sale['session'][:8]}  {_time_text(sale['at_us'])}  {what}"
         lines.append(f"paid      {text}{refund_text}")
 
-    for command in facts["orders"]:
+    commands = (*facts["orders"], *facts.get("newer_orders", ()))
+    for command in sorted(commands, key=lambda each: each["at_us"]):
         order = command["order"]
-        parts = (order["verb"], order.get("barrier", ""), order.get("who", "")[:8])
+        target = "" if order["verb"] in NEWER_VERBS else order.get("who", "")[:8]
+        parts = (order["verb"], order.get("barrier", ""), target)
         who = order.get("by", "") or f"user {command['user']}"
         why = f" ({order['reason']})" if order.get("reason") else ""
         text = f"{_time_text(command['at_us'])}  {who}: {' '.join(filter(None, parts))}{why}"
         lines.append(f"command   {text}: {command.get('outcome') or 'result unknown'}")
     return lines
+
+
+def _car_lines(facts: Mapping[str, Any]) -> list[str]:
+    """Return the cars inside, and the list for staff."""
+    lines = []
+    for car in facts["inside"]:
+        debt = f", owes {format_money(car['owed'])}" if car.get("owed") else ""
+        lines.append(f"  {car['bay'] or '?':<8} {car['session'][:8]}{debt}{_entry_text(car)}")
+    for line in facts.get("to_check", ()):
+        car = f"{line['bay'] or '?'} {line['session'][:8]}: " if line["session"] else ""
+        text = f"{car}{line['text']}{_entry_text(line)}"
+        lines.append(f"CHECK     {_time_text(line['at_us'])}  {text}")
+    return lines
+
+
+def _entry_text(car: Mapping[str, Any]) -> str:
+    entered = f", entered {_time_text(car['since_us'])}" if car.get("since_us") else ""
+    return f"{entered}, {card_text(car['card'])}" if car.get("card") else entered
 
 
 def _time_text(at_us: int) -> str:

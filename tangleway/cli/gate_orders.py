@@ -1,10 +1,11 @@
 """Sends the staff's commands to the car park or the toll gate that they concern."""
 
 import os
+import sys
 from collections.abc import Sequence
 from typing import Any
 
-from ledger_core import UnavailableError
+from ledger_core import Currency, InputError, UnavailableError
 from parking_agent import TollSettings
 from parking_agent.operator_commands import Reply, send_command
 from tangleway.basics.terminal_lines import remark, say, say_json
@@ -64,6 +65,25 @@ def joined_facts(gates: Sequence[FoundGate], facts: list[dict[str, object]]) -> 
         gate.part: each for gate, each in zip(gates[1:], facts[1:], strict=True)
     }
     return {**facts[0], **further}
+
+
+def sites_currency(status: Reply) -> Currency:
+    """Return the currency in a seller's answer to `show`."""
+    return Currency.announced(status.facts.get("currency"))
+
+
+def reason_or_ask(reason: str) -> str:
+    """Return the reason for a command; on a terminal, ask for it if it is missing.
+
+    Raises:
+        InputError: There is no reason.
+    """
+    if not reason.strip() and sys.stdin.isatty():
+        remark("Why? ", end="")
+        reason = sys.stdin.readline()
+    if not reason.strip():
+        raise InputError("a reason is missing: add --reason TEXT")
+    return reason.strip()
 
 
 def owner_of(gates: Sequence[FoundGate], barrier: str) -> FoundGate:

@@ -10,7 +10,13 @@ import msgspec
 from ledger_core import Currency, RefusedError, TanglewayError, use_currency
 from ledger_core.units import US_PER_DAY, US_PER_S
 from parking_agent.gate_view import GateView
-from parking_agent.operator_commands import ANSWER_TIMEOUT_S, NotedOrder, Reply, send_command
+from parking_agent.operator_commands import (
+    ANSWER_TIMEOUT_S,
+    TEXT_LENGTH_MAX,
+    NotedOrder,
+    Reply,
+    send_command,
+)
 from tangleway.dashboard.model import Model
 from tangleway.dashboard.plain_text import plain
 
@@ -44,6 +50,10 @@ class GateLink:
         """The latest answer, which is old while there is `trouble`."""
         self.trouble = ""
         """Why the seller has not answered; empty if it has, or has not been asked yet."""
+        self.searched = ""
+        """The text in the search field. A car park looks for it among its plates."""
+        self.found: dict[str, str] = {}
+        """For each session with such a plate, the text that has found it."""
         self._socket = socket
         self._user = user
         self._informed: Model | None = None
@@ -56,8 +66,9 @@ class GateLink:
 
     async def refresh(self) -> None:
         """Ask the seller for its state."""
+        plate = self.searched[:TEXT_LENGTH_MAX] if self.is_car_park else ""
         try:
-            reply = await self._send({"verb": "show"}, within_s=SHOW_TIMEOUT_S)
+            reply = await self._send({"verb": "show", "who": plate}, within_s=SHOW_TIMEOUT_S)
             view = msgspec.convert(reply.facts, GateView)
         except (TanglewayError, msgspec.MsgspecError) as error:
             self.trouble = str(error)
@@ -67,6 +78,7 @@ class GateLink:
         if not view.as_of_us:  # It runs an earlier release.
             view = msgspec.structs.replace(view, as_of_us=int(time.time() * US_PER_S))
         self.view = view
+        self.found = dict.fromkeys(view.with_plate, plate)
         self.trouble = ""
 
     async def keep_updating(self, show: Callable[[], None]) -> None:

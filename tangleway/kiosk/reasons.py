@@ -100,6 +100,7 @@ class Reason(StrEnum):
     OVER_LIMIT = translatable(
         "this costs more than one purchase may: choose a shorter parking session"
     )
+    NO_PLATE = translatable("type the number plate of your vehicle")
     BEING_PAID = translatable("this parking session is being paid already")
 
     # Places.

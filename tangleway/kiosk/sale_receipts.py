@@ -27,6 +27,7 @@ from tangleway.records import (
     sales_receipt,
 )
 from tangleway.records.finished import moment
+from tangleway.records.sales_receipts import LOST_TICKET
 from tangleway.runtime.accounts import ON_ACCOUNT, ReceiptBook, SaleDocument, joined_receipt
 from tangleway.settings import settings_warnings
 
@@ -153,7 +154,10 @@ class ReceiptIssuer:
         content = joined_receipt(parts, seller.taxes if seller else (), total=total)
         dated = content.ended
         if content.service is Service.PARK:
-            content = _with_whole_stay(replace(content, place=first.place), visit)
+            place = LOST_TICKET if first.quote.has_no_ticket else first.place
+            content = _with_whole_stay(replace(content, place=place), visit)
+        elif content.service is Service.TOLL:
+            content = replace(content, vehicle_class=first.quote.place)
 
         member = (
             last.payer.removeprefix(MEMBER_PAYER) if last.payer.startswith(MEMBER_PAYER) else ""

@@ -55,6 +55,8 @@ class FinishedSession(msgspec.Struct, frozen=True, kw_only=True):
     """For a toll that was paid afterwards: when the car crossed. [µs since 1970]"""
     parked: ParkedTime | None = None
     """For a payment that continues a parking session: the time that it pays for."""
+    vehicle_class: str = ""
+    """For a toll: the class that its buyer has declared. The proof of a sale lacks it."""
 
     @classmethod
     def of(

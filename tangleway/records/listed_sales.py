@@ -7,6 +7,8 @@ from typing import NamedTuple, Self
 
 import msgspec
 
+from tangleway.negotiation.messages import NO_BAY
+
 SALE = "sale"
 REFUND = "refund"
 
@@ -15,7 +17,7 @@ PLACE_NOUNS = {"charge": "outlet", "park": "bay"}
 
 def place_text(service: str, place: str) -> str:
     """Return a place with its kind, such as `outlet 2`, unless its name starts with that."""
-    noun = PLACE_NOUNS.get(service, "")
+    noun = "" if place == NO_BAY else PLACE_NOUNS.get(service, "")
     return place if not place or place.lower().startswith(noun) else f"{noun} {place}"
 
 
@@ -73,6 +75,8 @@ class ListedSale(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """When a sale's refund was paid, on whichever day."""
     refund_reason: str = ""
     """The reason that staff have given for a refund, on its own row and on that of its sale."""
+    vehicle_class: str = ""
+    """The class that a toll has paid for."""
 
     @property
     def energy_wh(self) -> int:
@@ -80,7 +84,8 @@ class ListedSale(msgspec.Struct, frozen=True, kw_only=True, gc=False):
 
     @property
     def place_text(self) -> str:
-        return place_text(self.service, self.place)
+        place = place_text(self.service, self.place)
+        return f"{place}, {self.vehicle_class}" if self.vehicle_class else place
 
     @property
     def stage(self) -> str:

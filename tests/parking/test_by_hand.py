@@ -97,9 +97,9 @@ def test_manual_exit_keeps_the_bay_taken_until_staff_name_the_car_that_left():
     async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
         text = await order(bench, Verb.OPEN, "exit")
-        assert "its bay is still taken: name the car that has left with tangleway gate left" in text
+        assert "no parking session has ended" in text
         assert (len(bench.exits), inside(bench)) == (1, (2, ["bay-1", "bay-2"]))
-        assert "1 car needs a check" in bench.backend.status["faults"]["books"]
+        assert (bench.backend.to_check, bench.backend.faults) == ([], {})
         said = await order(bench, Verb.LEFT, who="bay-7")
         assert said.startswith("0 cars inside match 'bay-7': choose one of bay-")
         assert "bay-1 is free" in await order(bench, Verb.LEFT, who="bay-1")

@@ -6,6 +6,7 @@ import json
 import pytest
 
 from parking_agent.operator_console import ParkingByHand
+from parking_agent.plates import Plate
 from tangleway.cli.command import run_command
 from tangleway.dashboard.errors import ScreenError
 from tests.parking.staffed_gates import (
@@ -63,6 +64,29 @@ async def test_staff_can_let_out_a_waiting_car_and_mark_another_as_gone(tmp_path
     orders = [(it["order"]["verb"], it["order"]["who"]) for it in shown["orders"]]
     assert orders == [("left", cars[2].stay.hex()), ("open", cars[1].stay.hex())]
     assert all(each["order"]["by"] for each in shown["orders"])
+
+
+async def test_staff_find_a_car_by_plate_or_card_and_dismiss_a_warning(tmp_path, capsys):
+    config = written(tmp_path, CAR_PARK)
+    async with running(config) as seller:
+        cars = [await seller.note_entered() for _ in range(3)]
+        cars[1].card = "26d15d5c"
+        cars[2].plate = Plate.of_text("KA-NN 100", key=seller._site.ports.secret)
+        await seller.note_unknown_exit(None, is_paid=True)
+        app = dashboard_of(config, start="parking")
+        async with app.run_test(size=SIZE) as pilot:
+            await sees(app, "a car has left on a lost ticket", "bay-2 26d15d5c")
+            await pilot.press("down", "down", "down", "g")
+            await sees(app, "Dismiss this warning? No session ends.")
+            await confirm(pilot)
+            await pilot.press("slash", *"KA-NN", "space", *"100")
+            assert "bay-2" not in await sees(app, "bay-3", "1 of 3")
+        shown = await gate_show(config, capsys)
+
+    assert (len(shown["inside"]), "to_check" in shown) == (3, False)
+    assert shown["orders"] == []  # Released dashboards could not read that command.
+    assert [each["order"]["verb"] for each in shown["newer_orders"]] == ["dismiss"]
+    assert not [file for file in tmp_path.glob("journal*") if b"KA-NN" in file.read_bytes()]
 
 
 async def test_opening_all_barriers_needs_a_confirmation_and_names_those_that_stay_shut(tmp_path):

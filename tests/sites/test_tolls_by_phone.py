@@ -8,8 +8,9 @@ from ledger_core import TOKEN
 from parking_agent import TollPricing
 from parking_agent.closures import closure_of
 from parking_agent.operator_commands import SiteStanding
+from tangleway.basics.plate_text import plate_hash
 from tangleway.kiosk.sales.saved_sales import SaleStage
-from tangleway.negotiation import Service
+from tangleway.negotiation import DialogueState, Service
 from tangleway.runtime import SystemClock
 from tests.support.kiosk.bank_card_town import open_street
 from tests.support.kiosk.town_kiosk import town_kiosk
@@ -103,7 +104,31 @@ async def test_a_bank_card_pays_a_toll(tmp_path):
         assert ((await street.sale()).paid, street.earned()) == (TOKEN, 100)
 
 
-async def test_toll_free_vehicle_class_opens_the_barrier_only_when_the_visitor_selects_it(
+async def test_a_gantry_gets_the_hash_of_the_plate_and_the_bank_gets_nothing_of_it(tmp_path):
+    async with open_street(tmp_path, BRIDGE) as street:
+        await street.shop.runtime.discovery.advertise(
+            endpoint=street.shop.desk.endpoint,
+            services=(Service.TOLL,),
+            position_m=BRIDGE.position_m,
+            details={"gantry": {}, "reads_plates": True},
+        )
+        await street.town.clock.sleep(10)
+        visitor = await street.visitor()
+        await visitor.load("/at/gate")
+        assert "TEST1234" not in await visitor.tap("Pay by card", plate="TEST1234")
+        await visitor.until("Pay")
+        await visitor.pay()
+        await visitor.until("The toll is paid")
+
+        (sale,) = await street.shop.runtime.journal.latest_sales(1)
+        memory = DialogueState.decode(sale.snapshot)
+        car = memory.call.car
+        assert car.plate_hash == plate_hash(
+            "TEST1234", payer=memory.partner, at_us=car.plate_typed_us
+        )
+
+
+async def test_free_class_opens_the_barrier_for_one_tap_without_a_card_and_not_for_a_look(
     tmp_path, monkeypatch
 ):
     async with (
@@ -128,6 +153,10 @@ async def test_toll_free_vehicle_class_opens_the_barrier_only_when_the_visitor_s
         assert "Nothing is due" in page
         assert "Pay the toll" not in page
         assert 'href="/at/gate/truck"' in page
+        await town.clock.sleep(5)
+        assert not openings
+
+        assert "The barrier opens" in await phone.tap()
         await town.clock.sleep(5)
         assert len(openings) == 1
 

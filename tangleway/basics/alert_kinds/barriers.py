@@ -106,10 +106,10 @@ CARS_TO_CHECK = AlertKind(
     sales=Sales.GO_ON,
     cause="{cars} a check",
     remedy="see the dashboard (key 0) or tangleway gate show",
-    meaning="The car park's list may not match the cars inside, for example because a car has"
-    " followed another through a barrier.",
-    steps="Press `0` in the dashboard, or run `tangleway gate show`. Each line says how to settle"
-    " it.",
+    meaning="The car park's list may not match the cars inside: a car has probably left without"
+    " paying, or has not paid for a long time.",
+    steps="Press `0` in the dashboard, or run `tangleway gate show`. Look at the bays, and confirm"
+    " each car that is gone with `g` or `tangleway gate left`.",
 )
 
 HOLIDAYS_UNUSED = AlertKind(

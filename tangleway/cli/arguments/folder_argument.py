@@ -19,6 +19,7 @@ OPTIONS: dict[tuple[str, ...], tuple[str, ...]] = {
     ("site", "run"): (),
     ("site", "join"): (),
     ("site", "*"): ("--config", "--site"),
+    ("gate", "refund"): ("--config", "--site"),
     ("gate", "*"): ("--config",),
     ("dashboard",): SOURCES,
     ("status",): SOURCES,

@@ -21,7 +21,7 @@ VERBS = {
     "show": ("site.show", "Show each outlet, the cars inside, and the barriers."),
     "stop": ("site.outlets", "End the sale at an outlet."),
     "start": ("site.outlets", "Start a free charge for the cable that is in."),
-    "refund": ("site.refund", "Refund a sale to the card or account that has paid it."),
+    "refund": ("refund", "Refund a sale to the card or account that has paid it."),
     "close": ("site.outlets", "Take an outlet out of service."),
     "resume": ("site.outlets", "Put a closed outlet back into service."),
     "unlock": ("site.stations", "Ask an OCPP station to release a cable."),

@@ -2,11 +2,13 @@
 
 import datetime as dt
 import math
+from functools import partial
 
 import msgspec
 
 from charger_agent.staff.wording import span_text
 from ledger_core import format_money
+from parking_agent.gates.free_crossings import free_crossings
 from tangleway.basics.text_table import table_lines
 from tangleway.cli.sessions.reading import ListedFiles
 from tangleway.negotiation import Service
@@ -15,6 +17,7 @@ from tangleway.operations.sites.barrier_uptime import BarrierReport, barrier_rep
 from tangleway.operations.sites.gates import FoundGate
 from tangleway.operations.sites.layout import whole_site
 from tangleway.records.listed_sales import SALE
+from tangleway.runtime import JournalReader
 
 
 class GateReport(msgspec.Struct, frozen=True, kw_only=True):
@@ -27,6 +30,8 @@ class GateReport(msgspec.Struct, frozen=True, kw_only=True):
     refunded: int
     barriers: list[BarrierReport]
     """Empty for a separate seller, whose uptime nobody records."""
+    free_crossings: dict[str, int] = {}
+    """The openings of a toll gate for a toll of 0, by vehicle class."""
 
 
 def gate_report(
@@ -42,12 +47,17 @@ def gate_report(
     barriers = []
     if (layout := whole_site(gate.settings_file)) is not None:
         barriers = barrier_reports(layout.data, gate.part, since_us=since_us, until_us=until_us)
+    free = {}
+    if gate.journal.is_file():
+        with JournalReader(gate.journal) as journal:
+            free = journal.read(partial(free_crossings, since_us=since_us, until_us=until_us))
     return GateReport(
         name=gate.name,
         sales=len(sales),
         revenue=sum(each.amount for each in sales),
         refunded=-sum(each.amount for each in rows if each.kind == "refund"),
         barriers=barriers,
+        free_crossings=free,
     )
 
 
@@ -56,6 +66,7 @@ def gate_report_lines(report: GateReport) -> list[str]:
     lines = [
         f"{sales} for {format_money(report.revenue)}, {format_money(report.refunded)} refunded"
     ]
+    lines += [f"free crossings, {name}: {count}" for name, count in report.free_crossings.items()]
     head = ("barrier", "uptime", "down")
     if rows := [_barrier_row(each) for each in report.barriers]:
         lines += ["", *table_lines([head, *rows], numbers=head[1:])]

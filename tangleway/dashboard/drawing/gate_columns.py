@@ -9,6 +9,7 @@ from charger_agent.staff import moment_text, natural_order, span_text
 from ledger_core.units import US_PER_S
 from parking_agent.gate_view import (
     UNCOLLECTED,
+    UNMATCHED,
     CarView,
     CheckView,
     GateView,
@@ -22,6 +23,7 @@ from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, amounts
 from tangleway.dashboard.model import Model, ShownSession
 from tangleway.dashboard.past_sales import BookedSession
+from tangleway.dashboard.plain_text import plain
 
 TITLE_WIDTH = 13
 """The width of each list's first column, whose heading is the list's title. [characters]"""
@@ -45,13 +47,14 @@ NO_PAYMENT = "no payment; tangleway gate unpaid lists the plate"
 
 
 class UnpaidRow(NamedTuple):
-    """A crossing that has brought no money yet."""
+    """A crossing that has brought no money yet, or a payment that has found no crossing."""
 
     key: str
     at_us: int
     why: str
     amount: int = 0
     session: str = ""
+    is_unmatched: bool = False
 
 
 def unpaid_rows(view: GateView) -> list[UnpaidRow]:
@@ -60,6 +63,9 @@ def unpaid_rows(view: GateView) -> list[UnpaidRow]:
         UnpaidRow(it.session, it.at_us, UNCOLLECTED.get(it.state, it.state), it.amount, it.session)
         for it in view.uncollected
     ]
+    for it in view.unmatched:
+        why = f"{plain(it.vehicle_class)} {UNMATCHED}"
+        rows.append(UnpaidRow(it.session, it.at_us, why, it.amount, it.session, is_unmatched=True))
     times_us = view.unpaid_plates.latest_us if view.unpaid_plates else ()
     for index, at_us in enumerate(times_us):
         same_time = times_us[:index].count(at_us)
@@ -112,7 +118,8 @@ def check_columns(view: Callable[[], GateView]) -> tuple[Column[CheckView], ...]
             text=lambda line: _moment(line.at_us, view()),
             key=lambda line: line.at_us,
         ),
-        column(name="bay", width=9, text=lambda line: line.bay or "?"),
+        column(name="bay", width=8, text=lambda line: line.bay or "?"),
+        column(name="card", width=8, text=lambda line: line.card, rank=1),
         column(
             name="what",
             width=20,
@@ -134,6 +141,7 @@ def car_columns(view: Callable[[], GateView]) -> tuple[Column[CarView], ...]:
             text=lambda car: car.bay or "no bay",
             key=lambda car: (car.state is not ParkedCarState.AT_EXIT, _bay_order(car.bay)),
         ),
+        column(name="card", width=8, text=lambda car: car.card),
         column(
             name="entered",
             width=12,
@@ -200,13 +208,18 @@ def sale_columns(model: Callable[[], Model], *, is_car_park: bool) -> tuple[Sess
     names = ["no.", "buyer", "place", "stage", "tokens", "receipt", "why"]
     if not is_car_park:
         time = replace(time, head="Crossings", text=_crossing_time, key=lambda it: it.opened_us)
-        names.remove("place")
+        names[names.index("place")] = "class"
+        usual["class"] = SessionColumn(name="class", width=7, text=_vehicle_class, rank=1)
     columns = {name: usual[name] for name in names}
     columns["no."] = replace(usual["no."], head="receipt", width=8)
     columns["buyer"] = replace(usual["buyer"], width=16, grows=False)
     columns["receipt"] = replace(usual["receipt"], head="id")
     columns["why"] = replace(usual["why"], grows=True)
     return time, *columns.values()
+
+
+def _vehicle_class(session: ShownSession) -> str:
+    return plain(session.sale.vehicle_class) if isinstance(session, BookedSession) else ""
 
 
 def _crossing_time(session: ShownSession) -> str:

@@ -89,6 +89,8 @@ def unpaid_text(view: GateView) -> str:
         parts.append(f"{count(len(view.uncollected), 'toll')} not collected, {amount}")
     if view.unpaid_plates and view.unpaid_plates.count:
         parts.append(f"{count(view.unpaid_plates.count, 'crossing')} without a payment")
+    if view.unmatched:
+        parts.append(f"{count(len(view.unmatched), 'payment')} without a crossing")
     return "; ".join(parts)
 
 
@@ -108,6 +110,8 @@ def figures(link: GateLink, model: Model) -> list[Span]:
     for index, (name, amount) in enumerate(view.prices.items()):
         label = "" if index else "price now: "
         spans.append(Span(f"{label}{name} {price(amount)} {money_unit()}".rstrip()))
+    if free := sum(view.free_crossings.values()):
+        spans.append(Span(f"{free} free in 24 h"))
     return spans
 
 

@@ -7,10 +7,11 @@ from textual.binding import Binding, BindingType
 
 from charger_agent.staff import moment_text
 from ledger_core import TanglewayError
-from parking_agent.gate_view import CarView, CheckView, GateView, LaneView
+from parking_agent.gate_view import CarView, CheckView, GateView, LaneView, card_text
 from parking_agent.operator_commands import ALL_BARRIERS, EVERYBODY, SiteStanding
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.drawing import gate_lines
+from tangleway.dashboard.drawing.gate_columns import UnpaidRow
 from tangleway.dashboard.gate_link import GateLink
 from tangleway.dashboard.model import count, money
 from tangleway.dashboard.past_sales import BookedSession, JournalSales
@@ -33,13 +34,19 @@ CAR_KEYS = ("l", "g", "G")
 BARRIER_KEYS = ("o", "O")
 
 UNNAMED_EXIT = (
-    "If the site cannot tell which car leaves, its bay stays taken. To name the car, press Esc,"
+    "If the site cannot tell which car leaves, no session ends. To name the car, press Esc,"
     " select it among the cars inside, and press l."
 )
 
+FIND_CAR = (
+    "If you know the car, press Esc, find it with / by its card's number or its plate, and press g."
+)
+
+RESUMES = "If it is inside after all, its session resumes."
+
 UNPAID_ENTRY = "The car gets a bay, and owes for its time like any other."
 
-SELECT_CAR = "select the car first: the arrow keys lead to the cars inside, and / finds a bay"
+SELECT_CAR = "select the car first: the arrow keys lead to the cars inside, and / finds one"
 
 NO_VIEW = GateView()
 
@@ -114,14 +121,17 @@ class GateKeysPane(Pane):
             self._refuse(SELECT_CAR)
 
     def action_mark_gone(self) -> None:
-        """Record that the selected car has left, without opening a barrier."""
+        """Record that the selected car has left, or dismiss a warning that names no car."""
         if (car := self._selected_car()) is not None:
             question = f"Mark {_car_name(car)} as gone? No barrier opens."
-            self._ask(question, self._car_details(car), verb="left", who=car.session)
-        elif isinstance(self.selected, CheckView):
-            self._refuse(
-                "the site does not know which car this was: select the missing car among the cars"
-                " inside and press g, or press G if the car park is empty"
+            self._ask(question, f"{self._car_details(car)} {RESUMES}", verb="left", who=car.session)
+        elif isinstance(row := self.selected, CheckView):
+            details = f"{moment_text(row.at_us, now_us=self.gate_view.as_of_us)}: {row.text}."
+            self._ask(
+                "Dismiss this warning? No session ends.",
+                f"{details} {FIND_CAR}",
+                verb="dismiss",
+                who=str(row.at_us),
             )
         else:
             self._refuse(SELECT_CAR)
@@ -137,8 +147,12 @@ class GateKeysPane(Pane):
 
     def action_refund(self) -> None:
         """Ask for an amount and a reason, then refund the selected sale."""
-        if self.past is not None and isinstance(row := self.selected, BookedSession):
+        row = self.selected
+        if self.past is not None and isinstance(row, BookedSession):
             ask_for_refund(self, self.past, row)
+        elif isinstance(row, UnpaidRow) and row.is_unmatched:
+            question = f"Refund the {money(row.amount)} of session {row.session[:8]}?"
+            self._ask(question, f"{row.why}.", verb="refund", who=row.session)
         else:
             self._refuse("select a sale first: the arrow keys lead to the last list")
 
@@ -201,11 +215,13 @@ class GateKeysPane(Pane):
 
     def _car_details(self, car: CarView | CheckView) -> str:
         waived = f"It owes {money(car.owed)}, which is waived." if car.owed else "It owes nothing."
+        now_us = self.gate_view.as_of_us
+        card = f" with {card_text(car.card)}" if car.card else ""
+        entered = f"It entered at {moment_text(car.since_us, now_us=now_us)}{card}"
         if isinstance(car, CheckView):
-            at = moment_text(car.at_us, now_us=self.gate_view.as_of_us)
-            return f"{at}: {car.text}. {waived}"
-        entered = moment_text(car.since_us, now_us=self.gate_view.as_of_us)
-        return f"It entered at {entered}, and has paid {money(car.paid)}. {waived}"
+            line = f"{moment_text(car.at_us, now_us=now_us)}: {car.text}."
+            return f"{line} {entered}. {waived}" if car.since_us else f"{line} {waived}"
+        return f"{entered}, and has paid {money(car.paid)}. {waived}"
 
     def _refuse(self, text: str) -> None:
         reason = self.link.trouble if self.link.view is None else ""

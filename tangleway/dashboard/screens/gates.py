@@ -160,6 +160,7 @@ class GatePane(GateKeysPane):
 
     def look_for(self, text: str) -> None:
         """Only show matching cars and sales. The barriers always stay."""
+        self.link.searched = text
         for each in self._searched:
             each.filter(text)
         self._divide_rows()
@@ -269,19 +270,24 @@ class ParkingPane(GatePane):
             gate_columns.check_columns(lambda: self.gate_view),
             lambda line: line.session or f"{line.at_us} {line.text}",
             signs=self.signs,
-            names=gate_columns.car_names,
+            names=self._car_names,
         )
         cars = SortedTable[CarView](
             gate_columns.car_columns(lambda: self.gate_view),
             lambda car: car.session,
             signs=self.signs,
-            names=gate_columns.car_names,
+            names=self._car_names,
             is_fixed=lambda _: True,  # Each answer has new rows.
         )
         return [
             self._stacked(checks, lambda: self.gate_view.to_check),
             self._stacked(cars, lambda: self.gate_view.inside),
         ]
+
+    def _car_names(self, car: CarView | CheckView) -> tuple[str, ...]:
+        """Return a car's names, and the typed plate once the car park has matched it."""
+        plate = " ".join(self.link.found.get(car.session, "").split())
+        return *gate_columns.car_names(car), plate
 
 
 class TollPane(GatePane):

@@ -43,6 +43,8 @@ from tangleway.negotiation import (
     ElementKind,
     Service,
     Tariff,
+    Usage,
+    cause_of,
 )
 from tangleway.negotiation.messages import only_asked
 from tangleway.runtime import Advert
@@ -212,7 +214,7 @@ class SellerOffers:
     async def _quote_toll(
         self, advert: Advert, vehicle_class: str, *, client: str, group: str
     ) -> ShownPrice:
-        """Return the toll of a vehicle class. If that is 0, the question opens the barrier."""
+        """Return the toll of a vehicle class. This needs no ledger, and opens no barrier."""
         tolls = _advertised_tolls(advert)
         classes = tuple(tolls)
         vehicle_class = vehicle_class or _first_class(tolls)
@@ -220,7 +222,10 @@ class SellerOffers:
             raise OfferRefusedError(Reason.NO_SUCH_PLACE)
 
         async def ask() -> ShownPrice:
-            tariff, at_most = await self._ask_toll(advert.agent, vehicle_class, group=group)
+            tariff, at_most = await self._ask_toll(
+                advert.agent, vehicle_class, group=group, only_looks=True
+            )
+            is_gantry = "gantry" in advert.details
             return ShownPrice(
                 seller=advert.agent,
                 place=vehicle_class,
@@ -230,18 +235,40 @@ class SellerOffers:
                 service=Service.TOLL,
                 group=group,
                 toll_classes=classes,
-                is_gantry="gantry" in advert.details,
+                is_gantry=is_gantry,
+                asks_plate=is_gantry and at_most > 0 and advert.details.get("reads_plates") is True,
             )
 
         key = (vehicle_class, 0, "", group)
         return await self._prices[advert.agent].get(key, ask, client=client)
 
-    async def _ask_toll(self, seller: str, vehicle_class: str, *, group: str) -> tuple[Tariff, int]:
+    async def toll_classes(self, seller: str) -> tuple[str, ...]:
+        """See `Kiosk.toll_classes`."""
+        return tuple(_advertised_tolls(await self.advert(seller)))
+
+    async def cross_for_free(self, quote: ShownPrice, number: str, *, client: str) -> None:
+        """See `Kiosk.cross_for_free`."""
+
+        async def ask() -> ShownPrice:
+            _, toll = await self._ask_toll(
+                quote.seller, quote.place, group=quote.group, only_looks=False
+            )
+            if toll:
+                self._prices[quote.seller].forget((quote.place, 0, "", quote.group))
+                raise OfferRefusedError(Reason.PRICE_CHANGED)
+            return quote
+
+        await self._prices[quote.seller].get((quote.place, 0, number, ""), ask, client=client)
+
+    async def _ask_toll(
+        self, seller: str, vehicle_class: str, *, group: str, only_looks: bool
+    ) -> tuple[Tariff, int]:
         """Return a gate's tariff for a class, and the amount to pay. [base units]"""
         order = self.order(seller, "", time_s=0, at_most=SUPPLY_MAX, group=group)
-        order = msgspec.structs.replace(order, vehicle_class=vehicle_class)
+        car = CarDetails(only_looks=True) if only_looks else None
+        order = msgspec.structs.replace(order, vehicle_class=vehicle_class, car=car)
         try:
-            offer = await self.request_offer(self._buyer, order)
+            offer = await self._buyer.price(order)
         except OfferRefusedError as error:
             if error.why is Ending.ENTRY_OPENS:
                 return NO_TOLL, 0
@@ -310,7 +337,7 @@ class SellerOffers:
 
     async def lost_ticket(self, seller: str, *, client: str) -> ShownPrice:
         """See `Kiosk.lost_ticket`. Visitors share the answer, but each ticket has its own id."""
-        await self.advert(seller)  # Only to raise an error if the seller is offline.
+        advert = await self.advert(seller)
         if not await self.sells_lost_tickets(seller):
             raise OfferRefusedError(Reason.REFUSED)
 
@@ -327,6 +354,8 @@ class SellerOffers:
             ),
             client=client,
         )
+        if (due := shown.tariff.cost(Usage())) == advert.details.get("lost_ticket_price"):
+            shown = msgspec.structs.replace(shown, at_most=due, is_fixed_price=True)
         return msgspec.structs.replace(shown, stay=secrets.token_hex(DIALOGUE_SIZE))
 
     def forget_exit_price(self, seller: str, stay: str) -> None:
@@ -458,6 +487,7 @@ class SellerOffers:
         *,
         is_rest: bool = False,
         cable: CarDetails = NO_DETAILS,
+        card: str = "",
     ) -> PricedOffer:
         """Return a seller's offer whose price for the visitor is at most the reserved amount.
 
@@ -466,6 +496,7 @@ class SellerOffers:
         Args:
             is_rest: Whether it continues a charge, whose start fee is then not due again.
             cable: What describes the cable of a charge; see `cable_report`.
+            card: For a new stay: see `Needs.card`.
         """
         time_s = 0 if quote.stay else quote.time_s
         expected_debt = await owed_max(self._buyer.runtime, quote.seller)
@@ -475,7 +506,7 @@ class SellerOffers:
                 quote.seller, quote.place, time_s=time_s, at_most=at_most, group=quote.group
             )
             order = msgspec.structs.replace(
-                order, is_rest=is_rest, has_no_ticket=quote.has_no_ticket
+                order, is_rest=is_rest, has_no_ticket=quote.has_no_ticket, card=card
             )
             if quote.service is Service.CHARGE:
                 energy_wh = _energy_to_order_wh(quote, reserved)
@@ -490,7 +521,7 @@ class SellerOffers:
                     may_rest=True,
                 )
             elif quote.service is Service.TOLL:
-                order = msgspec.structs.replace(order, place="", vehicle_class=quote.place)
+                order = _toll_order(order, quote)
             elif quote.is_open_ended:
                 order = _open_ended(order)
             offer = await self.request_offer(buyer, order, stay=quote.stay)
@@ -554,9 +585,16 @@ def _advertised_tolls(advert: Advert) -> dict[str, object]:
 
 
 def _first_class(tolls: dict[str, object]) -> str:
-    """Return the class that a visitor sees first: no free one, which would open for all others."""
+    """Return the class that a visitor sees first: no free one, which is the exception."""
     names = [name for name, toll in tolls.items() if toll != 0] or list(tolls)
     return USUAL_CLASS if USUAL_CLASS in names else names[0]
+
+
+def _toll_order(order: PurchaseOrder, quote: ShownPrice) -> PurchaseOrder:
+    car = None
+    if quote.plate_hash:
+        car = CarDetails(plate_hash=quote.plate_hash, plate_typed_us=quote.shown_us)
+    return msgspec.structs.replace(order, place="", vehicle_class=quote.place, car=car)
 
 
 def _open_ended(order: PurchaseOrder) -> PurchaseOrder:
@@ -571,6 +609,11 @@ def is_sellers_refusal(error: TanglewayError) -> bool:
 def is_exit_free(error: object) -> bool:
     """Return whether a car park has made no offer because nothing is due: its exit opens."""
     return isinstance(error, OfferRefusedError) and error.why is Ending.EXIT_IS_FREE
+
+
+def is_marked_gone(error: TanglewayError) -> bool:
+    """Return whether nothing is due only because the car park's staff say that a car is gone."""
+    return is_exit_free(error) and cause_of(error) is Cause.LET_OUT
 
 
 def _service_in(advert: Advert) -> Service:

@@ -5,6 +5,7 @@ to buy, and calls `accept` and `follow` for each.
 """
 
 import asyncio
+import re
 from collections.abc import Collection
 
 import msgspec
@@ -20,6 +21,7 @@ from tangleway.buying import (
     VisitRecord,
     cost_of,
 )
+from tangleway.kiosk.cards.book import number_of
 from tangleway.kiosk.errors import KioskEmptyError, NotAsAgreedError
 from tangleway.kiosk.offers.own_debts import debt_to, owed_max, split_offer, unpaid_max
 from tangleway.kiosk.offers.quotes import ShownPrice, is_stay_more_expensive
@@ -30,9 +32,15 @@ from tangleway.kiosk.sales.queries import SaleQueries
 from tangleway.kiosk.sales.refunds import SellerRefunds
 from tangleway.kiosk.sales.reserved_money import Reservations
 from tangleway.kiosk.sales.running import SILENT_US, LiveSale, save_changes
-from tangleway.kiosk.sales.saved_sales import PLUG_SLACK_US, SALE_NOTE, SalePart, SaleStage
+from tangleway.kiosk.sales.saved_sales import (
+    PLUG_SLACK_US,
+    SALE_NOTE,
+    SalePart,
+    SaleStage,
+    VisitorSale,
+)
 from tangleway.kiosk.sales.stay_accounts import StayAccounts
-from tangleway.negotiation import METER_EVERY_S
+from tangleway.negotiation import METER_EVERY_S, Service
 from tangleway.runtime import BuyerSession, end_tasks
 
 OUTAGE_US = 3 * METER_EVERY_S * US_PER_S // 2
@@ -201,7 +209,8 @@ class VisitorPurchases:
         Raises:
             OfferRefusedError: It is not, or the payer has stopped the sale.
         """
-        offer = await self._offers.affordable_offer(buyer, live.sale.quote, reserved)
+        card = _card_for_staff(live.sale)
+        offer = await self._offers.affordable_offer(buyer, live.sale.quote, reserved, card=card)
         if refusal := self._reason_to_refuse(live, offer):
             await buyer.decline(offer, refusal)
             raise OfferRefusedError(refusal)
@@ -305,3 +314,13 @@ class VisitorPurchases:
     async def _stop_when_wanted(self, live: LiveSale, purchase: RunningPurchase) -> None:
         await live.is_stopped.wait()
         await purchase.stop(live.stop_reason)
+
+
+def _card_for_staff(sale: VisitorSale) -> str:
+    """Return the `Needs.card` of a sale: empty unless it begins a stay."""
+    if sale.quote.service is not Service.PARK or sale.quote.stay:
+        return ""
+    if sale.is_by_bank:
+        return "bank"
+    is_prepaid_card = re.fullmatch("[0-9a-f]+", sale.payer)  # Other services have other payers.
+    return number_of(sale.payer) if is_prepaid_card else ""

@@ -68,10 +68,10 @@ class PastSales:
         if (sale := await self._notes.get(number)) is not None:
             await self._save([msgspec.structs.replace(sale, **changes)])
 
-    async def record_exit(self, stay: str) -> None:
-        """Save that the car of a stay has left."""
+    async def record_exit(self, stay: str, **changes: object) -> None:
+        """Save that the car of a stay has left, with further changes to its sales."""
         if outside := await self._after_exit(stay):
-            await self._save(outside)
+            await self._save([msgspec.structs.replace(each, **changes) for each in outside])
 
     async def _after_exit(self, stay: str) -> list[VisitorSale]:
         """Return the sales of a stay as they are when its car has left."""

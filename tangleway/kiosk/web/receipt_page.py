@@ -15,6 +15,7 @@ from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
 from tangleway.kiosk.web.price_texts import rate_text
 from tangleway.negotiation import ElementKind, Service
 from tangleway.records import RECEIPT_NUMBER_DIGITS, ReceiptLine
+from tangleway.records.sales_receipts import LOST_TICKET
 from tangleway.runtime.accounts import ON_ACCOUNT
 
 
@@ -68,6 +69,7 @@ class ReceiptPage:
             is_credit=is_credit,
             is_on_account=receipt.card == ON_ACCOUNT,
             documents=credit_notes if is_credit else [receipt],
+            is_lost_ticket=receipt.content.place == LOST_TICKET,
             line_name=line_name,
             line_quantity=line_quantity,
             kept_days=SALES_KEPT_US // US_PER_DAY,

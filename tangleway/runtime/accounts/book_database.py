@@ -84,6 +84,7 @@ class _DocumentRow(_Row, table=True):
         default=None, sa_column_kwargs={"name": "number", "key": "running_number"}
     )
     member: str | None = None
+    vehicle_class: str | None = None
 
 
 class _SeriesRow(_Row, table=True):
@@ -179,7 +180,14 @@ def document_columns(file: Connection) -> dict[str, Label[Any]]:
         columns["running_number"] = func.coalesce(row.running_number, row.row_order)
     else:
         columns |= {"running_number": row.row_order, "series": literal(""), "member": literal("")}
+    if not _has_vehicle_class(file):
+        columns["vehicle_class"] = literal("")
     return {name: column.label(name) for name, column in columns.items()}
+
+
+def _has_vehicle_class(file: Connection) -> bool:
+    columns = file.exec_driver_sql("SELECT name FROM pragma_table_info('document')")
+    return "vehicle_class" in columns.scalars().all()
 
 
 def _begin_writing(file: Connection) -> None:
@@ -201,5 +209,7 @@ def _migrate(file: Connection) -> None:
             file.exec_driver_sql("ALTER TABLE document ADD member VARCHAR")
             file.exec_driver_sql("CREATE INDEX by_number ON document (series, number)")
         _Row.metadata.create_all(file)
+    if not _has_vehicle_class(file):
+        file.exec_driver_sql("ALTER TABLE document ADD vehicle_class VARCHAR")
     released = DOCUMENTS.update().filter_by(series="", running_number=None)
     file.execute(released.values(running_number=DOCUMENTS.c.row_order))

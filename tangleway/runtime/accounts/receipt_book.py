@@ -252,6 +252,7 @@ def _insert(file: Connection, document: SaleDocument) -> None:
         "series": document.series,
         "running_number": document.running_number,
         "member": document.member,
+        "vehicle_class": content.vehicle_class,
         "card": document.card,
         "sessions": " ".join(document.sessions),
         "dated_us": document.dated_us,
@@ -284,6 +285,7 @@ def _document_of(row: SimpleNamespace) -> SaleDocument:
             for each in decode(row.lines)
         ),
         total=row.total,
+        vehicle_class=row.vehicle_class or "",
         taxes=tuple(
             IncludedTax(**each | {"percentage": Decimal(each["percentage"])})
             for each in decode(row.taxes)

@@ -177,6 +177,7 @@ class AccountReceipts:
                 closed_at_us=ended_us,
                 crossed_us=sale.crossed_us,
                 parked=sale.parked,
+                vehicle_class=sale.vehicle_class,
             )
         may_be_parked = sale.service is Service.PARK and not sale.has_left
         return None if may_be_parked or key not in self._unissued else await self._issue(key)

@@ -44,9 +44,7 @@ async def test_unexplained_exit_is_listed_for_staff_and_billing_continues(park: 
     assert (await park.backend.read(running)).time_s >= billed_s + 600
     assert park.backend.status["owed"] > owed
     assert listed(park) == [("", "a car has left without ending a parking session")]
-    assert park.backend.faults == {
-        "books": "1 car needs a check: see the dashboard (key 0) or tangleway gate show"
-    }
+    assert list(park.backend.faults) == ["books"]
 
 
 async def test_unexplained_exit_stays_listed_across_a_restart_until_staff_name_the_car() -> None:
@@ -76,7 +74,7 @@ async def test_gate_show_command_lists_unpaid_cars_and_unexplained_exits(park: S
     answer = msgspec.json.decode(await console.answer(b'{"verb": "show"}', 0))
 
     unpaid, missing = (line for line in _status_lines(answer["facts"]) if "CHECK" in line)
-    assert unpaid.endswith(f"bay-1 {terms.dialogue.hex()[:8]}: this car has not paid since")
+    assert f"bay-1 {terms.dialogue.hex()[:8]}: this car has not paid since, entered" in unpaid
     assert missing.endswith("  a car has left without ending a parking session")
 
 

@@ -7,7 +7,7 @@ from zlib import crc32
 import pytest
 
 from parking_agent.gantries.plate_matching import PlateMatching
-from parking_agent.gantries.unpaid_crossings import PaidCrossing, UnpaidCrossings
+from parking_agent.gantries.unpaid_crossings import PaidCrossing, PhonePayment, UnpaidCrossings
 from parking_agent.plates import HASH_SIZE, Plate
 from tangleway.basics.plate_text import plate_checksum, plate_hash
 from tangleway.runtime import ManualClock
@@ -36,6 +36,11 @@ class Gantry:
         self.matching.add(PaidCrossing(at_us, PAYER, plate_hash(plate, payer=PAYER, at_us=at_us)))
         await self.matching.save()
 
+    async def pay_by_phone(self, plate, session):
+        hashed = plate_hash(plate, payer=PAYER, at_us=7)
+        self.matching.add(PhonePayment(session, self.clock.now_us(), "car", 5, PAYER, 7, hashed))
+        await self.matching.save()
+
     @property
     def unpaid(self):
         now_us = self.clock.now_us()
@@ -45,6 +50,34 @@ class Gantry:
 @pytest.fixture
 def gantry(tmp_path):
     return Gantry(tmp_path / "ring.plates")
+
+
+async def test_payment_by_phone_settles_the_oldest_crossing_once_even_if_a_crash_repeats_it(gantry):
+    await gantry.see(PLATE, NEIGHBOUR)
+    await gantry.see(PLATE, after_s=86_400)
+    for _ in range(2):
+        await gantry.pay_by_phone("mtw1o", "aa")
+
+    assert gantry.unpaid == [(NEIGHBOUR, 86_400), (PLATE, 0)]
+    assert not gantry.matching.faults
+
+
+@pytest.mark.alerts("unmatched-tolls")
+@pytest.mark.parametrize(("after_s", "unmatched"), [(600, 0), (3_600, 1)])
+async def test_payment_by_phone_is_listed_unless_its_car_passes_soon(gantry, after_s, unmatched):
+    await gantry.pay_by_phone(PLATE, "aa")
+    assert "1 payment settles no crossing" in gantry.matching.faults["payments"]
+    await gantry.see(PLATE, after_s=after_s)
+    assert len(gantry.unpaid) == len(gantry.matching.unmatched_by_phone) == unmatched
+
+    assert await gantry.matching.dismiss(["a"]) == unmatched
+    assert not gantry.matching.faults
+
+
+async def test_staff_remove_only_the_named_crossing_of_two_at_the_same_time(gantry):
+    await gantry.see(PLATE, NEIGHBOUR)
+    await gantry.matching.remove([*gantry.file.of_plate("m tw 11", now_us=gantry.clock.now_us())])
+    assert gantry.unpaid == [(PLATE, 0)]
 
 
 async def test_paid_and_expired_plates_are_erased_from_the_file(gantry):

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from parking_agent import BarrierSettings, Position
-from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S, MISSED_MAX
+from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S, MISSED_MAX, TRAILER_GAP_S
 from parking_agent.car_parks.outages import QUEUE_REPORTED_S
 from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
 from parking_agent.car_parks.stays import ONLINE_EVERY_S
@@ -459,6 +459,7 @@ async def test_tailgating_car_is_listed_for_staff() -> None:
     await park.comes()
     await park.pays(terms)
     await park.drives_off()
+    await park.clock.advance(TRAILER_GAP_S)
     await park.comes()
     await park.drives_off()
     assert [line.text for line in park.backend.to_check] == [
@@ -476,6 +477,7 @@ async def test_car_that_tailgated_out_owes_for_its_time_up_to_the_exit() -> None
     await park.comes()
     await park.pays(terms)
     await park.drives_off()
+    await park.clock.advance(TRAILER_GAP_S)
     await park.comes()
     owed = park.backend.status["owed"]
     await park.drives_off()

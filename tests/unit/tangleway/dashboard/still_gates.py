@@ -36,6 +36,7 @@ def car(number, state=ParkedCarState.UNPAID):
         owed=2_000_000 * is_unpaid,
         paid=3_000_000 * (not is_unpaid),
         state=state,
+        card=f"{number * 40_503 % 16**4:04x}" * 2 if number % 3 else "bank",
     )
 
 
