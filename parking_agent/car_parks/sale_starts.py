@@ -210,7 +210,7 @@ class SaleStarts:
                 stay=terms.dialogue,
                 car=terms.buyer,
                 entry_account=terms.buyer,
-                card="" if call is None else call.needs.card or "",
+                card=call.car.card if call and call.car else "",
                 bay=terms.bay,
                 tariff=terms.tariff,
                 is_open_ended=call is not None and call.is_open_ended,

@@ -216,7 +216,7 @@ class ParkedCar(StayWhereabouts, kw_only=True):
     entry_account: bytes = b""
     """The account that has paid for the entry; empty if unknown."""
     card: str = ""
-    """For staff: the `Needs.card` that has paid for the entry."""
+    """For staff: the `CarDetails.card` that has paid for the entry."""
     plate: Plate | None = None
     """The plate that the entry has read; None if it has read none, or the car has been gone for
     some time."""

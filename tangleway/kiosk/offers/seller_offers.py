@@ -496,7 +496,7 @@ class SellerOffers:
         Args:
             is_rest: Whether it continues a charge, whose start fee is then not due again.
             cable: What describes the cable of a charge; see `cable_report`.
-            card: For a new stay: see `Needs.card`.
+            card: For a new stay: see `CarDetails.card`.
         """
         time_s = 0 if quote.stay else quote.time_s
         expected_debt = await owed_max(self._buyer.runtime, quote.seller)
@@ -506,8 +506,10 @@ class SellerOffers:
                 quote.seller, quote.place, time_s=time_s, at_most=at_most, group=quote.group
             )
             order = msgspec.structs.replace(
-                order, is_rest=is_rest, has_no_ticket=quote.has_no_ticket, card=card
+                order, is_rest=is_rest, has_no_ticket=quote.has_no_ticket
             )
+            if card:
+                order = msgspec.structs.replace(order, car=CarDetails(card=card))
             if quote.service is Service.CHARGE:
                 energy_wh = _energy_to_order_wh(quote, reserved)
                 car = msgspec.structs.replace(cable, expected_wh=quote.expected_wh)

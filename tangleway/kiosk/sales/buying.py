@@ -317,7 +317,7 @@ class VisitorPurchases:
 
 
 def _card_for_staff(sale: VisitorSale) -> str:
-    """Return the `Needs.card` of a sale: empty unless it begins a stay."""
+    """Return the `CarDetails.card` of a sale: empty unless it begins a stay."""
     if sale.quote.service is not Service.PARK or sale.quote.stay:
         return ""
     if sale.is_by_bank:
