@@ -86,7 +86,7 @@ SITE_CLOSED = AlertKind(
     cause="this site is closed by staff{why}",
     remedy="to sell again, run tangleway gate resume",
     meaning="Staff have closed a car park or a gate. This lasts through restarts.",
-    steps="When the reason is gone, run `tangleway gate resume`.",
+    steps="When the reason is gone, run `tangleway gate resume --reason TEXT`.",
     impersonal="this site is closed by staff: to sell again, run tangleway gate resume",
 )
 
@@ -96,7 +96,7 @@ ALL_HELD_OPEN = AlertKind(
     cause="staff hold all barriers open in an emergency{why}",
     remedy="to sell again, run tangleway gate resume",
     meaning="Staff have opened all barriers, so cars pass for free. This lasts through restarts.",
-    steps="When the emergency is over, run `tangleway gate resume`.",
+    steps="When the emergency is over, run `tangleway gate resume --reason TEXT`.",
     impersonal="staff hold all barriers open in an emergency: to sell again, run tangleway gate"
     " resume",
 )

@@ -47,11 +47,11 @@ DISK_READ_ONLY = DISK_UNUSABLE.worded(
 
 PROCESS_FROZEN = AlertKind(
     code="process-frozen",
-    sales=Sales.STOP_THERE,
+    sales=Sales.UNKNOWN,
     cause="it is frozen, and sells nothing",
     remedy="it is restarted after two minutes",
-    meaning="A process of the site has sent no heartbeat for 20 seconds. Without its kiosk,"
-    " visitors cannot pay; without its node, nobody can.",
+    meaning="A process of the site has sent no heartbeat for 20 seconds. A frozen seller sells"
+    " nothing. Without the kiosk, visitors cannot pay; without the node, nobody can.",
     steps="Wait for the restart. If it happens again, read the process's log in `data/logs`, and"
     " check the machine's memory and disk.",
 )
@@ -67,7 +67,7 @@ PROCESS_DYING = AlertKind(
 
 PROCESS_STOPPED = AlertKind(
     code="process-stopped",
-    sales=Sales.STOP_THERE,
+    sales=Sales.UNKNOWN,
     cause="it has stopped ({reason})",
     remedy="correct that, and start everything again",
     meaning="A process has found invalid settings or damaged data, so it is not restarted.",
