@@ -8,7 +8,8 @@ import structlog
 from structlog.testing import capture_logs
 
 from charger_agent.staff import notifications_in, site_notifier
-from tangleway.basics.alerts import Alert
+from tangleway.basics.alert_kinds.outlets import METER_DEAD, UNSOLD_POWER
+from tangleway.basics.alerts import Alert, alert_of
 from tangleway.basics.http_requests import HttpAnswer, HttpRequester
 
 ADDRESS = "https://joe:p%40ss@ntfy.example/topic"
@@ -29,7 +30,7 @@ class Bench:
         log = structlog.get_logger()
         self.notifier = site_notifier(settings, clock=clock, log=log, record=self.events.append)
         self.notifier.restore(
-            notifications_in({each.target: each for each in self.events}.values())
+            notifications_in({(each.target, each.reason): each for each in self.events}.values())
         )
         self.faults.clear()
 
@@ -45,6 +46,9 @@ class Bench:
 
     def fail(self, name, text):
         self.faults[name] = Alert(about=name, problem=text, at_us=self.now_s * 10**6)
+
+    def raise_alert(self, name, problem):
+        self.faults[name, problem.kind] = alert_of(problem, about=name, at_us=self.now_s * 10**6)
 
     async def wait(self, seconds, **state):
         for _ in range(seconds // 15):
@@ -172,3 +176,38 @@ async def test_webhook_retries_back_off_until_one_succeeds(bench, failure, pause
         bench.is_failing = False
         await bench.wait(pauses_s[-1])
         assert bench.posts[-1] == f"outlet {name}: too hot"
+
+
+async def test_two_alerts_of_one_outlet_end_apart_also_after_a_restart(bench):
+    bench.raise_alert("1", METER_DEAD())
+    bench.raise_alert("1", UNSOLD_POWER())
+    await bench.wait(300)
+    bench.restart()
+    bench.raise_alert("1", METER_DEAD())
+    await bench.wait(300)
+
+    assert bench.posts == [
+        f"outlet 1: {METER_DEAD()}\noutlet 1: {UNSOLD_POWER()}",
+        f"Ended: outlet 1: {UNSOLD_POWER()}",
+    ]
+
+
+async def test_problem_that_keeps_changing_its_kind_is_sent_in_time(bench):
+    for problem in (METER_DEAD(), UNSOLD_POWER(), METER_DEAD()):
+        bench.faults.clear()
+        bench.raise_alert("1", problem)
+        await bench.wait(45)
+
+    assert bench.posts == [f"outlet 1: {METER_DEAD()}"]
+
+
+async def test_alert_that_was_sent_without_a_kind_is_not_repeated_after_an_upgrade(bench):
+    bench.fail("1", str.__str__(METER_DEAD()))
+    await bench.wait(300)
+    bench.restart()
+    bench.raise_alert("1", METER_DEAD())
+    await bench.wait(300)
+    bench.faults.clear()
+    await bench.wait(300)
+
+    assert bench.posts == [f"outlet 1: {METER_DEAD()}", f"Ended: outlet 1: {METER_DEAD()}"]
