@@ -68,18 +68,6 @@ def gathered(*tables: Mapping[str, str]) -> Faults:
     return faults
 
 
-def overriding(*tables: Mapping[str, str]) -> Faults:
-    """Return the problems of tables in which a later one explains an earlier one at its part.
-
-    A warning explains nothing, so it is added instead.
-    """
-    faults = Faults()
-    for table in tables:
-        for about, text in table.items():
-            faults[about] = together(text, faults.get(about, "")) if is_warning(text) else text
-    return faults
-
-
 def plain_faults(faults: Mapping[str, str]) -> dict[str, str]:
     """Return a table as the field `faults` has it: one plain text for each part, and no warning."""
     return {
