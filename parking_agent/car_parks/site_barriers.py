@@ -5,6 +5,7 @@ import contextlib
 from ledger_core import TanglewayError
 from parking_agent.barrier_connections import BarrierConnections
 from parking_agent.barriers import (
+    Lanes,
     barriers_of,
     has_sensor,
     join_barriers,
@@ -21,6 +22,7 @@ from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.car_parks.way_in import WayIn
 from parking_agent.drivers import GateDriver
 from parking_agent.settings import ENTRY, EXIT, BarrierSettings
+from parking_agent.stuck_cars import StuckCars
 from tangleway.runtime import DriverError
 
 
@@ -44,6 +46,7 @@ class SiteBarriers:
         self.way_in = self._new_way_in()
         self.rules = PassRules(site.stays)
         self.exit_barrier = self._new_exit_barrier()
+        self.stuck_cars = StuckCars(site.clock)
         self.opened_by_hand_us = 0
         """When staff have last opened the exit in this run. [µs since 1970]"""
         self.entry_closes_us = 0
@@ -58,6 +61,7 @@ class SiteBarriers:
         await self.exit_cameras.open()
 
     async def disconnect(self) -> None:
+        await self.stuck_cars.close()
         await self.connections.close()
         await self.entry_cameras.close()
         await self.exit_cameras.close()
@@ -159,6 +163,7 @@ class SiteBarriers:
     async def open_entry(self, lane: str) -> None:
         await self._open_barrier(self.entry, self._entry_settings, lane=lane)
         self.entry_cameras.note_opening(lane)
+        self._record_paid_opening(self.entry, ENTRY)
         self._note_entry_opened()
 
     def _note_entry_opened(self) -> None:
@@ -167,6 +172,10 @@ class SiteBarriers:
 
     async def _open_exit(self, lane: str) -> None:
         await self._open_barrier(self.exit, self.exit_settings, lane=lane)
+        self._record_paid_opening(self.exit, EXIT)
+
+    def _record_paid_opening(self, gate: GateDriver, name: str) -> None:
+        self.stuck_cars.record_opening(gate.opened if isinstance(gate, Lanes) else {name: gate})
 
     async def _open_barrier(
         self, gate: GateDriver, settings: BarrierSettings, *, lane: str = ""

@@ -41,6 +41,7 @@ from parking_agent.operator_commands import Verb, check_barrier
 from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing, toll_limits, toll_tariff
 from parking_agent.settings import TollSettings
+from parking_agent.stuck_cars import StuckCars
 from tangleway.basics.faults import together
 from tangleway.basics.python_versions import shielded
 from tangleway.negotiation import (
@@ -233,6 +234,7 @@ class TollGateSeller(TollSeller):
         self._first_car = FirstCarCheck(
             self._driver, self._cameras, clock=ports.clock, now_us=now_us
         )
+        self._stuck_cars = StuckCars(ports.clock)
         self._latest_toll: Terms | None = None  # None after an opening by hand.
         self._reopening: asyncio.Task[None] | None = None
         self._by_hand = 0  # The number of cars that an operator has let through.
@@ -254,6 +256,7 @@ class TollGateSeller(TollSeller):
     async def close(self) -> None:
         """Disconnect from the gate."""
         await end_tasks(*filter(None, (self._opening, self._reopening)))
+        await self._stuck_cars.close()
         await self._cameras.close()
         await self._connections.close()
         with contextlib.suppress(OSError, TanglewayError):
@@ -275,9 +278,8 @@ class TollGateSeller(TollSeller):
     @property
     def faults(self) -> dict[str, str]:
         """Problems that need attention, as sentences by the name of the device."""
-        trouble = together(
-            self._connections.trouble(self._driver), self._cameras.faults.get(BARRIER, "")
-        )
+        trouble = self._connections.trouble(self._driver) or self._stuck_cars.faults.get(BARRIER)
+        trouble = together(trouble or "", self._cameras.faults.get(BARRIER, ""))
         faults = {BARRIER: trouble, "site": closure_alert(self.turned_away)} | self._prices.faults
         if self.held:
             faults |= self.held.faults
@@ -401,6 +403,7 @@ class TollGateSeller(TollSeller):
         except (OSError, TanglewayError) as error:
             self._ports.log.warning("the gate does not open again", reason=str(error))
             return
+        self._stuck_cars.record_opening(self.gates)
         if free_class:
             await self._record_free_crossing(free_class)
 
@@ -551,6 +554,7 @@ class TollGateSeller(TollSeller):
         # This changes nothing if the arrival is recorded, as it usually is.
         self.gate.saw(terms.dialogue, vehicle_class="", at_us=self._clock.now_us())
         await self._open_once()
+        self._stuck_cars.record_opening(self.gates)
         self._latest_toll = terms
         self.gate.let_through(
             terms.dialogue, amount=terms.limits.amount_max, at_us=self._clock.now_us()
