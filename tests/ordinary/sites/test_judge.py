@@ -196,6 +196,14 @@ def test_generator_produces_faults_from_seconds_to_hours_long():
         assert any(from_s < each < 2.6 * from_s for each in lengths_s)
 
 
+def test_generator_draws_ratings_from_3_7_to_22_kw_and_lines_with_a_silent_unit():
+    plans = [generated_plan(seed) for seed in range(300)]
+    ratings = {(round(each.rated_w, -2), each.phases) for each in plans}
+    assert ratings >= {(3_700, 1), (4_200, 3), (7_400, 1), (11_000, 3), (22_100, 3)}
+    assert {each.phases for each in plans if not each.names_phases} == {1, 3}
+    assert sum(bool(each.sleeper) for each in plans) > 20
+
+
 def test_generated_cars_never_share_an_outlet():
     for plan in map(generated_plan, range(300)):
         for outlet in plan.devices:
