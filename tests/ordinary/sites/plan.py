@@ -14,6 +14,8 @@ PRICE = 0.40
 STORY_S = 600
 """Visitors come and go, and troubles begin and end, within this time, unless a trouble is long."""
 LONG_S = 7_200
+SLEEPS_ON_S = 800
+"""How long a silent unit outlasts the other troubles, so that none excuses its neighbours."""
 
 STATIONS = ("ocpp16", "ocpp201")
 DRIVERS = (*STATIONS * 4, "own", "own", "alfen", "keba", "goe", "goe")
@@ -241,6 +243,7 @@ def _add_sleeper(plan, chance):
     plan.sleeper = len(plan.devices) + 1
     plan.devices[plan.sleeper] = Device()
     at_s = chance.randint(0, STORY_S // 2)
+    plan.story_s += SLEEPS_ON_S
     plan.troubles.append(Trouble("messages lost", plan.sleeper, at_s, plan.story_s - at_s))
 
 
