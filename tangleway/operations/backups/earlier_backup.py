@@ -58,7 +58,11 @@ def fit_earlier_backup(output: Path, today: BackupManifest) -> BackupManifest:
     }
 
     gone = {each: _confirmed_place(each, output) for each in _vanished(earlier, today)}
-    for place in set(gone.values()):
+    # A site that has never run is no program yet, but its files were copied.
+    needed = {item for each in earlier.programs for item in each.items}
+    folders = {lost_folder(item.path) for item in earlier.items if item not in needed}
+    places = {*gone.values(), *(each for each in folders if each and marker_of(each).exists())}
+    for place in places:
         programs = tuple(each for each in gone if gone[each] == place)
         items = _keep_apart(replace(earlier, programs=programs), place, copies, output=output)
         dropped = {item.path for item in items} - {item.path for item in today.items}
@@ -69,11 +73,21 @@ def fit_earlier_backup(output: Path, today: BackupManifest) -> BackupManifest:
         )
         copies = {path: file for path, file in copies.items() if not _is_within(path, dropped)}
 
-    if gone or any(earlier.place(path, output / FILES) != file for path, file in copies.items()):
+    if places or any(earlier.place(path, output / FILES) != file for path, file in copies.items()):
         _fill(output / NEXT_FILES, earlier, copies, copy=_link_or_copy)
         write_manifest(output / NEXT_MANIFEST, earlier)
         finish_rearranging(output)
     return earlier
+
+
+def lost_folder(path: str) -> Path | None:
+    """Return the outermost folder of a path that does not exist; None if all of them do."""
+    return next((each for each in reversed(Path(path).parents) if not each.exists()), None)
+
+
+def confirmation_advice(place: Path) -> str:
+    """Return how to confirm that a file or folder is gone on purpose."""
+    return f"if it is gone on purpose, run touch {shlex.quote(str(marker_of(place)))}"
 
 
 def _present_root(stored: BackupManifest, today: BackupManifest, files: Path) -> Path:
@@ -144,8 +158,8 @@ def _confirmed_place(program: OwnedProgram, output: Path) -> Path:
             return place
     problem = "was not found this time: name it too," if label.exists() else "is missing:"
     raise RefusedError(
-        f"{output} has the backup of {label}, which {problem} restore it, or name a new folder; if"
-        f" it is gone on purpose, run touch {shlex.quote(str(marker_of(places[-1])))}"
+        f"{output} has the backup of {label}, which {problem} restore it, or name a new folder;"
+        f" {confirmation_advice(places[-1])}"
     )
 
 

@@ -104,6 +104,22 @@ def test_vanished_site_keeps_its_backup_until_and_after_its_removal_is_confirmed
     assert keys_in(mill) == keys
 
 
+def test_backup_goes_on_while_a_network_is_added_and_removed_before_it_has_run(add, tmp_path):
+    add("mill")
+    back_up()
+    do("ledger", "new", "street", "--folder", "all/street")
+    back_up()
+    assert keys_in("backup/files") == keys_in("all")
+
+    shutil.rmtree("all/street")
+    assert f"run touch {tmp_path}/all/street.gone\n" in back_up(code=6)
+    Path("all/street.gone").touch()
+    back_up()
+
+    assert keys_in("backup/files") == keys_in("all")
+    assert list(Path("backup/gone").rglob("treasury.key"))
+
+
 @pytest.mark.parametrize("renames", [0, 1, 2])
 def test_backup_can_be_restored_after_a_crash_while_its_files_get_new_places(
     add, monkeypatch, renames
