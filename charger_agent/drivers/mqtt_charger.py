@@ -30,6 +30,8 @@ from charger_agent.drivers.contract import (
 from charger_agent.drivers.controlled_charger import FOREVER_S
 from charger_agent.drivers.mqtt_device import MqttDevice
 from ledger_core.units import S_PER_HOUR
+from tangleway.basics.alert_kinds.kind import GENERAL
+from tangleway.basics.faults import kind_of
 from tangleway.negotiation import StopReason
 from tangleway.runtime import DriverFaultedError
 
@@ -211,7 +213,9 @@ class MqttCharger(MqttDevice):
         return self._fault() or (self._blocked_by.reason if self._blocked_by else "")
 
     async def _check_works(self) -> None:
-        if fault := self._fault():
+        if kind_of(fault := self._fault()) != GENERAL:  # It has a remedy of its own.
+            raise DriverFaultedError(fault)
+        if fault:
             raise DriverFaultedError(
                 f"outlet {self._setup.outlet!r} is faulted ({fault}): have it repaired"
             )

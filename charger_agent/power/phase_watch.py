@@ -16,6 +16,7 @@ from charger_agent.drivers import (
 )
 from charger_agent.drivers.phases import (
     THREE_PHASES,
+    USED_SHARE_MIN,
     fits_three_phases,
     has_assumed_phases,
     shown_phases,
@@ -74,6 +75,9 @@ class PhaseWatch:
             highest_a=self._highest_a,
             current_a=load.current_a,
         )
+        is_divided = load.power_w < USED_SHARE_MIN * offered_w
+        if shown == 1 and is_divided and getattr(self._driver, "limits_in_watts", False):
+            shown = 0  # The device divides its watts among three phases, whatever the car uses.
         if shown != self._candidate:
             self._candidate = shown
             self._first = load

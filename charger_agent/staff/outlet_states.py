@@ -209,6 +209,8 @@ def _why_no_offer(site: RunningSite, visit: ChargingVisit) -> str:
     runs_session = getattr(site.seller.drivers[name], "runs_session", None)
     if runs_session is not None and not runs_session(session_token(visit.terms.dialogue)):
         return "the charger has no transaction for the car"
+    if name in power.stations and power.stations[name].withholds_power:
+        return visit.obstacle or "the station withholds the power"
     return ""
 
 

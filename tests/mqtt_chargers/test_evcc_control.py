@@ -8,7 +8,7 @@ import asyncio
 
 import pytest
 
-from tangleway.basics.faults import problems_in
+from tangleway.basics.faults import kind_of, problems_in
 from tangleway.lab.fakes.evcc import FakeEvcc, encode
 from tests.support.chargers.mqtt_site import play, plug_in
 
@@ -62,7 +62,8 @@ def test_failed_grid_meter_raises_an_alert_that_names_the_wallboxes_switch(loadp
     bench = sell(script, limit_s=1_200, loadpoints=str(loadpoints))
     during = {text: it for text, it in bench.alerts.items() if it[0] < bench.failed_s + 600}
     for text in during:
-        assert "evcc confirms commands, but applies none" in text
+        assert kind_of(text) == "evcc-no-control"
+        assert text.startswith("evcc confirms commands, but applies none")
         assert text.endswith("only the wallbox's own switch stops the power now")
     times_s = [at_s - bench.failed_s for each in during.values() for at_s in each]
     assert min(times_s) < 130 < 595 < max(times_s)

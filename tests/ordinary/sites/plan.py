@@ -165,11 +165,6 @@ class Plan(Brief):
     def site_w(self):
         return self.site_a * VOLTS * (self.site_phases or 3)
 
-    def lacks_key(self, alert):
-        """Return whether an alert rightly asks for the key `phases`."""
-        fits_both = 6 * AMPERE_W <= self.rated_w < 11_000 and self.site_phases != 1
-        return fits_both and not self.names_phases and "set phases = 1 or" in alert
-
     @property
     def is_ocpp(self):
         return self.driver in STATIONS

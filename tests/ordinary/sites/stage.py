@@ -189,8 +189,7 @@ class Stage:
         if self._kiosk_watch:  # The product asks its kiosk every two seconds, the stage rarely.
             await self._kiosk_watch.refresh()
         view = await self._show()
-        others = (each for each in view.alerts if not self.plan.lacks_key(each.text))
-        alerts = {name: each.text for each in others for name in each.about}
+        alerts = {name: each.text for each in view.alerts for name in each.about}
         self.record.shown[at_s] = rows = {
             int(it.name): Row(
                 it.power_w,

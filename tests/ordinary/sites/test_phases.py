@@ -11,8 +11,9 @@ from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.one_driver import play
 from tests.ordinary.sites.plan import Device, Plan, Stay
 from tests.ordinary.sites.stage import Stage
-from tests.ordinary.sites.stations import StationBay, Troubled
+from tests.ordinary.sites.stations import Connector, StationBay, Troubled
 from tests.ordinary.sites.wallboxes import WALLBOXES
+from tests.support.drivers.setups import fake_setup
 from tests.support.processes.servers import free_port
 from tests.support.shares import slow_after
 from tests.support.town.shops import charger
@@ -55,7 +56,8 @@ def test_single_phase_outlet_without_the_key_gives_its_7_4_kw_and_the_site_asks_
         await stage.start_charge()
         await wait(150)
         assert stage.power_w == pytest.approx(7_400, abs=50)
-        assert ASKS in await stage.alerts()
+        view = await stage._show()
+        assert [ASKS in each.text for each in (*view.alerts, *view.warnings)] == [True]
 
     play(steps, driver, plan=outlet(driver, 1, 32))
 
@@ -86,7 +88,8 @@ def test_rating_or_supply_that_allows_one_number_of_phases_needs_no_key(
     async def steps(stage):
         await stage.start_charge()
         assert stage.power_w == pytest.approx(outlet_a * phases * 230, abs=50)
-        assert not await stage.alerts()
+        view = await stage._show()
+        assert view.alerts == view.warnings == ()
 
     play(steps, driver, plan=outlet(driver, phases, outlet_a, site_phases=site_phases))
 
@@ -123,6 +126,28 @@ def test_car_that_draws_a_third_and_then_all_of_its_offer_is_soon_back_within_th
         assert driver == "keba" or highest_w(stage) == 6_900, "measured currents show the phases"
 
     play(steps, driver, plan=outlet(driver, 3, 10))
+
+
+@pytest.mark.parametrize(
+    ("driver", "unit"), slow_after(1, [("ocpp201", "A"), ("ocpp16", "W"), ("everest", "")])
+)
+def test_single_phase_car_at_three_phases_keeps_charging_with_a_share_below_4_kw(driver, unit):
+    def new_setup(*arguments, options, **keys):
+        return fake_setup(*arguments, options=options | {"unit": unit}, **keys)
+
+    async def steps(stage):
+        cable = stage.bay.cable
+        cable.rated_w = 22_080
+        with (
+            patch.object(cable, "_power_w", lambda usual=cable._power_w: usual() // 3),
+            patch.object(Connector, "currents_a", lambda *_: {"L1": cable.power_w / 230}),
+        ):
+            await stage.start_charge()
+            await wait(200)
+            assert stage.power_w == pytest.approx((10 if unit == "W" else 12) * 230, abs=30)
+
+    with patch("tests.ordinary.sites.stations.fake_setup", new_setup):
+        play(steps, driver, plan=outlet(driver, 3, 10, site_a=12))
 
 
 def test_measured_phase_gets_no_more_than_its_fuse_carries():

@@ -147,7 +147,9 @@ class StationProfiles:
     ) -> ChargingProfile:
         unit = self.unit_of(way)
         limit = _in_unit(connector, power_w, unit=unit, least_a=least_a)
-        lasting = Allowance(limit, math.inf, limit, unit, is_one_phase=connector.phases == 1)
+        lasting = Allowance(
+            limit, math.inf, limit, unit, is_one_phase=connector.names_one_phase(unit)
+        )
         profile = limit_profile(connector.number, lasting, purpose=way.purpose)
         return profile._replace(level=self.level(way))
 
@@ -179,7 +181,7 @@ class StationProfiles:
             fallback=in_unit(connector.fallback_w),
             unit=unit,
             step_down=step_down if limit.stepped_down_w else None,
-            is_one_phase=connector.phases == 1,
+            is_one_phase=connector.names_one_phase(unit),
         )
 
     async def send(self, number: int, profile: ChargingProfile) -> bool:
