@@ -7,7 +7,7 @@ NODE_OFFLINE = AlertKind(
     sales=Sales.STOP,
     cause="the node does not answer{place}",
     remedy="{remedy}",
-    meaning="The ledger's node does not answer, so no payment can be made. Alerts that follow from"
+    meaning="The ledger's node is out of reach, so no payment can be made. Alerts that follow from"
     " this are hidden until 30 seconds after it answers again.",
     steps="Check that the node runs, and the network to it. On a site's own ledger, read"
     " `data/logs/node.log`; in a town, call its operator.",
