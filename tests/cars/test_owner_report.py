@@ -32,6 +32,7 @@ async def test_money_on_hold_does_not_trigger_the_low_balance_alert(road):
 
 
 @trip
+@pytest.mark.alerts("card-low")
 async def test_low_balance_alert_is_raised_before_the_card_is_empty(road):
     await road.toll_gate()
     anna = await road.car(purse={"toll_max": str(MONEY // 2)})

@@ -179,6 +179,7 @@ async def test_exit_that_opens_when_its_relay_is_on_works_without_the_fail_open_
 
 
 @KINDS
+@pytest.mark.alerts("wiring-unknown")
 async def test_fail_open_exit_not_declared_in_the_settings_reports_a_fault_and_stays_open(
     bench, kind
 ):

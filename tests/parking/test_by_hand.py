@@ -131,6 +131,7 @@ def test_staff_can_let_a_car_without_an_agent_in_and_out():
     assert (len(bench.exits), len(bench.bills)) == (2, 1)
 
 
+@pytest.mark.alerts("site-closed")
 def test_a_closed_site_lets_nobody_in_and_everybody_out():
     """The car inside pays and leaves; one that comes later finds no offer and keeps its money."""
 
@@ -178,6 +179,7 @@ def test_emergency_opens_all_barriers_although_the_node_is_offline():
     assert len(bench.bills) == 2
 
 
+@pytest.mark.alerts("exit-shut")
 def test_exit_without_power_raises_an_alert_until_the_paid_car_has_left():
 
     async def scenario(bench):

@@ -198,6 +198,7 @@ def buffered(visitor_w, battery_w, **site):
     ],
     ids=["both are cut", "charging is cut", "not named", "a building takes it", "beside a roof"],
 )
+@pytest.mark.alerts("flow-not-netted")
 def test_setpoints_that_fit_the_site_limit_only_if_export_offsets_import_are_cut_and_warn(
     visitor_w, battery_w, site, kwh
 ):

@@ -17,6 +17,7 @@ async def ground_fault(site, for_s):
 
 
 @visit(usual=4, drivers=["ocpp16", "ocpp201"], checked="ocpp201")
+@pytest.mark.alerts("electrical-fault")
 async def test_charge_resumes_after_one_ground_fault_but_a_second_needs_staff(site):
     await site.charger(kw=11)
     driver = await arrive(site, 1)

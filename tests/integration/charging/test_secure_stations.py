@@ -129,6 +129,7 @@ async def test_a_renewed_certificate_is_served_without_a_restart(site, tmp_path)
     await site.beat()
 
 
+@pytest.mark.alerts("certificate-expires")
 async def test_certificate_expiry_and_a_renewal_with_a_mismatched_key_raise_alerts(tmp_path):
     certificate, key = make_certificate(tmp_path, days=15, age_days=75)
     old_key = key.read_bytes()

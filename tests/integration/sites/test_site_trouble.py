@@ -110,6 +110,7 @@ def test_full_disk_crash_loop_and_reboot_send_notifications(owner, machine, tmp_
     a_reboot_after_quiet_days(owner, machine)
 
 
+@pytest.mark.alerts("start-failed", in_process=False)
 def test_unavailable_listen_address_stops_the_site_and_is_notified_once(owner, machine):
     owner.edit("^emulated = .*", "")
     owner.edit("ws://127.0.0.1", "ws://127.0.0.2")
@@ -122,6 +123,7 @@ def test_unavailable_listen_address_stops_the_site_and_is_notified_once(owner, m
 
     (post,) = owner.posts
     assert "the site does not open" in post
+    assert "start-failed" in next(owner.folder.rglob("alerts.json")).read_text()
 
 
 class TwoPlugs:

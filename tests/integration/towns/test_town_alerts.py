@@ -33,6 +33,7 @@ def alerts_of(folder):
     return "\n".join(f"{each['subject']}: {each['text']}" for each in alerts)
 
 
+@pytest.mark.alerts("seller-unreachable", in_process=False)
 def test_unreachable_and_then_dead_gate_raises_alerts_that_end_when_it_is_removed(town):
     with alert_phone() as (address, notifications), socket.socket() as closed:
 
@@ -54,6 +55,7 @@ def test_unreachable_and_then_dead_gate_raises_alerts_that_end_when_it_is_remove
         until_notified(f"street: needs attention\nbridge: address: no car can reach {nowhere}")
         until_notified(f"bridge: needs attention\naddress: no car can reach {nowhere}")
         assert nowhere in alerts_of("bridge")
+        assert "seller-unreachable" in run_here("status", "bridge", "--json").stdout
 
         town.stop("bridge", number=signal.SIGKILL)
         until_notified("\nbridge: is silent")

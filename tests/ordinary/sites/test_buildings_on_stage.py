@@ -112,8 +112,20 @@ def test_cars_use_the_buildings_spare_power_with_few_pauses_and_no_alerts(name):
     ("driver", "cars", "building", "words"),
     [
         ("ocpp16", 2, Building(12, frozen_s=0), "repeats an old value, so the outlets get no"),
-        ("ocpp16", 2, Building(12, sign=-1), "falls when cars start"),
-        ("alfen", 1, Building(5, silence=Period(60, 9_999)), "sends nothing"),
+        pytest.param(
+            "ocpp16",
+            2,
+            Building(12, sign=-1),
+            "falls when cars start",
+            marks=pytest.mark.alerts("building-meter-wrong"),
+        ),
+        pytest.param(
+            "alfen",
+            1,
+            Building(5, silence=Period(60, 9_999)),
+            "sends nothing",
+            marks=pytest.mark.alerts("building-meter-silent"),
+        ),
     ],
     ids=["frozen", "reversed", "silent"],
 )
@@ -127,6 +139,7 @@ def test_faulty_building_meter_raises_an_alert_and_causes_no_overload(
     assert words in alert
 
 
+@pytest.mark.alerts("grid-operator-fault")
 def test_alert_is_raised_if_the_grid_operator_has_never_answered():
     operator = Operator(Period(0, 1), silence=Period(-1e6, 1e9))
     [alert] = Seen("ocpp16", 1, operator=operator, for_s=180, poll_s=5).alerts

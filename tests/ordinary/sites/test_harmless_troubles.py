@@ -58,6 +58,7 @@ def test_both_cars_charge_despite_a_frozen_meter_and_energy_is_billed_when_it_re
 
 @pytest.mark.parametrize("driver", slow_after(1, ["ocpp201", "keba", "ocpp16"]))
 @pytest.mark.parametrize("counted_s", slow_after(1, [0, 60]))
+@pytest.mark.alerts("meter-wrong")
 def test_drivers_page_reports_a_stuck_meter_and_nothing_is_billed_by_estimate(driver, counted_s):
     async def steps(stage):
         await stage.start_charge()
@@ -130,6 +131,7 @@ def test_sale_ends_when_its_car_leaves_a_wallbox_that_refuses_commands():
     assert played_rightly(plan).shown[120][1].text.startswith("faulted")
 
 
+@pytest.mark.alerts("outlet-offline", "unsold-power")
 def test_next_car_is_no_replug_after_a_car_has_charged_without_a_sale():
     """The wallbox cannot be switched off, so the second car gets energy that is not billed."""
     stays = car(1, 0, leaves_s=60), car(1, 100, leaves_s=260), car(1, 275)

@@ -28,7 +28,10 @@ def test_outlet_retry_back_off_grows_to_five_minutes_and_resets_after_a_good_sal
     assert waits_s == [60, 120, 240, 300, 300, 60]
 
 
-@pytest.mark.parametrize(("after_s", "alert"), [(59, "refused"), (60, "")])
+@pytest.mark.parametrize(
+    ("after_s", "alert"),
+    [pytest.param(59, "refused", marks=pytest.mark.alerts("charge-not-started")), (60, "")],
+)
 def test_failed_start_alert_clears_only_when_energy_flows_after_the_retry_delay(
     clock, after_s, alert
 ):

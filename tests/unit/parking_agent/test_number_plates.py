@@ -128,6 +128,7 @@ async def test_car_park_falls_back_to_counting_cars_when_its_cameras_are_offline
     assert ["camera is offline" in fault for fault in park.backend.faults.values()] == [True, True]
 
 
+@pytest.mark.alerts("camera-fault")
 async def test_a_camera_that_reads_nothing_is_reported(park: CameraPark) -> None:
     for _ in range(UNREAD_MAX):
         await park.parks(UNREAD)

@@ -135,6 +135,7 @@ async def test_emergency_opening_and_closure_survive_a_restart(
     assert again.offers()
 
 
+@pytest.mark.alerts("barrier-fault", "barriers-held-open")
 async def test_barrier_that_fails_to_open_in_an_emergency_is_reported_and_retried(
     site: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:

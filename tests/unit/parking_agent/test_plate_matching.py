@@ -107,6 +107,7 @@ async def test_toll_paid_before_the_camera_reads_the_plate_covers_only_one_cross
     assert gantry.unpaid == [(PLATE, 0)]
 
 
+@pytest.mark.alerts("crossings-not-saved")
 async def test_a_damaged_file_and_a_dead_camera_are_reported_and_no_crossing_is_lost(gantry):
     gantry.file.file.write_text("no database" * 20)
     gantry.is_online = False

@@ -467,6 +467,7 @@ async def test_tailgating_car_is_listed_for_staff() -> None:
     ]
 
 
+@pytest.mark.alerts("cars-to-check")
 async def test_car_that_tailgated_out_owes_for_its_time_up_to_the_exit() -> None:
     """It had no agreement for hours, and followed another car through the exit."""
     park = SensedPark(pulse_s=60)
@@ -540,6 +541,7 @@ async def test_staff_confirming_that_a_car_has_left_does_not_end_the_next_sessio
     assert (len(park.backend.cars), park.backend.presumed_gone, park.backend.faults) == (1, (), {})
 
 
+@pytest.mark.alerts("sensor-fault")
 async def test_a_sensor_that_misses_cars_locks_nobody_in(park: SensedPark) -> None:
     """A driver who asks again gets out. After some cars, the exit ignores the sensor."""
     for number in range(1, MISSED_MAX + 1):
@@ -569,6 +571,7 @@ async def test_silent_exit_sensor_does_not_end_a_session(park: SensedPark) -> No
     assert (park.exit.pulses, len(park.backend.cars)) == (0, 1)
 
 
+@pytest.mark.alerts("exit-blocked")
 async def test_waiting_in_a_queue_at_the_closed_exit_is_unbilled_for_a_limited_time(
     park: SensedPark,
 ) -> None:

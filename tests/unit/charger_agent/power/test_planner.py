@@ -164,7 +164,12 @@ def test_deferral_starts_only_after_the_cars_cable_is_verified_and_ends_with_the
 
 @pytest.mark.parametrize(
     ("hour", "got_wh", "is_idle", "alerts"),
-    [(11, 100, True, ["1"]), (11, 101, True, []), (11, 0, False, []), (10, 0, True, [])],
+    [
+        pytest.param(11, 100, True, ["1"], marks=pytest.mark.alerts("car-asleep")),
+        (11, 101, True, []),
+        (11, 0, False, []),
+        (10, 0, True, []),
+    ],
 )
 def test_car_that_draws_nothing_at_its_planned_start_raises_an_alert(hour, got_wh, is_idle, alerts):
     garage = Garage()

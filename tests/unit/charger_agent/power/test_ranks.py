@@ -71,6 +71,7 @@ def test_ranking_function_receives_each_cars_times_energy_and_power(monkeypatch)
 
 
 @pytest.mark.parametrize("answer", [None, (1, math.nan)])
+@pytest.mark.alerts("own-code-fails")
 async def test_cars_share_power_equally_while_the_custom_ranking_function_fails(
     monkeypatch, answer
 ):

@@ -69,6 +69,7 @@ async def test_overload_stops_the_outlet_furthest_over_its_limit_and_alerts_for_
     assert not bench.power.alerts
 
 
+@pytest.mark.alerts("limit-refused")
 async def test_outlet_over_its_limit_raises_an_alert_if_an_offline_outlet_may_also_draw_power():
     bench = await two_cars()
     await bench.read(16, 0)
@@ -283,6 +284,7 @@ async def test_wallbox_that_overloads_the_site_without_a_sale_is_switched_off():
     assert (bench.a.is_enabled, bench.a.has_news.is_set()) == (False, True)
 
 
+@pytest.mark.alerts("outlet-too-large")
 async def test_two_outlets_over_their_limits_are_both_stopped_if_each_overloads_the_site():
     bench = await two_cars(20)
     await bench.read(30, 25, after_s=(1,))

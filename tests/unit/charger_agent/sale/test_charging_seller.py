@@ -172,6 +172,7 @@ async def test_power_limit_left_unrenewed_expires_within_a_quarter_of_one_paymen
     assert share_wh / 1.15 < energy_wh <= share_wh  # it would be all of it at 253 V
 
 
+@pytest.mark.alerts("outlet-fault")
 async def test_a_faulty_outlet_does_not_affect_other_sessions() -> None:
     broken = OutletSettings(name="left", options={"fault_at_s": 60.0})
     site = Site(outlets=(broken, TWO[1]))

@@ -56,6 +56,7 @@ async def test_list_price_applies_in_hours_missing_from_the_price_file(tmp_path)
     assert day_of(*site(**NIGHT, **file)) == {0: 0.299, 1: 0, 2: 0.40, 3: 0.18, 5: 0.20, 12: 0.40}
 
 
+@pytest.mark.alerts("prices-unusable")
 async def test_unreadable_or_outdated_price_file_raises_an_alert_until_fixed(tmp_path):
     path = tmp_path / "p.csv"
     prices, clock = site(**write(path, {"17:30": 100, "17:45": 100}))

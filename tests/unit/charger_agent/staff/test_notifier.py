@@ -96,6 +96,7 @@ async def test_fault_that_returns_immediately_is_not_notified_as_ended(bench):
     assert bench.posts == ["kiosk: it is down"]
 
 
+@pytest.mark.alerts("notify-fails")
 async def test_failed_webhook_notifications_are_delivered_later(bench):
     bench.is_failing = True
     bench.fail("kiosk", "it is down")

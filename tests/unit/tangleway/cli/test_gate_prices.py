@@ -55,6 +55,7 @@ def test_car_park_prices_use_the_time_zone_of_their_site(tmp_path, capsys):
     assert park["stays"] == [{"stay_s": 10_800, "price": 3_000_000}]
 
 
+@pytest.mark.alerts("holidays-unused")
 def test_holidays_that_no_rate_uses_get_a_warning(car_park, capsys):
     car_park.write_text(car_park.read_text().replace(', "holiday"]', "]"))
     assert prices(car_park) == 0

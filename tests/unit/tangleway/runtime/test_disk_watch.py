@@ -4,6 +4,8 @@ import asyncio
 import dataclasses
 from types import SimpleNamespace
 
+import pytest
+
 from tangleway.dashboard.model import take
 from tangleway.runtime import disk_watch
 from tangleway.runtime.disk_watch import DAY_US, DiskSample, days_left, watch_disk
@@ -41,6 +43,7 @@ async def test_disk_warning_comes_six_weeks_ahead_even_with_daily_restarts(tmp_p
     assert reports == [("disk", {"free_mb": 41_000, "days_left": 41})]
 
 
+@pytest.mark.alerts("disk-low")
 def test_dashboard_shows_the_low_disk_space_alert_only_while_agents_keep_reporting_it():
     model = until(model_of(news(0, "mill", "disk", free_mb=1_200, days_left=30)), 2)
     (alert,) = model.alerts.open

@@ -2,6 +2,8 @@
 
 from unittest.mock import AsyncMock
 
+import pytest
+
 from ledger_core import TOKEN
 from tangleway.basics.local_reports import CAR, read_local_report, report_file
 from tangleway.negotiation import CarDetails
@@ -35,6 +37,7 @@ def test_status_shows_the_current_activity_at_each_stage_of_a_trip(car, mill):
     assert (present(car).signal_us, present(car).limit_left) == (car.clock.now_us(), None)
 
 
+@pytest.mark.alerts("car-source-lost")
 def test_unconnected_data_source_becomes_a_fault_after_ten_seconds(car):
     car.start()
     report, car.signals.receiver_problem = OwnerReport(car.agent, title="anna"), "no gpsd"
@@ -82,6 +85,7 @@ def test_latest_purchase_or_refusal_stays_in_the_status_after_unplugging(car, mi
     assert (present(car).latest_us, present(car).faults) == (car.clock.now_us(), {})
 
 
+@pytest.mark.alerts("purchase-failed")
 def test_latest_refusal_stays_in_the_status_after_a_restart(car, tmp_path, monkeypatch):
     async def run():
         async with OwnerReport(car.agent, title="anna").running():

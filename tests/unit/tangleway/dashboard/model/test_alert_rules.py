@@ -183,6 +183,16 @@ def test_each_failure_case_raises_exactly_the_expected_alerts(owner, received, s
     assert keys(watched(*received, to=second, owner=owner)) == expected
 
 
+@pytest.mark.alerts("no-quorum", "validator-silent")
+def test_lost_quorum_makes_the_alerts_of_its_validators_urgent():
+    model = watched(*PAID, signed(11, 2, "city"), to=31)
+
+    assert {(each.kind, each.level) for each in present_alerts(model)} == {
+        ("no-quorum", "ERR"),
+        ("validator-silent", "ERR"),
+    }
+
+
 def test_broker_outage_raises_no_seller_alerts_and_resolves_no_earlier_fault():
     model = watched(ONLINE, beat(0, exit="shut"), to=3, owner=MILL)
     (fault,) = model.alerts.open
@@ -196,6 +206,7 @@ def test_broker_outage_raises_no_seller_alerts_and_resolves_no_earlier_fault():
     assert not may_last(until(model, 137), fault)
 
 
+@pytest.mark.alerts("node-offline")
 def test_node_outage_raises_one_alert_and_logs_its_start_and_end():
     model = watched(*PAID, to=11)
     for second in range(12, 60):
@@ -280,6 +291,7 @@ def test_agents_raise_no_alert_after_their_trip_or_the_run_has_ended():
     assert keys(until(done, 60)) == keys(until(over, 60)) == []
 
 
+@pytest.mark.alerts("broker-offline")
 def test_broker_refusing_the_password_is_reported_as_such_not_as_silent():
     model = watched(to=1)
     for second in range(2, 40):

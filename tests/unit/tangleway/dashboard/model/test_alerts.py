@@ -1,6 +1,7 @@
 """The list of alerts: ids, order, evidence, and recordings of earlier releases."""
 
 import msgspec
+import pytest
 
 from tangleway.basics.alerts import Alert, AlertCode, fault_alerts
 from tangleway.dashboard.model import Alerts
@@ -25,6 +26,7 @@ def test_alerts_are_sorted_by_severity_and_merged_by_cause():
     assert [each.text for each in alerts.open] == ["silent", "1, 2: offline", "disk: low"]
 
 
+@pytest.mark.alerts("ledger-wrong")
 def test_acknowledging_clears_a_ledger_mismatch_alert_but_not_an_ongoing_fault():
     alerts = Alerts()
     alerts.update(fault_alerts({"1": "hot"}, "mill"), 1)

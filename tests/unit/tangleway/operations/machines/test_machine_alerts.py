@@ -47,6 +47,7 @@ def after(seconds, *, on=1, **state):
         ({"clocks_s": (300, 0, 299)}, texts.WRONG_CLOCK),  # It has the primary, and is slow.
     ],
 )
+@pytest.mark.alerts("machine-fault")
 def test_lasting_machine_problem_raises_exactly_one_alert_that_names_machine_and_cause(
     state, problem
 ):

@@ -40,6 +40,7 @@ async def test_alert_is_exported_as_a_prometheus_metric():
     assert 'tangleway_fault{about="silent",reason="is silent: start it",who="bridge"} 1.0' in text
 
 
+@pytest.mark.alerts("disk-unusable")
 def test_read_only_disk_is_one_fault_however_often_processes_crash(tmp_path, monkeypatch):
     faults = RunnerFaults(tmp_path, ledger=None, notify_after_s=8)
     with monkeypatch.context() as disk:

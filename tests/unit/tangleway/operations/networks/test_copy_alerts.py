@@ -32,6 +32,7 @@ def alert(tmp_path, monkeypatch):
     return CopyAlert(Path("street"))
 
 
+@pytest.mark.alerts("ledger-behind")
 def test_alert_that_a_restored_ledger_waits_for_its_validators_comes_only_after_20_s(alert):
     assert [alert.present([STARTING], now_s) for now_s in (0, 99)] == [{}, {}]
     found = [alert.present([STARTING, COPIED], now_s) for now_s in (100, 119, 120)]

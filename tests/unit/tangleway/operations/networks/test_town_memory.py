@@ -37,6 +37,7 @@ class Watch:
 
 
 @pytest.mark.heavy
+@pytest.mark.alerts("agent-silent")
 def test_silent_seller_alert_survives_restarts_until_the_seller_is_forgotten(tmp_path):
     assert Watch(tmp_path, "a", "b", "c", "d").alerts() == []
     watch = Watch(tmp_path, "d")
@@ -64,6 +65,7 @@ def test_alert_about_a_nodes_alarm_survives_restarts_until_the_operator_clears_i
     assert second.alerts() == Watch(tmp_path).alerts() == []
 
 
+@pytest.mark.alerts("sellers-not-saved")
 def test_sellers_beyond_the_maximum_are_not_remembered_and_a_fault_is_reported(
     tmp_path, monkeypatch
 ):

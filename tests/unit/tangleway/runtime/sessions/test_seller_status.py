@@ -6,6 +6,7 @@ from types import SimpleNamespace
 from typing import Any
 from urllib.request import urlopen
 
+import pytest
 import structlog
 from structlog.testing import capture_logs
 
@@ -39,6 +40,7 @@ def status_of(reported: list[dict[str, Any]], **settings: object) -> SellerStatu
     return SellerStatus(runtime, seller, SalesBook(MemoryJournal(), clock))
 
 
+@pytest.mark.alerts("clock-wrong", "name-in-use")
 async def test_status_lists_outlet_clock_name_and_ledger_faults() -> None:
     reported: list[dict[str, Any]] = []
     reporting = asyncio.create_task(status_of(reported).report())
@@ -46,6 +48,16 @@ async def test_status_lists_outlet_clock_name_and_ledger_faults() -> None:
     await end_tasks(reporting)
     assert list(reported[0]["faults"]) == ["1", "clock", "name", "ledger"]
     assert "nothing listens there" in reported[0]["faults"]["ledger"]
+
+
+@pytest.mark.alerts("receipt-not-issued")
+def test_receipt_that_cannot_be_issued_raises_an_alert() -> None:
+    status = status_of([])
+    status._sales.receipt_fault = "a receipt cannot be issued: the book is locked"
+
+    kinds = {each["about"]: each["kind"] for each in status.news["open_alerts"] if "kind" in each}
+
+    assert kinds["receipts"] == "receipt-not-issued"
 
 
 async def test_prometheus_metrics_list_each_fault_with_its_reason() -> None:
@@ -57,4 +69,5 @@ async def test_prometheus_metrics_list_each_fault_with_its_reason() -> None:
         await end_tasks(reporting)
     assert 'tangleway_places{state="faulted"} 1.0' in text
     assert len(re.findall("^tangleway_fault{", text, re.MULTILINE)) == 4
+    assert 'tangleway_alert{about="clock",kind="clock-wrong",severity="urgent"} 1.0' in text
     assert 'tangleway_fault{about="1",reason="no call: see to it"} 1.0' in text
