@@ -16,7 +16,7 @@ from ledger_core import RefusedError, TanglewayError, format_money
 from ledger_core.units import US_PER_DAY
 from tangleway.basics.alert_kinds.kiosk import MEMBERS_INVALID, SHORTFALL
 from tangleway.basics.alerts import fault_alerts
-from tangleway.basics.faults import gathered, plain_faults
+from tangleway.basics.faults import gathered, kind_of, plain_faults
 from tangleway.basics.staff_link import (
     FREE_GROUP,
     LINK_EXPIRED,
@@ -225,10 +225,12 @@ class SiteStaffDesk:
         }
         purchases = [*self._purchases(request)]
         purchases += [each for each, _ in refused if each.began_us >= request.since_us]
-        others = (
-            shortfalls_of(self._kiosk).keys() - shortfalls_of(self._kiosk, request.seller).keys()
-        )
-        faults = {about: text for about, text in self._alerts().items() if about not in others}
+        own = shortfalls_of(self._kiosk, request.seller)
+        faults = {
+            about: text
+            for about, text in self._alerts().items()
+            if about in own or kind_of(text) != SHORTFALL.code
+        }
         return KioskReport(
             account=self._payments.account.hex(),
             time_zone=self._payments.time_zone,

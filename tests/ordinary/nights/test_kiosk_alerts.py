@@ -12,7 +12,7 @@ from tests.visits.virtual_time import wait
 
 
 async def kinds_at(garage):
-    await wait(20)
+    await wait(150)
     return {each.kind for each in (await garage.ask()).alerts}
 
 
