@@ -231,7 +231,8 @@ def _vary_rating(plan, chance):
 
 def _add_sleeper(plan, chance):
     """Put Modbus wallboxes on one line, with one more that has no car and falls silent."""
-    if plan.driver not in SIMILAR["keba"] or chance.random() >= HABITS["shared line"]:
+    is_modbus = plan.driver in {"alfen", *SIMILAR["keba"]}
+    if not is_modbus or chance.random() >= HABITS["shared line"]:
         return
     plan.driver = ON_A_LINE
     plan.outlet_a = min(plan.outlet_a, 16)
