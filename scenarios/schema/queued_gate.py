@@ -6,6 +6,7 @@ negotiation is open in the queue.
 
 import sys
 from functools import partial
+from typing import Any
 
 from ledger_core.units import MS_PER_S, US_PER_S
 from parking_agent import TollSettings
@@ -20,6 +21,9 @@ from vehicle_agent.simulated.roads.road_map import ServiceSeconds
 
 FREE_NOTE = "queue ends"
 """The journal key of the times by which the booths will have served the cars that have arrived."""
+
+_SAVED_TIMES: Any = int | list[int]
+"""Its value; releases without booths have saved a single time. [µs since 1970]"""
 
 
 class QueuedGateSettings(TollSettings, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -45,7 +49,7 @@ class QueuedGateSeller(TollGateSeller):
 
     async def load_queue(self, runtime: Runtime) -> None:
         """Continue behind the cars that were waiting when the gate stopped."""
-        self._free_us = JournalNotes(runtime.journal, FREE_NOTE, int | list[int])
+        self._free_us = JournalNotes(runtime.journal, FREE_NOTE, _SAVED_TIMES)
         if self._queue is not None and (free_us := await self._free_us.get()):
             times_us = free_us if isinstance(free_us, list) else [free_us]
             now_s = self._clock.story_s()

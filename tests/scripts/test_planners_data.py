@@ -29,7 +29,8 @@ TRUCK = {"capacity_wh": "600 kWh"}
 WITHOUT_OTHER_UNIT = re.compile(
     r"""must\..* | trouble\..* | .*_(port|hour|hz|kmh|v|us)
     | (.*\.)?(seed|speed|river|number|nodes|levels|bays|location|heading|pack|homes|roofs|late_home
-    |count|phases|car_phases|ripple|car_id|loadpoint|free_min|outlet|messages|quorum|step)""",
+    |count|phases|car_phases|ripple|car_id|loadpoint|free_min|outlet|messages|quorum|step
+    |booths)""",
     re.VERBOSE,
 )
 """Counts, names and numbers whose range is checked. A tariff's `step` has a case of its own."""
