@@ -79,8 +79,8 @@ class OperatorCommand(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
     barrier: str = ""
     """The barrier to open."""
     who: str = ""
-    """The car: its bay, its card's number, or the beginning of a session's id. For `NEWER_VERBS`,
-    the ids of the lines, separated by spaces."""
+    """The car: its bay, its card's number, its plate, or the beginning of a session's id. For
+    `NEWER_VERBS`, the ids of the lines, separated by spaces."""
     amount: int | None = None
     """The amount to refund, None for everything that was paid. [base units]"""
     by: str = ""

@@ -24,6 +24,7 @@ import msgspec
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core import (
+    InputError,
     RefusedError,
     TanglewayError,
     UnavailableError,
@@ -218,6 +219,11 @@ class OperatorConsole:
             return await self._answer_command(order)
         if order.verb is Verb.OPEN and order.barrier == ALL_BARRIERS:
             self._set_standing(SiteStanding.ALL_OPEN, order.reason)  # before anything slow
+        elif order.who and order.verb in {Verb.OPEN, Verb.LEFT}:
+            try:
+                order = self._without_plate(order)
+            except InputError as error:
+                return Reply(text=str(error), exit_code=error.exit_code)
 
         noted = NotedOrder(at_us=self._clock.now_us(), user=user, order=order)
         await self._save_command(noted)
@@ -230,6 +236,12 @@ class OperatorConsole:
             outcome=reply.text,
         )
         return reply
+
+    def _without_plate(self, order: OperatorCommand) -> OperatorCommand:
+        """Return a command for a car as it may be saved; see `ParkingByHand.without_plate`."""
+        if not isinstance(self._site, ParkingByHand):
+            return order
+        return msgspec.structs.replace(order, who=self._site.without_plate(order.who))
 
     async def _answer_command(self, order: OperatorCommand) -> Reply:
         """Carry out a command, and return its result or the error."""

@@ -150,19 +150,33 @@ class ParkingByHand:
         waiting = self._backend.cars_at_exit or with_pass or cars
         return waiting[0] if len(waiting) == 1 else None
 
+    def without_plate(self, who: str) -> str:
+        """Return a name for a car that may be saved: its session's id instead of a typed plate.
+
+        Raises:
+            InputError: The text names no car, and so may be a plate.
+        """
+        if who == EVERYBODY or self._cars_named(who):
+            return who
+        sessions = self.sessions_with_plate(who)
+        return sessions[0] if len(sessions) == 1 else self._find_car(who).stay.hex()
+
+    def _cars_named(self, who: str) -> list[ParkedCar]:
+        return [
+            parked
+            for parked in (*self._backend.cars, *self._backend.unconfirmed_departures)
+            if (parked.bay == who and not parked.is_out)
+            or parked.stay.hex().startswith(who.lower())
+            or parked.card == who.lower()
+        ]
+
     def _find_car(self, who: str) -> ParkedCar:
         """Return the car that an operator has named.
 
         Raises:
             InputError: There is no such car, or more than one.
         """
-        found = [
-            parked
-            for parked in (*self._backend.cars, *self._backend.unconfirmed_departures)
-            if (parked.bay == who and not parked.is_out)
-            or parked.stay.hex().startswith(who.lower())
-            or (who and parked.card == who.lower())
-        ]
+        found = self._cars_named(who)
         if len(found) != 1:
             choice = f"choose one of {self._occupied_bays_text}"
             advice = choice if self._backend.cars else "the car park is empty"

@@ -27,7 +27,7 @@ from parking_agent.gantries.unpaid_crossings import (
 )
 from parking_agent.gates.toll_seller import TollGateSeller
 from parking_agent.gates.uncollected_tolls import UncollectedTolls
-from parking_agent.operator_commands import EVERYBODY, Verb
+from parking_agent.operator_commands import Verb
 from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing
 from parking_agent.settings import FREE_FLOW, TollSettings
@@ -228,8 +228,7 @@ class GantrySeller(TollGateSeller):
         if self._matching is None:
             return await super().clear_lines(verb, ids)
         if verb is Verb.DISMISS:
-            sessions = [""] if ids == [EVERYBODY] else [each.lower() for each in ids]
-            if not (count := await self._matching.dismiss(sessions)):
+            if not (count := await self._matching.dismiss(ids)):
                 raise InputError("there is no such unmatched payment: see tangleway gate show")
             payments = "1 payment is" if count == 1 else f"{count} payments are"
             return f"{payments} no longer listed; nothing was refunded"

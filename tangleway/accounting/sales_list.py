@@ -20,6 +20,7 @@ from tangleway.basics.add_ons import load_add_on
 from tangleway.negotiation import SERVICES, VIA, Service
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.records.listed_sales import ListedDays, ListedGap, ListedSale, OpenSale
+from tangleway.records.sales_receipts import LOST_TICKET
 from tangleway.runtime import JournalReader
 from tangleway.runtime.accounts import ACCOUNT_NOTES, KEY_DIGITS, ON_ACCOUNT, ReceiptBook
 
@@ -153,6 +154,8 @@ def _row(
     before, after = each.kept
     amount = currency.round(after) - currency.round(before)
     is_sale = each.is_sale
+    bay = sale.terms.bay if sale.terms else ""
+    is_lost_ticket = document is not None and document.content.place == LOST_TICKET
     if refunded:
         refunded = min(amount, currency.round(sale.paid) - currency.round(sale.paid - refunded))
     return ListedSale(
@@ -164,7 +167,7 @@ def _row(
         sessions=tuple(part[:RECEIPT_NUMBER_DIGITS] for part in parts),
         seller=each.origin.seller,
         service=str(sale.service),
-        place=sale.terms.bay if sale.terms else "",
+        place=LOST_TICKET if is_lost_ticket else bay,
         buyer=buyer or _unnamed_buyer(each),
         quantity=sale.quantity if is_sale else 0,
         unit=about.unit,

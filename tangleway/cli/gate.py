@@ -85,7 +85,7 @@ def open_barrier(
     config: Config,
     *,
     who: Annotated[
-        str, Option(metavar="BAY", help="The car that passes: its bay, card or session.")
+        str, Option(metavar="BAY", help="The car that passes: bay, card, plate or session.")
     ] = "",
     reason: Reason = "",
     seller: Seller = "",
@@ -123,7 +123,7 @@ def left(
         str,
         Argument(
             metavar="BAY",
-            help="Bay, card number or session of the car; `all` means that no car is inside.",
+            help="The car's bay, card number, plate or session; `all` if no car is inside.",
         ),
     ],
     config: Config,
@@ -144,7 +144,7 @@ def dismiss(
         str,
         Argument(
             metavar="LINE",
-            help="A warning's time or an unmatched payment's id, as in `gate show`; or `all`.",
+            help="A warning's time, `all` warnings, or an unmatched payment's id; see `gate show`.",
         ),
     ],
     config: Config,
@@ -173,7 +173,7 @@ def _lines_named(facts: Mapping[str, Any], typed: str) -> list[str]:
     is_id = len(typed) >= SESSION_DIGITS_MIN
     return [
         *(str(at) for at in times_us if is_all or typed in {_time_text(at), _time_text(at)[-8:]}),
-        *(each for each in sessions if is_all or (is_id and each.startswith(typed.lower()))),
+        *(each for each in sessions if is_id and each.startswith(typed.lower())),
     ]
 
 

@@ -8,6 +8,7 @@ from typing import NamedTuple, Self
 import msgspec
 
 from tangleway.negotiation.messages import NO_BAY
+from tangleway.records.sales_receipts import LOST_TICKET
 
 SALE = "sale"
 REFUND = "refund"
@@ -17,7 +18,7 @@ PLACE_NOUNS = {"charge": "outlet", "park": "bay"}
 
 def place_text(service: str, place: str) -> str:
     """Return a place with its kind, such as `outlet 2`, unless its name starts with that."""
-    noun = "" if place == NO_BAY else PLACE_NOUNS.get(service, "")
+    noun = "" if place in {NO_BAY, LOST_TICKET} else PLACE_NOUNS.get(service, "")
     return place if not place or place.lower().startswith(noun) else f"{noun} {place}"
 
 

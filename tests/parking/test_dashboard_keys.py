@@ -81,10 +81,17 @@ async def test_staff_find_a_car_by_plate_or_card_and_dismiss_a_warning(tmp_path,
             await confirm(pilot)
             await pilot.press("slash", *"KA-NN", "space", *"100")
             assert "bay-2" not in await sees(app, "bay-3", "1 of 3")
+        for plate, code in (("KA-NN 777", 2), ("KA-NN 100", 0)):
+            words = ["gate", "left", plate, "--reason", "x", "--config", str(config)]
+            assert await asyncio.to_thread(run_command, words) == code
         shown = await gate_show(config, capsys)
 
-    assert (len(shown["inside"]), "to_check" in shown) == (3, False)
-    assert shown["orders"] == []  # Released dashboards could not read that command.
+    assert ([car["bay"] for car in shown["inside"]], "to_check" in shown) == (
+        ["bay-1", "bay-2"],
+        False,
+    )
+    # Released dashboards could not read `dismiss` among the orders.
+    assert [each["order"]["who"] for each in shown["orders"]] == [cars[2].stay.hex()]
     assert [each["order"]["verb"] for each in shown["newer_orders"]] == ["dismiss"]
     assert not [file for file in tmp_path.glob("journal*") if b"KA-NN" in file.read_bytes()]
 

@@ -15,14 +15,14 @@ def alerts_in(status):
     return sorted((each["subject"], each["about"]) for each in status["alerts"])
 
 
-def test_dashboard_matches_the_cli_output_and_its_shortcuts_resolve_the_alerts(
+def test_dashboard_matches_the_cli_output_and_its_keys_help_drivers(
     tmp_path, monkeypatch
 ):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     with owner_in(tmp_path) as owner:
         cause_troubles(owner)
-        troubles = [("mill-parking", "books"), ("mill-parking", "side")]
-        wait_for(lambda: alerts_in(owner.ask("status")) == troubles, "both alerts")
+        troubles = [("mill-parking", "side")]
+        wait_for(lambda: alerts_in(owner.ask("status")) == troubles, "the alert")
         shown = owner.ask("gate show --seller parking")
         status = owner.do("status")
         assert f"bays      17 free, {CARS} taken, 0 out of service" in status
@@ -45,7 +45,6 @@ def test_dashboard_matches_the_cli_output_and_its_shortcuts_resolve_the_alerts(
         assert [each["credited"] for each in owner.ask("gate show --seller toll")["paid"]] == [
             2_500_000
         ]
-        wait_for(lambda: alerts_in(owner.ask("status")) == troubles[1:], "the end of an alert")
 
 
 async def compare(pilot, shown, *, earned):
@@ -58,7 +57,6 @@ async def compare(pilot, shown, *, earned):
         f"occupancy today, at most {most} cars",
         "exit ready car waits",
         "side FAULT",
-        shown["to_check"][0]["text"],
         "price now: car 2.50 €",
         "1 paid crossing today",
     )
@@ -71,7 +69,7 @@ async def compare(pilot, shown, *, earned):
 
 async def help_drivers(pilot):
     app = pilot.app
-    await pilot.press("0", "down", "down", "down", "down", "l")
+    await pilot.press("0", "down", "down", "down", "l")
     await sees(app, "Open the exit for the car of")
     await confirm(pilot)
     await sees(app, f"{CARS - 1} cars inside")

@@ -1,6 +1,6 @@
-"""A running site with three troubles for its staff, and a paid toll.
+"""A running site with two troubles for its staff, and a paid toll.
 
-A car waits at the closed exit, a side entry's relay is offline, and a car has left without paying.
+A car waits at the closed exit, and a side entry's relay is offline.
 """
 
 import gc

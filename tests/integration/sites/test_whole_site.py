@@ -124,12 +124,12 @@ def test_reconfigured_site_keeps_its_sales_and_a_running_charge_keeps_its_price(
     assert all(each["VAT 19 %"] for each in sales)
     owner.until_books_agree()
 
-    assert "use tangleway site refund" in owner.attempt("gate refund 1 --reason sorry").stderr
+    assert "0.01 € of" in owner.do("gate refund 1 0.01 --reason sorry")  # A charge.
     assert "0.01 € of" in owner.do("gate refund 2 --amount 0.01 --reason sorry")
-    owner.until_sales(5)
+    owner.until_sales(6)
 
     owner.edit(r"^(\[car_park]|bays|pricing\.)", r"# \1")
-    assert len(owner.sales()) == 5
+    assert len(owner.sales()) == 6
 
 
 def test_the_site_sells_again_after_each_part_was_killed(owner):
