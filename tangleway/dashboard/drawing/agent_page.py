@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 from itertools import chain, islice
 
+from tangleway.basics.alerts import Alert
 from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.bar import seen_since
 from tangleway.dashboard.drawing.bars import bars, bars_below
@@ -101,7 +102,7 @@ def _heading_lines(model: Model, agent: ShownAgent, look: Look) -> Iterator[Line
         yield row("is", Span("   ".join(values)))
 
     for name, reason in islice(agent.fault_reasons.items(), FAULTS_SHOWN):
-        yield row("fault", Span(f"{name}: {reason}", Tone.ERROR))
+        yield row("fault", Span(Alert(about=name, problem=reason).text, Tone.ERROR))
     if agent.faults > FAULTS_SHOWN:
         yield row("", Span(f"and {agent.faults - FAULTS_SHOWN} more", Tone.ERROR))
 

@@ -12,7 +12,7 @@ ALERTS_KEPT = 128
 """Maximum number of alerts that are read from one message."""
 
 
-class KioskAlerts(msgspec.Struct, frozen=True, kw_only=True):
+class KioskNews(msgspec.Struct, frozen=True, kw_only=True):
     """The latest alerts of a kiosk, which is not listed as an agent."""
 
     heard_us: int

@@ -5,7 +5,8 @@ from collections.abc import Mapping
 
 from tangleway.basics.alert_kinds.catalogue import impersonal
 from tangleway.basics.alert_kinds.kind import GENERAL
-from tangleway.basics.faults import kind_of, problems_in
+from tangleway.basics.alerts import Alert
+from tangleway.basics.faults import is_warning, kind_of, problems_in
 from tangleway.runtime.traces.files import TraceKind
 from tangleway.runtime.traces.recorder import DeviceTrace
 
@@ -29,6 +30,7 @@ class AlertTracer:
             (about, kind_of(each)): impersonal_alert(about, each)
             for about, text in faults.items()
             for each in problems_in(text)
+            if not is_warning(each)
         }
         for key in [each for each in self._open if each not in present]:
             self._trace.add(TraceKind.ALERT_ENDED, _sentence(key[0], self._open.pop(key)))
@@ -46,7 +48,7 @@ def impersonal_alert(about: str, text: str) -> str:
 
 
 def _sentence(about: str, text: str) -> str:
-    return text if repr(about) in text else f"{about}: {text}"
+    return text if repr(about) in text else Alert(about=about, problem=text).text
 
 
 def _words(text: str) -> list[str]:

@@ -99,7 +99,7 @@ def a_reboot_after_quiet_days(owner, machine):
     owner.do(command)
 
     owner.until_said("is open")
-    until_notified(owner, "Ended: date")
+    until_notified(owner, "Ended: clock")
 
 
 def test_full_disk_crash_loop_and_reboot_send_notifications(owner, machine, tmp_path):

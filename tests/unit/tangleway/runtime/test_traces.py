@@ -226,4 +226,4 @@ async def test_trace_of_a_site_closure_omits_the_free_text_reason_that_staff_typ
     AlertTracer(site.traces.device("alerts")).update({"site": alert})
 
     recorded = (await site.traces.latest("alerts"))[-1].text
-    assert recorded == f"site: {closure_alert(closure_of(standing, ''))}"
+    assert recorded == closure_alert(closure_of(standing, ""))
