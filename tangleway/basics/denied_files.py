@@ -2,7 +2,6 @@
 
 import os
 import shlex
-import sys
 from contextlib import suppress
 from pathlib import Path
 
@@ -12,7 +11,7 @@ def denial_advice(path: str | os.PathLike[str]) -> str:
 
     The obstacle is the file itself, or a folder above it.
     """
-    if sys.platform == "win32":
+    if not hasattr(os, "geteuid"):  # Windows
         return ""
     with suppress(OSError, ValueError):
         file = Path(path).absolute()

@@ -38,7 +38,8 @@ def act_as_owner(arguments: Sequence[str]) -> None:
     Raises:
         InputError: Root cannot switch.
     """
-    if sys.platform != "linux" or not arguments or arguments[0] not in VERBS:
+    has_users = sys.platform == "linux" and hasattr(os, "geteuid")
+    if not has_users or not arguments or arguments[0] not in VERBS:
         return
     if os.geteuid() != 0 and _is_writable(os.environ.get("HOME", "")):
         return

@@ -1,7 +1,6 @@
 """The note that each backup leaves at a site or a network, for its alerts and for `status`."""
 
 import os
-import sys
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -133,7 +132,7 @@ def age_text(age_us: int) -> str:
 @contextmanager
 def _as_owner_of(folder: Path) -> Iterator[None]:
     """Let root act as a folder's owner in a block: its own backups may have others' sites."""
-    if sys.platform == "win32" or os.geteuid() != 0:
+    if not hasattr(os, "geteuid") or os.geteuid() != 0:
         yield
         return
     owner = folder.stat()
