@@ -10,7 +10,7 @@ from parking_agent.parking_by_hand import ParkingByHand
 from tests.support.parking.queued_gate import QueuedGate
 from tests.support.shares import slow_after
 from tests.visits import stage
-from tests.visits.phone import Phone
+from tests.visits.phone import ADDRESS, Phone
 from tests.visits.virtual_time import MINUTE, now, wait
 
 visit = partial(stage.visit, drivers=["ocpp16"])  # No station takes part.
@@ -41,6 +41,24 @@ async def test_driver_whose_car_staff_marked_as_gone_pays_and_leaves_with_anothe
     await driver.press("My car is still inside")
     await driver.pay("open the exit")
     driver.stayed_s = now() - driver.entered_s
+    await driver.get_through()
+    await driver.check_stay()
+
+
+@visit(usual=5)
+async def test_driver_who_had_paid_when_staff_marked_the_car_as_gone_leaves_with_one_tap(site):
+    await site.car_park()
+    driver = await site.parker()
+    await driver.enter()
+    await wait(5 * MINUTE)
+    await driver.pay_for_exit()
+    await wait(MINUTE)
+    await ParkingByHand(site.agent.trade).note_left("all")
+    await wait(5 * MINUTE)
+
+    driver.drive_up("exit")
+    await driver.scan(driver.phone.address.removeprefix(ADDRESS))
+    await driver.press("My car is still inside")
     await driver.get_through()
     await driver.check_stay()
 

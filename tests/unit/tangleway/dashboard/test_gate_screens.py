@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 from textual import events
 
-from parking_agent.gate_view import GateView
+from parking_agent.gate_view import GateView, UnmatchedPayment
 from tangleway.dashboard.drawing.day_chart import HOUR_US, DayCounts, day_chart
 from tangleway.dashboard.drawing.signs import ASCII
 from tangleway.dashboard.model import new_model
@@ -108,3 +108,12 @@ def test_daily_chart_has_23_or_25_hours_on_daylight_saving_days(noon_s, hours):
 
     assert (len(day.counts), sum(day.counts)) == (hours, 2)
     assert bar.index("##") == axis.index("12:00")
+
+
+async def test_payment_that_matches_no_crossing_shows_its_class_and_can_be_refunded():
+    payment = UnmatchedPayment(session="c0" * 16, at_us=NOW_US, vehicle_class="truck", amount=10**6)
+    app = gates_app(replace(GANTRY, unmatched=(payment,)), start="toll")
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(lambda: "truck paid by phone, but settles no crossing" in picture(app))
+        await pilot.press("slash", *"c0c0", "enter", "b")
+        await until(lambda: "of session c0c0c0c0?" in picture(app))
