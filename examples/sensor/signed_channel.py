@@ -1,8 +1,8 @@
 """Publishes on an open data channel of Tangleway, as the manual's channel-format.md describes it.
 
 Each message is a *slice* of its own: the sensor sends the slice's signed key, the encrypted
-message, and the signed note. So it stores nothing between two readings, and writes nothing to its
-flash memory.
+message, the signed annex, and the signed note. The annex counts the slices, so that readers notice
+a lost one. Nothing is written to flash memory, so the count begins again when the chip restarts.
 """
 
 from binascii import b2a_base64, hexlify
@@ -25,7 +25,9 @@ class SignedChannel:
         self._origin = f"tangleway/{network}/data/{name}"
         self._topics = f"tangleway/1/{network}/data/{name}/"
         self._key = SigningKey(seed)
+        self._first_slice = 0
         self._last_slice = 0
+        self._count = 0
 
         typed_key = ED25519 + self._key.public_key
         self._key_id = sha256(self._origin.encode() + b"\n" + typed_key).digest()[:4]
@@ -36,10 +38,10 @@ class SignedChannel:
         return self._topics + "advert", f"{self.channel_key}\n{about}".encode(), True
 
     def slice_of(self, message: bytes, now_us: int, slice_key: bytes) -> list:
-        """Return the three publications for one message, given 32 new random bytes as its key."""
+        """Return the four publications for one message, given 32 new random bytes as its key."""
         # Numbers must rise even after a restart, so they are the time.
         number = max(now_us, self._last_slice + 1)
-        self._last_slice = number
+        annex = self._next_annex(number, now_us)
         granted = f"{self._origin}\nkey of slice {number}\n{_base64(slice_key)}\n"
         grant = number.to_bytes(8, "big") + slice_key + self._key.sign(granted.encode())
 
@@ -56,5 +58,16 @@ class SignedChannel:
         return [
             (self._topics + "keys", grant, True),
             (self._topics + "message", len(sealed).to_bytes(4, "big") + sealed, False),
+            (self._topics + "annex", annex, True),
             (self._topics + "slice", note.encode(), False),
         ]
+
+    def _next_annex(self, number: int, now_us: int) -> bytes:
+        self._first_slice = self._first_slice or number
+        self._count += 1
+        fields = (number, now_us, self._first_slice, self._last_slice, self._count, self._count)
+        self._last_slice = number
+        # The last byte says that the sensor keeps no history.
+        payload = b"".join(field.to_bytes(8, "big") for field in fields) + b"\x00"
+        signed = f"{self._origin}\nannex\n{_base64(sha256(payload).digest())}\n"
+        return payload + self._key.sign(signed.encode())

@@ -136,7 +136,7 @@ def test_data_verify_accepts_the_sensors_readings_although_the_broker_failed_onc
     """The second reading is lost with the connection; the sensor keeps its key and goes on."""
     telegrams = [telegram(f"1-0:1.8.0(00000100.{number:03}*kWh)") for number in range(4)]
     pieces = [piece for each in telegrams for piece in (each[:30], each[30:-3], each[-3:])]
-    lines = run_micropython(f"import fake_esp32; fake_esp32.run_sensor({pieces!r}, (6,))")
+    lines = run_micropython(f"import fake_esp32; fake_esp32.run_sensor({pieces!r}, (7,))")
     [channel_key] = {line.split()[-1] for line in lines if line.startswith("publishing on")}
 
     listeners, received, problems, evidence = {}, [], [], tmp_path / "anna.jsonl"
@@ -147,17 +147,21 @@ def test_data_verify_accepts_the_sensors_readings_although_the_broker_failed_onc
         keep=EvidenceFile(evidence),
     ).listen(SimpleNamespace(listen=listeners.__setitem__))
     for topic, payload, is_retained in (json.loads(line) for line in lines if line[0] == "["):
-        assert is_retained == topic.endswith(("/advert", "/keys"))
+        assert is_retained == topic.endswith(("/advert", "/keys", "/annex"))
         if topic.endswith("/advert"):
             assert bytes.fromhex(payload).decode().startswith(f"{channel_key}\n")
         else:
             listeners[topic](topic, bytes.fromhex(payload))
 
     readings = [json.loads(message.content) for message in received]
-    assert ([each["drawn_wh"] for each in readings], problems) == ([100_000, 100_002, 100_003], [])
+    assert [each["drawn_wh"] for each in readings] == [100_000, 100_002, 100_003]
+    (gap,) = problems
+    assert gap.startswith("1 message between 2026-05-28")
     assert readings[0]["at_s"] == 1_780_000_000
     assert run_command(["data", "verify", str(evidence), "--channel", channel_key]) == 0
-    assert "valid: 3 genuine messages" in capsys.readouterr().out
+    summary = capsys.readouterr().out.splitlines()[-1]
+    assert summary.startswith("valid: 3 genuine messages")
+    assert summary.endswith("; 1 was not received")
 
 
 def test_sensor_keeps_less_than_40_kb_of_memory():

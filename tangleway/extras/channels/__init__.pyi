@@ -32,11 +32,9 @@ from .errors import (
 )
 from .evidence import (
     EvidenceFile as EvidenceFile,
-    Findings as Findings,
     ReceiptEvidence as ReceiptEvidence,
     SliceEvidence as SliceEvidence,
     read_evidence as read_evidence,
-    verify_evidence as verify_evidence,
 )
 from .frames import (
     Channel as Channel,
@@ -76,4 +74,8 @@ from .topics import (
     ChannelTopic as ChannelTopic,
     topic_of as topic_of,
     topics_of_adverts as topics_of_adverts,
+)
+from .verification import (
+    Findings as Findings,
+    verify_evidence as verify_evidence,
 )

@@ -1,75 +1,42 @@
 """The verbs of `data`: channels on which machines publish signed and encrypted messages."""
 
 import asyncio
-import base64
-import datetime as dt
-import random
-import sys
-from collections.abc import AsyncIterator, Callable
-from contextlib import (
-    AbstractAsyncContextManager,
-    AsyncExitStack,
-    asynccontextmanager,
-    suppress,
-)
+from contextlib import AbstractAsyncContextManager, suppress
 from functools import partial
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated
 
 import typer
 from typer import Argument, Option
 
-from ledger_core import (
-    CheckFailedError,
-    InputError,
-    KeyPair,
-    RefusedError,
-    UnavailableError,
-)
-from ledger_core.units import US_PER_S
-from tangleway.basics.terminal_lines import remark, say, say_json
+from ledger_core import InputError, UnavailableError
+from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import Config
 from tangleway.cli.terminal.check_output import log_to_stderr, read_trusted_policy
 from tangleway.extras.channels import (
     AccessLog,
     Channel,
-    ChannelError,
-    ChannelMessage,
+    ChannelSettings,
     EvidenceFile,
     Publisher,
-    ReaderAgent,
     ReaderFile,
     ReaderSettings,
     SliceNumbers,
-    Subscriber,
-    messages_from,
-    publish_each,
-    read_evidence,
     sell_messages,
     topics_of_adverts,
-    verify_evidence,
-    ways_to_readers,
-    witnessed,
 )
-from tangleway.negotiation import State
-from tangleway.node import LedgerClient
+from tangleway.extras.channels.history import KEEP_MB
+from tangleway.extras.channels.running.buy import run_buyer
+from tangleway.extras.channels.running.connections import check_login, connect
+from tangleway.extras.channels.running.publish import PublishOptions, run_publisher
+from tangleway.extras.channels.running.sole_writer import sole_writer
+from tangleway.extras.channels.running.subscribe import SubscribeOptions, run_subscriber
+from tangleway.extras.channels.running.terminal import print_notice
+from tangleway.extras.channels.running.verify import VerifyOptions, run_verifier, write_excerpt
+from tangleway.extras.channels.sources import check_filter
 from tangleway.operations.networks.addresses import NodeAddress, check_broker_address, node_address
-from tangleway.runtime import (
-    BrokerLink,
-    BrokerSettings,
-    SystemClock,
-    ZmqSubscriber,
-    open_runtime,
-)
-from tangleway.settings import load, read_key
-
-SILENCE_S = 2.0
-"""How long a broker or publisher may take to answer before the user is informed about the wait.
-[s]"""
-
-LEAVE_S = 60.0
-"""How long to wait before the program ends, until the ledger has recorded the last segments. Half
-of this time is for the validators. [s]"""
+from tangleway.runtime import BrokerLink, SystemClock, ZmqSubscriber
+from tangleway.settings import SettingsError, load, read_key
 
 LOCAL = "mqtt://127.0.0.1"
 """The default broker."""
@@ -107,7 +74,7 @@ Topic = Annotated[
     str | None,
     Option(
         metavar="TOPIC",
-        help="Publish the messages of this topic on the broker, instead of standard input.",
+        help="Publish the new messages of this topic, instead of standard input; + and # work.",
     ),
 ]
 Readers = Annotated[
@@ -134,8 +101,20 @@ Keep = Annotated[
     Path | None,
     Option(
         metavar="FILE",
-        help="Save the messages with their signatures to this file, for `data verify`.",
+        help="Save the messages with their signatures to this file, and continue after its end.",
     ),
+]
+SliceHistory = Annotated[
+    Path | None,
+    Option(
+        "--keep",
+        metavar="FILE",
+        help="Save the messages to this file, for `data verify` and for readers that missed them.",
+    ),
+]
+HistorySize = Annotated[
+    float,
+    Option(metavar="MB", min=0.01, help="Limit of that file and FILE.old together, in megabytes."),
 ]
 ToTopic = Annotated[
     str | None,
@@ -175,20 +154,28 @@ def publish(
     state_folder: StateFolder = None,
     ledger: Ledger = None,
     node_key: NodeKey = None,
-) -> None:
+    keep: SliceHistory = None,
+    keep_mb: HistorySize = KEEP_MB,
+) -> int:
     """Publish each line of standard input, or the messages of a topic.
 
     First prints the channel's public name and key, which readers need, on standard error. Each
-    message is encrypted, and signed within a second.
+    message is encrypted, and signed within a second. The exit code is 4 if the broker refuses the
+    login.
     """
     node = _named_node(ledger, node_key, ("--ledger", "--node-key"))
     check_broker_address(mqtt, given="--mqtt")
+    if topic is not None:
+        check_filter(topic)
     key_pair = read_key(key_file)
     folder = state_folder or key_file.parent
     Channel(network, name, key_pair.public_key).encode()  # Refuse an invalid name at once.
 
-    allowed = None if readers is None else ReaderFile(readers)
+    allowed = None if readers is None else ReaderFile(readers, told=print_notice)
     clock = SystemClock()
+    options = PublishOptions(
+        key_pair=key_pair, mqtt=mqtt, zmq=zmq, topic=topic, node=node, readers=allowed
+    )
     publisher = partial(
         Publisher,
         name,
@@ -197,63 +184,17 @@ def publish(
         clock=clock,
         readers=lambda now_us: None if allowed is None else allowed.at(now_us),
         numbers=SliceNumbers(folder / f"{name}.next", first=clock.now_us()),
-        access=AccessLog(folder / f"{name}.access.jsonl"),
+        access=AccessLog(
+            folder / f"{name}.access.jsonl",
+            suspended=lambda: () if allowed is None else allowed.suspended,
+        ),
         about=about,
+        keep=keep,
+        keep_mb=keep_mb,
+        told=print_notice,
     )
-    asyncio.run(_publish(publisher, key_pair, mqtt=mqtt, zmq=zmq, topic=topic, node=node))
-
-
-async def _publish(
-    publisher_on: Callable[..., Publisher],
-    key_pair: KeyPair,
-    *,
-    mqtt: str,
-    zmq: str | None,
-    topic: str | None,
-    node: NodeAddress | None,
-) -> None:
-    """Publish until the input ends."""
-    commitments = None
-    async with AsyncExitStack() as stack:
-        ways = await stack.enter_async_context(
-            ways_to_readers(
-                zmq,
-                key_pair,
-                broker=lambda: _connect_to_broker(mqtt),
-                hears_broker=topic is not None,
-            )
-        )
-        publisher = publisher_on(link=ways.carrier)
-        _print_notice(f"publishing on {publisher.channel.encode()}")
-        if ways.speaker is not None:
-            _print_notice(f"readers connect with --zmq {ways.speaker.endpoint}")
-
-        if node is not None:
-            ledger = await stack.enter_async_context(LedgerClient(node.endpoint, node_key=node.key))
-            commitments = await stack.enter_async_context(
-                witnessed(
-                    publisher,
-                    ledger,
-                    key_pair=key_pair,
-                    link=ways.carrier,
-                    clock=SystemClock(),
-                    leave_s=LEAVE_S,
-                    told=lambda reason: _print_notice(
-                        f"the ledger has not recorded the latest data yet: {reason}"
-                    ),
-                )
-            )
-
-        await stack.enter_async_context(publisher)
-        await publish_each(
-            messages_from(topic, ways.link, speaker=ways.speaker),
-            publisher.publish,
-            left_out=lambda reason: _print_notice(f"message skipped: {reason}"),
-        )
-        publisher.end_slice()
-        await ways.carrier.flush()
-    if commitments is not None and commitments.complaint:
-        _print_notice(f"the ledger has not recorded the latest data: {commitments.complaint}")
+    with sole_writer(keep):
+        return asyncio.run(run_publisher(publisher, options))
 
 
 @verbs.command(
@@ -272,79 +213,54 @@ def subscribe(
     timeout: Timeout = None,
     json: Json = False,
 ) -> int:
-    """Print the messages of a channel, one on each line.
+    """Print the signed messages of a channel, one on each line.
 
+    Fetches missed messages from a publisher that keeps them, and reports each gap that remains.
     Ends after --count messages, or after --timeout seconds. The exit code is 3 if fewer than
-    --count messages have arrived.
+    --count messages have arrived, and 4 if the broker refuses the login.
     """
     check_broker_address(mqtt, given="--mqtt")
     if to_mqtt is not None:
         check_broker_address(to_mqtt, given="--to-mqtt")
+    if to_topic is not None and (not to_topic or set(to_topic) & set("+#")):
+        raise InputError(f"cannot publish on {to_topic!r}: give --to-topic a topic without + or #")
     wanted = Channel.parse(channel)
-    evidence = None if keep is None else EvidenceFile(keep)
-    reader = None if key_file is None else read_key(key_file)
-    publisher = None if zmq is None else NodeAddress(zmq, wanted.publisher)
-
-    async def listen() -> int:
-        is_complete = asyncio.Event()
-        received = 0
-
-        def handle_message(message: ChannelMessage) -> None:
-            nonlocal received
-            if is_complete.is_set():
-                return
-            received += 1
-            _print_message(message, json=json)
-            if to_topic is not None and isinstance(target, BrokerLink):
-                target.publish(to_topic, message.content, stays=True)
-            if received == count:
-                is_complete.set()
-
-        subscriber = Subscriber(
-            wanted, heard=handle_message, told=_print_notice, reader=reader, keep=evidence
+    with sole_writer(keep):
+        options = SubscribeOptions(
+            mqtt=mqtt,
+            publisher=None if zmq is None else NodeAddress(zmq, wanted.publisher),
+            reader=None if key_file is None else read_key(key_file),
+            evidence=None if keep is None else EvidenceFile(keep),
+            to_topic=to_topic,
+            to_mqtt=to_mqtt,
+            count=count,
+            timeout_s=timeout,
+            json=json,
         )
-        async with AsyncExitStack() as stack:
-            target = await stack.enter_async_context(_connect(mqtt, publisher))
-            link = target
-            if to_topic is not None and (to_mqtt or zmq is not None):
-                target = await stack.enter_async_context(_connect_to_broker(to_mqtt or mqtt))
-            subscriber.listen(link)
-            with suppress(TimeoutError):
-                async with asyncio.timeout(timeout):
-                    await is_complete.wait()
-                    if evidence is not None:
-                        await subscriber.signed()
-
-        if evidence is not None:
-            evidence.finish()
-        return UnavailableError.exit_code if count is not None and received < count else 0
-
-    return asyncio.run(listen())
+        return asyncio.run(run_subscriber(wanted, options))
 
 
 @verbs.command(epilog="Example: read_sensor | tangleway data sell --config air.toml")
 def sell(config: Config) -> int:
     """Publish a channel, and sell its messages."""
+    with suppress(SettingsError):  # The agent logs that.
+        settings = load(config, ChannelSettings)
+        if settings.topic is not None:
+            check_filter(settings.topic)
+        asyncio.run(check_login(settings.broker))
     return sell_messages(["--config", str(config)])
 
 
 @verbs.command(epilog="Example: tangleway data buy --config reader.toml")
 def buy(config: Config, *, json: Json = False) -> int:
-    """Buy messages of a channel, and print them, one line each.
+    """Buy messages of a channel, and print the signed ones, one line each.
 
-    The exit code is 4 if nobody sells them, or only above the price in the settings.
+    The exit code is 3 if the purchase ends early, because the seller stops or its messages do not
+    arrive. It is 4 if nobody sells them at the price in the settings, if the money is not enough,
+    or if the broker refuses the login.
     """
     log_to_stderr()
-    return asyncio.run(_buy(load(config, ReaderSettings), json=json))
-
-
-async def _buy(settings: ReaderSettings, *, json: bool) -> int:
-    async with open_runtime(settings, role="reader") as runtime:
-        agent = ReaderAgent(settings, runtime, lambda message: _print_message(message, json=json))
-        memory = await agent.run()
-    paid = runtime.currency.format_sum(memory.paid)
-    _print_notice(f"{memory.bill.usage.messages} messages for {paid}")
-    return 0 if memory.state is State.SETTLED else RefusedError.exit_code
+    return asyncio.run(run_buyer(load(config, ReaderSettings), json=json))
 
 
 @verbs.command(epilog="Example: tangleway data channels --network berlin")
@@ -369,14 +285,14 @@ def channels(
     node = _named_node(zmq, publisher, ("--zmq", "--publisher"))
     if node is None:
         check_broker_address(mqtt, given="--mqtt")
-    found, is_online = asyncio.run(_find_channels(network, _connect(mqtt, node), timeout))
+    found, is_online = asyncio.run(_find_channels(network, connect(mqtt, node), timeout))
     for channel_key, about in sorted(found.items()):
         if json:
             say_json({"channel": channel_key, "about": about})
         else:
             say(f"{channel_key}  {about}")
     if is_online and not found and not json:
-        _print_notice(
+        print_notice(
             f"no channels in the network {network}: check the network's name and the broker"
         )
     return 0 if is_online else UnavailableError.exit_code
@@ -419,41 +335,31 @@ def verify(
             help="The trust policy for the ledger (TOML); without it, the ledger is not checked.",
         ),
     ] = None,
+    show: Annotated[
+        bool, Option("--show", help="Print each genuine message with its time and number.")
+    ] = False,
+    only: Annotated[
+        list[str] | None,
+        Option(metavar="NUMBER", help="A message for --out, as --show numbers it; repeatable."),
+    ] = None,
+    out: Annotated[
+        Path | None,
+        Option(metavar="FILE", help="Write the proof of those messages to this new file."),
+    ] = None,
     json: Json = False,
 ) -> int:
     """Check offline that saved messages are unchanged and signed by their publisher.
 
-    Names each altered or moved message. The exit code is 0 if all are genuine, otherwise 6.
+    Names each altered or moved message, and each gap. The exit code is 0 if all messages are
+    genuine, otherwise 6.
     """
-    found = verify_evidence(
-        Channel.parse(channel), read_evidence(file), policy=read_trusted_policy(policy)
-    )
-    if not found.slices and not found.faults:
-        raise ChannelError(f"{file} has no signed messages yet: wait a second and try again")
-
-    code = CheckFailedError.exit_code if found.faults else 0
-    if json:
-        names = ("slices", "messages", "missing", "missing_slices", "on_ledger")
-        facts = {name: getattr(found, name) for name in (*names, "first_us", "last_us", "faults")}
-        say_json({"ok": not found.faults, **facts})
-        return code
-
-    for fault in found.faults:
-        say(f"invalid: {fault}")
-    if not found.slices:
-        return code
-
-    since, until = (
-        dt.datetime.fromtimestamp(at_us / US_PER_S, dt.UTC).strftime("%Y-%m-%d %H:%M:%S")
-        for at_us in (found.first_us, found.last_us)
-    )
-    slices = f", nor {found.missing_slices} whole slices" if found.missing_slices else ""
-    ledger = "" if policy is None else f"; {found.on_ledger} of {found.slices} slices on the ledger"
-    say(
-        f"{'valid: ' if not found.faults else ''}{found.messages} genuine messages, published"
-        f" from {since} to {until} UTC; {found.missing} were not received{slices}{ledger}"
-    )
-    return code
+    wanted = Channel.parse(channel)
+    options = VerifyOptions(policy=read_trusted_policy(policy), show=show, json=json)
+    if bool(only) != (out is not None):
+        raise InputError("--only and --out belong together: give both")
+    if only and out is not None:
+        write_excerpt(file, wanted, only=only, out=out)
+    return run_verifier(out or file, wanted, options)
 
 
 def _named_node(
@@ -470,67 +376,3 @@ def _named_node(
     if endpoint is None or key is None:
         return None
     return node_address(endpoint, key, option=options[1])
-
-
-def _print_notice(sentence: str) -> None:
-    """Print a sentence on standard error."""
-    remark(f"tangleway: {sentence}")
-
-
-def _print_message(message: ChannelMessage, *, json: bool) -> None:
-    """Print a message: exact as JSON, or as text without control characters."""
-    if json:
-        facts: dict[str, Any] = {"slice": message.slice, "place": message.place}
-        try:
-            facts["text"] = message.content.decode()
-        except UnicodeDecodeError:
-            facts["base64"] = base64.b64encode(message.content).decode()
-        say_json(facts)
-    elif sys.stdout.isatty():
-        say(message.content.decode(errors="replace"))
-    else:
-        sys.stdout.buffer.write(message.content + b"\n")
-        sys.stdout.buffer.flush()
-
-
-def _connect(
-    mqtt: str, publisher: NodeAddress | None
-) -> AbstractAsyncContextManager[BrokerLink | ZmqSubscriber]:
-    """Connect to a publisher, or to a broker if none is named."""
-    if publisher is None:
-        return _connect_to_broker(mqtt)
-    return _connect_to_publisher(publisher.endpoint, publisher.key)
-
-
-@asynccontextmanager
-async def _connect_to_broker(url: str) -> AsyncIterator[BrokerLink]:
-    """Connect to a broker; report if that takes long."""
-    settings = BrokerSettings(url=url)
-    jitter = random.Random()  # noqa: S311 (no secret)
-    link = BrokerLink(settings, clock=SystemClock(), chance=jitter, log=None)
-    async with link, _notice_if_slow(link, f"the broker at {settings.place}"):
-        yield link
-
-
-@asynccontextmanager
-async def _connect_to_publisher(endpoint: str, key: bytes) -> AsyncIterator[ZmqSubscriber]:
-    """Connect to a publisher; report if that takes long."""
-    async with (
-        ZmqSubscriber(endpoint, key) as link,
-        _notice_if_slow(link, f"the publisher at {endpoint}"),
-    ):
-        yield link
-
-
-@asynccontextmanager
-async def _notice_if_slow(link: BrokerLink | ZmqSubscriber, source: str) -> AsyncIterator[None]:
-    async def notice() -> None:
-        await asyncio.sleep(SILENCE_S)
-        if not link.is_up:
-            _print_notice(f"waiting for {source} …")
-
-    waiting = asyncio.create_task(notice())
-    try:
-        yield
-    finally:
-        waiting.cancel()

@@ -68,6 +68,8 @@ class Commitments:
         self.told: Callable[[str], None] = lambda _complaint: None
         """Called with the reason if segments cannot be recorded on the ledger. If the same reason
         occurs again, it is not called a second time."""
+        self.recorded: Callable[[bytes], None] = lambda _payload: None
+        """Called with each receipt, as it is published."""
 
     def add(self, text: str) -> None:
         """Add the signed text of a finished segment."""
@@ -96,6 +98,7 @@ class Commitments:
             self.complaint = ""
             for _ in slices:
                 self._waiting.popleft()
+            self.recorded(receipt)
             for channel in self._channels:
                 self._link.publish(topic_of(channel, ChannelTopic.RECEIPT), receipt)
 

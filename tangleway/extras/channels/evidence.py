@@ -1,4 +1,4 @@
-"""The evidence that a subscriber saves, and its offline check.
+"""Files of evidence, as readers and publishers save them.
 
 Each line is a JSON object, of one of two kinds. A *slice* describes one segment: the publisher's
 signed note, the segment's key with the publisher's signature, and each message as it was sent, or
@@ -6,25 +6,23 @@ null if it is missing. A *receipt* has the ledger's proof of a DATA record, and 
 segments.
 """
 
+import io
+import mmap
+import re
 from collections import deque
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
-from hashlib import sha256
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
+from typing import Self
 
 import msgspec
 
-from ledger_core import CheckFailedError, Kind, Policy, verify_receipt
-from tangleway.extras.channels.errors import ChannelError, ForgedFrameError
-from tangleway.extras.channels.frames import (
-    HASH_SIZE,
-    Channel,
-    SealedMessage,
-    SignedSlice,
-    SliceKey,
-    open_message,
-)
-from tangleway.extras.channels.private_log import append_line
+from tangleway.basics.private_files import make_private
+from tangleway.basics.whole_files import whole_file
+from tangleway.extras.channels.errors import ChannelError
+from tangleway.extras.channels.frames import HASH_SIZE
+from tangleway.extras.channels.private_log import append_line, end_last_line
+from tangleway.settings.texts import encoding_of
 
 LINE_SIZE_MAX = 64 * 1024 * 1024
 """Maximum length of a line. A segment with the largest possible messages has 45 MB in Base64.
@@ -34,15 +32,13 @@ UNWRITTEN_MAX = 3_600
 """Maximum number of lines that are kept in memory while the disk is full. An hour produces as
 many."""
 
-RESTART_SKIPS = 1 << 31
-"""A publisher that sells messages skips at least this many segment numbers each time it starts. So
-if a gap in the numbers is at least this large, no segments count as missing."""
+_LINE_START = re.compile(rb'(?=\{"type")')
 
-KEY_SIZE = 32
-"""Length of a segment's key. In the file, the publisher's signature follows it. [bytes]"""
+_CHANGED_DASH = re.compile(rb"(?<=\\n\\n)[^ \"]{1,8}(?= )")
+"""Matches the dash of a note's signature, whatever a Windows code page has made of it."""
 
 
-class SliceEvidence(msgspec.Struct, frozen=True, kw_only=True, tag="slice"):
+class SliceEvidence(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, tag="slice"):
     """A segment as it was received."""
 
     note: str
@@ -51,6 +47,13 @@ class SliceEvidence(msgspec.Struct, frozen=True, kw_only=True, tag="slice"):
     """The segment's key, followed by the publisher's signature for it."""
     messages: tuple[bytes | None, ...]
     """Each message as sent; None if it is missing."""
+    annex: bytes | None = None
+    """The signed annex; None if there was none."""
+    access: int | None = None
+    """In a publisher's own file: `from_slice` of the line of its access log that applied, or -1 if
+    everybody could read."""
+    excerpt: bool = False
+    """Whether the missing messages, and the slices before this one, were left out on purpose."""
 
 
 class ReceiptEvidence(msgspec.Struct, frozen=True, kw_only=True, tag="receipt"):
@@ -62,24 +65,70 @@ class ReceiptEvidence(msgspec.Struct, frozen=True, kw_only=True, tag="receipt"):
     receipt: str
     """The receipt of the DATA record."""
 
+    @classmethod
+    def parse(cls, payload: bytes) -> Self | None:
+        """Read a payload of the topic `receipt`; None if it is incomplete."""
+        size = int.from_bytes(payload[:4], "big")
+        listed = payload[4 : 4 + size]
+        receipt = payload[4 + size :]
+        return cls(slices=listed, receipt=receipt.decode(errors="replace")) if receipt else None
+
+    @property
+    def hashes(self) -> set[bytes]:
+        """The hashes in `slices`."""
+        return {self.slices[at : at + HASH_SIZE] for at in range(0, len(self.slices), HASH_SIZE)}
+
 
 Evidence = SliceEvidence | ReceiptEvidence
+
+_DECODER = msgspec.json.Decoder(Evidence)
+
+
+def encode_line(evidence: Evidence) -> bytes:
+    return msgspec.json.encode(evidence) + b"\n"
+
+
+def decode_line(line: bytes) -> tuple[list[Evidence], bool]:
+    """Return the evidence in a line, and whether the line has anything else.
+
+    A line has several parts if a program has appended to a file whose last line was incomplete.
+    """
+    with suppress(msgspec.MsgspecError, ValueError, RecursionError):
+        found = _DECODER.decode(line)
+        if isinstance(found, ReceiptEvidence) or "\n\n— " in found.note:
+            return [found], False
+
+    parts: list[Evidence] = []
+    has_rest = False
+    line = _CHANGED_DASH.sub("—".encode(), line).replace("\ufeff".encode(), b"")
+    for part in _LINE_START.split(line):
+        try:
+            parts.append(_DECODER.decode(part))
+        except (msgspec.MsgspecError, ValueError, RecursionError):
+            has_rest = has_rest or bool(part.strip())
+    return parts, has_rest
 
 
 class EvidenceFile:
     """Saves evidence in a private file, because it contains the messages' keys.
 
     Args:
-        path: The file; existing content is kept.
+        path: The file; existing content is kept, except a last line that a power cut has torn.
 
     Raises:
         ChannelError: The file cannot be written.
     """
 
     def __init__(self, path: Path) -> None:
-        self._path = path
+        self.path = path
         self._unwritten: deque[bytes] = deque(maxlen=UNWRITTEN_MAX)
         append_line(path, b"")
+        if path.is_file():
+            try:
+                _convert_to_utf8(path)
+                end_last_line(path)
+            except OSError as error:
+                raise ChannelError(f"cannot write {path}: {error.strerror}") from error
 
     def add(self, evidence: Evidence) -> None:
         """Write one more line, and all lines that could not be written before.
@@ -87,7 +136,7 @@ class EvidenceFile:
         Raises:
             ChannelError: The disk refuses the line; it is written together with the next one.
         """
-        self._unwritten.append(msgspec.json.encode(evidence) + b"\n")
+        self._unwritten.append(encode_line(evidence))
         self.finish()
 
     def finish(self) -> None:
@@ -97,154 +146,68 @@ class EvidenceFile:
             ChannelError: They still cannot be written.
         """
         while self._unwritten:
-            append_line(self._path, self._unwritten[0])
+            append_line(self.path, self._unwritten[0])
             self._unwritten.popleft()
 
 
-def read_evidence(path: Path) -> Iterator[Evidence]:
+def _convert_to_utf8(path: Path) -> None:
+    """Convert a file that an editor has saved as UTF-16, so that lines can be appended."""
+    with path.open("rb") as file:
+        if encoding_of(file.read(4)) == "utf-8":
+            return
+    with whole_file(path) as converted:
+        make_private(Path(converted.name))
+        converted.writelines(_lines(path))
+
+
+def _lines(path: Path) -> Iterator[bytes]:
+    """Yield the lines of a file in UTF-8."""
+    with path.open("rb") as file:
+        encoding = encoding_of(file.peek(4)[:4])
+        if encoding == "utf-8":
+            yield from iter(lambda: file.readline(LINE_SIZE_MAX), b"")
+            return
+        with io.TextIOWrapper(file, encoding, errors="replace") as text:
+            while line := text.readline(LINE_SIZE_MAX):
+                yield line.removeprefix("\ufeff").encode()
+
+
+def read_evidence(
+    path: Path, *, skipped: Callable[[int], None] = lambda _number: None
+) -> Iterator[Evidence]:
     """Read a file of evidence line by line.
 
-    An incomplete last line, from an interrupted write, is ignored.
+    Args:
+        path: The file.
+        skipped: Is called with the number of each line that is torn, or is not evidence.
 
     Raises:
-        ChannelError: The file contains no evidence.
+        ChannelError: The file cannot be read, or has lines of which none is evidence.
     """
-    decoder = msgspec.json.Decoder(Evidence)
+    has_evidence = False
+    has_other_lines = False
     try:
-        with path.open("rb") as file:
-            number = 0
-            while line := file.readline(LINE_SIZE_MAX):
-                number += 1
-                try:
-                    yield decoder.decode(line)
-                except msgspec.MsgspecError as error:
-                    if not line.endswith(b"\n") and not file.read(1):
-                        return
-                    raise ChannelError(
-                        f"{path}: line {number} is not evidence of a channel: {error}"
-                    ) from error
+        for number, line in enumerate(_lines(path), 1):
+            parts, has_rest = decode_line(line)
+            if has_rest:
+                skipped(number)
+            has_evidence = has_evidence or bool(parts)
+            has_other_lines = has_other_lines or (has_rest and line.endswith(b"\n"))
+            yield from parts
     except OSError as error:
         raise ChannelError(f"cannot read {path}: {error.strerror}") from error
+    if has_other_lines and not has_evidence:
+        raise ChannelError(f"{path} is not evidence of a channel: name a file that --keep wrote")
 
 
-@dataclass(slots=True)
-class Findings:
-    """The result of checking evidence."""
-
-    slices: int = 0
-    """Number of segments that the publisher has signed."""
-    messages: int = 0
-    """Number of genuine messages."""
-    missing: int = 0
-    """Number of missing messages in the signed segments."""
-    missing_slices: int = 0
-    """Number of slices (parts of the channel) of which no message was received. Only slices between
-    the first and the last received slice count."""
-    on_ledger: int = 0
-    """Number of segments that the ledger proves."""
-    first_us: int = 0
-    """When the first segment of the checked evidence ended, by the publisher's clock. [µs since
-    1970]"""
-    last_us: int = 0
-    """End of the last segment."""
-    faults: list[str] = field(default_factory=list)
-    """Faults, each a sentence; empty if everything is genuine."""
-
-
-def verify_evidence(
-    channel: Channel, evidence: Iterable[Evidence], *, policy: Policy | None = None
-) -> Findings:
-    """Check saved evidence without a connection.
-
-    Args:
-        channel: The expected channel.
-        evidence: The saved evidence.
-        policy: The trust policy for the ledger; with None, receipts are ignored.
-    """
-    found = Findings()
-    texts: dict[int, str] = {}
-    proved: set[bytes] = set()
-    last = -1
-    for item in evidence:
-        if isinstance(item, ReceiptEvidence):
-            if policy is not None:
-                proved |= _proved_slice_hashes(channel, item, policy, found=found)
-            continue
-
-        try:
-            signed = SignedSlice.parse(channel, item.note.encode())
-        except ForgedFrameError as error:
-            found.faults.append(f"{error} (after slice {last})" if last >= 0 else str(error))
-            continue
-
-        text = signed.text(channel)
-        if texts.setdefault(signed.number, text) != text:
-            found.faults.append(f"the publisher has signed two different slices {signed.number}")
-            continue
-
-        if signed.number <= last:
-            found.faults.append(f"slice {signed.number} is out of order, after slice {last}")
-        elif last >= 0 and signed.number - last < RESTART_SKIPS:
-            found.missing_slices += signed.number - last - 1
-        last = max(last, signed.number)
-        _add_slice_findings(channel, signed, item, found=found)
-
-    found.on_ledger = sum(sha256(text.encode()).digest() in proved for text in texts.values())
-    return found
-
-
-def _add_slice_findings(
-    channel: Channel, signed: SignedSlice, evidence: SliceEvidence, *, found: Findings
-) -> None:
-    """Compare a group of messages (segment) with the note that the publisher signed for it."""
-    found.slices += 1
-    found.first_us = found.first_us or signed.at_us
-    found.last_us = signed.at_us
-    key = SliceKey(signed.number, evidence.key[:KEY_SIZE], evidence.key[KEY_SIZE:])
-    has_key = key.digest == signed.key_digest
-    if not has_key:
-        whose = "the publisher gave" if key.is_signed(channel) else "this file has"
-        found.faults.append(
-            f"slice {signed.number}: {whose} a key that differs from the signed one"
-        )
-
-    if len(evidence.messages) != len(signed.messages):
-        found.faults.append(
-            f"slice {signed.number} was signed with {len(signed.messages)} messages, but the file"
-            f" has {len(evidence.messages)}"
-        )
-
-    for place, (digest, data) in enumerate(zip(signed.messages, evidence.messages, strict=False)):
-        if data is None:
-            found.missing += 1
-        elif sha256(data).digest() != digest:
-            found.faults.append(f"message {signed.number}.{place} was changed")
-        elif has_key:
-            try:
-                open_message(channel, key, SealedMessage(signed.number, place, data))
-            except ForgedFrameError:
-                found.faults.append(
-                    f"message {signed.number}.{place} cannot be decrypted, although its"
-                    " publisher has signed it"
-                )
-            else:
-                found.messages += 1
-
-
-def _proved_slice_hashes(
-    channel: Channel, evidence: ReceiptEvidence, policy: Policy, *, found: Findings
-) -> set[bytes]:
-    """Return the hashes of the segments that a receipt proves to be on the ledger."""
-    try:
-        verified = verify_receipt(evidence.receipt.encode(), policy)
-    except CheckFailedError as error:
-        found.faults.append(f"a receipt of the ledger is invalid: {error}")
-        return set()
-
-    record = verified.record
-    is_own = int(record["kind"]) == Kind.DATA and record["issuer"].tobytes() == channel.publisher
-    if not is_own or record["digest"].tobytes() != sha256(evidence.slices).digest():
-        found.faults.append("a receipt of the ledger is for other slices")
-        return set()
-    starts = range(0, len(evidence.slices), HASH_SIZE)
-    return {evidence.slices[at : at + HASH_SIZE] for at in starts}
+def read_backwards(path: Path) -> Iterator[Evidence]:
+    """Yield the evidence in a UTF-8 file, the newest first; nothing if there is no such file."""
+    if not (path.is_file() and path.stat().st_size):
+        return
+    with path.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        end = len(content)
+        while end > 0:
+            begin = content.rfind(b"\n", 0, end - 1) + 1
+            if end - begin <= LINE_SIZE_MAX:
+                yield from reversed(decode_line(content[begin:end])[0])
+            end = begin

@@ -7,7 +7,9 @@ from typing import NamedTuple
 
 from ledger_core import KeyPair
 from tangleway.extras.channels.commitments import Commitments
-from tangleway.extras.channels.errors import ChannelError
+from tangleway.extras.channels.errors import ChannelError, MessageTooLargeError
+from tangleway.extras.channels.evidence import ReceiptEvidence
+from tangleway.extras.channels.history import SliceHistory
 from tangleway.extras.channels.publisher import Publisher
 from tangleway.node import LedgerClient
 from tangleway.runtime import Clock, Link, PublishLink, ZmqPublisher, end_tasks
@@ -81,6 +83,8 @@ async def witnessed(
     )
     publisher.signed = commitments.add
     commitments.told = told
+    if (history := publisher.history) is not None:
+        _keep_receipts(commitments, history)
     committing = asyncio.create_task(commitments.run())
     try:
         yield commitments
@@ -91,6 +95,18 @@ async def witnessed(
                 await commitments.commit()
         except TimeoutError:
             commitments.complaint = f"the ledger has not answered for {leave_s:g} s"
+
+
+def _keep_receipts(commitments: Commitments, history: SliceHistory) -> None:
+    """Store receipts in the history, and fetch those that a crash or an outage has prevented."""
+
+    def store(payload: bytes) -> None:
+        if receipt := ReceiptEvidence.parse(payload):
+            history.add(receipt)
+
+    commitments.recorded = store
+    for text in history.unwitnessed():
+        commitments.add(text)
 
 
 async def publish_each(
@@ -104,12 +120,16 @@ async def publish_each(
     Args:
         messages: The source.
         publish: Publishes one message.
-        left_out: Is called with the reason for a skipped message, once for each new reason.
+        left_out: Is called with the reason for a skipped message; for a full disk, only once until
+            a message was published again.
     """
     reason = ""
     async for content in messages:
         try:
             publish(content)
+            reason = ""
+        except MessageTooLargeError as error:
+            left_out(str(error))
         except ChannelError as error:  # the next one may succeed
             if str(error) != reason:
                 reason = str(error)

@@ -4,12 +4,21 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 
+from ledger_core.units import US_PER_S
 from tangleway.extras.channels.commitments import COMMIT_EVERY_S
 from tangleway.extras.channels.evidence import EvidenceFile
 from tangleway.extras.channels.frames import Channel
 from tangleway.extras.channels.subscriber import ChannelMessage, Subscriber
 from tangleway.negotiation import DialogueState
-from tangleway.runtime import Advert, BuyerSession, Link, Runtime, ZmqSubscriber, end_tasks
+from tangleway.runtime import (
+    Advert,
+    BuyerSession,
+    Link,
+    Runtime,
+    ZmqSubscriber,
+    end_tasks,
+    run_until_first_done,
+)
 
 LATE_S = 2.0
 """How long to wait for the last messages after the publisher has reported that it has sent them
@@ -19,6 +28,16 @@ all. [real s]"""
 WITNESS_S = COMMIT_EVERY_S + 30.0
 """How long a subscriber that saves evidence waits for the ledger's proof: longer than a minute,
 because publishers only record once a minute. [real s]"""
+
+MISSING_MAX = 80
+"""Most messages that a buyer pays for without having received them."""
+
+LOST_MAX = 60
+"""Number of missed messages at which a buyer without a connection to them stops. The rest of
+`MISSING_MAX` is for those that are sent until the publisher has got the stop."""
+
+CHECK_S = 0.25
+"""Interval for checking whether the messages still arrive. [real s]"""
 
 
 async def read_and_pay(
@@ -38,48 +57,126 @@ async def read_and_pay(
         runtime: The agent's connections, journal and clock.
         advert: The publisher's advert.
         deal: The dialogue with the publisher's offer.
-        heard: Receives each message.
+        heard: Receives each message as soon as it is decrypted.
         keep: File for the evidence.
     """
-    count = 0
-    has_arrived = asyncio.Event()
-
-    def receive(message: ChannelMessage) -> None:
-        nonlocal count
-        count += 1
-        deal.heard(count)
-        heard(message)
-        has_arrived.set()
-
-    subscriber = Subscriber(
-        Channel(advert.network, advert.agent, advert.public_key),
-        heard=receive,
-        told=lambda sentence: runtime.log.warning("a problem on the channel", reason=sentence),
-        reader=runtime.key_pair,
-        keep=keep,
-    )
-    async with _connect(runtime, advert) as link:
-        subscriber.listen(link)
-        deal.heard(0)  # From now on, only messages that have arrived are paid.
-        watching = asyncio.create_task(_stop_when_convicted(subscriber, deal))
-        try:
-            if await deal.accept() and await deal.begin(0):  # Messages need no power.
-                memory = await deal.result()
-                with suppress(TimeoutError):
-                    async with runtime.clock.timeout(LATE_S):
-                        while count < memory.bill.usage.messages and not subscriber.conviction:
-                            has_arrived.clear()
-                            await has_arrived.wait()
-                with suppress(TimeoutError):
-                    async with runtime.clock.timeout(WITNESS_S):
-                        await subscriber.witnessed()
-            return await deal.result()
-        finally:
-            await end_tasks(watching)
+    return await DataPurchase(
+        runtime, advert, deal, heard=heard, keep=keep, signed_only=False
+    ).run()
 
 
-async def _stop_when_convicted(subscriber: Subscriber, session: BuyerSession) -> None:
-    await session.stop(await subscriber.convicted())
+class DataPurchase:
+    """One purchase of messages; `read_and_pay` explains the arguments.
+
+    Args:
+        signed_only: Whether `heard` waits for the publisher's signature.
+    """
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        advert: Advert,
+        deal: BuyerSession,
+        *,
+        heard: Callable[[ChannelMessage], None],
+        keep: EvidenceFile | None,
+        signed_only: bool,
+    ) -> None:
+        self._runtime = runtime
+        self._advert = advert
+        self._deal = deal
+        self._on_message = heard
+        self._is_signed_only = signed_only
+        self.received = 0
+        """The number of messages that were passed on."""
+        self._has_arrived = asyncio.Event()
+        self._first_us: int | None = None
+        self._arrived_us = 0
+        self._stopped = asyncio.Event()
+        self.subscriber = Subscriber(
+            Channel(advert.network, advert.agent, advert.public_key),
+            heard=self._receive,
+            told=lambda sentence: runtime.log.warning("a problem on the channel", reason=sentence),
+            reader=runtime.key_pair,
+            keep=keep,
+            signed_only=signed_only,
+        )
+        self.subscriber.expects_key = False
+        self.subscriber.decrypted = self._count
+
+    async def run(self) -> DialogueState:
+        """Accept the offer, then read and pay; return the final state."""
+        deal = self._deal
+        async with _connect(self._runtime, self._advert) as link:
+            self.subscriber.listen(link)
+            deal.heard(0, missing_max=MISSING_MAX)  # Only messages that have arrived are paid.
+            watches = (self._stop_when_convicted(), self._stop_when_cut_off(link))
+            tasks = [asyncio.create_task(watch) for watch in watches]
+            try:
+                if await deal.accept() and await deal.begin(0):  # Messages need no power.
+                    await self._await_last_messages(await deal.result())
+                    await self._await_receipt()
+                return await deal.result()
+            finally:
+                await end_tasks(*tasks)
+
+    async def stop(self) -> None:
+        """End the purchase early, without waiting for the ledger's proof."""
+        self._stopped.set()
+        await self._deal.withdraw("the buyer was stopped")
+
+    def _receive(self, message: ChannelMessage) -> None:
+        self.received += 1
+        self._count()
+        self._on_message(message)
+        self._has_arrived.set()
+
+    def _count(self) -> None:
+        """Tell the dialogue what has arrived; a bill may come before the signature."""
+        self._arrived_us = self._runtime.clock.now_us()
+        self._first_us = self._first_us or self._arrived_us
+        self._deal.heard(self.received + self._unsigned, missing_max=MISSING_MAX)
+
+    @property
+    def _unsigned(self) -> int:
+        """The number of decrypted messages that were not passed on yet."""
+        return self.subscriber.unsigned if self._is_signed_only else 0
+
+    async def _await_last_messages(self, memory: DialogueState) -> None:
+        with suppress(TimeoutError):
+            async with self._runtime.clock.timeout(LATE_S):
+                while self.received < memory.bill.usage.messages and not self.subscriber.conviction:
+                    self._has_arrived.clear()
+                    await self._has_arrived.wait()
+
+    async def _await_receipt(self) -> None:
+        async def until_stopped() -> None:
+            await self._stopped.wait()
+
+        with suppress(TimeoutError):
+            async with self._runtime.clock.timeout(WITNESS_S):
+                await run_until_first_done(self.subscriber.witnessed(), until_stopped())
+
+    async def _stop_when_convicted(self) -> None:
+        await self._deal.stop(await self.subscriber.convicted())
+
+    async def _stop_when_cut_off(self, link: Link | ZmqSubscriber) -> None:
+        """End the purchase before too many messages are missed, judging by their rate so far.
+
+        If the buyer only refused a bill, the publisher would add that to its next offer.
+        """
+        clock = self._runtime.clock
+        while True:
+            await clock.sleep(CHECK_S)
+            if link.is_up or self._first_us is None:
+                continue
+            # The signature of the other decrypted messages is lost with the connection.
+            self._deal.heard(self.received, missing_max=MISSING_MAX)
+            decrypted = self.received + self._unsigned
+            rate = decrypted / max(US_PER_S, self._arrived_us - self._first_us)
+            sent = decrypted + rate * (clock.now_us() - self._arrived_us)
+            if max(sent, self._deal.memory.bill.usage.messages) - self.received >= LOST_MAX:
+                await self._deal.stop("the connection for its messages is lost")
 
 
 def _connect(runtime: Runtime, advert: Advert) -> Link | ZmqSubscriber:

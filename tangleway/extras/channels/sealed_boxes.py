@@ -15,7 +15,7 @@ from ledger_core import KeyPair, curve_public_key
 SECRET_SIZE = bindings.crypto_aead_xchacha20poly1305_ietf_KEYBYTES
 """Size of the content of each box, which is a key. [bytes]"""
 
-_BOX_SIZE = SECRET_SIZE + bindings.crypto_box_SEALBYTES
+BOX_SIZE = SECRET_SIZE + bindings.crypto_box_SEALBYTES
 """Size of a box: the key encrypted for one subscriber, after the sender's ephemeral key. [bytes]"""
 
 _EPHEMERAL_KEY_SIZE = bindings.crypto_box_PUBLICKEYBYTES
@@ -57,9 +57,9 @@ class KeyReader:
         ephemeral_key = b""
         nonce = b""
         shared = b""
-        places = range(len(copies) // _BOX_SIZE)
+        places = range(len(copies) // BOX_SIZE)
         for place in (*places[self._place :], *places[: self._place]):
-            box = copies[place * _BOX_SIZE : (place + 1) * _BOX_SIZE]
+            box = copies[place * BOX_SIZE : (place + 1) * BOX_SIZE]
             try:
                 # Usually, this is only necessary for the first box.
                 if not box.startswith(ephemeral_key) or not ephemeral_key:

@@ -4,13 +4,15 @@ import asyncio
 import os
 import sys
 import threading
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import CancelledError
 from contextlib import suppress
+from typing import Self
 
 from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.extras.channels.errors import ChannelError
-from tangleway.runtime import Link, ZmqPublisher
+from tangleway.extras.channels.frames import MESSAGE_SIZE_MAX
+from tangleway.runtime import BrokerLink, Link, ZmqPublisher, matches
 
 AT_ONCE = 128
 """Number of messages after which a source pauses until the broker has accepted all of them: half of
@@ -23,54 +25,111 @@ offline. Beyond that the oldest are dropped, because the latest reading matters 
 BLOCK_SIZE = 1_024 * 1_024
 """Maximum size of data read from standard input at a time, and of a line. [bytes]"""
 
+CHANNEL_TOPICS = "tangleway/+/+/data/#"
+"""The topics of all channels. They are no source, or a filter with `#` would feed itself."""
+
+
+class TopicMessage(bytes):
+    """A message's content with the MQTT topic that it came from, which the publisher signs too."""
+
+    topic: str
+
+    def __new__(cls, content: bytes, topic: str) -> Self:
+        """Add a topic to some content."""
+        message = super().__new__(cls, content)
+        message.topic = topic
+        return message
+
+
+def check_filter(topics: str) -> None:
+    """Raise `ChannelError` if a text is neither an MQTT topic nor a filter."""
+    *levels, last = topics.split("/")
+    names = [level for level in (levels if last == "#" else [*levels, last]) if level != "+"]
+    is_shared = topics.startswith("$share/")
+    if not topics or is_shared or any(set(name) & set("+#\0") for name in names):
+        raise ChannelError(
+            f"cannot read the topic {topics!r}: + must be a whole level, # only the last one, and"
+            " $share is not supported"
+        )
+
 
 async def messages_from(
-    topic: str | None, link: Link | None, *, speaker: ZmqPublisher | None = None
+    topic: str | None,
+    link: Link | None,
+    *,
+    speaker: ZmqPublisher | None = None,
+    told: Callable[[str], None] = lambda _reason: None,
+    pause: Callable[[], Awaitable[None]] | None = None,
 ) -> AsyncIterator[bytes]:
     """Yield messages as they arrive; pause regularly until the earlier ones were sent.
 
     Args:
-        topic: Their topic on the broker; None: each line of standard input, to its end.
+        topic: Their topic or filter on the broker; None: each line of standard input, to its end.
         link: The connection to the broker; None if it is not needed.
         speaker: The publisher's own socket for subscribers; None if they use the broker.
+        told: Is called with the reason if messages are skipped.
+        pause: Waits until earlier messages were sent; by default, the link's `flush`.
 
     Raises:
-        ChannelError: A line is too long.
+        ChannelError: The topic is invalid.
     """
     count = 0
     carrier = with_new_names(speaker or link)
     assert carrier is not None, "messages go somewhere"
     assert topic is None or link is not None, "a topic is on a broker"
-    messages = _input_lines() if topic is None or link is None else _topic_messages(topic, link)
+    messages = _input_lines(told) if topic is None or link is None else _live(topic, link, told)
     async for message in messages:
         yield message
         count += 1
         if count % AT_ONCE == 0:
-            await carrier.flush()
+            await (pause or carrier.flush)()
 
 
-async def _topic_messages(topic: str, link: Link) -> AsyncIterator[bytes]:
+async def _live(topics: str, link: Link, told: Callable[[str], None]) -> AsyncIterator[bytes]:
+    """Yield the new messages of a filter. A retained one may be days old, so it is not signed."""
+    check_filter(topics)
     waiting: asyncio.Queue[bytes] = asyncio.Queue(WAITING_MAX)
+    is_subscribed = False
+    dropped = 0
 
-    def add(_topic: str, payload: bytes) -> None:
+    def add(topic: str, payload: bytes) -> None:
+        nonlocal dropped
+        if not is_subscribed or matches(CHANNEL_TOPICS, topic):
+            return
         if waiting.full():
             waiting.get_nowait()
-        waiting.put_nowait(payload)
+            dropped += 1
+        waiting.put_nowait(TopicMessage(payload, topic))
 
-    link.listen(topic, add)
+    if isinstance(link, BrokerLink):
+        link.listen_live(topics, add)
+    else:  # A link in memory delivers the retained messages during this call.
+        link.listen(topics, add)
+    is_subscribed = True
     while True:
-        yield await waiting.get()
+        message = await waiting.get()
+        if dropped:
+            told(f"{dropped} messages of {topics} came faster than they could be sent")
+            dropped = 0
+        yield message
 
 
-async def _input_lines() -> AsyncIterator[bytes]:
-    """Yield the lines of standard input."""
+async def _input_lines(told: Callable[[str], None]) -> AsyncIterator[bytes]:
+    """Yield the lines of standard input, except those that are too long to hold in memory."""
     rest = b""
+    is_skipping = False
     async for block in _input_blocks():
         *lines, rest = (rest + block).split(b"\n")
-        if len(rest) > BLOCK_SIZE:
-            raise ChannelError(f"a line has more than {BLOCK_SIZE} bytes: send shorter lines")
+        if is_skipping and lines:
+            is_skipping = False
+            del lines[0]
         for line in lines:
             yield line.removesuffix(b"\r")
+        if len(rest) > BLOCK_SIZE and not is_skipping:
+            is_skipping = True
+            told(f"a line has more than {BLOCK_SIZE} bytes: keep it under {MESSAGE_SIZE_MAX}")
+        if is_skipping:
+            rest = b""
     if rest:
         yield rest
 

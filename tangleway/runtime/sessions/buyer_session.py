@@ -240,9 +240,15 @@ class BuyerSession(Session):
         """Set the time that the car's battery needs for the agreed charge. [simulated s]"""
         self._dialogue.charge_s = charge_s
 
-    def heard(self, messages: int) -> None:
-        """Set how many messages of a data channel have arrived: only these are paid."""
+    def heard(self, messages: int, *, missing_max: int | None = None) -> None:
+        """Set how many messages of a data channel have arrived: only these are paid.
+
+        Args:
+            missing_max: How many more a bill may count. Without it, the limit is the price of a
+                slice, in addition to what was paid in advance.
+        """
         self._dialogue.messages_heard = messages
+        self._dialogue.messages_missing_max = missing_max
 
     async def progress(self) -> AsyncIterator[DialogueState]:
         """Yield the dialogue's state after each change, and finally when it has ended."""

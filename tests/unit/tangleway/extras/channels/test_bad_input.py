@@ -144,5 +144,7 @@ async def test_reader_keeps_decrypting_after_a_broker_outage() -> None:
             theirs.find_again()
             for content in (b"3", b"4", b"5"):
                 channel.publish(content)
-    assert (ear.contents, ear.told) == ([b"1", b"3", b"4", b"5"], [])
+    assert ear.contents == [b"1", b"3", b"4", b"5"]
+    (gap,) = ear.told
+    assert gap.startswith("1 message of slice 0")
     assert channel.channel.publisher == TOWN.public_key
