@@ -18,7 +18,7 @@ from charger_agent.sale.between_bills import SAVE_S, BetweenBills
 from charger_agent.sale.outlet_switch import OutletSwitch
 from charger_agent.suspicions import TroubleKind
 from charger_agent.visit import CarEvent, ChargingVisit, OutletTrouble, Stage
-from tangleway.negotiation import Cause, CodedReason, StopReason, without_cause
+from tangleway.negotiation import Cause, CodedReason, StopReason, cause_of, without_cause
 from tangleway.runtime import Clock, DeliveryOverError, PlaceAccess
 
 CAR_TAKES_NOTHING = CodedReason("the car takes no more power", Cause.CAR_RESTS)
@@ -89,7 +89,7 @@ class IdleFee:
         is_charging = status.connection is ConnectionState.CHARGING
         is_full_or_pausing = (
             status.is_car_resting
-            or (is_charging and visit.obstacle == CAR_TAKES_NOTHING)
+            or (is_charging and cause_of(visit.obstacle) is Cause.CAR_RESTS)
             or has_yielded
             or (is_offered and visit.agreed.goes_on and visit.meter.has_delivered)
         )
