@@ -18,8 +18,11 @@ from parking_agent.gantries.unpaid_crossings import (
     UnpaidCrossings,
 )
 from parking_agent.gate_view import UnmatchedPayment, UnpaidPlates
-from tangleway.basics.alert_kinds.barriers import CROSSINGS_NOT_SAVED, GANTRY_CAMERA_OFFLINE
-from tangleway.basics.alert_kinds.lanes import UNMATCHED_TOLLS
+from tangleway.basics.alert_kinds.barriers import (
+    CROSSINGS_NOT_SAVED,
+    GANTRY_CAMERA_OFFLINE,
+    UNMATCHED_TOLLS,
+)
 from tangleway.basics.plate_text import in_latin, plate_letters
 from tangleway.runtime import Clock
 

@@ -5,18 +5,12 @@ from types import ModuleType
 from tangleway.basics.alert_kinds import (
     bank,
     barriers,
-    cars,
-    charging,
-    data,
     grid,
     kiosk,
-    lanes,
     network,
     operations,
     outcomes,
     outlets,
-    payments,
-    power,
     prices,
     service,
     vehicles,
@@ -24,8 +18,17 @@ from tangleway.basics.alert_kinds import (
 from tangleway.basics.alert_kinds.kind import AlertKind
 
 SUBJECTS = (
-    *(outcomes, outlets, charging, grid, power, barriers, lanes, prices, kiosk, payments, bank),
-    *(operations, service, network, vehicles, cars, data),
+    outcomes,
+    outlets,
+    grid,
+    barriers,
+    prices,
+    kiosk,
+    bank,
+    operations,
+    service,
+    network,
+    vehicles,
 )
 """The modules with declarations, in the manual's order. Their docstrings are its headings."""
 

@@ -1,6 +1,6 @@
-"""Sources of power limits."""
+"""The grid connection and its limits."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales
+from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
 
 BUILDING_METER_SILENT = AlertKind(
     code="building-meter-silent",
@@ -35,4 +35,34 @@ FEEDER_SILENT = AlertKind(
     cause="it does not answer, so the outlets get {amount}",
     remedy="check its agent, and the network",
     meaning="The site cannot book power from its feeder, so it may charge more slowly.",
+)
+
+PHASES_UNKNOWN = AlertKind(
+    code="phases-unknown",
+    severity=Severity.WARNING,
+    sales=Sales.GO_ON,
+    cause="its {rated_kw:g} kW fit one phase as well as three",
+    remedy="set phases = 1 or phases = 3 in the outlet's options",
+    meaning=(
+        "The settings do not name the outlet's phases. Each car starts as if there were three, and"
+        " gets more current only after the meter has shown one phase. An OpenEVSE cannot show that,"
+        " and is limited and billed for one phase."
+    ),
+    steps="Set `phases` in the outlet's `options`, and restart the site.",
+)
+
+PHASES_WRONG = AlertKind(
+    code="phases-wrong",
+    sales=Sales.LIMITED,
+    cause="it counts as one phase of {rated_kw:g} kW, but has drawn {drawn_kw:.1f} kW",
+    remedy="if it has three phases, set phases = 3 in its options, and check power_w_max",
+    meaning=(
+        "A wallbox limits the current of each phase, so with three phases it draws three times the"
+        " limit for one. Until it restarts, the site divides this outlet's limits among three"
+        " phases. No car then charges with less than 4.14 kW."
+    ),
+    steps=(
+        "Correct `phases` and `power_w_max`, and restart the site. If the outlet has only one"
+        " phase, it ignores its limits: limit the current in the device."
+    ),
 )

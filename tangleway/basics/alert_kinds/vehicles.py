@@ -1,4 +1,4 @@
-"""Your own cars."""
+"""Your own cars, and trip tokens."""
 
 from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
 
@@ -30,4 +30,26 @@ PURCHASE_FAILED = AlertKind(
     remedy="check the car",
     meaning="A car could not buy what it needs, for example because of its limits or a refusal.",
     steps="Follow the alert's text. Meanwhile, the driver can pay at the site's kiosk.",
+)
+
+OLD_TILL_JOURNAL = AlertKind(
+    code="till-journal-old",
+    sales=Sales.STOP,
+    cause=(
+        "this till pays nothing out, because its journal is an old copy that does not know which"
+        " trip tokens are spent"
+    ),
+    remedy="stop it and restore the latest journal",
+    meaning=(
+        "The till's account has payments that its journal lacks, so the till might pay for a trip"
+        " token twice. Cars keep their tokens meanwhile."
+    ),
+    steps=(
+        "Stop the till, and restore its latest journal. A new till needs a key whose account has"
+        " never paid."
+    ),
+)
+UNKNOWN_TILL_SALES = OLD_TILL_JOURNAL.worded(
+    "this till does not trade, because its account has money from sales that its journal may lack",
+    "restore the latest journal, or start the till again if this is the latest one",
 )
