@@ -46,6 +46,7 @@ class SliceOrder:
         self.can_ask = False
         """Whether the reader has a way to ask the publisher."""
         self._wants_all = False
+        self._has_reported_old = False
         self.was_excluded = False
         """Whether the publisher has refused the reader a key since the last delivered slice."""
         self.is_stopped = False
@@ -85,6 +86,13 @@ class SliceOrder:
     def add(self, checked: CheckedSlice) -> None:
         """Deliver or hold a slice that has just been signed."""
         if self._is_old(checked):
+            if not self._is_of_same_count(checked) and not self._has_reported_old:
+                self._has_reported_old = True
+                self._on_gap(
+                    f"slice {checked.signed.number} is older than the last one received, so such"
+                    " slices are ignored: if the publisher's clock was set back, restart this"
+                    " reader with a new file"
+                )
             return
         self.held[checked.signed.number] = checked
         if len(self.held) > HELD_MAX:
@@ -130,10 +138,16 @@ class SliceOrder:
             self.position = SlicePosition.of(annex)
 
     def _is_old(self, checked: CheckedSlice) -> bool:
-        # Publishers of earlier versions may number from 0 again after a restart.
         last = self._delivered
-        signed = checked.signed
-        return last is not None and signed.number <= last.number and signed.at_us <= last.at_us
+        if last is None or checked.signed.number > last.number:
+            return False
+        # A publisher that has restarted without its state may number from 0 again.
+        return checked.signed.at_us <= last.at_us or self._is_of_same_count(checked)
+
+    def _is_of_same_count(self, checked: CheckedSlice) -> bool:
+        """Return whether the publisher has counted a slice together with the last delivered one."""
+        last = self._delivered and self._delivered.annex
+        return last is not None and checked.annex is not None and checked.annex.first == last.first
 
     def _follows(self, checked: CheckedSlice) -> bool:
         """Return whether nothing is missing before a slice, or in it."""

@@ -7,6 +7,7 @@ import pytest
 from tangleway.extras.channels import MessageTooLargeError, ReaderFile, SliceKey
 from tangleway.extras.channels.frames import joined_messages, seal_message
 from tangleway.extras.channels.history_pages import NO_KEY, HistoryRequest
+from tangleway.runtime import ManualClock
 from tests.support.shares import slow_after
 from tests.unit.tangleway.extras.channels.channel_bench import CHANNEL, CITY, STRANGER, Air
 
@@ -283,6 +284,22 @@ async def test_backlog_of_a_restricted_channel_is_read_although_the_newest_key_o
             link.publish(*each)
         await air.say(15)
     assert (ear.read, ear.told) == ([str(number) for number in range(16)], [])
+
+
+@pytest.mark.parametrize("has_state", [True, False])
+async def test_publisher_whose_clock_was_set_back_is_read_if_it_has_its_state(air, has_state):
+    await air.clock.advance(86_400)
+    async with air.publisher(keep=False), air.reader(keep="kept.jsonl"):
+        await air.say("ahead")
+    air.clock = ManualClock()
+    if not has_state:
+        for name in ("air.next", "air.last"):
+            (air.folder / name).unlink()
+    async with air.publisher(keep=False), air.reader(keep="kept.jsonl") as ear:
+        await air.say(1, 2)
+    assert ear.read == (["1", "2"] if has_state else [])
+    assert ["clock was set back" in each for each in ear.told] == ([] if has_state else [True])
+    assert air.verified("kept.jsonl")[0].gaps == []
 
 
 @pytest.mark.parametrize("seed", slow_after(3, range(100)))
