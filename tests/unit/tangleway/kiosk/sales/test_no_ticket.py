@@ -16,7 +16,7 @@ from tests.support.kiosk.parked_visitors import SENSED, SQUARE, pass_exit
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.parking.camera_park import ANNA, BARRIER
-from tests.support.patience import beside
+from tests.support.patience import beside, until
 from tests.support.town.shops import HOUR_PRICE, Shop, car_park, open_shop, tariff
 from tests.support.town.town import GRANT, Town
 
@@ -101,7 +101,7 @@ async def test_with_cameras_the_lost_ticket_page_offers_no_payment_until_a_car_i
 async def test_lost_ticket_for_a_car_with_a_running_session_is_not_paid_twice(town: Town) -> None:
     """The driver's phone has no battery, so a friend buys a lost ticket."""
     square = car_park(entry=BARRIER, exit=BARRIER)
-    async with town.playing(10_000, step_s=0.5), town.runtime(square, "car_park") as runtime:
+    async with town.playing(100_000, step_s=0.5), town.runtime(square, "car_park") as runtime:
         agent = ParkingAgent(square, runtime)
         seller = agent._backend
         async with beside(agent.run()), town_kiosk(town, "square") as at:
@@ -120,13 +120,13 @@ async def test_lost_ticket_for_a_car_with_a_running_session_is_not_paid_twice(to
             await running.is_over.wait()
             assert running.sale.paid > 0
 
-            await town.clock.sleep(150)
-            by_own, by_friend = [GRANT - await at.cards.balance(each) for each in (own, friends)]
-            assert (by_own <= 1, by_friend >= HOUR_PRICE / 30, seller.paid_twice) == (
-                True,
-                True,
-                {},
-            )
+            async def is_refunded() -> bool:
+                return await at.cards.balance(own) >= GRANT - 1
+
+            # The kiosk finds the stay's account in a thread, while the town's time runs on.
+            await until(is_refunded, "the refund")
+            by_friend = GRANT - await at.cards.balance(friends)
+            assert (by_friend >= HOUR_PRICE / 30, seller.paid_twice) == (True, {})
 
 
 async def test_a_ticket_that_costs_nothing_opens_the_exit(town: Town) -> None:
