@@ -1,6 +1,6 @@
 """A site's table of events, which is in the file of its journal and so in its backups."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -229,11 +229,14 @@ def latest_sale_event(file: Connection) -> int | None:
     return file.execute(latest).scalar() if inspect(file).has_table(EVENTS.name) else None
 
 
-def revenue_between(file: Connection, since_us: int, until_us: int) -> int:
-    """Return the sum of the sales that ended in a period. [base units]"""
+def revenue_between(
+    file: Connection, since_us: int, until_us: int, *, without: Collection[str]
+) -> int:
+    """Return the sum of the sales that ended in a period, without some receipts. [base units]"""
     row = EVENTS.c
     is_within = and_(row.kind == SiteEventKind.SALE, row.at_us >= since_us, row.at_us < until_us)
-    return int(file.execute(select(func.sum(row.cost)).where(is_within)).scalar() or 0)
+    total = select(func.sum(row.cost)).where(is_within, row.receipt.not_in(without))
+    return int(file.execute(total).scalar() or 0)
 
 
 def _select(

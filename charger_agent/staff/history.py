@@ -43,10 +43,11 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
         round(dt.datetime.combine(day, dt.time(), zone).timestamp()) * US_PER_S for day in days
     ]
     midnight_us = starts_us[-2]
+    tests = site.runtime.sales.test_sales if site.runtime else ()
 
     def daily_revenue(file: Connection) -> dict[dt.date, int]:
         periods = zip(days, pairwise(starts_us), strict=False)
-        return {day: revenue_between(file, *period) for day, period in periods}
+        return {day: revenue_between(file, *period, without=tests) for day, period in periods}
 
     quarters = await log.since(min(midnight_us, now_us - US_PER_DAY - QUARTER_US))
     todays = [each for each in quarters if each.start_us >= midnight_us]

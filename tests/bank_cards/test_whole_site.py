@@ -7,6 +7,7 @@ from decimal import Decimal
 
 import pytest
 
+from tangleway.cli.site.sending import ask
 from tests.integration.support.whole_site import owner_in, released_sources, wait_for
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, KEY, TEST_KEY, checkout_in_thread
 from tests.support.processes.running_command import run_here
@@ -111,6 +112,8 @@ def test_test_sale_at_a_real_toll_gate_is_marked_and_later_trouble_raises_alerts
     assert totals == [("2.50", "1.00"), ("0.00", "0.00")]
     listed = owner.ask("sessions list")
     assert (listed["sales"], listed["revenue"]) == (1, 1_500_000)
+    sums = r"today 2\.50 € in 1 sale, this week 2\.50 €\nrefunded +today 1\.00 €"
+    wait_for(lambda: re.search(sums, owner.attempt("status").stdout), "sums without test money")
     rows = sorted((it["paid"], it["refunded"], it["test"]) for it in table(owner, "kiosk export"))
     assert rows == [
         *(("0.00", "0.00", "-2.50"), ("0.00", "0.00", "2.50")),
@@ -165,6 +168,22 @@ def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgra
     rows = table(owner, "kiosk export")
     assert [(Decimal(it["paid"]), Decimal(it["refunded"])) for it in rows] == expected
     assert alerts(owner) == []
+
+
+@pytest.mark.timeout(300)
+def test_charge_with_test_money_is_in_no_sum_of_the_running_site(owner):
+    owner.create()
+    add_stripe(owner, TEST_KEY)
+    owner.start()
+    sale = pay(owner, "mill/1")
+    owner.do("site plug 1")
+    owner.until_charged("1")
+    owner.do("site unplug 1")
+    assert total_on(document(owner, f"{sale}/receipt")) > 0
+
+    wait_for(lambda: owner.ask("site show")["sales_today"] == 0, "a sum without the test")
+    assert "0.00 € today" in owner.do("site show")
+    assert set(ask(owner.folder, "history").facts["revenue"].values()) == {0}
 
 
 def test_emulated_site_in_rupiah_sells_with_a_test_key_and_no_warning(owner):

@@ -46,7 +46,7 @@ from tangleway.runtime.accounts.book_database import (
     BookDatabase,
     document_columns,
 )
-from tangleway.runtime.accounts.documents import SaleDocument, credit_note
+from tangleway.runtime.accounts.documents import TEST_CARD, SaleDocument, credit_note
 from tangleway.runtime.bulk_reading import rows_at_once
 
 BOOK_FILE = "issued.db"
@@ -130,6 +130,18 @@ class ReceiptBook:
             has_table = inspect(file).has_table(DOCUMENTS.name)
             rows = rows_at_once(file, chosen, tuple[str, str]) if has_table else []
         return {session: sale for sessions, sale in rows for session in sessions.split()}
+
+    def test_sessions(self, *, since_us: int) -> frozenset[str]:
+        """Return the sessions that test money has paid, if they have a recent document."""
+        if not self.exists():
+            return frozenset()
+        is_recent = DOCUMENTS.c.dated_us >= since_us
+        chosen = select(DOCUMENTS.c.sessions).where(
+            is_recent, DOCUMENTS.c.card.startswith(TEST_CARD)
+        )
+        with self._database.transaction() as file:
+            rows = file.execute(chosen).scalars() if inspect(file).has_table(DOCUMENTS.name) else ()
+            return frozenset(session for sessions in rows for session in sessions.split())
 
     def lacks_documents_of(self, other: Self) -> bool:
         """Return whether another book has a document that this one lacks, or has issued again."""

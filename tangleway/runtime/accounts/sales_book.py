@@ -75,6 +75,8 @@ class SalesBook:
         self._receipts = receipts
         self._sales: dict[str, _Sum] = {}
         self._refunds: dict[str, _Sum] = {}
+        self.test_sales: frozenset[str] = frozenset()
+        """The dialogues that a kiosk's visitors have paid with test money. They count in no sum."""
         self.receipt_fault = ""
         """Why a receipt cannot be issued now, for staff; empty if nothing is wrong."""
         self.on_refund: Callable[[DialogueState], None] = lambda _: None
@@ -157,7 +159,7 @@ class SalesBook:
     def week(self) -> tuple[int, int]:
         """The number and the sum of sales since Monday."""
         _, monday_us = self._day_and_week_starts_us()
-        return _count_and_sum(self._sales.values(), monday_us)
+        return _count_and_sum(self._real(self._sales), monday_us)
 
     @property
     def news(self) -> dict[str, object]:
@@ -168,7 +170,7 @@ class SalesBook:
             for sums in (self._sales, self._refunds)
         )
 
-        today = [sale for sale in self._sales.values() if sale.at_us >= midnight_us]
+        today = [sale for sale in self._real(self._sales) if sale.at_us >= midnight_us]
         places = sorted({sale.place for sale in today})[:PLACES_LISTED_MAX]
         news: dict[str, object] = {
             "today": _count_and_sum(today),
@@ -178,9 +180,12 @@ class SalesBook:
                 for place in places
             },
         }
-        if refunds := self._refunds.values():
+        if refunds := self._real(self._refunds):
             news["refunded"] = _count_and_sum(refunds, midnight_us)[1], _count_and_sum(refunds)[1]
         return news
+
+    def _real(self, sums: dict[str, _Sum]) -> list[_Sum]:
+        return [each for name, each in sums.items() if name not in self.test_sales]
 
     async def _load_receipts(self, accounts: SellerAccounts, *, since_us: int) -> None:
         """Add the sales that only receipts prove."""

@@ -14,7 +14,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from ledger_core import TanglewayError
-from ledger_core.units import US_PER_S
+from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.negotiation import DialogueState, Service, unearned
 from tangleway.negotiation.messages import IssuedReceipt
 from tangleway.records import FinishedSession, RecordSettings, sales_receipt
@@ -39,6 +39,12 @@ BUYER_WAITS_S = 3.0
 
 RETRY_S = 5.0
 """The interval at which parked cars are checked, and failed documents are tried again. [real s]"""
+
+TESTS_READ_S = 2.0
+"""The interval at which the book is searched for the kiosk's sales with test money. [real s]"""
+
+TESTS_READ_US = 8 * US_PER_DAY
+"""How far back that search goes: the seller's sums cover up to a week. [µs]"""
 
 
 class AccountReceipts:
@@ -111,6 +117,16 @@ class AccountReceipts:
             with suppress(TimeoutError):
                 async with self._runtime.clock.timeout(RETRY_S):
                     await self._is_due.wait()
+
+    async def follow_test_sales(self) -> None:
+        """Keep test money out of the seller's sums, until cancelled. Only the kiosk knows it."""
+        clock = self._runtime.clock
+        while self._kiosk is not None:
+            with suppress(TanglewayError):  # Whoever issues a receipt reports a broken book.
+                self._runtime.sales.test_sales = await asyncio.to_thread(
+                    self._book.test_sessions, since_us=clock.now_us() - TESTS_READ_US
+                )
+            await clock.sleep(TESTS_READ_S)
 
     async def _issue_due(self) -> str:
         """Issue all documents that are due; return the last problem, if there was one."""
