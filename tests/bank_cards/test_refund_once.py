@@ -55,6 +55,19 @@ async def test_booking_less_than_the_dashboard_has_refunded_raises_an_alert(stre
     assert "0.60 € more back" in street.alerts()["bank-refund-unbooked"]
 
 
+async def test_dashboard_refund_after_a_booked_one_is_not_paid_again_and_staff_learn_its_sum(
+    street,
+):
+    await book(street, 50)
+    street.stripe.refund(street.stripe.latest, 100)
+    await street.until(street.alerts)
+    alert = street.alerts()["bank-refund-unbooked"]
+    assert "1.00 € more back than its credit note says: tell your accountant" in alert
+    with pytest.raises(RefusedError):
+        await order(street, 150)
+    assert street.stripe.latest.kept == 100
+
+
 @pytest.mark.parametrize("status", ["needs_response", "lost", "warning_needs_response"])
 async def test_booking_a_disputed_payment_leaves_the_visitor_with_its_sum_once(street, status):
     """An inquiry has moved no money, so the kiosk refunds it."""

@@ -89,9 +89,14 @@ REFUND_UNBOOKED = AlertKind(
     severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="the visitor of the payment {payment} has got {amount} more back than your books say",
-    remedy="book it with tangleway site refund, or else tell your accountant",
+    remedy="book it with tangleway site refund",
     meaning="Refunds in Stripe's dashboard, or a dispute, have returned more than the sale's credit"
-    " notes. A sale that has a credit note may get no second one. The alert ends after a week.",
+    " notes. A receipt that has a refund gets no second one, so the exports then lack this sum."
+    " The visitor has the money: do not pay it again. The alert ends after a week.",
+)
+REFUND_UNBOOKABLE = REFUND_UNBOOKED.worded(
+    "the visitor of the payment {payment} has got {amount} more back than its credit note says",
+    "tell your accountant this sum, because a receipt gets no second refund in the books",
 )
 
 TEST_KEY = AlertKind(

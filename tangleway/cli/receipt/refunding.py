@@ -51,6 +51,8 @@ def _refund_charge(site: Path | None, receipt: str, *, amount: str, reason: str,
         card = f"bank card {issued.card}".strip() if issued.payment_id else "visitor's card"
         card = "member's bill" if issued.card == ON_ACCOUNT else card
         say(f"the kiosk passes that on to the {card}, and issues the credit note")
+        if issued.payment_id:
+            say("refunds in Stripe's dashboard and disputes count as a part of that sum")
     return code
 
 

@@ -34,7 +34,7 @@ from tangleway.kiosk.bank.provider import (
     SumTooSmallError,
 )
 from tangleway.kiosk.bank.records import ARCHIVE_NOTE, PAYMENT_NOTE, BankPayment
-from tangleway.kiosk.bank.refunds import BankRefunds
+from tangleway.kiosk.bank.refunds import EXCESS, BankRefunds
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import PaymentServiceUnavailableError, ReservationDeclinedError
 from tangleway.kiosk.payments import TakenPayment
@@ -334,7 +334,7 @@ class BankPayments:
     async def _refund_excess(self, payment: BankPayment, due: int) -> int:
         """Refund money that was captured but is not due; return what the kiosk keeps."""
         if payment.captured > due and not self.is_left_test(payment):
-            await self.refunds.order(payment, payment.captured - due, purpose="excess")
+            await self.refunds.order(payment, payment.captured - due, purpose=EXCESS)
         return min(payment.captured, due)
 
     async def _save(self, payment: BankPayment) -> BankPayment:

@@ -51,6 +51,10 @@ PROBLEMS = {
     OrderStatus.UNVERIFIED: kinds.DISPUTE_UNREAD,
     OrderStatus.EXCEEDED: kinds.REFUND_UNBOOKED,
 }
+PROBLEMS_AFTER_CREDIT_NOTE = PROBLEMS | {OrderStatus.EXCEEDED: kinds.REFUND_UNBOOKABLE}
+
+EXCESS = "excess"
+"""The purpose of a refund of money that was captured but not due. It has no credit note."""
 
 _WAITING = frozenset({OrderStatus.PENDING, OrderStatus.BLOCKED, OrderStatus.UNVERIFIED})
 """The problems whose end the kiosk sees."""
@@ -110,9 +114,11 @@ class BankRefunds:
             sums = Counter[OrderStatus]()
             for order in (each.as_order() for each in refunds if self._is_alert(each)):
                 sums[order.status] += order.difference
+            is_booked = any(each.purpose != EXCESS for each in refunds)
+            problems = PROBLEMS_AFTER_CREDIT_NOTE if is_booked else PROBLEMS
             for status, amount in sums.items():
                 shown = self._runtime.currency.format_sum(amount)
-                problem = PROBLEMS[status](amount=shown, payment=payment_id)
+                problem = problems[status](amount=shown, payment=payment_id)
                 alerts.add(f"refund {payment_id}", problem)
         return alerts
 
