@@ -1,6 +1,8 @@
 """The verbs of `data` with existing topics, bad input, signals, closed pipes and logins."""
 
+import asyncio
 import json
+import re
 import signal
 import subprocess
 
@@ -8,10 +10,12 @@ import pytest
 
 from ledger_core import Policy, log_key
 from tangleway.node import write_policy
+from tangleway.runtime import SystemClock
 from tangleway.settings import write_key
 from tests.support.patience import until
 from tests.support.processes.node_process import ANN, NODE_PAIR, running_node
 from tests.support.processes.running_command import run_here
+from tests.support.processes.servers import free_port
 from tests.support.shares import slow_after
 
 
@@ -148,3 +152,37 @@ async def test_excerpt_has_the_receipt_that_a_killed_publisher_fetches_after_its
     reading, summary = bench.verify("proof.jsonl", "--policy", policy, "--show").stdout.splitlines()
     assert reading.endswith(f"{number}  41")
     assert summary.endswith("this is an excerpt; 1 of 1 slices on the ledger")
+
+
+@pytest.mark.parametrize(("pause_s", "keep"), slow_after(1, [(0, False), (25, True), (25, False)]))
+async def test_burst_of_odd_lines_reaches_a_late_pipe_or_its_gap_is_reported(bench, pause_s, keep):
+    """A reader that its pipe blocks for that long is disconnected by the broker."""
+    lines = [b"", b"\xff\0binary", b"x" * 32_768, *(b"%d" % number for number in range(20_000))]
+    sent = b"\n".join(lines) + b"\n"
+    reader = await bench.reader("--count", str(len(lines)), stdout=subprocess.PIPE)
+    publisher = await bench.publisher(*(("--keep", "air.jsonl") if keep else ()))
+    publisher.process.stdin.write(sent)
+    publisher.process.stdin.flush()
+    await SystemClock().sleep(pause_s)
+    reading = asyncio.create_task(asyncio.to_thread(reader.process.stdout.read))
+    await until(lambda: reading.done() or "did not arrive" in reader.err, "the end or a gap")
+    if reading.done() or keep or not pause_s:
+        assert ("did not arrive" in reader.err, await reader.ended()) == (False, 0)
+        assert await reading == sent
+    else:
+        await reader.stop()
+        lost = sum(map(int, re.findall(r"(\d+) messages? .* did not arrive", reader.err)))
+        assert (await reading).count(b"\n") + lost == len(lines), reader.err
+
+
+async def test_empty_input_is_no_error(bench):
+    assert await (await bench.publisher(stdin=subprocess.DEVNULL)).ended() == 0
+
+
+async def test_reader_without_a_broker_continues_after_its_publisher_was_killed(bench):
+    address = ("--zmq", f"tcp://127.0.0.1:{free_port()}")
+    reader = bench.start("subscribe", bench.channel, *address, "--mqtt", bench.url)
+    for word in ("before", "after"):
+        publisher = await bench.publisher(*address)
+        await until(lambda p=publisher, word=word: p.say(word) or word in reader.lines, word)
+        await publisher.stop(signal.SIGKILL)
