@@ -69,9 +69,9 @@ def _holding_up(power: SitePower) -> Iterator[str]:
 
 
 def _risking_fuse(power: SitePower) -> Iterator[str]:
-    """Yield the outlets in use that would overload the site if they lost their limits."""
+    """Yield the outlets with a share that would overload the site if they lost their limits."""
     site = power.site
-    for name, demand_w in site.demands_w.items():
+    for name, claim in site.claims.items():
         may_lose_limit = site.outlets[name].is_unguarded or site.switched.get(name)
-        if demand_w and may_lose_limit and not site.carries(name):
+        if claim.limit_w and may_lose_limit and not site.carries(name):
             yield name
