@@ -41,7 +41,8 @@ AGENT_SILENT = AlertKind(
     sales=Sales.STOP_THERE,
     cause="is silent",
     remedy="start it, or check its machine and network{or_forget}",
-    meaning="A program that should run was stopped, or has not reported for 30 seconds.",
+    meaning="A program that should run was stopped, or has not reported for 30 seconds. A seller"
+    " without telemetry counts as running while it is connected to the broker.",
     steps="Start it: a site with `tangleway site run`, a car with `tangleway vehicle`. If it runs,"
     " check its machine and network. If a town's seller has left for good, run"
     " `tangleway ledger forget`.",
@@ -60,7 +61,8 @@ SELLER_UNREACHABLE = AlertKind(
     sales=Sales.STOP_THERE,
     cause="no car can reach {endpoint}",
     remedy="check listen, public_endpoint, router and firewall",
-    meaning="The seller runs, but cannot be reached at the address that it advertises.",
+    meaning="The seller runs, but has failed three handshakes in a row at the address that it"
+    " advertises.",
     steps="Check the settings `listen` and `public_endpoint`, the router's port forwarding, and the"
     " firewall.",
 )
@@ -100,8 +102,8 @@ CLOCK_WRONG = AlertKind(
     sales=Sales.UNKNOWN,
     cause="the node's clock is {difference}",
     remedy="let both machines use a time server",
-    meaning="This machine's clock differs from the node's. Offers and holds expire by the clock, so"
-    " a large difference stops sales.",
+    meaning="This machine's clock differs from the node's by more than 2 s. Offers and holds expire"
+    " by the clock, so a large difference stops sales.",
 )
 
 DEBTS_OVERDUE = AlertKind(

@@ -102,8 +102,9 @@ CERTIFICATE_EXPIRES = AlertKind(
     sales=Sales.GO_ON,
     cause="{file} {expiry}, which locks stations out",
     remedy="renew it",
-    meaning="The TLS certificate for stations expires within 14 days, or its new files cannot be"
-    " loaded. Once it has expired, stations cannot connect.",
+    meaning="The TLS certificate for stations expires within 14 days (or a quarter of its lifetime,"
+    " if that is shorter), or its new files cannot be loaded, so the old one stays in use. Once it"
+    " has expired, stations cannot connect.",
     steps="Renew the files that `certificate` and `certificate_key` name. The site loads them"
     " without a restart.",
 )

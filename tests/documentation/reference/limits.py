@@ -10,7 +10,7 @@ from vehicle_agent.simulated.needs import ITINERARY_LENGTH_MAX
 INTRODUCTION = """# Limits
 
 There are no fees, so everything that a stranger gets for free has a limit. These tables say what
-each program allows, why, and what customers see beyond it. A [stake](../operating/node.md#stakes)
+each program allows, why, and what customers see beyond it. A [stake](network-rules.md#stakes)
 is money in the issuer's account. The [threat model](../concepts/threat-model.md) says what a flood
 can still do.
 """

@@ -38,7 +38,8 @@ from tests.support.processes.postgres_server import PostgresServer
 from tests.support.wallet.published import WORDS
 
 PAGE = "\n#".join(
-    (ROOT / "docs/operating" / name).read_text("utf-8") for name in ("backups.md", "keys.md")
+    (ROOT / "docs" / name).read_text("utf-8")
+    for name in ("operating/backups.md", "operating/keys.md", "reference/separate-programs.md")
 )
 
 

@@ -134,7 +134,7 @@ def test_car_pays_three_sellers_and_each_owners_status_shows_only_their_own(town
 
 def a_validator_joins(town):
     town.stop("street")
-    town.follow("validators.md", "Join a running network")
+    town.follow("node.md", "Join a running network")
     town.type("buy bridge --yes --card anna.toml")  # It is final once energy has caught up.
     for name in ("city", "energy"):
         town.type(f"ledger sign street/node/policy-N.change --config {name}/validator.toml")
