@@ -1,4 +1,8 @@
-"""Finds the numbers in a scenario that were probably meant in another unit."""
+"""Finds the numbers in a scenario that were probably meant in another unit.
+
+A list is judged by its largest number. A few small values among randomly drawn stays or energies
+give no warning.
+"""
 
 import math
 from collections.abc import Iterator, Mapping

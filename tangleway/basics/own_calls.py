@@ -4,9 +4,15 @@ A live agent runs each call in a daemon thread, and waits for it for a limited t
 fails or is late, the agent uses its default and raises an alert. A late call's answer is dropped,
 and the next call gets a new thread, so a function can recover even if one call never returns.
 
+A function for which the event loop waits may block it for three seconds within ten, and is then
+skipped. A late call is interrupted with `SystemExit`, but may still be running when the next one
+begins. A function's first late call gets `GRACE_S` more, and `deliver` is never interrupted.
+
 Some objects work only in the thread that has created them, such as an SQLite connection. So calls
 share one thread while it is free. A function that fails because it needs the event loop's thread
-runs there instead, where only a signal can enforce its limit.
+runs there from then on, except for `deliver` and `control`. There, only a signal can interrupt it:
+at its limit, or a second after Ctrl+C. Signals do not work in a notebook, or inside a C library
+that ignores them.
 
 A simulation calls functions directly: its results must not depend on real time.
 """

@@ -1,4 +1,7 @@
-"""Progress bars for terminals and notebooks, which stay silent if standard error is redirected."""
+"""Progress bars for terminals and notebooks, which stay silent if standard error is redirected.
+
+A bar only appears once a run has taken more than a second.
+"""
 
 import shutil
 import sys

@@ -1,4 +1,12 @@
-"""A replay that a script advances step by step, for learning and for loads of its own."""
+"""A replay that a script advances step by step, for learning and for loads of its own.
+
+The steps run from the first arrival to the last departure, and a session that is shorter than a
+step gets one step. Negative watts have no effect at an empty outlet. `step` warns if it gets watts
+for an outlet but not for a renamed car there, and `result` warns if it is called before the end.
+
+A rule that a script calls at each step gives the same tables as `replay` with that rule as
+`control`, if its `step_s` and `control_every_s` both equal the step.
+"""
 
 import copy
 from collections.abc import Callable, Iterable, Mapping

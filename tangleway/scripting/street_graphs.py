@@ -1,4 +1,10 @@
-"""Turns a street graph of OSMnx, NetworkX or SUMO into a scenario's map, without importing them."""
+"""Turns a street graph of OSMnx, NetworkX or SUMO into a scenario's map, without importing them.
+
+`x` and `y` may be in degrees or any projection. The edges of a directed graph are one-way, and the
+default speed is 50 km/h. In a net of SUMO, each edge that allows passenger cars is a one-way road
+with the speed of its fastest lane. SUMO's lengths leave out the way across junctions, so a road
+that is shorter than the straight line between its ends gets the length of that line.
+"""
 
 import math
 import re

@@ -1,4 +1,10 @@
-"""Finds and checks a replay's prices for buying and for selling in each quarter hour."""
+"""Finds and checks a replay's prices for buying and for selling in each quarter hour.
+
+There is a warning if most prices are negative, or if they look like cents: their median is at least
+5, or at least 1 and far above the other side's. For a table that names a currency such as yen, the
+limit is the value of 5 euros. If a table's column for buying or for selling is empty, a warning
+names it, and the other one's prices apply to both.
+"""
 
 from collections.abc import Iterator, Sequence
 

@@ -1,4 +1,7 @@
-"""Converts the prices and the building's load of `tangleway.replay` to quarter hours."""
+"""Converts the prices and the building's load of `tangleway.replay` to quarter hours.
+
+Gaps, repeated times and suspicious units give a warning.
+"""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence

@@ -26,8 +26,8 @@ def cells(run, *keys):
 
 
 def test_selling_example_of_the_guide_earns_the_calculated_amount(capsys):
-    page = (ROOT / "docs/start/selling.md").read_text("utf-8")
-    code = re.findall(r"```python\n(.*?)```", page, re.DOTALL)[0]
+    page = (ROOT / "docs/start/stepping.md").read_text("utf-8")
+    code = re.findall(r"```python\n(.*?)```", page.split("## Sell energy\n")[1], re.DOTALL)[0]
     names = {}
 
     exec(code, names)

@@ -1,4 +1,8 @@
-"""The table that a sweep returns: the rows of all cases, each with its parameters."""
+"""The table that a sweep returns: the rows of all cases, each with its parameters.
+
+A notebook shows its first and last rows and the number of failures; `print` shows all. Its empty
+DataFrame has columns, unless a `rows` function returns dicts of its own.
+"""
 
 import html
 from collections.abc import Iterable, Mapping

@@ -1,6 +1,9 @@
 """Distributes the cases of a sweep over local processes, or over the caller's executor.
 
 A case is copied only when it is about to run, so those that wait take no memory.
+
+A large table is sent to each process once. Cases that the caller's executor does not run, because
+it broke or was closed, run locally.
 """
 
 from collections import Counter, deque

@@ -1,4 +1,8 @@
-"""`tangleway.sweep`: checks its arguments, runs the cases, and reports warnings and failures."""
+"""`tangleway.sweep`: checks its arguments, runs the cases, and reports warnings and failures.
+
+Each warning of the cases is reported once, with the name of its case. There is also a warning if
+all seeds give the same rows because each case has a copy of the script's own random generator.
+"""
 
 import inspect
 import multiprocessing
