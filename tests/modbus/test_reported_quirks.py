@@ -1,5 +1,7 @@
 """Wallboxes and meters sell as their makers' documents and their users' reports describe them."""
 
+from itertools import pairwise
+
 import pytest
 
 from charger_agent import ConnectionState
@@ -132,3 +134,10 @@ async def test_lost_limit_is_noticed_at_its_read_address_and_written_again():
         await rig.wait(rig.driver.budget.read_s)
         await rig.driver.status()
         assert rig.box.written[0x4101] == 0
+
+
+def test_repeated_values_never_keep_an_idle_keba_from_being_read():
+    """A KEBA needs five seconds between two writes."""
+    box = sell("keba", KebaP30, cars=(900,), limit_s=300).charger.box
+    times_s = [at_s for at_s, _ in box.asked if at_s > 30]
+    assert max(after - before for before, after in pairwise(times_s)) < 4

@@ -72,7 +72,7 @@ def main():
 
     if options.generator == "sites" and options.count > 2:
         warm_up()
-    totals = Counter()
+    totals = Counter(healthy=0)  # An empty one would keep the booleans of its first update.
     with multiprocessing.get_context("fork").Pool(1, maxtasksperchild=1) as pool:
         for seed in range(options.first_seed, options.first_seed + options.count):
             run, took_s = pool.apply(played, (options.generator, seed))
