@@ -9,7 +9,7 @@ from charger_agent.drivers.loading import DRIVERS
 from tests.charging_outages.outlet import COUNTS_PER_CAR
 from tests.support.modbus.boxes import BOXES
 
-MANUAL = Path(__file__).parents[2] / "docs" / "charging/sessions.md"
+MANUAL = Path(__file__).parents[2] / "docs" / "reference/site-rules.md"
 
 MAPS = {
     path.stem: "car_energy" in tomllib.loads(path.read_text())
