@@ -253,7 +253,7 @@ def test_site_of_an_earlier_release_works_before_and_after_migrating_to_site_run
         book = shop.ask("tangleway kiosk cards kiosk.toml")
     assert "VAT 19 %" in before
 
-    *steps, run = page_commands("charging/site-file.md", "Move an existing site")
+    *steps, run = page_commands("reference/separate-programs.md", "Move an existing site")
     for step in steps:
         typed(step, owner.folder)
     owner.start(shlex.split(run)[1:])
