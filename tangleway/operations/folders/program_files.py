@@ -163,7 +163,8 @@ def program_of(path: Path) -> OwnedProgram | None:
     tolerance = suppress(SettingsError) if path.is_dir() else nullcontext()
     with tolerance:
         if (layout := whole_site(path)) is not None:
-            return _whole_site(layout)
+            has_started = layout.data.exists() or site.folder_note(layout.file).exists()
+            return _whole_site(layout) if has_started or not layout.has_own_ledger else None
     if path.is_dir():
         return _site_with_ledger(path, _settings_of(path)) if site.is_site_folder(path) else None
 

@@ -55,6 +55,32 @@ def test_backup_goes_on_after_a_second_site_is_added_and_both_start_from_its_res
             owner.start()
 
 
+def test_backup_goes_on_beside_a_new_site_that_has_not_run_yet(add):
+    add("mill")
+    back_up()
+    do("site", "new", "all/harbour", "--emulated", "--yes")
+
+    back_up()
+
+    assert Path("backup/files/harbour/site.toml").exists()
+    do("restore", "backup", "--to", "new")
+    assert keys_in("new") == keys_in("all")
+
+
+def test_site_that_has_lost_its_data_does_not_pass_for_a_new_one(add):
+    mill = add("mill")
+    add("harbour")
+    back_up()
+    before = keys_in("backup/files")
+    shutil.rmtree(mill / "data")
+
+    done = run_here("backup", "all", "-o", "backup")
+
+    assert done.returncode
+    assert f"{mill}/data" in done.stderr
+    assert keys_in("backup/files") == before
+
+
 def test_backup_goes_on_after_its_site_has_moved_into_a_folder_with_another(add):
     add("mill").rename("mill")
     back_up("mill")
@@ -79,7 +105,7 @@ def test_backup_goes_on_after_settings_name_a_file_outside_the_site(add, tmp_pat
     assert keys_in("backup/files/all") == keys_in("all")
 
 
-@pytest.mark.parametrize("was_alone", [False, True])
+@pytest.mark.parametrize("was_alone", [pytest.param(False, marks=pytest.mark.slow), True])
 def test_vanished_site_keeps_its_backup_until_and_after_its_removal_is_confirmed(add, was_alone):
     mill = add("mill")
     if was_alone:
