@@ -73,9 +73,9 @@ def _switch(owner: os.stat_result, paths: CommandPaths) -> None:
     def needs() -> Privilege:
         """Return what the owner lacks to use the paths that root has named."""
         privileges = Privilege.LOW_PORTS if paths.verbs in SERVERS else Privilege.NONE
-        if not all(os.access(each, os.R_OK) for each in read):
+        if any(_is_denied_by_others(each, os.R_OK) for each in read):
             privileges |= Privilege.READ_ANYWHERE
-        if not all(map(_is_writable, written)):
+        if any(_is_denied_by_others(each, os.W_OK | os.X_OK) for each in written):
             privileges |= Privilege.WRITE_ANYWHERE
         for name in ("XDG_STATE_HOME", "XDG_CACHE_HOME", "XDG_DATA_HOME", "TMPDIR"):
             if name in os.environ and not _may_create(Path(os.environ[name]).absolute()):
@@ -83,6 +83,18 @@ def _switch(owner: os.stat_result, paths: CommandPaths) -> None:
         return privileges
 
     switch_user(owner.st_uid, group=owner.st_gid, needs=needs)
+
+
+def _is_denied_by_others(path: Path, mode: int) -> bool:
+    """Return whether another user's file or folder keeps this user from a path.
+
+    The user's own ones do not count: otherwise `chmod` would get its code a capability of root.
+    """
+    steps = [*((each, os.X_OK) for each in reversed(path.parents)), (path, mode)]
+    denied = next((each for each, needed in steps if not os.access(each, needed)), None)
+    with suppress(OSError):
+        return denied is not None and denied.lstat().st_uid != os.geteuid()
+    return False
 
 
 def _use_folders_of_service(place: Path) -> None:

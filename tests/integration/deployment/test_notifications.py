@@ -101,7 +101,7 @@ def test_restored_network_that_waits_for_its_validator_has_started(street, tmp_p
             manager.until("STATUS=running")
 
 
-@pytest.mark.parametrize("join", ["genesis", "snapshot"])
+@pytest.mark.parametrize("join", [pytest.param("genesis", marks=pytest.mark.slow), "snapshot"])
 def test_validator_without_its_node_has_started(street, join):
     settings = (street / "city").rename(street / "validator") / "validator.toml"
     settings.write_text(re.sub("(?m)^join = .*", f'join = "{join}"', settings.read_text()))

@@ -40,6 +40,10 @@ pathlib.Path(__file__).with_name("loaded.txt").write_text(status)
 """
 
 
+def slow(*cases):
+    return [pytest.param(each, marks=pytest.mark.slow) for each in cases]
+
+
 def environment(home):
     """Return the few variables that sudo leaves."""
     return {"PATH": os.defpath, "HOME": str(home), "TERM": "xterm"}
@@ -202,6 +206,11 @@ def test_a_sites_own_code_gets_none_of_roots_rights(owner, home):
     status = (copy / "loaded.txt").read_text()
     assert re.search(rf"^Uid:(\t{SERVICE}){{4}}$", status, re.MULTILINE)
     assert re.search(r"^CapPrm:\t0+$", status, re.MULTILINE)
+
+    (copy / "loaded.txt").unlink()
+    copy.chmod(0o300)  # Its owner can do that, and must not gain a capability by it.
+    as_root("doctor", copy, cwd=home, code=2)
+    assert not (copy / "loaded.txt").exists()
     shutil.rmtree(copy)
 
 
@@ -229,7 +238,7 @@ def test_site_that_root_has_always_run_in_a_users_folder_stays_roots(home):
 
 
 @pytest.mark.usefixtures("needs_readable_installation")
-@pytest.mark.parametrize("name", ["agents.toml", "charger.key", "journal.db", ".run/lock"])
+@pytest.mark.parametrize("name", ["journal.db", *slow("agents.toml", "charger.key", ".run/lock")])
 def test_file_that_root_has_left_is_named_with_its_owner_and_a_remedy_that_works(owner, home, name):
     file = owner.folder / "data" / name
     os.chown(file, 0, 0)
@@ -242,7 +251,7 @@ def test_file_that_root_has_left_is_named_with_its_owner_and_a_remedy_that_works
 
 
 @pytest.mark.usefixtures("needs_readable_installation")
-@pytest.mark.parametrize("verbs", ["status", "site show", "sessions export", "site run"])
+@pytest.mark.parametrize("verbs", ["status", *slow("site show", "sessions export", "site run")])
 def test_user_who_cannot_enter_a_site_is_told_whose_it_is(home, verbs):
     with tempfile.TemporaryDirectory() as folder:
         os.chown(folder, 4711, 4711)
