@@ -211,12 +211,12 @@ def _is_folder(word: str) -> bool:
 
 
 def _with_config_options(words: list[str]) -> list[str]:
-    """Put `--config` before each path at the start or after that option, as in `cars/*.toml`."""
+    """Put `--config` before each path at the start, or after that option or a flag."""
     found = list[str]()
     takes_paths = True
     for word in words:
         if word.startswith("-") or not takes_paths:
-            takes_paths = word == "--config"
+            takes_paths = word in {"--config", "--check", "--json"}
             found.append(word)
             continue
         for path in _watched_paths(word):

@@ -45,6 +45,7 @@ def folders(tmp_path, monkeypatch):
         ("kiosk cards yard", "kiosk cards yard/page.toml"),
         ("key site ring", "key site ring/toll.toml"),
         ("ledger sign x --config city", "ledger sign x --config city/validator.toml"),
+        ("status --check ring", "status --check --config ring/toll.toml"),
         ("status cars", "status --config cars/a.toml --config cars/b.toml"),
     ],
 )
