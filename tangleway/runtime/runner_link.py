@@ -19,6 +19,12 @@ RUNNER_TIMEOUT_S = 3.0
 RUNNER_INTERVAL_S = 2.0
 """Interval at which a site's first seller asks, for its telemetry and metrics. [real s]"""
 
+RUNNER = "site run"
+"""What the alert about a frozen `site run` is about."""
+
+UNANSWERED_MAX = 4
+"""After so many unanswered questions in a row, about 20 seconds, `site run` counts as frozen."""
+
 ASK_FOR_REPORT = b"report"
 """The question for a `RunnerReport`. Up to 0.10.0, every answer was a table of texts."""
 
@@ -64,6 +70,15 @@ def runner_alerts(socket: Path) -> dict[str, str]:
     """Return the problems that `site run` knows by part, given its first seller's socket."""
     report = ask_runner(socket)
     return report.faults if report else {}
+
+
+def is_closed(socket: Path) -> bool:
+    """Return whether nobody listens at a socket; a runner that is slow to answer still does."""
+    try:
+        ask_agent(socket, b"alerts", within_s=1)
+    except PeerUnreachableError as error:
+        return isinstance(error.__cause__, FileNotFoundError | ConnectionRefusedError)
+    return False
 
 
 def runner_answer(question: bytes, faults: dict[str, str], *, runs_kiosk: bool) -> bytes:

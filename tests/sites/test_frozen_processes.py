@@ -111,6 +111,22 @@ def test_all_views_show_a_frozen_process_and_then_its_return(tmp_path, services,
             freeze(owner, part)
 
 
+@pytest.mark.alerts("runner-frozen", in_process=False)
+@pytest.mark.parametrize("service", ["toll", pytest.param("charge", marks=pytest.mark.slow)])
+def test_first_seller_reports_that_the_main_process_is_frozen(tmp_path, service):
+    sentence = "main process is frozen"
+    with running_site(tmp_path, [service]) as owner:
+        owner.process.send_signal(signal.SIGSTOP)
+        try:
+            wait_for(lambda: "runner-frozen" in kinds_in_status(owner), "the alert")
+            assert sentence in owner.attempt("site show").stdout
+            if service == "charge":
+                wait_for(lambda: sentence in "".join(owner.posts), "the notification")
+        finally:
+            owner.process.send_signal(signal.SIGCONT)
+        wait_for(lambda: not kinds_in_status(owner), "no alert")
+
+
 def test_kiosks_alert_reaches_a_site_without_outlets_and_does_not_end_when_it_stops(tmp_path):
     with running_site(tmp_path, ["toll"]) as owner:
         (owner.folder / "members.csv").write_text("name,badge,monthly_limit\nAnna,04A2,much\n")

@@ -56,6 +56,18 @@ PROCESS_FROZEN = AlertKind(
     " check the machine's memory and disk.",
 )
 
+RUNNER_FROZEN = AlertKind(
+    code="runner-frozen",
+    sales=Sales.UNKNOWN,
+    cause="the site's main process is frozen",
+    remedy="restart the site",
+    meaning="`site run` has not answered for about 20 seconds. It restarts no process and sends no"
+    " heartbeat, and the alerts of kiosk, disk and backups are missing. Only a site with outlets"
+    " can still post this alert.",
+    steps="Today's systemd unit restarts the site after three minutes. Otherwise, end `site run`"
+    " and start it again. If it happens again, check the machine's memory and disk.",
+)
+
 PROCESS_DYING = AlertKind(
     code="process-dying",
     sales=Sales.LIMITED,

@@ -26,6 +26,7 @@ from charger_agent.staff import (
 from ledger_core import Currency, currency_in_use, format_sum
 from ledger_core.units import W_PER_KW
 from tangleway.basics.alerts import fault_alerts, without_gates
+from tangleway.basics.local_reports import read_local_report, report_file
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.basics.text_table import table_lines
 from tangleway.cli.arguments.options import Json
@@ -35,7 +36,7 @@ from tangleway.cli.terminal.site_zone import adopt_time_zone
 from tangleway.operations.folders.network_currency import adopt_currency
 from tangleway.operations.sites.finding import find_site, has_outlets
 from tangleway.operations.sites.gates import FoundGate, gates_at
-from tangleway.runtime.runner_link import runner_alerts, site_socket
+from tangleway.runtime.runner_link import RUNNER, runner_alerts, site_socket
 
 # Number of events below one outlet, and of commands below all outlets; `--json` has more.
 EVENTS_PRINTED = 30
@@ -89,6 +90,9 @@ def show(
 def _runner_alerts(first: FoundGate) -> list[SiteAlert]:
     """Return the site's alerts that its gates' own lines do not show."""
     faults = without_gates(runner_alerts(site_socket(first.journal, first.name)))
+    own = read_local_report(report_file(first.journal.parent, first.name)).problems
+    if RUNNER in own:
+        faults[RUNNER] = own[RUNNER]
     return [SiteAlert.of(each) for each in fault_alerts(faults) if not each.is_warning]
 
 

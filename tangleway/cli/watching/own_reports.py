@@ -28,8 +28,8 @@ from tangleway.operations.folders.own_sales import own_sellers, sales_files
 from tangleway.operations.folders.watched_site import card_in, is_car
 from tangleway.operations.sites.finding import FoundSite, find_site
 from tangleway.operations.sites.layout import whole_site
-from tangleway.runtime import PeerUnreachableError, ask_agent
-from tangleway.runtime.runner_link import runner_alerts, runner_socket
+from tangleway.runtime import PeerUnreachableError
+from tangleway.runtime.runner_link import is_closed, runner_alerts, runner_socket
 
 SITE_TIMEOUT_S = 2.0
 """How long `status` waits for a site, which may be frozen. [s]"""
@@ -104,15 +104,6 @@ def _read_seller(journal: Path, name: str, *, is_host: bool) -> LocalReport:
         read_local_report(report_file(journal.parent, name)),
         runner_faults=plain_faults(runner_faults),
         runner_alerts=tuple(fault_alerts(runner_faults)),
-        has_stopped=is_host and _is_closed(runner_socket(socket)),
-        is_waiting=is_host and not WAITED_FOR.isdisjoint(runner_faults) and _is_closed(socket),
+        has_stopped=is_host and is_closed(runner_socket(socket)),
+        is_waiting=is_host and not WAITED_FOR.isdisjoint(runner_faults) and is_closed(socket),
     )
-
-
-def _is_closed(socket: Path) -> bool:
-    """Return whether nobody listens at a socket; a runner that is slow to answer still does."""
-    try:
-        ask_agent(socket, b"alerts", within_s=1)
-    except PeerUnreachableError as error:
-        return isinstance(error.__cause__, FileNotFoundError | ConnectionRefusedError)
-    return False
