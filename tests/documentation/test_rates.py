@@ -11,6 +11,6 @@ def row(page, counted):
 
 def test_readme_success_rates_match_the_rates_page():
     for counted in ("cars in an apartment garage", "sites with", "buildings", "tolls"):
-        right, *others = row("docs/concepts/rates.md", counted)[1:5]
+        right, *others = row("docs/reference/rates.md", counted)[1:5]
         count = sum(int(each) for each in (right, *others) if each.isdecimal())
         assert row("README.md", counted)[1:] == [str(count), *others]
