@@ -351,7 +351,7 @@ def verify(
     """Check offline that saved messages are unchanged and signed by their publisher.
 
     Names each altered or moved message, and each gap. The exit code is 0 if all messages are
-    genuine, otherwise 6.
+    genuine and, with --policy, have a receipt of the ledger; otherwise it is 6.
     """
     wanted = Channel.parse(channel)
     options = VerifyOptions(policy=read_trusted_policy(policy), show=show, json=json)

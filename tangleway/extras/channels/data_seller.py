@@ -93,6 +93,12 @@ class _Subscription:
         return max(0, self.terms.tariff.cost(Usage(messages=self.messages)) - self.vouched)
 
     @property
+    def unconfirmed(self) -> int:
+        """The number of delivered messages that are in no bill that the buyer has signed."""
+        signed = 0 if self.memory is None else self.memory.agreed_bill.usage.messages
+        return self.messages - signed
+
+    @property
     def has_all(self) -> bool:
         """Whether the buyer has the keys of all agreed messages."""
         return self.messages >= (self.terms.limits.messages_max or math.inf)
@@ -164,6 +170,10 @@ class DataSeller(BaseSeller):
         if subscription.vouched < subscription.terms.tariff.cost(Usage()):
             return False
         slice_cost = self._tariff.cost(Usage(messages=MESSAGES_PER_SLICE))
+        # A buyer that is offline would otherwise lose its advance, and owe a further slice.
+        is_silent = subscription.unconfirmed > (SLICES_OPEN - 1) * MESSAGES_PER_SLICE
+        if slice_cost and is_silent:
+            return False
         return not unpaid or unpaid + slice_cost <= subscription.terms.slice_amount
 
     def publish(self, publisher: Publisher, content: bytes) -> None:

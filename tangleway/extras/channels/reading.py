@@ -39,6 +39,12 @@ LOST_MAX = 60
 CHECK_S = 0.25
 """Interval for checking whether the messages still arrive. [real s]"""
 
+SILENT_CHECKS = 4
+"""Number of checks without a new message after which billed messages are no longer on their way."""
+
+SILENT_MISSED = 20
+"""Number of newly billed messages that must be missing until a silent connection counts as lost."""
+
 
 async def read_and_pay(
     runtime: Runtime,
@@ -92,6 +98,10 @@ class DataPurchase:
         self._has_arrived = asyncio.Event()
         self._first_us: int | None = None
         self._arrived_us = 0
+        self._silent_checks = 0
+        self._billed = 0
+        self._missed_before = 0
+        """The number of billed messages that were missing although later ones have arrived."""
         self._stopped = asyncio.Event()
         self.subscriber = Subscriber(
             Channel(advert.network, advert.agent, advert.public_key),
@@ -135,7 +145,12 @@ class DataPurchase:
         """Tell the dialogue what has arrived; a bill may come before the signature."""
         self._arrived_us = self._runtime.clock.now_us()
         self._first_us = self._first_us or self._arrived_us
-        self._deal.heard(self.received + self._unsigned, missing_max=MISSING_MAX)
+        self._silent_checks = 0
+        unsigned = min(self._unsigned, MISSING_MAX)  # Their signature may never arrive.
+        self._deal.heard(self.received + unsigned, missing_max=MISSING_MAX - unsigned)
+        if (billed := self._deal.memory.bill.usage.messages) != self._billed:
+            self._billed = billed
+            self._missed_before = max(0, billed - self.received - unsigned)
 
     @property
     def _unsigned(self) -> int:
@@ -168,14 +183,17 @@ class DataPurchase:
         clock = self._runtime.clock
         while True:
             await clock.sleep(CHECK_S)
-            if link.is_up or self._first_us is None:
-                continue
-            # The signature of the other decrypted messages is lost with the connection.
-            self._deal.heard(self.received, missing_max=MISSING_MAX)
+            self._silent_checks += 1
+            billed = self._deal.memory.bill.usage.messages
             decrypted = self.received + self._unsigned
+            # A connection can seem to be up for long after it has stopped delivering.
+            missed = billed - decrypted - self._missed_before
+            is_silent = self._silent_checks >= SILENT_CHECKS and missed >= SILENT_MISSED
+            if (link.is_up and not is_silent) or self._first_us is None:
+                continue
             rate = decrypted / max(US_PER_S, self._arrived_us - self._first_us)
             sent = decrypted + rate * (clock.now_us() - self._arrived_us)
-            if max(sent, self._deal.memory.bill.usage.messages) - self.received >= LOST_MAX:
+            if max(sent, billed) - self.received >= LOST_MAX:
                 await self._deal.stop("the connection for its messages is lost")
 
 

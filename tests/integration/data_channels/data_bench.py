@@ -142,6 +142,8 @@ class Cable:
 
     def __init__(self, port):
         self._port, self._writers, self.is_in = port, [], True
+        self.is_silent = False
+        """Whether data is dropped, although the connections stay open."""
 
     @asynccontextmanager
     async def laid(self):
@@ -156,7 +158,8 @@ class Cable:
         async def copy(source, target):
             with suppress(OSError):
                 while data := await source.read(65_536):
-                    target.write(data)
+                    if not self.is_silent:
+                        target.write(data)
             target.close()
 
         if not self.is_in:

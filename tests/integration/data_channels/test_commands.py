@@ -140,7 +140,11 @@ async def test_excerpt_has_the_receipt_that_a_killed_publisher_fetches_after_its
         publisher.say("secret", "41")
         await until(lambda: bench.slices("air.jsonl"), "the slice")
         await publisher.stop(signal.SIGKILL)
-        assert "unconfirmed: no receipt" in bench.verify("air.jsonl", "--policy", policy).stdout
+        early = bench.verify("air.jsonl", "--policy", policy)
+        assert (early.returncode, "valid" in early.stdout) == (6, False)
+        assert "unconfirmed: no receipt" in early.stdout
+        assert not json.loads(bench.verify("air.jsonl", "--policy", policy, "--json").stdout)["ok"]
+        assert bench.verify("air.jsonl").returncode == 0
         assert await (await bench.publisher("--keep", "air.jsonl", *ledger)).stop() == 0
 
     await bench.publisher("--keep", "air.jsonl")
@@ -149,7 +153,9 @@ async def test_excerpt_has_the_receipt_that_a_killed_publisher_fetches_after_its
     await until(lambda: b'"receipt"' in (bench.folder / "kept.jsonl").read_bytes(), "the receipt")
     number = bench.verify("kept.jsonl", "--show").stdout.splitlines()[1].split()[2]
     bench.verify("kept.jsonl", "--only", number, "--out", bench.folder / "proof.jsonl")
-    reading, summary = bench.verify("proof.jsonl", "--policy", policy, "--show").stdout.splitlines()
+    done = bench.verify("proof.jsonl", "--policy", policy, "--show")
+    reading, summary = done.stdout.splitlines()
+    assert done.returncode == 0
     assert reading.endswith(f"{number}  41")
     assert summary.endswith("this is an excerpt; 1 of 1 slices on the ledger")
 

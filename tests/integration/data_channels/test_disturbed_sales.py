@@ -99,6 +99,36 @@ async def test_buyer_that_loses_the_broker_pays_for_at_most_80_further_messages(
     assert await market.paid_messages() <= received + len(again.lines) + 80
 
 
+@pytest.mark.parametrize("before", slow_after(1, [10, 110]))
+async def test_silent_outage_costs_at_most_80_messages_with_the_next_purchase(market, before):
+    market.pause_s = 0.05
+    async with Cable(market.bench.port).laid() as cable:
+        buyer = market.buy(300, url=cable.url)
+        await until(lambda: len(buyer.lines) >= before, "the first messages")
+        cable.is_silent = True
+        await buyer.tells("messages for")
+    assert (await buyer.ended(), "has ended early" in buyer.err) == (3, True), buyer.err
+
+    again = market.buy(1)  # It would also pay any debt.
+    assert await again.ended() == 0
+    assert await market.paid_messages() <= len(buyer.lines) + len(again.lines) + 80
+
+
+async def test_burst_in_an_outage_leaves_a_debt_that_the_next_purchase_names(market):
+    async with Cable(market.bench.port).laid() as cable:
+        buyer = market.buy(300, url=cable.url)
+        await until(lambda: buyer.lines, "the first messages")
+        cable.is_silent, market.pause_s = True, 0.001
+        await buyer.tells("messages for")
+    await buyer.ended()
+    assert await market.paid_messages() <= len(buyer.lines) + 80
+
+    market.pause_s = 0.02
+    again = market.buy(1)
+    assert (await again.ended(), "an earlier purchase has left" in again.err) == (0, True)
+    assert await market.paid_messages() <= len(buyer.lines) + len(again.lines) + 160
+
+
 @pytest.mark.parametrize("how", slow_after(1, [signal.SIGTERM, signal.SIGKILL]))
 async def test_restart_of_the_seller_is_named(market, how):
     buyer = market.buy(300)

@@ -38,6 +38,9 @@ async def run_buyer(settings: ReaderSettings, *, json: bool) -> int:
         unreceived = f"; {lost} more were sent, but did not arrive" if lost > 0 else ""
         paid = runtime.currency.format_sum(memory.paid - memory.credited)
         print_notice(f"{messages_text(agent.received)} for {paid}{unreceived}")
+        if debt := min(memory.owed, memory.paid - memory.credited):
+            earlier = runtime.currency.format_sum(debt)
+            print_notice(f"that includes {earlier} that an earlier purchase has left unpaid")
         if not stop.event.is_set() and (error := _early_end(memory, agent, settings)):
             raise error
 

@@ -80,15 +80,17 @@ def run_verifier(file: Path, channel: Channel, options: VerifyOptions) -> int:
     if found.foreign and found.slices:
         print_notice(f"{file}: the lines of other channels were skipped ({found.foreign})")
 
+    unconfirmed = 0 if options.policy is None else found.slices - found.on_ledger
+    is_valid = not found.faults and not unconfirmed
     if options.json:
         names = ("slices", "messages", "missing", "missing_slices", "on_ledger")
         facts = {name: getattr(found, name) for name in (*names, "first_us", "last_us", "faults")}
         gaps = [gap._asdict() for gap in found.gaps]
         more = {"gaps": gaps, "skipped_lines": skipped + found.foreign, "excerpt": found.is_excerpt}
-        say_json({"ok": not found.faults, **facts, **more})
+        say_json({"ok": is_valid, **facts, **more})
     else:
-        _print_findings(found, has_policy=options.policy is not None)
-    return CheckFailedError.exit_code if found.faults else 0
+        _print_findings(found, has_policy=options.policy is not None, is_valid=is_valid)
+    return 0 if is_valid else CheckFailedError.exit_code
 
 
 def _message_line(message: ChannelMessage, at_us: int) -> str:
@@ -98,7 +100,7 @@ def _message_line(message: ChannelMessage, at_us: int) -> str:
     return f"{time_text(at_us)}  {message.slice}.{message.place}  {topic}{content}"
 
 
-def _print_findings(found: Findings, *, has_policy: bool) -> None:
+def _print_findings(found: Findings, *, has_policy: bool, is_valid: bool) -> None:
     for fault in found.faults:
         say(f"invalid: {fault}")
     for gap in found.gaps:
@@ -114,11 +116,11 @@ def _print_findings(found: Findings, *, has_policy: bool) -> None:
     ledger = f"; {found.on_ledger} of {found.slices} slices on the ledger" if has_policy else ""
     noun = "message" if found.messages == 1 else "messages"
     say(
-        f"{'' if found.faults else 'valid: '}{found.messages} genuine {noun}, published from"
+        f"{'valid: ' if is_valid else ''}{found.messages} genuine {noun}, published from"
         f" {time_text(found.first_us)} to {time_text(found.last_us)} UTC; {rest}{ledger}"
     )
     if has_policy and found.on_ledger < found.slices:
         say(
             f"unconfirmed: no receipt for {found.slices - found.on_ledger} of the slices, so only"
-            " the publisher vouches for their time"
+            " the publisher vouches for their time; a receipt can take a minute"
         )

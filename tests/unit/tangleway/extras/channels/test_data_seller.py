@@ -74,6 +74,26 @@ async def test_buyer_that_never_pays_can_read_only_a_limited_number_of_messages(
         assert unpaid(town, "eve", received) <= SLICES_OPEN * MESSAGES_PER_SLICE
 
 
+async def test_new_buyer_that_falls_silent_is_billed_for_no_more_than_its_advance() -> None:
+    """The seller cannot tell it from one that is offline, and receives nothing."""
+    town = await Town.of("eve", speed=1)
+    async with (
+        selling(town) as (publisher, seller),
+        reading(town, publisher.channel, "eve") as received,
+    ):
+
+        async def burst() -> None:
+            while not received:
+                await town.clock.sleep(0.1)
+            for _ in range(500):
+                seller.publish(publisher, b"at once")
+
+        bursting = asyncio.create_task(burst())
+        await town.play(buy(town, received, "eve", count=500, pays=False))
+        await bursting
+    assert 0 < len(received) <= SLICES_OPEN * MESSAGES_PER_SLICE
+
+
 @pytest.mark.parametrize("pays", [True, False])
 async def test_burst_of_messages_gives_a_buyer_no_more_unpaid_messages_than_the_limit(
     pays: bool,
