@@ -15,6 +15,18 @@ the site or the end of an agreement.
 
 `PlugIn` turns a device's reports into these events, and saves the outlet's record. Times that end
 in `_s` are simulated seconds.
+
+An outlet begins as `Empty`; after a restart of the site, a saved plug-in begins as `Unseen`.
+*Evidence* is any of the first four reasons above. A test compares these transitions with the code:
+
+    Empty --> Present: a cable
+    Empty --> Unseen: a cable that a station reports late
+    Present --> Unseen: silence or a fault
+    Unseen --> Present: seen within 12 hours, or the car is recognised
+    Present --> Over: evidence
+    Unseen --> Over: evidence, or 12 hours and no recognised car
+    Over --> Present: the next cable
+    Over --> Unseen: the next cable, reported late
 """
 
 import math

@@ -1,7 +1,9 @@
 """What a stay costs: its tariff, its debt, and what its agreements have paid.
 
 A car's *debt* is the cost of the time that it has not paid yet. It is added to the next offer as a
-fee.
+fee. A car that has paid, but does not leave within a grace period, owes for the further time. That
+debt grows until the car passes the exit, somebody reports that it has left, or the car park
+concludes that it has (`departures`).
 """
 
 import datetime as dt

@@ -3,6 +3,9 @@
 Buyer and seller have the same six states, called *phases* in the code. An event is a pair: its kind
 and its content. SENDS and HEARS are used with a performative; SEES with an external event, such as
 a deadline or the ledger's answer.
+
+Details, such as "the ledger has the hold", are stored as separate facts beside the state. They can
+become true in any order, and a state for each combination would make far too many.
 """
 
 from enum import StrEnum

@@ -15,6 +15,8 @@ The unit is at the end of a key's name (`timeout_s`), money is in base units, an
 number. Quantities may also be written with units: `"0.42"`, `"22 kW"`; `MONEY` marks keys with
 money, and `settings_warnings` finds probable mistakes. `text_of` reads text in any encoding.
 `log_renderer` gives all processes the same log format.
+
+pydantic-settings is not used, because it silently converts values that we want to refuse.
 """
 
 from tangleway.basics.lazy_package import attach_stub

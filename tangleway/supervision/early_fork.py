@@ -2,6 +2,16 @@
 
 This happens before the command reads any file. So the server and its children have none of its
 keys, sockets or locks, and none of its user's own modules.
+
+`demo`, `run` and `site run` do this, because most of a start is spent on imports. Each child has
+its own random numbers, but all have the same seed for Python's hashes of strings.
+
+When a site restarts a process, it starts a new Python program instead of forking, so that a
+corrected driver is loaded. A scenario uses the fork server for restarts, too.
+
+Forking is not safe if an import has started a thread or kept a file open. In that case, a site
+starts each process as a new program. A scenario starts its fork server as a new program, and that
+server forks the processes.
 """
 
 import asyncio

@@ -3,6 +3,9 @@
 Pure, and independent of Tangleway. A text consists of a human-readable part, the digit 1, and
 symbols of five bits, the last six of which are the checksum. Up to four wrong characters are always
 detected; more are missed with a probability of one in a billion.
+
+The existing libraries are large, or older than BIP-350. Tests check this module against the
+published test vectors.
 """
 
 from collections.abc import Iterable, Sequence

@@ -3,7 +3,7 @@
 Ed25519 only allows hardened derivation: the key of one account does not reveal the keys of other
 accounts. So a key stolen from a vehicle endangers only the vehicle's account. The standard consists
 of two HMACs. It is implemented here, because all libraries that offer it also contain tools for
-many other blockchains (see the decision record).
+many other blockchains. Tests check it against the published test vectors.
 """
 
 import hashlib

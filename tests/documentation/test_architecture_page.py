@@ -7,6 +7,8 @@ import pytest
 from tests.support.project import ROOT, sources
 
 PAGE = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
+CONTRIBUTING = (ROOT / "CONTRIBUTING.md").read_text("utf-8")
+NEW_CODE = CONTRIBUTING.split("### Where new code goes\n")[1].partition("\n#")[0]
 
 
 @pytest.mark.parametrize(
@@ -22,11 +24,12 @@ def test_code_tour_mentions_only_identifiers_that_exist_in_the_named_files(tour,
         assert {part for name in names for part in name.split(".")} <= words, file
 
 
-def test_paths_and_identifiers_on_the_architecture_page_exist():
+@pytest.mark.parametrize("text", [PAGE, NEW_CODE], ids=["architecture", "where new code goes"])
+def test_named_paths_and_identifiers_exist(text):
     assert [
-        path for path in re.findall(r"`(\w+/[\w./]+)`", PAGE) if not (ROOT / path).exists()
+        path for path in re.findall(r"`(\w+/[\w./]+)`", text) if not (ROOT / path).exists()
     ] == []
-    for name, file in re.findall(r"`(\w+)`\sin\s`([\w/]+\.py)`", PAGE):
+    for name, file in re.findall(r"`(\w+)`\sin\s`([\w/]+\.py)`", text):
         assert name in (ROOT / file).read_text("utf-8"), file
 
 

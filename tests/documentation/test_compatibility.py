@@ -1,4 +1,4 @@
-"""The manual mentions each new public name, and lists the releases."""
+"""The manual mentions each new public name, and CONTRIBUTING.md lists the releases."""
 
 import re
 from importlib import import_module
@@ -35,8 +35,8 @@ def test_only_names_in_code_spans_and_code_blocks_count_as_documented():
     assert words_in_code(text) == {"tw", "buy", "python", "import", "Bay"}
 
 
-def test_the_page_lists_each_release_with_its_commit():
-    page = (ROOT / "docs/reference/compatibility.md").read_text("utf-8")
+def test_contributing_lists_each_release_with_its_commit():
+    page = (ROOT / "CONTRIBUTING.md").read_text("utf-8")
     rows = re.findall(r"(?m)^\| \d+ \| (\S+) \| `(\w+)` \|$", page)
     assert rows == [(version, commit) for commit, version in RELEASES.items()]
 

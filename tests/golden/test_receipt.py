@@ -16,7 +16,7 @@ HERE = Path(__file__).parent
 RECEIPT = (HERE / "session.tlog-proof").read_text("utf-8")
 POLICY_TEXT = (HERE / "session.tlog-policy").read_text("utf-8")
 
-PAGE = (HERE.parents[1] / "docs" / "concepts/trust.md").read_text("utf-8")
+PAGE = (HERE.parents[1] / "docs" / "concepts/tangle.md").read_text("utf-8")
 
 
 def session() -> Receipt:

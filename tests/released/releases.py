@@ -1,4 +1,4 @@
-"""The releases, and where their recorded data is. See `docs/reference/compatibility.md`."""
+"""The releases, and where their recorded data is. See `CONTRIBUTING.md`."""
 
 import json
 from pathlib import Path

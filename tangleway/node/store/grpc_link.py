@@ -2,6 +2,8 @@
 
 Every payment waits for such a call, and etcd's JSON gateway would double its cost. Headers of
 replies are not decoded: a call has failed if its reply has no message.
+
+`grpcio` would be a large dependency for four calls.
 """
 
 import socket

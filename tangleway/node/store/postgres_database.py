@@ -5,6 +5,10 @@ node waits for this lock, and ends the session of an active node that is frozen 
 
 All tables are created together. If one is missing later, that is an error, and it is not created
 again. The exception is the index, which can be rebuilt from the log.
+
+The node writes through the same session that holds the lock. If that session ends, the node exits,
+because another node may have taken the lock and written meanwhile. A lock that expires after a set
+time (a lease) would only be safe if the machines' clocks agreed.
 """
 
 import os

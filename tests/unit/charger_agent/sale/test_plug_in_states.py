@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 import pytest
 
+from charger_agent.sale import plug_in_states
 from charger_agent.sale.plug_in_states import (
     CableChanged,
     Empty,
@@ -28,7 +29,6 @@ from charger_agent.sale.plug_in_states import (
     Unseen,
     next_state,
 )
-from tests.support.project import ROOT
 
 NIGHT_S, REPLUG_S, US = 12 * 3_600, 30, 1_000_000
 
@@ -158,8 +158,8 @@ def test_time_limits_are_in_real_time_regardless_of_simulation_speed():
     assert next_state(Present(1), NoCable(0), speed=60).replug_by_s == 60 * REPLUG_S
 
 
-def test_the_architecture_page_shows_all_transitions(transitions):
-    page = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
+def test_the_docstring_shows_all_transitions(transitions):
+    docstring = plug_in_states.__doc__
     names = {(type(each.before).__name__, type(each.after).__name__) for each in transitions}
     changes = {(before, after) for before, after in names if before != after}
-    assert set(re.findall(r"^ +(\w+) --> (\w+):", page, re.MULTILINE)) == changes
+    assert set(re.findall(r"^ +(\w+) --> (\w+):", docstring, re.MULTILINE)) == changes
