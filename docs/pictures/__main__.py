@@ -8,7 +8,14 @@ import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from docs.pictures import draw_car_park, draw_dashboard, draw_demo, draw_site, draw_site_day
+from docs.pictures import (
+    draw_car_park,
+    draw_charts,
+    draw_dashboard,
+    draw_demo,
+    draw_site,
+    draw_site_day,
+)
 
 PARTS = {
     "dashboard": draw_dashboard,
@@ -16,6 +23,7 @@ PARTS = {
     "demo": draw_demo,
     "day": draw_site_day,
     "parking": draw_car_park,
+    "charts": draw_charts,
 }
 
 for name in sys.argv[1:] or PARTS:

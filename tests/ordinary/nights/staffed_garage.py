@@ -24,10 +24,11 @@ RARER = {
 }
 
 
-def watch(night, observer, **settings):
+def watch(night, observer, *, is_exact=False, **settings):
     """Play a night until `observer(garage)` returns, and return its result.
 
     Args:
+        is_exact: Whether to play without the shortcuts that make a night cheap.
         settings: Further tables of the site's settings.
     """
     results = []
@@ -35,7 +36,7 @@ def watch(night, observer, **settings):
     async def scenario(site):
         for name, value in RARER.items():
             site.stack.enter_context(patch(name, value))
-        garage = StaffedGarage(site, night, settings)
+        garage = StaffedGarage(site, night, settings, is_exact=is_exact)
         await garage.open()
         site.beside(garage.play())
         results.append(await observer(garage))
@@ -46,8 +47,8 @@ def watch(night, observer, **settings):
 
 
 class StaffedGarage(Garage):
-    def __init__(self, site, night, settings):
-        super().__init__(site, night, {stay: Outcome() for stay in night.stays}, is_exact=False)
+    def __init__(self, site, night, settings, *, is_exact=False):
+        super().__init__(site, night, {stay: Outcome() for stay in night.stays}, is_exact=is_exact)
         types = {each.name: each.type for each in msgspec.structs.fields(ChargerSettings)}
         self._more = {name: msgspec.convert(each, types[name]) for name, each in settings.items()}
         self._file = site.folder / "staff.db"
