@@ -209,7 +209,7 @@ async def test_cached_prices_survive_a_restart_but_not_a_change_of_the_unit_sett
 async def test_feed_settings_from_the_manual_give_the_right_prices(
     server, *, host, layout, currency, true, request_part
 ):
-    page = (ROOT / "docs/charging/day-ahead-prices.md").read_text("utf-8")
+    page = (ROOT / "docs/charging/smart-charging.md").read_text("utf-8")
     keys = tomllib.loads(re.search(rf"```toml\n([^`]*{host}[^`]*)```", page)[1])
     keys["prices_url"] = f"{server.url}/{keys['prices_url'].split('/', 3)[3]}"
     del keys["prices_plus"]
