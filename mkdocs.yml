@@ -6,6 +6,7 @@ hooks: [docs/navigation.py]
 extra_css: [manual.css]
 exclude_docs: |
   *.py
+  moved.toml
   __pycache__/
 
 # A link to a missing page, picture or heading fails the build.

@@ -3,6 +3,7 @@
 import re
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -56,6 +57,14 @@ def test_the_index_lists_all_pages() -> None:
     index = ROOT / "docs" / "README.md"
     listed = {index.parent / target for target in links(index.read_text("utf-8"))}
     assert set(index.parent.rglob("*.md")) - listed == {index}
+
+
+def test_each_old_address_leads_to_an_existing_page() -> None:
+    index = ROOT / "docs" / "README.md"
+    moved = tomllib.loads(index.with_name("moved.toml").read_text("utf-8"))
+    assert moved
+    assert [old for old, new in moved.items() if missing(index, new)] == []
+    assert [old for old in moved if (index.parent / old).exists()] == []
 
 
 def test_no_page_contains_a_placeholder() -> None:

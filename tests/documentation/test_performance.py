@@ -23,13 +23,19 @@ def test_performance_page_matches_the_one_generated_from_the_committed_benchmark
     assert (copy / "bars.svg").read_bytes() == (FOLDER / "bars.svg").read_bytes()
 
 
-def test_readme_speed_figures_match_the_performance_page() -> None:
-    speeds = (ROOT / "README.md").read_text("utf-8").partition("\n[Speed]")[2].partition("\n#")[0]
-    figures = re.findall(r"\d+[,.]\d+", speeds)
+def test_readme_speed_figures_are_the_rounded_ones_of_the_performance_page() -> None:
+    readme = " ".join((ROOT / "README.md").read_text("utf-8").split())
     page = FOLDER.with_name("performance.md").read_text("utf-8")
 
-    assert figures
-    assert [each for each in figures if f"| {each} " not in page] == []
+    def measured(name: str, digits: int) -> str:
+        figure = re.search(rf"^\| `{name}` \|[^|]*\| ([\d,.]+) ", page, re.MULTILINE)[1]
+        exact = float(figure.replace(",", ""))
+        rounded = float(f"{exact:.{digits}g}")
+        return f"{rounded:,.0f}"
+
+    assert f"about {measured('node.throughput', 2)} payments a second" in readme
+    assert f"{measured('node.singly', 2)} one by one" in readme
+    assert f"100 cars takes about {measured('study.day_s', 1)} s" in readme
 
 
 def test_performance_page_gives_no_verdict_on_targets_measured_only_in_a_quick_run() -> None:

@@ -1,5 +1,7 @@
 """The README's success rates are those of the page that it links."""
 
+import pytest
+
 from tests.support.manual_pages import ROOT, cells
 
 
@@ -9,8 +11,16 @@ def row(page, counted):
     return found
 
 
-def test_readme_success_rates_match_the_rates_page():
-    for counted in ("cars in an apartment garage", "sites with", "buildings", "tolls"):
-        right, *others = row("docs/reference/rates.md", counted)[1:5]
-        count = sum(int(each) for each in (right, *others) if each.isdecimal())
-        assert row("README.md", counted)[1:] == [str(count), *others]
+@pytest.mark.parametrize(
+    ("in_readme", "on_page"),
+    [
+        ("cars that charge overnight", "cars in an apartment garage"),
+        ("charging sites", "sites with imperfect"),
+        ("buildings", "buildings with imperfect"),
+        ("purchases", "tolls"),
+    ],
+)
+def test_readme_success_rates_match_the_rates_page(in_readme, on_page):
+    right, empty, accepted, wrong = counts = row("docs/reference/rates.md", on_page)[1:5]
+    total = sum(int(each) for each in counts if each.isdecimal())
+    assert row("README.md", in_readme)[1:] == [str(total), right, accepted, empty, wrong]
