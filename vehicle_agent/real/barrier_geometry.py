@@ -36,6 +36,10 @@ class BarrierGeometry:
             return True
         return heading is not None and angle_between(heading, barrier.heading) <= FACING_DEGREES
 
+    def stands_at(self, barrier: BarrierLocation) -> bool:
+        """Return whether the car was last seen standing at a barrier, and not clearly behind it."""
+        return self._signals.is_standing and self.faces(barrier) and not self.is_beyond(barrier)
+
     def is_beyond(self, barrier: BarrierLocation) -> bool:
         """Return whether the car is clearly behind a barrier."""
         return self.way_to_m(barrier) < -BEYOND_M
