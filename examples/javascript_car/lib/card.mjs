@@ -1,4 +1,4 @@
-// The files of a card and of a policy: the manual's card-format.md.
+// The files of a card and of a policy: the manual's formats/files.md.
 
 import { readFileSync } from "node:fs";
 import { parse } from "smol-toml";

@@ -31,9 +31,11 @@ def prices(config, *options):
     return run_command(["gate", "prices", "--config", str(config), *options])
 
 
-def test_the_manuals_example_prints_what_the_manual_shows(car_park, capsys):
+def test_the_manuals_example_prints_what_the_manual_shows(tmp_path, capsys):
+    site = f'name = "lot"\ntime_zone = "Europe/Berlin"\n[car_park]\nbays = 3\n{CAR_PARK}'
+    (tmp_path / "site.toml").write_text(site, "utf-8")
     options = ("--at", "2027-03-01 10:00", "--stay", "90 min", "--stay", "2 d")
-    assert prices(car_park, *options) == 0
+    assert prices(tmp_path, *options) == 0
     assert capsys.readouterr().out in MANUAL
 
 
