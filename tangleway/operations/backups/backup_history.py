@@ -52,10 +52,12 @@ class BackupHistory(msgspec.Struct, kw_only=True):
     """The times of recent ones, at least `SPACING_US` apart. [µs since 1970]"""
     runs: dict[str, int] = {}
     """For each folder of backups, the number of runs from its first good one on."""
+    tries_us: dict[str, list[int]] = {}
+    """For each folder without a good backup, when runs have failed, at least `SPACING_US` apart."""
     failure: str = ""
     """Why the latest regular backup has failed; empty if a good one has followed."""
 
-    def add(self, output: Path, *, made_at_us: int | None, failure: str) -> None:
+    def add(self, output: Path, *, made_at_us: int | None, failure: str, now_us: int) -> None:
         """Record a run. One that finds a file missing has both a time and a failure."""
         folder = str(output)
         if made_at_us is not None:
@@ -64,10 +66,16 @@ class BackupHistory(msgspec.Struct, kw_only=True):
             self.times_us = [each for each in self.times_us if each <= made_at_us]
             if not self.times_us or made_at_us - self.times_us[-1] >= SPACING_US:
                 self.times_us = [*self.times_us, made_at_us][-REMEMBERED:]
+        tries_us = self.tries_us.pop(folder, [])
         if made_at_us is not None or folder in self.runs:
+            tries_us = []
             self.runs[folder] = self.runs.pop(folder, 0) + 1
             self.runs = dict(list(self.runs.items())[-REMEMBERED:])
-        if not failure or self.runs.get(folder, 0) >= REGULAR_RUNS:
+        else:  # A timer that has never worked counts, but a person's quick retries do not.
+            if not tries_us or abs(now_us - tries_us[-1]) >= SPACING_US:
+                tries_us = [*tries_us, now_us][-REGULAR_RUNS:]
+            self.tries_us = dict([*self.tries_us.items(), (folder, tries_us)][-REMEMBERED:])
+        if not failure or self.runs.get(folder, len(tries_us)) >= REGULAR_RUNS:
             self.failure = failure[:REASON_LENGTH_MAX]
 
     def is_overdue(self, now_us: int) -> bool:
@@ -88,14 +96,23 @@ def read_history(folder: Path) -> BackupHistory:
 
 
 def note_backup(
-    folders: Iterable[Path], output: Path, *, made_at_us: int | None, failure: str = ""
+    folders: Iterable[Path],
+    output: Path,
+    *,
+    made_at_us: int | None,
+    failure: str = "",
+    now_us: int = 0,
 ) -> None:
-    """Add a run to the history in each folder, as far as these can be written."""
+    """Add a run to the history in each folder, as far as these can be written.
+
+    Args:
+        now_us: The time of a run that has made no backup. [µs since 1970]
+    """
     for folder in folders:
         with suppress(OSError), _as_owner_of(folder):
             history = read_history(folder)
             printable = failure.encode(errors="replace").decode()
-            history.add(output, made_at_us=made_at_us, failure=printable)
+            history.add(output, made_at_us=made_at_us, failure=printable, now_us=now_us)
             with suppress(UnicodeError):
                 write_whole(folder / HISTORY_FILE, msgspec.json.encode(history))
 

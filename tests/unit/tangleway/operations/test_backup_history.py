@@ -77,6 +77,17 @@ def test_only_failures_of_a_regular_backup_raise_an_alert(tmp_path):
     assert not kinds_at(tmp_path, 3)
 
 
+def test_timer_whose_backup_has_never_worked_raises_an_alert_at_its_third_run(tmp_path):
+    for hour in (0, 24, 48):
+        assert not kinds_at(tmp_path, hour)
+        now_us = (1_000 + hour) * HOUR_US
+        note_backup([tmp_path], DISK, made_at_us=None, failure="it is read-only", now_us=now_us)
+
+    assert kinds_at(tmp_path, 48) == ["backup-fails"]
+    back_up(tmp_path, 49)
+    assert not kinds_at(tmp_path, 49)
+
+
 @pytest.mark.parametrize("content", [b"", b"[]", b"\xff", b'{"latest_us": "x"}'])
 def test_damaged_history_begins_again(tmp_path, content):
     (tmp_path / HISTORY_FILE).write_bytes(content)
