@@ -80,13 +80,18 @@ WIRING_UNKNOWN = AlertKind(
     " or else `false`. Then restart the site.",
 )
 
+_ONLY_ONE = (
+    " At a site with a car park and a toll gate, that resumes both, unless you add"
+    " `--seller parking` or `--seller toll`."
+)
+
 SITE_CLOSED = AlertKind(
     code="site-closed",
     sales=Sales.STOP_THERE,
     cause="this site is closed by staff{why}",
     remedy="to sell again, run tangleway gate resume",
     meaning="Staff have closed a car park or a gate. This lasts through restarts.",
-    steps="When the reason is gone, run `tangleway gate resume --reason TEXT`.",
+    steps="When the reason is gone, run `tangleway gate resume --reason TEXT`." + _ONLY_ONE,
     impersonal="this site is closed by staff: to sell again, run tangleway gate resume",
 )
 
@@ -96,7 +101,7 @@ ALL_HELD_OPEN = AlertKind(
     cause="staff hold all barriers open in an emergency{why}",
     remedy="to sell again, run tangleway gate resume",
     meaning="Staff have opened all barriers, so cars pass for free. This lasts through restarts.",
-    steps="When the emergency is over, run `tangleway gate resume --reason TEXT`.",
+    steps="When the emergency is over, run `tangleway gate resume --reason TEXT`." + _ONLY_ONE,
     impersonal="staff hold all barriers open in an emergency: to sell again, run tangleway gate"
     " resume",
 )

@@ -43,9 +43,9 @@ AGENT_SILENT = AlertKind(
     remedy="start it, or check its machine and network{or_forget}",
     meaning="A program that should run was stopped, or has not reported for 30 seconds. A seller"
     " without telemetry counts as running while it is connected to the broker.",
-    steps="Start it: a site with `tangleway site run`, a car with `tangleway vehicle`. If it runs,"
-    " check its machine and network. If a town's seller has left for good, run"
-    " `tangleway ledger forget`.",
+    steps="If `tangleway site run` still runs, wait: it restarts a frozen program. Otherwise start"
+    " it, or a car with `tangleway vehicle`, and check the machine and network. If a town's seller"
+    " has left for good, run `tangleway ledger forget`.",
 )
 AGENT_STOPPED = AGENT_SILENT.worded("was stopped", "start it{or_forget}")
 SITE_STOPPED = AGENT_SILENT.worded("does not run", "start it with tangleway site run")
