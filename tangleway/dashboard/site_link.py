@@ -207,6 +207,7 @@ def _reported_outlet(
         name=plain(name, NAME_LENGTH_MAX),
         state=state,
         power_w=power_w,
+        is_power_unknown=name in agent.unknown_power,
         energy_wh=sale.delivered if sale else 0,
         cost=sale.billed if sale else 0,
         who=sale.buyer if sale else "",

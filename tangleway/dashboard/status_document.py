@@ -47,7 +47,9 @@ class AgentStatus(msgspec.Struct, frozen=True, kw_only=True):
     charge_percent: float | None
     """A vehicle's state of charge. [%]"""
     power_w: float
-    """Power that a charger delivers. [W]"""
+    """Power that a charger delivers, apart from the outlets in `unknown_power`. [W]"""
+    unknown_power: tuple[str, ...] = ()
+    """The outlets that cannot be read, so that power may flow there."""
     limit_w: float | None = None
     """The most that a charging site's cars and building may draw; None if it is unknown. [W]"""
     building_w: float | None = None

@@ -93,6 +93,8 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """Number of outlets or bays in use."""
     charging: int = 0
     """Number of outlets at which power flows."""
+    unknown_power: tuple[str, ...] = ()
+    """The outlets that cannot be read, so that power may flow there."""
     powerless_outlets: tuple[str, ...] = ()
     """The outlets with a session, but without power."""
     fed_w: dict[str, int] = {}
@@ -272,6 +274,13 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             self.charging = sum(number(power) > 0 for power in powers.values())
             self.powerless_outlets = tuple(
                 name for name in outlets if outlets[name] == "occupied" and powers.get(name) == 0
+            )
+            unknown = fields.get("unknown_power")
+            named = unknown if isinstance(unknown, list) else ()
+            self.unknown_power = tuple(
+                plain(name, NAME_LENGTH_MAX)
+                for name in islice(outlets, PLACES_KEPT)
+                if name in named
             )
             fed_w = islice(_as_mapping(fields.get("fed_w")).items(), PLACES_KEPT)
             self.fed_w = {plain(name, NAME_LENGTH_MAX): whole(power) for name, power in fed_w}

@@ -11,6 +11,7 @@ from charger_agent.staff import SiteHistory, event_words
 from tangleway.basics.own_code import lent_name
 from tangleway.capacity import CapacitySource
 from tangleway.cli.site.show import site_lines
+from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
 from tests.ordinary.nights.garage import Garage
 from tests.ordinary.nights.plan import Night, Outage, Stay
@@ -192,6 +193,25 @@ def test_staff_view_shows_that_the_sharing_function_prioritises_other_cars():
         ("station", "11.0 of 11 kW: station's maximum"),
         ("site", "5.5 of 11 kW: site limit shared by 2 cars, others first"),
     )
+
+
+def test_row_of_a_visitor_who_waits_for_minimum_charges_says_so():
+    member = car(1, ready=31, named_kwh=20)
+    night = Night([member, Stay(2, "visitor", 22.05, 31, 60)], site_a=16)
+    view, _, _ = observed(night)
+
+    assert view.outlets[1].why == (
+        "waits its turn: site limit shared by 2 cars, minimum charges first"
+    )
+
+
+def test_status_names_the_outlets_whose_power_is_unknown():
+    night = Night([car(1), car(2)], (Outage(22.05, "network", 20, (2,)),))
+    view, _, status = observed(night)
+
+    [site] = status_of(model_of(news(0, "mill", "seller", **status))).agents
+    assert [each.is_power_unknown for each in view.outlets] == [False, True]
+    assert site.unknown_power == ("2",)
 
 
 def test_staff_view_shows_power_that_a_car_leaves_unused_as_reserved_not_free():
