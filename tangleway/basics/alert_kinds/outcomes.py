@@ -7,9 +7,8 @@ NO_POWER = AlertKind(
     sales=Sales.LIMITED,
     cause="a paid car has had no power for 15 minutes ({reason})",
     remedy="{remedy}",
-    meaning="A car is plugged in and paid for, but has had no power for 15 minutes, and no other"
-    " alert explains that. The text names the limit that binds, or the outlet's state. Full cars,"
-    " timers, planned waits and fair turns do not count.",
+    meaning="A paid car has had no power for 15 minutes, and no other alert explains that. Full"
+    " cars, timers, planned waits and fair turns do not count.",
     steps="If the text names a limit, compare it with reality: the site's and the circuit's power,"
     " the meter's unit, or the grid operator's order. If other cars keep the power, stop one of"
     " their charges. Otherwise, look at the charger, and run `tangleway doctor charger`.",
