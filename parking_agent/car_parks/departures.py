@@ -366,10 +366,19 @@ class Departures:
             for parked in cars:
                 has_come_since = sighting.since_us > (parked.said_left_us or 0)
                 is_back = len(cars) == 1 and has_come_since and not self.is_open_by_hand
-                if parked.is_marked_gone and is_back:
+                if parked.is_marked_gone and is_back and not self._may_have_new_stay(parked):
                     self.resume_marked(parked)
                 if not parked.has_left:
                     self._site.sales.wake(parked)
+
+    def _may_have_new_stay(self, parked: ParkedCar) -> bool:
+        """Return whether a car that is marked as gone may have left and entered again.
+
+        Then only its driver or agent resumes the old stay, unless that has just been paid.
+        """
+        has_pass = parked.revoked_exit_by_us > self._site.now_us()
+        marked_us = parked.said_left_us or 0
+        return not has_pass and any(each.since_us > marked_us for each in self._site.cars)
 
     async def tidy_departures(self) -> None:
         """Forget the plates of cars that have left, and old lines of the list for staff."""

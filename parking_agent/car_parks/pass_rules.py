@@ -60,7 +60,9 @@ class PassRules:
             return False
         if insisted_us is not None and insisted_us >= sighting.since_us:
             return True
-        if parked.pays_for is not None or self.cars_matching(sighting):
+        # A car that is marked as gone may have a new stay, for which the entry has misread it.
+        is_other_car = any(not each.is_marked_gone for each in self.cars_matching(sighting))
+        if parked.pays_for is not None or is_other_car:
             return False
         waits_s = READ_S if parked.plate is None else NEXT_DRIVER_S
         return not sighting.has_camera or now_us >= sighting.since_us + waits_s * US_PER_S

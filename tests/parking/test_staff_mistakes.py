@@ -98,6 +98,55 @@ async def test_camera_does_not_resume_the_session_of_a_car_that_staff_are_lettin
     assert (car.is_inside, park.backend.cars, lines(park)) == (False, (), [])
 
 
+@pytest.mark.parametrize("read_at_entry", [ANNA, "KA-NN 108", "ZZ 9"])
+@pytest.mark.parametrize("has_paid_on_foot", [False, True])
+async def test_car_that_was_rightly_marked_as_gone_returns_and_pays_only_its_new_stay(
+    start, read_at_entry, has_paid_on_foot
+):
+    park = await start("cameras")
+    earlier = await park.enter(ANNA)
+    await staff(park).note_left(earlier.bay)
+    await park.skip(7_200)
+    car = await park.enter(read_at_entry)
+    park.exit.misread = ANNA
+
+    if has_paid_on_foot:
+        await park.pay_to_leave(car)
+    await park.drive_to_exit(car)
+    if not has_paid_on_foot:
+        await park.pay_to_leave(car)
+    await park.wait(NEXT_DRIVER_S + 3 * DRIVE_S)
+
+    assert (car.is_inside, park.backend.cars, lines(park)) == (False, (), [])
+
+
+async def test_lost_ticket_lets_out_a_car_that_staff_took_for_gone_before_others_entered(start):
+    park = await start("cameras")
+    car = await debtor(park, owes_s=3_600)
+    await staff(park).note_left(car.bay)
+    await park.enter(BEN)
+
+    await park.drive_to_exit(car)
+    await park.pay(car, await park.ask(car, Needs(), stay=bytes(range(16)), has_no_ticket=True))
+    await park.wait(NEXT_DRIVER_S + 3 * DRIVE_S)
+
+    assert not car.is_inside
+
+
+async def test_car_that_staff_took_for_gone_gets_out_although_others_have_entered_since(start):
+    park = await start("cameras")
+    car = await debtor(park, owes_s=3_600)
+    await staff(park).note_left(car.bay)
+    other = await park.enter(BEN)
+
+    await park.drive_to_exit(car)
+    await park.pay_to_leave(car)
+    await park.wait(3 * DRIVE_S)
+
+    assert not car.is_inside
+    assert ([each.stay for each in park.backend.cars], lines(park)) == ([other.stay], [])
+
+
 async def test_plate_of_a_car_marked_as_gone_is_deleted_after_30_days(start):
     park = await start("cameras")
     car = await park.enter(ANNA)
