@@ -104,17 +104,38 @@ async def test_a_bank_card_pays_a_toll(tmp_path):
         assert ((await street.sale()).paid, street.earned()) == (TOKEN, 100)
 
 
-async def test_a_gantry_gets_the_hash_of_the_plate_and_the_bank_gets_nothing_of_it(tmp_path):
+async def advertise_gantry(town, shop):
+    await shop.runtime.discovery.advertise(
+        endpoint=shop.desk.endpoint,
+        services=(Service.TOLL,),
+        position_m=BRIDGE.position_m,
+        details={"gantry": {}, "reads_plates": True},
+    )
+    await town.clock.sleep(10)
+
+
+async def test_gantrys_form_that_is_sent_again_pays_again_only_for_another_plate(bridge, tmp_path):
+    town, shop = bridge
+    await advertise_gantry(town, shop)
+    async with town_kiosk(town, "gate") as at, at.phones(tmp_path) as settings:
+        code = await at.cards.issue(5 * TOKEN)
+        async with phone_of(settings) as phone:
+            form = await phone.load("/at/gate")
+            for plate, tolls in [("TEST1234", 1), ("test 1234", 1), ("TEST1243", 2)]:
+                phone.text, phone.address = form, f"{settings.address}/at/gate"
+                await phone.tap(code=code, plate=plate)
+                await phone.until("The toll is paid")
+                assert town.balance("gate") == tolls * TOKEN
+
+
+async def test_a_gantry_gets_the_hash_of_the_corrected_plate_and_the_bank_gets_nothing(tmp_path):
     async with open_street(tmp_path, BRIDGE) as street:
-        await street.shop.runtime.discovery.advertise(
-            endpoint=street.shop.desk.endpoint,
-            services=(Service.TOLL,),
-            position_m=BRIDGE.position_m,
-            details={"gantry": {}, "reads_plates": True},
-        )
-        await street.town.clock.sleep(10)
+        await advertise_gantry(street.town, street.shop)
         visitor = await street.visitor()
         await visitor.load("/at/gate")
+        form = visitor.page, visitor.address
+        await visitor.tap("Pay by card", plate="TEST1243")
+        visitor.page, visitor.address = form  # The browser's Back button.
         assert "TEST1234" not in await visitor.tap("Pay by card", plate="TEST1234")
         await visitor.until("Pay")
         await visitor.pay()

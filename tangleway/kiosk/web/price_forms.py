@@ -2,6 +2,7 @@
 
 import secrets
 from collections.abc import Iterable
+from hashlib import sha256
 
 import msgspec
 from msgspec.structs import replace
@@ -31,6 +32,15 @@ class ChargeForm(msgspec.Struct, frozen=True):
     number: str
     """The number of the sale that the form starts."""
     quote: ShownPrice
+
+    def for_plate(self, quote: ShownPrice) -> "ChargeForm":
+        """Return the form for a toll with a plate's hash: each plate is a sale of its own.
+
+        The button Back shows the same form again, and the visitor may correct the plate there.
+        The new number tells nothing about the plate, because the form's own is in no address.
+        """
+        digest = sha256(self.number.encode() + quote.plate_hash).hexdigest()
+        return ChargeForm(digest[: 2 * NUMBER_SIZE], quote)
 
 
 class PriceForms:
