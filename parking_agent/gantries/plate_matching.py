@@ -128,7 +128,7 @@ class PlateMatching:
         try:
             unmatched = await asyncio.to_thread(self._unpaid.settle, new, now_us=now_us)
         except UnavailableError as error:
-            self._file_fault = str(error)
+            self._file_fault = CROSSINGS_NOT_SAVED.quoting(str(error))
         else:
             self.unmatched_by_phone = unmatched
             del self._by_phone[: len(new)]
