@@ -22,7 +22,7 @@ from parking_agent.gate_view import UNCOLLECTED, UNMATCHED, card_text
 from parking_agent.operator_commands import ALL_BARRIERS, EVERYBODY, NEWER_VERBS, Reply
 from tangleway.basics.alerts import fault_alerts
 from tangleway.basics.terminal_lines import say, say_json
-from tangleway.cli.arguments.options import Json
+from tangleway.cli.arguments.options import SESSION_DIGITS_MIN, Json
 from tangleway.cli.gate_orders import (
     joined_facts,
     owner_of,
@@ -32,7 +32,7 @@ from tangleway.cli.gate_orders import (
     send_to_each,
     sites_currency,
 )
-from tangleway.cli.refund import SESSION_DIGITS_MIN, refund
+from tangleway.cli.refund import refund
 from tangleway.cli.terminal.site_zone import adopt_time_zone
 from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm
 from tangleway.negotiation import Service

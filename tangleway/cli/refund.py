@@ -9,9 +9,6 @@ from typer import Argument, Option
 from ledger_core import InputError
 from tangleway.cli.arguments.options import Json
 
-SESSION_DIGITS_MIN = 4
-"""Fewer digits are always a receipt's number, and never the start of a session's id."""
-
 verbs = typer.Typer(rich_markup_mode=None)
 
 

@@ -15,9 +15,7 @@ def alerts_in(status):
     return sorted((each["subject"], each["about"]) for each in status["alerts"])
 
 
-def test_dashboard_matches_the_cli_output_and_its_keys_help_drivers(
-    tmp_path, monkeypatch
-):
+def test_dashboard_matches_the_cli_output_and_its_keys_help_drivers(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     with owner_in(tmp_path) as owner:
         cause_troubles(owner)

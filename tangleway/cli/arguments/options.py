@@ -11,6 +11,9 @@ from typer import Argument, Option
 from tangleway.basics.process_options import CONFIG
 from tangleway.cli.completion import scenario_names
 
+SESSION_DIGITS_MIN = 4
+"""Fewer digits are always a receipt's number, and never the start of a session's id."""
+
 Config = Annotated[Path, Option(metavar="FILE", help=CONFIG)]
 Directory = Annotated[
     Path, Argument(metavar="DIR", help="Data directory of a node, a validator or a run.")

@@ -6,9 +6,9 @@ from typing import Any
 
 from ledger_core import InputError, UnavailableError, currency_in_use
 from tangleway.basics.terminal_lines import say
+from tangleway.cli.arguments.options import SESSION_DIGITS_MIN
 from tangleway.cli.gate_orders import reason_or_ask, send_and_print, send_order, sites_currency
 from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
-from tangleway.cli.refund import SESSION_DIGITS_MIN
 from tangleway.cli.site.sending import act
 from tangleway.negotiation import Service
 from tangleway.operations.folders.network_currency import adopt_currency, settings_currency
