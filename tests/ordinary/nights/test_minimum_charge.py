@@ -34,3 +34,12 @@ def test_visitor_who_waits_for_two_slow_minimum_charges_raises_no_alert_and_is_s
 
     assert (outcomes[visitor].kwh, outcomes[visitor].alerts) == (pytest.approx(5), set())
     assert failures(night, outcomes) == []
+
+
+def test_probes_of_a_car_with_a_timer_do_not_count_as_its_minimum_charge():
+    member = Stay(1, "member", 18, 20.2, 30, ready=31, named_kwh=20, timer=23)
+    visitor = Stay(2, "visitor", 18.1, 20, 30)
+
+    outcomes = play(Night([member, visitor], site_a=8))
+
+    assert outcomes[visitor].kwh > 8  # The connection carries one car, so each probe is a pause.
