@@ -140,7 +140,9 @@ UNEXPLAINED_CARS = AlertKind(
     meaning="A car has followed another, or has used a second opening or a lost ticket. The car"
     " park does not know which car it was, so a bay may seem taken although it is free.",
     steps="If you know the car, end its session with `tangleway gate left`. Otherwise run"
-    " `tangleway gate dismiss`, or select the line in the dashboard and press `g`.",
+    " `tangleway gate dismiss`, or select the line in the dashboard and press `g`. After a lost"
+    " ticket, the car's session goes on paying until you end it. Then refund that session with"
+    " `tangleway gate refund`, because the ticket has paid for its time.",
 )
 
 UNMATCHED_TOLLS = AlertKind(
@@ -151,6 +153,7 @@ UNMATCHED_TOLLS = AlertKind(
     remedy="see tangleway gate unpaid",
     meaning="A visitor has paid a gantry by phone for a plate without an unpaid crossing. The plate"
     " may be mistyped or misread, or its toll was paid twice.",
-    steps="`tangleway gate unpaid` lists these payments. Refund each with `tangleway gate refund`,"
-    " or keep it with `tangleway gate dismiss`.",
+    steps="`tangleway gate unpaid` lists these payments. If one was meant for a listed crossing,"
+    " run `tangleway gate settle` for that plate, and `tangleway gate dismiss` for the payment."
+    " Otherwise refund it with `tangleway gate refund`.",
 )

@@ -61,7 +61,8 @@ def _unmatched_lines(payments: list[UnmatchedPayment]) -> list[str]:
         for it in payments
     ]
     return [
-        "These payments by phone settle no crossing: use gate refund ID, or gate dismiss ID.",
+        "These payments by phone settle no crossing: use gate refund ID.",
+        "If one was meant for a crossing above: gate settle PLATE, then gate dismiss ID.",
         *table_lines([("time", "id", "class", "paid"), *rows], numbers=("paid",)),
     ]
 

@@ -1,6 +1,7 @@
 """A gantry's list of unpaid crossings."""
 
 import hmac
+import re
 import stat
 from zlib import crc32
 
@@ -9,6 +10,7 @@ import pytest
 from parking_agent.gantries.plate_matching import PlateMatching
 from parking_agent.gantries.unpaid_crossings import PaidCrossing, PhonePayment, UnpaidCrossings
 from parking_agent.plates import HASH_SIZE, Plate
+from tangleway.basics.alert_kinds.barriers import UNMATCHED_TOLLS
 from tangleway.basics.plate_text import plate_checksum, plate_hash
 from tangleway.runtime import ManualClock
 
@@ -72,6 +74,17 @@ async def test_payment_by_phone_is_listed_unless_its_car_passes_soon(gantry, aft
 
     assert await gantry.matching.dismiss(["a"]) == unmatched
     assert not gantry.matching.faults
+
+
+async def test_mistyped_plate_needs_both_commands_that_its_alert_names(gantry):
+    await gantry.see(PLATE)
+    await gantry.pay_by_phone("X-YZ 987", "aa")
+    await gantry.matching.remove([*gantry.file.of_plate(PLATE, now_us=gantry.clock.now_us())])
+    assert (gantry.unpaid, list(gantry.matching.faults)) == ([], ["payments"])
+
+    await gantry.matching.dismiss(["a"])
+    assert not gantry.matching.faults
+    assert re.search("gate settle.*gate dismiss", UNMATCHED_TOLLS.advice)
 
 
 async def test_staff_remove_only_the_named_crossing_of_two_at_the_same_time(gantry):
