@@ -40,7 +40,8 @@ AGENT_SILENT = AlertKind(
     code="agent-silent",
     sales=Sales.STOP_THERE,
     cause="is silent",
-    remedy="start it, or check its machine and network{or_forget}",
+    remedy="wait if site run still runs; otherwise start it, or check its machine and"
+    " network{or_forget}",
     meaning="A program that should run was stopped, or has not reported for 30 seconds. A seller"
     " without telemetry counts as running while it is connected to the broker.",
     steps="If `tangleway site run` still runs, wait: it restarts a frozen program. Otherwise start"

@@ -183,6 +183,12 @@ def test_each_failure_case_raises_exactly_the_expected_alerts(owner, received, s
     assert keys(watched(*received, to=second, owner=owner)) == expected
 
 
+def test_owner_of_a_frozen_seller_is_not_told_to_start_a_site_that_runs():
+    (alert,) = present_alerts(watched(ONLINE, beat(0), to=31, owner=MILL))
+
+    assert alert.problem.startswith("is silent: wait if site run still runs; otherwise start it")
+
+
 @pytest.mark.alerts("no-quorum", "validator-silent")
 def test_lost_quorum_makes_the_alerts_of_its_validators_urgent():
     model = watched(*PAID, signed(11, 2, "city"), to=31)
