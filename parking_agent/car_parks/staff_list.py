@@ -25,6 +25,10 @@ LISTED_US = US_PER_DAY
 EXITS_MAX = 100
 """Number of unknown exits that are kept. More mean that a sensor is broken."""
 
+_UNPAID_EXIT = "a car has left without ending a parking session"
+_PAID_EXIT = "a car left on a lost ticket: end and refund its session"
+"""Only the session of a car that a camera knows is ended and refunded automatically."""
+
 
 class ToCheck(msgspec.Struct, frozen=True, kw_only=True):
     """One line of the list."""
@@ -115,8 +119,8 @@ class StaffList:
         ]
         for each in self._exits:
             if not each.stay:
-                how = "on a lost ticket" if each.is_paid else "without ending a parking session"
-                lines.append(ToCheck(at_us=each.at_us, text=f"a car has left {how}"))
+                text = _PAID_EXIT if each.is_paid else _UNPAID_EXIT
+                lines.append(ToCheck(at_us=each.at_us, text=text))
         lines = [each for each in lines if each.at_us not in self._stays.site.dismissed_us]
 
         cars = {

@@ -75,7 +75,7 @@ async def test_staff_find_a_car_by_plate_or_card_and_dismiss_a_warning(tmp_path,
         await seller.note_unknown_exit(None, is_paid=True)
         app = dashboard_of(config, start="parking")
         async with app.run_test(size=SIZE) as pilot:
-            await sees(app, "a car has left on a lost ticket", "bay-2 26d15d5c")
+            await sees(app, "on a lost ticket: end and refund its session", "bay-2 26d15d5c")
             await pilot.press("down", "down", "down", "g")
             await sees(app, "Dismiss this warning? No session ends.")
             await confirm(pilot)

@@ -118,7 +118,7 @@ async def test_a_driver_who_has_left_on_a_lost_ticket_does_not_pay_again(park: S
     await park.comes()
     await buy(park)
     await park.drives_off()
-    assert listed(park) == [("", "a car has left on a lost ticket")]
+    assert listed(park) == [("", "a car left on a lost ticket: end and refund its session")]
 
     assert await park.says_left(terms, 3) == WAY_IS_FREE
     assert listed(park) == [(terms.bay, "this car has left, says its driver")]

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 
@@ -64,7 +65,31 @@ async def test_car_let_in_by_staff_pays_a_lost_ticket_and_leaves(
 
         paid = GRANT - await at.cards.balance(await at.cards.find(code))
         assert owed <= paid <= owed + HOUR_PRICE / 6
-        assert [line.text for line in shop.backend.to_check] == ["a car has left on a lost ticket"]
+        (line,) = shop.backend.to_check
+        assert line.text == "a car left on a lost ticket: end and refund its session"
+
+
+async def test_sessions_own_card_on_the_lost_ticket_page_leads_to_that_session(
+    town: Town, tmp_path: Path
+) -> None:
+    async with (
+        watched(town, SQUARE) as shop,
+        town_kiosk(town, "square") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        code = await at.cards.issue(GRANT)
+        running = await at.park(await at.cards.find(code))
+        shop.backend._exit.vehicle_comes()
+        await town.clock.sleep(60)
+        await phone.load("/no-ticket/square")
+
+        assert "This card already has this car" in await phone.tap(code=code)
+        assert quote(running.sale.number) in phone.address
+        await phone.tap(do="stop")
+        await pass_exit(shop, 1)
+        await phone.until("You have left")
+        assert not shop.backend.to_check
 
 
 async def test_lost_ticket_quote_survives_a_kiosk_restart(town: Town) -> None:
