@@ -1,6 +1,6 @@
 """Turns a warning about a station into an alert while a car waits, or the fuse is at risk."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 
 from charger_agent.drivers import LEAST_A
 from charger_agent.power.site_power import SitePower
@@ -19,9 +19,19 @@ from tangleway.basics.faults import kind_of, problems_in, together
 FACTS = (TAKES_NO_LIMITS, IGNORES_LIMITS_OFFLINE, LOSES_LIMITS, PROFILE_CONFLICT, IGNORES_LIMIT)
 CODES = frozenset(kind.code for kind in FACTS)
 
+LONG_WAIT_S = 600.0
+"""At a station that takes no limits, cars wait for each other every day. Only a wait this long is
+worth a person's time. [simulated s]"""
 
-def with_consequences(faults: Mapping[str, str], power: SitePower) -> dict[str, str]:
-    """Return a site's faults, with an alert in place of each warning that does harm now."""
+
+def with_consequences(
+    faults: Mapping[str, str], power: SitePower, *, long_waits: Collection[str] = ()
+) -> dict[str, str]:
+    """Return a site's faults, with an alert in place of each warning that does harm now.
+
+    Args:
+        long_waits: The outlets whose cars have been without power for `LONG_WAIT_S`.
+    """
     facts = {
         about: text
         for about, text in faults.items()
@@ -30,9 +40,13 @@ def with_consequences(faults: Mapping[str, str], power: SitePower) -> dict[str, 
     if not facts:
         return dict(faults)
 
-    harms = dict.fromkeys(_holding_up(power), CAR_HELD_UP)
-    harms |= dict.fromkeys(_risking_fuse(power), FUSE_AT_RISK)
     stations = power.stations
+    harms = {
+        cause: CAR_HELD_UP
+        for waiting, cause in _holding_up(power)
+        if waiting in long_waits or not _takes_no_limits(power, cause)
+    }
+    harms |= dict.fromkeys(_risking_fuse(power), FUSE_AT_RISK)
     by_text = {stations[name].station_alert: it for name, it in harms.items() if name in stations}
     return dict(faults) | {
         about: together(
@@ -48,8 +62,13 @@ def _raised(text: str, harm: AlertKind | None) -> str:
     return harm(fact=text.removesuffix(f": {text.remedy}"), remedy=text.remedy)
 
 
-def _holding_up(power: SitePower) -> Iterator[str]:
-    """Yield the outlets without reliable limits because of which a car gets no power."""
+def _takes_no_limits(power: SitePower, name: str) -> bool:
+    station = power.stations.get(name)
+    return station is not None and kind_of(station.station_alert) == TAKES_NO_LIMITS.code
+
+
+def _holding_up(power: SitePower) -> Iterator[tuple[str, str]]:
+    """Yield each outlet whose car gets no power, with an outlet whose limits are the cause."""
     site = power.site
     keeping = {name for name, is_on in site.switched.items() if is_on}
     keeping |= {name for name, draw in site.draws.items() if draw.is_offender}
@@ -63,9 +82,9 @@ def _holding_up(power: SitePower) -> Iterator[str]:
 
         bottleneck = site.allocation.bottleneck(name)
         if name in site.switched or (outlet.is_unguarded and bottleneck is None):
-            yield name
+            yield name, name
         if bottleneck is not None:
-            yield from keeping.intersection(bottleneck.outlets)
+            yield from ((name, cause) for cause in keeping.intersection(bottleneck.outlets))
 
 
 def _risking_fuse(power: SitePower) -> Iterator[str]:

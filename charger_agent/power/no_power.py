@@ -52,6 +52,10 @@ class NoPowerWatch:
         """Return the outlets whose cars have waited too long. [simulated s]"""
         return [name for name, for_s in self._unexplained_s.items() if for_s >= after_s]
 
+    def waiting_for(self, least_s: float) -> list[str]:
+        """Return the outlets whose cars have waited this long, also for a turn. [simulated s]"""
+        return [name for name, wait in self._waits.items() if wait.total_s >= least_s]
+
     def check(self, now_s: float, *, others: Collection[str] = ()) -> None:
         """Count the time since the last check. [simulated s]
 

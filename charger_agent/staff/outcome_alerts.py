@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from charger_agent.power.binding_limit import BindingLimit, LimitKind
 from charger_agent.power.grid_connection import SOURCE_NAMES
+from charger_agent.power.lasting_facts import LONG_WAIT_S
 from charger_agent.power.no_power import NO_POWER_S, NoPowerWatch, is_underrated
 from charger_agent.power.overload import Overload, OverloadWatch
 from charger_agent.staff.limit_reasons import limit_text
@@ -89,6 +90,10 @@ class OutcomeAlerts:
         if overload := self._overload.lasting:
             causes = {METER, *self._with_stations(overload.outlets)}
             self._found.append((POWER, _overload_text(overload), causes))
+
+    def long_waits(self) -> list[str]:
+        """Return the outlets whose cars have been without power for `LONG_WAIT_S`."""
+        return self._no_power.waiting_for(LONG_WAIT_S)
 
     def unexplained(self, faults: Mapping[str, str]) -> dict[str, str]:
         """Return the alerts whose causes none of the site's other faults names."""

@@ -104,7 +104,8 @@ CAR_HELD_UP = AlertKind(
     cause="a paid car is waiting, because {fact}",
     remedy="{remedy}",
     meaning="A station cannot be limited reliably, so a car gets no power although the site could"
-    " share it. This becomes a warning again when no car waits.",
+    " share it. At a station that takes no limits at all, a wait counts after ten minutes. This"
+    " becomes a warning again when no car waits.",
     steps="To serve the waiting car now, stop another charge. For a lasting fix, do what the text"
     " says about the station.",
 )

@@ -119,7 +119,7 @@ async def test_power_above_the_grid_operators_limit_is_an_overload():
 
 
 @pytest.mark.alerts("car-held-up")
-async def test_station_without_limits_is_a_warning_except_while_a_neighbour_waits():
+async def test_station_without_limits_is_a_warning_except_while_a_neighbour_waits_for_long():
     fact = TAKES_NO_LIMITS(station="CP1")
     bench = PowerBench(33, Station(keeps_limits=False, unconfirmed_w=32 * A, station_alert=fact))
     await bench.come("a")
@@ -127,7 +127,8 @@ async def test_station_without_limits_is_a_warning_except_while_a_neighbour_wait
     assert is_warning(with_consequences({"CP1": fact}, bench.power)["CP1"])
 
     second = await come(bench, "b")
-    alert = with_consequences({"CP1": fact}, bench.power)["CP1"]
+    assert is_warning(with_consequences({"CP1": fact}, bench.power)["CP1"])
+    alert = with_consequences({"CP1": fact}, bench.power, long_waits=["b"])["CP1"]
     assert (kind_of(alert), alert) == ("car-held-up", f"a paid car is waiting, because {fact}")
 
     bench.visits.remove(second)
