@@ -16,6 +16,13 @@ from parking_agent.plates import Plate
 from tangleway.dashboard.drawing.query import parse as parse_query
 from tangleway.devices import fields_of
 from tangleway.extras.channels import Channel
+from tangleway.extras.channels.annex import SIGNATURE_SIZE, Annex, seal_topics, sign_payload
+from tangleway.extras.channels.evidence import (
+    ReceiptEvidence,
+    SliceEvidence,
+    decode_line,
+    encode_line,
+)
 from tangleway.extras.channels.frames import (
     KeyReader,
     ReadersKey,
@@ -26,6 +33,7 @@ from tangleway.extras.channels.frames import (
     seal_message,
     split_messages,
 )
+from tangleway.extras.channels.history_pages import NAME_SIZE, NO_KEY, HistoryPage, HistoryRequest
 from tangleway.extras.till.blind_signatures import BITS, PublicKey as TillKey
 from tangleway.operations.sites.supply import GridSupply
 from tangleway.settings.quantities import UNITS, quantity
@@ -54,7 +62,7 @@ PRICES = "Datetime (UTC),Price (EUR/MWh)\n2018-12-21 10:00:00,45.4\n2018-12-21 1
 
 def device_targets() -> list[Target]:
     """Return all decoders of devices, channels, typed words and a site's past."""
-    return [*_devices(), *_channels(), *_typed(), *_past()]
+    return [*_devices(), *_channels(), *_channel_history(), *_typed(), *_past()]
 
 
 def _past() -> list[Target]:
@@ -131,6 +139,53 @@ def _channels() -> list[Target]:
         Target(
             name="slice of a channel", read=lambda data: SignedSlice.parse(CHANNEL, data),
             samples=[signed],
+        ),
+    ]  # fmt: skip
+
+
+def _channel_history() -> list[Target]:
+    """Annexes and pages are signed after their mutation, or none would get past the signature."""
+    key = SliceKey.draw(CHANNEL, 3, TOWN)
+    message = seal_message(CHANNEL, key, b"21.5", place=0)
+    signed = SignedSlice(3, 1, key.digest, (message.digest,))
+    topics = seal_topics(CHANNEL, key, ["air/temperature"])
+    annex = Annex.of(signed, None, has_history=True, topics=topics).sign(CHANNEL, TOWN)
+    note = signed.sign(CHANNEL, TOWN).decode()
+    line = encode_line(
+        SliceEvidence(note=note, key=key.encode(None), messages=(message.data, None), annex=annex)
+    )
+    receipt = encode_line(ReceiptEvidence(slices=bytes(32), receipt="proof"))
+    requests = [HistoryRequest(bytes(NAME_SIZE), each, 3) for each in (TOWN.public_key, NO_KEY)]
+    pages = [
+        HistoryPage(
+            request=each, lines=line, next_start=4, latest=3, has_more=False, is_withheld=False
+        ).sign(CHANNEL, TOWN)
+        for each in requests
+    ]
+
+    def annex_topics(payload: bytes) -> list[str]:
+        data = sign_payload(CHANNEL, TOWN, payload, kind="annex")
+        return Annex.parse(CHANNEL, data).topics(CHANNEL, key)
+
+    def page(payload: bytes) -> HistoryPage:
+        data = sign_payload(CHANNEL, TOWN, payload, kind="history")
+        return HistoryPage.parse(CHANNEL, data, KeyReader(TOWN))
+
+    return [
+        Target(name="annex of a slice", read=annex_topics, samples=[annex[:-SIGNATURE_SIZE]]),
+        Target(
+            name="request for slices", read=HistoryRequest.parse,
+            samples=[each.encode() for each in requests],
+        ),
+        Target(
+            name="page of slices", read=page, samples=[each[:-SIGNATURE_SIZE] for each in pages]
+        ),
+        Target(
+            name="receipt of slices", read=ReceiptEvidence.parse,
+            samples=[(32).to_bytes(4, "big") + bytes(32) + b"proof"],
+        ),
+        Target(
+            name="line of evidence", read=decode_line, samples=[line, receipt, line[:40] + receipt]
         ),
     ]  # fmt: skip
 
