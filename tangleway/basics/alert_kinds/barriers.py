@@ -137,8 +137,8 @@ UNEXPLAINED_CARS = AlertKind(
     sales=Sales.GO_ON,
     cause="{cars} passed a barrier without a known parking session",
     remedy="see the dashboard (key 0) or tangleway gate show",
-    meaning="A car has followed another, or has used a second opening or a lost ticket. The car"
-    " park does not know which car it was, so a bay may seem taken although it is free.",
+    meaning="A car has followed another, or has used a second opening or a lost ticket. It is"
+    " not known which car, so a free bay may seem taken.",
     steps="If you know the car, end its session with `tangleway gate left`. Otherwise run"
     " `tangleway gate dismiss`, or select the line in the dashboard and press `g`. After a lost"
     " ticket, the car's session goes on paying until you end it. Then refund that session with"
