@@ -245,8 +245,8 @@ def test_stickers_warn_of_an_address_that_phones_cannot_reach(folder, address, w
     done = run_here("site", "stickers", "mill")
 
     links = re.findall('href="(.*?)"', (folder / "mill" / "stickers.html").read_text())
-    places = ["mill/1", "mill/2", "mill-parking", "mill-parking"]
-    assert links == [f"{address}/at/{each}" for each in places]
+    places = ["at/mill/1", "at/mill/2", "at/mill-parking", "exit/mill-parking"]
+    assert links == [f"{address}/{each}" for each in places]
     assert warning in done.stderr
     assert bool(warning) == bool(done.stderr)
 
