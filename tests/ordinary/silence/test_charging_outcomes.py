@@ -4,7 +4,7 @@ import pytest
 
 from tests.ordinary.buildings import plan as building_plan
 from tests.ordinary.nights import plan as night_plan
-from tests.ordinary.silence import buildings, nights
+from tests.ordinary.silence import buildings, nights, sites
 from tests.ordinary.silence.sites import watched
 from tests.ordinary.sites.plan import Stay, Trouble
 from tests.ordinary.sites.scripted import site
@@ -82,3 +82,10 @@ def test_building_with_a_misread_meter_has_no_silent_outcome():
 
     assert run.lasting
     assert (run.silent, run.untrue) == ([], [])
+
+
+def test_wallbox_that_falls_silent_before_it_has_reported_the_paid_car_raises_an_alert():
+    run = sites.run(714053)
+
+    assert run.lasting
+    assert run.silent == []
