@@ -12,7 +12,7 @@ from typing import Self
 from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.extras.channels.errors import ChannelError
 from tangleway.extras.channels.frames import MESSAGE_SIZE_MAX
-from tangleway.runtime import BrokerLink, Link, ZmqPublisher, matches
+from tangleway.runtime import BrokerLink, Link, MemoryLink, ZmqPublisher, matches
 
 AT_ONCE = 128
 """Number of messages after which a source pauses until the broker has accepted all of them: half of
@@ -89,12 +89,14 @@ async def _live(topics: str, link: Link, told: Callable[[str], None]) -> AsyncIt
     """Yield the new messages of a filter. A retained one may be days old, so it is not signed."""
     check_filter(topics)
     waiting: asyncio.Queue[bytes] = asyncio.Queue(WAITING_MAX)
-    is_subscribed = False
+    # A link in memory delivers the retained messages while it subscribes. Of a custom link, it is
+    # unknown which messages are retained.
+    is_live = not isinstance(link, MemoryLink)
     dropped = 0
 
     def add(topic: str, payload: bytes) -> None:
         nonlocal dropped
-        if not is_subscribed or matches(CHANNEL_TOPICS, topic):
+        if not is_live or matches(CHANNEL_TOPICS, topic):
             return
         if waiting.full():
             waiting.get_nowait()
@@ -103,9 +105,9 @@ async def _live(topics: str, link: Link, told: Callable[[str], None]) -> AsyncIt
 
     if isinstance(link, BrokerLink):
         link.listen_live(topics, add)
-    else:  # A link in memory delivers the retained messages during this call.
+    else:
         link.listen(topics, add)
-    is_subscribed = True
+    is_live = True
     while True:
         message = await waiting.get()
         if dropped:
