@@ -1,4 +1,4 @@
-"""Bad outcomes whatever their cause, and facts about stations that can lead to them."""
+"""Cars without power, overloads and stuck cars, and stations with unreliable limits."""
 
 from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
 
