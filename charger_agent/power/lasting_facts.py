@@ -63,7 +63,10 @@ def _raised(text: str, harm: AlertKind | None) -> str:
 
 
 def _takes_no_limits(power: SitePower, name: str) -> bool:
+    """Return whether the site plans for a station without limits, and is not surprised by it."""
     station = power.stations.get(name)
+    if name in power.site.draws and power.site.draws[name].is_offender:
+        return False
     return station is not None and kind_of(station.station_alert) == TAKES_NO_LIMITS.code
 
 

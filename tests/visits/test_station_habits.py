@@ -158,9 +158,15 @@ async def test_cars_take_turns_at_a_station_without_a_default_profile(site):
     assert (seen.end_w, seen.overload_s) == ([0, 11_000], 0)
 
 
-@pytest.mark.parametrize("habits", ["no_default", "no_profiles"])
+@pytest.mark.parametrize(
+    ("habits", "after_a_minute"),
+    [("no_default", "car-held-up"), ("no_profiles", "station-without-limits")],
+)
 @visit(usual=4, drivers=["ocpp16"])
-async def test_fact_about_the_firmware_is_only_a_warning_while_no_car_waits(site, habits):
+async def test_fact_about_the_firmware_is_only_a_warning_while_no_car_waits(
+    site, habits, after_a_minute
+):
+    """At a station without any limits, only a long wait counts: see `test_charging_outcomes`."""
     await site.charger(kw=11, outlets=2, site_kw=11, habit=having(habits))
     await arrive(site, 1)
     await wait(2 * MINUTE)
@@ -168,7 +174,7 @@ async def test_fact_about_the_firmware_is_only_a_warning_while_no_car_waits(site
 
     second = await arrive(site, 2)
     await wait(MINUTE)
-    assert [each.kind for each in fault_alerts(alerts_of(site))] == ["car-held-up"]
+    assert [each.kind for each in fault_alerts(alerts_of(site))] == [after_a_minute]
 
     second.unplug()
     await wait(MINUTE)

@@ -89,3 +89,10 @@ def test_wallbox_that_falls_silent_before_it_has_reported_the_paid_car_raises_an
 
     assert run.lasting
     assert run.silent == []
+
+
+def test_station_without_limits_raises_an_alert_only_after_a_car_has_waited_ten_minutes():
+    run = sites.run(713069)
+
+    (wait,) = run.lasting
+    assert 600 <= first(run, "car-held-up").at_s - wait.from_s < 720
