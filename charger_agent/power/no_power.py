@@ -20,10 +20,15 @@ from charger_agent.power.site_power import SitePower
 from charger_agent.power.wiring import Headroom
 from charger_agent.site import Outlet
 from charger_agent.visit import CarIdentity, ChargingVisit
+from ledger_core.units import S_PER_HOUR
 
 NO_POWER_S = 900.0
 """How long a paid car may be without power: starts, outages of a few minutes and a building's
 peaks are shorter. [simulated s]"""
+
+CHARGED_WH = FLOWS_W * NO_POWER_S / S_PER_HOUR
+"""A reading that adds this much shows that a car has charged unseen, such as while its station was
+offline. A car on standby takes less. [Wh]"""
 
 ROUNDED_SHARE = 0.95
 """A limit that is this part of the least current is meant as that current, such as 4.1 kW."""
@@ -35,6 +40,8 @@ class _Wait:
 
     total_s: float = 0.0
     unexplained_s: float = 0.0
+    delivered_wh: int = 0
+    """The energy of its sale at the last check. [Wh]"""
 
 
 class NoPowerWatch:
@@ -67,11 +74,11 @@ class NoPowerWatch:
         cars: dict[str, ChargingVisit | None] = dict.fromkeys(others)
         cars |= {each.outlet.name: each for each in self._power.visits() if self._is_waiting(each)}
 
-        waits = {name: self._waits.get(name) or _Wait() for name in cars}
+        waits = {name: self._wait_of(name, visit) for name, visit in cars.items()}
         self._unexplained_s = {}
         for name, visit in cars.items():
             wait = waits[name]
-            step_s = passed_s if name in self._waits else 0.0
+            step_s = passed_s if wait is self._waits.get(name) else 0.0
             wait.total_s += 0.0 if self._is_behind_minimum(name) else step_s
             if visit is not None and self._is_offered(visit):
                 continue  # The car may be starting; one that does not will count as idle.
@@ -82,6 +89,15 @@ class NoPowerWatch:
                 wait.unexplained_s += step_s
                 self._unexplained_s[name] = wait.unexplained_s
         self._waits = waits
+
+    def _wait_of(self, name: str, visit: ChargingVisit | None) -> _Wait:
+        """Return a car's wait so far, or a new one if its meter shows that it has charged."""
+        delivered_wh = visit.meter.delivered_wh if visit else 0
+        wait = self._waits.get(name)
+        if wait is None or delivered_wh - wait.delivered_wh >= CHARGED_WH:
+            wait = _Wait()
+        wait.delivered_wh = delivered_wh
+        return wait
 
     def _is_waiting(self, visit: ChargingVisit) -> bool:
         """Return whether a sale's car is plugged in, gets no power, and may want some."""

@@ -85,6 +85,22 @@ async def test_station_that_withholds_power_is_a_bad_outcome():
     assert await overdue_after(bench, 20, takes="") == {"a": 15}
 
 
+@pytest.mark.parametrize(("late_wh", "overdue"), [(2_000, []), (5, ["a"])])
+async def test_wait_begins_anew_if_a_late_reading_shows_that_the_car_has_charged(late_wh, overdue):
+    bench = PowerBench(32, Station(withholds_power=True))
+    visit, watch = await bench.come("a"), NoPowerWatch(bench.power)
+    watch.check(0)
+    watch.check(5_400)
+    assert watch.overdue() == ["a"]
+
+    visit.meter.add(late_wh)
+    watch.check(5_405)
+    assert watch.overdue() == overdue
+
+    watch.check(6_305)
+    assert watch.overdue() == ["a"]
+
+
 async def overload_after(bench, *amperes, minutes):
     watch = OverloadWatch(bench.power)
     for _ in range(minutes * 2 + 1):
