@@ -96,8 +96,9 @@ class RequestedEnergy:
             return
         if self._percent is not None:  # A first value may be an old one, which a broker has kept.
             self._first_report = self._first_report or (percent, self._cable_wh)
-        if self._percent is not None or self.expected_wh is None:
             self._expect(percent)
+        elif self.expected_wh is None:
+            self.begin_order()
         self._percent = percent
 
     def _expect(self, percent: float) -> None:
