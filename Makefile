@@ -21,7 +21,7 @@ unexport VIRTUAL_ENV PYTHONPATH PYTHONHOME
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-changed check architecture second-tier plain slow long search \
+.PHONY: help setup demo test test-changed check architecture second-tier plain timed slow long search \
 	wheel extras installed unlocked lowest windows lint manual pictures rates format translations audit clean python
 
 help:  ## list the targets
@@ -76,11 +76,13 @@ WINDOWS_TESTS := tests/windows tests/integration/buyers/test_other_systems.py
 TIMED_TESTS := tests/integration/benchmarks/test_fairness_benchmark.py \
 	tests/integration/floods/test_flooded_finality.py
 
-long: slow  ## before a release: the slow tests, other versions of Python and libraries, and Wine
+long:  ## before a release: slow tests, other Pythons and libraries, Wine; it resumes by itself
 	@.ci/run release
 
-slow: $(SETUP)  ## run the slow tests; after an interruption, continue where they stopped
+timed: $(SETUP)  ## run the slow tests that need a quiet machine
 	@FLOOD_S=$(FLOOD_S) $(BIN)/pytest -m slow $(TIMED_TESTS)
+
+slow: $(SETUP)  ## run the other slow tests; after an interruption, continue where they stopped
 	@HYPOTHESIS_PROFILE=ci FLOOD_S=$(FLOOD_S) $(BIN)/pytest -n 4 --maxschedchunk 1 -m slow \
 		$(addprefix --ignore=,$(TIMED_TESTS) $(WINDOWS_TESTS)) --resume=.venv/long-passed
 

@@ -1,17 +1,22 @@
 """Lets a long run continue after an interruption or a failure. A plugin of pytest.
 
 `--resume FILE` lists the passed tests in that file, and leaves them out of the next run, unless the
-code has changed in between. A run in which all have passed deletes the file.
+source or the test's own file has changed in between. A run in which all have passed deletes the
+file. `python -m tests.resume` prints the digest of the source, with which `.ci/run` resumes steps.
 """
 
 import hashlib
 import os
+import sys
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 CODE = (".py", ".toml", ".lock")
 """The endings of the files whose change makes all earlier results void."""
+
+NOT_SOURCE = {"build", "docs", "env", "tests"}
 
 
 def pytest_addoption(parser):
@@ -20,22 +25,25 @@ def pytest_addoption(parser):
 
 def pytest_configure(config):
     if (file := config.getoption("resume")) and not hasattr(config, "workerinput"):
-        config.pluginmanager.register(Progress(file, digest_of_code(config.rootpath)))
+        config.pluginmanager.register(Progress(file, config.rootpath))
 
 
 def pytest_collection_modifyitems(config, items):
     if file := config.getoption("resume"):
-        passed = set(file.read_text("utf-8").splitlines())
-        config.hook.pytest_deselected(items=[test for test in items if test.nodeid in passed])
-        items[:] = [test for test in items if test.nodeid not in passed]
+        lines = set(file.read_text("utf-8").splitlines())
+        passed = {test for test in items if line_of(test.nodeid, config.rootpath) in lines}
+        config.hook.pytest_deselected(items=list(passed))
+        items[:] = [test for test in items if test not in passed]
 
 
 class Progress:
-    """Writes the file: the digest of the code, then a line for each passed test."""
+    """Writes the file: the digest of the source, then a line for each passed test."""
 
-    def __init__(self, file, digest):
+    def __init__(self, file, root):
         self._file = file
+        self._root = root
         self._unpassed = set()
+        digest = digest_of_source(root)
         if not file.exists() or not file.read_text("utf-8").startswith(digest):
             file.write_text(f"{digest}\n", "utf-8")
 
@@ -44,18 +52,31 @@ class Progress:
             self._unpassed.add(report.nodeid)
         if report.when == "teardown" and report.nodeid not in self._unpassed:
             with self._file.open("a", encoding="utf-8") as lines:
-                lines.write(f"{report.nodeid}\n")
+                lines.write(f"{line_of(report.nodeid, self._root)}\n")
 
     def pytest_sessionfinish(self, exitstatus):
         if exitstatus in {pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED}:
             self._file.unlink()
 
 
-def digest_of_code(root):
+def line_of(test, root):
+    return f"{digest_of_file(root / test.partition('::')[0])} {test}"
+
+
+@cache
+def digest_of_file(file):
+    return hashlib.sha256(file.read_bytes()).hexdigest()[:12]
+
+
+def digest_of_source(root):
     digest = hashlib.sha256()
     for folder, inner, names in os.walk(root):
-        inner[:] = sorted(it for it in inner if it[0] != "." and it not in {"build", "env"})
+        inner[:] = sorted(it for it in inner if it[0] != "." and it not in NOT_SOURCE)
         for name in sorted(names):
             if name.endswith(CODE):
                 digest.update(name.encode() + Path(folder, name).read_bytes())
     return digest.hexdigest()
+
+
+if __name__ == "__main__":
+    sys.stdout.write(f"{digest_of_source(Path.cwd())}\n")

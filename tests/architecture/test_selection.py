@@ -95,6 +95,19 @@ def test_resumed_test_run_skips_passed_tests_unless_the_code_changed(run_pytest,
     assert not (tmp_path / "passed").exists()
 
 
+def test_resumed_test_run_repeats_only_the_failed_tests_and_the_changed_test_files(
+    run_pytest, tmp_path
+):
+    (tmp_path / "trouble").touch()
+    (tmp_path / "tests").mkdir()
+    other = tmp_path / "tests" / "test_other.py"
+    other.write_text("def test_other(): ...", "utf-8")
+    assert "1 failed, 5 passed" in run_pytest("--resume=passed")
+
+    other.write_text("def test_other(): pass", "utf-8")
+    assert "1 failed, 1 passed, 4 deselected" in run_pytest("--resume=passed")
+
+
 @pytest.mark.parametrize(
     ("changed", "nearest"),
     [
