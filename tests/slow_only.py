@@ -20,6 +20,7 @@ EXCEPTIONS = {
         "test_benchmark_compares_each_system_with_our_node_and_skips_missing_ones",
         "test_purchases_go_on_during_a_flood_of_a_thousand_connections",
         "test_latency_benchmark_reports_durable_and_final_percentiles",
+        "test_study_benchmark_gives_every_figure_of_the_page",
     ),
     "They install the project or compile its engines once more": (
         "test_scenario_runs_without_numba_installed",

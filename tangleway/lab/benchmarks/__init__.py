@@ -1,6 +1,7 @@
 """Benchmarks of this machine, each compared with a reference measured in the same run.
 
 - `report`, `options`: how figures are taken, saved as JSON and printed as a table.
+- `rounds`: how a product and its reference take turns, so that noise cancels out.
 - `catalogue`: every benchmark by name; `measured()` runs one.
 - `machine`, `building_blocks`: processor cores, signature engines, and reference figures.
 - `workload`: accounts and signed records for a ledger with a fixed clock; `signatures` and

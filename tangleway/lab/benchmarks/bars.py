@@ -10,6 +10,9 @@ from typing import Literal
 
 from tangleway.lab.benchmarks.report import AVX2, AVX512, IFMA, Machine, Result
 
+CLOSE = 1.5
+"""If a target is missed by no more than this factor, the difference is given in percent."""
+
 INTEL_IFMA = f"Intel's {IFMA}"
 """Intel's processors gain less from these instructions than AMD's."""
 
@@ -24,12 +27,11 @@ class RatioLimit:
     def __str__(self) -> str:
         return f"{'≥' if self.kind == 'at least' else '≤'} {self.value:g}x"
 
-    def shortfall(self, result: Result) -> float:
-        """Return the factor by which a result misses the limit; 1 or less if it is met."""
-        assert result.ratio is not None, "a result without its reference is not judged"
+    def shortfall(self, ratio: float) -> float:
+        """Return the factor by which a ratio misses the limit; 1 or less if it is met."""
         if self.kind == "at most":
-            return result.ratio / self.value
-        return self.value / result.ratio if result.ratio else float("inf")
+            return ratio / self.value
+        return self.value / ratio if ratio else float("inf")
 
 
 PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
@@ -151,3 +153,16 @@ def limit_of(result: Result, machine: Machine) -> RatioLimit | None:
         return None
     vectors = INTEL_IFMA if machine.vectors == IFMA and "Intel" in machine.cpu else machine.vectors
     return promise if isinstance(promise, RatioLimit) else promise.get(vectors)
+
+
+def verdict_on(result: Result, machine: Machine) -> str:
+    """Return the promise and whether the median ratio keeps it; quick runs do not count."""
+    if result.ratio is None:
+        return "not judged: no reference"
+    limit = limit_of(result, machine)
+    if limit is None:
+        return "nothing for this processor"
+    factor = limit.shortfall(result.ratio)
+    gap = f"{factor - 1:.1%}" if factor < CLOSE else f"{factor:.2g} times"
+    verdict = f"missed by {gap}" if factor > 1 else "met"
+    return f"{limit}: {f'not judged: quick ({verdict})' if machine.is_quick else verdict}"

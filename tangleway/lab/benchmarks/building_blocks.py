@@ -26,17 +26,17 @@ _VERIFIED = 512
 _MS = 1_000.0
 
 
-def verify_rate(submissions: Sequence[bytes]) -> float:
+def verify_rate(submissions: Sequence[bytes], *, count: int = _VERIFIED) -> float:
     """Return how many signatures PyNaCl verifies on one core. [1/s]
 
     Args:
-        submissions: Each contains one or more signed records; only the first few hundred records
-            are verified.
+        submissions: Each contains one or more signed records.
+        count: About how many of the first records are verified.
     """
     joined = bytearray()
     for records in submissions:
         joined += records
-        if len(joined) >= _VERIFIED * 256:
+        if len(joined) >= count * 256:
             break
     return verify_singly(parse_records(bytes(joined)))
 

@@ -2,7 +2,7 @@
 
 A real node runs in a temporary folder. Records are signed beforehand and sent over its encrypted
 socket; a transfer counts when its durable verdict has arrived. The load generator runs on the same
-cores. References are measured in the same run: PyNaCl's rate on one core for the rate, and the
+cores. References take turns with the node: PyNaCl's rate on one core for the rate, and the
 disk's `fdatasync` for the latency.
 
 A payment costs more if each car sends its own than if a site sends many together, so both cases are
@@ -10,9 +10,10 @@ measured. The first case is also compared with PostgreSQL.
 """
 
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -28,6 +29,7 @@ from tangleway.lab.benchmarks.connections import ManyConnections
 from tangleway.lab.benchmarks.load import LoadGenerator
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
+from tangleway.lab.benchmarks.rounds import Rounds
 from tangleway.lab.benchmarks.running import running_node
 from tangleway.lab.benchmarks.traffic import Traffic
 
@@ -40,6 +42,10 @@ than can be queued."""
 
 TRANSFERS_QUICK = 10_240
 """Number of transfers in each measurement of the rate, in a quick run."""
+
+VERIFIED_SHARE = 6
+"""PyNaCl verifies one in so many of those transfers. It then runs about as long as the node, and
+short disturbances weigh the same on both."""
 
 SINGLY = 10_240
 """Number of transfers in measurements in which each of many cars sends a single transfer."""
@@ -97,14 +103,14 @@ def run(options: Options) -> list[Result]:
     Raises:
         UnexpectedVerdictError: The node refused a transfer.
     """
-    transfers = TRANSFERS_QUICK if options.is_quick else TRANSFERS
+    transfers, singles = (
+        (TRANSFERS_QUICK, SINGLY_QUICK) if options.is_quick else (TRANSFERS, SINGLY)
+    )
     options.progress(0, options.runs, "starting a node")
     traffic = Traffic()
-    rates = []
-    one_core_rates = []
+    batched = Rounds[float]()
+    singly = Rounds[float]()
     times = []
-    single_rates = []
-    database_rates = []
 
     with (
         tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name,
@@ -116,31 +122,40 @@ def run(options: Options) -> list[Result]:
         for done in range(options.runs):
             options.progress(done, options.runs, "throughput")
             together = traffic.combined_payments(transfers)
-            one_core_rates.append(verify_rate(together))
-            rates.append(transfers / load.send_all(together))
+            batched.measure(
+                partial(_rate, transfers, load.send_all, together),
+                partial(verify_rate, together, count=transfers // VERIFIED_SHARE),
+            )
             options.progress(done, options.runs, "one each, over many connections")
-            single_rates.append(single_rate(cars, traffic, is_quick=options.is_quick))
-            if database is not None:
-                database_rates.append(database(DATABASE_S))
+            singly.measure(
+                partial(_rate, singles, cars.pay, traffic.single_payments(singles)),
+                None if database is None else partial(database, DATABASE_S),
+            )
             options.progress(done, options.runs, "one at a time, and offered singly")
             times.append(
                 timed_transfers(
-                    load, traffic, Path(name), full_rate=single_rates[-1], is_quick=options.is_quick
+                    load, traffic, Path(name), full_rate=singly.own[-1], is_quick=options.is_quick
                 )
             )
 
     options.progress(options.runs, options.runs, "done")
-    found = (
-        ("node.throughput", rates, PEER, one_core_rates),
-        ("node.singly", single_rates, DATABASE if database_rates else None, database_rates),
-        ("node.singly_postgresql", database_rates, PEER, one_core_rates),
-    )
-    results = [
-        summarize(name, figures, unit="transfers/s", peer_name=peer, peer_figures=peer_figures)
-        for name, figures, peer, peer_figures in found
-        if figures
-    ]
-    return [*results, *durable_results(times)]
+    return [*_rate_results(batched, singly), *durable_results(times)]
+
+
+def _rate(count: int, send: Callable[[list[bytes]], float], submissions: list[bytes]) -> float:
+    """Send submissions with `count` transfers in all, and return their rate. [1/s]"""
+    return count / send(submissions)
+
+
+def _rate_results(batched: Rounds[float], singly: Rounds[float]) -> Iterator[Result]:
+    unit = "transfers/s"
+    yield batched.result("node.throughput", unit=unit, peer_name=PEER)
+    yield singly.result("node.singly", unit=unit, peer_name=DATABASE)
+    if singly.reference:
+        name = "node.singly_postgresql"
+        yield summarize(
+            name, singly.reference, unit=unit, peer_name=PEER, peer_figures=batched.reference
+        )
 
 
 def single_rate(cars: ManyConnections, traffic: Traffic, *, is_quick: bool) -> float:

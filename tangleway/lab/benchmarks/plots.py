@@ -1,12 +1,14 @@
 """The chart of benchmark results and their targets, drawn as SVG.
 
 Each row shows how many times better than its target a result is, on a logarithmic scale. To the
-right of the line, the target is met, so colours are not needed to read the chart.
+right of the line, the target is met, so colours are not needed to read the chart. A dot is the
+median ratio, and the bar behind it reaches from the worst round to the best.
 """
 
 import math
 from collections.abc import Mapping
 from html import escape
+from typing import NamedTuple
 
 # Dimensions of the chart. [px]
 WIDTH = 860
@@ -28,17 +30,25 @@ STYLE = (
 )
 
 
-def draw_bars(shortfalls: Mapping[str, float]) -> str:
+class Shortfalls(NamedTuple):
+    """The factors by which a result misses its target; 1 or less if it is met."""
+
+    median: float
+    extremes: tuple[float, ...]
+    """Those of its lowest and highest ratio; empty if they are not known."""
+
+
+def draw_bars(shortfalls: Mapping[str, Shortfalls]) -> str:
     """Return the chart as an SVG document.
 
     Args:
-        shortfalls: The factor by which each result misses its target; 1 or less if it is met.
+        shortfalls: Those of each result, by its name.
     """
     height = TOP + ROW * len(shortfalls) + 10
     marks = "".join(_draw_mark(share, height) for share in (0.1, 0.5, 1, 2, 10))
     drawn = "".join(
-        _draw_row(name, 1 / shortfall if shortfall else math.inf, TOP + ROW * number)
-        for number, (name, shortfall) in enumerate(shortfalls.items())
+        _draw_row(name, factors, TOP + ROW * number)
+        for number, (name, factors) in enumerate(shortfalls.items())
     )
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" role="img">'
@@ -64,12 +74,21 @@ def _draw_mark(share: float, height: int) -> str:
     )
 
 
-def _draw_row(name: str, share: float, top: int) -> str:
+def _share(shortfall: float) -> float:
+    return 1 / shortfall if shortfall else math.inf
+
+
+def _draw_row(name: str, shortfalls: Shortfalls, top: int) -> str:
+    share = _share(shortfalls.median)
     y = top + ROW // 2
     colour = GOOD if share >= 1 else BAD
     word = "met" if share >= 1 else "missed"
+    bar = ""
+    if shortfalls.extremes:
+        left, right = sorted(_position_px(_share(each)) for each in shortfalls.extremes)
+        bar = f'<path d="M{left} {y}H{right}" stroke="{colour}" stroke-width="4" opacity="0.5"/>'
     return (
-        f'<text x="{LEFT - 12}" y="{y + 4}" text-anchor="end">{escape(name)}</text>'
+        f'<text x="{LEFT - 12}" y="{y + 4}" text-anchor="end">{escape(name)}</text>{bar}'
         f'<circle cx="{_position_px(share)}" cy="{y}" r="5" fill="{colour}"/>'
         f'<text x="{WIDTH - RIGHT + 14}" y="{y + 4}">{share:.2g}x, {word}</text>'
     )

@@ -3,6 +3,7 @@
 Its arguments are the simulator (`tangleway` or `acn`), the cars a day, the days, and `rounded` or
 `unrounded` for the sessions' times. Both simulators get the same sessions and the same function,
 every quarter hour. It imports only the one that it runs, so ACN-Sim may be in another environment.
+When its modules are loaded, it prints a line, and waits for one before it measures.
 """
 
 import heapq
@@ -116,6 +117,10 @@ def rate_of(
 ) -> dict[str, float]:
     """Return the sessions per second of processor time, and the delivered energy."""
     replay(sessions[:1], limit_w)  # Loads the modules.
+    sys.stdout.write("ready\n")
+    sys.stdout.flush()
+    sys.stdin.readline()
+
     began_s = time.process_time()
     energy_kwh = replay(sessions, limit_w)
     return {"rate": len(sessions) / (time.process_time() - began_s), "energy_kwh": energy_kwh}

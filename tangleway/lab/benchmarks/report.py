@@ -59,7 +59,7 @@ class Peer(msgspec.Struct, frozen=True, kw_only=True):
     median: float
     """Median of the reference, in the unit of the result."""
     pairs: tuple[tuple[float, float], ...] = ()
-    """The result's and the reference's value in each run."""
+    """The result's and the reference's value in each run; empty in files of early releases."""
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
@@ -82,6 +82,18 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     ratio: float | None = None
     """The result divided by the reference's value, as the median over all runs. Noise that slows
     both cancels out."""
+    ratio_min: float | None = None
+    """The lowest ratio of a run."""
+    ratio_max: float | None = None
+    """The highest ratio of a run."""
+
+    @property
+    def ratio_range(self) -> tuple[float, float] | None:
+        """The lowest and the highest ratio; for a file that lacks them, those of its pairs."""
+        if self.ratio_min is not None and self.ratio_max is not None:
+            return self.ratio_min, self.ratio_max
+        ratios = [own / other for own, other in (self.peer.pairs if self.peer else ()) if other]
+        return (min(ratios), max(ratios)) if ratios else None
 
     @property
     def unit_name(self) -> str:
@@ -156,11 +168,11 @@ def summarize(
     3.0
     """
     peer = None
-    ratio = None
+    ratios = []
     if peer_name is not None:
         pairs = tuple(zip(figures, peer_figures, strict=True))
         peer = Peer(name=peer_name, median=median(peer_figures), pairs=pairs)
-        ratio = median(figure / beside for figure, beside in pairs)
+        ratios = [figure / beside for figure, beside in pairs]
     return Result(
         name=name,
         unit=unit,
@@ -169,7 +181,9 @@ def summarize(
         max=max(figures),
         runs=len(figures),
         peer=peer,
-        ratio=ratio,
+        ratio=median(ratios) if ratios else None,
+        ratio_min=min(ratios, default=None),
+        ratio_max=max(ratios, default=None),
     )
 
 
@@ -185,9 +199,9 @@ def as_json(value: msgspec.Struct) -> bytes:
 
 def table(document: Document) -> str:
     """Return a document as plain text: one line for each result, and one for the machine."""
-    header = ("what", "median", "min", "max", "unit", "runs", "peer", "ratio")
+    header = ("what", "median", "min", "max", "unit", "runs", "peer", "ratio", "range")
     rows = [header, *(_result_cells(result) for result in document.results)]
-    lines = table_lines(rows, numbers={"median", "min", "max", "runs", "ratio"})
+    lines = table_lines(rows, numbers={"median", "min", "max", "runs", "ratio", "range"})
     machine = document.machine
     facts = f"{machine.cpu}, {machine.cores} cores, {machine.python}, {machine.os}"
     note = ["quick run: not exact enough to quote"] if machine.is_quick else []
@@ -197,8 +211,9 @@ def table(document: Document) -> str:
 def _result_cells(result: Result) -> tuple[str, ...]:
     peer = f"{result.peer.name} {_format_number(result.peer.median)}" if result.peer else "-"
     ratio = f"{result.ratio:.2f}x" if result.ratio is not None else "-"
+    extremes = "{:.2f} to {:.2f}".format(*result.ratio_range) if result.ratio_range else "-"
     figures = (_format_number(figure) for figure in (result.median, result.min, result.max))
-    return (result.name, *figures, result.unit_name, str(result.runs), peer, ratio)
+    return (result.name, *figures, result.unit_name, str(result.runs), peer, ratio, extremes)
 
 
 def _format_number(value: float) -> str:

@@ -6,7 +6,8 @@ measured, since other work on the machine disturbs it less than clock time.
 """
 
 import time
-from collections.abc import Callable
+from collections import defaultdict
+from functools import partial
 from statistics import median
 
 import numpy as np
@@ -15,7 +16,8 @@ from ledger_core import BATCH_MAX, EngineError, KeyPair, Records, signed_parts, 
 from tangleway.lab.benchmarks.building_blocks import PEER, verify_singly
 from tangleway.lab.benchmarks.machine import chosen_engine, one_core
 from tangleway.lab.benchmarks.options import Options
-from tangleway.lab.benchmarks.report import Result, summarize
+from tangleway.lab.benchmarks.report import Result
+from tangleway.lab.benchmarks.rounds import Rounds
 from tangleway.lab.benchmarks.workload import Town
 
 SECONDS = 0.3
@@ -46,47 +48,32 @@ def run(options: Options) -> list[Result]:
     known = Town().independent(BATCH_MAX)
     new = _signed_by_new_keys(NEW_KEYS)
     few = known[:_PEER_RECORDS]
-    figures: dict[str, list[tuple[float, float]]] = {}
-
-    def measure_beside_pynacl(name: str, measure: Callable[[], float]) -> None:
-        """Measure between two measurements of PyNaCl, so that noise affects both results alike."""
-        before = _pynacl_rate(few)
-        rate = measure()
-        after = _pynacl_rate(few)
-        figures.setdefault(name, []).append((rate, (before + after) / 2))
+    pynacl = partial(_pynacl_rate, few)
+    rounds = defaultdict[str, Rounds[float]](Rounds)
 
     with one_core():
         for done in range(runs):
             report(done, runs, "engine sodium")
             with chosen_engine("sodium"):
-                measure_beside_pynacl("signatures.sodium", lambda: _verify_rate(few, SODIUM))
+                rounds["signatures.sodium"].measure(lambda: _verify_rate(few, SODIUM), pynacl)
             try:
                 with chosen_engine("lanes"):
                     report(done, runs, "engine lanes")
-                    measure_beside_pynacl("signatures.new", lambda: _rate_of_one_pass(new))
+                    rounds["signatures.new"].measure(lambda: _rate_of_one_pass(new), pynacl)
                     _rate_of_one_pass(known)  # the engine prepares tables at a key's second use
                     _rate_of_one_pass(known)
-                    measure_beside_pynacl(
-                        "signatures.cached", lambda: _verify_rate(known, BATCH_MAX)
+                    rounds["signatures.cached"].measure(
+                        lambda: _verify_rate(known, BATCH_MAX), pynacl
                     )
             except EngineError as error:
                 report(done, runs, str(error))
     report(runs, runs, "done")
-    return [
-        summarize(
-            name,
-            [rate for rate, _ in pairs],
-            unit=_UNIT,
-            peer_name=PEER,
-            peer_figures=[beside for _, beside in pairs],
-        )
-        for name, pairs in sorted(figures.items())
-    ]
+    return [rounds[name].result(name, unit=_UNIT, peer_name=PEER) for name in sorted(rounds)]
 
 
 def _pynacl_rate(records: Records) -> float:
     """Return how many signatures PyNaCl verifies in a second of processor time. [1/s]"""
-    return median(verify_singly(records, clock=time.process_time) for _ in range(3))
+    return median(verify_singly(records, clock=time.process_time) for _ in range(5))
 
 
 def _signed_by_new_keys(count: int) -> Records:

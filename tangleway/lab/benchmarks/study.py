@@ -9,14 +9,21 @@ import math
 import os
 import subprocess
 import sys
+import tempfile
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from functools import partial
 from importlib.util import find_spec
+from operator import itemgetter
+from types import ModuleType
+from typing import NamedTuple
 
 from ledger_core import CheckFailedError, UnavailableError
 from tangleway.lab.benchmarks import depot_nights, replay_days, workplace_day
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
+from tangleway.lab.benchmarks.rounds import Rounds
 
 CARS = 100
 CARS_QUICK = 3
@@ -28,8 +35,20 @@ REPLAY_DAYS = 30
 LARGER = 10
 """The large town has so many times the cars."""
 
+LONG_RUNS = 3
+"""The large town and the depots take long, so they are measured in no more runs than these."""
+
 DAY_TIMEOUT_S = 3_600
 """Time limit of one simulation, even on a busy machine. [s]"""
+
+Figures = dict[str, float]
+"""What a simulator's program prints."""
+
+
+class _Simulator(NamedTuple):
+    name: str
+    python: str
+    """The Python that has it; empty if it is not installed."""
 
 
 def run(options: Options) -> list[Result]:
@@ -42,83 +61,94 @@ def run(options: Options) -> list[Result]:
     """
     cars = CARS_QUICK if options.is_quick else CARS
     acn_python = os.environ.get("ACN_PYTHON") or (sys.executable if find_spec("acnportal") else "")
-    day_s = []
-    acn_s = []
-    large = []
-    for done in range(options.runs):
-        options.progress(done, options.runs, f"simulating {cars:,} and {LARGER * cars:,} cars")
-        day_s.append(_cost(sys.executable, "tangleway", cars)["processor_s"])
-        if acn_python:
-            acn_s.append(_cost(acn_python, "acn", cars)["processor_s"])
-        large.append(_cost(sys.executable, "tangleway", LARGER * cars))
+    ours = _Simulator("tangleway", sys.executable)
+    acn = _Simulator("acn", acn_python)
+    day, large, replay, replay_large = (Rounds[Figures]() for _ in range(4))
+    stays = Rounds[float]()
+    depots = {setting: Rounds[float]() for setting in depot_nights.SETTINGS}
 
+    for done in range(options.runs):
+        options.progress(done, options.runs, "simulating and replaying")
+        _measure_days(day, (ours, cars), (acn, cars))
+        _measure_replays(replay, (ours, acn), (cars, REPLAY_DAYS, "rounded"))
+        _measure_replays(
+            replay_large, (ours, acn), (LARGER * cars, REPLAY_DAYS // LARGER, "unrounded")
+        )
+        _measure_stays(stays, options)
+        if done < LONG_RUNS:
+            _measure_days(large, (ours, LARGER * cars), (ours, cars))
+            _measure_depots(depots, options)
     options.progress(options.runs, options.runs, "done")
-    acn = "ACN-Sim, steps of a minute" if acn_s else None
-    small = f"{cars} cars, same runs"
-    large_s = [each["processor_s"] for each in large]
+
+    seconds = itemgetter("processor_s")
     return [
-        summarize("study.day_s", day_s, unit="s", peer_name=acn, peer_figures=acn_s),
-        summarize("study.large_s", large_s, unit="s", peer_name=small, peer_figures=day_s),
-        summarize("study.large_mb", [each["resident_mb"] for each in large], unit="MB"),
-        _stays(options),
-        *_depots(options),
-        *_replays(options, cars, acn_python),
+        day.result("study.day_s", unit="s", peer_name="ACN-Sim, steps of a minute", figure=seconds),
+        large.result(
+            "study.large_s", unit="s", peer_name=f"{cars} cars, same runs", figure=seconds
+        ),
+        summarize("study.large_mb", [each["resident_mb"] for each in large.own], unit="MB"),
+        stays.result("study.stays_s", unit="s", peer_name="charges of that length"),
+        *(
+            rounds.result(f"study.{setting}_s", unit="s", peer_name="the plain depot")
+            for setting, rounds in depots.items()
+        ),
+        *(
+            rounds.result(
+                name,
+                unit="sessions/s",
+                peer_name="ACN-Sim, same function",
+                figure=itemgetter("rate"),
+            )
+            for name, rounds in (("study.replay", replay), ("study.replay_large", replay_large))
+        ),
     ]
 
 
-def _replays(options: Options, cars: int, acn_python: str) -> Iterator[Result]:
+def _measure_days(rounds: Rounds[Figures], *days: tuple[_Simulator, int]) -> None:
+    """Measure a round of two days, each by a simulator, on which all cars must get their energy."""
+    _measure_programs(rounds, workplace_day, [(each, (cars,)) for each, cars in days])
+    for (simulator, cars), costs in zip(days, (rounds.own, rounds.reference), strict=True):
+        wanted_wh = sum(
+            stay.energy_wh for site in workplace_day.random_sites(cars) for stay in site
+        )
+        if costs and not math.isclose(1_000 * costs[-1]["energy_kwh"], wanted_wh, rel_tol=0.01):
+            raise CheckFailedError(
+                f"{simulator.name} delivered {costs[-1]['energy_kwh']:.0f} of"
+                f" {wanted_wh / 1_000:.0f} kWh"
+            )
+
+
+def _measure_replays(
+    rounds: Rounds[Figures], simulators: tuple[_Simulator, _Simulator], work: tuple[object, ...]
+) -> None:
     """Compare `tw.replay` with ACN-Sim, on the same sessions and with the same function."""
-    cases = {
-        "study.replay": (cars, REPLAY_DAYS, "rounded"),
-        "study.replay_large": (LARGER * cars, REPLAY_DAYS // LARGER, "unrounded"),
-    }
-    for name, work in cases.items():
-        rates = []
-        acn_rates = []
-        for _ in range(options.runs):
-            ours = _output(sys.executable, replay_days.__file__, "tangleway", *work)
-            rates.append(ours["rate"])
-            if acn_python:
-                theirs = _output(acn_python, replay_days.__file__, "acn", *work)
-                acn_rates.append(theirs["rate"])
-                if not math.isclose(ours["energy_kwh"], theirs["energy_kwh"], rel_tol=0.01):
-                    raise CheckFailedError(
-                        f"the replay delivered {ours['energy_kwh']:.0f} kWh, but ACN-Sim"
-                        f" {theirs['energy_kwh']:.0f} kWh"
-                    )
-        peer = "ACN-Sim, same function" if acn_python else None
-        yield summarize(name, rates, unit="sessions/s", peer_name=peer, peer_figures=acn_rates)
+    _measure_programs(rounds, replay_days, [(each, work) for each in simulators])
+    if rounds.reference:
+        ours = rounds.own[-1]["energy_kwh"]
+        theirs = rounds.reference[-1]["energy_kwh"]
+        if not math.isclose(ours, theirs, rel_tol=0.01):
+            raise CheckFailedError(
+                f"the replay delivered {ours:.0f} kWh, but ACN-Sim {theirs:.0f} kWh"
+            )
 
 
-def _stays(options: Options) -> Result:
+def _measure_stays(rounds: Rounds[float], options: Options) -> None:
     """Compare cars that spend eight hours in bays with as many at outlets."""
     cars = STAYS_QUICK if options.is_quick else STAYS
     park = {"step": "park", "duration_s": "8 h"}
     charge = {"step": "charge", "energy_wh": "20 kWh", "stays_s": "8 h"}
-    _office_day_s(1, charge)  # Loads the modules.
-    stays_s = []
-    charges_s = []
-    for _ in range(options.runs):
-        stays_s.append(_office_day_s(cars, park))
-        charges_s.append(_office_day_s(cars, charge))
-    peer = "charges of that length"
-    return summarize("study.stays_s", stays_s, unit="s", peer_name=peer, peer_figures=charges_s)
+    if not rounds.own:
+        _office_day_s(1, charge)  # Loads the modules.
+    rounds.measure(partial(_office_day_s, cars, park), partial(_office_day_s, cars, charge))
 
 
-def _depots(options: Options) -> Iterator[Result]:
-    """Compare a depot that has one more setting with the plain one."""
+def _measure_depots(depots: Mapping[str, Rounds[float]], options: Options) -> None:
+    """Compare each depot that has one more setting with the plain one."""
     cars = DEPOT_CARS_QUICK if options.is_quick else DEPOT_CARS
-    times_s: dict[str, list[float]] = {setting: [] for setting in ("", *depot_nights.SETTINGS)}
-    for _ in range(options.runs):
-        for setting, found_s in times_s.items():
-            found_s.append(_processor_s(depot_nights.depot(cars, setting)))
-    for setting in depot_nights.SETTINGS:
-        yield summarize(
-            f"study.{setting}_s",
-            times_s[setting],
-            unit="s",
-            peer_name="the plain depot",
-            peer_figures=times_s[""],
+    for setting, rounds in depots.items():
+        rounds.measure(
+            partial(_processor_s, depot_nights.depot(cars, setting)),
+            partial(_processor_s, depot_nights.depot(cars)),
         )
 
 
@@ -149,27 +179,59 @@ def _processor_s(scenario: Mapping[str, object]) -> float:
     return time.process_time() - began_s
 
 
-def _output(python: str, program: str, simulator: str, *work: object) -> dict[str, float]:
-    """Run a program in a process of its own, and return its figures."""
-    command = [python, "-P", program, simulator, *map(str, work)]
-    try:
-        done = subprocess.run(  # noqa: S603 (our own program)
-            command, capture_output=True, text=True, check=True, timeout=DAY_TIMEOUT_S
+def _measure_programs(
+    rounds: Rounds[Figures], program: ModuleType, sides: list[tuple[_Simulator, tuple[object, ...]]]
+) -> None:
+    """Measure a round in two new processes, after both have loaded their modules.
+
+    Args:
+        rounds: Gets the figures.
+        program: What both run.
+        sides: The simulator and the program's further arguments, for product and reference.
+    """
+    own, reference = sides
+    with ExitStack() as stack:
+        rounds.measure(
+            stack.enter_context(_loaded(program, *own)),
+            stack.enter_context(_loaded(program, *reference)) if reference[0].python else None,
         )
-    except (OSError, subprocess.SubprocessError) as error:
-        reason = str(getattr(error, "stderr", "") or error).strip().splitlines()[-1]
-        raise UnavailableError(
-            f"{python} cannot simulate with {simulator} ({reason}): check its packages"
-        ) from error
-    return dict(json.loads(done.stdout))
 
 
-def _cost(python: str, simulator: str, cars: int) -> dict[str, float]:
-    """Return the cost of a day on which the cars have got their energy."""
-    cost = _output(python, workplace_day.__file__, simulator, cars)
-    wanted_wh = sum(stay.energy_wh for site in workplace_day.random_sites(cars) for stay in site)
-    if not math.isclose(1_000 * cost["energy_kwh"], wanted_wh, rel_tol=0.01):
-        raise CheckFailedError(
-            f"{simulator} delivered {cost['energy_kwh']:.0f} of {wanted_wh / 1_000:.0f} kWh"
+@contextmanager
+def _loaded(
+    program: ModuleType, simulator: _Simulator, work: tuple[object, ...]
+) -> Iterator[Callable[[], Figures]]:
+    """Start a program, and wait until it is ready; yield a function that lets it measure."""
+
+    def failure(reason: object) -> UnavailableError:
+        last_line = str(reason).strip().rpartition("\n")[2]
+        return UnavailableError(
+            f"{simulator.python} cannot simulate with {simulator.name} ({last_line}):"
+            " check its packages"
         )
-    return cost
+
+    def figures() -> Figures:
+        try:
+            output, _ = process.communicate("\n", timeout=DAY_TIMEOUT_S)
+        except subprocess.TimeoutExpired as error:
+            raise failure(error) from error
+        if process.returncode:
+            errors.seek(0)
+            raise failure(errors.read() or f"exit code {process.returncode}")
+        return dict(json.loads(output))
+
+    command = [simulator.python, "-P", str(program.__file__), simulator.name, *map(str, work)]
+    with tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace") as errors:
+        try:
+            process = subprocess.Popen(  # noqa: S603 (our own program)
+                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, text=True
+            )
+        except OSError as error:
+            raise failure(error) from error
+        with process:
+            try:
+                assert process.stdout is not None, "it is a pipe"
+                process.stdout.readline()  # If the program has failed, `figures` says so.
+                yield figures
+            finally:
+                process.kill()

@@ -11,6 +11,7 @@ import sys
 import tempfile
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
+from operator import itemgetter
 from pathlib import Path
 from typing import NamedTuple
 
@@ -28,6 +29,7 @@ from tangleway.lab.benchmarks.charging_site import (
 from tangleway.lab.benchmarks.metered_programs import MeteredPrograms
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
+from tangleway.lab.benchmarks.rounds import Rounds
 from tangleway.lab.benchmarks.site_process import READY_S
 from tangleway.supervision.ports import choose_ports
 
@@ -90,24 +92,19 @@ def run_start(options: Options) -> list[Result]:
     Raises:
         NotReadyError: The site has not started.
     """
-    commands = (TANGLEWAY, (sys.executable, "-c", WITHOUT_FORK))
-    runs = []
+    rounds = Rounds[tuple[float, float]]()
     for done in range(options.runs):
         options.progress(done, options.runs, "starting a site twice")
-        runs.append([asyncio.run(_measure_start(each, options)) for each in commands])
+        rounds.measure(
+            lambda: asyncio.run(_measure_start(TANGLEWAY, options)),
+            lambda: asyncio.run(_measure_start((sys.executable, "-c", WITHOUT_FORK), options)),
+        )
     options.progress(options.runs, options.runs, "done")
 
+    peer = "without forking, same runs"
     return [
-        summarize(
-            name,
-            [forked[index] for forked, _ in runs],
-            unit=unit,
-            peer_name="without forking, same runs",
-            peer_figures=[separate[index] for _, separate in runs],
-        )
-        for index, (name, unit) in enumerate(
-            (("start.processor_s", "s"), ("start.memory_mb", "MB"))
-        )
+        rounds.result("start.processor_s", unit="s", peer_name=peer, figure=itemgetter(0)),
+        rounds.result("start.memory_mb", unit="MB", peer_name=peer, figure=itemgetter(1)),
     ]
 
 

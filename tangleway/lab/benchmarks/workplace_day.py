@@ -2,6 +2,7 @@
 
 Its arguments are the simulator, `tangleway` or `acn`, and the number of cars. Both simulators get
 the same stays. It imports only the one that it runs, so ACN-Sim may be in another environment.
+When its modules are loaded, it prints a line, and waits for one before it measures.
 """
 
 import json
@@ -98,6 +99,10 @@ def _peak_mb() -> float:
 def cost_of(simulate: Callable[[list[list[WorkplaceStay]]], float], cars: int) -> dict[str, float]:
     """Return processor time, memory and energy of a day; a first small one loads the modules."""
     simulate(random_sites(1))
+    sys.stdout.write("ready\n")
+    sys.stdout.flush()
+    sys.stdin.readline()
+
     began_s = time.process_time()
     energy_kwh = simulate(random_sites(cars))
     processor_s = time.process_time() - began_s

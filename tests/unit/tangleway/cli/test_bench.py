@@ -68,6 +68,17 @@ def test_results_go_to_stdout_and_progress_to_stderr(
     assert errors == "0 of 1 runs: signing\n1 of 1 runs: done\n"
 
 
+def test_target_is_judged_below_the_table(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    result = summarize("site.syncs", [1, 5, 6], unit="syncs", peer_name="p", peer_figures=[4] * 3)
+    monkeypatch.setitem(CATALOGUE, "site", lambda _: [result])
+    assert run_command(["bench", "site"]) == 0
+    out = capsys.readouterr().out
+    assert "1.25x  0.25 to 1.50" in out
+    assert out.endswith("target of site.syncs: ≤ 1x: missed by 25.0%\n")
+
+
 def test_json_output_has_schema_machine_and_results(capsys: pytest.CaptureFixture[str]) -> None:
     assert run_command(["bench", "validator", "--json"]) == 0
     document = json.loads(capsys.readouterr().out)
@@ -140,7 +151,7 @@ def test_sigterm_runs_the_benchmarks_cleanup_and_exits_143(monkeypatch: pytest.M
     before = signal.getsignal(signal.SIGTERM)
     with pytest.raises(SystemExit) as end:
         run_command(["bench", "node"])
-    assert (end.value.code, ended) == (143, [5])
+    assert (end.value.code, ended) == (143, [9])
     assert signal.getsignal(signal.SIGTERM) is before
 
 

@@ -36,8 +36,10 @@ def test_every_metric_has_a_row_with_its_result_or_not_measured() -> None:
     for name in set(MEANINGS) - {"node.throughput"}:
         assert row(text, name)[1] == "not measured"
     assert row(text, "node.throughput")[1:] == [
-        "40,000 transactions/s (runs: 1)",
+        "40,000 transactions/s",
         "2x p (40,000 ÷ 20,000)",
+        "2 to 2",
+        "1",
         "≥ 5x: missed by 2.5 times",
     ]
 
@@ -60,10 +62,9 @@ def test_ratio_is_compared_with_the_target_for_the_measured_processor(
 ) -> None:
     text = page_text({"any": document(result, **machine)}, Notes(), folder="performance")
     assert row(text, result.name)[-1] == verdict
-    assert ("Missed targets" in text) is ("missed" in verdict)
 
 
-def test_missed_target_is_shown_with_its_note_or_as_unexplained() -> None:
+def test_missed_target_is_shown_with_its_note_if_the_folder_has_one() -> None:
     notes = Notes(
         notes=(FigureNote(figures=("node",), where="Signatures take it.", tried="Lanes."),)
     )
@@ -71,14 +72,36 @@ def test_missed_target_is_shown_with_its_note_or_as_unexplained() -> None:
     text = page_text(documents, notes, folder="performance")
     assert "`node.throughput`:** Signatures take it." in text
     assert "*Tried and next:* Lanes." in text
-    assert "The cause is not known" in page_text(documents, Notes(), folder="performance")
+    assert "Missed targets" not in page_text(documents, Notes(), folder="performance")
 
 
-def test_page_mentions_high_machine_load_during_the_measurement() -> None:
-    quiet = page_text({"node": document(RATE)}, Notes(), folder="performance")
-    assert "shared the cores" not in quiet
-    text = page_text({"node": document(RATE, load=3.7)}, Notes(), folder="performance")
-    assert "load was up to 3.7" in " ".join(text.split())
+def test_verdict_is_on_the_median_ratio_and_the_row_has_its_range() -> None:
+    result = summarize("site.syncs", [9, 3, 1], unit="s", peer_name="p", peer_figures=[3, 4, 4])
+    text = page_text({"site": document(result)}, Notes(), folder="performance")
+    assert row(text, "site.syncs")[2:] == ["0.75x p (3 ÷ 4)", "0.25 to 3", "3", "≤ 1x: met"]
+
+
+@pytest.mark.parametrize(("peer", "extremes"), [({"pairs": [[4, 2], [6, 2]]}, "2 to 3"), ({}, "")])
+def test_results_of_earlier_releases_show_the_range_if_they_have_pairs(
+    tmp_path: Path, peer, extremes
+) -> None:
+    result = {"name": "node.singly", "unit": "1/s", "median": 5, "min": 4, "max": 6, "runs": 2}
+    result |= {"peer": {"name": "p", "median": 2, **peer}, "ratio": 2.5}
+    folder = tmp_path / "performance"
+    folder.mkdir()
+    (folder / "node.json").write_bytes(
+        msgspec.json.encode({"machine": MACHINE, "results": [result]})
+    )
+    cells = row(write_page(folder).read_text("utf-8"), "node.singly")
+    assert cells[1:] == ["5 1/s", "2.5x p", extremes, "2", "≥ 3.3x: missed by 32.0%"]
+
+
+def test_each_row_names_its_processor_if_results_come_from_several() -> None:
+    other = document(times("peers.sqlite", 0.1), cpu="Slate(R) Processor @ 2.00GHz")
+    text = page_text({"node": document(RATE), "peers": other}, Notes(), folder="performance")
+    assert row(text, "node.throughput")[-2] == "Abacus 3"
+    assert row(text, "peers.sqlite")[-1] == "Slate 2.00GHz"
+    assert "Do not compare" in text
 
 
 def test_metric_in_several_result_files_is_taken_from_its_own_benchmark() -> None:
@@ -86,7 +109,7 @@ def test_metric_in_several_result_files_is_taken_from_its_own_benchmark() -> Non
     documents = {"ant": document(other), "node": document(RATE), "zoo": document(other)}
     assert (
         row(page_text(documents, Notes(), folder="f"), "node.throughput")[1]
-        == "40,000 transactions/s (runs: 1)"
+        == "40,000 transactions/s"
     )
 
 
@@ -136,6 +159,18 @@ def test_chart_shows_a_met_target_as_above_1x_even_where_lower_is_better(tmp_pat
     write_page(folder)
     words = [element.text for element in ET.parse(folder / "bars.svg").iter() if element.text]
     assert words[-4:] == ["node.throughput", "0.4x, missed", "site.syncs", "2x, met"]
+
+
+def test_chart_draws_the_range_of_the_ratios_around_their_median(tmp_path: Path) -> None:
+    folder = tmp_path / "performance"
+    folder.mkdir()
+    result = summarize("site.syncs", [1, 2, 4], unit="s", peer_name="p", peer_figures=[2] * 3)
+    (folder / "site.json").write_bytes(encode(document(result)))
+    write_page(folder)
+    chart = ET.parse(folder / "bars.svg")
+    left, _, right = map(float, re.findall(r"[\d.]+", chart.find("{*}path").get("d")))
+    assert left < right
+    assert float(chart.find("{*}circle").get("cx")) == pytest.approx((left + right) / 2)
 
 
 def test_folder_without_measurements_raises_and_writes_no_page(tmp_path: Path) -> None:

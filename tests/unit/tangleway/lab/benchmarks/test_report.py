@@ -73,6 +73,8 @@ def test_report_is_encoded_in_the_documented_json_format() -> None:
                 "runs": 1,
                 "peer": None,
                 "ratio": None,
+                "ratio_min": None,
+                "ratio_max": None,
             },
             {
                 "name": "b",
@@ -83,6 +85,8 @@ def test_report_is_encoded_in_the_documented_json_format() -> None:
                 "runs": 1,
                 "peer": {"name": "c", "median": 2.0, "pairs": [[4.0, 2.0]]},
                 "ratio": 2.0,
+                "ratio_min": 2.0,
+                "ratio_max": 2.0,
             },
         ],
     }
@@ -95,12 +99,14 @@ def test_table_is_aligned_plain_text() -> None:
         summarize("validator.rules", [800_123.4], unit="records/s"),
         summarize("toll", [0.1234], unit="ms", peer_name="echo", peer_figures=[0.0617]),
     ]
-    assert table(Document(machine=MACHINE, results=results)).splitlines() == [
+    *lines, machine = table(Document(machine=MACHINE, results=results)).splitlines()
+    assert [line[:-14] for line in lines] == [
         "what              median      min      max  unit            runs  peer         ratio",
         "validator.rules  800,123  800,123  800,123  transactions/s     1  -                -",
         "toll               0.123    0.123    0.123  ms                 1  echo 0.0617  2.00x",
-        "Abacus 3, 2 cores, CPython 3.11.7, Linux 6.1",
     ]
+    assert [line[-14:] for line in lines] == ["         range", "             -", "  2.00 to 2.00"]
+    assert machine == "Abacus 3, 2 cores, CPython 3.11.7, Linux 6.1"
 
 
 def test_machine_description_has_cpu_cores_python_and_os() -> None:
