@@ -1,11 +1,16 @@
-"""Alerts keep their released fields, and a release's recording still shows its alerts."""
+"""Alerts keep their released fields, and are shown across releases in both directions."""
 
+import json
+import os
 import re
+import subprocess
+import sys
 from base64 import b64decode
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from tests.integration.support.whole_site import owner_in, released_sources, wait_for
 from tests.released.alerts import reported
 from tests.released.releases import recorded
 from tests.support.processes.running_command import run_here
@@ -15,6 +20,13 @@ RELEASED = recorded("alerts")
 
 CHANGING = {"id", "at_us", "since_us", "text", "cause", "remedy", "reason"}
 """The fields with times, or with sentences for people."""
+
+CAR_PARK = """
+[car_park]
+bays = 2
+pricing.published = true
+pricing.tariff.elements = [{ kind = "time", price = "2.00", whole_stay = true }]
+"""
 
 
 def assert_fields_are_kept(alerts, released):
@@ -50,3 +62,34 @@ def test_released_recording_shows_its_alert(name, tmp_path):
 
     assert done.returncode == 0
     assert re.search(r"mill.*station 'CP1' is not connected", done.stdout)
+
+
+def test_released_status_shows_the_alerts_of_a_charger_a_car_park_and_a_kiosk(tmp_path):
+    """`status` has the dashboard's sources and rules."""
+    sources = released_sources("a54fc366", tmp_path / "sources")
+    with owner_in(tmp_path) as owner:
+        owner.create()
+        owner.edit("^emulated = true", "")  # So its station never connects.
+        owner.edit(r"\Z", CAR_PARK)
+        (owner.folder / "members.csv").write_text(
+            "name,badge,group,monthly limit\nAl,04A1B2C3,,x\n"
+        )
+        owner.start()
+        owner.do("gate close --reason resurfacing")
+        wait_for(lambda: len(owner.ask("site show")["alerts"]) == 3, "three alerts")
+
+        done = subprocess.run(
+            [sys.executable, "-m", "tangleway", "status", owner.folder, "--check", "--json"],
+            cwd=sources,
+            env=os.environ | {"PYTHONPATH": str(sources)},
+            capture_output=True,
+            check=False,
+        )
+
+    assert done.returncode == 6, done.stderr
+    alerts = json.loads(done.stdout)["alerts"]
+    assert not any("kind" in each for each in alerts), "it is the release that has answered"
+    texts = {(each["subject"], each["about"]): each["text"] for each in alerts}
+    assert "station 'CP1' is not connected" in texts["mill", "1, 2"]
+    assert "monthly limit 'x'" in texts["mill", "members"]
+    assert "resurfacing" in texts["mill-parking", "site"]
