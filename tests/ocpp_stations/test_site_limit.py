@@ -57,7 +57,7 @@ async def fail_at_random(bench, chance):
                 await crash(bench, for_s / 10)
 
 
-@pytest.mark.seeds(*slow_after(1, [0, 1, 87838401]))
+@pytest.mark.seeds(*slow_after(1, [0, 1, 87838401, 610450419]))
 def test_the_outlets_together_stay_within_the_limit(seed, monkeypatch):
     """With odd seeds, all buyers get the limits of the site's kiosk, which last for hours."""
     monkeypatch.setattr(meter_polling, "POLL_MAX_S", 2.0)
