@@ -58,6 +58,8 @@ class GridValue(NamedTuple):
     cars_w: float
     is_settled: bool = False
     """Whether the cars' power had been steady for so long that even a late meter showed it."""
+    limit_w: float = math.inf
+    """The cars' limit until then."""
 
 
 def _forget_old(values: deque[GridValue]) -> None:
@@ -134,9 +136,14 @@ class RepeatCheck:
         # The outlets' meters may be the slower ones, and only now show what the meter already has.
         is_catching_up = value.at_s < first.at_s + SETTLES_S
         was_shown = abs(value.cars_w - first.cars_w) <= self._recent_swing_w + VISIBLE_W
-        if is_catching_up and was_shown:
+        if is_catching_up and was_shown and not self._have_cars_used_raise(value):
             self._cars_w = value.cars_w
         return abs(value.cars_w - self._cars_w) > VISIBLE_W
+
+    def _have_cars_used_raise(self, value: GridValue) -> bool:
+        """Return whether the cars draw power that they got only after the meter's last change."""
+        before_w = max(max(each.cars_w, each.limit_w) for each in self._changes)
+        return min(value.cars_w, value.limit_w) > before_w + VISIBLE_W
 
     def _lacks_ripple(self, value: GridValue) -> bool:
         """Return whether a meter that used to show small changes shows none while cars charge."""

@@ -20,7 +20,9 @@ from tests.support.shares import slow_after
 pytestmark = pytest.mark.heavy
 
 
-@pytest.mark.seeds(*slow_after(2, [5, 8, 16, 200087, 200148, 200000, 200051, 200168, 98, 26]))
+@pytest.mark.seeds(
+    *slow_after(2, [5, 8, 16, 200087, 200148, 200000, 200051, 200168, 98, 26, 720075])
+)
 def test_generated_building_has_no_overload_lost_energy_extra_pauses_or_false_alerts(seed):
     plan = plan_of("buildings", seed)
     verdict = Verdict(plan, play(plan))
