@@ -86,7 +86,7 @@ class ParkingByHand:
             await self._backend.note_unknown_exit(seen[0])  # Staff have named another car.
         if parked := named_car or self._guess_car():
             text = await self._end_stay(parked, is_let_out=True)
-            await self._backend.note_exit_by_hand(parked.stay)
+            await self._backend.note_exit_by_hand(parked.stay, is_seen=len(seen) == 1)
             return text
         if not self._backend.cars:
             return "no cars are listed as inside, so no parking session has ended"

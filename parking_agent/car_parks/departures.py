@@ -22,8 +22,8 @@ BAY_LEFT_S = 10
 back sooner, and two cars need longer to change places. [real s]"""
 
 ASSIGN_EVERY_S = 1
-"""Shortest interval at which unchanged empty bays are given to cars without one: each time, all
-cars and bays are searched. [real s]"""
+"""Shortest interval at which bays are assigned again while no sensor changes: each time, all cars
+and bays are searched. [real s]"""
 
 DRIVE_OUT_S = 180
 """How long a car may take from its bay to the exit, where it pays for that time, too. After that,
@@ -87,15 +87,19 @@ class Departures:
         self._release(parked)
         await self._site.save_all([parked])
 
-    async def note_exit_by_hand(self, stay: bytes) -> None:
-        """Record an exit that staff have opened. It is not listed: only drivers are asked about it.
+    async def note_exit_by_hand(self, stay: bytes, *, is_seen: bool = False) -> None:
+        """Record an exit that staff have opened. Drivers are asked about it.
+
+        It is listed only if the named car turns out to be inside: another car's bill may then run.
 
         Args:
             stay: The car that staff have named, which may be wrong; empty if it is unknown.
+            is_seen: Whether a camera has shown which car leaves, so that nothing is left to check.
         """
         now_us = self._site.now_us()
         self._site.staff_list.add_exit(now_us, stay=stay)
-        self._site.staff_list.dismiss(now_us)
+        if is_seen or not stay or not self._site.cars:
+            self._site.staff_list.dismiss(now_us)
         await self._site.save_all()
 
     @property
@@ -166,7 +170,7 @@ class Departures:
             for parked in self._site.cars:
                 if parked.bay == name:
                     self._site.sales.wake(parked)
-        elif not has_car and (had_car or is_assignment_due):
+        elif has_car != had_car or is_assignment_due:
             self._assigned_us = now_us
             self._site.assign_bays()
         return name not in emptied_us

@@ -48,6 +48,20 @@ async def test_car_that_staff_took_for_gone_pays_for_all_its_time_and_gets_out(
     assert (park.backend.cars, lines(park)) == ((), [])
 
 
+async def test_exit_by_hand_is_listed_once_the_named_car_turns_out_to_be_inside(start):
+    park = await start("relay")
+    named, other = await park.enter(ANNA), await park.enter(BEN)
+    await park.drive_to_exit(other)
+    await staff(park).pass_by_hand("exit", named.bay)
+    await park.wait(SHUT_S)
+    assert (other.is_inside, lines(park)) == (False, [])
+
+    await park.drive_to_exit(named)
+    await park.pay_to_leave(named)
+
+    assert lines(park) == ["a car has left without ending a parking session"]
+
+
 @pytest.mark.parametrize("kind", ["relay", "cameras"])
 async def test_driver_who_has_paid_before_the_mistake_pays_nothing_more(start, kind):
     park = await start(kind)
