@@ -132,11 +132,12 @@ def main(wheel, uv, *, with_examples):
             return
         run("tangleway example one_charge && python one_charge/one_charge.py")
         run("tangleway example ledger && python ledger/payments.py")
+        run("tangleway example scenarios --to town")
         with ExitStack() as programs:
             follow_readme(programs)
             sold = sell_a_car_wash()
         for script in sorted(Path("town").glob("*.py")):
-            if script.name not in {*sold, *NEED_MORE} and f"\npython {script.name}" not in README:
+            if script.name not in {*sold, *NEED_MORE}:
                 run(f"cd town && python {script.name}")
         run("python -m ledger_core.engines.compiled_code")  # The ledger example has started it.
         assert "lanes" in run("python ledger/*.py"), "large batches get the compiled engine"

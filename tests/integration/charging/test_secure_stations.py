@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import logging
 import socket
 import ssl
 import time
@@ -68,6 +69,14 @@ async def site(tmp_path: Path) -> AsyncIterator[Site]:
     await driver.open()
     yield Site(driver.listener.url + "CP1", certificate)
     await driver.close()
+
+
+async def test_connections_log_neither_a_password_nor_a_line_for_each_refusal(site, caplog):
+    caplog.set_level(logging.DEBUG, logger="charger_agent")
+    await site.beat()
+    with pytest.raises(InvalidStatus):
+        await site.beat("fedcba9876543210")
+    assert [each.message for each in caplog.records if each.name == "charger_agent.stations"] == []
 
 
 async def test_station_connects_over_tls_only_with_the_right_password(site: Site) -> None:

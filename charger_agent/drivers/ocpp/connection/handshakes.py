@@ -46,7 +46,11 @@ TLS_CAUSES = {
 
 
 class HandshakeLog(logging.LoggerAdapter[logging.Logger]):
-    """The log of the WebSocket library. A failed handshake is one sentence, not an error."""
+    """The log of the WebSocket library. A failed handshake is one sentence, not an error.
+
+    Only warnings and errors pass. Below that level, the library writes a line for each request of
+    a stranger, and the headers with a station's password.
+    """
 
     def __init__(self, refusals: SparseLog) -> None:
         super().__init__(logging.getLogger("charger_agent.stations"))
@@ -54,7 +58,8 @@ class HandshakeLog(logging.LoggerAdapter[logging.Logger]):
 
     def log(self, level: int, msg: object, *args: object, **options: Any) -> None:  # noqa: ANN401  (as in `logging`)
         error = sys.exception() if options.get("exc_info") else None
-        if not isinstance(error, WebSocketException | OSError | EOFError):  # See `handshake`.
+        is_handled = isinstance(error, WebSocketException | OSError | EOFError)  # See `handshake`.
+        if level >= logging.WARNING and not is_handled:
             super().log(level, msg, *args, **options)
 
     def failed(self, reason: str, *, peer: object) -> None:
