@@ -69,6 +69,9 @@ def test_outage_while_a_charge_is_paused_by_ending_its_transaction_keeps_the_pur
     )
     night.site_a = night.site_a if is_whole else 16
     outcomes = play(night)
-    assert not is_whole or {each.outlet for each in failures(night, outcomes)} <= {3}
+    if is_whole:
+        # At outlet 5, the outage and then a neighbour's minimum charge take half of the preheating.
+        found = {(each.outlet, each.cause) for each in failures(night, outcomes)}
+        assert found <= {(3, "missing fee"), (5, "no preheating")}
     (outcome,) = (outcomes[each] for each in night.stays if each.outlet == 3)
     assert outcome.kwh > 3
