@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-CODE = (".py", ".toml", ".lock")
+CODE = (".py", ".toml", ".lock", ".html", ".css", ".tcss", ".js", ".mjs", ".po", ".template")
 """The endings of the files whose change makes all earlier results void."""
 
 NOT_SOURCE = {"build", "docs", "env", "tests"}
