@@ -20,6 +20,7 @@ RELEASES = {
     "53238072": "0.8.0",
     "24a4a97c": "0.9.0",
     "a54fc366": "0.10.0",
+    "00e2073c": "0.11.0",
 }
 """The version of each released commit, oldest first. The first four all call themselves 0.1.0."""
 
