@@ -10,8 +10,8 @@ from collections.abc import Awaitable, Callable
 
 from ledger_core import TanglewayError
 from parking_agent.drivers import GateDriver, outage_of, trouble_of
-from tangleway.basics.alert_kinds.barriers import BARRIER_FAULT
-from tangleway.basics.free_text import cause_and_remedy
+from tangleway.alerts.free_text import cause_and_remedy
+from tangleway.alerts.kinds.barriers import BARRIER_FAULT
 from tangleway.runtime import Clock, DevicePorts, DriverError, DriverSilentError, end_tasks
 
 RETRY_DELAY_S = 2.0

@@ -1,7 +1,7 @@
 """What drivers and staff are told while staff have closed a site, or hold its barriers open."""
 
 from parking_agent.operator_commands import SiteStanding
-from tangleway.basics.alert_kinds.barriers import ALL_HELD_OPEN, SITE_CLOSED
+from tangleway.alerts.kinds.barriers import ALL_HELD_OPEN, SITE_CLOSED
 from tangleway.negotiation import Cause, CodedReason, without_cause
 
 TURNED_AWAY = {

@@ -15,7 +15,7 @@ from structlog.typing import FilteringBoundLogger
 from parking_agent.barrier_connections import UNANSWERED, error_of_call
 from parking_agent.drivers import PULSE_S_MAX, GateDriver, outage_of
 from parking_agent.drivers.contract import may_be_closed, reports_open
-from tangleway.basics.alert_kinds.barriers import BARRIER_FAULT
+from tangleway.alerts.kinds.barriers import BARRIER_FAULT
 from tangleway.runtime import Clock, end_tasks, run_until_first_done
 
 REOPEN_INTERVAL_S = PULSE_S_MAX * 3 / 4

@@ -55,7 +55,7 @@ from parking_agent.operator_commands import (
     operator_socket_path as operator_socket_path,
 )
 from parking_agent.parking_by_hand import ParkingByHand as ParkingByHand
-from tangleway.basics.faults import plain_faults
+from tangleway.alerts.faults import plain_faults
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import (
     Clock,

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from parking_agent.barriers import has_sensor, vehicle_seen
 from parking_agent.drivers import GateDriver
-from tangleway.basics.alert_kinds.outcomes import CAR_STUCK
+from tangleway.alerts.kinds.outcomes import CAR_STUCK
 from tangleway.runtime import Clock, end_tasks
 
 STUCK_S = 120.0

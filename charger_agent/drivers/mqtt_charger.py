@@ -30,8 +30,8 @@ from charger_agent.drivers.contract import (
 from charger_agent.drivers.controlled_charger import FOREVER_S
 from charger_agent.drivers.mqtt_device import MqttDevice
 from ledger_core.units import S_PER_HOUR
-from tangleway.basics.alert_kinds.kind import GENERAL
-from tangleway.basics.faults import kind_of
+from tangleway.alerts.faults import kind_of
+from tangleway.alerts.kind import GENERAL
 from tangleway.negotiation import StopReason
 from tangleway.runtime import DriverFaultedError
 

@@ -4,8 +4,9 @@ from collections.abc import Collection, Iterator, Mapping
 
 from charger_agent.drivers import LEAST_A
 from charger_agent.power.site_power import SitePower
-from tangleway.basics.alert_kinds.kind import AlertKind, Problem
-from tangleway.basics.alert_kinds.outcomes import (
+from tangleway.alerts.faults import kind_of, problems_in, together
+from tangleway.alerts.kind import AlertKind, Problem
+from tangleway.alerts.kinds.outcomes import (
     CAR_HELD_UP,
     FUSE_AT_RISK,
     IGNORES_LIMIT,
@@ -14,7 +15,6 @@ from tangleway.basics.alert_kinds.outcomes import (
     PROFILE_CONFLICT,
     TAKES_NO_LIMITS,
 )
-from tangleway.basics.faults import kind_of, problems_in, together
 
 FACTS = (TAKES_NO_LIMITS, IGNORES_LIMITS_OFFLINE, LOSES_LIMITS, PROFILE_CONFLICT, IGNORES_LIMIT)
 CODES = frozenset(kind.code for kind in FACTS)

@@ -23,7 +23,7 @@ from charger_agent.drivers.phases import (
 )
 from charger_agent.station_outlet import OutletLoad
 from ledger_core.units import W_PER_KW
-from tangleway.basics.alert_kinds.grid import PHASES_UNKNOWN, PHASES_WRONG
+from tangleway.alerts.kinds.grid import PHASES_UNKNOWN, PHASES_WRONG
 
 SETTLES_S = {1: 20.0, THREE_PHASES: 5.0}
 """How long a meter must show a number of phases. A car that is starting may use one phase first,

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from charger_agent.outlet_meter import FLOWS_W
 from charger_agent.station_outlet import OutletLoad
-from tangleway.basics.alert_kinds.outlets import UNSOLD_POWER
+from tangleway.alerts.kinds.outlets import UNSOLD_POWER
 from tangleway.runtime import DevicePorts
 
 LATE_VALUE_S = 65.0

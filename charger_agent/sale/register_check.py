@@ -8,7 +8,7 @@ see `OutletMeter`.
 import math
 
 from ledger_core.units import S_PER_HOUR
-from tangleway.basics.alert_kinds.outlets import METER_WRONG
+from tangleway.alerts.kinds.outlets import METER_WRONG
 
 LAG_S = 95.0
 """How far a meter's power and its register may be apart in time: it may be read once a minute, and

@@ -9,7 +9,7 @@ import msgspec
 from charger_agent.sale.overview import SiteOverview
 from charger_agent.sale.plug_in import TAP_REPORT_US
 from ledger_core import UnavailableError
-from tangleway.basics.staff_link import UnsoldCables
+from tangleway.alerts.staff_link import UnsoldCables
 from tangleway.runtime import PlaceState, physics_s
 from tangleway.runtime.links import ask_agent_async
 

@@ -1,8 +1,8 @@
 """Converts a site's answer to `show` into the alerts that the dashboard and `status` list."""
 
 from charger_agent.staff.messages import SiteEvent, SiteEventKind, SiteView
-from tangleway.basics.alerts import Alert, Level, alert_of
-from tangleway.basics.staff_link import LINK_EXPIRED, REFUSAL_SHOWN_US, SeenBadge
+from tangleway.alerts.alert import Alert, Level, alert_of
+from tangleway.alerts.staff_link import LINK_EXPIRED, REFUSAL_SHOWN_US, SeenBadge
 
 
 def faults_in(view: SiteView) -> list[Alert]:

@@ -7,7 +7,7 @@ import msgspec
 from charger_agent.settings import ChargerSettings
 from ledger_core import InputError, RefusedError, UnavailableError
 from ledger_core.units import US_PER_DAY, US_PER_S
-from tangleway.basics.staff_link import AskForReport, KioskPurchase, KioskReport, StaffRequest
+from tangleway.alerts.staff_link import AskForReport, KioskPurchase, KioskReport, StaffRequest
 from tangleway.runtime import Clock
 from tangleway.runtime.links import ask_agent_async
 

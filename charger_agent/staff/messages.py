@@ -10,9 +10,9 @@ import msgspec
 
 from ledger_core import Currency
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.basics.alert_kinds.kind import GENERAL, Problem, Severity
-from tangleway.basics.alerts import Alert, fault_alerts
-from tangleway.basics.staff_link import SeenBadge
+from tangleway.alerts.alert import Alert, fault_alerts
+from tangleway.alerts.kind import GENERAL, Problem, Severity
+from tangleway.alerts.staff_link import SeenBadge
 from tangleway.runtime import PeerUnreachableError, ask_agent
 from tangleway.runtime.runner_link import runner_alerts, site_socket as site_socket
 

@@ -6,8 +6,8 @@ from structlog.typing import FilteringBoundLogger
 
 from charger_agent.settings import ChargerSettings
 from charger_agent.staff.messages import SiteEvent, SiteEventKind
-from tangleway.basics.alert_kinds.kind import GENERAL
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
+from tangleway.alerts.kind import GENERAL
 from tangleway.runtime import Clock
 from tangleway.supervision.notifier import Notification, Notifier, Recipient
 

@@ -13,8 +13,8 @@ from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.outlet_states import kept_share_note, waits_for_kiosk
 from charger_agent.staff.running_site import RunningSite
 from charger_agent.staff.wording import kw_text
-from tangleway.basics.alert_kinds.outcomes import NO_POWER, OVERLOAD
-from tangleway.basics.faults import is_warning
+from tangleway.alerts.faults import is_warning
+from tangleway.alerts.kinds.outcomes import NO_POWER, OVERLOAD
 from tangleway.capacity import CapacitySource
 from tangleway.runtime.sessions.seller_status import SellerStatus
 

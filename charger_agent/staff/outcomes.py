@@ -12,7 +12,7 @@ from charger_agent.staff.messages import (
     SiteEventKind,
 )
 from ledger_core.units import US_PER_S
-from tangleway.basics.staff_link import LINK_EXPIRED, KioskPurchase, SeenBadge
+from tangleway.alerts.staff_link import LINK_EXPIRED, KioskPurchase, SeenBadge
 from tangleway.basics.staff_text import staff_text
 from tangleway.basics.visible_text import visible
 from tangleway.negotiation import Cause, DialogueState, State, StopReason

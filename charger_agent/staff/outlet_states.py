@@ -9,8 +9,8 @@ from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.running_site import RunningSite
 from charger_agent.visit import ChargingVisit, Stage
 from ledger_core.units import US_PER_S
-from tangleway.basics.free_text import without_subject
-from tangleway.basics.staff_link import KioskPurchase
+from tangleway.alerts.free_text import without_subject
+from tangleway.alerts.staff_link import KioskPurchase
 from tangleway.basics.staff_text import staff_text
 from tangleway.negotiation import DialogueState
 from tangleway.negotiation.exposure import running_cost

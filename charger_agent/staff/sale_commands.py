@@ -11,7 +11,7 @@ from charger_agent.staff.outlet_states import cost_so_far, delivered_wh, outlet_
 from charger_agent.staff.running_site import RunningSite
 from charger_agent.staff.wording import kwh_text
 from ledger_core import RefusedError, TanglewayError, UnavailableError, format_sum
-from tangleway.basics.staff_link import (
+from tangleway.alerts.staff_link import (
     DismissShortfalls,
     KioskPurchase,
     StartFreeCharge,

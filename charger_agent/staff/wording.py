@@ -6,7 +6,7 @@ import re
 from charger_agent.staff.messages import STARTED, OutletView, SiteEvent, SiteEventKind, SiteView
 from ledger_core import format_sum
 from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S, W_PER_KW, WH_PER_KWH
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 from tangleway.basics.staff_text import staff_text
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 

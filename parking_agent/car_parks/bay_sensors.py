@@ -10,7 +10,7 @@ from parking_agent.drivers.push_sensor import PushSensor
 from parking_agent.drivers.sensing import last_value_of
 from parking_agent.settings import SensorSettings
 from parking_agent.traces import trace_sensor
-from tangleway.basics.alert_kinds.barriers import SENSOR_FAULT
+from tangleway.alerts.kinds.barriers import SENSOR_FAULT
 from tangleway.runtime import DEVICE_ERRORS, DeviceCallQueue, DevicePorts
 
 POLL_INTERVAL_S = 1.0

@@ -7,7 +7,7 @@ from ledger_core.units import US_PER_S
 from parking_agent.cameras import Cameras
 from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.plates import Plate
-from tangleway.basics.alert_kinds.barriers import SENSOR_FAULT, SENSOR_STUCK
+from tangleway.alerts.kinds.barriers import SENSOR_FAULT, SENSOR_STUCK
 
 DRIVE_OFF_S = 10.0
 """How long after the end of the exit's opening time its sensor may still detect a car that gets

@@ -10,8 +10,8 @@ from parking_agent.car_parks.staff_list import ToCheck
 from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.gate_view import CarView, CheckView, ParkedCarState
 from parking_agent.plates import Plate
-from tangleway.basics.alert_kinds.barriers import CARS_TO_CHECK, UNEXPLAINED_CARS
-from tangleway.basics.faults import together
+from tangleway.alerts.faults import together
+from tangleway.alerts.kinds.barriers import CARS_TO_CHECK, UNEXPLAINED_CARS
 
 
 def car_views(site: ParkingSite, billing: StayBilling) -> list[CarView]:

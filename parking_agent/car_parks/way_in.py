@@ -17,7 +17,7 @@ from parking_agent.car_parks.stays import ParkedCar, StayBook
 from parking_agent.drivers import GateDriver
 from parking_agent.errors import PassbackError
 from parking_agent.plates import Plate
-from tangleway.basics.alert_kinds.barriers import SENSOR_FAULT
+from tangleway.alerts.kinds.barriers import SENSOR_FAULT
 from tangleway.negotiation import Cause, CodedReason
 from tangleway.runtime import DevicePorts, DriverError
 

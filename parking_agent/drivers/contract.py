@@ -22,7 +22,7 @@ import structlog
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core import TanglewayError
-from tangleway.basics.free_text import cause_and_remedy
+from tangleway.alerts.free_text import cause_and_remedy
 from tangleway.basics.python_versions import runtime_checkable
 from tangleway.runtime import Capability as Capability, Clock
 

@@ -18,7 +18,7 @@ from parking_agent.gantries.unpaid_crossings import (
     UnpaidCrossings,
 )
 from parking_agent.gate_view import UnmatchedPayment, UnpaidPlates
-from tangleway.basics.alert_kinds.barriers import (
+from tangleway.alerts.kinds.barriers import (
     CROSSINGS_NOT_SAVED,
     GANTRY_CAMERA_OFFLINE,
     UNMATCHED_TOLLS,

@@ -42,7 +42,7 @@ from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing, toll_limits, toll_tariff
 from parking_agent.settings import TollSettings
 from parking_agent.stuck_cars import StuckCars
-from tangleway.basics.faults import together
+from tangleway.alerts.faults import together
 from tangleway.basics.python_versions import shielded
 from tangleway.negotiation import (
     Cause,

@@ -27,7 +27,7 @@ FROZEN_S = 120.0
 
 def check_heartbeat(url: str) -> None:
     """Raise a `ValueError` unless the setting `heartbeat` is empty, or a web address."""
-    from tangleway.basics.alerts import check_notify
+    from tangleway.alerts.alert import check_notify
 
     try:
         check_notify(url)

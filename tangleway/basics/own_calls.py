@@ -31,7 +31,7 @@ from contextlib import AbstractAsyncContextManager
 from functools import partial
 from typing import Generic, TypeVar, cast
 
-from tangleway.basics.alert_kinds.prices import OWN_CODE_FAILS
+from tangleway.alerts.kinds.prices import OWN_CODE_FAILS
 from tangleway.basics.daemon_executor import DaemonExecutor, SerialDaemonExecutor
 from tangleway.basics.interrupting import OverdueError, await_limited, run_limited
 from tangleway.basics.own_code import OwnFunctionError, is_simulation, report_alert, report_failure

@@ -20,7 +20,7 @@ from ledger_core import (
 from ledger_core.units import US_PER_S
 from parking_agent.gate_view import UNCOLLECTED, UNMATCHED, card_text
 from parking_agent.operator_commands import ALL_BARRIERS, EVERYBODY, NEWER_VERBS, Reply
-from tangleway.basics.alerts import fault_alerts
+from tangleway.alerts.alert import fault_alerts
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import SESSION_DIGITS_MIN, Json
 from tangleway.cli.gate_orders import (

@@ -15,7 +15,7 @@ import typer
 from typer import Option
 
 from ledger_core import CheckFailedError, InputError, UnavailableError
-from tangleway.basics.alerts import NOTIFY_AFTER_S
+from tangleway.alerts.alert import NOTIFY_AFTER_S
 from tangleway.basics.terminal_lines import say, say_encoded
 from tangleway.cli.arguments.alert_options import (
     Notify,

@@ -17,7 +17,7 @@ from textual.css.query import NoMatches
 from textual.screen import Screen
 from textual.widgets import ContentSwitcher
 
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 from tangleway.dashboard.crash import crash_words
 from tangleway.dashboard.drawing.alert_texts import heading
 from tangleway.dashboard.drawing.bar import ALERTS_KEY, SiteBar, screen_key

@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from charger_agent.staff import SiteEvent, SiteEventKind, SiteView, faults_in, warnings_in
 from ledger_core.units import US_PER_DAY
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.model import Model, update_alerts
 from tangleway.dashboard.model.site_answer import SiteAnswer

@@ -6,10 +6,10 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from tangleway.basics.alert_kinds.catalogue import impersonal
-from tangleway.basics.alerts import KIOSK_DEBTS, OPEN_ALERTS, Alert, fault_alerts
-from tangleway.basics.faults import gathered
-from tangleway.basics.local_reports import KIOSK, report_file
+from tangleway.alerts.alert import KIOSK_DEBTS, OPEN_ALERTS, Alert, fault_alerts
+from tangleway.alerts.catalogue import impersonal
+from tangleway.alerts.faults import gathered
+from tangleway.alerts.local_reports import KIOSK, report_file
 from tangleway.kiosk.offers.own_debts import public_telemetry
 from tangleway.runtime import Runtime, run_until_first_done
 from tangleway.runtime.debts import REPORT_EVERY_S

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
-from tangleway.basics.alert_kinds.kiosk import RECEIPT_NOT_ISSUED
+from tangleway.alerts.kinds.kiosk import RECEIPT_NOT_ISSUED
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SaleStage, VisitorSale
 from tangleway.negotiation import Service, SessionReceipt, SessionReceiptError

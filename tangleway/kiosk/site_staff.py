@@ -14,10 +14,10 @@ from msgspec.structs import replace
 
 from ledger_core import RefusedError, TanglewayError, format_money
 from ledger_core.units import US_PER_DAY
-from tangleway.basics.alert_kinds.kiosk import MEMBERS_INVALID, SHORTFALL
-from tangleway.basics.alerts import fault_alerts
-from tangleway.basics.faults import gathered, kind_of, plain_faults
-from tangleway.basics.staff_link import (
+from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.faults import gathered, kind_of, plain_faults
+from tangleway.alerts.kinds.kiosk import MEMBERS_INVALID, SHORTFALL
+from tangleway.alerts.staff_link import (
     FREE_GROUP,
     LINK_EXPIRED,
     MEMBERS,

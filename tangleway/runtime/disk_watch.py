@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ledger_core.units import BYTES_PER_MB, S_PER_HOUR, US_PER_S
-from tangleway.basics.alert_kinds.operations import (
+from tangleway.alerts.kinds.operations import (
     DISK_FULL,
     DISK_READ_ONLY,
     DISK_UNUSABLE,

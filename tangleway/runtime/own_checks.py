@@ -5,9 +5,9 @@ from contextlib import suppress
 
 from ledger_core import RefusedError, TanglewayError, UnavailableError
 from ledger_core.units import US_PER_S
-from tangleway.basics.alert_kinds.network import NO_BROKER, NO_NODE, SELLER_UNREACHABLE
+from tangleway.alerts.kinds.network import NO_BROKER, NO_NODE, SELLER_UNREACHABLE
+from tangleway.alerts.town_findings import TownFindings, unreachable_alert
 from tangleway.basics.heartbeat import has_runner
-from tangleway.basics.town_findings import TownFindings, unreachable_alert
 from tangleway.runtime.disk_watch import DiskSample, disk_problem, saved_samples, unusable_disk
 from tangleway.runtime.runtime import Runtime
 

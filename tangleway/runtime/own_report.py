@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from tangleway.basics.local_reports import LocalReport, write_report
+from tangleway.alerts.local_reports import LocalReport, write_report
 from tangleway.runtime.clock import Clock
 
 LOCAL_REPORT_S = 5.0

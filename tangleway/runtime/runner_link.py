@@ -8,8 +8,8 @@ from pathlib import Path
 
 import msgspec
 
-from tangleway.basics.alerts import Alert, fault_alerts, faults_of
-from tangleway.basics.faults import Faults, plain_faults
+from tangleway.alerts.alert import Alert, fault_alerts, faults_of
+from tangleway.alerts.faults import Faults, plain_faults
 from tangleway.runtime.errors import PeerUnreachableError
 from tangleway.runtime.links import ask_agent
 

@@ -8,8 +8,8 @@ from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel, select
 
 from ledger_core import UnavailableError
-from tangleway.basics.alert_kinds.kind import GENERAL
-from tangleway.basics.alerts import Alert, AlertCode
+from tangleway.alerts.alert import Alert, AlertCode
+from tangleway.alerts.kind import GENERAL
 from tangleway.supervision.notifier import ENDED, Notification
 from tangleway.supervision.small_database import transaction
 

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 
-from tangleway.basics.alerts import fault_alerts
+from tangleway.alerts.alert import fault_alerts
 from tangleway.runtime import Runtime, end_tasks
 from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import NOTIFY, Notifier, Recipient

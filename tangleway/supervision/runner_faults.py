@@ -4,7 +4,7 @@ import time
 from collections import defaultdict, deque
 from pathlib import Path
 
-from tangleway.basics.alert_kinds.operations import (
+from tangleway.alerts.kinds.operations import (
     CLOCK_UNCONFIRMED,
     PROCESS_DYING,
     PROCESS_STOPPED,

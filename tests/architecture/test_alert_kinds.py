@@ -4,7 +4,7 @@ import ast
 import re
 from collections import Counter
 
-from tangleway.basics.alert_kinds.catalogue import KINDS, SUBJECTS, kinds_in
+from tangleway.alerts.catalogue import KINDS, SUBJECTS, kinds_in
 from tests.support.project import ROOT
 
 MARK = re.compile(r"mark\.alerts\((.*?)\)", re.DOTALL)

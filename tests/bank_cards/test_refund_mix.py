@@ -13,7 +13,7 @@ import structlog
 from aiohttp import ClientSession
 
 from ledger_core import UnavailableError
-from tangleway.basics.alerts import fault_alerts
+from tangleway.alerts.alert import fault_alerts
 from tangleway.kiosk.bank import refunds
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.bank.provider import PageOrder, Repayments

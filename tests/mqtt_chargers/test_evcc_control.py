@@ -8,7 +8,7 @@ import asyncio
 
 import pytest
 
-from tangleway.basics.faults import kind_of, problems_in
+from tangleway.alerts.faults import kind_of, problems_in
 from tangleway.lab.fakes.evcc import FakeEvcc, encode
 from tests.support.chargers.mqtt_site import play, plug_in
 

@@ -7,7 +7,7 @@ from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
 from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
 from parking_agent.operator_commands import Verb
 from parking_agent.parking_by_hand import ParkingByHand
-from tangleway.basics.faults import is_warning
+from tangleway.alerts.faults import is_warning
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, CarDetails, Needs
 from tests.parking.real_cars import DRIVE_S, EXITS, INSIDE, Car, debtor, fee, unknown_exit
 

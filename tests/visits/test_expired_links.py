@@ -3,7 +3,7 @@
 import msgspec
 
 from charger_agent.staff import SiteEvent, SiteEventKind, SiteView, warnings_in
-from tangleway.basics.staff_link import REFUSAL_SHOWN_US, AskForReport, KioskReport
+from tangleway.alerts.staff_link import REFUSAL_SHOWN_US, AskForReport, KioskReport
 from tangleway.kiosk import desk_socket
 from tangleway.runtime.links import ask_agent_async
 from tests.visits.stage import visit

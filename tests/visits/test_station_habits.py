@@ -2,7 +2,7 @@
 
 import pytest
 
-from tangleway.basics.alerts import fault_alerts
+from tangleway.alerts.alert import fault_alerts
 from tangleway.lab.fakes.ocpp_profiles import MAXIMUM, Profile
 from tests.support.shares import slow_after
 from tests.visits.habit_stage import (

@@ -11,10 +11,10 @@ from msgspec.structs import replace
 
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
-from tangleway.basics.alert_kinds.vehicles import CAR_SOURCE_LOST, CARD_LOW, PURCHASE_FAILED
-from tangleway.basics.alerts import fault_alerts
-from tangleway.basics.faults import plain_faults
-from tangleway.basics.local_reports import (
+from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.faults import plain_faults
+from tangleway.alerts.kinds.vehicles import CAR_SOURCE_LOST, CARD_LOW, PURCHASE_FAILED
+from tangleway.alerts.local_reports import (
     CAR,
     LocalReport,
     read_local_report,

@@ -6,7 +6,7 @@ from typing import Annotated
 from typer import Option
 
 from ledger_core import InputError
-from tangleway.basics.alerts import check_notify
+from tangleway.alerts.alert import check_notify
 
 Notify = Annotated[
     str, Option(metavar="URL", help="Send lasting alerts to this webhook, such as an ntfy topic.")

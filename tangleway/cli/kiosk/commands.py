@@ -15,9 +15,9 @@ from typer import Argument
 
 from ledger_core import InputError, TanglewayError
 from tangleway import kiosk
+from tangleway.alerts.staff_link import CheckPlace
 from tangleway.basics.extra_libraries import import_problem
 from tangleway.basics.heartbeat import start_heartbeat
-from tangleway.basics.staff_link import CheckPlace
 from tangleway.basics.terminal_lines import say
 from tangleway.buying import read_card
 from tangleway.cli.kiosk import cards as kiosk_cards

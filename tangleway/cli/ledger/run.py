@@ -11,7 +11,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError, UnavailableError
-from tangleway.basics.alerts import NOTIFY_AFTER_S
+from tangleway.alerts.alert import NOTIFY_AFTER_S
 from tangleway.basics.heartbeat import check_heartbeat
 from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.basics.whole_files import write_whole

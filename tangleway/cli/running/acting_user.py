@@ -55,7 +55,7 @@ def act_as_owner(arguments: Sequence[str]) -> None:
 
 
 def _switch(owner: os.stat_result, paths: CommandPaths) -> None:
-    from tangleway.basics.switching_users import Privilege, switch_user
+    from tangleway.cli.switching_users import Privilege, switch_user
 
     here = []
     with suppress(OSError):

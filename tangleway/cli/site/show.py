@@ -25,8 +25,8 @@ from charger_agent.staff import (
 )
 from ledger_core import Currency, currency_in_use, format_sum
 from ledger_core.units import W_PER_KW
-from tangleway.basics.alerts import fault_alerts, without_gates
-from tangleway.basics.local_reports import read_local_report, report_file
+from tangleway.alerts.alert import fault_alerts, without_gates
+from tangleway.alerts.local_reports import read_local_report, report_file
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.basics.text_table import table_lines
 from tangleway.cli.arguments.options import Json

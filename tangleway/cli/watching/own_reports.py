@@ -18,9 +18,9 @@ from charger_agent.staff import (
     site_socket,
 )
 from ledger_core import InputError
-from tangleway.basics.alerts import fault_alerts
-from tangleway.basics.faults import plain_faults
-from tangleway.basics.local_reports import CAR, LocalReport, read_local_report, report_file
+from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.faults import plain_faults
+from tangleway.alerts.local_reports import CAR, LocalReport, read_local_report, report_file
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.model import Model
 from tangleway.dashboard.site_alerts import merge_alerts

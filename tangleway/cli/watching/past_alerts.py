@@ -6,7 +6,7 @@ from pathlib import Path
 
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_DAY
-from tangleway.basics.alerts import Level
+from tangleway.alerts.alert import Level
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.model.logbook import Logbook
 from tangleway.operations.folders.own_sales import sales_files

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from itertools import chain, islice
 
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.bar import seen_since
 from tangleway.dashboard.drawing.bars import bars, bars_below

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from tangleway.basics.alerts import AlertCode
+from tangleway.alerts.alert import AlertCode
 from tangleway.dashboard.drawing.alert_texts import sign_of
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.signs import CHECKED, Signs

@@ -4,7 +4,7 @@ from charger_agent.staff import moment_text, span_text
 from ledger_core.units import US_PER_S
 from parking_agent.gate_view import CheckView, GateView, LaneView
 from parking_agent.operator_commands import SiteStanding
-from tangleway.basics.free_text import cause_and_remedy, without_subject
+from tangleway.alerts.free_text import cause_and_remedy, without_subject
 from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.bar import clock
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, fit

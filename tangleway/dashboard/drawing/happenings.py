@@ -2,7 +2,7 @@
 
 from itertools import islice
 
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 from tangleway.basics.text_width import wrapped_text
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.signs import LEVELS, Signs

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Mapping
 
-from tangleway.basics.local_reports import LocalReport
+from tangleway.alerts.local_reports import LocalReport
 from tangleway.dashboard.observed import Observation, ReportRead
 from tangleway.runtime import Clock
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.dashboard.model.amounts import count
 from tangleway.dashboard.model.numbers import number, whole

@@ -5,8 +5,8 @@ from collections.abc import Iterable
 import msgspec
 from msgspec.structs import replace
 
-from tangleway.basics.alert_kinds.network import LEDGER_WRONG
-from tangleway.basics.alerts import Alert, AlertCode, Level, alert_of, merged
+from tangleway.alerts.alert import Alert, AlertCode, Level, alert_of, merged
+from tangleway.alerts.kinds.network import LEDGER_WRONG
 
 EVIDENCE_KEPT = 16
 """Maximum number of alerts about a wrong ledger; each validator has at most one."""

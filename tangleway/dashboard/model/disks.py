@@ -5,7 +5,7 @@ from typing import Any, Self
 
 import msgspec
 
-from tangleway.basics.alert_kinds.operations import disk_low
+from tangleway.alerts.kinds.operations import disk_low
 from tangleway.dashboard.model.numbers import whole
 
 

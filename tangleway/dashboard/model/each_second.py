@@ -3,8 +3,8 @@
 from msgspec.structs import replace
 
 from ledger_core.units import US_PER_S
-from tangleway.basics.alert_kinds.network import LEDGER_WRONG
-from tangleway.basics.alerts import Alert, AlertCode, Level, merged
+from tangleway.alerts.alert import Alert, AlertCode, Level, merged
+from tangleway.alerts.kinds.network import LEDGER_WRONG
 from tangleway.basics.recent_warnings import WARNING_LASTS_S
 from tangleway.dashboard.model.agents import ShownAgent
 from tangleway.dashboard.model.alert_rules import may_last, present_alerts

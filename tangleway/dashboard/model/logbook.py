@@ -2,7 +2,7 @@
 
 import msgspec
 
-from tangleway.basics.alerts import Level as Level
+from tangleway.alerts.alert import Level as Level
 
 LINES_KEPT = 5_000
 """Maximum number of log lines kept. A busy city fills them within minutes; they need half a

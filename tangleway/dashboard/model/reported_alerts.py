@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import msgspec
 
-from tangleway.basics.alerts import OPEN_ALERTS, Alert
+from tangleway.alerts.alert import OPEN_ALERTS, Alert
 from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
 
 ALERTS_KEPT = 128

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from tangleway.basics.alerts import Alert, AlertCode
+from tangleway.alerts.alert import Alert, AlertCode
 from tangleway.dashboard.model.agents import ShownAgent
 from tangleway.dashboard.model.amounts import count
 from tangleway.dashboard.model.model import BROKER, LEDGER, Model

@@ -3,7 +3,7 @@
 import msgspec
 
 from ledger_core.units import US_PER_S
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 from tangleway.dashboard.model.sources import LOST_AFTER_S
 
 

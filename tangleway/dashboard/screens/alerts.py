@@ -9,7 +9,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 
 from ledger_core import TanglewayError, currency_in_use, format_sum
-from tangleway.basics.alerts import AlertCode
+from tangleway.alerts.alert import AlertCode
 from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.alert_texts import alert_lines, explanation, sign_of
 from tangleway.dashboard.drawing.alerts_bar import alerts_bar, is_informed

@@ -7,7 +7,7 @@ from textual import events
 from textual.binding import Binding, BindingType
 from textual.strip import Strip
 
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 from tangleway.dashboard.drawing.spans import Line, Span
 from tangleway.dashboard.widgets.painted import Painted
 

@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.basics.alert_kinds.bank import NO_BANK_PAGES, cause_and_remedy
+from tangleway.alerts.kinds.bank import NO_BANK_PAGES, cause_and_remedy
 from tangleway.kiosk.bank.provider import PAGE_US, BankProvider, KeyMode, PageOrder
 from tangleway.runtime import Runtime
 

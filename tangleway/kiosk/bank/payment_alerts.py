@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 from ledger_core import Currency, UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_S
-from tangleway.basics.alert_kinds import bank as kinds
-from tangleway.basics.faults import Faults
+from tangleway.alerts.faults import Faults
+from tangleway.alerts.kinds import bank as kinds
 from tangleway.kiosk.bank.provider import ProviderError
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.refunds import ALERT_US

@@ -24,7 +24,7 @@ from msgspec.structs import replace
 
 from ledger_core import UnavailableError
 from ledger_core.units import US_PER_DAY
-from tangleway.basics.faults import Faults, gathered
+from tangleway.alerts.faults import Faults, gathered
 from tangleway.kiosk.bank.payment_alerts import PaymentAlerts, sum_text
 from tangleway.kiosk.bank.provider import (
     BankProvider,

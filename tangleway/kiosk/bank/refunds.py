@@ -19,8 +19,8 @@ from sqlmodel import Field, SQLModel
 
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
-from tangleway.basics.alert_kinds import bank as kinds
-from tangleway.basics.faults import Faults
+from tangleway.alerts.faults import Faults
+from tangleway.alerts.kinds import bank as kinds
 from tangleway.kiosk.bank.provider import BankProvider, RefundStatus
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.refund_shares import OrderStatus, RefundOrder, compared

@@ -8,7 +8,7 @@ from pathlib import Path
 from aiohttp import ClientSession
 
 from ledger_core import Currency, InputError
-from tangleway.basics.alert_kinds.bank import TEST_KEY
+from tangleway.alerts.kinds.bank import TEST_KEY
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.bank.provider import KeyMode
 from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment

@@ -11,7 +11,7 @@ import datetime as dt
 
 from ledger_core import SUPPLY_MAX
 from ledger_core.units import US_PER_S
-from tangleway.basics.staff_link import FREE_GROUP
+from tangleway.alerts.staff_link import FREE_GROUP
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import NoBalanceError, ReservationDeclinedError

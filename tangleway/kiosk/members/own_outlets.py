@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ledger_core import RefusedError
 from ledger_core.units import US_PER_S
-from tangleway.basics.staff_link import UnsoldCables
+from tangleway.alerts.staff_link import UnsoldCables
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.members.member_file import MemberFile
 from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, OWN_OUTLET_ID, PLUG_SLACK_US

@@ -24,7 +24,7 @@ import structlog
 
 from ledger_core import CLOCK_SKEW_MAX_US
 from ledger_core.units import US_PER_S
-from tangleway.basics.boot import boot_id
+from tangleway.node.boot import boot_id
 from tangleway.node.errors import LogWriteError, WrongClockError
 
 STEP_MAX_US = 10 * US_PER_S

@@ -22,7 +22,7 @@ from sqlalchemy import Connection, Engine, text
 from sqlalchemy.exc import DBAPIError, PendingRollbackError
 from sqlalchemy.schema import CreateSchema
 
-from tangleway.basics.boot import boot_id
+from tangleway.node.boot import boot_id
 from tangleway.node.errors import (
     DataInUseError,
     LogDamagedError,

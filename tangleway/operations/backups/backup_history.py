@@ -11,7 +11,7 @@ from statistics import median_low
 import msgspec
 
 from ledger_core.units import US_PER_S
-from tangleway.basics.alert_kinds.service import BACKUP_FAILS, BACKUP_OVERDUE
+from tangleway.alerts.kinds.service import BACKUP_FAILS, BACKUP_OVERDUE
 from tangleway.basics.whole_files import write_whole
 
 HISTORY_FILE = "backups.json"

@@ -13,7 +13,7 @@ import msgspec
 from charger_agent.staff import OutletCondition, SiteEvent, SiteEventKind, event_words
 from charger_agent.staff.events import events_between, read_stored
 from ledger_core.units import US_PER_S
-from tangleway.basics.alert_kinds.kiosk import MEMBERS_INVALID
+from tangleway.alerts.kinds.kiosk import MEMBERS_INVALID
 from tangleway.basics.visible_text import visible
 from tangleway.operations.diagnostics.timeline import TimedLine
 from tangleway.runtime.traces.alerts import ALERTS

@@ -14,9 +14,9 @@ from charger_agent.staff import OutletCondition, SiteCommand, SiteView, ask_site
 from ledger_core import TanglewayError
 from parking_agent.gate_view import GateView
 from parking_agent.operator_commands import send_command
-from tangleway.basics.alerts import Alert, without_gates
-from tangleway.basics.faults import gathered, is_warning, kind_of, plain_faults, problems_in
-from tangleway.basics.local_reports import read_local_report, report_file
+from tangleway.alerts.alert import Alert, without_gates
+from tangleway.alerts.faults import gathered, is_warning, kind_of, plain_faults, problems_in
+from tangleway.alerts.local_reports import read_local_report, report_file
 from tangleway.operations.folders.in_use import is_journal_in_use
 from tangleway.operations.sites.evidence import TracedSeller
 from tangleway.runtime.runner_link import runner_alerts

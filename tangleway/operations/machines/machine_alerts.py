@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from tangleway.basics.alert_kinds.network import MACHINE_FAULT
+from tangleway.alerts.kinds.network import MACHINE_FAULT
 from tangleway.node.store import SERVES
 from tangleway.operations.machines.machine import TownMachine, member_name
 from tangleway.operations.machines.presence import TownView

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from ledger_core import InputError, TanglewayError, UnavailableError
-from tangleway.basics.alerts import fault_alerts
+from tangleway.alerts.alert import fault_alerts
 from tangleway.basics.extra_libraries import import_problem
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.basics.service_manager import report_started

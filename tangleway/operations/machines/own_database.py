@@ -3,7 +3,7 @@
 from contextlib import AsyncExitStack
 from pathlib import Path
 
-from tangleway.basics.alert_kinds.network import MACHINE_FAULT
+from tangleway.alerts.kinds.network import MACHINE_FAULT
 from tangleway.node import NodeSettings
 from tangleway.node.store import Etcd, has_ledger
 from tangleway.operations.folders.site_folder import NODE_SETTINGS

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 import structlog
 from msgspec.structs import replace
 
-from tangleway.basics.alert_metric import alert_metric
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
+from tangleway.alerts.metric import alert_metric
 from tangleway.dashboard.model import Model, advance, may_last
 from tangleway.runtime import Clock, run_until_first_done
 from tangleway.supervision.notification_book import NotificationBook

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
-from tangleway.basics.alert_kinds.network import LEDGER_BEHIND
+from tangleway.alerts.kinds.network import LEDGER_BEHIND
 from tangleway.node.store import Doubt, DoubtReason, longest_ledgers
 from tangleway.operations.machines.machine import DATABASE, is_machine
 from tangleway.operations.machines.restoring import rebuilding_command, validators_beside

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from ledger_core import UnavailableError
-from tangleway.basics.alert_kinds.network import SELLERS_NOT_SAVED
-from tangleway.basics.alerts import AlertCode
+from tangleway.alerts.alert import AlertCode
+from tangleway.alerts.kinds.network import SELLERS_NOT_SAVED
 from tangleway.dashboard.model import Model, ShownAgent
 from tangleway.negotiation import SELLERS
 from tangleway.operations.networks.known_sellers import (

@@ -10,8 +10,8 @@ from pathlib import Path
 import msgspec
 
 from ledger_core.units import US_PER_S
-from tangleway.basics.alerts import Alert, AlertCode, fault_alerts, merged
-from tangleway.basics.town_findings import FINDINGS_MAX, TOWN, TownFindings, unreachable_alert
+from tangleway.alerts.alert import Alert, AlertCode, fault_alerts, merged
+from tangleway.alerts.town_findings import FINDINGS_MAX, TOWN, TownFindings, unreachable_alert
 from tangleway.dashboard.headless import LiveViewer, Targets
 from tangleway.dashboard.model import (
     BROKER,

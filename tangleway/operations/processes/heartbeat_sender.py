@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 from http.client import HTTPException
 
 from ledger_core import ZERO, TanglewayError
-from tangleway.basics.alert_kinds.service import HEARTBEAT_FAILS
+from tangleway.alerts.kinds.service import HEARTBEAT_FAILS
 from tangleway.basics.daemon_executor import DaemonExecutor
 from tangleway.basics.http_requests import HttpRequester, reason_of, split_login
 from tangleway.node import LedgerClient

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from ledger_core import SUPPLY_MAX, TanglewayError, UnavailableError, format_money
-from tangleway.basics.alert_kinds.kiosk import KIOSK_MONEY_LOW
+from tangleway.alerts.kinds.kiosk import KIOSK_MONEY_LOW
 from tangleway.buying import read_card
 from tangleway.kiosk import KioskSettings
 from tangleway.node import LedgerClient

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from urllib.parse import urlsplit
 
-from tangleway.basics.alert_kinds.network import SELLER_UNREACHABLE
+from tangleway.alerts.kinds.network import SELLER_UNREACHABLE
 from tangleway.runtime.endpoint_exposure import advertised_endpoint, is_loopback
 from tangleway.runtime.errors import EndpointError, EndpointInUseError
 from tangleway.runtime.links import (

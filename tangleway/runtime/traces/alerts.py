@@ -3,10 +3,10 @@
 import re
 from collections.abc import Mapping
 
-from tangleway.basics.alert_kinds.catalogue import impersonal
-from tangleway.basics.alert_kinds.kind import GENERAL
-from tangleway.basics.alerts import Alert
-from tangleway.basics.faults import is_warning, kind_of, problems_in
+from tangleway.alerts.alert import Alert
+from tangleway.alerts.catalogue import impersonal
+from tangleway.alerts.faults import is_warning, kind_of, problems_in
+from tangleway.alerts.kind import GENERAL
 from tangleway.runtime.traces.files import TraceKind
 from tangleway.runtime.traces.recorder import DeviceTrace
 

@@ -2,8 +2,8 @@
 
 import re
 
-from tangleway.basics.alert_kinds.catalogue import SUBJECTS, kinds_in
-from tangleway.basics.alert_kinds.kind import AlertKind, Severity
+from tangleway.alerts.catalogue import SUBJECTS, kinds_in
+from tangleway.alerts.kind import AlertKind, Severity
 from tests.documentation.reference.texts import page, prose
 
 INTRODUCTION = """# Alerts

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from prometheus_client.core import Metric
 
-from tangleway.basics.alert_metric import alert_metric
+from tangleway.alerts.metric import alert_metric
 from tangleway.basics.metrics_exporter import Exporter
 from tangleway.node.process import ValidatorCounts, ValidatorExposition
 from tangleway.runtime.sessions.seller_status import seller_metrics

@@ -8,7 +8,7 @@ from unittest.mock import patch
 
 from charger_agent.power.no_power import NoPowerWatch
 from charger_agent.power.overload import OverloadWatch
-from tangleway.basics.faults import is_warning, kind_of
+from tangleway.alerts.faults import is_warning, kind_of
 from tests.ordinary.buildings import stage
 from tests.ordinary.buildings.plan import LEAVES_S, generated_plan
 from tests.ordinary.silence.judge import (

@@ -6,7 +6,7 @@ Its relay still answers. A driver at a shut barrier asks once or twice more, and
 import asyncio
 import random
 
-from tangleway.basics.alerts import fault_alerts
+from tangleway.alerts.alert import fault_alerts
 from tangleway.negotiation import Needs
 from tests.ordinary.silence.judge import SILENT_S, STUCK, Outcome, Run, Seen
 from tests.parking.real_cars import DRIVE_S, EXITS, Car, RealPark

@@ -8,7 +8,7 @@ from parking_agent import BarrierSettings, DevicePorts
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.gates.toll_seller import TollGateSeller
-from tangleway.basics.alerts import fault_alerts
+from tangleway.alerts.alert import fault_alerts
 from tangleway.negotiation import Needs, Service
 from tangleway.runtime import ManualClock
 from tests.ordinary.silence import parking

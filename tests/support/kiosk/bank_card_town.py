@@ -12,8 +12,8 @@ from aiohttp import ClientSession, CookieJar
 from charger_agent import Pricing
 from ledger_core import TOKEN, Currency
 from parking_agent import ParkingPricing
-from tangleway.basics.alerts import fault_alerts
-from tangleway.basics.faults import gathered
+from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.faults import gathered
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import Kiosk, KioskSettings, LinkedIds, PrepaidCards, VisitorSale
 from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment

@@ -10,7 +10,7 @@ import pytest
 from parking_agent.gantries.plate_matching import PlateMatching
 from parking_agent.gantries.unpaid_crossings import PaidCrossing, PhonePayment, UnpaidCrossings
 from parking_agent.plates import HASH_SIZE, Plate
-from tangleway.basics.alert_kinds.barriers import UNMATCHED_TOLLS
+from tangleway.alerts.kinds.barriers import UNMATCHED_TOLLS
 from tangleway.basics.plate_text import plate_checksum, plate_hash
 from tangleway.runtime import ManualClock
 

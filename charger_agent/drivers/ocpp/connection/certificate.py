@@ -9,7 +9,7 @@ from pathlib import Path
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core.units import US_PER_S
-from tangleway.basics.alert_kinds.outlets import CERTIFICATE_EXPIRES, CERTIFICATE_UNUSABLE
+from tangleway.alerts.kinds.outlets import CERTIFICATE_EXPIRES, CERTIFICATE_UNUSABLE
 from tangleway.runtime import UnknownDriverError
 
 RSA_CIPHER_SUITES = "AES128-GCM-SHA256:AES256-GCM-SHA384"

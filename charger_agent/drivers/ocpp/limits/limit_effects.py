@@ -10,7 +10,7 @@ from charger_agent.drivers.ocpp.limits.power_limits import StationLimits
 from charger_agent.drivers.ocpp.limits.station_profiles import LimitedStation
 from charger_agent.station_outlet import OutletLoad
 from ledger_core.units import US_PER_S
-from tangleway.basics.alert_kinds.outcomes import EXCEEDS_LIMITS, WITHHOLDS_POWER
+from tangleway.alerts.kinds.outcomes import EXCEEDS_LIMITS, WITHHOLDS_POWER
 from tangleway.runtime import DriverFaultedError
 
 DISAGREES_S = 10.0

@@ -9,7 +9,7 @@ from enum import Enum, auto
 from charger_agent.drivers.contract import SessionCost
 from charger_agent.drivers.ocpp.limits.limit_ways import LimitWay
 from charger_agent.drivers.ocpp.limits.possible_limits import PowerLimit
-from tangleway.basics.alert_kinds.kind import AlertKind
+from tangleway.alerts.kind import AlertKind
 from tangleway.negotiation import StopReason
 
 

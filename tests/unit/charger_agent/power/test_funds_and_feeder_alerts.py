@@ -6,8 +6,8 @@ import pytest
 
 from charger_agent.power.buy_back import BuyBack
 from charger_agent.power.grid_connection import connection_alerts
-from tangleway.basics.alerts import fault_alerts
-from tangleway.basics.faults import kind_of
+from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.faults import kind_of
 from tangleway.capacity import CapacitySource, ImportCapacity
 
 

@@ -11,8 +11,8 @@ from charger_agent.power.lasting_facts import with_consequences
 from charger_agent.power.no_power import NoPowerWatch
 from charger_agent.power.overload import OverloadWatch
 from charger_agent.settings import CircuitSettings
-from tangleway.basics.alert_kinds.outcomes import TAKES_NO_LIMITS
-from tangleway.basics.faults import is_warning, kind_of
+from tangleway.alerts.faults import is_warning, kind_of
+from tangleway.alerts.kinds.outcomes import TAKES_NO_LIMITS
 from tangleway.capacity import CapacitySource
 from tangleway.runtime import pass_turns
 from tests.unit.charger_agent.power.bench import A, PowerBench, Station

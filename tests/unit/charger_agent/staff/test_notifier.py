@@ -8,8 +8,8 @@ import structlog
 from structlog.testing import capture_logs
 
 from charger_agent.staff import notifications_in, site_notifier
-from tangleway.basics.alert_kinds.outlets import METER_DEAD, UNSOLD_POWER
-from tangleway.basics.alerts import Alert, alert_of
+from tangleway.alerts.alert import Alert, alert_of
+from tangleway.alerts.kinds.outlets import METER_DEAD, UNSOLD_POWER
 from tangleway.basics.http_requests import HttpAnswer, HttpRequester
 
 ADDRESS = "https://joe:p%40ss@ntfy.example/topic"

@@ -1,8 +1,8 @@
 """A town and a fleet in which several things are wrong."""
 
 from ledger_core import TOKEN
-from tangleway.basics.local_reports import LocalReport
-from tangleway.basics.town_findings import unreachable_alert
+from tangleway.alerts.local_reports import LocalReport
+from tangleway.alerts.town_findings import unreachable_alert
 from tangleway.dashboard.model import Owner, new_model, take
 from tangleway.dashboard.observed import CheckpointSigned, ReportRead
 from tests.support.dashboard.received import at, final, ledger_state, news, records, until

@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from tangleway.basics.alert_kinds.catalogue import KINDS
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
+from tangleway.alerts.catalogue import KINDS
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary

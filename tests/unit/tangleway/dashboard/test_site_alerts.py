@@ -7,9 +7,9 @@ import pytest
 from msgspec.structs import replace
 
 from charger_agent.staff import SiteAlert, SiteEvent, SiteEventKind
-from tangleway.basics.alert_kinds import network
-from tangleway.basics.local_reports import LocalReport
-from tangleway.basics.staff_link import SeenBadge
+from tangleway.alerts.kinds import network
+from tangleway.alerts.local_reports import LocalReport
+from tangleway.alerts.staff_link import SeenBadge
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.drawing.alert_texts import heading
 from tangleway.dashboard.model import advance, new_model, take

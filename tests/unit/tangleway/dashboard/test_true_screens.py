@@ -2,7 +2,7 @@
 
 import pytest
 
-from tangleway.basics.alerts import fault_alerts
+from tangleway.alerts.alert import fault_alerts
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.past_sales import JournalSales
 from tangleway.dashboard.site_sessions import merge_sessions

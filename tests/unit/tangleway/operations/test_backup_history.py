@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.basics.faults import kind_of
+from tangleway.alerts.faults import kind_of
 from tangleway.operations.backups import backup_history
 from tangleway.operations.backups.backup_history import HISTORY_FILE, backup_faults, note_backup
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from ledger_core import TOKEN
-from tangleway.basics.faults import kind_of
+from tangleway.alerts.faults import kind_of
 from tangleway.operations.sites import kiosk_money
 from tests.support.town.town import key_of
 

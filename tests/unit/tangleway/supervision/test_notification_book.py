@@ -3,7 +3,7 @@
 import sqlite3
 from contextlib import closing
 
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import ENDED, OPEN, Notification
 

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tangleway.basics.alerts import fault_alerts
+from tangleway.alerts.alert import fault_alerts
 from tangleway.node.process.clock import CLOCK_WARNING_FILE
 from tangleway.runtime import disk_watch
 from tangleway.supervision.events import ProcessDied

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from ledger_core import TOKEN
-from tangleway.basics.local_reports import CAR, read_local_report, report_file
+from tangleway.alerts.local_reports import CAR, read_local_report, report_file
 from tangleway.negotiation import CarDetails
 from tests.unit.vehicle_agent.real.bench import spending_limits
 from tests.unit.vehicle_agent.real.scripted_sellers import (

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from tangleway.basics.local_reports import LocalReport
+from tangleway.alerts.local_reports import LocalReport
 from tangleway.dashboard.model import Owner, OwnSeller, may_last, new_model, take
 from tangleway.dashboard.model.alert_rules import present_alerts
 from tangleway.dashboard.observed import (

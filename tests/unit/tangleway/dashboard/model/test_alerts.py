@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from tangleway.basics.alerts import Alert, AlertCode, fault_alerts
+from tangleway.alerts.alert import Alert, AlertCode, fault_alerts
 from tangleway.dashboard.model import Alerts
 
 

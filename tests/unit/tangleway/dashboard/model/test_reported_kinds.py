@@ -6,11 +6,11 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from tangleway.basics.alert_kinds.barriers import CAMERA_FAULT, EXIT_SHUT
-from tangleway.basics.alert_kinds.kiosk import SHORTFALL
-from tangleway.basics.alerts import Alert, fault_alerts
-from tangleway.basics.faults import plain_faults, together
-from tangleway.basics.local_reports import KIOSK, read_local_report, report_file
+from tangleway.alerts.alert import Alert, fault_alerts
+from tangleway.alerts.faults import plain_faults, together
+from tangleway.alerts.kinds.barriers import CAMERA_FAULT, EXIT_SHUT
+from tangleway.alerts.kinds.kiosk import SHORTFALL
+from tangleway.alerts.local_reports import KIOSK, read_local_report, report_file
 from tangleway.dashboard.model import take
 from tangleway.dashboard.status import status_of
 from tangleway.kiosk import own_alerts

@@ -4,7 +4,7 @@ import socket
 
 import pytest
 
-from tangleway.basics import boot
+from tangleway.node import boot
 from tangleway.node.store import serving_name
 
 LONG = "ledger-of-the-town-in-the-north-of-the-county"

@@ -7,7 +7,7 @@ from urllib.request import urlopen
 
 import pytest
 
-from tangleway.basics.alerts import Alert, AlertCode
+from tangleway.alerts.alert import Alert, AlertCode
 from tangleway.operations.networks.alert_service import serving_metrics
 from tangleway.supervision.events import ProcessDied
 from tangleway.supervision.notification_book import NotificationBook

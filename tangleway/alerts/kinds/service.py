@@ -1,6 +1,6 @@
 """The installed service, backups and upgrades."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales, Severity
 
 BACKUP_FAILS = AlertKind(
     code="backup-fails",

@@ -9,9 +9,9 @@ from urllib.parse import urlsplit
 import msgspec
 from msgspec.structs import replace
 
-from tangleway.basics.alert_kinds.kind import GENERAL, Problem, Severity
-from tangleway.basics.faults import Faults, problems_in, together
-from tangleway.basics.free_text import cause_and_remedy, without_subject
+from tangleway.alerts.faults import Faults, problems_in, together
+from tangleway.alerts.free_text import cause_and_remedy, without_subject
+from tangleway.alerts.kind import GENERAL, Problem, Severity
 
 NOTIFY_AFTER_S = 120
 """How long an alert usually lasts before it is sent: longer than a restart. [s]"""

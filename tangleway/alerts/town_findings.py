@@ -9,8 +9,8 @@ from typing import Annotated, Self
 import msgspec
 
 from ledger_core.units import US_PER_S
-from tangleway.basics.alert_kinds.network import SELLER_UNREACHABLE
-from tangleway.basics.alerts import Alert, alert_of
+from tangleway.alerts.alert import Alert, alert_of
+from tangleway.alerts.kinds.network import SELLER_UNREACHABLE
 
 TOWN = "town"
 """The role and the name in the topic of the findings that concern no single seller."""

@@ -11,8 +11,8 @@ from typing import Self
 
 import msgspec
 
-from tangleway.basics.alerts import Alert, fault_alerts, faults_of
-from tangleway.basics.faults import plain_faults
+from tangleway.alerts.alert import Alert, fault_alerts, faults_of
+from tangleway.alerts.faults import plain_faults
 
 CAR = "car"
 """The name of a car's report in the folder of its card."""

@@ -1,6 +1,6 @@
 """The kiosk."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales
+from tangleway.alerts.kind import AlertKind, Sales
 
 KIOSK_DOWN = AlertKind(
     code="kiosk-down",

@@ -6,7 +6,7 @@ The site knows outlets and sales. Only the kiosk knows who pays, and which purch
 import msgspec
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 
 FREE_GROUP = "free of charge"
 """The price group of a charge that staff have started. No group in settings can have this name."""

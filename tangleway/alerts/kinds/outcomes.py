@@ -1,6 +1,6 @@
 """Cars without power, overloads and stuck cars, and stations with unreliable limits."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales, Severity
 
 NO_POWER = AlertKind(
     code="no-power",

@@ -3,9 +3,9 @@
 import msgspec
 import pytest
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
-from tangleway.basics.alerts import Alert, fault_alerts, faults_of
-from tangleway.basics.faults import Faults, gathered, plain_faults
+from tangleway.alerts.alert import Alert, fault_alerts, faults_of
+from tangleway.alerts.faults import Faults, gathered, plain_faults
+from tangleway.alerts.kind import AlertKind, Sales, Severity
 
 JAM = AlertKind(
     code="jam", sales=Sales.STOP, cause="{count} cars wait", remedy="call: 112", meaning="A jam."

@@ -2,7 +2,8 @@
 
 from types import ModuleType
 
-from tangleway.basics.alert_kinds import (
+from tangleway.alerts.kind import AlertKind
+from tangleway.alerts.kinds import (
     bank,
     barriers,
     grid,
@@ -15,7 +16,6 @@ from tangleway.basics.alert_kinds import (
     service,
     vehicles,
 )
-from tangleway.basics.alert_kinds.kind import AlertKind
 
 SUBJECTS = (
     outcomes,

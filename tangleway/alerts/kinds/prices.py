@@ -1,6 +1,6 @@
 """Prices and custom code."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales
+from tangleway.alerts.kind import AlertKind, Sales
 
 PRICES_UNUSABLE = AlertKind(
     code="prices-unusable",

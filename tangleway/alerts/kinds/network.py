@@ -1,6 +1,6 @@
 """The ledger, the broker and the town."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales, Severity
 
 NODE_OFFLINE = AlertKind(
     code="node-offline",

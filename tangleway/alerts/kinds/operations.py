@@ -1,6 +1,6 @@
 """Processes, disks and clocks."""
 
-from tangleway.basics.alert_kinds.kind import GENERAL, AlertKind, Sales, Severity
+from tangleway.alerts.kind import GENERAL, AlertKind, Sales, Severity
 
 FREE_TEXT = AlertKind(
     code=GENERAL,

@@ -1,6 +1,6 @@
 """Outlets and charging stations."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales
+from tangleway.alerts.kind import AlertKind, Sales
 
 OUTLET_OFFLINE = AlertKind(
     code="outlet-offline",

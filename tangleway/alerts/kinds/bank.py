@@ -1,6 +1,6 @@
 """Bank cards."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales, Severity
 
 NO_BANK_PAGES = AlertKind(
     code="bank-cards-unavailable",

@@ -1,6 +1,6 @@
 """The grid connection and its limits."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales, Severity
 
 BUILDING_METER_SILENT = AlertKind(
     code="building-meter-silent",

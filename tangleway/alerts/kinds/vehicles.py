@@ -1,6 +1,6 @@
 """Your own cars, and trip tokens."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales, Severity
 
 CARD_LOW = AlertKind(
     code="card-low",

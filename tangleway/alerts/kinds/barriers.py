@@ -1,6 +1,6 @@
 """Car parks and toll gates."""
 
-from tangleway.basics.alert_kinds.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales, Severity
 
 BARRIER_FAULT = AlertKind(
     code="barrier-fault",

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from tangleway.basics.alert_kinds.kind import GENERAL, AlertKind, Problem, Severity
+from tangleway.alerts.kind import GENERAL, AlertKind, Problem, Severity
 
 
 class Faults(dict[str, str]):

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from tangleway.basics.alerts import Alert
+from tangleway.alerts.alert import Alert
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric

@@ -1,0 +1,1 @@
+"""Problems, their catalogue, and the alerts that people and other programs receive."""
