@@ -6,7 +6,7 @@ import pytest
 
 from tangleway.basics.turns import Turns
 from tangleway.kiosk.web import phones
-from tangleway.kiosk.web.pages import SCANNED_US
+from tangleway.kiosk.web.card_pages import SCANNED_US
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.kiosk.visitor_phone import Phone, phone_of
 from tests.support.town.shops import car_park, charger, open_shop
