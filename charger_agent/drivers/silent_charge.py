@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 
 class SilentCharge(NamedTuple):
-    """The result of a silence; see `charger_agent.watchdog_check`."""
+    """The result of a silence; see `charger_agent.commissioning.watchdog_check`."""
 
     watchdog_s: float
     """The time after which the device should have reacted. [simulated s]"""

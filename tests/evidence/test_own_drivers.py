@@ -15,8 +15,9 @@ from charger_agent import (
     SimpleCharger,
     web_request,
 )
-from charger_agent.commissioning import Checkup, _run_side_by_side
-from charger_agent.side_by_side import SharedChecks
+from charger_agent.commissioning import Checkup
+from charger_agent.commissioning.side_by_side import SharedChecks
+from charger_agent.commissioning.site_checkup import _run_side_by_side
 from scenarios.simulation.clock import SimulatedClock
 from tangleway.lab.driver_suite import WireClock
 from tangleway.lab.fakes import OutletPhysics

@@ -15,7 +15,7 @@ from tests.support.processes.servers import free_port
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     """Measure shorter things than real stations have."""
     for name, value in (("LIMIT_LIFE_S", 0.3), ("POLL_S", 0.02), ("STEPS", 1)):
-        monkeypatch.setattr(f"charger_agent.commissioning.{name}", value)
+        monkeypatch.setattr(f"charger_agent.commissioning.powered_tests.{name}", value)
 
 
 def new_checkup(kind: str, url: str) -> Checkup:

@@ -44,7 +44,7 @@ SPEED = 60.0
 @pytest.fixture(autouse=True)
 def quick(monkeypatch):
     for name, value in (("LIMIT_LIFE_S", 0.3), ("POLL_S", 0.02), ("STEPS", 1)):
-        monkeypatch.setattr(f"charger_agent.commissioning.{name}", value)
+        monkeypatch.setattr(f"charger_agent.commissioning.powered_tests.{name}", value)
 
 
 @contextlib.asynccontextmanager

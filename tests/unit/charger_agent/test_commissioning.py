@@ -33,7 +33,7 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     """Measure shorter things than real devices have."""
     changes = {"LIMIT_LIFE_S": 0.05, "REACTION_MAX_S": 0.2, "POLL_S": 0.01, "STEPS": 1}
     for name, value in changes.items():
-        monkeypatch.setattr(f"charger_agent.commissioning.{name}", value)
+        monkeypatch.setattr(f"charger_agent.commissioning.powered_tests.{name}", value)
 
 
 def setup() -> DriverSetup:
@@ -81,7 +81,7 @@ async def test_meter_that_counts_nothing_under_load_fails_the_check(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Power flows and nothing is counted: nobody would pay."""
-    monkeypatch.setattr("charger_agent.commissioning.WATCH_S", 0.05)
+    monkeypatch.setattr("charger_agent.commissioning.powered_tests.WATCH_S", 0.05)
     found = await look_over(Stuck(setup()))
     [meter] = [check for check in found.checks if check.name == "meter"]
     assert meter.verdict is CheckVerdict.FAILED

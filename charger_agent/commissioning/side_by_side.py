@@ -5,7 +5,7 @@ import contextlib
 from collections import defaultdict
 from collections.abc import AsyncIterator, Mapping
 
-from charger_agent.loop_blocking import LoopBlocks
+from charger_agent.commissioning.loop_blocking import LoopBlocks
 from charger_agent.power.wiring import Headroom, SiteLimits
 
 
