@@ -18,6 +18,7 @@ This is the only module of `ledger_core` that uses files, processes or the clock
 import hashlib
 import json
 import os
+import platform
 import shutil
 import signal
 import stat
@@ -67,6 +68,11 @@ _VARIABLES = ("NUMBA_BOUNDSCHECK", "NUMBA_CPU_NAME", "NUMBA_CPU_FEATURES", "TANG
 """Environment variables that change the compiled code."""
 
 _PACKAGES = ("numba", "llvmlite", "numpy")
+
+_PROCESSOR_FILE = Path("/proc/cpuinfo")
+
+_PROCESSOR_FIELDS = (b"model", b"flags", b"CPU implementer", b"CPU part", b"Features")
+"""The lines of that file that identify a processor: two on x86, and three on ARM."""
 
 _DONE = "compiled"
 """Name of a file. It exists if the folder contains all compiled code."""
@@ -301,12 +307,12 @@ def _sources() -> Iterator[Traversable]:
 
 
 def _describe_processor() -> bytes:
-    """Return the processor's model and features on Linux; empty on other systems."""
-    try:
-        lines = Path("/proc/cpuinfo").read_bytes().splitlines()
-    except OSError:
-        return b""
-    return b"".join(sorted({line for line in lines if line.startswith((b"model", b"flags"))}))
+    """Return the processor's architecture, and on Linux also its model and features."""
+    facts = {platform.machine().encode()}
+    with suppress(OSError):
+        lines = _PROCESSOR_FILE.read_bytes().splitlines()
+        facts.update(line for line in lines if line.startswith(_PROCESSOR_FIELDS))
+    return b"".join(sorted(facts))
 
 
 def _check_private(folder: Path) -> None:
