@@ -22,7 +22,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test test-changed check architecture second-tier plain timed slow long search \
-	wheel extras installed unlocked lowest windows lint manual pictures rates format translations audit clean python
+	wheel extras installed unlocked lowest windows arm lint manual pictures rates format translations audit clean python
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-12s %s\n", $$1, $$2}' Makefile
@@ -72,11 +72,14 @@ FLOOD_S ?= 20
 # Their slow cases need Wine, and run in `make windows`.
 WINDOWS_TESTS := tests/windows tests/integration/buyers/test_other_systems.py
 
+# They need QEMU, and run in `make arm`.
+ARM_TESTS := tests/arm
+
 # They time a node under a flood, so no other test may run beside them.
 TIMED_TESTS := tests/integration/benchmarks/test_fairness_benchmark.py \
 	tests/integration/floods/test_flooded_finality.py
 
-long:  ## before a release: slow tests, other Pythons and libraries, Wine; it resumes by itself
+long:  ## before a release: slow tests, other Pythons and libraries, Wine, ARM; it resumes by itself
 	@.ci/run release
 
 timed: $(SETUP)  ## run the slow tests that need a quiet machine
@@ -84,7 +87,7 @@ timed: $(SETUP)  ## run the slow tests that need a quiet machine
 
 slow: $(SETUP)  ## run the other slow tests; after an interruption, continue where they stopped
 	@HYPOTHESIS_PROFILE=ci FLOOD_S=$(FLOOD_S) $(BIN)/pytest -n 4 --maxschedchunk 1 -m slow \
-		$(addprefix --ignore=,$(TIMED_TESTS) $(WINDOWS_TESTS)) --resume=.venv/long-passed
+		$(addprefix --ignore=,$(TIMED_TESTS) $(WINDOWS_TESTS) $(ARM_TESTS)) --resume=.venv/long-passed
 
 MINUTES ?= 30
 
@@ -149,6 +152,12 @@ lowest: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel with the lowest al
 windows: $(SETUP)  ## compare scripts under Wine with those on Linux
 	@UV=$(abspath $(UV)) tests/windows/set_up.sh .venv/windows
 	@WINDOWS_PYTHON="'$(CURDIR)/.venv/windows/python'" $(BIN)/pytest $(NO_CACHE) -m slow $(WINDOWS_TESTS)
+
+# This needs Debian, and its package qemu-user. `make arm ONLY=engines` chooses tests by their names.
+arm: $(SETUP)  ## check the engines, a simulation and a site on an emulated 64-bit ARM processor
+	@UV=$(abspath $(UV)) tests/arm/set_up.sh .venv/arm
+	@ARM_PYTHON="$(CURDIR)/.venv/arm/venv/bin/python" $(BIN)/pytest $(NO_CACHE) -m slow \
+		-k '$(ONLY)' --durations=3 $(ARM_TESTS)
 
 # The first of the seeds that are played: `make rates SEED=9000` tries other days.
 SEED ?= 10000

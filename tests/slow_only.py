@@ -79,6 +79,11 @@ EXCEPTIONS = {
         "test_pays_two_hours_by_bank_card",
         "test_fifty_car_scenario_with_mixed_faults_keeps_all_invariants",
     ),
+    "They need a Python for ARM under QEMU": (
+        "test_engines_give_the_verdicts_of_libsodium_and_the_rules_on_arm",
+        "test_simulation_on_arm_gives_the_same_digests_as_here",
+        "test_site_on_arm_sells_a_charge",
+    ),
     "They need a Python for Windows under Wine": (
         "test_live_agents_recommend_wsl_when_run_in_a_windows_virtual_environment",
         "test_simulations_replays_and_sweeps_give_the_same_rows_as_on_linux",

@@ -52,6 +52,8 @@ class Owner:
     def __init__(self, folder, log):
         self.folder, self._log, self.process = folder, log, None
         self.page = self.card = ""
+        self.python = ""
+        """Another Python that runs the site, such as an emulated one."""
 
     def create(self):
         """Make an emulated site at free ports, whose cars take a cent within a second or two."""
@@ -67,9 +69,11 @@ class Owner:
         file.write_text(text)
 
     def launch(self, words=("site", "run"), **options):
+        start = subprocess.Popen if self.python else forked_process.start
+        program = [self.python, "-m", "tangleway"] if self.python else [COMMAND]
         with self._log.open("w") as log:
-            self.process = forked_process.start(
-                [COMMAND, *words], cwd=self.folder, stdout=log, stderr=log, **options
+            self.process = start(
+                [*program, *words], cwd=self.folder, stdout=log, stderr=log, **options
             )
 
     def start(self, words=("site", "run"), **options):
