@@ -18,6 +18,7 @@ from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.market.estimates import OfferEstimator
 from vehicle_agent.simulated.market.offer_round import OfferRound, RoundAnswers
 from vehicle_agent.simulated.market.own_strategy import OwnStrategy
+from vehicle_agent.simulated.market.place_wait import PlaceWait
 from vehicle_agent.simulated.market.policy import BuyingPolicy
 from vehicle_agent.simulated.market.request import PurchaseRequest
 from vehicle_agent.simulated.market.retries import RoundRetries
@@ -101,11 +102,20 @@ class Bargaining:
         self.has_queued = False
         self._seeks_cable = not avoid and request.rest_of is None
         retries = RoundRetries(self._runtime, self._car, tried=avoid, poor=self.poor_sellers)
-        async with QueuePlaces(self._clock) as queues:
-            return await self._ask_in_rounds(request, retries, queues)
+        wait = PlaceWait()
+        try:
+            async with QueuePlaces(self._clock) as queues:
+                return await self._ask_in_rounds(request, retries, queues, wait=wait)
+        finally:
+            self._car.waits += wait.report()
 
     async def _ask_in_rounds(
-        self, request: PurchaseRequest, retries: RoundRetries, queues: QueuePlaces
+        self,
+        request: PurchaseRequest,
+        retries: RoundRetries,
+        queues: QueuePlaces,
+        *,
+        wait: PlaceWait,
     ) -> Bargain | None:
         while True:
             sellers = await self._sellers.find(
@@ -114,6 +124,7 @@ class Bargaining:
             if self._broken_off and not sellers:
                 return None
 
+            wait.extend(self._clock.story_s())
             current = await self._ask(request.after_waiting(self._clock), sellers, queues)
             await current.compare()
             if self._strategy is None:
@@ -123,14 +134,23 @@ class Bargaining:
                 accepted = await self._strategy.counter_and_accept(current)
             await self._end_round(current, accepted)
 
+            answers = current.answers
             if accepted is not None:
-                advert = current.answers.offered[accepted]
+                advert = answers.offered[accepted]
+                wait.record_agreement(advert.agent)
                 self._show_where_to_plug_in(advert, accepted)
                 return Bargain(accepted, advert, self._sellers.place_of(advert))
+            wait.record_failure(
+                [each.agent for each in answers.asked],
+                {name: answers.refusal_details.get(name) for name in answers.refusals},
+            )
             pause_s = retries.plan_next(current, sellers)
             if pause_s is None:
                 return None
-            await queues.wait_for_turn(pause_s)
+            try:
+                await queues.wait_for_turn(pause_s)
+            finally:
+                wait.extend(self._clock.story_s())
 
     async def _ask(
         self, request: PurchaseRequest, sellers: list[Advert], queues: QueuePlaces

@@ -1,8 +1,5 @@
 """Waits in the queues of toll gates that let one car pass at a time."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
-
 from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.runtime import Clock
 from vehicle_agent.simulated.car import Car
@@ -19,33 +16,12 @@ class GateQueues:
         self._car = car
         self._tolls = tolls
         self._announced_wait_s = 0.0
-        self._waits_s: list[float] = []
-        self._queued_drives_s: list[tuple[float, float]] = []  # The start and the length of each.
+        self.waited_s = 0.0
+        """How long the car has waited in queues during the current step. [simulated s]"""
 
     def begin_step(self) -> None:
         """Forget the waits of the previous step."""
-        self._waits_s.clear()
-        self._queued_drives_s.clear()
-
-    @contextmanager
-    def timing_drive(self) -> Iterator[None]:
-        """Record the time of the drive in a `with` block, if it has led through a queue."""
-        began_s = self._clock.story_s()
-        earlier_waits = len(self._waits_s)
-        try:
-            yield
-        finally:
-            if len(self._waits_s) > earlier_waits:
-                self._queued_drives_s.append((began_s, self._clock.story_s() - began_s))
-
-    def added_wait_s(self, *, placed_s: float) -> float:
-        """Return what queues add to a step's wait, which lasts until `placed_s`. [simulated s]
-
-        If a queue has cost the car its reservation, that drive lies before `placed_s`. Then only
-        its time in the queue counts.
-        """
-        drives_s = (length_s for began_s, length_s in self._queued_drives_s if began_s < placed_s)
-        return sum(self._waits_s) - sum(drives_s)
+        self.waited_s = 0.0
 
     async def announce(self, need: Pass, *, reaches_s: float) -> None:
         """Tell a gate when the car will arrive. [simulated s]"""
@@ -66,7 +42,7 @@ class GateQueues:
         car.report(f"queueing at {need.gate}", VehicleActivity.QUEUEING)
 
         wait_s = await self._final_wait_s(need, reaches_s)
-        self._waits_s.append(wait_s)
+        self.waited_s += wait_s
         passed_s = max(clock.story_s(), reaches_s + wait_s + service_s)
         await clock.sleep_story(passed_s - clock.story_s())
         car.go_on(passed_s)

@@ -131,8 +131,7 @@ class ParkStep:
         try:
             place_m = await bay_data.buy_and_find_nearest(centre_m, within_m=step.within_m)
             if place_m is not None:
-                with self._drive.queues.timing_drive():
-                    await self._drive.to(self._car.roads.nearest(place_m))
+                await self._drive.to(self._car.roads.nearest(place_m))
         except (InputError, RefusedError, UnavailableError) as error:
             self._context.runtime.log.info("not looking for a bay on the way", reason=str(error))
 
