@@ -9,6 +9,7 @@ LIBRARIES = {
     "fast": ("numba", "llvmlite"),
     "kiosk": ("aiohttp", "babel", "jinja2", "markupsafe"),
     "modbus": ("pymodbus",),
+    "notify": ("apprise",),
     "ocmf": ("pyocmf",),
     "postgres": ("psycopg", "cryptography"),
 }

@@ -22,6 +22,7 @@ from types import SimpleNamespace
 
 from tangleway.runtime import SystemClock
 from tests.installed.readme import ROOT, install, run, running
+from tests.notifications.receivers import mail_server
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.modbus.device import SocketBox
 from tests.support.modbus.vendor_boxes import HeidelbergEnergyControl
@@ -107,6 +108,15 @@ def check_a_signed_meter_value():
     assert run_python(code) == "genuine\n"
 
 
+def send_a_notification_by_mail():
+    with mail_server() as (address, mails):
+        run_python(
+            "from tangleway.supervision.delivery import send_test_notification\n"
+            f"assert not send_test_notification({address!r}, 'mill')"
+        )
+    assert [each["Subject"] for each in mails] == ["mill: test"]
+
+
 def keep_a_ledger_on_postgresql():
     """Also create a town on three machines, whose certificates need the extra's other library."""
     hosts = " ".join(f"--host 127.0.0.{number}" for number in (1, 2, 3))
@@ -130,6 +140,7 @@ JOBS = {
     "modbus": sell_by_phone,
     "kiosk": sell_by_phone,
     "fast": validate_with_compiled_engines,
+    "notify": send_a_notification_by_mail,
     "ocmf": check_a_signed_meter_value,
     "postgres": keep_a_ledger_on_postgresql,
     "suite": run_the_driver_suite,
