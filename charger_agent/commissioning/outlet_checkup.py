@@ -28,7 +28,6 @@ from charger_agent.drivers import (
     budget_of,
     fail_safe_of,
     metered_w_max,
-    runs_alone,
 )
 from charger_agent.drivers.loading import DRIVERS
 from charger_agent.errors import DriverImplausibleError
@@ -336,11 +335,8 @@ class Checkup:
             text += f", and the broker {reports} a lost connection"
 
         if self._report.has("limit", CheckVerdict.FAILED) and not keeps_limit_forever(self._driver):
-            remedy = ': if it never follows limits, set limits = "none"'
             text = "its limits have failed, so nothing is known to stop the power without the agent"
-            self._report.add(
-                "fallback", CheckVerdict.WARNING, text + remedy * runs_alone(self._driver)
-            )
+            self._report.add("fallback", CheckVerdict.WARNING, text)
         elif self._report.has("watchdog", CheckVerdict.WARNING):
             return  # That check has shown the declaration to be wrong.
         elif not keeps_limit_forever(self._driver):

@@ -9,6 +9,8 @@ from collections.abc import (
     Callable,
 )
 from functools import partial
+from itertools import pairwise
+from statistics import median_high
 
 from charger_agent.commissioning.phase_check import (
     PhaseFinding,
@@ -27,6 +29,7 @@ from charger_agent.drivers import (
     ChargerDriver,
     ConnectionState,
     LimitExpiry,
+    MeterValue,
     budget_of,
     fail_safe_of,
     keeps_limits,
@@ -42,7 +45,7 @@ from charger_agent.errors import StartRefusedError
 from charger_agent.policy import METER_STEPS
 from charger_agent.power.meter_trial import MeterTrial
 from charger_agent.settings import ChargerSettings
-from charger_agent.station_outlet import station_of
+from charger_agent.station_outlet import OutletLoad, station_of
 from ledger_core import TanglewayError, UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_S, ceil_div
 from tangleway.negotiation import StopReason
@@ -146,9 +149,10 @@ class PoweredTests:
         self._tell = tell
         self._has_charged = False
         self._token = session_token(f"doctor {outlet}".encode())
-        self._value_s = RARE_VALUE_S if runs_alone(driver) else 0.0  # until it is measured
+        self._interval_s = RARE_VALUE_S if runs_alone(driver) else 0.0  # until it is measured
         if is_own_driver:
-            self._value_s = max(self._value_s, budget_of(driver).read_s)
+            self._interval_s = max(self._interval_s, budget_of(driver).read_s)
+        self._is_power_estimated = False
 
     async def _measure_reading_time(self) -> None:
         """Measure how long it takes to read the meter, while no power flows."""
@@ -193,37 +197,67 @@ class PoweredTests:
 
         This measures how often the register changes, and by how much.
         """
-        steps: list[int] = []
         first = await self._driver.meter()
         # A coarse meter changes rarely: it may take as long as `METER_STEPS` steps need to flow.
         step_wh = max(1, budget_of(self._driver).meter_step_wh)
         step_s = step_wh * S_PER_HOUR / max(first.power_w, 1)
         steps_s = METER_STEPS * step_s + budget_of(self._driver).read_s
-        interval_max_s = max(INTERVAL_MAX_S, steps_s, self._value_s)
+        interval_max_s = max(INTERVAL_MAX_S, steps_s, self._interval_s)
 
-        began_us = self._clock.now_us()
-        last_wh = first.energy_wh
         watch_s = max(WATCH_S, min(interval_max_s, WATCH_MAX_S))
-        while len(steps) < STEPS and self._clock.now_us() - began_us <= watch_s * US_PER_S:
-            await self._clock.sleep(POLL_S)
-            if (now_wh := (await self._driver.meter()).energy_wh) > last_wh:
-                # A driver passes a coarse step on in small parts, which count as one step here.
-                steps.append(ceil_div(now_wh - last_wh, step_wh) * step_wh)
-                last_wh += steps[-1]
-        took_s = (self._clock.now_us() - began_us) / US_PER_S
-        if not steps and step_wh > 1 and step_s > took_s:
+        steps, interval_s = await self._register_steps(first, step_wh=step_wh, watch_s=watch_s)
+        if not steps and step_wh > 1 and step_s > interval_s:
             text = f"a step of {step_wh} Wh takes too long at {first.power_w} W: check a first sale"
             self._report.add("meter", CheckVerdict.SKIPPED, text)
             return
 
-        interval_s = took_s / len(steps) if steps else took_s
         counts = f"by {min(steps)} Wh and more" if steps else "nothing, although power flows"
         text = f"it counts {counts}, every {interval_s:.1f} s"
         if not steps and self._is_own_driver:
             text += ": check that the driver returns Wh, not kWh"
         is_fine = bool(steps) and interval_s <= interval_max_s
         self._report.add_measured("meter", is_fine, text=text, measured=interval_s)
-        self._value_s = min(self._value_s, interval_s)
+        self._interval_s = min(self._interval_s, interval_s)
+        self._is_power_estimated = (await self._driver.meter()).is_power_estimated
+
+    async def _register_steps(
+        self, first: MeterValue, *, step_wh: int, watch_s: float
+    ) -> tuple[list[int], float]:
+        """Return the register's next steps, and their interval; without any, the time waited.
+
+        The steps are in Wh, and the times in seconds.
+        """
+        began_us = self._clock.now_us()
+        last_wh = self._reported(first).energy_wh
+        changes_s = [self._reported(first).at_s]
+        steps: list[int] = []
+        while len(steps) < STEPS and self._clock.now_us() - began_us <= watch_s * US_PER_S:
+            await self._clock.sleep(POLL_S)
+            value = self._reported(await self._driver.meter())
+            if value.energy_wh > last_wh:
+                # A driver passes a coarse step on in small parts, which count as one step here.
+                steps.append(ceil_div(value.energy_wh - last_wh, step_wh) * step_wh)
+                changes_s.append(value.at_s)
+                last_wh += steps[-1]
+        if steps and self._station is not None:  # Its first value may be out of turn.
+            gaps_s = (later - earlier for earlier, later in pairwise(changes_s))
+            return steps, median_high(gaps_s) / self._clock.speed
+        return steps, (self._clock.now_us() - began_us) / US_PER_S / max(len(steps), 1)
+
+    def _reported(self, value: MeterValue) -> MeterValue | OutletLoad:
+        """Return the device's own latest value. A station's driver passes it on in small parts."""
+        return (self._station.load if self._station is not None else None) or value
+
+    @property
+    def _lag_s(self) -> float:
+        """How long the meter may take to show a new power. [s]
+
+        Some stations send a value one interval after they have measured it. A power that is
+        calculated from the register needs one more interval in which it was steady.
+        """
+        if self._station is None:
+            return self._interval_s
+        return self._interval_s * (3 if self._is_power_estimated else 2)
 
     @property
     def _lasting_limit_s(self) -> float:
@@ -283,6 +317,7 @@ class PoweredTests:
                 text = "it accepts no power limits, so it is only switched on and off"
                 self._report.add("limit", CheckVerdict.WARNING, text)
                 return
+            await self._restart_withheld_power()
             flowing_w = (await self._driver.meter()).power_w
             self._tell("testing a lower limit, and its expiry")
             # With a much lower limit, the car might stop charging.
@@ -363,7 +398,7 @@ class PoweredTests:
             f"the power falls to {self._fallback_w} W after {{}}, with a limit of"
             f" {LIMIT_LIFE_S:g} s"
         )
-        acceptable_s = LIMIT_LIFE_S + REACTION_MAX_S + self._value_s
+        acceptable_s = LIMIT_LIFE_S + REACTION_MAX_S + self._lag_s
         good = CheckVerdict.OK
         if keeps_limit_forever(self._driver):
             good = CheckVerdict.WARNING
@@ -375,15 +410,43 @@ class PoweredTests:
             text = f"the car takes only {flowing_w} W, too little to show a lower limit"
             self._report.add("limit", CheckVerdict.SKIPPED, text)
             return
-        took_s = await self._limit_and_measure_s(
-            limit_w, valid_for_s=self._lasting_limit_s, expected_w=limit_w
+        lower_limit = partial(
+            self._limit_and_measure_s,
+            limit_w,
+            valid_for_s=self._lasting_limit_s,
+            expected_w=limit_w,
         )
+        took_s = await lower_limit()
+        if await self._restart_withheld_power():  # That stop may have had another cause.
+            took_s = await lower_limit()
         text = f"from {flowing_w} W to {limit_w} W in {{}}"
         if took_s is None:
             text += phase_hint(self._driver)
-        self._report.add_time(
-            "limit", took_s, text=text, acceptable_s=REACTION_MAX_S + self._value_s
+        self._report.add_time("limit", took_s, text=text, acceptable_s=REACTION_MAX_S + self._lag_s)
+
+    async def _restart_withheld_power(self) -> bool:
+        """Raise the limit of a station that withholds all power; return whether that was needed.
+
+        A station that follows only the limit in the request to start stops when that expires. Its
+        meter then shows the same as if it had followed a lower limit.
+
+        Raises:
+            DriverError: The station goes on withholding the power.
+        """
+        station = self._station
+        if station is None or not station.withholds_power:
+            return False
+        await self._driver.set_limit(self._carried_w, valid_for_s=self._lasting_limit_s)
+        await self._wait_and_measure_s(
+            lambda now_w: now_w > STOPPED_W and not station.withholds_power,
+            began_us=self._clock.now_us(),
         )
+        if (await self._driver.meter()).power_w <= STOPPED_W and station.withholds_power:
+            raise DriverError(
+                f"it has stopped the power, although its limit allows {self._carried_w} W: check"
+                " its own schedule and load management"
+            )
+        return True
 
     async def test_second_start(self) -> None:
         """Find out whether the test car can buy at its station without being plugged in again."""
@@ -463,7 +526,7 @@ class PoweredTests:
 
     async def _settled_register_wh(self) -> int:
         """Return the register after the station has had time to report all. [Wh]"""
-        for _ in range(round(QUEUE_S + self._value_s)):
+        for _ in range(round(QUEUE_S + self._lag_s)):
             await self._clock.sleep(1.0)
             with contextlib.suppress(UnavailableError):
                 await self._driver.meter()
@@ -576,7 +639,7 @@ class PoweredTests:
         Returns:
             The time, or None if the condition was not fulfilled in time.
         """
-        timeout_s = LIMIT_LIFE_S + REACTION_MAX_S + self._value_s
+        timeout_s = LIMIT_LIFE_S + REACTION_MAX_S + self._lag_s
         while (took_s := (self._clock.now_us() - began_us) / US_PER_S) <= timeout_s:
             if fits((await self._driver.meter()).power_w):
                 return took_s
