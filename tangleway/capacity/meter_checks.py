@@ -43,8 +43,9 @@ PHASE_SHARE = 0.2
 VALUES_MAX = 1_250
 """The most values that a check keeps: two minutes of ten each second."""
 
-# The scores of a meter's direction. A matching change adds 1, and an opposite one subtracts 1.
-FOLLOWS = 1
+# The scores of a meter's direction. A matching change adds 1, and an opposite one subtracts 1,
+# but leaves at most `UNKNOWN`.
+FOLLOWS = 2
 UNKNOWN = 0
 REVERSED = -2
 SURELY_REVERSED = -3
@@ -153,9 +154,10 @@ class RepeatCheck:
 class DirectionCheck:
     """Learns whether a negative value is an export, or an import at a reversed meter.
 
-    Each start, stop or larger change of the cars is a test. One change that the meter follows
-    proves its direction, until the next test fails. The sun can come out just as a car starts, so
-    it takes two failed tests to call a meter reversed, and three if it has ever shown an import.
+    Each start, stop or larger change of the cars is a test. The sun or a load can change just as a
+    car starts, so it takes two passed tests in a row to trust a meter, until the next test fails.
+    Likewise, it takes two failed tests to call a meter reversed, and three if it has ever shown an
+    import.
 
     Args:
         connection_w: The power of the grid connection. [W]
@@ -204,8 +206,10 @@ class DirectionCheck:
         if is_right is None:
             return False
 
-        step = 1 if is_right else -1
-        self.score = max(SURELY_REVERSED, min(FOLLOWS, self.score + step))
+        if is_right:
+            self.score = min(FOLLOWS, self.score + 1)
+        else:
+            self.score = max(SURELY_REVERSED, min(UNKNOWN, self.score - 1))
         self._values = deque([value], VALUES_MAX)
         self._match = None
         return not is_right

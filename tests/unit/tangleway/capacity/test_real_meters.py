@@ -207,7 +207,20 @@ async def test_solar_surge_as_a_car_starts_is_not_mistaken_for_a_reversed_meter(
         await site.run_for(200)
         site.building_a, site.wants_a = -22, 10
         await site.run_for(400)
+        assert (site.meter.fault, site.car_a) == ("", 10)
+        await site.run_for(600)
         assert (site.meter.fault, site.limit_a) == ("", 25)
+
+
+async def test_reversed_meter_that_passes_one_test_by_chance_is_not_trusted():
+    async with house(24, journal=(journal := MemoryJournal())) as site:
+        site.signs = (-1, -1, -1)
+        await site.run_for(200)
+        site.building_a, site.wants_a = 12, 32  # A heater stops just as the car starts with 6 A.
+        await site.run_for(600)
+        assert max(site.fuse_a) <= 25
+        assert site.meter.fault
+    assert b'"follows_cars":false' in (await journal.notes(""))[DIRECTION_NOTE]
 
 
 async def learned_direction(journal, building_a=-22):
@@ -215,6 +228,9 @@ async def learned_direction(journal, building_a=-22):
         await site.run_for(10)
         assert site.limit_a == 6
         site.wants_a = 32
+        await site.run_for(30)
+        assert site.limit_a == 6  # One test is not enough.
+        site.wants_a = 0
         await site.run_for(30)
         assert site.limit_a == 25  # An export never adds to the connection.
 
