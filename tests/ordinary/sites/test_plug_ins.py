@@ -5,11 +5,13 @@ import pytest
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.delivery import OutletDelivery
 from tests.ordinary.sites.judge import findings, outcome
+from tests.ordinary.sites.one_driver import play as play_steps
 from tests.ordinary.sites.page_judge import marked_sales
 from tests.ordinary.sites.plan import Stay, Trouble
 from tests.ordinary.sites.scripted import played_rightly, site
 from tests.ordinary.sites.stage import play
 from tests.support.shares import slow_after
+from tests.visits.virtual_time import wait
 
 pytestmark = pytest.mark.heavy
 
@@ -105,3 +107,15 @@ def test_purchase_survives_only_a_quick_replug_if_the_site_cannot_tell_plug_ins_
     first = Stay(1, 0, leaves_s=60, plugs_first=True, late_s=600)
     plan = site("ocpp16", first, Stay(1, 60 + out_s, plugs_first=True, pays=False), for_s=60)
     assert (play(plan).visits[first].paid > 0) is is_served
+
+
+def test_schneider_whose_set_point_reads_99_without_a_charge_is_free_and_sells():
+    async def steps(stage):
+        await wait(120)
+        assert (await stage.staff_view()).outlets[0].state == "free"
+        await stage.start_charge()
+        await stage.stop()
+        await wait(120)
+        assert (stage.power_w, await stage.alerts()) == (0, "")
+
+    play_steps(steps, "schneider_pro_ac")

@@ -20,7 +20,7 @@ from tests.support.modbus.boxes import BOXES
 from tests.support.modbus.device import ModbusBox
 from tests.support.modbus.modbus_site import Wires
 
-STATE_METHODS = {"bender": "vehicle", "vestel": "letter"}
+STATE_METHODS = {"bender": "vehicle", "vestel": "letter", "schneider_pro_ac": "letter"}
 
 
 class Wallbox(Bay):
@@ -315,7 +315,7 @@ class EvccBay(MqttBay):
 
 WALLBOXES = {
     "own": OwnBay,
-    **dict.fromkeys(("alfen", "keba", "bender", "vestel"), ModbusBay),
+    **dict.fromkeys(("alfen", "keba", "bender", "vestel", "schneider_pro_ac"), ModbusBay),
     ON_A_LINE: LineBay,
     "goe": GoeBay,
     "everest": EverestBay,

@@ -181,13 +181,20 @@ class XtraBox(PlainBox):
 
 
 class EvlinkProBox(PlainBox):
-    """Schneider EVlink Pro AC, by evcc (`charger/schneider-v3.go`)."""
+    """Schneider EVlink Pro AC, by evcc (`charger/schneider-v3.go`).
+
+    Its set point reads 99 without a charge, by Schneider's table as quoted in evcc's issue 8208.
+    """
 
     unit = 255
     defaults = settings((4004, 32), (4000, 0))
 
     def changed(self):
         self.offer(self.written[HOLDING, 4004])
+
+    def registers(self, table):
+        shows_99 = table == HOLDING and self.letter() != "C"
+        return super().registers(table) | ({4004: 99} if shows_99 else {})
 
     def values(self, table):
         return {
