@@ -15,13 +15,18 @@ from tests.visits.virtual_time import SkippingLoop, wait
 BADGE = "04A1B2C1"
 
 
-def play(steps, driver, payer="visitor", *, habits=(), stores_sales=False, plan=None):
-    """Run `steps` with a `OneDriver`: a visitor, a linked card, a member, or an outlet's owner."""
+def play(steps, driver, payer="visitor", *, habits=(), stores_sales=False, plan=None, **settings):
+    """Run `steps` with a `OneDriver`: a visitor, a linked card, a member, or an outlet's owner.
+
+    `settings` replace those of the site, apart from `idle_fee`, a price for each hour.
+    """
     plan = plan or Plan(driver, 16, 32, {1: Device(habits=habits)}, sample_s=60)
 
     async def scenario(site):
         stage = OneDriver(site, plan, Record(), lambda *_: None)
         stage.stores_sales = stores_sales
+        stage.idle_fee = settings.pop("idle_fee", 0)
+        stage.more_settings = settings
         await stage.begin(payer)
         await steps(stage)
         stage._raise_failures()

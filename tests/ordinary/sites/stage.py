@@ -6,7 +6,8 @@ The record comes only from the emulated devices, the kiosk's pages and the staff
 import asyncio
 import re
 from dataclasses import replace
-from types import SimpleNamespace
+from pathlib import Path
+from types import MappingProxyType, SimpleNamespace
 from unittest.mock import patch
 
 import msgspec
@@ -78,6 +79,9 @@ class Stage:
     _kiosk_watch = None
     stores_sales = False
     """Whether sales go into the site's own file, as in the product; memory is faster."""
+    idle_fee = 0
+    """[€/h]"""
+    more_settings = MappingProxyType({})
 
     def __init__(self, site, plan, record, say):
         self.site, self.plan, self.record, self.say = site, plan, record, say
@@ -362,7 +366,13 @@ class Stage:
         enter(patch.object(CardBuyer, "open", lambda *_, **__: self.buyer(CardBuyer, "kiosk")))
 
         folder = plan.driver if plan.is_ocpp else "ocpp16"
-        example = load(f"examples/{folder}/charger.toml", ChargerSettings)
+        text = Path(f"examples/{folder}/charger.toml").read_text("utf-8")
+        if self.idle_fee:
+            text += (
+                f'[[pricing.tariff.elements]]\nkind = "parking_time"\nprice = "{self.idle_fee}"\n'
+            )
+        (file := site.folder / "example.toml").write_text(text, "utf-8")
+        example = load(file, ChargerSettings)
         await site._prepare_kiosk(example.name)
         kiosk = encode_address(key_of("kiosk").public_key, network=example.network)
         self._settings = changed(
@@ -374,6 +384,7 @@ class Stage:
             journal=str(self._file),
             listen="tcp://127.0.0.1:40000",  # It is in memory.
             pricing=changed(example.pricing, kiosks=(kiosk,), time_zone="Etc/UTC"),
+            **self.more_settings,
         )
 
         await site.town.grant("kiosk", 5000 * TOKEN)

@@ -231,7 +231,49 @@ class OtherMake:
         self.values = {key: value for key, value in self.values.items() if "Ciphers" not in key}
 
 
+class NamesNoFault:
+    """Reports each fault as `Faulted` with `NoError`, and keeps its transaction, as tfocpp does."""
+
+    def update_transaction(self, connector, **keys):
+        usual = self.habits
+        if connector.transaction:
+            self.habits |= {Habit.PAUSES_AT_FAULT}
+        super().update_transaction(connector, **keys)
+        self.habits = usual
+
+    def send_status(self, connector):
+        if connector.outlet.fault and self.protocol == "ocpp1.6":
+            send_status(self, connector.number, "Faulted")
+        else:
+            super().send_status(connector)
+
+
+class NoTriggers:
+    """Sends no message on request."""
+
+    def trigger(self, message, chosen):
+        return {"status": "NotImplemented"}
+
+
+class DatesIntervalStart:
+    """Measures and dates a value when its interval begins, and sends it when that ends (tfocpp)."""
+
+    def _begin_transaction(self, connector, *arguments):
+        connector.meter.read_now()
+        connector.held_value = super().meter_value(connector, "Sample.Periodic")
+        super()._begin_transaction(connector, *arguments)
+
+    def meter_value(self, connector, context):
+        value = super().meter_value(connector, context)
+        if context == "Sample.Periodic":
+            value, connector.held_value = connector.held_value, value
+        return value
+
+
 HABITS = {
+    "names no fault": NamesNoFault,
+    "no triggers": NoTriggers,
+    "dates interval start": DatesIntervalStart,
     "holds queue": HoldsQueue,
     "full while ignoring": FullWhileIgnoring,
     "full events": FullEvents,

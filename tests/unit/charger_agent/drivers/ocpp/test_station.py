@@ -64,3 +64,32 @@ def test_timestamp_in_a_direct_response_updates_the_clock_offset_at_once(ours):
     station.compare(None)
     station.compare(-5)
     assert station.ahead_us == -HOUR_S * US_PER_S
+
+
+def receive_periodic(station, ours, ahead_s):
+    ours.now_s += 60
+    station.compare_periodic((ours.now_s + ahead_s) * US_PER_S, interval_s=60)
+    return station.now_us // US_PER_S - ours.now_s
+
+
+@pytest.mark.parametrize("ahead_s", [0, -HOUR_S])
+@pytest.mark.parametrize("late_s", [10, 60, 120, 900])
+def test_periodic_values_never_set_the_clock_back(ours, ahead_s, late_s):
+    station = StationClock(ours)
+    receive(station, ours, ahead_s)
+    assert [receive_periodic(station, ours, ahead_s - late_s) for _ in range(3)] == [ahead_s] * 3
+
+
+def test_periodic_value_sets_the_clock_forward_and_confirms_a_status_that_sets_it_back(ours):
+    station = StationClock(ours)
+    receive(station, ours, 0)
+    assert receive_periodic(station, ours, HOUR_S) == HOUR_S
+    assert receive(station, ours, 0) == HOUR_S
+    assert receive_periodic(station, ours, 0) == 0
+
+
+def test_without_other_messages_only_a_date_older_than_its_interval_shows_a_slow_clock(ours):
+    station = StationClock(ours)
+    assert receive_periodic(station, ours, -60) == 0
+    assert receive_periodic(station, ours, -HOUR_S) == -HOUR_S
+    assert receive_periodic(station, ours, -60) == 0

@@ -1,0 +1,60 @@
+"""Meter values with the date of their interval's start do not make limits expire early."""
+
+from unittest.mock import patch
+
+import pytest
+
+from tests.ordinary.sites import stations
+from tests.ordinary.sites.one_driver import play
+from tests.ordinary.sites.plan import Device, Plan
+from tests.support.shares import slow_after
+from tests.visits.virtual_time import wait
+
+pytestmark = pytest.mark.heavy
+
+
+class DatesEvents:
+    """In OCPP 2, an event has the date of its meter value."""
+
+    def __init__(self, setup):
+        super().__init__(setup)
+        self.link.queue = lambda call, queue=self.link.queue: queue(self._dated(call))
+
+    def _dated(self, call):
+        if call.action == "TransactionEvent":
+            call.payload()["timestamp"] = call.payload()["meterValue"][0]["timestamp"]
+        return call
+
+
+async def share_with_power(stage, for_s):
+    flowing_s = 0
+    for _ in range(for_s):
+        await wait(1)
+        flowing_s += bool(stage.power_w)
+    return flowing_s / for_s
+
+
+@pytest.mark.parametrize(
+    ("driver", "habits"),
+    slow_after(
+        2,
+        [
+            ("ocpp16", ("no triggers",)),
+            ("ocpp201", ("no triggers", "dates events")),
+            ("ocpp16", ()),
+            ("ocpp201", ("dates events",)),
+        ],
+    ),
+)
+def test_power_is_steady_with_short_limits_and_values_that_are_a_minute_old(driver, habits):
+    async def steps(stage):
+        await stage.start_charge()
+        assert await share_with_power(stage, 400) == 1
+
+        await stage.trouble("site restart", 150)
+        assert await stage.charges(180)
+        assert await share_with_power(stage, 400) == 1
+
+    device = Device(habits=("dates interval start", *habits))
+    with patch.dict(stations.HABITS, {"dates events": DatesEvents}):
+        play(steps, driver, plan=Plan(driver, 16, 32, {1: device}, sample_s=60), limit_valid_s=60)
