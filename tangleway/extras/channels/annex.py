@@ -1,4 +1,4 @@
-"""What a publisher signs beside a slice's note: its place in the channel, and its topics.
+"""What a publisher signs beside a slice's note: its place in the channel, topics and absences.
 
 Released readers refuse a note with further lines, so these facts travel as a message of their own.
 The latest annex is retained, which tells a returning reader what it has missed.
@@ -11,6 +11,7 @@ from hashlib import sha256
 from typing import Self
 
 from ledger_core import KeyPair, base64_text
+from tangleway.extras.channels.absences import Absence
 from tangleway.extras.channels.errors import ForgedFrameError
 from tangleway.extras.channels.frames import Channel, SignedSlice, SliceKey
 from tangleway.extras.channels.sealing import TAG_SIZE, open_sealed, seal
@@ -104,7 +105,7 @@ class Annex:
         return cls(number, at_us, first, previous, slices, messages, has_history, topics)
 
     def topics(self, channel: Channel, key: SliceKey) -> list[str]:
-        """Return the MQTT topic of each message; an empty list if the slice has no topics."""
+        """Return the MQTT topic of each message, then the encoded absences; there may be none."""
         if len(self.sealed_topics) < TAG_SIZE:
             return []
         nonce = _TOPICS_NONCE.pack(self.number, _TOPICS_PLACE)
@@ -112,8 +113,14 @@ class Annex:
         return [] if text is None else text.decode(errors="replace").split("\0")
 
 
-def seal_topics(channel: Channel, key: SliceKey, topics: Sequence[str]) -> bytes:
-    """Encrypt the MQTT topics of a slice's messages; return nothing if no message has one."""
+def seal_topics(
+    channel: Channel, key: SliceKey, topics: Sequence[str], *, absences: Sequence[Absence] = ()
+) -> bytes:
+    """Encrypt the MQTT topics of a slice's messages; return nothing if there is nothing to tell.
+
+    The absences follow the last topic, where readers that do not know them never look.
+    """
+    topics = [*topics, *(absence.encode() for absence in absences)]
     if not any(topics):
         return b""
     nonce = _TOPICS_NONCE.pack(key.number, _TOPICS_PLACE)

@@ -20,8 +20,9 @@ ANSWER_S = 2.0
 """How long a reader waits for a page before it asks again. [s]"""
 
 UNANSWERED_MAX = 5
-"""Number of requests that a publisher may ignore while it signs new slices. After that, the reader
-reports the gap and continues. A publisher that is offline is waited for without a limit."""
+"""Number of requests without an answer after a new slice has shown that the publisher is online.
+After that, the reader reports the gap and continues. An offline publisher is waited for without a
+limit."""
 
 
 class CatchUp:
@@ -57,7 +58,6 @@ class CatchUp:
         self._has_page = asyncio.Event()
         self._timeouts = 0
         self._ignored = 0
-        self._newest_held = -1
 
     def listen(self) -> None:
         """Subscribe to the publisher's answers."""
@@ -120,19 +120,21 @@ class CatchUp:
 
     def _record_timeout(self) -> None:
         order = self._order
-        self._timeouts += 1 if self._link.is_up else 0
-        if self._timeouts == UNANSWERED_MAX and self._link.is_up:
-            self._on_problem("waiting for the publisher to resend missed messages …")
-
-        newest = max(order.held, default=-1)
-        if newest > self._newest_held:
-            self._newest_held = newest
-            self._ignored += 1
+        if not self._link.is_up:
+            return
+        self._timeouts += 1
+        self._ignored = self._ignored + 1 if order.held else 0
+        request = topic_of(self._channel, ChannelTopic.REQUEST)
         if self._ignored >= UNANSWERED_MAX:
             self._ignored = 0
             self._on_problem(
-                "the publisher ignores requests for missed messages: check that the broker allows"
-                f" the topics {topic_of(self._channel, ChannelTopic.REQUEST)} and …/history/+"
+                "this reader cannot ask for missed messages, and continues without them: check"
+                f" that the broker allows it to publish on {request} and to read …/history/+"
             )
             order.head = None
-            order.release(through=newest)
+            order.release(through=max(order.held))
+        elif self._timeouts == UNANSWERED_MAX and not order.held:
+            self._on_problem(
+                "waiting for missed messages: the publisher is offline, or the broker does not let"
+                f" this reader publish on {request}"
+            )

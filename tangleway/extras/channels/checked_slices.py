@@ -7,6 +7,7 @@ from hashlib import sha256
 
 import msgspec
 
+from tangleway.extras.channels.absences import Absence, parse_absences
 from tangleway.extras.channels.annex import Annex
 from tangleway.extras.channels.errors import ForgedFrameError
 from tangleway.extras.channels.evidence import Evidence, SliceEvidence
@@ -47,13 +48,15 @@ class CheckedSlice:
     """The genuine messages, once `decrypt` was called."""
     faults: list[str] = field(default_factory=list)
     """A sentence for each difference from what the publisher has signed."""
+    absences: list[Absence] = field(default_factory=list)
+    """The publisher's absences since the slice before, once `decrypt` was called."""
 
     @property
     def position(self) -> SlicePosition:
         return SlicePosition(self.signed.number, self.signed.at_us, self.annex)
 
     def decrypt(self, channel: Channel) -> None:
-        """Fill `messages` and `faults`."""
+        """Fill `messages`, `faults` and `absences`."""
         number = self.signed.number
         saved = self.evidence.messages
         key = SliceKey(number, self.evidence.key[:KEY_SIZE], self.evidence.key[KEY_SIZE:])
@@ -68,6 +71,7 @@ class CheckedSlice:
             )
 
         topics = self.annex.topics(channel, key) if self.annex and has_key else []
+        self.absences = parse_absences(topics[len(self.signed.messages) :])
         for place, (digest, data) in enumerate(zip(self.signed.messages, saved, strict=False)):
             if data is None:
                 continue

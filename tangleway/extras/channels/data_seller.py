@@ -176,6 +176,11 @@ class DataSeller(BaseSeller):
             return False
         return not unpaid or unpaid + slice_cost <= subscription.terms.slice_amount
 
+    def record_absence(self, publisher: Publisher) -> None:
+        """Tell the present buyers that the source was interrupted; later ones miss nothing."""
+        if self._subscriptions:
+            publisher.record_absence()
+
     def publish(self, publisher: Publisher, content: bytes) -> None:
         """Publish a message, and add it to the bills of all buyers that have its key.
 

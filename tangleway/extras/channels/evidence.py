@@ -54,6 +54,8 @@ class SliceEvidence(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     everybody could read."""
     excerpt: bool = False
     """Whether the missing messages, and the slices before this one, were left out on purpose."""
+    unread: int = 0
+    """In a reader's file: how many of the last messages it has not passed on yet."""
 
 
 class ReceiptEvidence(msgspec.Struct, frozen=True, kw_only=True, tag="receipt"):

@@ -8,6 +8,7 @@ import datetime as dt
 from typing import NamedTuple, Self
 
 from ledger_core.units import US_PER_S
+from tangleway.extras.channels.absences import Absence
 from tangleway.extras.channels.annex import Annex
 from tangleway.extras.channels.frames import SignedSlice
 
@@ -94,6 +95,26 @@ def _numbers_between(last: SlicePosition, number: int, at_us: int) -> int:
     possible = SLICES_PER_S_MAX * (1 + abs(at_us - last.at_us) // US_PER_S)
     has_jumped = number >= last.at_us and step > SLICES_PER_S_MAX
     return 0 if has_jumped or step >= min(possible, RESTART_SKIPS) else max(0, step - 1)
+
+
+def absence_after(last: SlicePosition | None, absence: Absence) -> Absence | None:
+    """Return an absence as it concerns a reader; None if it is the channel's beginning.
+
+    Args:
+        last: The reader's last slice. A publisher that has lost its files does not know that one.
+    """
+    if absence.after_us:
+        return absence
+    is_restart = last is not None and last.at_us < absence.until_us
+    return absence._replace(after_us=last.at_us) if last and is_restart else None
+
+
+def absence_text(absence: Absence) -> str:
+    until = time_text(absence.until_us + US_PER_S - 1)  # Rounded up, to cover the whole period.
+    return (
+        "the publisher was stopped, cut off from its source or overloaded between"
+        f" {time_text(absence.after_us)} and {until} UTC"
+    )
 
 
 def time_text(at_us: int) -> str:

@@ -4,14 +4,18 @@ If the publisher can resend missed slices, later ones are *held* until those hav
 """
 
 import asyncio
+from collections import deque
 from collections.abc import Callable
 from itertools import dropwhile
 
+from tangleway.extras.channels.absences import ABSENCES_MAX, Absence
 from tangleway.extras.channels.annex import Annex
 from tangleway.extras.channels.checked_slices import CheckedSlice
 from tangleway.extras.channels.gaps import (
     ChannelGap,
     SlicePosition,
+    absence_after,
+    absence_text,
     gap_before,
     gap_through,
     messages_text,
@@ -47,6 +51,7 @@ class SliceOrder:
         """Whether the reader has a way to ask the publisher."""
         self._wants_all = False
         self._has_reported_old = False
+        self._reported_absences: deque[Absence] = deque(maxlen=HELD_MAX * ABSENCES_MAX)
         self.was_excluded = False
         """Whether the publisher has refused the reader a key since the last delivered slice."""
         self.is_stopped = False
@@ -117,6 +122,8 @@ class SliceOrder:
         is_admission = self.was_excluded and self._delivered is None
         if self.position is not None and not is_admission:
             self._report(gap_before(self.position, signed, checked.annex))
+        for absence in checked.absences:
+            self.report_absence(absence)
         if missing := self._count_missing(checked):
             self._on_gap(
                 f"{messages_text(missing)} of slice {signed.number}, signed at"
@@ -129,6 +136,13 @@ class SliceOrder:
         self._delivered = checked.position
         self.was_excluded = False
         self._deliver(checked)
+
+    def report_absence(self, absence: Absence) -> None:
+        """Report once that the publisher may have missed messages of its source."""
+        period = absence_after(self._delivered or self.position, absence)
+        if period and absence not in self._reported_absences and not self.is_stopped:
+            self._reported_absences.append(absence)
+            self._on_gap(f"{absence_text(period)}: messages of that time may be missing")
 
     def skip_through(self, annex: Annex) -> None:
         """Report everything that is missing up to the slice of an annex, and stop wanting it."""

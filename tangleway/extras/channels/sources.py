@@ -60,6 +60,7 @@ async def messages_from(
     speaker: ZmqPublisher | None = None,
     told: Callable[[str], None] = lambda _reason: None,
     pause: Callable[[], Awaitable[None]] | None = None,
+    missed: Callable[[], None] = lambda: None,
 ) -> AsyncIterator[bytes]:
     """Yield messages as they arrive; pause regularly until the earlier ones were sent.
 
@@ -69,6 +70,8 @@ async def messages_from(
         speaker: The publisher's own socket for subscribers; None if they use the broker.
         told: Is called with the reason if messages are skipped.
         pause: Waits until earlier messages were sent; by default, the link's `flush`.
+        missed: Is called if messages of the topic may be missing since the last one: when its
+            subscription begins, after each reconnection, and after an overload.
 
     Raises:
         ChannelError: The topic is invalid.
@@ -77,7 +80,10 @@ async def messages_from(
     carrier = with_new_names(speaker or link)
     assert carrier is not None, "messages go somewhere"
     assert topic is None or link is not None, "a topic is on a broker"
-    messages = _input_lines(told) if topic is None or link is None else _live(topic, link, told)
+    if topic is None or link is None:
+        messages = _input_lines(told)
+    else:
+        messages = _live(topic, link, told=told, missed=missed)
     async for message in messages:
         yield message
         count += 1
@@ -85,7 +91,9 @@ async def messages_from(
             await (pause or carrier.flush)()
 
 
-async def _live(topics: str, link: Link, told: Callable[[str], None]) -> AsyncIterator[bytes]:
+async def _live(
+    topics: str, link: Link, *, told: Callable[[str], None], missed: Callable[[], None]
+) -> AsyncIterator[bytes]:
     """Yield the new messages of a filter. A retained one may be days old, so it is not signed."""
     check_filter(topics)
     waiting: asyncio.Queue[bytes] = asyncio.Queue(WAITING_MAX)
@@ -104,15 +112,17 @@ async def _live(topics: str, link: Link, told: Callable[[str], None]) -> AsyncIt
         waiting.put_nowait(TopicMessage(payload, topic))
 
     if isinstance(link, BrokerLink):
-        link.listen_live(topics, add)
+        link.listen_live(topics, add, began=missed)
     else:
         link.listen(topics, add)
+        missed()
     is_live = True
     while True:
         message = await waiting.get()
         if dropped:
             told(f"{dropped} messages of {topics} came faster than they could be sent")
             dropped = 0
+            missed()
         yield message
 
 

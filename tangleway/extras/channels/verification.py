@@ -7,6 +7,7 @@ from hashlib import sha256
 import msgspec
 
 from ledger_core import CheckFailedError, Kind, Policy, verify_receipt
+from tangleway.extras.channels.absences import Absence
 from tangleway.extras.channels.checked_slices import (
     ChannelMessage,
     CheckedSlice,
@@ -16,7 +17,7 @@ from tangleway.extras.channels.checked_slices import (
 from tangleway.extras.channels.errors import ChannelError, ForgedFrameError
 from tangleway.extras.channels.evidence import Evidence, ReceiptEvidence, SliceEvidence
 from tangleway.extras.channels.frames import Channel
-from tangleway.extras.channels.gaps import ChannelGap, SlicePosition, gap_before
+from tangleway.extras.channels.gaps import ChannelGap, SlicePosition, absence_after, gap_before
 
 
 @dataclass(slots=True)
@@ -47,6 +48,8 @@ class Findings:
     """Number of slices of other channels, which were skipped."""
     is_excerpt: bool = False
     """Whether messages were left out on purpose; these do not count as missing."""
+    absences: list[Absence] = field(default_factory=list)
+    """The periods in which the publisher may have missed messages of its source."""
 
 
 def verify_evidence(
@@ -142,6 +145,7 @@ class _Check:
         if last is not None and (gap := gap_before(last, signed, checked.annex)):
             found.gaps.append(gap)
             found.missing_slices += gap.slices
+        found.absences += filter(None, (absence_after(last, each) for each in checked.absences))
         self._last = checked.position
 
     def add_receipt(self, item: ReceiptEvidence, policy: Policy) -> None:
@@ -208,7 +212,7 @@ def excerpt(
             messages = tuple(item.messages[at] if at in places else None for at in range(count))
             annex = item.annex if checked.annex else None
             yield msgspec.structs.replace(
-                item, messages=messages, annex=annex, access=None, excerpt=True
+                item, messages=messages, annex=annex, access=None, excerpt=True, unread=0
             )
     if wanted:
         number, place = min(wanted)

@@ -35,6 +35,7 @@ async def connect_to_broker(url: str) -> AsyncIterator[BrokerLink]:
     loop = asyncio.get_running_loop()
     interruption = asyncio.timeout(None)
     has_connected = False
+    has_tried = asyncio.Event()
     reported = ""
 
     def report() -> None:
@@ -48,6 +49,7 @@ async def connect_to_broker(url: str) -> AsyncIterator[BrokerLink]:
 
     def handle_change(*_state: object) -> None:
         nonlocal has_connected
+        has_tried.set()
         has_connected = has_connected or link.is_up
         if has_connected:
             report()
@@ -60,6 +62,11 @@ async def connect_to_broker(url: str) -> AsyncIterator[BrokerLink]:
             async with interruption:
                 link.on_change = handle_change
                 yield link
+            # The MQTT library prints a traceback if it is closed while it connects.
+            link.on_change = lambda _is_up, _reason: has_tried.set()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(SILENCE_S):
+                    await has_tried.wait()
         except TimeoutError:
             if interruption.expired():
                 raise RefusedError(_refusal(settings)) from None

@@ -122,6 +122,7 @@ class _Feed:
             speaker=links.speaker,
             told=_report_skipped,
             pause=self._pause,
+            missed=self._publisher.record_absence,
         )
         try:
             await run_until_first_done(

@@ -11,7 +11,7 @@ from tangleway.extras.channels.frames import Channel
 from tangleway.extras.channels.running.connections import connect, connect_to_broker
 from tangleway.extras.channels.running.terminal import CommandStop, print_notice
 from tangleway.extras.channels.sources import AT_ONCE
-from tangleway.extras.channels.subscriber import ChannelMessage, Subscriber
+from tangleway.extras.channels.subscriber import ChannelMessage, StopReading, Subscriber
 from tangleway.operations.networks.addresses import NodeAddress
 from tangleway.runtime import BrokerLink, SystemClock, end_tasks, run_until_first_done
 
@@ -46,12 +46,14 @@ async def run_subscriber(channel: Channel, options: SubscribeOptions) -> int:
     def handle_message(message: ChannelMessage) -> None:
         nonlocal received
         if received == options.count or stop.output_error is not None:
-            return
-        received += 1
+            raise StopReading
         stop.print_message(message, json=options.json)
+        if stop.output_error is not None:
+            raise StopReading
+        received += 1
         if options.to_topic is not None:
             forwarder.add(message.content)
-        if received == options.count or stop.output_error is not None:
+        if received == options.count:
             subscriber.stop()
             stop.event.set()
 

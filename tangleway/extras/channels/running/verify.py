@@ -12,7 +12,7 @@ from tangleway.extras.channels.checked_slices import ChannelMessage
 from tangleway.extras.channels.errors import ChannelError
 from tangleway.extras.channels.evidence import ReceiptEvidence, encode_line, read_evidence
 from tangleway.extras.channels.frames import Channel
-from tangleway.extras.channels.gaps import messages_text, time_text
+from tangleway.extras.channels.gaps import absence_text, messages_text, time_text
 from tangleway.extras.channels.running.terminal import message_facts, print_notice
 from tangleway.extras.channels.verification import Findings, excerpt, verify_evidence
 
@@ -86,8 +86,9 @@ def run_verifier(file: Path, channel: Channel, options: VerifyOptions) -> int:
         names = ("slices", "messages", "missing", "missing_slices", "on_ledger")
         facts = {name: getattr(found, name) for name in (*names, "first_us", "last_us", "faults")}
         gaps = [gap._asdict() for gap in found.gaps]
+        absences = [absence._asdict() for absence in found.absences]
         more = {"gaps": gaps, "skipped_lines": skipped + found.foreign, "excerpt": found.is_excerpt}
-        say_json({"ok": is_valid, **facts, **more})
+        say_json({"ok": is_valid, **facts, **more, "absences": absences})
     else:
         _print_findings(found, has_policy=options.policy is not None, is_valid=is_valid)
     return 0 if is_valid else CheckFailedError.exit_code
@@ -105,12 +106,17 @@ def _print_findings(found: Findings, *, has_policy: bool, is_valid: bool) -> Non
         say(f"invalid: {fault}")
     for gap in found.gaps:
         say(f"missing: {gap}")
+    for absence in found.absences:
+        say(f"possibly missing: {absence_text(absence)}")
     if not found.slices:
         return
 
     missing = found.missing + sum(gap.messages for gap in found.gaps)
     at_least = "" if all(gap.is_exact for gap in found.gaps) else "at least "
     rest = f"{at_least}{missing} {'was' if missing == 1 else 'were'} not received"
+    if found.absences:
+        more = f"{rest}, and more" if missing else "some"
+        rest = f"{more} may never have reached the publisher"
     if found.is_excerpt and not missing:
         rest = "this is an excerpt"
     ledger = f"; {found.on_ledger} of {found.slices} slices on the ledger" if has_policy else ""

@@ -1,13 +1,17 @@
 """A reader gets what it has missed and was allowed to read, or reports the gap."""
 
 import random
+import re
 
 import pytest
 
 from tangleway.extras.channels import MessageTooLargeError, ReaderFile, SliceKey
 from tangleway.extras.channels.frames import joined_messages, seal_message
 from tangleway.extras.channels.history_pages import NO_KEY, HistoryRequest
+from tangleway.extras.channels.publishing import publish_each
+from tangleway.extras.channels.sources import WAITING_MAX, messages_from
 from tangleway.runtime import ManualClock
+from tests.support.patience import beside
 from tests.support.shares import slow_after
 from tests.unit.tangleway.extras.channels.channel_bench import CHANNEL, CITY, STRANGER, Air
 
@@ -122,7 +126,8 @@ async def test_reader_waits_for_a_publisher_that_is_offline_and_says_so(air):
             await air.say(3)
             await air.clock.advance(3)
     assert ear.read == list("123")
-    assert ear.told == ["waiting for the publisher to resend missed messages …"]
+    (notice,) = ear.told
+    assert notice.startswith("waiting for missed messages: the publisher is offline, or")
 
 
 async def test_reader_reports_the_gap_and_continues_if_the_broker_drops_its_requests(air):
@@ -136,6 +141,63 @@ async def test_reader_reports_the_gap_and_continues_if_the_broker_drops_its_requ
     assert ear.read == [str(number) for number in range(15)]
     assert "check that the broker allows" in ear.told[-2]
     assert ear.told[-1].startswith("1 message between")
+
+
+async def test_reader_that_may_not_ask_continues_within_a_minute_of_an_hourly_meters_next_slice(
+    air,
+):
+    deliver = air.broker.publish
+
+    def forbid_requests(topic, payload, *, retained):
+        if topic != f"{TOPICS}request":
+            deliver(topic, payload, retained=retained)
+
+    air.broker.publish = forbid_requests
+    async with air.publisher():
+        await air.say(0)
+        async with air.reader(keep="kept.jsonl") as ear:
+            await air.clock.advance(3_600)
+            assert f"does not let this reader publish on {TOPICS}request" in ear.told[0]
+            await air.say(1)
+            await air.clock.advance(58)
+            assert ear.read == ["1"]
+            await air.say(2)
+    assert ear.read == ["1", "2"]
+    assert ["cannot ask for missed messages" in each for each in ear.told] == [False, True]
+
+
+@pytest.mark.parametrize("has_state", [True, False])
+async def test_reader_that_was_offline_learns_of_the_publishers_absence_from_its_next_slice(
+    air, has_state
+):
+    async with air.publisher(keep=False) as channel, air.reader(keep="kept.jsonl") as first:
+        channel.record_absence()  # The channel's beginning is no gap.
+        await air.say(1)
+    await air.clock.advance(3_600)
+    if not has_state:
+        for name in ("air.next", "air.last"):
+            (air.folder / name).unlink()
+        air.broker.kept.clear()
+    async with air.publisher(keep=False) as channel:
+        channel.record_absence()
+        async with air.reader(keep="kept.jsonl") as second:
+            await air.say(2, 3)
+    (notice,) = first.told + second.told
+    assert re.search("between 2027-01-15 08:00:0. and 2027-01-15 09:00:0. UTC", notice)
+    assert len(air.verified("kept.jsonl")[0].absences) == 1
+
+
+async def test_reader_is_told_if_a_burst_overflows_the_publishers_queue(air):
+    async with air.publisher() as channel, air.reader() as ear:
+        source = messages_from("tele/#", air.link, missed=channel.record_absence)
+        async with beside(publish_each(source, channel.publish, left_out=pytest.fail)):
+            await air.clock.advance(1)
+            for number in range(WAITING_MAX + 10):
+                air.link.publish("tele/hall", b"%d" % number)
+            for _ in range(5):
+                await air.clock.advance(1)
+    assert len(ear.read) == WAITING_MAX
+    assert ["overloaded between" in each for each in ear.told] == [True]
 
 
 async def test_history_has_only_the_periods_in_which_a_reader_was_listed(air):
