@@ -7,6 +7,8 @@ owner's own back end, whose power the site limits with `set_limit`, like that of
 from collections import deque
 from typing import NamedTuple, Protocol, cast
 
+from tangleway.alerts.problem import Problem
+
 STEP_DOWN_S = 1_800.0
 """Where power can be short, a station lowers a limit to 6 A unless it is renewed within this time.
 So a dead station does not keep its share all night. [simulated s]"""
@@ -152,8 +154,8 @@ class StationOutlet(Protocol):
         """How the station gets its limits, in words; empty if it takes none."""
 
     @property
-    def station_alert(self) -> str:
-        """The problem of the station as a whole, with a remedy; empty if it has none."""
+    def station_alert(self) -> Problem | None:
+        """The problem of the station as a whole, if it has one."""
 
     def runs_session(self, token: str) -> bool:
         """Return whether a session's transaction still runs, which shows that its car is there."""

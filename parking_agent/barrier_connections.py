@@ -12,6 +12,7 @@ from ledger_core import TanglewayError
 from parking_agent.drivers import GateDriver, outage_of, trouble_of
 from tangleway.alerts.free_text import cause_and_remedy
 from tangleway.alerts.kinds.barriers import BARRIER_FAULT
+from tangleway.alerts.problem import Problem
 from tangleway.runtime import Clock, DevicePorts, DriverError, DriverSilentError, end_tasks
 
 RETRY_DELAY_S = 2.0
@@ -78,9 +79,9 @@ class BarrierConnections:
         """Return why a barrier is not connected, and what to do; empty if it is connected."""
         return self._faults.get(gate, "")
 
-    def trouble(self, gate: GateDriver) -> str:
-        """Return a barrier's most urgent problem, and what to do; empty if it has none."""
-        return BARRIER_FAULT.quoting(self.fault(gate) or trouble_of(gate))
+    def trouble(self, gate: GateDriver) -> Problem | None:
+        """Return a barrier's most urgent problem, if it has one."""
+        return BARRIER_FAULT.quoting_any(self.fault(gate) or trouble_of(gate))
 
     def outage(self, gate: GateDriver) -> str:
         """Return why a barrier cannot open now, without the remedy; empty if it can."""

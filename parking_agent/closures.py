@@ -2,6 +2,7 @@
 
 from parking_agent.operator_commands import SiteStanding
 from tangleway.alerts.kinds.barriers import ALL_HELD_OPEN, SITE_CLOSED
+from tangleway.alerts.problem import Problem, quoted
 from tangleway.negotiation import Cause, CodedReason, without_cause
 
 TURNED_AWAY = {
@@ -20,7 +21,7 @@ STAFF_ALERTS = {SiteStanding.CLOSED: SITE_CLOSED, SiteStanding.ALL_OPEN: ALL_HEL
 class StaffClosure(CodedReason):
     """The sentence for drivers, which takes the alert for staff along."""
 
-    alert = ""
+    alert: Problem
 
 
 def closure_of(standing: SiteStanding, reason: str) -> str:
@@ -34,8 +35,8 @@ def closure_of(standing: SiteStanding, reason: str) -> str:
     return closure
 
 
-def closure_alert(turned_away: str) -> str:
-    """Return the alert about a closure; empty if the site is open."""
+def closure_alert(turned_away: str) -> Problem | None:
+    """Return the alert about a closure; None if the site is open."""
     if isinstance(turned_away, StaffClosure):
         return turned_away.alert
-    return without_cause(turned_away)
+    return quoted(turned_away) if turned_away else None

@@ -15,6 +15,7 @@ from structlog.typing import FilteringBoundLogger
 from parking_agent.barrier_connections import UNANSWERED, error_of_call
 from parking_agent.drivers import PULSE_S_MAX, GateDriver, outage_of
 from parking_agent.drivers.contract import may_be_closed, reports_open
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.barriers import BARRIER_FAULT
 from tangleway.runtime import Clock, end_tasks, run_until_first_done
 
@@ -58,12 +59,12 @@ class HeldOpen:
         return bool(self._holding)
 
     @property
-    def faults(self) -> dict[str, str]:
+    def faults(self) -> Faults:
         """The fault of each barrier that should be open but is not, by the barrier's name."""
         faults = {
             name: UNANSWERED if fault is None else fault for name, fault in self._faults.items()
         }
-        return {name: BARRIER_FAULT.quoting(fault) for name, fault in faults.items() if fault}
+        return Faults({name: BARRIER_FAULT.quoting_any(fault) for name, fault in faults.items()})
 
     def begin(self, gates: Mapping[str, GateDriver]) -> None:
         """Open barriers and hold them open, in the background.
@@ -76,7 +77,7 @@ class HeldOpen:
                 self._faults[name] = None
                 self._holding[name] = asyncio.create_task(self._keep_open(name, gate))
 
-    async def first_answers(self, *, within_s: float) -> dict[str, str]:
+    async def first_answers(self, *, within_s: float) -> Faults:
         """Wait until each barrier has opened or failed; return the faults.
 
         Args:

@@ -55,7 +55,7 @@ from parking_agent.operator_commands import (
     operator_socket_path as operator_socket_path,
 )
 from parking_agent.parking_by_hand import ParkingByHand as ParkingByHand
-from tangleway.alerts.faults import plain_faults
+from tangleway.alerts.faults import Faults
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import (
     Clock,
@@ -106,8 +106,8 @@ class OperatedSite(Protocol):
         """All barriers by name."""
 
     @property
-    def faults(self) -> Mapping[str, str]:
-        """Problems that need attention: a sentence for each faulty device, by the device's name."""
+    def faults(self) -> Faults:
+        """Problems that need attention."""
 
     async def staff_facts(self) -> dict[str, object]:
         """Return the fields of a `GateView` that only this kind of site has."""
@@ -289,7 +289,7 @@ class OperatorConsole:
         return Reply(
             text=f"NOT ALL BARRIERS ARE OPEN, go there now ({shut}): the site keeps trying",
             exit_code=UnavailableError.exit_code,
-            facts={"shut": plain_faults(faults)},
+            facts={"shut": faults.published},
         )
 
     async def _set_and_save_standing(self, standing: SiteStanding, reason: str = "") -> None:
@@ -356,7 +356,7 @@ class OperatorConsole:
             "standing": self.standing,
             "barriers": list(self._site.gates),
             "lanes": msgspec.to_builtins(lanes),
-            "faults": plain_faults(self._site.faults),
+            "faults": self._site.faults.published,
             "sensors": self._sensor_values(),
             "inside": (),
             "paid": [_payment_of(sale) for sale in sales if sale.paid],

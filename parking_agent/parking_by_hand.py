@@ -9,6 +9,7 @@ from parking_agent.drivers import GateDriver
 from parking_agent.operator_commands import EVERYBODY, Verb, check_barrier
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import ENTRY, EXIT
+from tangleway.alerts.faults import Faults
 
 BAYS_NAMED = 5
 """Maximum number of bays in an answer; `tangleway gate show` lists all bays."""
@@ -35,7 +36,7 @@ class ParkingByHand:
         return self._backend.gates
 
     @property
-    def faults(self) -> Mapping[str, str]:
+    def faults(self) -> Faults:
         """Problems that need attention, by the name of the barrier."""
         return self._backend.faults
 

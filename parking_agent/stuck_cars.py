@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from parking_agent.barriers import has_sensor, vehicle_seen
 from parking_agent.drivers import GateDriver
 from tangleway.alerts.kinds.outcomes import CAR_STUCK
+from tangleway.alerts.problem import Problem
 from tangleway.runtime import Clock, end_tasks
 
 STUCK_S = 120.0
@@ -43,7 +44,7 @@ class StuckCars:
         self._watching: dict[str, asyncio.Task[None]] = {}
 
     @property
-    def faults(self) -> dict[str, str]:
+    def faults(self) -> dict[str, Problem]:
         """An alert for each barrier at which a car is stuck, by its name."""
         return {name: CAR_STUCK() for name, opening in self._openings.items() if opening.is_stuck}
 

@@ -251,7 +251,7 @@ class Checkup:
                 "profiles", self._report.if_measured("limit"), self._station.limit_form
             )
         if self._station is not None and self._station.station_alert:
-            self._report.add("station", CheckVerdict.WARNING, self._station.station_alert)
+            self._report.add("station", CheckVerdict.WARNING, str(self._station.station_alert))
 
     async def _inspect_device(self) -> None:
         if not isinstance(self._driver, Inspectable):

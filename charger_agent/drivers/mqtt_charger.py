@@ -26,12 +26,11 @@ from charger_agent.drivers.contract import (
     DriverSetup,
     MeterValue,
     meant_w,
+    problem_behind,
 )
 from charger_agent.drivers.controlled_charger import FOREVER_S
 from charger_agent.drivers.mqtt_device import MqttDevice
 from ledger_core.units import S_PER_HOUR
-from tangleway.alerts.faults import kind_of
-from tangleway.alerts.kind import GENERAL
 from tangleway.negotiation import StopReason
 from tangleway.runtime import DriverFaultedError
 
@@ -213,7 +212,7 @@ class MqttCharger(MqttDevice):
         return self._fault() or (self._blocked_by.reason if self._blocked_by else "")
 
     async def _check_works(self) -> None:
-        if kind_of(fault := self._fault()) != GENERAL:  # It has a remedy of its own.
+        if problem_behind(self, fault := self._fault()):  # It has a remedy of its own.
             raise DriverFaultedError(fault)
         if fault:
             raise DriverFaultedError(

@@ -1,11 +1,11 @@
 """Turns a warning about a station into an alert while a car waits, or the fuse is at risk."""
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 
 from charger_agent.drivers import LEAST_A
 from charger_agent.power.site_power import SitePower
-from tangleway.alerts.faults import kind_of, problems_in, together
-from tangleway.alerts.kind import AlertKind, Problem
+from tangleway.alerts.faults import Faults
+from tangleway.alerts.kind import AlertKind
 from tangleway.alerts.kinds.outcomes import (
     CAR_HELD_UP,
     FUSE_AT_RISK,
@@ -15,6 +15,7 @@ from tangleway.alerts.kinds.outcomes import (
     PROFILE_CONFLICT,
     TAKES_NO_LIMITS,
 )
+from tangleway.alerts.problem import Problem
 
 FACTS = (TAKES_NO_LIMITS, IGNORES_LIMITS_OFFLINE, LOSES_LIMITS, PROFILE_CONFLICT, IGNORES_LIMIT)
 CODES = frozenset(kind.code for kind in FACTS)
@@ -25,20 +26,15 @@ worth a person's time. [simulated s]"""
 
 
 def with_consequences(
-    faults: Mapping[str, str], power: SitePower, *, long_waits: Collection[str] = ()
-) -> dict[str, str]:
+    faults: Faults, power: SitePower, *, long_waits: Collection[str] = ()
+) -> Faults:
     """Return a site's faults, with an alert in place of each warning that does harm now.
 
     Args:
         long_waits: The outlets whose cars have been without power for `LONG_WAIT_S`.
     """
-    facts = {
-        about: text
-        for about, text in faults.items()
-        if any(kind_of(each) in CODES for each in problems_in(text))
-    }
-    if not facts:
-        return dict(faults)
+    if not any(each.kind in CODES for _, each in faults.problems()):
+        return faults
 
     stations = power.stations
     harms = {
@@ -47,19 +43,16 @@ def with_consequences(
         if waiting in long_waits or not _takes_no_limits(power, cause)
     }
     harms |= dict.fromkeys(_risking_fuse(power), FUSE_AT_RISK)
-    by_text = {stations[name].station_alert: it for name, it in harms.items() if name in stations}
-    return dict(faults) | {
-        about: together(
-            *(_raised(each, harms.get(about) or by_text.get(each)) for each in problems_in(text))
-        )
-        for about, text in facts.items()
-    }
+    by_fact = {stations[name].station_alert: it for name, it in harms.items() if name in stations}
+    raised = Faults()
+    for about in faults:
+        problems = (_raised(it, harms.get(about) or by_fact.get(it)) for it in faults.of(about))
+        raised.add(about, *problems)
+    return raised
 
 
-def _raised(text: str, harm: AlertKind | None) -> str:
-    if harm is None or not isinstance(text, Problem) or text.kind not in CODES:
-        return text
-    return harm(fact=text.removesuffix(f": {text.remedy}"), remedy=text.remedy)
+def _raised(fact: Problem, harm: AlertKind | None) -> Problem:
+    return harm(fact=fact.cause, remedy=fact.remedy) if harm and fact.kind in CODES else fact
 
 
 def _takes_no_limits(power: SitePower, name: str) -> bool:
@@ -67,7 +60,8 @@ def _takes_no_limits(power: SitePower, name: str) -> bool:
     station = power.stations.get(name)
     if name in power.site.draws and power.site.draws[name].is_offender:
         return False
-    return station is not None and kind_of(station.station_alert) == TAKES_NO_LIMITS.code
+    alert = station.station_alert if station else None
+    return alert is not None and alert.kind == TAKES_NO_LIMITS.code
 
 
 def _holding_up(power: SitePower) -> Iterator[tuple[str, str]]:

@@ -24,6 +24,7 @@ from charger_agent.drivers.phases import (
 from charger_agent.station_outlet import OutletLoad
 from ledger_core.units import W_PER_KW
 from tangleway.alerts.kinds.grid import PHASES_UNKNOWN, PHASES_WRONG
+from tangleway.alerts.problem import Problem
 
 SETTLES_S = {1: 20.0, THREE_PHASES: 5.0}
 """How long a meter must show a number of phases. A car that is starting may use one phase first,
@@ -95,10 +96,10 @@ class PhaseWatch:
             self.measured = 0
 
     @property
-    def alert(self) -> str:
-        """What the owner should set; empty if nothing."""
+    def alert(self) -> Problem | None:
+        """What the owner should set, if anything."""
         rated_kw = self._rated_w / W_PER_KW
         if self._first_phases == 1 and self.measured == THREE_PHASES:
             return PHASES_WRONG(rated_kw=rated_kw, drawn_kw=self._drawn_w / W_PER_KW)
         fits_both = fits_three_phases(self._rated_w, voltage_v=voltage_of(self._driver))
-        return PHASES_UNKNOWN(rated_kw=rated_kw) if self._is_assumed and fits_both else ""
+        return PHASES_UNKNOWN(rated_kw=rated_kw) if self._is_assumed and fits_both else None

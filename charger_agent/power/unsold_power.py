@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from charger_agent.outlet_meter import FLOWS_W
 from charger_agent.station_outlet import OutletLoad
 from tangleway.alerts.kinds.outlets import UNSOLD_POWER
+from tangleway.alerts.problem import Problem
 from tangleway.runtime import DevicePorts
 
 LATE_VALUE_S = 65.0
@@ -73,7 +74,7 @@ class UnsoldPower:
         }
 
     @property
-    def alerts(self) -> dict[str, str]:
+    def alerts(self) -> dict[str, Problem]:
         return {name: UNSOLD_POWER() for name, each in self._flows.items() if each.is_certain}
 
     def _begin(self, name: str, load: OutletLoad) -> None:

@@ -23,6 +23,7 @@ from charger_agent.site import Outlet
 from charger_agent.station_outlet import RegisterValue, UnsoldEnergy, station_of
 from charger_agent.visit import ChargingVisit
 from ledger_core.units import US_PER_S
+from tangleway.alerts.problem import Problem
 from tangleway.runtime import DEVICE_ERRORS, DeviceCallQueue, DevicePorts, PlaceAccess
 
 RECORDED_MIN_WH = 50
@@ -270,6 +271,6 @@ class EnergyAccounts:
             account.settle(billable_wh=bill.ordered_to_wh - bill.billed_to_wh if bill else 0)
 
     @property
-    def alerts(self) -> dict[str, str]:
+    def alerts(self) -> dict[str, Problem]:
         """The outlets whose register disagrees with their power."""
         return {name: it.check.alert for name, it in self.by_outlet.items() if it.check.alert}

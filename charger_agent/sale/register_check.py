@@ -9,6 +9,7 @@ import math
 
 from ledger_core.units import S_PER_HOUR
 from tangleway.alerts.kinds.outlets import METER_WRONG
+from tangleway.alerts.problem import Problem
 
 LAG_S = 95.0
 """How far a meter's power and its register may be apart in time: it may be read once a minute, and
@@ -25,8 +26,8 @@ class RegisterCheck:
     """The comparison at one outlet. Times are simulated seconds."""
 
     def __init__(self) -> None:
-        self.alert = ""
-        """The latest disagreement, for staff; empty if there is none."""
+        self.alert: Problem | None = None
+        """The latest disagreement, for staff."""
         self._at_s = -math.inf
         self._power_w = 0
         self.begin_again()
@@ -61,7 +62,7 @@ class RegisterCheck:
         if not expected_wh or abs(counted_wh - expected_wh) <= allowed_wh:
             self._disagrees_since_s = math.inf
             if is_complete:
-                self.alert = ""
+                self.alert = None
                 self.begin_again()
             return
 

@@ -10,8 +10,8 @@ import msgspec
 
 from ledger_core import Currency
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.alerts.alert import Alert, fault_alerts
-from tangleway.alerts.kind import GENERAL, Problem, Severity
+from tangleway.alerts.alert import Alert, Level
+from tangleway.alerts.problem import GENERAL, Severity
 from tangleway.alerts.staff_link import SeenBadge
 from tangleway.runtime import PeerUnreachableError, ask_agent
 from tangleway.runtime.runner_link import runner_alerts, site_socket as site_socket
@@ -207,15 +207,22 @@ class SiteAlert(msgspec.Struct, frozen=True, kw_only=True):
             remedy=alert.action,
         )
 
-    @property
-    def problem(self) -> str:
-        """The text with its kind."""
-        return Problem.of(self.text, self.kind, self.severity, remedy=self.remedy)
+    def as_alert(self) -> Alert:
+        """Return the alert that the reply has carried."""
+        return Alert(
+            about=", ".join(self.about),
+            problem=self.text,
+            level=Level.ERROR if self.severity is Severity.URGENT else Level.WARN,
+            at_us=self.since_us,
+            kind=self.kind,
+            action=self.remedy,
+            is_warning=self.severity is Severity.WARNING,
+        )
 
     @property
     def sentence(self) -> str:
         """The problem, after what it is about."""
-        return Alert(about=", ".join(self.about), problem=self.text).text
+        return self.as_alert().text
 
 
 class SiteView(msgspec.Struct, frozen=True, kw_only=True):
@@ -359,7 +366,7 @@ def ask_site(socket: Path, command: SiteCommand, *, within_s: float = REPLY_TIME
     try:
         answer = ask_agent(socket, question, within_s=within_s, otherwise="check its log")
     except PeerUnreachableError as error:
-        if causes := [each.text for each in fault_alerts(runner_alerts(socket))]:
+        if causes := [each.text for each in runner_alerts(socket)]:
             raise PeerUnreachableError(f"the site is not open; {'; '.join(causes)}") from error
         raise
     return msgspec.json.decode(answer, type=SiteReply)

@@ -7,7 +7,7 @@ from structlog.typing import FilteringBoundLogger
 from charger_agent.settings import ChargerSettings
 from charger_agent.staff.messages import SiteEvent, SiteEventKind
 from tangleway.alerts.alert import Alert
-from tangleway.alerts.kind import GENERAL
+from tangleway.alerts.problem import GENERAL
 from tangleway.runtime import Clock
 from tangleway.supervision.notifier import Notification, Notifier, Recipient
 

@@ -1,7 +1,7 @@
 """Words the alerts about bad outcomes, and leaves them out if another alert names the cause."""
 
 import math
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from charger_agent.power.binding_limit import BindingLimit, LimitKind
 from charger_agent.power.grid_connection import SOURCE_NAMES
@@ -13,8 +13,9 @@ from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.outlet_states import kept_share_note, waits_for_kiosk
 from charger_agent.staff.running_site import RunningSite
 from charger_agent.staff.wording import kw_text
-from tangleway.alerts.faults import is_warning
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.outcomes import NO_POWER, OVERLOAD
+from tangleway.alerts.problem import Problem
 from tangleway.capacity import CapacitySource
 from tangleway.runtime.sessions.seller_status import SellerStatus
 
@@ -70,7 +71,7 @@ class OutcomeAlerts:
         self._no_power = NoPowerWatch(site.seller.power)
         self._overload = OverloadWatch(site.seller.power)
         self._checked_s = -math.inf
-        self._found: list[tuple[str, str, set[str]]] = []
+        self._found: list[tuple[str, Problem, set[str]]] = []
         """For each outcome: its part, its alert, and the parts whose alerts would explain it."""
         self._explained_s: dict[str, float] = {}
         """When another alert has last explained the outcome at each part. [simulated s]"""
@@ -89,28 +90,27 @@ class OutcomeAlerts:
         self._found = [(it.name, *self._about_car(it)) for it in views if it.name in overdue]
         if overload := self._overload.lasting:
             causes = {METER, *self._with_stations(overload.outlets)}
-            self._found.append((POWER, _overload_text(overload), causes))
+            self._found.append((POWER, _overload_alert(overload), causes))
 
     def long_waits(self) -> list[str]:
         """Return the outlets whose cars have been without power for `LONG_WAIT_S`."""
         return self._no_power.waiting_for(LONG_WAIT_S)
 
-    def unexplained(self, faults: Mapping[str, str]) -> dict[str, str]:
+    def unexplained(self, faults: Faults) -> dict[str, Problem]:
         """Return the alerts whose causes none of the site's other faults names."""
         site = self._site
         if not self._found:
             return {}
         if site.runtime is not None:
-            faults = {
-                **faults,
-                **SellerStatus(site.runtime, site.seller, site.runtime.sales).obstacles,
-            }
-        alerted = {about for about, text in faults.items() if text and not is_warning(text)}
+            faults = Faults(
+                faults, SellerStatus(site.runtime, site.seller, site.runtime.sales).obstacles
+            )
+        alerted = {about for about, each in faults.problems() if not each.is_warning}
         now_s = site.ports.clock.story_s()
         self._explained_s |= {about: now_s for about, _, causes in self._found if alerted & causes}
         return {
-            about: text
-            for about, text, _ in self._found
+            about: problem
+            for about, problem, _ in self._found
             if now_s >= self._explained_s.get(about, -math.inf) + RECOVERY_S
         }
 
@@ -120,7 +120,7 @@ class OutcomeAlerts:
         is_waiting = view.state is OutletCondition.WAITING and overview.visit_at(view.name) is None
         return is_waiting and (overview.has_cable(view.name) or overview.has_guest(view.name))
 
-    def _about_car(self, view: OutletView) -> tuple[str, set[str]]:
+    def _about_car(self, view: OutletView) -> tuple[Problem, set[str]]:
         """Return the alert about a car without power, and the parts that may be its cause."""
         site = self._site
         power = site.seller.power
@@ -141,7 +141,7 @@ class OutcomeAlerts:
 
     def _about_limit(
         self, name: str, limit: BindingLimit, causes: set[str]
-    ) -> tuple[str, set[str]]:
+    ) -> tuple[Problem, set[str]]:
         shared = self._site.seller.site
         reason = limit_text(shared, name, limit)
         remedy = REMEDIES[limit.kind]
@@ -162,7 +162,7 @@ class OutcomeAlerts:
                 yield from (station.identity, f"station {station.identity}")
 
 
-def _overload_text(overload: Overload) -> str:
+def _overload_alert(overload: Overload) -> Problem:
     reason = OVERLOADED[overload.kind].format(
         load=kw_text(overload.load_w), limit=kw_text(overload.limit_w), circuit=overload.circuit
     )

@@ -160,11 +160,11 @@ def _unsold_state(
         return OutletCondition.OFFLINE, "the site is starting"
 
     if alert := site.seller.power.unsold.alerts.get(outlet.name):
-        return OutletCondition.PLUGGED, alert
+        return OutletCondition.PLUGGED, str(alert)
 
     has_cable = site.seller.overview.has_cable(outlet.name)
     if suspicion := site.seller.power.suspicions.alert(outlet.name):
-        return OutletCondition.WAITING if purchase else OutletCondition.PLUGGED, suspicion
+        return OutletCondition.WAITING if purchase else OutletCondition.PLUGGED, str(suspicion)
     if purchase is not None and purchase.has_charged and not purchase.why:
         return OutletCondition.CAR_IDLE, SALE_ENDS  # The kiosk has yet to report why.
     if purchase is not None:
@@ -254,7 +254,7 @@ def _sold_state(
     elif sale.terms is None or visit is None or not sale.vouched:
         why = "paid; the charge is starting"
     elif not visit.is_on and (suspicion := site.seller.power.suspicions.alert(outlet.name)):
-        why = suspicion
+        why = str(suspicion)
     elif site.seller.delivery_state(sale.terms).is_empty:
         why = "paid; no cable is in"
     elif outlet.name in site.seller.site.waiting:

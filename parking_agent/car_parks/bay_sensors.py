@@ -11,6 +11,7 @@ from parking_agent.drivers.sensing import last_value_of
 from parking_agent.settings import SensorSettings
 from parking_agent.traces import trace_sensor
 from tangleway.alerts.kinds.barriers import SENSOR_FAULT
+from tangleway.alerts.problem import Problem
 from tangleway.runtime import DEVICE_ERRORS, DeviceCallQueue, DevicePorts
 
 POLL_INTERVAL_S = 1.0
@@ -63,7 +64,7 @@ class BaySensors:
         return {bay: last_value_of(sensor) for bay, sensor in self._sensors.items()}
 
     @property
-    def faults(self) -> dict[str, str]:
+    def faults(self) -> dict[str, Problem]:
         """The problems of the first few sensors that have one, by bay."""
         troubles = ((bay, getattr(sensor, "trouble", "")) for bay, sensor in self._sensors.items())
         faults = ((bay, SENSOR_FAULT.quoting(text)) for bay, text in troubles if text)

@@ -8,6 +8,7 @@ from parking_agent.cameras import Cameras
 from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.plates import Plate
 from tangleway.alerts.kinds.barriers import SENSOR_FAULT, SENSOR_STUCK
+from tangleway.alerts.problem import Problem
 
 DRIVE_OFF_S = 10.0
 """How long after the end of the exit's opening time its sensor may still detect a car that gets
@@ -136,10 +137,10 @@ class ExitBarrier:
         return self.has_just_opened or (self.vehicle is not None and bool(self.vehicle.can_pass))
 
     @property
-    def fault(self) -> str:
-        """A sentence about the sensor if it is ignored; otherwise empty."""
+    def fault(self) -> Problem | None:
+        """An alert if the sensor is ignored."""
         if len(self.unseen_openings) < MISSED_MAX:
-            return ""
+            return None
         if self._sensor_value:
             return SENSOR_STUCK()
         return SENSOR_FAULT(count=len(self.unseen_openings))

@@ -23,6 +23,7 @@ from parking_agent.car_parks.way_in import WayIn
 from parking_agent.drivers import GateDriver
 from parking_agent.settings import ENTRY, EXIT, BarrierSettings
 from parking_agent.stuck_cars import StuckCars
+from tangleway.alerts.problem import Problem
 from tangleway.runtime import DriverError
 
 
@@ -103,8 +104,8 @@ class SiteBarriers:
         return {**barriers_of(self.entry, ENTRY), **barriers_of(self.exit, EXIT)}
 
     @property
-    def wiring_alerts(self) -> dict[str, str]:
-        """A sentence for each exit whose wiring is unknown; empty for the others."""
+    def wiring_alerts(self) -> dict[str, Problem | None]:
+        """An alert for each exit whose wiring is unknown."""
         exits = self._site.settings.ways_out
         gates = barriers_of(self.exit, next(iter(exits)))
         return {name: wiring_alert(exits[name], gate) for name, gate in gates.items()}

@@ -10,8 +10,8 @@ from parking_agent.car_parks.staff_list import ToCheck
 from parking_agent.car_parks.stays import ParkedCar
 from parking_agent.gate_view import CarView, CheckView, ParkedCarState
 from parking_agent.plates import Plate
-from tangleway.alerts.faults import together
 from tangleway.alerts.kinds.barriers import CARS_TO_CHECK, UNEXPLAINED_CARS
+from tangleway.alerts.problem import Problem
 
 
 def car_views(site: ParkingSite, billing: StayBilling) -> list[CarView]:
@@ -49,7 +49,7 @@ def check_views(site: ParkingSite, billing: StayBilling) -> list[CheckView]:
     return views
 
 
-def list_problems(lines: Sequence[ToCheck]) -> str:
+def list_problems(lines: Sequence[ToCheck]) -> list[Problem]:
     """Return the alert about the listed cars, and the warning about the lines without a car."""
     problems = []
     if named := sum(bool(each.session) for each in lines):
@@ -57,7 +57,7 @@ def list_problems(lines: Sequence[ToCheck]) -> str:
     if unknown := len(lines) - named:
         cars = "1 car has" if unknown == 1 else f"{unknown} cars have"
         problems.append(UNEXPLAINED_CARS(cars=cars))
-    return together(*problems)
+    return problems
 
 
 def sessions_with_plate(site: ParkingSite, typed: str) -> list[str]:

@@ -18,6 +18,7 @@ from parking_agent.drivers import GateDriver
 from parking_agent.errors import PassbackError
 from parking_agent.plates import Plate
 from tangleway.alerts.kinds.barriers import SENSOR_FAULT
+from tangleway.alerts.problem import Problem
 from tangleway.negotiation import Cause, CodedReason
 from tangleway.runtime import DevicePorts, DriverError
 
@@ -82,10 +83,10 @@ class WayIn:
         """The stays whose second opening is under way, so that two requests open only once."""
 
     @property
-    def fault(self) -> str:
-        """A sentence about the entry's sensor if it has missed several cars; otherwise empty."""
+    def fault(self) -> Problem | None:
+        """An alert if the entry's sensor has missed several cars."""
         if self._undetected_cars < UNSEEN_MAX:
-            return ""
+            return None
         return SENSOR_FAULT(count=self._undetected_cars)
 
     async def find_car(self, lane: str, *, others: Callable[[], Iterable[Arrival]]) -> Arrival:

@@ -31,6 +31,7 @@ from parking_agent.operator_commands import Verb
 from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing
 from parking_agent.settings import FREE_FLOW, TollSettings
+from tangleway.alerts.faults import Faults
 from tangleway.negotiation import (
     Cause,
     Cfp,
@@ -204,9 +205,9 @@ class GantrySeller(TollGateSeller):
         return {}
 
     @property
-    def faults(self) -> dict[str, str]:
-        """Problems that need attention, as sentences by their subject."""
-        return super().faults | (self._matching.faults if self._matching else {})
+    def faults(self) -> Faults:
+        """Problems that need attention."""
+        return Faults(super().faults, self._matching.faults if self._matching else {})
 
     async def staff_facts(self) -> dict[str, object]:
         """Return the prices, and the times of the unpaid crossings without their plates."""

@@ -18,11 +18,13 @@ from parking_agent.gantries.unpaid_crossings import (
     UnpaidCrossings,
 )
 from parking_agent.gate_view import UnmatchedPayment, UnpaidPlates
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.barriers import (
     CROSSINGS_NOT_SAVED,
     GANTRY_CAMERA_OFFLINE,
     UNMATCHED_TOLLS,
 )
+from tangleway.alerts.problem import Problem
 from tangleway.basics.plate_text import in_latin, plate_letters
 from tangleway.runtime import Clock
 
@@ -70,18 +72,18 @@ class PlateMatching:
         self.unmatched_by_phone: list[UnmatchedPayment] = []
         """The payments by phone that have settled nothing so far."""
         self._saved_us = 0
-        self._file_fault = ""
+        self._file_fault: Problem | None = None
         self._lock = asyncio.Lock()
 
     @property
-    def faults(self) -> dict[str, str]:
-        """A sentence about the camera and the file, if they do not work."""
-        faults = {"unpaid passages": self._file_fault} if self._file_fault else {}
+    def faults(self) -> Faults:
+        """An alert about the camera and the file, if they do not work."""
+        faults = Faults({"unpaid passages": self._file_fault})
         if not self.camera.is_online:
-            faults["camera"] = GANTRY_CAMERA_OFFLINE()
+            faults.add("camera", GANTRY_CAMERA_OFFLINE())
         if count := len(self.unmatched_by_phone):
             payments = "1 payment settles" if count == 1 else f"{count} payments settle"
-            faults["payments"] = UNMATCHED_TOLLS(payments=payments)
+            faults.add("payments", UNMATCHED_TOLLS(payments=payments))
         return faults
 
     async def run(self) -> None:
@@ -119,7 +121,7 @@ class PlateMatching:
             else:
                 self._unmatched += unmatched
                 self._saved_us = now_us
-                self._file_fault = ""
+                self._file_fault = None
                 if self._by_phone or self.unmatched_by_phone or is_expiry_due:
                     await self._settle_by_phone(now_us)
 

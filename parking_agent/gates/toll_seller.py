@@ -42,7 +42,7 @@ from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing, toll_limits, toll_tariff
 from parking_agent.settings import TollSettings
 from parking_agent.stuck_cars import StuckCars
-from tangleway.alerts.faults import together
+from tangleway.alerts.faults import Faults
 from tangleway.basics.python_versions import shielded
 from tangleway.negotiation import (
     Cause,
@@ -276,14 +276,13 @@ class TollGateSeller(TollSeller):
         return counts
 
     @property
-    def faults(self) -> dict[str, str]:
-        """Problems that need attention, as sentences by the name of the device."""
+    def faults(self) -> Faults:
+        """Problems that need attention."""
         trouble = self._connections.trouble(self._driver) or self._stuck_cars.faults.get(BARRIER)
-        trouble = together(trouble or "", self._cameras.faults.get(BARRIER, ""))
-        faults = {BARRIER: trouble, "site": closure_alert(self.turned_away)} | self._prices.faults
-        if self.held:
-            faults |= self.held.faults
-        return {name: fault for name, fault in faults.items() if fault}
+        faults = Faults()
+        faults.add(BARRIER, trouble, self._cameras.faults.get(BARRIER))
+        faults.add("site", closure_alert(self.turned_away))
+        return Faults(faults, self._prices.problems, self.held.faults if self.held else {})
 
     @property
     def gates(self) -> Mapping[str, GateDriver]:

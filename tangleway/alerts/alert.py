@@ -9,9 +9,9 @@ from urllib.parse import urlsplit
 import msgspec
 from msgspec.structs import replace
 
-from tangleway.alerts.faults import Faults, problems_in, together
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.free_text import cause_and_remedy, without_subject
-from tangleway.alerts.kind import GENERAL, Problem, Severity
+from tangleway.alerts.problem import GENERAL, Problem, Severity
 
 NOTIFY_AFTER_S = 120
 """How long an alert usually lasts before it is sent: longer than a restart. [s]"""
@@ -97,7 +97,7 @@ class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     kind: str = GENERAL
     """The code of its entry in the catalogue."""
     action: str = ""
-    """The remedy with which `problem` ends; empty if another program has worded that."""
+    """The remedy with which `problem` ends. Releases up to 0.11.0 have often left it empty."""
     is_warning: bool = False
     """Whether it needs no action today, so that it fails no check, and is not sent."""
 
@@ -155,54 +155,62 @@ def part_name(about: str) -> str:
     )
 
 
-def without_gates(faults: Mapping[str, str]) -> dict[str, str]:
-    """Return the table of `site run` without the problems that its gates publish themselves."""
-    return {
-        about: text
-        for about, text in faults.items()
-        if about.endswith(PROCESS) or not about.startswith((CAR_PARK, TOLL_GATE))
-    }
+def without_gates(alerts: Iterable[Alert]) -> list[Alert]:
+    """Return the alerts of `site run` without those that its gates publish themselves."""
+    return [
+        each
+        for each in alerts
+        if each.about.endswith(PROCESS) or not each.about.startswith((CAR_PARK, TOLL_GATE))
+    ]
 
 
 def alert_of(
-    problem: str,
+    problem: Problem,
     *,
     subject: str = "",
     about: str = "",
     code: AlertCode = AlertCode.FAULT,
     at_us: int = 0,
 ) -> Alert:
-    """Return the alert for a kind's sentence, or for free text."""
-    alert = Alert(subject=subject, about=about, code=code, problem="", at_us=at_us)
-    if not isinstance(problem, Problem) or problem.kind == GENERAL:
-        level = Level.WARN if about in WARNINGS else Level.ERROR
-        return replace(alert, problem=without_subject(problem, about), level=level)
-    return replace(
-        alert,
-        problem=str.__str__(problem) if problem.remedy else without_subject(problem, about),
-        level=Level.ERROR if problem.severity is Severity.URGENT else Level.WARN,
+    """Return a problem in the form in which it leaves its process."""
+    is_minor = about in WARNINGS and problem.kind == GENERAL
+    cause = without_subject(problem.cause, about)
+    remedy = without_subject(problem.remedy, about)
+    return Alert(
+        subject=subject,
+        code=code,
+        about=about,
+        problem=f"{cause}: {remedy}" if remedy else cause,
+        level=Level.ERROR if problem.severity is Severity.URGENT and not is_minor else Level.WARN,
+        at_us=at_us,
         kind=problem.kind,
-        action=problem.remedy,
-        is_warning=problem.severity is Severity.WARNING,
+        action=remedy,
+        is_warning=problem.is_warning,
     )
 
 
-def fault_alerts(faults: Mapping[str, str], subject: str = "") -> list[Alert]:
+def fault_alerts(faults: Faults, subject: str = "") -> list[Alert]:
     """Return an alert for each problem of each part, with the warnings."""
-    return [
-        alert_of(problem, subject=subject, about=about)
-        for about, text in faults.items()
-        for problem in problems_in(text)
-    ]
+    return [alert_of(each, subject=subject, about=about) for about, each in faults.problems()]
 
 
-def faults_of(alerts: Iterable[Alert]) -> Faults:
-    """Return the table for another program's alerts: the reverse of `fault_alerts`."""
-    faults = Faults()
+def quoted_alerts(texts: Mapping[str, str]) -> list[Alert]:
+    """Return the alerts of a program that reports only a sentence for each part."""
+    return fault_alerts(Faults.quoting(texts))
+
+
+def unique(alerts: Iterable[Alert]) -> list[Alert]:
+    """Return each alert once, as the last of several programs has reported it."""
+    return list({each.key: each for each in alerts}.values())
+
+
+def published(alerts: Iterable[Alert]) -> dict[str, str]:
+    """Return the field `faults` for alerts that are passed on, like `Faults.published`."""
+    texts: dict[str, str] = {}
     for each in alerts:
-        problem = Problem.of(each.problem, each.kind, each.severity, remedy=each.action)
-        faults[each.about] = together(faults.get(each.about, ""), problem)
-    return faults
+        if not each.is_warning:
+            texts.setdefault(each.about, each.problem)
+    return texts
 
 
 def merged(alerts: Iterable[Alert]) -> list[Alert]:

@@ -1,93 +1,82 @@
-"""Tables of faults: the problems of a program's parts, as sentences by the part's name."""
+"""The problems of a program's parts."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from typing import Self
 
-from tangleway.alerts.kind import GENERAL, AlertKind, Problem, Severity
+from tangleway.alerts.kind import AlertKind
+from tangleway.alerts.problem import Problem, quoted
 
 
-class Faults(dict[str, str]):
+class Faults(Mapping[str, str]):
     """A table in which a part has at most one problem of each kind.
 
-    Assigning to a part replaces all its problems; an empty text means that it has none.
+    As a mapping, it gives people one sentence for each part: that of the problem which was added
+    last, where alerts come before warnings.
+
+    Args:
+        tables: What to merge, in this order. None means that a part has no problem there.
     """
 
-    def add(self, about: str, problem: str) -> None:
-        """Raise an alert, or update its values. An empty text changes nothing."""
-        if problem:
-            self[about] = together(problem, self.get(about, ""))
+    def __init__(self, *tables: "Faults | Mapping[str, Problem | None]") -> None:
+        self._parts: dict[str, tuple[Problem, ...]] = {}
+        for table in tables:
+            if isinstance(table, Faults):
+                for about, problems in table._parts.items():  # noqa: SLF001 (its own class)
+                    self.add(about, *problems)
+            else:
+                for about, problem in table.items():
+                    self.add(about, problem)
+
+    @classmethod
+    def quoting(cls, texts: object) -> Self:
+        """Convert the sentences of a custom seller or an earlier release, by part."""
+        if isinstance(texts, cls):
+            return texts
+        table = texts if isinstance(texts, Mapping) else {}
+        return cls({about: quoted(str(text)) for about, text in table.items() if text})
+
+    def add(self, about: str, *problems: Problem | None) -> None:
+        """Raise alerts, the most important first, or update their values."""
+        by_kind: dict[str, Problem] = {}
+        for each in (*filter(None, problems), *self.of(about)):
+            by_kind.setdefault(each.kind, each)
+        if by_kind:
+            self._parts[about] = tuple(sorted(by_kind.values(), key=lambda it: it.is_warning))
+
+    def replace(self, about: str, *problems: Problem | None) -> None:
+        """Give a part only these problems."""
+        self._parts.pop(about, None)
+        self.add(about, *problems)
 
     def end(self, about: str, kind: AlertKind) -> None:
         """End a part's alert of one kind, if it has one."""
-        problems = problems_in(self.get(about, ""))
-        if rest := together(*(each for each in problems if kind_of(each) != kind.code)):
-            self[about] = rest
-        else:
-            self.pop(about, None)
+        self.replace(about, *(each for each in self.of(about) if each.kind != kind.code))
 
+    def of(self, about: str) -> tuple[Problem, ...]:
+        """Return a part's problems, the most important first."""
+        return self._parts.get(about, ())
 
-def kind_of(problem: str) -> str:
-    """Return the code of a problem's kind."""
-    return problem.kind if isinstance(problem, Problem) else GENERAL
+    def problems(self) -> Iterator[tuple[str, Problem]]:
+        """Yield every problem with its part."""
+        return ((about, each) for about, problems in self._parts.items() for each in problems)
 
+    @property
+    def published(self) -> dict[str, str]:
+        """The field `faults` of messages: one sentence for each part, and no warning."""
+        return {about: str(it[0]) for about, it in self._parts.items() if not it[0].is_warning}
 
-def is_warning(problem: str) -> bool:
-    """Return whether a problem needs no action today."""
-    return isinstance(problem, Problem) and problem.severity is Severity.WARNING
+    def __getitem__(self, about: str) -> str:
+        """Return the sentence of a part's most important problem."""
+        return str(self._parts[about][0])
 
+    def __iter__(self) -> Iterator[str]:
+        """Yield the parts that have a problem."""
+        return iter(self._parts)
 
-def problems_in(text: str) -> list[str]:
-    """Return each of the problems that `together` has combined."""
-    if isinstance(text, Problem) and text.others:
-        return [_copy(text), *text.others]
-    return [text] if text else []
+    def __len__(self) -> int:
+        """Return the number of parts that have a problem."""
+        return len(self._parts)
 
-
-def together(*texts: str) -> str:
-    """Return a part's problems as one value, which reads as the first one that is no warning.
-
-    Empty texts are left out, and so are later problems of the same kind.
-    """
-    by_kind: dict[str, str] = {}
-    for text in texts:
-        for each in problems_in(text):
-            by_kind.setdefault(kind_of(each), each)
-    first, *others = sorted(by_kind.values(), key=is_warning) or [""]
-    if not others:
-        return first
-    combined = _copy(first)
-    combined.others = tuple(others)
-    return combined
-
-
-def gathered(*tables: Mapping[str, str]) -> Faults:
-    """Return the problems of all tables. A part's text is that of the last table, as with `|`."""
-    faults = Faults()
-    for table in tables:
-        for about, text in table.items():
-            faults.add(about, text)
-    return faults
-
-
-def plain_faults(faults: Mapping[str, str]) -> dict[str, str]:
-    """Return a table as the field `faults` has it: one plain text for each part, and no warning."""
-    return {
-        about: str.__str__(text) for about, text in faults.items() if text and not is_warning(text)
-    }
-
-
-def introduced(words: str, problem: str) -> str:
-    """Return a problem after some words, as the same kind."""
-    own = _copy(problem)
-    return Problem.of(words + own, own.kind, own.severity, remedy=own.remedy)
-
-
-def completed(problem: str, remedy: str) -> str:
-    """Return a problem with a remedy added, as the same kind."""
-    own = _copy(problem)
-    return Problem.of(f"{own}: {remedy}", own.kind, own.severity, remedy=remedy)
-
-
-def _copy(text: str) -> Problem:
-    if isinstance(text, Problem):
-        return Problem.of(text, text.kind, text.severity, remedy=text.remedy)
-    return Problem.of(text, GENERAL, Severity.URGENT)
+    def __repr__(self) -> str:
+        """Return all problems, by part."""
+        return f"Faults({self._parts!r})"

@@ -1,9 +1,11 @@
-"""Tidies sentences that the catalogue has not worded: a driver's, or a released seller's.
+"""Reads sentences that the catalogue has not worded: a driver's, or a released seller's.
 
 The result is only shown. No decision depends on it.
 """
 
 import re
+
+_ONLY_A_NAME = re.compile(r"(^|: )\w+ '[^']*'$")
 
 
 def cause_and_remedy(problem: str) -> tuple[str, str]:
@@ -11,11 +13,11 @@ def cause_and_remedy(problem: str) -> tuple[str, str]:
 
     >>> cause_and_remedy("gate 'exit': it is offline: check its power")
     ("gate 'exit': it is offline", 'check its power')
-    >>> cause_and_remedy("it is offline")
-    ('it is offline', '')
+    >>> cause_and_remedy("gate 'exit': it is offline")
+    ("gate 'exit': it is offline", '')
     """
     cause, _, remedy = problem.rpartition(": ")
-    return (cause, remedy) if cause else (problem, "")
+    return (cause, remedy) if cause and not _ONLY_A_NAME.search(cause) else (problem, "")
 
 
 def without_subject(problem: str, about: str) -> str:

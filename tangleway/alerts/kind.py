@@ -1,22 +1,10 @@
-"""A kind of alert, and the sentence that carries it through a program."""
+"""A kind of alert, as the catalogue declares it."""
 
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Self
 
-GENERAL = "general"
-"""The code of free text, such as that of a custom driver or of a released seller."""
-
-
-class Severity(StrEnum):
-    """How soon a person must act."""
-
-    URGENT = "urgent"
-    """Now: customers or money are affected. Its level is `ERR`."""
-    SOON = "soon"
-    """Within days. Its level is `WARN`; it fails `status --check`, and is sent."""
-    WARNING = "warning"
-    """Not today. It is only listed: it fails no check, and is not sent."""
+from tangleway.alerts.problem import Problem, Severity, quoted
 
 
 class Sales(StrEnum):
@@ -29,33 +17,6 @@ class Sales(StrEnum):
     UNKNOWN = "Sales may be affected."
 
 
-class Problem(str):  # noqa: SLOT000 - a str cannot have slots with values
-    """An alert's sentence, which takes its kind along, also as the text of an error.
-
-    msgspec encodes no subclass of `str`: publish `plain_faults` or `fault_alerts` of a table.
-    """
-
-    kind: str = GENERAL
-    severity: Severity = Severity.URGENT
-    remedy: str = ""
-    """The end of the sentence; empty if another program has worded it."""
-    others: tuple[str, ...] = ()
-    """Further problems of the same part."""
-
-    @classmethod
-    def of(cls, sentence: str, kind: str, severity: Severity, *, remedy: str = "") -> Self:
-        """Return a sentence with its kind."""
-        problem = cls(str.__str__(sentence))
-        problem.kind = kind
-        problem.severity = severity
-        problem.remedy = remedy
-        return problem
-
-    def __str__(self) -> Self:
-        """Keep the type, also as the text of an error."""
-        return self
-
-
 @dataclass(frozen=True, kw_only=True)
 class AlertKind:
     """An entry of the catalogue. Call it with the values in its texts to get a `Problem`.
@@ -63,7 +24,7 @@ class AlertKind:
     >>> jam = AlertKind(
     ...     code="jam", sales=Sales.STOP, cause="{count} cars wait", remedy="go there", meaning=""
     ... )
-    >>> jam(count=3), jam(count=3).kind
+    >>> str(jam(count=3)), jam(count=3).kind
     ('3 cars wait: go there', 'jam')
     """
 
@@ -85,10 +46,10 @@ class AlertKind:
     """The results of `worded`."""
 
     def __call__(self, **values: object) -> Problem:
-        """Return the sentence for some values."""
+        """Return the problem for some values."""
+        cause = self.cause.format(**values)
         remedy = self.remedy.format(**values)
-        sentence = f"{self.cause.format(**values)}: {remedy}"
-        return Problem.of(sentence, self.code, self.severity, remedy=remedy)
+        return Problem(kind=self.code, severity=self.severity, cause=cause, remedy=remedy)
 
     def worded(self, cause: str, remedy: str = "") -> Self:
         """Declare another cause of the same kind."""
@@ -96,11 +57,13 @@ class AlertKind:
         self.wordings.append(other)
         return other
 
-    def quoting(self, text: str) -> str:
-        """Return a device's or an error's sentence as this kind, unless it has one or is empty."""
-        if not text or (isinstance(text, Problem) and text.kind != GENERAL):
-            return text
-        return Problem.of(text, self.code, self.severity)
+    def quoting(self, text: str) -> Problem:
+        """Return a driver's or an error's sentence as a problem of this kind."""
+        return quoted(text, self.code, self.severity)
+
+    def quoting_any(self, text: str) -> Problem | None:
+        """Return the same as `quoting`, or None for an empty text, which reports no problem."""
+        return self.quoting(text) if text else None
 
     @property
     def advice(self) -> str:

@@ -4,15 +4,15 @@ A car publishes nothing, and a seller's telemetry may be off. The file is no sto
 replaces it while it runs, and works without it.
 """
 
-from collections.abc import Mapping
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Self
 
 import msgspec
 
-from tangleway.alerts.alert import Alert, fault_alerts, faults_of
-from tangleway.alerts.faults import plain_faults
+from tangleway.alerts.alert import Alert, fault_alerts, quoted_alerts
+from tangleway.alerts.faults import Faults
 
 CAR = "car"
 """The name of a car's report in the folder of its card."""
@@ -52,19 +52,19 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """When that was; 0 for never. [µs since 1970]"""
 
     @classmethod
-    def of(cls, faults: Mapping[str, str]) -> Self:
+    def of(cls, faults: Faults) -> Self:
         """Return the report with a table's problems."""
-        return cls(faults=plain_faults(faults), alerts=tuple(fault_alerts(faults)))
+        return cls(faults=faults.published, alerts=tuple(fault_alerts(faults)))
 
     @property
-    def problems(self) -> Mapping[str, str]:
-        """The agent's own problems, with their kinds if it has reported them."""
-        return faults_of(self.alerts) if self.alerts else self.faults
+    def open_alerts(self) -> Sequence[Alert]:
+        """The agent's own alerts, whichever release has reported them."""
+        return self.alerts or quoted_alerts(self.faults)
 
     @property
-    def runner_problems(self) -> Mapping[str, str]:
-        """The problems that `site run` knows, with their kinds if it has reported them."""
-        return faults_of(self.runner_alerts) if self.runner_alerts else self.runner_faults
+    def open_runner_alerts(self) -> Sequence[Alert]:
+        """The same for the alerts of `site run`."""
+        return self.runner_alerts or quoted_alerts(self.runner_faults)
 
 
 def report_file(folder: Path, name: str) -> Path:

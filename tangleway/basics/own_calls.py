@@ -31,6 +31,7 @@ from contextlib import AbstractAsyncContextManager
 from functools import partial
 from typing import Generic, TypeVar, cast
 
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.prices import OWN_CODE_FAILS
 from tangleway.basics.daemon_executor import DaemonExecutor, SerialDaemonExecutor
 from tangleway.basics.interrupting import OverdueError, await_limited, run_limited
@@ -202,9 +203,9 @@ class OwnCaller:
         """What was wrong with the latest call; empty if it has succeeded."""
 
     @property
-    def alerts(self) -> dict[str, str]:
+    def alerts(self) -> Faults:
         """The alert by its key, if there is one."""
-        return {self._key: OWN_CODE_FAILS.quoting(self.alert)} if self.alert else {}
+        return Faults({self._key: OWN_CODE_FAILS.quoting_any(self.alert)})
 
     def call(self, work: Callable[[], Result]) -> Result | OwnFunctionError:
         """Return what `work` returns, which calls the function and checks its answer.
@@ -292,7 +293,9 @@ class OwnCaller:
         """Show an alert until the next call succeeds."""
         is_new, self.alert = not self.alert, text
         if is_new:  # Anybody can repeat a request.
-            self._log(alerts=self.alerts, reason=text, **({"exc_info": cause} if cause else {}))
+            self._log(
+                alerts={self._key: text}, reason=text, **({"exc_info": cause} if cause else {})
+            )
             report_alert(self._agent, self._key, text)
 
     def _new_call(self, work: Callable[[], Result]) -> OwnCall[Result]:

@@ -20,7 +20,7 @@ from ledger_core import (
 from ledger_core.units import US_PER_S
 from parking_agent.gate_view import UNCOLLECTED, UNMATCHED, card_text
 from parking_agent.operator_commands import ALL_BARRIERS, EVERYBODY, NEWER_VERBS, Reply
-from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.alert import quoted_alerts
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.options import SESSION_DIGITS_MIN, Json
 from tangleway.cli.gate_orders import (
@@ -310,7 +310,7 @@ def _status_lines(facts: Mapping[str, Any]) -> list[str]:
     """Return a site's status as lines of text."""
     lines = [f"barriers  {', '.join(facts['barriers']) or 'none'}"]
     lines += [
-        f"FAULT     {each.text}" for each in fault_alerts(facts["faults"]) if each.about != "site"
+        f"FAULT     {each.text}" for each in quoted_alerts(facts["faults"]) if each.about != "site"
     ]
     if closure := facts["faults"].get("site"):
         lines.append(f"CLOSED    {closure}")

@@ -1,6 +1,6 @@
 """A kiosk's alerts, which it publishes as a seller does: in its report, and as telemetry."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from tangleway.alerts.alert import KIOSK_DEBTS, OPEN_ALERTS, Alert, fault_alerts
 from tangleway.alerts.catalogue import impersonal
-from tangleway.alerts.faults import gathered
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.local_reports import KIOSK, report_file
 from tangleway.kiosk.offers.own_debts import public_telemetry
 from tangleway.runtime import Runtime, run_until_first_done
@@ -24,14 +24,14 @@ class KioskAlerts:
 
     def __init__(self, runtime: Runtime) -> None:
         self._runtime = runtime
-        self.readers: list[Callable[[], Mapping[str, str]]] = []
+        self.readers: list[Callable[[], Faults]] = []
         """Functions that return problems by part."""
-        self._latest: dict[str, str] = {}
+        self._latest = Faults()
 
-    def faults(self) -> dict[str, str]:
+    def faults(self) -> Faults:
         """Return all present problems by part."""
-        debts = {KIOSK_DEBTS: self._runtime.debts.problem}
-        self._latest = gathered(*(read() for read in self.readers), debts, self._runtime.problems)
+        debts = {KIOSK_DEBTS: self._runtime.debts.overdue}
+        self._latest = Faults(*(read() for read in self.readers), debts, self._runtime.faults)
         return self._latest
 
     async def publish(self, folder: Path) -> None:

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.kiosk import RECEIPT_NOT_ISSUED
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SaleStage, VisitorSale
@@ -58,14 +59,11 @@ class ReceiptIssuer:
         self._failing: dict[str, str] = {}
         """Why the documents of a sale could not be issued at the last attempt, by its number."""
 
-    def alerts(self) -> dict[str, str]:
+    def alerts(self) -> Faults:
         """Return the problem that keeps documents from being issued, if any, for staff."""
-        problem = next(iter(self._failing.values()), "")
-        return (
-            {"receipts": RECEIPT_NOT_ISSUED.quoting(f"a receipt cannot be issued: {problem}")}
-            if problem
-            else {}
-        )
+        reason = next(iter(self._failing.values()), "")
+        text = reason and f"a receipt cannot be issued: {reason}"
+        return Faults({"receipts": RECEIPT_NOT_ISSUED.quoting_any(text)})
 
     async def run(self) -> None:
         """Warn of doubtful seller's data, and then issue documents until this is cancelled."""

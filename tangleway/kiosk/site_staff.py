@@ -15,8 +15,9 @@ from msgspec.structs import replace
 from ledger_core import RefusedError, TanglewayError, format_money
 from ledger_core.units import US_PER_DAY
 from tangleway.alerts.alert import fault_alerts
-from tangleway.alerts.faults import gathered, kind_of, plain_faults
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.kiosk import MEMBERS_INVALID, SHORTFALL
+from tangleway.alerts.problem import Problem
 from tangleway.alerts.staff_link import (
     FREE_GROUP,
     LINK_EXPIRED,
@@ -116,7 +117,7 @@ class SiteStaffDesk:
         ids: LinkedIds,
         *,
         otherwise: Callable[[bytes, int], Awaitable[bytes]],
-        alerts: Callable[[], dict[str, str]] = dict,
+        alerts: Callable[[], Faults] = Faults,
     ) -> None:
         self._kiosk = kiosk
         self._payments = payments
@@ -226,27 +227,25 @@ class SiteStaffDesk:
         purchases = [*self._purchases(request)]
         purchases += [each for each, _ in refused if each.began_us >= request.since_us]
         own = shortfalls_of(self._kiosk, request.seller)
-        faults = {
-            about: text
-            for about, text in self._alerts().items()
-            if about in own or kind_of(text) != SHORTFALL.code
-        }
+        faults = Faults(self._alerts())
+        for about in faults.keys() - own.keys():
+            faults.end(about, SHORTFALL)
         return KioskReport(
             account=self._payments.account.hex(),
             time_zone=self._payments.time_zone,
             purchases=tuple(sorted(purchases, key=lambda each: each.began_us)),
             unknown_badges=tuple([each for each in unknown.values() if await self._is_new(each)]),
             member_problems=tuple(self._member_problems()[:PROBLEMS_REPORTED_MAX]),
-            alerts=plain_faults(faults),
+            alerts=faults.published,
             open_alerts=tuple(fault_alerts(faults)),
         )
 
-    def faults(self) -> dict[str, str]:
+    def faults(self) -> Faults:
         """Return the problems with payments and members."""
         problems = self._member_problems()
         others = f" (and {len(problems) - 1} more)" if len(problems) > 1 else ""
         members = {MEMBERS: MEMBERS_INVALID.quoting(problems[0] + others)} if problems else {}
-        return gathered(self._payments.alerts, shortfalls_of(self._kiosk), members)
+        return Faults(self._payments.alerts, shortfalls_of(self._kiosk), members)
 
     def _purchases(self, request: AskForReport) -> Iterator[KioskPurchase]:
         for sale in islice(self._kiosk.sales.latest_first(), SALES_SEARCHED_MAX):
@@ -338,7 +337,7 @@ class SiteStaffDesk:
         return not await self._ids.allowances(self._ids.hash_of(seen.badge))
 
 
-def shortfalls_of(kiosk: Kiosk, seller: str | None = None) -> dict[str, str]:
+def shortfalls_of(kiosk: Kiosk, seller: str | None = None) -> dict[str, Problem]:
     """Return an alert for each recent charge whose payer has not paid the whole bill."""
     return {
         f"shortfall {sale.dialogue[:8]}": SHORTFALL(

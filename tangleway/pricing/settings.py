@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 
 from ledger_core import InputError
+from tangleway.alerts.faults import Faults
+from tangleway.alerts.problem import Problem
 from tangleway.runtime import Name
 from tangleway.settings import FilePath
 from tangleway.wallet import decode_address
@@ -75,6 +77,10 @@ class CustomerPricing(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
         }
 
     def alerts(self, today: dt.date | None = None) -> dict[str, str]:
+        """Return the sentences of `problems`."""
+        return dict(Faults(self.problems(today)))
+
+    def problems(self, today: dt.date | None = None) -> dict[str, Problem]:
         """Return a sentence for each setting that has no effect, by its subject.
 
         Args:

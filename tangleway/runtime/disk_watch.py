@@ -21,6 +21,7 @@ from tangleway.alerts.kinds.operations import (
     DISK_UNUSABLE,
     disk_low,
 )
+from tangleway.alerts.problem import Problem
 from tangleway.runtime.discovery import Telemetry
 from tangleway.runtime.errors import JournalUnavailableError
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
@@ -79,8 +80,8 @@ def is_read_only(folder: Path) -> bool:
     return hasattr(os, "statvfs") and bool(os.statvfs(folder).f_flag & os.ST_RDONLY)
 
 
-def unusable_disk(folder: Path) -> str:
-    """Return an alert's text if nothing can be written to a folder's disk; otherwise ""."""
+def unusable_disk(folder: Path) -> Problem | None:
+    """Return an alert if nothing can be written to a folder's disk."""
     try:
         if is_read_only(folder):
             return DISK_READ_ONLY(folder=folder)
@@ -88,7 +89,7 @@ def unusable_disk(folder: Path) -> str:
             return DISK_FULL(folder=folder)
     except OSError as error:
         return DISK_UNUSABLE(folder=folder, reason=error.strerror)
-    return ""
+    return None
 
 
 async def saved_samples(journal: NoteStore) -> list[DiskSample]:
@@ -96,11 +97,11 @@ async def saved_samples(journal: NoteStore) -> list[DiskSample]:
     return await JournalNotes(journal, SAMPLES_NOTE, list[DiskSample]).get() or []
 
 
-def disk_problem(folder: Path, samples: Sequence[DiskSample]) -> str:
-    """Return an alert's text if the disk with an agent's journal is filling up; otherwise ""."""
+def disk_problem(folder: Path, samples: Sequence[DiskSample]) -> Problem | None:
+    """Return an alert if the disk with an agent's journal is filling up."""
     free_bytes = shutil.disk_usage(folder).free
     if not _is_low(free_bytes, days := days_left(samples, free_bytes)):
-        return ""
+        return None
     return disk_low(free_bytes // BYTES_PER_MB, days)
 
 

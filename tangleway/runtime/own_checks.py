@@ -49,14 +49,14 @@ class OwnChecks:
     async def check(self) -> None:
         """Check everything that is due."""
         runtime = self._runtime
-        problems = self._runtime.problems
-        problems["debts"] = runtime.debts.problem
+        runtime.faults.replace("debts", runtime.debts.overdue)
         self._take_findings(self._findings)
 
         if (folder := runtime.folder) is not None:
-            unusable = "" if has_runner() else unusable_disk(folder)  # A runner reports that.
+            unusable = None if has_runner() else unusable_disk(folder)  # A runner reports that.
             with suppress(OSError, TanglewayError):
-                problems["disk"] = unusable or disk_problem(folder, await self._disk_samples())
+                problem = unusable or disk_problem(folder, await self._disk_samples())
+                runtime.faults.replace("disk", problem)
         for on in runtime.on_each_ledger:
             whose = "" if on is runtime else "own "
             self._check_broker(f"{whose}broker", on)
@@ -64,7 +64,7 @@ class OwnChecks:
 
     def record_answer(self) -> None:
         """Record that the node has just answered the agent, so that it need not be asked."""
-        self._runtime.problems["ledger"] = ""
+        self._runtime.faults.replace("ledger")
         self._answered_us["ledger"] = self._runtime.clock.now_us()
 
     async def _disk_samples(self) -> list[DiskSample]:
@@ -78,7 +78,7 @@ class OwnChecks:
         """Report a broker that is missing at two checks, so that a start is no fault."""
         is_missing = not on.discovery.has_broker
         was_missing = self._lacked_broker.get(about)
-        self._runtime.problems[about] = NO_BROKER() if is_missing and was_missing else ""
+        self._runtime.faults.replace(about, NO_BROKER() if is_missing and was_missing else None)
         self._lacked_broker[about] = is_missing
 
     async def _check_node(self, about: str, on: Runtime) -> None:
@@ -89,9 +89,9 @@ class OwnChecks:
                 async with on.clock.timeout(NODE_TIMEOUT_S):
                     await on.ledger.tips()
         except (UnavailableError, TimeoutError):
-            self._runtime.problems[about] = NO_NODE()
+            self._runtime.faults.replace(about, NO_NODE())
         else:
-            self._runtime.problems[about] = ""
+            self._runtime.faults.replace(about)
             self._answered_us[about] = on.clock.now_us()
 
     def _take_findings(self, findings: TownFindings) -> None:
@@ -102,6 +102,5 @@ class OwnChecks:
         own = unreachable_alert("", self._endpoint())
         alerts = findings.alerts if findings.is_current(self._runtime.clock.now_us()) else ()
         is_named = any(each.problem == own.problem for each in alerts)
-        self._runtime.problems[own.about] = (
-            SELLER_UNREACHABLE(endpoint=self._endpoint()) if is_named else ""
-        )
+        problem = SELLER_UNREACHABLE(endpoint=self._endpoint()) if is_named else None
+        self._runtime.faults.replace(own.about, problem)

@@ -1,8 +1,9 @@
 """Keeps a process's alerts in a file, for `site run` and the owner's commands on this machine."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.local_reports import LocalReport, write_report
 from tangleway.runtime.clock import Clock
 
@@ -10,7 +11,7 @@ LOCAL_REPORT_S = 5.0
 """Shortest interval between two changes of a report. [real s]"""
 
 
-async def keep_report(file: Path, faults: Callable[[], Mapping[str, str]], clock: Clock) -> None:
+async def keep_report(file: Path, faults: Callable[[], Faults], clock: Clock) -> None:
     """Write each change until cancelled, and then delete the file."""
     written = None
     try:

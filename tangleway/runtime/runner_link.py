@@ -4,12 +4,12 @@ The answer comes over a socket, because a file could not report a full disk.
 """
 
 import os
+from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
 
-from tangleway.alerts.alert import Alert, fault_alerts, faults_of
-from tangleway.alerts.faults import Faults, plain_faults
+from tangleway.alerts.alert import Alert, published, quoted_alerts
 from tangleway.runtime.errors import PeerUnreachableError
 from tangleway.runtime.links import ask_agent
 
@@ -35,11 +35,6 @@ class RunnerReport(msgspec.Struct, frozen=True, kw_only=True):
     open_alerts: tuple[Alert, ...]
     runs_kiosk: bool = False
 
-    @property
-    def faults(self) -> Faults:
-        """Its problems by part."""
-        return faults_of(self.open_alerts)
-
 
 def site_socket(journal: Path, name: str) -> Path:
     """Return the path of a seller's operator socket, which is beside its journal."""
@@ -63,13 +58,13 @@ def ask_runner(socket: Path) -> RunnerReport | None:
         return msgspec.json.decode(answer, type=RunnerReport)
     except msgspec.ValidationError:
         texts = msgspec.json.decode(answer, type=dict[str, str])
-        return RunnerReport(open_alerts=tuple(fault_alerts(texts)))
+        return RunnerReport(open_alerts=tuple(quoted_alerts(texts)))
 
 
-def runner_alerts(socket: Path) -> dict[str, str]:
-    """Return the problems that `site run` knows by part, given its first seller's socket."""
+def runner_alerts(socket: Path) -> tuple[Alert, ...]:
+    """Return the alerts that `site run` knows, given its first seller's socket."""
     report = ask_runner(socket)
-    return report.faults if report else {}
+    return report.open_alerts if report else ()
 
 
 def is_closed(socket: Path) -> bool:
@@ -81,9 +76,8 @@ def is_closed(socket: Path) -> bool:
     return False
 
 
-def runner_answer(question: bytes, faults: dict[str, str], *, runs_kiosk: bool) -> bytes:
+def runner_answer(question: bytes, alerts: Sequence[Alert], *, runs_kiosk: bool) -> bytes:
     """Return the answer of `site run` to a program of any release."""
     if question.strip() != ASK_FOR_REPORT:
-        return msgspec.json.encode(plain_faults(faults))
-    alerts = tuple(fault_alerts(faults))
-    return msgspec.json.encode(RunnerReport(open_alerts=alerts, runs_kiosk=runs_kiosk))
+        return msgspec.json.encode(published(alerts))
+    return msgspec.json.encode(RunnerReport(open_alerts=tuple(alerts), runs_kiosk=runs_kiosk))

@@ -9,7 +9,7 @@ from sqlmodel import Field, SQLModel, select
 
 from ledger_core import UnavailableError
 from tangleway.alerts.alert import Alert, AlertCode
-from tangleway.alerts.kind import GENERAL
+from tangleway.alerts.problem import GENERAL
 from tangleway.supervision.notifier import ENDED, Notification
 from tangleway.supervision.small_database import transaction
 

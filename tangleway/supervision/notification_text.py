@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from ledger_core.units import US_PER_S
 from tangleway.alerts.alert import Alert, merged
-from tangleway.alerts.kind import Severity
+from tangleway.alerts.problem import Severity
 from tangleway.basics.visible_text import visible
 
 TITLE_LENGTH_MAX = 100

@@ -1,10 +1,11 @@
 """Posts the alerts of a toll gate, a car park or a car from its own process."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
 from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.faults import Faults
 from tangleway.runtime import Runtime, end_tasks
 from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import NOTIFY, Notifier, Recipient
@@ -12,7 +13,7 @@ from tangleway.supervision.notifier import NOTIFY, Notifier, Recipient
 
 @asynccontextmanager
 async def posting(
-    runtime: Runtime, recipient: Recipient, faults: Callable[[], Mapping[str, str]]
+    runtime: Runtime, recipient: Recipient, faults: Callable[[], Faults]
 ) -> AsyncIterator[None]:
     """Post an agent's lasting faults during a block, if it has an address for that."""
     if not recipient.url or runtime.folder is None:
@@ -29,7 +30,7 @@ async def posting(
                 await notifier.update(fault_alerts(faults()), is_starting=notifier.is_new)
             except Exception:  # A driver's status may fail; later alerts must still be posted.
                 runtime.log.exception("background task failed; restarting it")
-            runtime.problems[NOTIFY] = notifier.faults.get(NOTIFY, "")
+            runtime.faults.replace(NOTIFY, *notifier.faults.of(NOTIFY))
 
     task = asyncio.create_task(post())
     try:

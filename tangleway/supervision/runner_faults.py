@@ -4,11 +4,13 @@ import time
 from collections import defaultdict, deque
 from pathlib import Path
 
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.operations import (
     CLOCK_UNCONFIRMED,
     PROCESS_DYING,
     PROCESS_STOPPED,
 )
+from tangleway.alerts.problem import Problem
 from tangleway.node.process import clock_warning
 from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.supervision.events import ProcessDied, ProcessEvent
@@ -43,21 +45,23 @@ class RunnerFaults:
             self._deaths[event.name] = event  # A bad disk has its own alert.
             self._death_times_s[event.name].append(time.monotonic())
 
-    def present(self) -> dict[str, str]:
-        """Return the present problems by subject."""
-        problems = {
-            "disk space": unusable_disk(self._data),
-            "date": CLOCK_UNCONFIRMED.quoting(clock_warning(self._ledger)) if self._ledger else "",
-            **{f"{name} process": self._process_problem(name) for name in self._deaths},
-        }
-        return {name: text for name, text in problems.items() if text}
+    def present(self) -> Faults:
+        """Return the present problems."""
+        clock_text = clock_warning(self._ledger) if self._ledger else ""
+        return Faults(
+            {
+                "disk space": unusable_disk(self._data),
+                "date": CLOCK_UNCONFIRMED.quoting_any(clock_text),
+                **{f"{name} process": self._process_problem(name) for name in self._deaths},
+            }
+        )
 
-    def _process_problem(self, name: str) -> str:
+    def _process_problem(self, name: str) -> Problem | None:
         death = self._deaths[name]
         times_s = self._death_times_s[name]
         if is_hopeless(death):
             return PROCESS_STOPPED(reason=death.last_line)
         is_often = len(times_s) == DEATHS_ALERTED and times_s[-1] - times_s[0] < DEATHS_WITHIN_S
         if not is_often or time.monotonic() - times_s[-1] > self._stable_s:
-            return ""
+            return None
         return PROCESS_DYING(how=death.how, log=f"{self._data}/logs/{name}.log")

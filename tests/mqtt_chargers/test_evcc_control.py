@@ -8,7 +8,6 @@ import asyncio
 
 import pytest
 
-from tangleway.alerts.faults import kind_of, problems_in
 from tangleway.lab.fakes.evcc import FakeEvcc, encode
 from tests.support.chargers.mqtt_site import play, plug_in
 
@@ -39,7 +38,7 @@ def sell(script, *, cars=(0,), limit_s=900, **fake):
             while not task.done() or task.result() is None:
                 await bench.clock.sleep(1)
                 now_s = bench.world.loop.time()
-                for text in problems_in(bench.backend.overview.faults.get("odd", "")):
+                for text in bench.backend.overview.faults.of("odd"):
                     bench.alerts[text] = bench.alerts.get(text, (now_s,))[0], now_s
         finally:
             task.cancel()
@@ -62,9 +61,9 @@ def test_failed_grid_meter_raises_an_alert_that_names_the_wallboxes_switch(loadp
     bench = sell(script, limit_s=1_200, loadpoints=str(loadpoints))
     during = {text: it for text, it in bench.alerts.items() if it[0] < bench.failed_s + 600}
     for text in during:
-        assert kind_of(text) == "evcc-no-control"
-        assert text.startswith("evcc confirms commands, but applies none")
-        assert text.endswith("only the wallbox's own switch stops the power now")
+        assert text.kind == "evcc-no-control"
+        assert text.cause.startswith("evcc confirms commands, but applies none")
+        assert text.remedy.endswith("only the wallbox's own switch stops the power now")
     times_s = [at_s - bench.failed_s for each in during.values() for at_s in each]
     assert min(times_s) < 130 < 595 < max(times_s)
     assert not bench.left_w
@@ -100,5 +99,5 @@ def test_healthy_evcc_with_many_loadpoints_raises_no_alert_after_an_outage():
         await bench.plug()
 
     bench = sell(script, cars=(1_200,), limit_s=1_900, loadpoints="5", loadpoint="1")
-    assert not [each for each in bench.alerts if "own switch" in each]
+    assert not [each for each in bench.alerts if "own switch" in each.remedy]
     assert bench.sold.wh == 1_000

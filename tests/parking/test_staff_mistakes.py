@@ -7,7 +7,6 @@ from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
 from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
 from parking_agent.operator_commands import Verb
 from parking_agent.parking_by_hand import ParkingByHand
-from tangleway.alerts.faults import is_warning
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, CarDetails, Needs
 from tests.parking.real_cars import DRIVE_S, EXITS, INSIDE, Car, debtor, fee, unknown_exit
 
@@ -176,7 +175,7 @@ async def test_unexplained_exit_is_a_warning_that_can_be_dismissed_without_endin
     park = await start("relay")
     await park.enter(ANNA)
     await unknown_exit(park)
-    assert is_warning(park.backend.faults["books"])
+    assert park.backend.faults.of("books")[0].is_warning
 
     (line,) = park.backend.to_check
     await staff(park).clear_lines(Verb.DISMISS, [str(line.at_us)])

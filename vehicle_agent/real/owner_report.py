@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.alerts.alert import fault_alerts
-from tangleway.alerts.faults import plain_faults
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.vehicles import CAR_SOURCE_LOST, CARD_LOW, PURCHASE_FAILED
 from tangleway.alerts.local_reports import (
     CAR,
@@ -21,6 +21,7 @@ from tangleway.alerts.local_reports import (
     report_file,
     write_report,
 )
+from tangleway.alerts.problem import Problem
 from tangleway.runtime import end_tasks
 from tangleway.runtime.own_checks import OwnChecks
 from tangleway.supervision.notifier import Recipient
@@ -89,7 +90,7 @@ class OwnerReport:
         faults = self.faults()
         return LocalReport(
             at_us=self._runtime.clock.now_us(),
-            faults=plain_faults(faults),
+            faults=faults.published,
             alerts=tuple(fault_alerts(faults)),
             activity=self._activity(),
             balance=self._balance,
@@ -99,18 +100,18 @@ class OwnerReport:
             latest_us=outcome.latest_us,
         )
 
-    def faults(self) -> dict[str, str]:
+    def faults(self) -> Faults:
         """Return what the owner must mend. Waits that end by themselves are no faults."""
         car = self._car
-        faults = dict(self._runtime.problems)
+        faults: dict[str, Problem | None] = {}
         if self._balance is not None and self._balance < car.budget.daily_need():
             low = LowCardError.of(self._balance, ", less than a day may need")
             faults["card"] = CARD_LOW.quoting(str(low).replace("the card", "it", 1))
         if self._runtime.clock.now_us() - self._began_us >= CONNECTING_US:
-            faults["signals"] = CAR_SOURCE_LOST.quoting(car.signals.source_problem)
+            faults["signals"] = CAR_SOURCE_LOST.quoting_any(car.signals.source_problem)
         if (trouble := car.lines.trouble) and trouble.kind is not CarTroubleKind.QUEUE:
             faults[trouble.seller or "purchase"] = PURCHASE_FAILED.quoting(trouble.line.rstrip("."))
-        return {about: text for about, text in faults.items() if text}
+        return Faults(self._runtime.faults, faults)
 
     async def read_balance(self) -> None:
         """Ask the node for the balance. Money on hold counts as far as it will come back."""

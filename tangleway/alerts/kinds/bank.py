@@ -1,6 +1,7 @@
 """Bank cards."""
 
-from tangleway.alerts.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 NO_BANK_PAGES = AlertKind(
     code="bank-cards-unavailable",

@@ -1,6 +1,7 @@
 """Car parks and toll gates."""
 
-from tangleway.alerts.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 BARRIER_FAULT = AlertKind(
     code="barrier-fault",

@@ -1,6 +1,7 @@
 """The grid connection and its limits."""
 
-from tangleway.alerts.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 BUILDING_METER_SILENT = AlertKind(
     code="building-meter-silent",

@@ -1,6 +1,7 @@
 """The ledger, the broker and the town."""
 
-from tangleway.alerts.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 NODE_OFFLINE = AlertKind(
     code="node-offline",

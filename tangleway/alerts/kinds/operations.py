@@ -1,6 +1,7 @@
 """Processes, disks and clocks."""
 
-from tangleway.alerts.kind import GENERAL, AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import GENERAL, Problem, Severity
 
 FREE_TEXT = AlertKind(
     code=GENERAL,
@@ -116,7 +117,7 @@ START_FAILED = AlertKind(
 )
 
 
-def disk_low(free_mb: int, days: int | None) -> str:
+def disk_low(free_mb: int, days: int | None) -> Problem:
     """Return `DISK_LOW`, with the days until the disk is full if they are known."""
     unit = "day" if days == 1 else "days"
     forecast = "" if days is None else f", enough for about {days:,} {unit}"

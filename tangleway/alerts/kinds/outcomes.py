@@ -1,6 +1,7 @@
 """Cars without power, overloads and stuck cars, and stations with unreliable limits."""
 
-from tangleway.alerts.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 NO_POWER = AlertKind(
     code="no-power",

@@ -1,6 +1,7 @@
 """The installed service, backups and upgrades."""
 
-from tangleway.alerts.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 BACKUP_FAILS = AlertKind(
     code="backup-fails",

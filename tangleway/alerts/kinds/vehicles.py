@@ -1,6 +1,7 @@
 """Your own cars, and trip tokens."""
 
-from tangleway.alerts.kind import AlertKind, Sales, Severity
+from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 CARD_LOW = AlertKind(
     code="card-low",

@@ -12,6 +12,7 @@ from typer import Argument, Option
 
 from ledger_core import InputError, UnavailableError
 from tangleway.alerts.alert import NOTIFY_AFTER_S
+from tangleway.alerts.faults import Faults
 from tangleway.basics.heartbeat import check_heartbeat
 from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.basics.whole_files import write_whole
@@ -129,10 +130,12 @@ async def _run_alone(
     has_broker = asyncio.Event()
     copy_alert = CopyAlert(folder)
 
-    def problems() -> dict[str, str]:
+    def problems() -> Faults:
         doubts = noted_doubts(data)
         awaited = awaited_validators(data)
-        return faults.present() | copy_alert.present(doubts, time.monotonic(), awaited=awaited)
+        return Faults(
+            faults.present(), copy_alert.present(doubts, time.monotonic(), awaited=awaited)
+        )
 
     async def serve(running: AsyncExitStack) -> None:
         running.enter_context(serving_metrics(prometheus, [service]))

@@ -25,7 +25,7 @@ from charger_agent.staff import (
 )
 from ledger_core import Currency, currency_in_use, format_sum
 from ledger_core.units import W_PER_KW
-from tangleway.alerts.alert import fault_alerts, without_gates
+from tangleway.alerts.alert import without_gates
 from tangleway.alerts.local_reports import read_local_report, report_file
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.basics.text_table import table_lines
@@ -89,11 +89,10 @@ def show(
 
 def _runner_alerts(first: FoundGate) -> list[SiteAlert]:
     """Return the site's alerts that its gates' own lines do not show."""
-    faults = without_gates(runner_alerts(site_socket(first.journal, first.name)))
-    own = read_local_report(report_file(first.journal.parent, first.name)).problems
-    if RUNNER in own:
-        faults[RUNNER] = own[RUNNER]
-    return [SiteAlert.of(each) for each in fault_alerts(faults) if not each.is_warning]
+    runner = without_gates(runner_alerts(site_socket(first.journal, first.name)))
+    own = read_local_report(report_file(first.journal.parent, first.name)).open_alerts
+    alerts = [*runner, *(each for each in own if each.about == RUNNER)]
+    return [SiteAlert.of(each) for each in alerts if not each.is_warning]
 
 
 def _show_outlets(reply: SiteReply, site: Path | None, *, is_one: bool, json: bool) -> int:

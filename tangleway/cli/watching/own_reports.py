@@ -18,8 +18,7 @@ from charger_agent.staff import (
     site_socket,
 )
 from ledger_core import InputError
-from tangleway.alerts.alert import fault_alerts
-from tangleway.alerts.faults import plain_faults
+from tangleway.alerts.alert import published
 from tangleway.alerts.local_reports import CAR, LocalReport, read_local_report, report_file
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.model import Model
@@ -99,11 +98,12 @@ def _runs_own_ledger(path: Path) -> bool:
 
 def _read_seller(journal: Path, name: str, *, is_host: bool) -> LocalReport:
     socket = site_socket(journal, name)
-    runner_faults = runner_alerts(socket)
+    alerts = runner_alerts(socket)
+    is_awaited = any(each.about in WAITED_FOR for each in alerts)
     return replace(
         read_local_report(report_file(journal.parent, name)),
-        runner_faults=plain_faults(runner_faults),
-        runner_alerts=tuple(fault_alerts(runner_faults)),
+        runner_faults=published(alerts),
+        runner_alerts=alerts,
         has_stopped=is_host and is_closed(runner_socket(socket)),
-        is_waiting=is_host and not WAITED_FOR.isdisjoint(runner_faults) and is_closed(socket),
+        is_waiting=is_host and is_awaited and is_closed(socket),
     )

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.alerts.alert import Alert, Level
 from tangleway.alerts.catalogue import KINDS
-from tangleway.alerts.kind import GENERAL
+from tangleway.alerts.problem import GENERAL
 from tangleway.basics.text_width import cell_len, wrapped_text
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.signs import SOURCES, Sign, Signs

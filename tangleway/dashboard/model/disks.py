@@ -6,6 +6,7 @@ from typing import Any, Self
 import msgspec
 
 from tangleway.alerts.kinds.operations import disk_low
+from tangleway.alerts.problem import Problem
 from tangleway.dashboard.model.numbers import whole
 
 
@@ -25,6 +26,6 @@ class LowDisk(msgspec.Struct, frozen=True, kw_only=True):
         days_left = None if days is None else whole(days)
         return cls(heard_us=at_us, free_mb=whole(fields.get("free_mb")), days_left=days_left)
 
-    def sentence(self) -> str:
-        """Return the text of the alert."""
+    def problem(self) -> Problem:
+        """Return the alert."""
         return disk_low(self.free_mb, self.days_left)

@@ -89,7 +89,7 @@ def _check_supply(model: Model) -> None:
     if ledger.is_conserved is False:
         found = money(ledger.balances + ledger.holds)
         minted = tokens(ledger.supply)
-        problem = str.__str__(LEDGER_WRONG(found=found, minted=minted))
+        problem = str(LEDGER_WRONG(found=found, minted=minted))
         if model.alerts.add_evidence(LEDGER, problem, model.now_us):
             model.add_log_line(LEDGER, problem, Level.ERROR)
 

@@ -33,7 +33,7 @@ class PageCheck:
     def __init__(self, provider: BankProvider, runtime: Runtime) -> None:
         self._provider = provider
         self._clock = runtime.clock
-        self._problems = runtime.problems
+        self._problems = runtime.faults
         self._failed_order: PageOrder | None = None
         self._is_key_checked = provider.mode is KeyMode.NO_KEY
         self._since_us = 0

@@ -8,6 +8,7 @@ from ledger_core import Currency, UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds import bank as kinds
+from tangleway.alerts.problem import Problem
 from tangleway.kiosk.bank.provider import ProviderError
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.refunds import ALERT_US
@@ -40,7 +41,7 @@ class PaymentAlerts:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._failing: dict[str, _Attempts] = {}  # by the number of a sale
-        self._notices: dict[str, tuple[int, str]] = {}
+        self._notices: dict[str, tuple[int, Problem]] = {}
         """The time and the problem of each ended payment that has one, by the provider's id."""
 
     @property
@@ -49,12 +50,14 @@ class PaymentAlerts:
         self._notices = {
             name: it for name, it in self._notices.items() if now_us < it[0] + ALERT_US
         }
-        faults = Faults({f"payment {name}": text for name, (_, text) in self._notices.items()})
+        faults = Faults(
+            {f"payment {name}": problem for name, (_, problem) in self._notices.items()}
+        )
         stuck = [it for it in self._failing.values() if now_us >= it.since_us + FAILING_ALERT_US]
         if stuck:
             work = stuck[0].work + (f" (and {len(stuck) - 1} more)" if stuck[1:] else "")
             reason = kinds.cause_and_remedy(stuck[0].reason)
-            faults["bank payments"] = kinds.BANK_REQUESTS_FAIL(work=work, **reason)
+            faults.add("bank payments", kinds.BANK_REQUESTS_FAIL(work=work, **reason))
         return faults
 
     def note_loss(self, payment: BankPayment) -> None:

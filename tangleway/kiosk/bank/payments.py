@@ -24,7 +24,7 @@ from msgspec.structs import replace
 
 from ledger_core import UnavailableError
 from ledger_core.units import US_PER_DAY
-from tangleway.alerts.faults import Faults, gathered
+from tangleway.alerts.faults import Faults
 from tangleway.kiosk.bank.payment_alerts import PaymentAlerts, sum_text
 from tangleway.kiosk.bank.provider import (
     BankProvider,
@@ -87,7 +87,7 @@ class BankPayments:
     @property
     def alerts(self) -> Faults:
         """The payments and refunds that need staff."""
-        return gathered(self.refunds.alerts, self.problems.faults)
+        return Faults(self.refunds.alerts, self.problems.faults)
 
     def is_left_test(self, payment: BankPayment) -> bool:
         """Return whether a payment was made with a test key that the kiosk no longer has."""

@@ -61,8 +61,8 @@ async def bank_payments(
 
     check_currency(runtime.currency)
     if is_test_key(key) and not settings.emulated:
-        runtime.problems.add("stripe key", TEST_KEY())
-        runtime.log.warning("bank cards pay with test money", reason=TEST_KEY())
+        runtime.faults.add("stripe key", TEST_KEY())
+        runtime.log.warning("bank cards pay with test money", reason=str(TEST_KEY()))
     async with ClientSession() as client:
         stripe = Stripe(client, address=settings.stripe_address, key=key, clock=runtime.clock)
         payments = BankPayments(runtime, stripe, cards)

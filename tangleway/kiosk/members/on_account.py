@@ -11,6 +11,7 @@ import datetime as dt
 
 from ledger_core import SUPPLY_MAX
 from ledger_core.units import US_PER_S
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.staff_link import FREE_GROUP
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.cards.prepaid import PrepaidCards
@@ -62,9 +63,9 @@ class OnAccountPayments:
         self._reserving = asyncio.Lock()
 
     @property
-    def alerts(self) -> dict[str, str]:
+    def alerts(self) -> Faults:
         """The problems with payments that staff must see, by what each is about."""
-        return self._others.alerts if isinstance(self._others, BankPayments) else {}
+        return self._others.alerts if isinstance(self._others, BankPayments) else Faults()
 
     async def allowance(self, badge: str) -> dict[str, int]:
         """Return the member with a badge as a payer, with the rest of the limit; else nothing."""

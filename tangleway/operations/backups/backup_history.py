@@ -12,6 +12,7 @@ import msgspec
 
 from ledger_core.units import US_PER_S
 from tangleway.alerts.kinds.service import BACKUP_FAILS, BACKUP_OVERDUE
+from tangleway.alerts.problem import Problem
 from tangleway.basics.whole_files import write_whole
 
 HISTORY_FILE = "backups.json"
@@ -117,7 +118,7 @@ def note_backup(
                 write_whole(folder / HISTORY_FILE, msgspec.json.encode(history))
 
 
-def backup_faults(folder: Path, now_us: int) -> dict[str, str]:
+def backup_faults(folder: Path, now_us: int) -> dict[str, Problem]:
     """Return the problem of the backups whose history is in a folder, if they have one."""
     history = read_history(folder)
     if history.failure:

@@ -14,13 +14,12 @@ from charger_agent.staff import OutletCondition, SiteCommand, SiteView, ask_site
 from ledger_core import TanglewayError
 from parking_agent.gate_view import GateView
 from parking_agent.operator_commands import send_command
-from tangleway.alerts.alert import Alert, without_gates
-from tangleway.alerts.faults import gathered, is_warning, kind_of, plain_faults, problems_in
+from tangleway.alerts.alert import Alert, unique, without_gates
 from tangleway.alerts.local_reports import read_local_report, report_file
 from tangleway.operations.folders.in_use import is_journal_in_use
 from tangleway.operations.sites.evidence import TracedSeller
 from tangleway.runtime.runner_link import runner_alerts
-from tangleway.runtime.traces.alerts import impersonal_alert
+from tangleway.runtime.traces.alerts import impersonal_text
 
 PACKAGES = (
     *("tangleway", "aiohttp", "aiomqtt", "msgspec", "paho-mqtt", "pymodbus", "pynacl", "pyzmq"),
@@ -63,18 +62,15 @@ def status_lines(seller: TracedSeller, view: SiteView | None) -> Iterator[str]:
 
     report = read_local_report(report_file(seller.journal.parent, seller.name))
     runner = runner_alerts(site_socket(seller.journal, seller.name))
-    faults = gathered(without_gates(runner), report.problems)
+    alerts = unique([*without_gates(runner), *report.open_alerts])
     if view is not None:
-        faults = gathered(
-            *({", ".join(it.about): it.problem} for it in view.alerts + view.warnings)
-        )
-    for about, text in faults.items():
-        for each in problems_in(text):
-            label = "warning" if is_warning(each) else "alert"
-            label = label if is_running else f"last {label}"
-            sentence = Alert(about=about, problem=impersonal_alert(about, each)).text
-            yield f"  {label}: {sentence} [{kind_of(each)}]"
-    if is_running and not plain_faults(faults):
+        alerts = [each.as_alert() for each in view.alerts + view.warnings]
+    for each in alerts:
+        label = "warning" if each.is_warning else "alert"
+        label = label if is_running else f"last {label}"
+        sentence = Alert(about=each.about, problem=impersonal_text(each)).text
+        yield f"  {label}: {sentence} [{each.kind}]"
+    if is_running and all(each.is_warning for each in alerts):
         yield "  no alerts"
 
     if view is not None:

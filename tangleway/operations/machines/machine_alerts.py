@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.network import MACHINE_FAULT
 from tangleway.node.store import SERVES
 from tangleway.operations.machines.machine import TownMachine, member_name
@@ -49,7 +50,7 @@ class MachineAlerts:
         self._views = Counter[int]()
         self._is_first_witness = False
         self._cut_off: set[str] = set()
-        self.of_town: dict[str, str] = {}
+        self.of_town = Faults()
         """The problems that the serving machine reports, by the name of the machine."""
         self.has_wrong_clock = False
         """Whether two other machines have outvoted this one's clock, and none has agreed since."""
@@ -69,11 +70,13 @@ class MachineAlerts:
                 if problems[each]
             }
         )
-        self.of_town = {
-            self._machine.name_of(number): MACHINE_FAULT.quoting(problems[number])
-            for number, views in self._views.items()
-            if views >= VIEWS_MIN
-        }
+        self.of_town = Faults(
+            {
+                self._machine.name_of(number): MACHINE_FAULT.quoting(problems[number])
+                for number, views in self._views.items()
+                if views >= VIEWS_MIN
+            }
+        )
         if (own := self._machine.number) in view.clocks_s and len(view.clocks_s) > 1:
             is_outvoted = _odd_clocks(view) == {own}
             self.has_wrong_clock = is_outvoted or (
@@ -85,7 +88,7 @@ class MachineAlerts:
         witnesses = (number for number, each in view.reports.items() if each.reaches_silent)
         self._is_first_witness = min(witnesses, default=0) == self._machine.number
 
-    def of_standby(self, now_s: float, *, awaits_import: bool = False) -> dict[str, str]:
+    def of_standby(self, now_s: float, *, awaits_import: bool = False) -> Faults:
         """Return the problems that the serving machine may be unable to report.
 
         Args:
@@ -94,12 +97,12 @@ class MachineAlerts:
         own = self._machine.name_of(self._machine.number)
         if now_s - self._served_s > OUTAGE_S:
             if now_s - self._viewed_s > VIEWS_MIN:
-                return {own: MACHINE_FAULT.quoting(NO_DATABASE)}
+                return Faults({own: MACHINE_FAULT.quoting(NO_DATABASE)})
             if awaits_import:
-                return {self._machine.name_of(1): MACHINE_FAULT.quoting(NOT_IMPORTED)}
-            return {own: MACHINE_FAULT.quoting(NOBODY_SERVES)}
-        cut_off = {name: each for name, each in self.of_town.items() if name in self._cut_off}
-        return cut_off if self._is_first_witness else {}
+                return Faults({self._machine.name_of(1): MACHINE_FAULT.quoting(NOT_IMPORTED)})
+            return Faults({own: MACHINE_FAULT.quoting(NOBODY_SERVES)})
+        cut_off = {name: each for name, each in self.of_town.problems() if name in self._cut_off}
+        return Faults(cut_off if self._is_first_witness else {})
 
 
 def _odd_clocks(view: TownView) -> set[int]:

@@ -16,6 +16,7 @@ from urllib.parse import urlsplit
 
 from ledger_core import InputError, TanglewayError, UnavailableError
 from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.faults import Faults
 from tangleway.basics.extra_libraries import import_problem
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.basics.service_manager import report_started
@@ -212,11 +213,11 @@ class MachineRunner:
                     warn(str(error))
                 await asyncio.sleep(RETRY_S)
 
-        def faults() -> dict[str, str]:
+        def faults() -> Faults:
             doubts = self._view.doubts if self._view else ()
             awaited = awaited_validators(data)
             of_ledger = self._copy_alert.present(doubts, time.monotonic(), awaited=awaited)
-            return self._faults.present() | self._alerts.of_town | of_ledger
+            return Faults(self._faults.present(), self._alerts.of_town, of_ledger)
 
         self._services.append(service)
         broker = asyncio.create_task(keep_broker())
@@ -251,10 +252,10 @@ class MachineRunner:
         model = Model()
 
         async def update() -> None:
-            before: dict[str, str] = {}
+            before = Faults()
             while True:
                 await asyncio.sleep(1)
-                now = {} if self._is_serving() else self._problems_of_standby()
+                now = Faults() if self._is_serving() else self._problems_of_standby()
                 for about, problem in now.items() - before.items():
                     emit(f"alert: {about}: {problem}")
                     if files.trouble and not self._database:  # Its advice is not for Patroni.
@@ -266,12 +267,12 @@ class MachineRunner:
 
         await run_until_first_done(update(), self._services[0].run(model))
 
-    def _problems_of_standby(self) -> dict[str, str]:
+    def _problems_of_standby(self) -> Faults:
         causes = self._database.problems() if self._database else {}
         if not causes and self._database and self._database.awaits_promotion:
-            return {}
+            return Faults()
         if causes:
-            return causes
+            return Faults(causes)
         return self._alerts.of_standby(time.monotonic(), awaits_import=not self._node.has_ledger())
 
     def _alert_service(self, name: str) -> AlertService:

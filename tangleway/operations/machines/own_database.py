@@ -4,6 +4,7 @@ from contextlib import AsyncExitStack
 from pathlib import Path
 
 from tangleway.alerts.kinds.network import MACHINE_FAULT
+from tangleway.alerts.problem import Problem
 from tangleway.node import NodeSettings
 from tangleway.node.store import Etcd, has_ledger
 from tangleway.operations.folders.site_folder import NODE_SETTINGS
@@ -68,7 +69,7 @@ class OwnDatabase:
     def awaits_promotion(self) -> bool:
         return self._keeper.awaits_promotion
 
-    def problems(self) -> dict[str, str]:
+    def problems(self) -> dict[str, Problem]:
         """Return why the town stands still, by the machines that a person must look after."""
         names = dict(
             zip(self._members, map(self._machine.name_of, self._machine.numbers), strict=True)

@@ -4,6 +4,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from tangleway.alerts.kinds.network import LEDGER_BEHIND
+from tangleway.alerts.problem import Problem
 from tangleway.node.store import Doubt, DoubtReason, longest_ledgers
 from tangleway.operations.machines.machine import DATABASE, is_machine
 from tangleway.operations.machines.restoring import rebuilding_command, validators_beside
@@ -40,7 +41,7 @@ class CopyAlert:
 
     def present(
         self, doubts: Collection[Doubt], now_s: float, *, awaited: Sequence[str] | None = None
-    ) -> dict[str, str]:
+    ) -> dict[str, Problem]:
         """Return the problem by its subject, which stays the same until a longer ledger is known.
 
         Args:

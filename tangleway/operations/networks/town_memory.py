@@ -4,6 +4,7 @@ from pathlib import Path
 
 from ledger_core import UnavailableError
 from tangleway.alerts.alert import AlertCode
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.network import SELLERS_NOT_SAVED
 from tangleway.dashboard.model import Model, ShownAgent
 from tangleway.negotiation import SELLERS
@@ -27,7 +28,7 @@ class TownMemory:
         self._stored: dict[str, KnownSeller] = {}  # By the agent's name in the model.
         self._stored_evidence: set[str] = set()
         self._read_ns = 0
-        self.faults: dict[str, str] = {}
+        self.faults = Faults()
 
     @property
     def sellers(self) -> list[ShownAgent]:
@@ -37,7 +38,7 @@ class TownMemory:
     def update(self) -> list[ShownAgent]:
         """Exchange changes with the file; return the absent sellers that are now forgotten."""
         forgotten = []
-        self.faults = {}
+        self.faults = Faults()
         self._follow_model()
         try:
             if not self._known.file.exists():
@@ -48,7 +49,7 @@ class TownMemory:
                 self._read_ns = changed_ns
             self._save_changes()
         except (UnavailableError, OSError) as error:
-            self.faults["sellers"] = SELLERS_NOT_SAVED.quoting(str(error))
+            self.faults.add("sellers", SELLERS_NOT_SAVED.quoting(str(error)))
         return forgotten
 
     def _follow_model(self) -> None:
@@ -63,7 +64,7 @@ class TownMemory:
             if agent.role in SELLERS and agent.endpoint and not agent.is_remembered:
                 agent.is_remembered, room = room > 0, room - 1
         if room < 0:
-            self.faults["sellers"] = SELLERS_NOT_SAVED(count=SELLERS_MAX)
+            self.faults.add("sellers", SELLERS_NOT_SAVED(count=SELLERS_MAX))
 
     def _read_sellers(self) -> list[ShownAgent]:
         model = self._model

@@ -10,6 +10,7 @@ from pathlib import Path
 import structlog
 
 from ledger_core import InputError
+from tangleway.alerts.faults import Faults
 from tangleway.basics.service_manager import report_started
 from tangleway.basics.terminal_lines import say
 from tangleway.dashboard.headless import BrokerTarget, LedgerTarget, Targets
@@ -124,7 +125,7 @@ async def check_broker(folder: Path, *, machine: int) -> None:
 async def watch_town(
     folder: Path,
     service: AlertService,
-    faults: Callable[[], dict[str, str]],
+    faults: Callable[[], Faults],
     *,
     has_broker: asyncio.Event,
     heartbeat: str = "",
@@ -138,8 +139,8 @@ async def watch_town(
     clock = SystemClock()
     sender = HeartbeatSender(heartbeat, clock)
 
-    def problems() -> dict[str, str]:
-        return faults() | backup_faults(inner, clock.now_us()) | sender.faults
+    def problems() -> Faults:
+        return Faults(faults(), backup_faults(inner, clock.now_us()), sender.faults)
 
     async def is_open(node: str, key: bytes) -> bool:
         return has_broker.is_set() and not unusable_disk(inner) and await is_node_serving(node, key)

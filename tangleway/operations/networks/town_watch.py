@@ -11,6 +11,7 @@ import msgspec
 
 from ledger_core.units import US_PER_S
 from tangleway.alerts.alert import Alert, AlertCode, fault_alerts, merged
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.town_findings import FINDINGS_MAX, TOWN, TownFindings, unreachable_alert
 from tangleway.dashboard.headless import LiveViewer, Targets
 from tangleway.dashboard.model import (
@@ -45,7 +46,7 @@ class TownWatch:
         targets: Targets,
         *,
         service: AlertService,
-        faults: Callable[[], dict[str, str]],
+        faults: Callable[[], Faults],
         clock: Clock,
     ) -> None:
         assert targets.broker is not None, "a town has a broker"
@@ -99,14 +100,14 @@ class TownWatch:
         model = self._model
         faults = self._faults()
         if "disk space" not in faults:
-            faults |= self._memory.faults
+            faults = Faults(faults, self._memory.faults)
         unreachable = [
             unreachable_alert(each.name, each.endpoint)
             for each in self._running_sellers()
             # A frozen seller fails its handshakes before it counts as silent.
             if self._dialer.is_unreachable(each) and not each.is_late(model.now_us)
         ]
-        own = fault_alerts(faults | self._service.notifier.faults, RUNNER)
+        own = fault_alerts(Faults(faults, self._service.notifier.faults), RUNNER)
         model.own_findings = (*own, *unreachable)
         model.findings = {f"{TOWN}/{TOWN}": TownFindings(at_us=model.now_us)}
 

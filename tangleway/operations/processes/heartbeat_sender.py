@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 from http.client import HTTPException
 
 from ledger_core import ZERO, TanglewayError
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.service import HEARTBEAT_FAILS
 from tangleway.basics.daemon_executor import DaemonExecutor
 from tangleway.basics.http_requests import HttpRequester, reason_of, split_login
@@ -38,7 +39,7 @@ class HeartbeatSender:
         self._url = url
         self._clock = clock
         self._failures = 0
-        self.faults: dict[str, str] = {}
+        self.faults = Faults()
 
     async def run(self, is_open: Callable[[], Awaitable[bool]]) -> None:
         """Send heartbeats until cancelled."""
@@ -54,9 +55,9 @@ class HeartbeatSender:
         reason = await asyncio.get_running_loop().run_in_executor(DaemonExecutor(), self._fetch)
         self._failures = self._failures + 1 if reason else 0
         if self._failures == 1:
-            warn(HEARTBEAT_FAILS(reason=reason))
+            warn(str(HEARTBEAT_FAILS(reason=reason)))
         is_lasting = self._failures >= FAILURES_ALERTED
-        self.faults = {"heartbeat": HEARTBEAT_FAILS(reason=reason)} if is_lasting else {}
+        self.faults = Faults({"heartbeat": HEARTBEAT_FAILS(reason=reason) if is_lasting else None})
 
     def _fetch(self) -> str:
         """Fetch the address, and return why that has failed; empty if it has not."""

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from ledger_core import SUPPLY_MAX, TanglewayError, UnavailableError, format_money
 from tangleway.alerts.kinds.kiosk import KIOSK_MONEY_LOW
+from tangleway.alerts.problem import Problem
 from tangleway.buying import read_card
 from tangleway.kiosk import KioskSettings
 from tangleway.node import LedgerClient
@@ -50,7 +51,7 @@ class KioskMoney:
         self._treasury = treasury
         self._warn = warn
         self._next_warning_s = 0.0
-        self.problem = ""
+        self.problem: Problem | None = None
         """The latest warning, as long as the account is low."""
 
     async def keep(self) -> None:
@@ -75,7 +76,7 @@ class KioskMoney:
         now_s = asyncio.get_running_loop().time()
         if balance >= PURCHASES_WARNED * self._up_to:
             self._next_warning_s = 0.0
-            self.problem = ""
+            self.problem = None
         elif now_s >= self._next_warning_s:
             self._next_warning_s = now_s + WARNING_INTERVAL_S
             address = encode_address(card.key_pair.public_key, network=card.network)
@@ -84,7 +85,7 @@ class KioskMoney:
                 amount=format_money(PURCHASES_WARNED * self._up_to),
                 address=address,
             )
-            self._warn(self.problem)
+            self._warn(str(self.problem))
 
     async def _filled(self, client: LedgerClient) -> int:
         """Fill the account as far as the treasury can, and return its balance. [base units]"""

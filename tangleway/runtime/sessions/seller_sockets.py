@@ -89,7 +89,7 @@ class SellerSockets:
                 self.fault = ""
             except (EndpointError, EndpointInUseError) as error:
                 self.fault = f"the network's cars cannot connect: {error}"
-            self._runtime.problems["listen"] = SELLER_UNREACHABLE.quoting(self.fault)
+            self._runtime.faults.replace("listen", SELLER_UNREACHABLE.quoting_any(self.fault))
             if self.fault and self.fault != earlier_fault:
                 self._runtime.log.warning(self.fault)
             await self._runtime.clock.sleep(ADDRESS_INTERVAL_S)

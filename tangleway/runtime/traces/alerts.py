@@ -1,12 +1,11 @@
 """Records when a seller's alerts begin and end, in a trace beside those of its devices."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable
 
 from tangleway.alerts.alert import Alert
 from tangleway.alerts.catalogue import impersonal
-from tangleway.alerts.faults import is_warning, kind_of, problems_in
-from tangleway.alerts.kind import GENERAL
+from tangleway.alerts.problem import GENERAL
 from tangleway.runtime.traces.files import TraceKind
 from tangleway.runtime.traces.recorder import DeviceTrace
 
@@ -24,14 +23,9 @@ class AlertTracer:
         self._trace = trace
         self._open: dict[tuple[str, str], str] = {}
 
-    def update(self, faults: Mapping[str, str]) -> None:
-        """Record the changes, given the problem of each part. Changed figures are no change."""
-        present = {
-            (about, kind_of(each)): impersonal_alert(about, each)
-            for about, text in faults.items()
-            for each in problems_in(text)
-            if not is_warning(each)
-        }
+    def update(self, alerts: Iterable[Alert]) -> None:
+        """Record the changes, given all present alerts. Changed figures are no change."""
+        present = {(it.about, it.kind): impersonal_text(it) for it in alerts if not it.is_warning}
         for key in [each for each in self._open if each not in present]:
             self._trace.add(TraceKind.ALERT_ENDED, _sentence(key[0], self._open.pop(key)))
         for key, text in present.items():
@@ -40,11 +34,11 @@ class AlertTracer:
                 self._trace.add(TraceKind.ALERT, _sentence(key[0], text))
 
 
-def impersonal_alert(about: str, text: str) -> str:
-    """Return an alert's text without members' names, and without what staff have typed."""
-    if (kind := kind_of(text)) == GENERAL:
-        kind = next((PERSONAL_PARTS[each] for each in about.split() if each in PERSONAL_PARTS), "")
-    return impersonal(kind) or str.__str__(text)
+def impersonal_text(alert: Alert) -> str:
+    """Return an alert's problem without members' names, and without what staff have typed."""
+    if (kind := alert.kind) == GENERAL:
+        kind = next((PERSONAL_PARTS[it] for it in alert.about.split() if it in PERSONAL_PARTS), "")
+    return impersonal(kind) or alert.problem
 
 
 def _sentence(about: str, text: str) -> str:

@@ -3,7 +3,8 @@
 import re
 
 from tangleway.alerts.catalogue import SUBJECTS, kinds_in
-from tangleway.alerts.kind import AlertKind, Severity
+from tangleway.alerts.kind import AlertKind
+from tangleway.alerts.problem import Severity
 from tests.documentation.reference.texts import page, prose
 
 INTRODUCTION = """# Alerts

@@ -11,6 +11,7 @@ import pytest
 import structlog
 
 from ledger_core import KeyPair
+from tangleway.alerts.faults import Faults
 from tangleway.runtime import SystemClock, ZmqTransport
 from tangleway.runtime.sessions import seller_sockets
 from tests.support.patience import PATIENCE_S, beside, until
@@ -86,7 +87,7 @@ async def test_a_seller_advertises_the_address_that_its_machine_has_now(host, mo
             ),
             follower=SimpleNamespace(node="tcp://127.0.0.1:9"),
             own=None,
-            problems={},
+            faults=Faults(),
             transport=transport,
             key_pair=KEY,
             clock=SystemClock(),
@@ -95,11 +96,11 @@ async def test_a_seller_advertises_the_address_that_its_machine_has_now(host, mo
         sockets = seller_sockets.SellerSockets(runtime, advertise)
         await sockets.open()
         async with beside(sockets.follow_address()):
-            await until(lambda: "has no route" in runtime.problems.get("listen", ""))
+            await until(lambda: "has no route" in runtime.faults.get("listen", ""))
             for address in ("127.0.0.2", "127.0.0.3"):
                 present[0] = address
                 await until(lambda: bool(adverts) and present[0] in adverts[-1])
                 await transport.connect(adverts[-1], KEY.public_key).send(b"hello")
                 assert (await sockets.receive())[1] == b"hello"
-            assert (len(adverts), runtime.problems["listen"]) == (2, "")
+            assert (len(adverts), runtime.faults.get("listen", "")) == (2, "")
         await sockets.close()

@@ -8,7 +8,6 @@ from unittest.mock import patch
 
 from charger_agent.power.no_power import NoPowerWatch
 from charger_agent.power.overload import OverloadWatch
-from tangleway.alerts.faults import is_warning, kind_of
 from tests.ordinary.buildings import stage
 from tests.ordinary.buildings.plan import LEAVES_S, generated_plan
 from tests.ordinary.silence.judge import (
@@ -50,8 +49,8 @@ def watched(plan, mistake=""):
             self._overload.check(at_s)
             alerts.extend(Seen(at_s, name, NO_POWER) for name in self._no_power.overdue())
             alerts.extend([Seen(at_s, "", OVERLOAD)] * bool(self._overload.lasting))
-            for name, text in self.power.alerts.items():
-                alerts.extend([Seen(at_s, name, kind_of(text), str(text))] * (not is_warning(text)))
+            for name, it in self.power.alerts.problems():
+                alerts.extend([Seen(at_s, name, it.kind, str(it))] * (not it.is_warning))
             return []
 
     with patch.object(stage, "Bench", WatchedBench):

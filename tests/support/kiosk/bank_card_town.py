@@ -13,7 +13,7 @@ from charger_agent import Pricing
 from ledger_core import TOKEN, Currency
 from parking_agent import ParkingPricing
 from tangleway.alerts.alert import fault_alerts
-from tangleway.alerts.faults import gathered
+from tangleway.alerts.faults import Faults
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import Kiosk, KioskSettings, LinkedIds, PrepaidCards, VisitorSale
 from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
@@ -173,7 +173,7 @@ class Street:
 
     def alerts(self) -> dict[str, str]:
         """Return the sentences of the kiosk's alerts about bank cards, by their kind."""
-        found = fault_alerts(gathered(self._problems, self.payments.alerts))
+        found = fault_alerts(Faults(self._problems, self.payments.alerts))
         return {each.kind: each.problem for each in found}
 
     def earned(self) -> int:
@@ -204,7 +204,7 @@ class Street:
                     ) as self.kiosk,
                     bank_sales(self.kiosk, payments, runtime, secret=SECRET) as bank,
                 ):
-                    self.payments, self._problems = payments, runtime.problems
+                    self.payments, self._problems = payments, runtime.faults
                     more = {"secret": SECRET, "receipts": self.folder, "bank": bank}
                     pages = Pages(self.kiosk, self.cards, ids, settings=settings, **more)
                     async with serve_pages(pages, settings.listen):

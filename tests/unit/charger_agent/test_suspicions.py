@@ -39,7 +39,7 @@ def test_failed_start_alert_clears_only_when_energy_flows_after_the_retry_delay(
     suspicions.suspect("a", TroubleKind.START, "refused")
     clock.now_s += after_s
     suspicions.record_energy("a")
-    assert suspicions.alert("a") == alert
+    assert str(suspicions.alert("a") or "") == alert
 
 
 async def test_outlets_retry_delay_after_an_overload_survives_a_restart_until_it_is_cleared(clock):

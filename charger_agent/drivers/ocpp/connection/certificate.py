@@ -10,6 +10,7 @@ from structlog.typing import FilteringBoundLogger
 
 from ledger_core.units import US_PER_S
 from tangleway.alerts.kinds.outlets import CERTIFICATE_EXPIRES, CERTIFICATE_UNUSABLE
+from tangleway.alerts.problem import Problem
 from tangleway.runtime import UnknownDriverError
 
 RSA_CIPHER_SUITES = "AES128-GCM-SHA256:AES256-GCM-SHA384"
@@ -53,8 +54,8 @@ class ServerCertificate:
         self._refresh()
         return self._context
 
-    def alert(self, now_us: int) -> str:
-        """Return what is wrong with the certificate, and the remedy; empty if all is well."""
+    def alert(self, now_us: int) -> Problem | None:
+        """Return what is wrong with the certificate, if anything."""
         self._refresh()
         left = self._expires - dt.datetime.fromtimestamp(now_us / US_PER_S, dt.UTC)
         verb = "expires" if left.total_seconds() > 0 else "expired"
@@ -63,7 +64,7 @@ class ServerCertificate:
             return CERTIFICATE_UNUSABLE(file=self._file.name, reason=self._problem, expiry=expiry)
         if left <= min(ALERT_BEFORE_EXPIRY, (self._expires - self._begins) * ALERT_SHARE):
             return CERTIFICATE_EXPIRES(file=self._file.name, expiry=expiry)
-        return ""
+        return None
 
     def _refresh(self) -> None:
         if (stamp := self._read_stamp()) == self._stamp:

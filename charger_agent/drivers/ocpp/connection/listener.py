@@ -44,6 +44,7 @@ from charger_agent.drivers.ocpp.connection.wire import (
     WireClosedError,
 )
 from ledger_core.units import US_PER_S
+from tangleway.alerts.problem import Problem
 from tangleway.basics.connections import (
     ACCEPTED_AT_ONCE,
     StrangersLimit,
@@ -146,9 +147,9 @@ class StationListener:
         """The identities of the stations that may connect."""
         return tuple(sorted(self._stations))
 
-    def faults(self) -> dict[str, str]:
+    def faults(self) -> dict[str, Problem]:
         """Return an alert if the certificate expires soon, or its new files cannot be loaded."""
-        alert = self._tls.alert(self._clock.now_us()) if self._tls else ""
+        alert = self._tls.alert(self._clock.now_us()) if self._tls else None
         return {"certificate": alert} if alert else {}
 
     async def join(self, station: ExpectedStation) -> None:

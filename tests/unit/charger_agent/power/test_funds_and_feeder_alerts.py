@@ -7,7 +7,6 @@ import pytest
 from charger_agent.power.buy_back import BuyBack
 from charger_agent.power.grid_connection import connection_alerts
 from tangleway.alerts.alert import fault_alerts
-from tangleway.alerts.faults import kind_of
 from tangleway.capacity import CapacitySource, ImportCapacity
 
 
@@ -35,6 +34,6 @@ async def test_alert_about_low_funds_ends_with_the_next_slice_that_they_cover():
     feed = SimpleNamespace(reserved=0)
 
     assert not await buy_back.reserve(feed, 501)
-    assert kind_of(buy_back.alert) == "funds-low"
+    assert buy_back.alert.kind == "funds-low"
     assert await buy_back.reserve(feed, 500)
     assert not buy_back.alert

@@ -11,7 +11,7 @@ from charger_agent.power.lasting_facts import with_consequences
 from charger_agent.power.no_power import NoPowerWatch
 from charger_agent.power.overload import OverloadWatch
 from charger_agent.settings import CircuitSettings
-from tangleway.alerts.faults import is_warning, kind_of
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.outcomes import TAKES_NO_LIMITS
 from tangleway.capacity import CapacitySource
 from tangleway.runtime import pass_turns
@@ -140,13 +140,13 @@ async def test_station_without_limits_is_a_warning_except_while_a_neighbour_wait
     bench = PowerBench(33, Station(keeps_limits=False, unconfirmed_w=32 * A, station_alert=fact))
     await bench.come("a")
     await bench.read(32)
-    assert is_warning(with_consequences({"CP1": fact}, bench.power)["CP1"])
+    assert with_consequences(Faults({"CP1": fact}), bench.power).of("CP1") == (fact,)
 
     second = await come(bench, "b")
-    assert is_warning(with_consequences({"CP1": fact}, bench.power)["CP1"])
-    alert = with_consequences({"CP1": fact}, bench.power, long_waits=["b"])["CP1"]
-    assert (kind_of(alert), alert) == ("car-held-up", f"a paid car is waiting, because {fact}")
+    assert with_consequences(Faults({"CP1": fact}), bench.power).of("CP1") == (fact,)
+    [alert] = with_consequences(Faults({"CP1": fact}), bench.power, long_waits=["b"]).of("CP1")
+    assert (alert.kind, str(alert)) == ("car-held-up", f"a paid car is waiting, because {fact}")
 
     bench.visits.remove(second)
     bench.power.release(second)
-    assert is_warning(with_consequences({"CP1": fact}, bench.power)["CP1"])
+    assert with_consequences(Faults({"CP1": fact}), bench.power).of("CP1") == (fact,)

@@ -23,8 +23,8 @@ def alerts(check, powers_w, *, factor=1.0, reads_s=10, lag_s=0, from_s=0):
 @pytest.mark.parametrize("factor", [0.5, 0.7, 1.4, 2])
 def test_miscalibrated_meter_raises_an_alert_that_a_correct_charge_clears(factor):
     check = RegisterCheck()
-    assert "bills may be wrong" in alerts(check, [5_500] * 120, factor=factor)[-1]
-    assert alerts(check, [5_500] * 120, from_s=2_000)[-1] == ""
+    assert "bills may be wrong" in alerts(check, [5_500] * 120, factor=factor)[-1].cause
+    assert alerts(check, [5_500] * 120, from_s=2_000)[-1] is None
 
 
 def test_a_slow_and_late_meter_raises_no_alert_while_the_power_changes():

@@ -203,7 +203,7 @@ async def test_problem_that_keeps_changing_its_kind_is_sent_in_time(bench):
 
 
 async def test_alert_that_was_sent_without_a_kind_is_not_repeated_after_an_upgrade(bench):
-    bench.fail("1", str.__str__(METER_DEAD()))
+    bench.fail("1", str(METER_DEAD()))
     await bench.wait(300)
     bench.restart()
     bench.raise_alert("1", METER_DEAD())

@@ -1,11 +1,12 @@
 """Tables of faults, and the alerts that come from them."""
 
-import msgspec
 import pytest
 
-from tangleway.alerts.alert import Alert, fault_alerts, faults_of
-from tangleway.alerts.faults import Faults, gathered, plain_faults
-from tangleway.alerts.kind import AlertKind, Sales, Severity
+from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.faults import Faults
+from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity, quoted
+from tangleway.runtime.old_names.problems import ProblemSentences
 
 JAM = AlertKind(
     code="jam", sales=Sales.STOP, cause="{count} cars wait", remedy="call: 112", meaning="A jam."
@@ -26,7 +27,7 @@ def kinds(faults):
 
 @pytest.mark.alerts("jam")
 def test_alert_keeps_its_identity_when_its_values_change():
-    [first], [second] = (fault_alerts({"exit": JAM(count=count)}) for count in (2, 3))
+    [first], [second] = (fault_alerts(Faults({"exit": JAM(count=count)})) for count in (2, 3))
 
     assert first.key == second.key
     assert (second.cause, second.remedy) == ("3 cars wait", "call: 112")
@@ -34,10 +35,10 @@ def test_alert_keeps_its_identity_when_its_values_change():
 
 def test_part_has_two_alerts_that_end_apart():
     faults = Faults()
-    for problem in ("it is hot", JAM(count=2), JAM(count=3)):
+    for problem in (quoted("it is hot"), JAM(count=2), JAM(count=3)):
         faults.add("exit", problem)
     assert kinds(faults) == [("exit", "jam"), ("exit", "general")]
-    assert plain_faults(faults) == {"exit": "3 cars wait: call: 112"}
+    assert faults.published == {"exit": "3 cars wait: call: 112"}
 
     faults.end("exit", JAM)
 
@@ -46,17 +47,40 @@ def test_part_has_two_alerts_that_end_apart():
 
 
 def test_warning_hides_no_alert_and_is_no_fault():
-    faults = gathered({"1": JAM(count=2)}, {"1": OLD(), "2": OLD()})
+    faults = Faults({"1": JAM(count=2)}, {"1": OLD(), "2": OLD()})
 
-    assert plain_faults(faults) == {"1": "2 cars wait: call: 112"}
+    assert faults.published == {"1": "2 cars wait: call: 112"}
     assert [each.is_warning for each in fault_alerts(faults)] == [False, True, True]
 
 
-def test_kinds_survive_an_error_and_a_message():
-    faults = gathered({"1": str(OSError(JAM(count=2)))}, {"1": OLD(), "2": "it is hot"})
-    sent = msgspec.json.encode(fault_alerts(faults))
+def test_merging_keeps_every_kind_and_shows_the_later_table_first():
+    faults = Faults(Faults({"1": JAM(count=2)}, {"1": OLD()}), {"1": quoted("hot"), "2": None})
 
-    received = faults_of(msgspec.json.decode(sent, type=list[Alert]))
+    assert kinds(faults) == [("1", "general"), ("1", "jam"), ("1", "old")]
+    assert faults == {"1": "hot"}
 
-    assert kinds(received) == [("1", "jam"), ("1", "old"), ("2", "general")]
-    assert fault_alerts(received) == fault_alerts(faults)
+
+@pytest.mark.parametrize(
+    ("text", "shown"),
+    [
+        ("outlet '2' is faulted (hot): let it cool", ("faulted (hot)", "let it cool")),
+        ("outlet '2': it is hot", ("it is hot", "")),
+        ("it is hot", ("it is hot", "")),
+    ],
+)
+def test_drivers_sentence_gives_cause_and_remedy_without_the_parts_name(text, shown):
+    [alert] = fault_alerts(Faults.quoting({"2": text}))
+
+    assert (alert.cause, alert.remedy) == shown
+
+
+def test_custom_code_still_reads_and_writes_the_runtimes_problems_as_sentences():
+    faults = Faults({"exit": JAM(count=2)})
+    problems = ProblemSentences(faults)
+
+    problems["pump"] = "it is dry: fill it"
+    problems.add("exit", "it is hot")
+    assert kinds(faults) == [("exit", "general"), ("exit", "jam"), ("pump", "general")]
+
+    problems["exit"] = ""
+    assert dict(problems) == {"pump": "it is dry: fill it"}

@@ -40,8 +40,8 @@ def view_with(faults, **more):
     return replace(VIEW, alerts=tuple(alerts), **more)
 
 
-NO_BROKER = str.__str__(network.NO_BROKER())
-NO_NODE = str.__str__(network.NO_NODE())
+NO_BROKER = str(network.NO_BROKER())
+NO_NODE = str(network.NO_NODE())
 THREE_TROUBLES = view_with({"2": FAULT, "ledger": NO_NODE}, unknown_badges=(BADGE,))
 
 

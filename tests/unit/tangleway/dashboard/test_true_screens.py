@@ -3,6 +3,7 @@
 import pytest
 
 from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.faults import Faults
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.past_sales import JournalSales
 from tangleway.dashboard.site_sessions import merge_sessions
@@ -58,4 +59,4 @@ async def test_overview_shows_the_sales_count_while_no_purchase_is_running():
     ],
 )
 def test_alert_text_does_not_repeat_the_outlet_or_gate_name(about, problem, shown):
-    assert [each.text for each in fault_alerts({about: problem})] == [shown]
+    assert [each.text for each in fault_alerts(Faults.quoting({about: problem}))] == [shown]

@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.alerts.faults import kind_of
 from tangleway.operations.backups import backup_history
 from tangleway.operations.backups.backup_history import HISTORY_FILE, backup_faults, note_backup
 
@@ -28,7 +27,7 @@ def fail(folder, output=DISK):
 
 
 def kinds_at(folder, hour):
-    return list(map(kind_of, backup_faults(folder, round((1_000 + hour) * HOUR_US)).values()))
+    return [each.kind for each in backup_faults(folder, round((1_000 + hour) * HOUR_US)).values()]
 
 
 @pytest.mark.alerts("backup-overdue")

@@ -6,7 +6,6 @@ from types import SimpleNamespace
 import pytest
 
 from ledger_core import TOKEN
-from tangleway.alerts.faults import kind_of
 from tangleway.operations.sites import kiosk_money
 from tests.support.town.town import key_of
 
@@ -32,8 +31,8 @@ async def test_account_for_fewer_than_ten_purchases_raises_an_alert(tmp_path, mo
     money = kiosk_money.KioskMoney(settings, treasury=None, warn=warnings.append)
 
     await money.check()
-    assert kind_of(money.problem) == "kiosk-money-low"
-    assert warnings == [money.problem]
+    assert money.problem.kind == "kiosk-money-low"
+    assert warnings == [str(money.problem)]
 
     account.balance = 500 * TOKEN
     await money.check()

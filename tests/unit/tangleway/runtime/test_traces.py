@@ -12,6 +12,7 @@ import pytest
 from charger_agent.drivers.ocpp.connection.frame_trace import masked_frames, trace_frame
 from parking_agent.closures import closure_alert, closure_of
 from parking_agent.operator_commands import SiteStanding
+from tangleway.alerts.alert import alert_of, quoted_alerts
 from tangleway.runtime import DriverSilentError, ManualClock
 from tangleway.runtime.settings import AgentSettings
 from tangleway.runtime.traces.alerts import AlertTracer
@@ -205,9 +206,11 @@ async def test_alert_start_and_end_are_traced_without_members_names(tmp_path):
     site = Site(tmp_path)
     alerts = AlertTracer(site.traces.device("alerts"))
 
-    alerts.update({"disk": "only 300 MB are left"})
-    alerts.update({"disk": "only 290 MB are left", "members": "row 2 (Ada Byron): no badge"})
-    alerts.update({"members": "row 2 (Ada Byron): no badge"})
+    alerts.update(quoted_alerts({"disk": "only 300 MB are left"}))
+    alerts.update(
+        quoted_alerts({"disk": "only 290 MB are left", "members": "row 2 (Ada Byron): no badge"})
+    )
+    alerts.update(quoted_alerts({"members": "row 2 (Ada Byron): no badge"}))
 
     assert [(each.kind, each.text[:20]) for each in await site.traces.latest("alerts")][1:] == [
         ("alert", "disk: only 300 MB ar"),
@@ -223,7 +226,7 @@ async def test_trace_of_a_site_closure_omits_the_free_text_reason_that_staff_typ
     site = Site(tmp_path)
     alert = closure_alert(closure_of(standing, "Ada (B-XY 4711): on the ramp"))
 
-    AlertTracer(site.traces.device("alerts")).update({"site": alert})
+    AlertTracer(site.traces.device("alerts")).update([alert_of(alert, about="site")])
 
     recorded = (await site.traces.latest("alerts"))[-1].text
-    assert recorded == closure_alert(closure_of(standing, ""))
+    assert recorded == str(closure_alert(closure_of(standing, "")))

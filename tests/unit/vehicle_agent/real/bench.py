@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from ledger_core import TOKEN, UnavailableError
 from scenarios.simulation.clock import SimulatedClock
 from scenarios.simulation.loop import VirtualLoop
+from tangleway.alerts.faults import Faults
 from tangleway.negotiation import Phase
 from tangleway.runtime import Entry, MemoryJournal
 from tests.support.dialogues.cast import BUYER, NOW_US
@@ -74,7 +75,7 @@ class CarBench:
             boot=0,
             folder=None,
             currency=None,
-            problems={},
+            faults=Faults(),
             key_pair=BUYER,
             clock=self.clock,
             journal=BenchJournal(self.sellers),

@@ -5,6 +5,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from ledger_core import TOKEN
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.local_reports import CAR, read_local_report, report_file
 from tangleway.negotiation import CarDetails
 from tests.unit.vehicle_agent.real.bench import spending_limits
@@ -41,7 +42,7 @@ def test_status_shows_the_current_activity_at_each_stage_of_a_trip(car, mill):
 def test_unconnected_data_source_becomes_a_fault_after_ten_seconds(car):
     car.start()
     report, car.signals.receiver_problem = OwnerReport(car.agent, title="anna"), "no gpsd"
-    car.runtime.problems = {"disk": "full", "debts": ""}
+    car.runtime.faults = Faults.quoting({"disk": "full", "debts": ""})
     car.wait(9)
     assert report.faults() == {"disk": "full"}
     car.wait(1)

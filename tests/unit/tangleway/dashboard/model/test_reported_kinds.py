@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from tangleway.alerts.alert import Alert, fault_alerts
-from tangleway.alerts.faults import plain_faults, together
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.barriers import CAMERA_FAULT, EXIT_SHUT
 from tangleway.alerts.kinds.kiosk import SHORTFALL
 from tangleway.alerts.local_reports import KIOSK, read_local_report, report_file
@@ -29,9 +29,9 @@ def seller(faults, alerts):
 
 
 def test_both_alerts_of_a_barrier_are_listed():
-    faults = {"exit": together(EXIT_SHUT(bays="3"), CAMERA_FAULT())}
+    faults = Faults({"exit": CAMERA_FAULT()}, {"exit": EXIT_SHUT(bays="3")})
 
-    alerts = status_after(seller(plain_faults(faults), fault_alerts(faults))).alerts
+    alerts = status_after(seller(faults.published, fault_alerts(faults))).alerts
 
     assert [(each.code, each.about, each.kind, each.remedy) for each in alerts] == [
         ("fault", "exit", "exit-shut", "go there"),
@@ -64,7 +64,7 @@ async def publishing_kiosk(folder, monkeypatch):
     telemetry = SimpleNamespace(publish=lambda kind, **fields: sent.append((kind, fields)))
     monkeypatch.setattr(own_alerts, "public_telemetry", lambda _: telemetry)
     async with Town(speed=1).runtime(charger(), "charger") as runtime:
-        runtime.problems.add("shortfall 1f", SHORTFALL(payer="Anna", amount="2 €", outlet="1"))
+        runtime.faults.add("shortfall 1f", SHORTFALL(payer="Anna", amount="2 €", outlet="1"))
         async with beside(own_alerts.KioskAlerts(runtime).publish(folder)):
             await wait_until(lambda: sent)
             yield sent[0]

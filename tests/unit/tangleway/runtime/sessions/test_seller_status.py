@@ -10,6 +10,7 @@ import pytest
 import structlog
 from structlog.testing import capture_logs
 
+from tangleway.alerts.faults import Faults
 from tangleway.basics.recent_warnings import RecentWarnings
 from tangleway.runtime import MemoryJournal, SystemClock, end_tasks
 from tangleway.runtime.accounts import SalesBook
@@ -22,7 +23,7 @@ def status_of(reported: list[dict[str, Any]], **settings: object) -> SellerStatu
     clock = SystemClock()
     runtime: Any = SimpleNamespace(
         clock=clock,
-        problems={"disk": ""},
+        faults=Faults(),
         own=None,
         warnings=RecentWarnings(),
         log=structlog.get_logger(),
