@@ -86,9 +86,12 @@ class StayWatch:
         """Measure how long cars that owe nothing have been waiting at the exit."""
         free = self._free
         car_park = book.process
+        # A car that has come back into its stay is parking, although an earlier dialogue has ended.
+        parking = {each.entry.dialogue for each in self._cars if each.entry} - free.keys()
         for parked in book.inside.values():
             dialogues = {parked.stay, *parked.names}
-            if not parked.out_since_us and free.keys().isdisjoint(dialogues):
+            is_free = parking.isdisjoint(dialogues) and not free.keys().isdisjoint(dialogues)
+            if not (parked.out_since_us or is_free):
                 self._waited_s.pop(parked.stay, None)
             elif car_park.is_running:
                 waited_s = self._waited_s.get(parked.stay, 0.0) + LOOK_EVERY_S

@@ -15,7 +15,7 @@ from tests.support.shares import slow_after
 SCENARIO = Path(__file__).with_name("trouble.toml")
 
 
-@pytest.mark.seeds(*slow_after(1, (2, 5, 11)))
+@pytest.mark.seeds(*slow_after(1, (2, 5, 11, 610450424)))
 def test_invariants_hold_and_all_cars_leave_despite_random_failures(seed):
     outcome = simulate(load_scenario(SCENARIO), seed)
     assert [each for each in outcome.findings if not each.ok] == []
