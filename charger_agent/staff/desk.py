@@ -32,6 +32,7 @@ from tangleway.runtime import (
     end_tasks,
     serve_operator_socket,
 )
+from tangleway.runtime.tasks import keep_running
 
 Handler = Callable[[RunningSite, SiteCommand], Awaitable[SiteReply]]
 """Carries out a command. The sentence and exit code of a `TanglewayError` become the reply."""
@@ -47,9 +48,6 @@ ACTIONS: dict[str, Handler] = {
     "release": release,
 }
 """The commands that change something, by verb. Each is recorded with its user and reason."""
-
-RESTART_S = 5.0
-"""Pause after which a background task is started again if it has failed. [real s]"""
 
 
 class StaffDesk:
@@ -79,7 +77,8 @@ class StaffDesk:
         jobs = [monitor.run, site.kiosk.run, monitor.follow_runner, site.closures.run]
         if settings.notify:
             jobs.append(monitor.send_alerts)
-        tasks = [asyncio.create_task(self._keep_running(each)) for each in jobs]
+        guard = partial(keep_running, clock=site.ports.clock, log=site.ports.log)
+        tasks = [asyncio.create_task(guard(each, each.__qualname__)) for each in jobs]
 
         path = site_socket(Path(settings.journal), settings.name)
         async with contextlib.AsyncExitStack() as stack:
@@ -162,12 +161,3 @@ class StaffDesk:
             return await handler(self._site, command)
         except TanglewayError as error:
             return SiteReply(text=str(error), exit_code=error.exit_code)
-
-    async def _keep_running(self, job: Callable[[], Awaitable[None]]) -> None:
-        """Run a background task; its failure must not end the site's sales."""
-        while True:
-            try:
-                return await job()
-            except Exception:
-                self._site.ports.log.exception("background task failed; restarting it")
-            await self._site.ports.clock.sleep(RESTART_S)

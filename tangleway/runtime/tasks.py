@@ -1,8 +1,17 @@
-"""Ends tasks reliably: a task that waits for a broker or a device may miss its cancellation."""
+"""Keeps background tasks running, and ends tasks reliably.
+
+A task that waits for a broker or a device may miss its cancellation.
+"""
 
 import asyncio
-from collections.abc import Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
 from typing import Any
+
+from structlog.typing import FilteringBoundLogger
+
+from tangleway.runtime.clock import Clock
+from tangleway.runtime.errors import JournalDamagedError, JournalUnavailableError
 
 CANCEL_AGAIN_S = 0.1
 """How long to wait before cancelling a task again. [s]"""
@@ -10,6 +19,55 @@ CANCEL_AGAIN_S = 0.1
 CANCELS_MAX = 10
 """Number of attempts to cancel a task that runs third-party code, such as a driver; after that, the
 task is abandoned."""
+
+TASK_RESTART_S = 5.0
+"""Pause before a background task is started again. [real s]"""
+
+JOURNAL_ERRORS = (JournalUnavailableError, JournalDamagedError)
+"""The errors after which a seller must not go on."""
+
+
+async def keep_running(
+    job: Callable[[], Awaitable[None]],
+    what: str,
+    *,
+    clock: Clock,
+    log: FilteringBoundLogger,
+    fatal: tuple[type[Exception], ...] = (),
+    event: str = "background task failed; restarting it",
+    pause_s: float = TASK_RESTART_S,
+) -> None:
+    """Repeat a background task until cancelled, and log its errors.
+
+    Args:
+        job: The task, or one round of it.
+        what: Its name in the log.
+        fatal: The errors that are raised instead.
+        event: The log's line for an error.
+        pause_s: The pause after each error or round. [real s]
+    """
+    while True:
+        if (error := await run_until_error(job, fatal=fatal)) is not None:
+            with suppress(OSError):  # The log may be on the disk that is full.
+                log.error(event, chore=what, exc_info=error)
+        await clock.sleep(pause_s)
+
+
+async def run_until_error(
+    work: Callable[[], Awaitable[None]], *, fatal: tuple[type[Exception], ...] = JOURNAL_ERRORS
+) -> BaseException | None:
+    """Run a task; return the error that interrupted it, unless that is one of the `fatal` ones."""
+    try:
+        await work()
+    except fatal:
+        raise
+    except asyncio.CancelledError as error:
+        if not is_foreign_cancellation():
+            raise
+        return error
+    except Exception as error:  # noqa: BLE001  (the caller logs it, with its traceback)
+        return error
+    return None
 
 
 async def run_until_first_done(*works: Coroutine[Any, Any, None]) -> None:

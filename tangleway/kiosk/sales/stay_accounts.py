@@ -7,6 +7,7 @@ its money from the kiosk's account when an offer is accepted, and returns the re
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
 
 from ledger_core import TanglewayError, UnavailableError
 from tangleway.buying import CardBuyer, PricedOffer, TripAccounts
@@ -14,6 +15,7 @@ from tangleway.kiosk.errors import KioskEmptyError
 from tangleway.kiosk.offers.seller_offers import OFFERS_MAX
 from tangleway.kiosk.reasons import Reason
 from tangleway.runtime import Wallet
+from tangleway.runtime.tasks import keep_running
 
 FUND_S = 30.0
 """How long a visitor at the entry waits for the ledger, as long as a node needs to restart. [real
@@ -147,15 +149,20 @@ class StayAccounts:
         Visitors do not wait for that: with many parked cars and a slow node, it takes minutes.
         """
         runtime = self._buyer.runtime
+        event = "cannot collect money of ended stays now"
+        collect = partial(self._collect_when_due, event)
+        await keep_running(
+            collect, "leftovers", clock=runtime.clock, log=runtime.log, event=event, pause_s=CLEAR_S
+        )
+
+    async def _collect_when_due(self, event: str) -> None:
+        runtime = self._buyer.runtime
         while True:
             self._has_money_to_collect.clear()
             try:
                 await self._accounts.clear()
             except TanglewayError as error:
-                runtime.log.warning("cannot collect money of ended stays now", reason=str(error))
-                await runtime.clock.sleep(CLEAR_S)
-            except Exception:
-                runtime.log.exception("cannot collect money of ended stays now")
+                runtime.log.warning(event, reason=str(error))
                 await runtime.clock.sleep(CLEAR_S)
 
             with suppress(TimeoutError):

@@ -33,6 +33,7 @@ from tangleway.runtime import (
 )
 from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.runtime.links import running_broker
+from tangleway.runtime.tasks import keep_running
 
 INVITATION_INTERVAL_S = 2.0
 """Interval for checking whether the broker has a new password. [s]"""
@@ -148,11 +149,8 @@ async def watch_town(
     async def until_new_password(url: str) -> None:
         await _next_login(inner, BrokerSettings(url=url))
 
-    with suppress(TimeoutError):
-        async with asyncio.timeout(NODE_START_S):
-            await has_broker.wait()
-    while True:
-        try:
+    async def watch_with_each_password() -> None:
+        while True:
             own = Invitation.read(inner / INVITATION)
             first = own.operators[0]
             key = own.trusted.log.public_key
@@ -163,9 +161,14 @@ async def watch_town(
             watch = TownWatch(folder, targets, service=service, faults=problems, clock=clock)
             beats = sender.run(partial(is_open, first.node, key))
             await run_until_first_done(watch.run(), beats, until_new_password(first.broker))
-        except Exception:  # noqa: BLE001 (it is logged)
-            structlog.get_logger().exception("background task failed; restarting it")
-            await asyncio.sleep(NODE_START_S)
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(NODE_START_S):
+            await has_broker.wait()
+    log = structlog.get_logger()
+    await keep_running(
+        watch_with_each_password, "watching", clock=clock, log=log, pause_s=NODE_START_S
+    )
 
 
 def _place_of(broker: BrokerSettings, machine: int) -> BrokerSettings:
