@@ -32,6 +32,7 @@ from scenarios.schema.member_tables import (
 )
 from scenarios.schema.programs import AgentProgram
 from scenarios.schema.trust_tables import VALIDATORS_MAX, FaultTable, PolicyTable, ValidatorTable
+from tangleway.basics.script_limits import PLANNED_YEARS_MAX
 from tangleway.negotiation import Service, State
 from tangleway.runtime import Name
 from tangleway.settings import MONEY, CurrencyCode
@@ -47,6 +48,9 @@ BEGINS_AT = "08:00"
 
 TIME_LIMIT_MAX_S = 366 * S_PER_DAY
 """Longest duration of a scenario. [s]"""
+
+LASTS_MAX_S = PLANNED_YEARS_MAX * 366 * S_PER_DAY
+"""Longest duration of a scenario in simulated time. [simulated s]"""
 
 NETWORK_SLACK_S = 600.0
 """The part of the usual time limit that is for the network's timeouts. [real s]"""
@@ -218,9 +222,14 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     time_zone: str = ""
     """The zone to which times with another zone are converted, such as `Europe/Berlin` or `+05:30`,
     unless `begins_at` has one. By default it is a seller's, or else that of the first such time."""
+    lasts_s: Annotated[float, msgspec.Meta(gt=0, le=LASTS_MAX_S)] | None = None
+    """How long the scenario lasts, such as `"31 d"`. Vehicles then stop wherever they are, and pay
+    for what they have received. Without it, the scenario lasts until all vehicles are done.
+    [simulated s]"""
     time_limit_s: Annotated[float, msgspec.Meta(gt=0, le=TIME_LIMIT_MAX_S)] = 0.0
-    """A run that takes longer is stopped, and fails. By default, it may last until a simulated day
-    after the last time in an itinerary, and ten real minutes more. [real s]"""
+    """A run that takes longer is stopped, and fails. By default, it may take a simulated day and
+    ten real minutes more than `lasts_s`. Without that key, the last time in an itinerary counts, or
+    a week for an itinerary function. [real s]"""
     network: NetworkTable = NetworkTable()
     """The ledger's network and the broker."""
     place: tuple[Place, ...]
@@ -282,9 +291,14 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
             raise ValueError("begins_at must be a time of day such as 07:30, or 2026-06-01 07:30")
         named_zone(self.time_zone)
         if not self.time_limit_s:
-            planned_s = max((table.planned_s for table in self.vehicle), default=0.0)
-            limit_s = round((planned_s + S_PER_DAY) / self.speed + NETWORK_SLACK_S, 0)
-            msgspec.structs.force_setattr(self, "time_limit_s", min(limit_s, TIME_LIMIT_MAX_S))
+            msgspec.structs.force_setattr(self, "time_limit_s", self.usual_limit_s)
+
+    @property
+    def usual_limit_s(self) -> float:
+        """The default of `time_limit_s`. [real s]"""
+        planned_s = self.lasts_s or max((table.planned_s for table in self.vehicle), default=0.0)
+        limit_s = round((planned_s + S_PER_DAY) / self.speed + NETWORK_SLACK_S, 0)
+        return min(limit_s, TIME_LIMIT_MAX_S)
 
     @property
     def is_overheard(self) -> bool:

@@ -1,5 +1,6 @@
-"""The progress bar of one simulation: the vehicles' steps, and the simulated time."""
+"""The progress bar of one simulation: its simulated hours, or else the vehicles' steps."""
 
+import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
@@ -14,10 +15,12 @@ def shown_progress(world: World, *, is_wanted: bool) -> Iterator[Callable[[], No
 
     The bar has no task or timer of its own, so it cannot change a simulation's result.
     """
-    vehicles = world.scenario.vehicle
+    scenario = world.scenario
+    vehicles = scenario.vehicle
     clock = world.new_clock()
     is_known = all(table.steps or not table.itinerary for table in vehicles)
     total = sum(table.count * len(table.steps) for table in vehicles) if is_known else None
+    hours = math.ceil((scenario.lasts_s or 0) / S_PER_HOUR)
 
     def update() -> None:
         if bar.disable:
@@ -26,7 +29,9 @@ def shown_progress(world: World, *, is_wanted: bool) -> Iterator[Callable[[], No
         hour = rest_s // S_PER_HOUR
         minute = rest_s % S_PER_HOUR // S_PER_MINUTE
         bar.set_postfix_str(f"day {day + 1}, {hour:02}:{minute:02}", refresh=False)
-        bar.update(world.watch.step_log.ended - bar.n)
+        passed_h = max(0, int(clock.story_s() - scenario.begins_s) // S_PER_HOUR)
+        bar.update((min(hours, passed_h) if hours else world.watch.step_log.ended) - bar.n)
 
-    with progress_bar("simulating", total=total, unit="steps", is_wanted=is_wanted) as bar:
+    unit = "hours" if hours else "steps"
+    with progress_bar("simulating", total=hours or total, unit=unit, is_wanted=is_wanted) as bar:
         yield update

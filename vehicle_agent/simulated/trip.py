@@ -5,6 +5,7 @@ import contextlib
 from ledger_core import UnavailableError
 from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.buying import end_dialogues
+from tangleway.negotiation import Phase
 from tangleway.runtime import BuyerSession, InstantBalances
 from vehicle_agent.simulated.market.attempts import SellerSearch
 from vehicle_agent.simulated.market.bargaining import Bargaining
@@ -104,6 +105,20 @@ class Trip:
         await end_dialogues(old_sessions, self._clock, within_s=RESUME_S)
         await self._progress.add_interrupted_payment()
         await self.drive.gantry_tolls.load(self._resumed)
+
+    async def break_off(self, reason: str) -> None:
+        """End what a cancelled step has left open, and pay for what the car has received."""
+        self._car.break_off(self._clock.story_s())
+        sessions = self._context.sessions.unfinished
+        for session in sessions:
+            if session.memory.phase is Phase.ASKED:  # Only an offer can be declined.
+                await session.offer()
+            await session.withdraw(reason)
+        for session in sessions:
+            await self._context.wait_for_end(session)
+        self._progress.charge_battery()
+        if (visit := self._progress.visit) is not None and visit.stay is not None:
+            await self._stays.finish(visit)
 
     async def finish(self) -> None:
         """Pay what the car still owes to gantries, and has promised at exits during an outage."""

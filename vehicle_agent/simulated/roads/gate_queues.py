@@ -42,9 +42,11 @@ class GateQueues:
         car.report(f"queueing at {need.gate}", VehicleActivity.QUEUEING)
 
         wait_s = await self._final_wait_s(need, reaches_s)
-        self.waited_s += wait_s
         passed_s = max(clock.story_s(), reaches_s + wait_s + service_s)
-        await clock.sleep_story(passed_s - clock.story_s())
+        try:
+            await clock.sleep_story(passed_s - clock.story_s())
+        finally:  # The scenario may end first.
+            self.waited_s += min(wait_s, clock.story_s() - reaches_s)
         car.go_on(passed_s)
         car.report(doing, activity)
 
