@@ -5,13 +5,15 @@ and the wait that the gate names includes the cars on their way. Times are simul
 """
 
 import math
-from bisect import bisect_right
+from bisect import bisect_right, insort
 from collections import deque
 from dataclasses import dataclass
 from operator import attrgetter
 from typing import Annotated
 
 import msgspec
+
+from scenarios.schema.service_times import ServiceTimes
 
 Booths = Annotated[int, msgspec.Meta(ge=1, le=100)]
 """The number of a gate's booths; the largest toll plazas have fewer than 100."""
@@ -25,6 +27,10 @@ class _Turn:
     arrival_s: float
     ready_s: float
     """The earliest start of its service. It is after the arrival if the gate heard of that late."""
+    service_s: float
+    vehicle_class: str
+    is_late: bool
+    """Whether the gate has heard of the arrival only afterwards."""
     start_s: float = math.nan
 
 
@@ -45,7 +51,7 @@ class GateQueue:
         self._coming: list[_Turn] = []  # The turns of cars on their way, by arrival.
         self._turns: dict[bytes, _Turn] = {}
 
-    def join(self, car: bytes, *, arrival_s: float, now_s: float) -> float:
+    def join(self, car: bytes, *, arrival_s: float, now_s: float, vehicle_class: str = "") -> float:
         """Give a car its turn, unless it has one for this arrival, and return its wait.
 
         Until the car has arrived, others may still get in front of it.
@@ -54,22 +60,30 @@ class GateQueue:
         self._admit_arrivals(now_s)
         if turn is None or turn.arrival_s != arrival_s:
             self._cancel(car, now_s)
-            turn = _Turn(arrival_s, ready_s=max(arrival_s, now_s - self.service_s))
+            ready_s = max(arrival_s, now_s - self.service_s)
+            turn = _Turn(arrival_s, ready_s, self.service_s, vehicle_class, arrival_s < now_s)
             self._add(car, turn)
             self._admit_arrivals(now_s)
         return turn.start_s - arrival_s
+
+    def service_s_of(self, car: bytes) -> float:
+        """Return the time in which a car passes that has joined the queue."""
+        return self._turns[car].service_s
 
     def expected_wait_s(self, car: bytes, *, arrival_s: float, now_s: float) -> float:
         """Return the wait that the gate names to a car; its own if it has a turn."""
         self._admit_arrivals(now_s)
         turn = self._turns.get(car)
-        if turn is not None and now_s < turn.start_s + self.service_s:
+        if turn is not None and now_s < turn.start_s + turn.service_s:
             return turn.start_s - turn.arrival_s
 
         known_s = self._free_after_s(self._position_of(arrival_s)) - arrival_s
         # Cars that have not set off yet may keep the present queue as long as it is.
-        present_s = self.free_s[-1] - now_s - self.service_s
-        return max(0.0, known_s, present_s)
+        return max(0.0, known_s, self._latest_wait_s(now_s))
+
+    def _latest_wait_s(self, now_s: float) -> float:
+        """Return how long the last car in the present queue still has to wait."""
+        return self.free_s[-1] - now_s - self.service_s
 
     def length(self, now_s: float) -> int:
         """Return the number of cars that wait, without those that are passing."""
@@ -119,3 +133,38 @@ class GateQueue:
         if cars < self.booths:
             return self.free_s[cars]
         return self._coming[cars - self.booths].start_s + self.service_s
+
+
+class VariedGateQueue(GateQueue):
+    """A queue in which each car has its own service time.
+
+    That time is drawn when the car arrives, so the draws are in the order of the queue. Cars on
+    their way are planned with the mean so far.
+    """
+
+    def __init__(self, times: ServiceTimes, booths: int = 1) -> None:
+        super().__init__(0.0, booths)
+        self._times = times
+        self._starts_s: deque[float] = deque()  # Of the cars that have arrived, and may still wait.
+
+    def length(self, now_s: float) -> int:
+        self._admit_arrivals(now_s)
+        return len(self._starts_s)
+
+    def _latest_wait_s(self, now_s: float) -> float:
+        return self._starts_s[-1] - now_s if self._starts_s else 0.0
+
+    def _admit_arrivals(self, now_s: float) -> None:
+        arrived = self._position_of(now_s)
+        for turn in self._coming[:arrived]:
+            turn.service_s = self._times.draw_s(turn.arrival_s, turn.vehicle_class)
+            earliest_s = max(turn.arrival_s, now_s - turn.service_s if turn.is_late else 0.0)
+            turn.start_s = max(earliest_s, self.free_s.popleft())
+            insort(self.free_s, turn.start_s + turn.service_s)
+            self._starts_s.append(turn.start_s)
+        if arrived:
+            del self._coming[:arrived]
+            self.service_s = self._times.mean_s
+            self._plan_from(0)
+        while self._starts_s and self._starts_s[0] <= now_s:
+            self._starts_s.popleft()

@@ -14,7 +14,8 @@ from parking_agent.agent import GateDeviceHost
 from parking_agent.gantries.gantry import GantrySeller
 from parking_agent.gates.toll_seller import TollGateSeller
 from parking_agent.toll import KIND as PLAIN_KIND, TollAgent
-from scenarios.schema.gate_queue import Booths, GateQueue
+from scenarios.schema.gate_queue import Booths, GateQueue, VariedGateQueue
+from scenarios.schema.service_times import ServiceTimes
 from tangleway.negotiation import Cfp, DialogueState, Opening, Refusal
 from tangleway.runtime import AgentKind, DevicePorts, JournalNotes, Runtime
 from vehicle_agent.simulated.roads.road_map import ServiceSeconds
@@ -31,6 +32,8 @@ class QueuedGateSettings(TollSettings, frozen=True, kw_only=True, forbid_unknown
 
     service_s: ServiceSeconds = 0.0
     """The time in which one car passes; 0 for no queue. [simulated s]"""
+    service_function: str = ""
+    """The function that returns that time for each car instead, as `module:name`."""
     booths: Booths = 1
     """The number of cars that can pass at once."""
 
@@ -40,8 +43,14 @@ class QueuedGateSeller(TollGateSeller):
 
     def __init__(self, settings: QueuedGateSettings, ports: DevicePorts, *, account: bytes) -> None:
         super().__init__(settings, ports, account=account)
-        self._queue = None
-        if settings.service_s:
+        self._queue: GateQueue | None = None
+        self._times: ServiceTimes | None = None
+        if settings.service_function:
+            self._times = ServiceTimes(
+                settings.service_function, gate=settings.name, seed=settings.seed, log=ports.log
+            )
+            self._queue = VariedGateQueue(self._times, settings.booths)
+        elif settings.service_s:
             self._queue = GateQueue(settings.service_s, settings.booths)
         self._free_us: JournalNotes[int | list[int]] | None = None
         self._saved_free_s: list[float] = []
@@ -77,7 +86,11 @@ class QueuedGateSeller(TollGateSeller):
             return None
         now_s = self._clock.story_s()
         if (arrival_s := _named_arrival_s(call)) is not None:
-            return self._queue.join(buyer, arrival_s=arrival_s, now_s=now_s)
+            wait_s = self._queue.join(
+                buyer, arrival_s=arrival_s, now_s=now_s, vehicle_class=call.needs.vehicle_class
+            )
+            adds_service = call.car is not None and call.car.adds_service
+            return wait_s + self._queue.service_s_of(buyer) if adds_service else wait_s
         arrival_s = now_s + self._ahead_s(call.needs.arrival_us)
         return self._queue.expected_wait_s(buyer, arrival_s=arrival_s, now_s=now_s)
 

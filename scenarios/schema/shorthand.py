@@ -3,6 +3,7 @@
 Anything that is not such a form stays as it is, so that the checks of the format can name it.
 """
 
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from copy import deepcopy
@@ -11,6 +12,8 @@ from scenarios.errors import ScenarioError
 from scenarios.schema.timeline import Table, spell_times
 from tangleway.basics.script_limits import OUTLETS_MAX
 from tangleway.settings import UNITS, quantity
+
+_FUNCTION_NAME = re.compile(r"[^\W\d][\w.]*:")
 
 
 def spelled_out(scenario: Table) -> Table:
@@ -32,8 +35,20 @@ def spelled_out(scenario: Table) -> Table:
         _spell_variety(vehicle)
     for car_park in _tables(scenario, "car_park"):
         _price_whole_stay(_table(car_park, "pricing"))
+    for index, gate in enumerate(_tables(scenario, "toll_gate")):
+        _spell_service_time(gate, key=f"toll_gate[{index}].service_s")
     spell_times(scenario)
     return scenario
+
+
+def _spell_service_time(gate: Table, *, key: str) -> None:
+    """Read a gate's `service_s` with a unit: the format takes any text for a function's name."""
+    text = gate.get("service_s")
+    if isinstance(text, str) and not _FUNCTION_NAME.match(text):
+        try:
+            gate["service_s"] = quantity(text, UNITS["s"], is_whole=False)
+        except ValueError as error:
+            raise ScenarioError(f"{key}: {error}") from error
 
 
 def _price_whole_stay(pricing: Table) -> None:

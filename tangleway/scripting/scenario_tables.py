@@ -17,7 +17,7 @@ from tangleway.settings.computed import plain_values
 from vehicle_agent import BuyingPolicy
 
 OWN_CODE_KEYS = frozenset(
-    {"control", "hook", "itinerary", "negotiate", "policy", "seller", "sharing"}
+    {"control", "hook", "itinerary", "negotiate", "policy", "seller", "service_s", "sharing"}
 )
 """The keys at which a scenario's file names a function, and its table may hold one."""
 

@@ -130,7 +130,7 @@ floor_percent = {floor}
 
 def test_every_kind_of_user_supplied_function_is_covered_by_a_hang_test():
     """A new one must be called through an `OwnCaller`, and hang in one of the tests below."""
-    assert {*SITE_FUNCTIONS, *CAR_FUNCTIONS, "seller"} == OWN_CODE_KEYS
+    assert {*SITE_FUNCTIONS, *CAR_FUNCTIONS, "seller", "service_s"} == OWN_CODE_KEYS
     assert SHOP_FUNCTIONS == METHODS
     parameters = inspect.signature(tw.sell).parameters.values()
     assert [each.name for each in parameters if "Callable" in str(each)] == ["deliver"]

@@ -2,11 +2,16 @@
 
 import heapq
 import random
+import threading
 from statistics import fmean
 
 import pytest
 
 import tangleway as tw
+from ledger_core import InputError
+from scenarios.schema.service_times import ServiceTimes
+from scenarios.simulation.telemetry import SILENT
+from tangleway.basics.own_code import lent_name
 
 HOUR = 3_600
 BATTERY = {
@@ -102,3 +107,87 @@ def test_car_that_gives_up_has_waited_as_long_as_its_patience(patience_s):
     fleet = cars([0, 100], [charges(HOUR)] * 2, patience_s=patience_s)
 
     assert waits_of(chargers(1, 1) | {"vehicle": fleet}) == [0, pytest.approx(patience_s, abs=15)]
+
+
+def plaza(starts_s, service_s, *, booths=1, **gate):
+    ends = ["west", "east"]
+    usual = {"road": ends, "at_m": 1_000, "price": "1", "service_s": service_s, "booths": booths}
+    drives = [{"step": "drive", "to": "east"}] * len(starts_s)
+    return {
+        "place": [{"name": name, "position_m": [2_000 * n, 0]} for n, name in enumerate(ends)],
+        "road": [{"ends": ends, "speed_limit_kmh": 50}],
+        "toll_gate": [usual | gate],
+        "vehicle": cars(starts_s, drives, place="west"),
+    }
+
+
+@pytest.mark.parametrize(("booths", "gate"), [(1, {}), (3, {}), (2, {"gantry": True})])
+@pytest.mark.seeds(1, 2, 3, slow_after=1)
+def test_each_car_at_a_toll_plaza_waits_as_in_a_queue_by_hand(booths, gate, seed):
+    dice = random.Random(seed)
+    starts_s = arrivals(dice, 40, mean_s=20 / booths)
+    services_s = [dice.expovariate(1 / 16) for _ in starts_s]
+
+    run = tw.simulate(plaza(starts_s, lambda car: services_s[car.number], booths=booths, **gate))
+
+    due_s = by_hand(starts_s, services_s, booths)
+    waits_s = [HOUR * step["wait_h"] for step in run.steps]
+    assert waits_s == pytest.approx(due_s, abs=0.02)
+    assert list(map(bool, waits_s)) == list(map(bool, due_s))
+    ends_s = [HOUR * (step["end_h"] - 8) - 144 for step in run.steps]
+    passed_s = list(map(sum, zip(starts_s, due_s, services_s, strict=True)))
+    assert ends_s == pytest.approx(passed_s, abs=3)
+
+
+def test_seed_decides_the_service_times():
+    town = plaza([0] * 4, lambda car: car.random.uniform(10, 60))
+
+    first, again, other = (tw.simulate(town, seed=seed).steps for seed in (1, 1, 2))
+
+    assert first == again
+    assert max(step["wait_h"] for step in first) != max(step["wait_h"] for step in other)
+
+
+def test_service_function_sees_each_car_once_in_the_order_of_arrival():
+    seen = []
+    town = plaza([100, 0, 50], lambda car: seen.append(car) or 10)
+    town["vehicle"][0]["vehicle_class"] = "truck"
+
+    tw.simulate(town)
+
+    assert [(car.number, car.vehicle_class) for car in seen] == [
+        *enumerate(["car", "car", "truck"])
+    ]
+    assert [HOUR * (car.hour - 8) for car in seen] == pytest.approx([72, 122, 172], abs=0.1)
+
+
+@pytest.mark.parametrize("answer", [-1, float("nan"), None, "12 s", 10**6])
+def test_service_function_that_returns_no_seconds_is_an_error(answer):
+    with pytest.raises(InputError, match=r"service_s function returned .*: return seconds"):
+        tw.simulate(plaza([0], lambda _: answer))
+
+
+@pytest.mark.parametrize(
+    ("text", "sentence"),
+    [("12 km", "service_s: .*km"), ("", "service_s: "), ("nowhere:draw", "service_s: .*loaded")],
+)
+def test_text_that_is_neither_a_time_nor_a_function_is_refused(text, sentence):
+    with pytest.raises(InputError, match=sentence):
+        tw.simulate(plaza([0], text))
+
+
+@pytest.mark.parametrize("text", ["30 s", "00:00:30", "PT30S"])
+def test_service_time_may_have_a_unit(text):
+    assert sorted(waits_of(plaza([0, 0], text))) == [0, pytest.approx(30, abs=0.01)]
+
+
+def test_live_gate_uses_the_mean_time_while_its_function_hangs():
+    may_return = threading.Event()
+
+    with lent_name(lambda car: may_return.wait() if car.number == 2 else 10 * car.number) as name:
+        times = ServiceTimes(name, gate="bridge", seed=1, log=SILENT)
+    try:
+        assert [times.draw_s(0, "car") for _ in range(3)] == [0, 10, 5]
+        assert "service_s function of bridge did not return" in times.caller.alert
+    finally:
+        may_return.set()

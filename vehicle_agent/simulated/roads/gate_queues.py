@@ -42,7 +42,11 @@ class GateQueues:
         car.report(f"queueing at {need.gate}", VehicleActivity.QUEUEING)
 
         wait_s = await self._final_wait_s(need, reaches_s)
-        passed_s = max(clock.story_s(), reaches_s + wait_s + service_s)
+        passes_s = reaches_s + wait_s + service_s
+        if need.gate in car.roads.varied_gates:
+            total_s = await self._tolls.ask_for_turn(need, reaches_s, adds_service=True)
+            passes_s = reaches_s + (total_s or wait_s)
+        passed_s = max(clock.story_s(), passes_s)
         try:
             await clock.sleep_story(passed_s - clock.story_s())
         finally:  # The scenario may end first.

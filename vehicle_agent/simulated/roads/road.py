@@ -217,7 +217,9 @@ class RoadNetwork:
         self._nearest = lru_cache(maxsize=REMEMBERED_MAX)(self._find_nearest)
         self.gantries = frozenset(gate.name for gate in road_map.gates if gate.gantry)
         """Names of the gates that have no barrier."""
-        self.service_s = {gate.name: gate.service_s for gate in road_map.gates if gate.service_s}
+        self.varied_gates = frozenset(gate.name for gate in road_map.gates if gate.service_varies)
+        queues = (gate for gate in road_map.gates if gate.service_s or gate.service_varies)
+        self.service_s = {gate.name: gate.service_s for gate in queues}
         """For each gate with a queue, the time in which one car passes. [simulated s]"""
         self._gate_keys = {gate.name: bytes.fromhex(gate.key) for gate in road_map.gates}
         self._gates_m = {

@@ -57,7 +57,9 @@ class Road(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Whether the road may only be used from its first to its second end."""
 
 
-class Gate(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class Gate(
+    msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True
+):
     """A toll gate on a road. Cars pay in both directions."""
 
     name: str
@@ -73,6 +75,8 @@ class Gate(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     """Whether it has no barrier: cars drive on, and pay afterwards."""
     service_s: ServiceSeconds = 0.0
     """The time in which one car passes, if it is a scenario's gate with a queue. [simulated s]"""
+    service_varies: bool = False
+    """Whether it is a scenario's gate with a queue that names that time to each car."""
 
 
 class RoadMap(
