@@ -15,6 +15,7 @@ from scenarios.schema.defaults import in_written_keys
 from scenarios.schema.document import Scenario
 from tangleway.settings import UNITS
 from tangleway.settings.bare_numbers import unit_warnings
+from tangleway.settings.prices_in_cents import goods_in
 from tangleway.settings.quantities import (
     CENT,
     THOUSAND,
@@ -42,7 +43,8 @@ def scenario_unit_warnings(
     sums = {in_written_keys(key, table): amount for key, amount in money_in(agents).items()}
     for key, amount in sums.items():
         if type(written.get(key)) is int and 0 < amount < CENT:
-            yield f"{key}: {small_number_warning(amount, UNITS['token'])}"
+            goods = {in_written_keys(path, table): each for path, each in goods_in(agents)}
+            yield f"{key}: {small_number_warning(amount, UNITS['token'], goods.get(key))}"
     others = {key: value for key, value in written.items() if key not in sums}
     yield from unit_warnings(others, dict(_least_plausible(scenario)))
     # A few values are implausible even with their unit, such as a connection of "22 W".

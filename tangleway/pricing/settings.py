@@ -1,6 +1,7 @@
 """The settings for prices that depend on the buyer."""
 
 import datetime as dt
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Annotated
 
 import msgspec
@@ -8,8 +9,10 @@ import msgspec
 from ledger_core import InputError
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.problem import Problem
+from tangleway.negotiation import Element, ElementKind
 from tangleway.runtime import Name
 from tangleway.settings import FilePath
+from tangleway.settings.prices_in_cents import Goods
 from tangleway.wallet import decode_address
 
 GROUPS_MAX = 32
@@ -98,3 +101,18 @@ class CustomerPricing(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
     def advert_details(self) -> dict[str, object]:
         """The groups' names for the site's advert, so that kiosks can check theirs."""
         return {"groups": [group.name for group in self.groups]} if self.groups else {}
+
+
+def goods_of_elements(key: str, elements: Iterable[Element], *, time: Goods) -> dict[str, Goods]:
+    """Return what the prices of some elements are for, by their keys. Flat fees may be anything."""
+    goods = {
+        ElementKind.ENERGY: Goods.ENERGY,
+        ElementKind.TIME: time,
+        ElementKind.PARKING_TIME: Goods.HOUR,
+        ElementKind.RESERVATION: Goods.HOUR,
+    }
+    return {
+        f"{key}[{index}].price": goods[each.kind]
+        for index, each in enumerate(elements)
+        if each.kind in goods
+    }

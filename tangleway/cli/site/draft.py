@@ -36,6 +36,7 @@ from tangleway.operations.sites.site_file import check_files_and_devices, read_p
 from tangleway.operations.sites.supply import GridSupply, outlet_power, power_text, watts, with_unit
 from tangleway.runtime.accounts import machine_zone
 from tangleway.settings import SettingsError, read_table
+from tangleway.settings.prices_in_cents import Goods
 from tangleway.settings.quantities import LOOKS_LIKE_BASE_UNITS
 
 PER_EURO = {
@@ -97,7 +98,7 @@ KEYS_BY_SERVICE = {
 }
 """The answers that matter only if the site sells that service."""
 
-PRICES = {"price": "a kWh", "parking_price": "an hour's parking", "toll": "a crossing"}
+PRICES = {"price": Goods.ENERGY, "parking_price": Goods.PARKING, "toll": Goods.TOLL}
 """What each price is for."""
 
 
@@ -279,10 +280,17 @@ class SiteDraft(msgspec.Struct):
                 continue
             if not self.value(key):
                 raise InputError(
-                    f"the price of {goods} in {self._currency.code} is missing: add"
+                    f"the price of {goods.words} in {self._currency.code} is missing: add"
                     f" {_option_of(key)}"
                 )
             self._currency.parse(self.value(key))
+
+    def price_warnings(self) -> list[str]:
+        """Return a sentence for each price that is probably meant in cents."""
+        sold = [key for key in PRICES if key not in self._unused_keys]
+        with using_currency(self._currency):
+            found = [PRICES[key].warning(self._currency.parse(self.value(key))) for key in sold]
+        return list(filter(None, found))
 
     def _supply_lines(self) -> str:
         supply = self._supply

@@ -12,7 +12,7 @@ from typer import Argument, Option
 from ledger_core import InputError
 from tangleway.basics.command_name import command_name
 from tangleway.basics.private_files import write_new_private
-from tangleway.basics.terminal_lines import say
+from tangleway.basics.terminal_lines import remark, say
 from tangleway.basics.whole_files import write_whole
 from tangleway.cli.arguments.options import JoinFile, LocationText
 from tangleway.cli.site.draft import SiteDraft
@@ -89,6 +89,9 @@ def new(
         draft.ask()
     _write_folder(folder, draft, own_file=own_file)
     _say_next_steps(folder, draft, own_file=own_file, is_asked=is_asked)
+    limit = "" if up_to else ", and lower up_to, which was calculated from it"
+    for warning in draft.price_warnings():
+        remark(f"tangleway: WARNING: {warning} in {folder / SITE_FILE}{limit}")
 
 
 def _own_file(folder: Path, driver: str, *, has_ocpp_options: bool) -> Path | None:
