@@ -150,3 +150,14 @@ def test_compiler_process_exits_when_its_parents_pipe_closes(tmp_path: Path) -> 
         compiler.stdin.close()
         assert compiler.wait() == 128 + signal.SIGTERM
     assert not list(tmp_path.rglob("compiled"))
+
+
+def test_each_arm_processor_has_its_own_cache_folder(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(compiled_code, "_PROCESSOR_FILE", tmp_path / "cpuinfo")
+    folders = []
+    for part, speed in (("0xd08", 108), ("0xd0b", 108), ("0xd0b", 54)):  # a Pi 4, and twice a Pi 5
+        (tmp_path / "cpuinfo").write_text(f"BogoMIPS\t: {speed}\nCPU part\t: {part}\n")
+        folders.append(find_folder(tmp_path))
+    assert folders[0] != folders[1] == folders[2]
