@@ -175,6 +175,7 @@ def open_database(path: Path, purpose: DatabasePurpose) -> Database:
             "secure_delete = FAST",
             f"journal_mode = {purpose.journal}",
             f"synchronous = {purpose.synchronous}",
+            "fullfsync = ON",  # Without it, macOS leaves a commit in the disk's cache.
             f"wal_autocheckpoint = {WAL_SIZE_MAX // purpose.page_size}",
             f"journal_size_limit = {WAL_SIZE_MAX}",
             f"busy_timeout = {BUSY_WAIT_MS}",

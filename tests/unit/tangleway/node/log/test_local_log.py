@@ -82,7 +82,7 @@ async def test_closing_with_an_unfinished_reader_leaves_no_wal_files(tmp_path: P
     assert [path.name for path in tmp_path.iterdir()] == ["log.sqlite"]
 
 
-MODES = {"journal_mode": "wal", "synchronous": 2}
+MODES = {"journal_mode": "wal", "synchronous": 2, "fullfsync": 1}
 
 
 async def test_log_database_has_no_secondary_index(tmp_path: Path) -> None:
