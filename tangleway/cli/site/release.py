@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import socket
 
 import structlog
 import typer
@@ -15,8 +14,9 @@ from tangleway.cli.site.options import SitePath
 from tangleway.cli.site.sending import ask, print_reply
 from tangleway.cli.site.stations import StationName
 from tangleway.operations.processes.own_modules import find_modules_here
-from tangleway.operations.sites.finding import FoundSite, find_site
+from tangleway.operations.sites.finding import find_site
 from tangleway.runtime import SystemClock
+from tangleway.runtime.links.operator_socket import may_be_listening
 from tangleway.settings import load
 
 verbs = typer.Typer(rich_markup_mode=None)
@@ -33,7 +33,7 @@ def release(station: StationName, *, site: SitePath = None, json: Json = False) 
     site is stopped, this command waits 90 s for the station to connect.
     """
     found = find_site(site)
-    if _is_running(found):
+    if may_be_listening(found.socket):
         return print_reply(ask(site, "release", target=station), json=json)
 
     find_modules_here()
@@ -45,15 +45,3 @@ def release(station: StationName, *, site: SitePath = None, json: Json = False) 
         settings, station, journal_file=journal, clock=SystemClock(), report=remark
     )
     return print_reply(asyncio.run(work), json=json)
-
-
-def _is_running(site: FoundSite) -> bool:
-    """Return whether a site listens at its socket, which a crash leaves behind."""
-    with socket.socket(socket.AF_UNIX) as probe:
-        try:
-            probe.connect(str(site.socket))
-        except (FileNotFoundError, ConnectionRefusedError):
-            return False
-        except OSError:  # The path is too long, or this user may not use it: `ask` handles both.
-            return site.socket.exists()
-    return True

@@ -1,7 +1,9 @@
 """The door for the operator: on a real socket, for its owner alone."""
 
 import asyncio
+import errno
 import os
+import socket
 import stat
 import tempfile
 from pathlib import Path
@@ -13,6 +15,7 @@ from tangleway.runtime import EndpointError, EndpointInUseError, PeerUnreachable
 from tangleway.runtime.links.operator_socket import (
     QUESTION_SIZE_MAX,
     ask_agent,
+    may_be_listening,
     serve_operator_socket,
 )
 from tests.support.patience import PATIENCE_S
@@ -130,3 +133,35 @@ async def test_socket_keeps_serving_after_a_handler_error_or_an_oversized_reques
         with pytest.raises(PeerUnreachableError):
             await ask(path, b"1" * QUESTION_SIZE_MAX * 4)
         assert await ask(path, b"1") == b"1\n"
+
+
+@pytest.mark.parametrize("has_room", [True, False], ids=["link", "full disk"])
+async def test_long_path_works_and_leaves_no_temporary_folder(tmp_path, monkeypatch, has_room):
+    made = []
+    make = tempfile.mkdtemp
+
+    def make_private(*arguments):
+        if not has_room:
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        made.append(Path(make(*arguments)))
+        assert stat.S_IMODE(made[-1].stat().st_mode) == 0o700
+        return str(made[-1])
+
+    monkeypatch.setattr(tempfile, "mkdtemp", make_private)
+    path = tmp_path / ("x" * 150) / f"{'n' * 64}.sock"
+    path.parent.mkdir()
+    async with serve_operator_socket(path, echo, clock=CLOCK, log=LOG):
+        assert (await ask(path, b"one")).endswith(b" one\n")
+        assert may_be_listening(path)
+        assert path.is_socket()
+    assert bool(made) == has_room
+    assert not any(each.exists() for each in made)
+
+
+def test_socket_that_a_crash_has_left_in_a_long_folder_is_not_listening(tmp_path, monkeypatch):
+    folder = tmp_path / ("x" * 150)
+    folder.mkdir()
+    monkeypatch.chdir(folder)
+    with socket.socket(socket.AF_UNIX) as crashed:
+        crashed.bind("mill.sock")
+    assert not may_be_listening(folder / "mill.sock")
