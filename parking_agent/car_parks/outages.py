@@ -24,14 +24,24 @@ class Outages:
         """Returns whether the site's network is down; None if nobody can tell."""
         self.exit_blocked_us = 0
         """How long a vehicle has been waiting at the exit without an opening. [µs]"""
+        self._cut_off_us: int | None = None
+        self._seen_us: int | None = None
+
+    def forget_intervals(self) -> None:
+        """Begin new intervals, because the car park's time has jumped."""
+        self._cut_off_us = None
+        self._seen_us = None
 
     async def excuse_outage(self) -> None:
         """Take the time since the agent has stopped out of all stays."""
         site = self._site.stays.site
         now_us = self._site.now_us()
-        if site.online_us is None:
-            return
         cars = (*self._site.cars, *self._site.presumed_gone)
+        if site.online_us is None:
+            if not cars:  # Otherwise, an outage just after the first entry would be billed.
+                site.online_us = now_us
+                await self._site.save_all()
+            return
         for parked in cars:
             from_us = max(site.online_us, parked.since_us) + ONLINE_EVERY_S * US_PER_S
             excuse_outage(parked, from_us=from_us, until_us=now_us, speed=self._site.clock.speed)
@@ -40,20 +50,20 @@ class Outages:
 
     async def excuse_network_outages(self) -> None:
         """Take each interval out of all stays that begins and ends without a network."""
-        cut_off_us: int | None = None
         while True:
             await self._site.clock.sleep(ONLINE_EVERY_S)
             cars = (*self._site.cars, *self._site.presumed_gone)
             if not cars or self.lacks_network is None or not await self.lacks_network():
-                cut_off_us = None
+                self._cut_off_us = None
                 continue
 
             now_us = self._site.now_us()
-            if cut_off_us is not None:
+            if self._cut_off_us is not None:
+                offline_us = now_us - self._cut_off_us
                 for parked in cars:
-                    excuse_time(parked, now_us - cut_off_us, pass_us=now_us - cut_off_us)
+                    excuse_time(parked, offline_us, pass_us=offline_us)
                 await self._site.save_all(cars)
-            cut_off_us = now_us
+            self._cut_off_us = now_us
 
     async def excuse_queues(self) -> None:
         """Take the time out of the debts in which a vehicle waits long at the closed exit.
@@ -61,7 +71,6 @@ class Outages:
         Its driver cannot pay, for example because the kiosk is down, and nobody behind it can
         leave. Drivers whose agreements continue can still reach the car park, so their bills run.
         """
-        seen_us: int | None = None
         excused_us = 0
         while True:
             await self._site.clock.sleep(ONLINE_EVERY_S)
@@ -69,17 +78,17 @@ class Outages:
             now_us = self._site.now_us()
             if (
                 is_occupied
-                and seen_us is not None
-                and self._barriers.exit_barrier.closes_us < seen_us
+                and self._seen_us is not None
+                and self._barriers.exit_barrier.closes_us < self._seen_us
             ):
-                self.exit_blocked_us += now_us - seen_us
+                self.exit_blocked_us += now_us - self._seen_us
                 if self.exit_blocked_us >= QUEUE_REPORTED_S * US_PER_S:
                     await self._excuse_queue(self.exit_blocked_us - excused_us)
                     excused_us = self.exit_blocked_us
             else:
                 self.exit_blocked_us = 0
                 excused_us = 0
-            seen_us = now_us if is_occupied else None
+            self._seen_us = now_us if is_occupied else None
 
     async def _excuse_queue(self, waited_us: int) -> None:
         if self.lacks_network is not None and await self.lacks_network():  # This time is free.

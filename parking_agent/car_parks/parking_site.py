@@ -8,7 +8,7 @@ has let it in. Its debt then grows until it pays.
 """
 
 import asyncio
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Coroutine, Iterable
 
 from ledger_core import UnavailableError
 from ledger_core.units import US_PER_S
@@ -64,15 +64,6 @@ class ParkingSite:
     async def end_tasks(self) -> None:
         """End the work of `start_task`."""
         await end_tasks(*self._tasks)
-
-    def set_clock_right(self, ahead_us: Callable[[], int]) -> None:
-        """Correct the known error of the machine's clock in all times that are read from it.
-
-        Args:
-            ahead_us: Returns how far the clock is ahead. [µs]
-        """
-        self.clock.ahead_us = ahead_us
-        self.steady_time = SteadyTime(self.clock)
 
     @property
     def cars(self) -> tuple[ParkedCar, ...]:

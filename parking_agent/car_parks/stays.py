@@ -589,6 +589,11 @@ class StayBook:
         """Return the cars that are inside or wait at the entry."""
         return iter([each for each in self._cars.values() if not each.is_out])
 
+    @property
+    def records(self) -> list[ParkedCar]:
+        """All stays that are remembered, even if their cars have left."""
+        return list(self._cars.values())
+
     def find(self, dialogue: bytes) -> ParkedCar | None:
         """Return the car of a dialogue, even if it has just left."""
         cars = (each for each in self._cars.values() if dialogue in {each.stay, *each.names})

@@ -1,7 +1,9 @@
 """Keeps a kiosk's clock with the ledger's: with a wrong one, it finds no site and cannot pay."""
 
+from ledger_core import CLOCK_SKEW_MAX_US
 from ledger_core.units import US_PER_S
 from tangleway.runtime import ClockOffset, Runtime, SystemClock
+from tangleway.runtime.ledger.clock_offset import LOOK_AGAIN_S
 
 CHECK_INTERVAL_S = 30.0
 """How long visitors may have to wait after the machine's clock has jumped. [real s]"""
@@ -20,4 +22,5 @@ async def follow_ledger_time(runtime: Runtime) -> None:
                 " time server",
                 ahead_s=round(clock.ahead_us / US_PER_S),
             )
-        await clock.sleep(CHECK_INTERVAL_S)
+        is_wrong = abs(clock.ahead_us) > CLOCK_SKEW_MAX_US
+        await clock.sleep(LOOK_AGAIN_S if is_wrong else CHECK_INTERVAL_S)

@@ -66,7 +66,7 @@ def pay_toll(owner):
     return owner.on_phone(visit)
 
 
-def park(owner, meanwhile=lambda: None):
+def park(owner, meanwhile=lambda: None, *, button="I am at the exit"):
     """Park and leave by phone, and return the receipt's page."""
 
     async def visit(phone):
@@ -76,7 +76,7 @@ def park(owner, meanwhile=lambda: None):
             await phone.tap(code=owner.card)
 
         async def leave():
-            await phone.until("I am at the exit")
+            await phone.until(button)
             await phone.tap()
 
         await drive_through(owner, "entry", enter)

@@ -6,6 +6,7 @@ are already being served can still pay and leave, because their sessions then us
 """
 
 import contextlib
+from collections.abc import Callable
 from typing import Protocol
 
 from structlog.typing import FilteringBoundLogger
@@ -13,11 +14,14 @@ from structlog.typing import FilteringBoundLogger
 from ledger_core import CLOCK_SKEW_MAX_US, TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.basics.python_versions import runtime_checkable
-from tangleway.runtime.clock import Clock
+from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.ledger.port import LedgerPort
 
 LOOK_S = 60.0
 """Interval for checking the ledger's time. [real s]"""
+
+LOOK_AGAIN_S = 5.0
+"""The interval while the clocks differ, because either may be corrected at any moment. [real s]"""
 
 PATIENCE_S = 2.0
 """How long a seller waits for the ledger's time when it starts. It is short, because cars may
@@ -49,6 +53,8 @@ class ClockOffset:
         allows it. [µs]"""
         self.is_checked = False
         """Whether `ahead_us` is as certain as it can be: the node has answered, or has no time."""
+        self.on_answer: Callable[[], None] = lambda: None
+        """Called whenever the node has reported its time, and `ahead_us` is up to date."""
 
     @property
     def fault(self) -> str:
@@ -66,15 +72,17 @@ class ClockOffset:
         if not isinstance(ledger, TimedLedger):
             self.is_checked = True
             return
-        asked_us = clock.now_us()
+        asked_s = physics_s(clock)  # The time of day may be set before the answer comes.
         with contextlib.suppress(TanglewayError, TimeoutError):
             async with clock.timeout(PATIENCE_S):
                 info = await ledger.info()
             if getattr(info, "is_unsure", False):
                 return  # It runs on a copy, and its clock is not confirmed.
-            ahead_us = (asked_us + clock.now_us()) // 2 - info.at_us
+            way_back_us = round((physics_s(clock) - asked_s) / 2 * US_PER_S)
+            ahead_us = clock.now_us() - way_back_us - info.at_us
             self.ahead_us = ahead_us if abs(ahead_us) > CLOCK_SKEW_MAX_US else 0
             self.is_checked = True
+            self.on_answer()
 
     async def watch(self, ledger: LedgerPort, clock: Clock, log: FilteringBoundLogger) -> None:
         """Check the clock at regular intervals until cancelled.
@@ -88,4 +96,4 @@ class ClockOffset:
                 log.warning(self.fault)
             elif before and not self.fault:
                 log.info("the clock is right again")
-            await clock.sleep(LOOK_S)
+            await clock.sleep(LOOK_AGAIN_S if self.ahead_us else LOOK_S)

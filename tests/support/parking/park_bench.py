@@ -27,8 +27,14 @@ def answer_of(seller: ParkingSeller, memory: DialogueState) -> Terms | str:
 class Park:
     """A seller, its clock, and dialogues with it."""
 
-    def __init__(self, *, journal: MemoryJournal | None = None, **changes: object) -> None:
-        self.clock = ManualClock(speed=SPEED)
+    def __init__(
+        self,
+        *,
+        journal: MemoryJournal | None = None,
+        clock: ManualClock | None = None,
+        **changes: object,
+    ) -> None:
+        self.clock = clock or ManualClock(speed=SPEED)
         self.backend = ParkingSeller(
             car_park("square", **changes),
             DevicePorts(clock=self.clock, random=random.Random(1), journal=journal, secret=b"k"),
