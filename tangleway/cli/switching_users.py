@@ -10,9 +10,9 @@ import os
 import pwd
 from collections.abc import Callable
 from contextlib import suppress
-from enum import IntFlag
 
 from ledger_core import InputError
+from tangleway.basics.capabilities import Privilege, capability_header, permitted_capabilities
 
 SERIAL_GROUPS = ("dialout", "uucp")
 """The groups that may open serial lines, which the systemd units add, too."""
@@ -24,17 +24,7 @@ PR_SET_SECUREBITS = 28
 PR_CAP_AMBIENT = 47
 PR_CAP_AMBIENT_RAISE = 2
 SECBIT_NO_SETUID_FIXUP = 4
-CAPABILITY_VERSION = 0x20080522
 CAP_SETPCAP = 8
-
-
-class Privilege(IntFlag):
-    """The capabilities that a process may keep."""
-
-    NONE = 0
-    WRITE_ANYWHERE = 1 << 1
-    READ_ANYWHERE = 1 << 2
-    LOW_PORTS = 1 << 10
 
 
 def switch_user(user: int, *, group: int, needs: Callable[[], Privilege]) -> None:
@@ -69,7 +59,7 @@ def switch_user(user: int, *, group: int, needs: Callable[[], Privilege]) -> Non
         ) from error
     os.environ["HOME"] = home
 
-    available = _permitted()
+    available = permitted_capabilities()
     wanted = needs()
     if Privilege.READ_ANYWHERE in wanted and not available & Privilege.READ_ANYWHERE:
         wanted |= Privilege.WRITE_ANYWHERE  # In Docker, root reads with this one.
@@ -87,19 +77,9 @@ def _prctl(option: int, *values: int) -> None:
     ctypes.CDLL(None).prctl(option, *map(ctypes.c_ulong, arguments))
 
 
-def _header() -> "ctypes.Array[ctypes.c_uint32]":
-    return (ctypes.c_uint32 * 2)(CAPABILITY_VERSION, 0)
-
-
-def _permitted() -> int:
-    sets = (ctypes.c_uint32 * 6)()  # Effective, permitted and inheritable, for 2 * 32 capabilities.
-    ctypes.CDLL(None).capget(_header(), sets)
-    return int(sets[1])
-
-
 def _limit_to(capabilities: int) -> None:
     sets = (ctypes.c_uint32 * 6)(capabilities, capabilities, capabilities)
-    if ctypes.CDLL(None, use_errno=True).capset(_header(), sets):
+    if ctypes.CDLL(None, use_errno=True).capset(capability_header(), sets):
         raise InputError(
             f"cannot give up root's rights ({os.strerror(ctypes.get_errno())}): run this as the"
             " folder's owner"

@@ -55,7 +55,8 @@ def act_as_owner(arguments: Sequence[str]) -> None:
 
 
 def _switch(owner: os.stat_result, paths: CommandPaths) -> None:
-    from tangleway.cli.switching_users import Privilege, switch_user
+    from tangleway.basics.capabilities import Privilege
+    from tangleway.cli.switching_users import switch_user
 
     here = []
     with suppress(OSError):
