@@ -18,13 +18,14 @@ from pathlib import Path
 from types import FunctionType, MethodType
 
 from ledger_core import InputError
+from tangleway.basics.capabilities import has_roots_file_rights
 
 _LENT: dict[str, object] = {}
 """Objects of the running program that have a name for a while, see `lent_name`."""
 
 _NUMBERS = itertools.count(1)
 
-LIBRARY_PACKAGES = sys.stdlib_module_names | {
+_PROJECT_PACKAGES = {
     "charger_agent",
     "ledger_core",
     "parking_agent",
@@ -32,6 +33,8 @@ LIBRARY_PACKAGES = sys.stdlib_module_names | {
     "tangleway",
     "vehicle_agent",
 }
+
+LIBRARY_PACKAGES = sys.stdlib_module_names | _PROJECT_PACKAGES
 """The packages that hold no code of users."""
 
 _LISTENER: ContextVar[Callable[["OwnFunctionError"], None] | None] = ContextVar(
@@ -48,6 +51,21 @@ class OwnFunctionError(InputError):
     """A user's own function has failed; `__cause__` is its error."""
 
 
+def check_may_load(name: str) -> None:
+    """Check that the code called `module:name` would get no more rights than its user has.
+
+    Raises:
+        InputError: A command of root has switched to this user, but has kept access to all files.
+    """
+    package = name.partition(":")[0].partition(".")[0]
+    if package not in _PROJECT_PACKAGES and has_roots_file_rights():
+        raise InputError(
+            f"{name!r} is not loaded, because it would get root's rights to other users' files:"
+            " put the site, Tangleway's installation and any output where the site's user can"
+            " reach them, and run the command as that user"
+        )
+
+
 def import_named(name: str) -> object:
     """Return the object called `module:name`.
 
@@ -56,6 +74,7 @@ def import_named(name: str) -> object:
     """
     if name in _LENT:
         return _LENT[name]
+    check_may_load(name)
     module, _, attribute = name.partition(":")
     try:
         return getattr(importlib.import_module(module), attribute)

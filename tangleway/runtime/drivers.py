@@ -11,6 +11,7 @@ import msgspec
 import structlog
 from structlog.typing import FilteringBoundLogger
 
+from tangleway.basics.own_code import check_may_load
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.errors import UnknownDriverError
 from tangleway.runtime.journal.journal import Journal
@@ -75,11 +76,15 @@ def find_driver(name: str, *, known: Mapping[str, str], calls: Sequence[str]) ->
         name: One of `known`, or `package.module:Class`.
         known: The built-in drivers; each is imported only when it is used.
         calls: The methods that a driver's class must have.
+
+    Raises:
+        InputError: A custom driver would get root's rights to other users' files.
     """
     module, colon, attribute = known.get(name, name).partition(":")
     if not colon:
         return "there is no driver with this name"
     if name not in known:
+        check_may_load(name)
         OWN_PACKAGES.add(module.partition(".")[0])
     try:
         found = getattr(importlib.import_module(module), attribute)

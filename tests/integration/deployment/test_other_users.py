@@ -214,6 +214,28 @@ def test_a_sites_own_code_gets_none_of_roots_rights(owner, home):
     shutil.rmtree(copy)
 
 
+@pytest.mark.parametrize(
+    ("verbs", "code"), [("doctor", "driver"), ("site run", "driver"), ("site run", "function")]
+)
+def test_custom_code_is_not_loaded_with_roots_rights_to_other_users_files(home, verbs, code):
+    with owner_in(home) as owner:
+        owner.create()
+        (owner.folder / "own.py").write_text(DRIVER + "share = lambda site: {}")
+        if code == "driver":
+            owner.edit('"ocpp16"', '"own:Own"')
+            owner.edit(r"drivers\.ocpp16", 'drivers."own:Own"')
+        else:
+            owner.edit(r"^(site_voltage_v .*)$", r'\1\ncontrol = "own:share"')
+        subprocess.run(["chown", "-R", f"{SERVICE}:{SERVICE}", owner.folder], check=True)
+
+        words = [COMMAND, *verbs.split(), owner.folder]
+        done = forked_process.run(words, cwd=owner.folder, env=environment(home), timeout=RUN_S)
+
+    assert done.returncode
+    assert "root's rights to other users' files" in " ".join((done.stdout + done.stderr).split())
+    assert not (owner.folder / "loaded.txt").exists()
+
+
 def test_root_runs_a_users_site_below_a_folder_that_only_root_can_enter(home):
     with owner_in(home) as owner:
         owner.create()
