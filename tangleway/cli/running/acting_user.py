@@ -43,6 +43,7 @@ def act_as_owner(arguments: Sequence[str]) -> None:
         return
     if os.geteuid() != 0 and _is_writable(os.environ.get("HOME", "")):
         return
+    _forget_hidden_home()
     paths = CommandPaths.of(arguments)
     place = owned_place(paths)
     if place is None or not os.path.exists(place) or (owner := place.stat()).st_uid == 0:  # noqa: PTH110 (never raises)
@@ -52,6 +53,19 @@ def act_as_owner(arguments: Sequence[str]) -> None:
         _switch(owner, paths)
     if os.geteuid() == owner.st_uid and not _is_writable(os.environ.get("HOME", "")):
         _use_folders_of_service(place)
+
+
+def _forget_hidden_home() -> None:
+    """Count a home folder that cannot be entered as absent, as under systemd's `ProtectHome=yes`.
+
+    PostgreSQL's library looks there for certificates, and otherwise refuses each TLS connection.
+    """
+    try:
+        Path(os.environ.get("HOME", ""), ".postgresql").stat()
+    except PermissionError:
+        os.environ["HOME"] = "/nonexistent"
+    except OSError:
+        return
 
 
 def _switch(owner: os.stat_result, paths: CommandPaths) -> None:

@@ -12,6 +12,7 @@ from tangleway.node.log import FIRST_DIGEST
 from tangleway.node.store import LedgerHead, connect_with_deadline
 from tangleway.operations.machines.database_files import CERTIFICATE, POSTGRESQL, Login, read_login
 from tangleway.operations.machines.machine import DATABASE, TownMachine, member_name, store_of
+from tangleway.operations.processes.part_runner import emit
 
 SILENCE_S = 4.0
 """How long a server may take to answer before it counts as silent. [s]"""
@@ -65,6 +66,7 @@ class DatabaseServers:
         self.replicator = read_login(folder / DATABASE, "replication")
         self._certificate = folder / DATABASE / CERTIFICATE
         self._sessions: dict[str, psycopg.Connection[Any]] = {}
+        self._logged_causes: dict[str, str] = {}
 
     def address(self, member: str, login: Login) -> str:
         """Return libpq's address of a member's server, without the password."""
@@ -89,12 +91,25 @@ class DatabaseServers:
             psycopg.OperationalError: The server does not answer.
         """
         if member not in self._sessions or self._sessions[member].closed:
-            self._sessions[member] = connect_with_deadline(
-                self.address(member, self.superuser),
-                password=self.superuser.password,
-                silence_s=SILENCE_S,
-            )
+            try:
+                self._sessions[member] = connect_with_deadline(
+                    self.address(member, self.superuser),
+                    password=self.superuser.password,
+                    silence_s=SILENCE_S,
+                )
+            except psycopg.Error as error:
+                self._log_failure(member, error)
+                raise
+            if self._logged_causes.pop(member, ""):
+                emit(f"connected to the database of {member}")
         return self._sessions[member]
+
+    def _log_failure(self, member: str, error: psycopg.Error) -> None:
+        """Log why a connection has failed, unless the attempt before has failed in the same way."""
+        cause = str(error).partition("\n")[0].removeprefix("connection failed: ")
+        if cause != self._logged_causes.get(member):
+            self._logged_causes[member] = cause
+            emit(f"could not connect to the database of {member}: {cause}")
 
     def state(self, member: str) -> ServerState | None:
         with suppress(psycopg.Error):

@@ -206,6 +206,11 @@ def test_hardening_leaves_serial_lines_compiled_engines_and_the_clocks_state_usa
     assert {"adjtimex", "clock_adjtime"} <= set(settings["SystemCallFilter"].split())
 
 
+def test_units_show_an_empty_home_folder_so_that_postgresql_can_use_tls():
+    for unit in DEPLOYMENT.glob("*.service"):
+        assert re.findall(r"^ProtectHome=(.*)", unit.read_text("utf-8"), re.MULTILINE) == ["tmpfs"]
+
+
 def test_container_of_a_site_publishes_the_ports_of_both_ocpp_versions():
     published = compose()["services"]["site"]["ports"]
     assert {f"{port}:{port}" for port in OCPP_PORTS.values()} <= set(published)

@@ -6,6 +6,7 @@ import re
 import shlex
 import shutil
 import signal
+import subprocess
 import tempfile
 import time
 from contextlib import ExitStack, suppress
@@ -20,14 +21,21 @@ from tangleway.node import LedgerClient, read_policy, write_policy
 from tangleway.node.operators import Invitation
 from tangleway.node.snapshots import SnapshotFolder
 from tangleway.operations.folders.network_folder import KnownNetwork
+from tangleway.operations.machines.database_servers import DatabaseServers
+from tangleway.operations.machines.machine import TownMachine
 from tangleway.operations.networks.known_sellers import KnownSellers
 from tangleway.settings import read_key, read_table
 from tangleway.wallet import Teller
 from tests.integration.support.town_machines import Machines, accepts
 from tests.integration.support.town_payments import Payer
 from tests.support.patience import PATIENCE_S, beside, until
-from tests.support.processes.postgres_server import store_of
-from tests.support.processes.running_command import read_until, run_command, running_command
+from tests.support.processes.postgres_server import AS_NOBODY, store_of
+from tests.support.processes.running_command import (
+    COMMAND,
+    read_until,
+    run_command,
+    running_command,
+)
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -160,6 +168,38 @@ async def restore_town(machines, number, backup, *, store=""):
         shutil.move(folder, machines.folder(each))
     machines.start(*machines.numbers)
     return said
+
+
+async def test_town_opens_although_its_user_cannot_enter_the_home_folder(
+    machines, server_program, monkeypatch
+):
+    """That is how `ProtectHome=yes` in the units of 0.11.0 looks to a service."""
+    for program in ("etcd", "patroni", "postgres"):
+        server_program(program)
+    if subprocess.run([*AS_NOBODY, COMMAND, "--help"], capture_output=True, check=False).returncode:  # noqa: ASYNC221
+        pytest.skip("other users cannot read Python or this checkout")
+    await do(f"ledger new street --currency EUR {machines.options}")
+    Path("home").mkdir(mode=0)
+    monkeypatch.setenv("HOME", str(Path("home/tangleway").absolute()))
+    monkeypatch.delenv("XDG_STATE_HOME")
+    monkeypatch.setattr(machines, "launcher", lambda _: AS_NOBODY)
+
+    machines.start(*machines.numbers)
+
+    await until(lambda: "is open" in machines.said() or "Permission denied" in machines.said())
+    assert "Permission denied" not in machines.said()
+
+
+async def test_failing_database_connection_is_logged_once_with_its_cause(machines, capsys):
+    await do(f"ledger new street --currency EUR {machines.options}")
+    folder = machines.folder(1)
+    servers = DatabaseServers(folder, TownMachine.in_folder(folder))
+
+    assert [servers.state("machine-2") for _ in range(3)] == [None] * 3
+
+    [line] = capsys.readouterr().out.splitlines()
+    assert re.search("could not connect to the database of machine-2: .*Connection refused", line)
+    assert servers.superuser.password not in line
 
 
 @pytest.mark.slow
