@@ -84,26 +84,38 @@ def killpg(group, number):
     real_killpg(group, number)
 
 
-sysconfig.get_config_vars()  # It finds its data by the platform's name.
-sys.platform = "darwin"
-tempfile._O_TMPFILE_WORKS = False
-for module, names in LINUX_ONLY.items():
-    for name in set(names.split()) & vars(module).keys():
-        delattr(module, name)
+def remove_linux_names():
+    sysconfig.get_config_vars()  # It finds its data by the platform's name.
+    sys.platform = "darwin"
+    tempfile._O_TMPFILE_WORKS = False
+    for module, names in LINUX_ONLY.items():
+        for name in set(names.split()) & vars(module).keys():
+            delattr(module, name)
 
-builtins.open = io.open = WithoutProc(io.open)
-for name in ("open", "listdir", "scandir", "stat", "readlink"):
-    real = getattr(os, name)
-    setattr(os, name, WithoutProc(real))
-    for supported in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
-        if real in supported:
-            supported.add(getattr(os, name))
-for name in ("bind", "connect", "connect_ex"):
-    setattr(socket.socket, name, with_short_paths(getattr(socket.socket, name)))
-ctypes.CDLL.__getitem__ = symbol
-os.killpg = killpg
 
-if "LIKE_MACOS" not in os.environ:  # A child process inherits a limit that its parent has raised.
-    os.environ["LIKE_MACOS"] = "1"
-    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, hard))
+def replace_system_calls():
+    builtins.open = io.open = WithoutProc(io.open)
+    for name in ("open", "listdir", "scandir", "stat", "readlink"):
+        real = getattr(os, name)
+        setattr(os, name, WithoutProc(real))
+        for supported in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks):
+            if real in supported:
+                supported.add(getattr(os, name))
+    for name in ("bind", "connect", "connect_ex"):
+        setattr(socket.socket, name, with_short_paths(getattr(socket.socket, name)))
+    ctypes.CDLL.__getitem__ = symbol
+    os.killpg = killpg
+
+
+def limit_open_files():
+    if (
+        "LIKE_MACOS" not in os.environ
+    ):  # A child process inherits a limit that its parent has raised.
+        os.environ["LIKE_MACOS"] = "1"
+        hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, hard))
+
+
+remove_linux_names()
+replace_system_calls()
+limit_open_files()

@@ -26,15 +26,22 @@ def symbol(library, name):
     return real_symbol(library, name)
 
 
-time.time_ns = lambda: real_ns() + ahead_s() * 10**9
-time.time = lambda: time.time_ns() / 1e9
-ctypes.CDLL.__getitem__ = symbol
+def replace_clock():
+    time.time_ns = lambda: real_ns() + ahead_s() * 10**9
+    time.time = lambda: time.time_ns() / 1e9
+    ctypes.CDLL.__getitem__ = symbol
 
-if patience_s := int(os.environ.get("CLOCK_PATIENCE_S", "0")):
-    from tangleway.kiosk import ledger_time
-    from tangleway.node.process import clock
-    from tangleway.runtime.ledger import clock_offset
 
-    clock.PATIENCE_US = patience_s * 10**6
-    clock_offset.LOOK_S = patience_s
-    ledger_time.CHECK_INTERVAL_S = patience_s / 2
+def shorten_waits():
+    if patience_s := int(os.environ.get("CLOCK_PATIENCE_S", "0")):
+        from tangleway.kiosk import ledger_time
+        from tangleway.node.process import clock
+        from tangleway.runtime.ledger import clock_offset
+
+        clock.PATIENCE_US = patience_s * 10**6
+        clock_offset.LOOK_S = patience_s
+        ledger_time.CHECK_INTERVAL_S = patience_s / 2
+
+
+replace_clock()
+shorten_waits()
