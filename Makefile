@@ -1,5 +1,5 @@
-# Builds and tests Tangleway from its sources. This needs python3 (3.11 or newer), git and make;
-# everything else is installed in this folder: uv in .uv/ (if the machine has none), and the
+# Builds and tests Tangleway from its sources. This needs a 64-bit python3 (3.11 or newer), git and
+# make; everything else is installed in this folder: uv in .uv/ (if the machine has none), and the
 # packages in .venv/.
 
 PYTHON ?= python3
@@ -226,3 +226,7 @@ python:
 		echo "Tangleway needs Python 3.11 or newer; '$(PYTHON)' is" \
 			"$$($(PYTHON) --version 2>/dev/null || echo missing). Name another one:" \
 			"make PYTHON=python3.12 $(MAKECMDGOALS)" >&2; exit 1; }
+	@test -n "$(ALLOW_32_BIT)" || $(PYTHON) -c 'import sys; sys.exit(sys.maxsize < 2**32)' || { \
+		echo "Tangleway needs a 64-bit system, such as Raspberry Pi OS (64-bit); '$(PYTHON)' has" \
+			"32 bits, for which many packages must be compiled. To try that anyway:" \
+			"make ALLOW_32_BIT=1 $(MAKECMDGOALS)" >&2; exit 1; }
