@@ -23,6 +23,9 @@ README = (ROOT / "README.md").read_text("utf-8")
 
 TIMEOUT_S = 600
 
+LOWEST_EXTRAS = "[fast,kiosk,postgres]"
+"""The extras whose lowest allowed versions are installed."""
+
 RUN_UNTIL_STOPPED = {
     "tangleway site run": "is open",
     "tangleway dashboard": "kW",
@@ -123,7 +126,7 @@ def sell_a_car_wash():
 
 def main(wheel, uv, *, with_examples):
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
-        install(wheel, folder, uv)
+        install(wheel, folder, uv, LOWEST_EXTRAS if uv else "")
         run("tangleway demo")
         run_readme_code()
         if not with_examples:
