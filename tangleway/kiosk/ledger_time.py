@@ -15,12 +15,14 @@ async def follow_ledger_time(runtime: Runtime) -> None:
     while isinstance(clock, SystemClock):
         offset = ClockOffset()
         await offset.look(runtime.ledger, clock)
-        if offset.ahead_us:
-            clock.ahead_us += offset.ahead_us
+        clock.ahead_us += offset.ahead_us
+        is_wrong = abs(clock.ahead_us) > CLOCK_SKEW_MAX_US
+        if offset.ahead_us and not is_wrong:
+            runtime.log.info("the clock is right again")
+        elif offset.ahead_us:
             runtime.log.warning(
                 "this machine's clock has been wrong, so the kiosk goes by the ledger's: check its"
                 " time server",
                 ahead_s=round(clock.ahead_us / US_PER_S),
             )
-        is_wrong = abs(clock.ahead_us) > CLOCK_SKEW_MAX_US
         await clock.sleep(LOOK_AGAIN_S if is_wrong else CHECK_INTERVAL_S)
