@@ -21,6 +21,7 @@ from ledger_core.units import US_PER_S
 from parking_agent.drivers.contract import GateDriver, Position, may_be_closed, trouble_of
 from tangleway.basics.python_versions import runtime_checkable
 from tangleway.devices import value_at as value_at
+from tangleway.devices.device_address import addresses_of
 from tangleway.runtime import Capability, Clock, DriverError, DriverSilentError
 
 Scalar = str | int | float | bool
@@ -182,6 +183,7 @@ class SensedGate:
         self, driver: GateDriver, sensor: VehicleSensor, *, log: FilteringBoundLogger | None = None
     ) -> None:
         self._driver = driver
+        self.device_addresses = addresses_of(driver)
         self._sensor = sensor
         self._log = log or structlog.get_logger()
         self._is_listening = False

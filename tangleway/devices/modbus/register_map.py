@@ -228,6 +228,11 @@ class MeterMap(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """The registers with the current power of each phase, for meters at a grid connection; none if
     it is not reported. [W]"""
 
+    @property
+    def channel(self) -> tuple[MeasuredRegister, ...]:
+        """The register that tells this meter from others in the same unit, if it has any."""
+        return (self.energy or self.power or self.phase_power)[:1]
+
 
 def known_maps(package: str = __package__) -> tuple[str, ...]:
     """Return the names of the maps that a package contains."""
