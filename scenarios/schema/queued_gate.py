@@ -16,6 +16,7 @@ from parking_agent.gates.toll_seller import TollGateSeller
 from parking_agent.toll import KIND as PLAIN_KIND, TollAgent
 from scenarios.schema.gate_queue import Booths, GateQueue, VariedGateQueue
 from scenarios.schema.service_times import ServiceTimes
+from tangleway.alerts.faults import Faults
 from tangleway.negotiation import Cfp, DialogueState, Opening, Refusal
 from tangleway.runtime import AgentKind, DevicePorts, JournalNotes, Runtime
 from vehicle_agent.simulated.roads.road_map import ServiceSeconds
@@ -69,6 +70,10 @@ class QueuedGateSeller(TollGateSeller):
         if self._queue is None:
             return super().status
         return super().status | {"queue": self._queue.length(self._clock.story_s())}
+
+    @property
+    def faults(self) -> Faults:
+        return Faults(super().faults, self._times.caller.alerts if self._times else {})
 
     async def why_not_at_barrier(self, call: Cfp) -> Refusal | None:
         if _named_arrival_s(call) is None:
