@@ -1,16 +1,19 @@
 """The map of a scenario: places, roads, sellers, and the routes of vehicles."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from itertools import pairwise
+from operator import attrgetter
 
 import msgspec
 
+from ledger_core.units import US_PER_S
 from scenarios.schema.document import Scenario
 from scenarios.schema.programs import VEHICLE
 from scenarios.schema.roster import road_map, roster
 from tangleway.dashboard import Streets
 from tangleway.extra_settings.till import TILL_ROLE
+from vehicle_agent.simulated.roads.journey import Journey
 
 STILL_M = 2.0
 """Movements below this distance are ignored. [m]"""
@@ -30,6 +33,24 @@ class Seen(msgspec.Struct, frozen=True, array_like=True):
     """Distance to the north of the map's origin. [m]"""
 
 
+class DrivenLeg(msgspec.Struct, frozen=True, kw_only=True):
+    """A part of a drive whose positions follow from its journey, one for each real second."""
+
+    journey: Journey
+    from_us: int
+    """The time of the last known position before it. [µs since the Unix epoch]"""
+    from_s: float
+    """The same time. [simulated s]"""
+    step_s: float
+    """The interval between two positions. [simulated s]"""
+    count: int
+
+    def points(self) -> Iterator[Seen]:
+        for number in range(1, self.count + 1):
+            x_m, y_m = self.journey.whereabouts(self.from_s + number * self.step_s).position_m
+            yield Seen(self.from_us + number * US_PER_S, round(x_m, 1), round(y_m, 1))
+
+
 class PlayedWay(msgspec.Struct, frozen=True, kw_only=True):
     """The positions of a vehicle in chronological order, connected by straight lines."""
 
@@ -37,6 +58,13 @@ class PlayedWay(msgspec.Struct, frozen=True, kw_only=True):
     """The vehicle's name."""
     points: tuple[Seen, ...]
     """Points where the vehicle started, turned or stopped."""
+    legs: tuple[DrivenLeg, ...] = ()
+    """The drives between those points. Only a page needs their positions."""
+
+    def all_points(self) -> list[Seen]:
+        """Return the points, with those of the legs between them."""
+        driven = (point for leg in self.legs for point in leg.points())
+        return sorted((*self.points, *driven), key=attrgetter("at_us"))
 
 
 class ShopSign(msgspec.Struct, frozen=True, kw_only=True):

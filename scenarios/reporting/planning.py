@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from statistics import mean
 
+from charger_agent.policy import present_tariff
 from ledger_core import TOKEN, currency_in_use
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, W_PER_KW, WH_PER_KWH
 from scenarios.checks.loads import QUARTER_S, QuarterLoad
@@ -15,6 +16,7 @@ from scenarios.reporting.picture import Picture
 from scenarios.reporting.rows import Row, step_rows
 from scenarios.reporting.words import safe
 from tangleway.dashboard.headless import count
+from tangleway.negotiation import ElementKind
 
 PRICE_CHART_HEIGHT = 130
 
@@ -55,7 +57,7 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
         chart = Chart("Load and limit", time_axis(picture), upwards)
         for look, line in lines.items():
             chart.steps([*line, (last_s, line[-1][1])], look=look, filled=look == "capacity")
-        prices = [(x(each.quarter), each.price / TOKEN) for each in shown if each.price is not None]
+        prices = [(x(quarter), price / TOKEN) for quarter, price in _prices(picture, name, shown)]
         lowest_kw = min(map(_kw, loads))
         fed = f" Below zero, cars sell energy: up to {-lowest_kw:,.1f} kW." if lowest_kw < 0 else ""
         yield Figure(
@@ -65,6 +67,17 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
             chart.svg() + _price_chart(picture, prices),
             (("limit", "limit"), ("capacity", "load")),
         )
+
+
+def _prices(picture: Picture, site: str, loads: list[QuarterLoad]) -> Iterator[tuple[int, int]]:
+    """Yield each quarter hour in which a site was online, with its price. [base units]"""
+    pricing = picture.pricings.get(site)
+    for load in loads:
+        if pricing is not None:
+            tariff = present_tariff(pricing, load=0.0, at_s=(load.quarter + 0.5) * QUARTER_S)
+            yield load.quarter, tariff.price(ElementKind.ENERGY)
+        elif load.price is not None:
+            yield load.quarter, load.price
 
 
 def _price_chart(picture: Picture, prices: list[tuple[float, float]]) -> str:

@@ -39,7 +39,7 @@ class StageTimeline:
         self._sales = sorted(picture.sessions, key=lambda each: each.opened_us)[:SALES_MAX]
         streets = Streets(picture.city.places, picture.city.roads)
         seen = [way for way in picture.ways if way.points][:CARS_MAX]
-        self._ways = [way_along(streets, way.name, way.points) for way in seen]
+        self._ways = [way_along(streets, way.name, way.all_points()) for way in seen]
         self._indexes = {entry.id: index for index, entry in enumerate(picture.entries)}
         self._steps: dict[object, int] = {}
         """The index of each step's words; most sales share them."""

@@ -76,7 +76,6 @@ def test_report_shows_warnings_then_load_results_then_the_playback(picture):
 
 
 def test_load_chart_shows_the_price_only_if_it_changes(picture):
-    assert {each.price for each in picture.loads["port-charger"]} == {500_000}
     assert "Its price" not in page_of(picture)
     loads = [QuarterLoad(30, 0, 44_000, 500_000), QuarterLoad(31, 3_000, 44_000, 100_000)]
     assert "Its price" in page_of(msgspec.structs.replace(picture, loads={"mill": loads}))
