@@ -6,6 +6,7 @@ late last will of the agent's own earlier connection, by an attacker, or by a se
 same name. So the agent subscribes to its own topics and publishes again whatever was overwritten.
 """
 
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -14,6 +15,7 @@ from ledger_core import KeyPair
 from ledger_core.units import US_PER_S
 from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.runtime.clock import Clock
+from tangleway.runtime.discovery.advert_files import write_advert
 from tangleway.runtime.discovery.adverts import Advert, seal, unseal
 from tangleway.runtime.errors import AdvertError
 from tangleway.runtime.links import PUBLISH_OPTIONS, Address, Link, TopicKind
@@ -107,6 +109,8 @@ class Presence:
         self.is_overwritten = False
         """Whether another program has overwritten this agent's state or advert, so that it must be
         published again."""
+        self.advert_folder: Path | None = None
+        """Where the advert is also written, for the kiosk of the same site."""
 
         self._status = ""
         self._advert: Advert | None = None
@@ -185,6 +189,8 @@ class Presence:
     def _publish_retained(self, kind: TopicKind, payload: bytes) -> None:
         if not self._is_hidden:
             self._link.retain(self.address.topic(kind), payload)
+        if self.advert_folder is not None and kind is TopicKind.ADVERT:
+            write_advert(self.advert_folder, self.address, payload)
 
     def _state_payload(self, *, online: bool, ended: bool = False) -> bytes:
         """Return the payload of the state topic."""
