@@ -1,5 +1,6 @@
 # Alert rules for Prometheus. List this file under `rule_files` in prometheus.yml, and give the jobs
-# that scrape Tangleway names that start with "tangleway".
+# that scrape Tangleway names that start with "tangleway". `keep_firing_for`, which bridges a
+# restart, needs Prometheus 2.42.
 groups:
   - name: tangleway
     rules:
@@ -21,28 +22,29 @@ groups:
       # 0.10.0 have only the sentence.
       - alert: TanglewayFault
         expr: >
-          tangleway_alert{severity!="warning"}
+          tangleway_alert{severity!="warning",kind!="overload"}
           or (max without (reason) (tangleway_fault) unless on (job, instance) tangleway_alert)
         for: 2m
-        labels: { severity: warning }
+        keep_firing_for: 5m
+        labels:
+          severity: '{{ if eq $labels.severity "urgent" }}critical{{ else }}warning{{ end }}'
         annotations:
           summary: >-
             {{ $labels.about }}:
             {{ with printf "tangleway_fault{instance=%q,who=%q,about=%q}" $labels.instance
             $labels.who $labels.about | query }}{{ . | first | label "reason" }}{{ end }}
 
-      # A site without a meter has no building. A high voltage adds a few percent to each outlet.
+      # The site knows its circuits, phases and tolerance, and has waited five minutes already.
       - alert: TanglewayOverload
-        expr: >
-          (tangleway_power_watts + tangleway_building_watts or tangleway_power_watts)
-          > 1.05 * tangleway_limit_watts
-        for: 2m
+        expr: tangleway_alert{kind="overload"}
+        keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} draws more than its limit: see tangleway site show"
 
       - alert: TanglewayLedgerAlarm
         expr: tangleway_alarms_total > 0
+        keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has evidence of an invalid ledger: audit it"

@@ -6,13 +6,11 @@ from operator import attrgetter
 from statistics import median
 from typing import NamedTuple
 
+from charger_agent.power.overload import TOLERANCE
 from charger_agent.staff import MINUTE_US, QUARTER_US, SiteHistory, SiteMinute, SiteView
 from ledger_core.units import US_PER_DAY, ceil_div
 
 FUTURE_US = US_PER_DAY // 2
-
-OVERLOAD_SHARE = 1.05
-"""The part of the limit above which power is an overload. A high voltage causes less."""
 
 
 class DayColumn(NamedTuple):
@@ -137,4 +135,4 @@ class SiteDay:
 
 
 def _is_overload(total_w: float, limit_w: int) -> bool:
-    return total_w > limit_w * OVERLOAD_SHARE
+    return total_w > limit_w * TOLERANCE

@@ -66,7 +66,10 @@ SENSORS: Mapping[str, Mapping[str, Sensor]] = {
     "charger": {
         "power": {
             "name": "Power",
-            "val_tpl": _seller_value_template("value_json.power_w.values() | sum"),
+            "val_tpl": _seller_value_template(  # Home Assistant shows `None` as unknown.
+                "(value_json.power_w.values() | sum"
+                " or (none if value_json.unknown_power is defined else 0))"
+            ),
             "dev_cla": "power",
             "unit_of_meas": "W",
             "stat_cla": "measurement",

@@ -12,12 +12,14 @@ from tests.support.manual_pages import ROOT
 
 RULES = ROOT / "deployment/prometheus-rules.yml"
 
-SITES = {
-    "full": {"power": 22_100, "limit": 22_000},
-    "over": {"power": 30_000, "limit": 22_000},
-    "house": {"power": 11_000, "building": 15_000, "limit": 22_000},
-    "roof": {"power": 30_000, "building": -15_000, "limit": 22_000},
+# Two cars draw exactly 32 of 32 A at 246 V, and the site has no alert.
+HIGH_VOLTAGE = {
+    'tangleway_power_watts{instance="high"}': 3 * 32 * 246,
+    'tangleway_limit_watts{instance="high"}': 3 * 32 * 230,
 }
+
+GROUND_FAULT = 'tangleway_alert{instance="mill",about="2",kind="outlet-fault",severity="urgent"}'
+OVERLOAD = 'tangleway_alert{instance="over",about="load",kind="overload",severity="urgent"}'
 
 OTHER_SERIES = {
     'up{job="tangleway",instance="gone"}': 0,
@@ -26,6 +28,7 @@ OTHER_SERIES = {
     'tangleway_figures_age_seconds{instance="stuck"}': 300,
     'tangleway_figures_age_seconds{instance="full"}': 0,
     'tangleway_fault{instance="full",about="5",reason="it is wet: dry it"}': 1,
+    OVERLOAD: 1,
     'tangleway_alarms_total{instance="forked"}': 1,
     'tangleway_alarms_total{instance="sound"}': 0,
 }
@@ -34,7 +37,7 @@ FIRING = {
     "TanglewayDown": ["gone"],
     "TanglewayFrozen": ["stuck"],
     "TanglewayFault": ["full"],
-    "TanglewayOverload": ["over", "house"],
+    "TanglewayOverload": ["over"],
     "TanglewayLedgerAlarm": ["forked"],
 }
 
@@ -46,11 +49,7 @@ def promtool(server_program, *words, text=None):
 
 
 def test_each_prometheus_alert_rule_fires_only_for_its_own_problem(server_program, tmp_path):
-    series = OTHER_SERIES | {
-        f'tangleway_{name}_watts{{instance="{site}"}}': power_w
-        for site, powers_w in SITES.items()
-        for name, power_w in powers_w.items()
-    }
+    series = OTHER_SERIES | HIGH_VOLTAGE
     firing = [
         {"labels": f'{{alertname="{alert}",instance="{each}"}}', "value": 1}
         for alert, instances in FIRING.items()
@@ -65,6 +64,28 @@ def test_each_prometheus_alert_rule_fires_only_for_its_own_problem(server_progra
     (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
 
     promtool(server_program, "check", "rules", RULES)
+    promtool(server_program, "test", "rules", tmp_path / "test.yml")
+
+
+def test_ground_fault_is_critical_and_a_restart_resolves_no_alert(server_program, tmp_path):
+    values = "1+0x20 stale _ _ _ 1+0x20 stale"  # Every 15 s; the site is back after a minute.
+    firing = [
+        {"labels": f'{{alertname="{name}",severity="critical"}}', "value": 1}
+        for name in ("TanglewayFault", "TanglewayOverload")
+    ]
+    query = 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+    expected = dict.fromkeys(range(135, 690, 15), firing) | {1_200: []}
+    test = {
+        "interval": "15s",
+        "input_series": [{"series": name, "values": values} for name in (GROUND_FAULT, OVERLOAD)],
+        "promql_expr_test": [
+            {"expr": query, "eval_time": f"{at_s}s", "exp_samples": samples}
+            for at_s, samples in expected.items()
+        ],
+    }
+    file = {"rule_files": [str(RULES)], "evaluation_interval": "15s", "tests": [test]}
+    (tmp_path / "test.yml").write_text(json.dumps(file))
+
     promtool(server_program, "test", "rules", tmp_path / "test.yml")
 
 
@@ -99,6 +120,17 @@ def test_sites_metrics_pass_the_promtool_lint_and_use_base_units(server_program)
         'tangleway_outlet_energy_joules_total{outlet="1"} 7.2e+06',
         'tangleway_outlet_energy_joules_total{outlet="2"} 0.0',
     } <= set(text.splitlines())
+
+
+def test_unknown_power_has_no_sample():
+    def samples(powers_w):
+        news = {"power_w": powers_w, "unknown_power": ["2"]}
+        metrics = seller_metrics(news, sales=0, earned=0)
+        found = (each for metric in metrics for each in metric.samples if "power" in each.name)
+        return {each.labels.get("outlet", "site"): each.value for each in found}
+
+    assert samples({"1": 7_000, "2": 0}) == {"site": 7_000, "1": 7_000}
+    assert samples({"1": 0, "2": 0}) == {"1": 0}
 
 
 def test_alert_fires_although_its_sentence_keeps_changing(server_program, tmp_path):

@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from types import SimpleNamespace
 from typing import Any
 
@@ -48,7 +48,7 @@ def test_discovery_config_defines_read_only_sensors_on_the_agents_topics(role: s
 @pytest.mark.parametrize(
     ("role", "known"),
     [
-        ("charger", {"load", "power_w", "delivered_wh", "outlets", "faults"}),
+        ("charger", {"load", "power_w", "unknown_power", "delivered_wh", "outlets", "faults"}),
         (
             "car_park",
             {"occupancy", "bays", "bays_total", "unpaid", "gate_faults"}
@@ -80,37 +80,20 @@ def test_status_template_renders_a_status_for_every_kind_of_message(role, messag
     assert jinja2.Template(template).render(value_json=message, this=this) == status
 
 
-FILTERS: dict[str, Callable[[Any], Any]] = {
-    "sum": sum,
-    "length": len,
-    "round(1)": lambda value: round(value, 1),
-    "default(0)": lambda value: 0 if value is None else value,
-}
-"""Jinja's filters that the templates use."""
-
-
-class Reported(SimpleNamespace):
-    """News as a template sees it: what was not told is undefined."""
-
-    def __getattr__(self, name: str) -> None:
-        return None
-
-
 def rendered(template: str, news: dict[str, Any]) -> str:
-    """Return what a template makes of news; its words are Python's, but for the filters."""
-    found = re.fullmatch(r"{{ (.*) if (.*) else (.*) }}", template)
-    assert found is not None, template
-    value, condition, otherwise = found.groups()
-    words = {
-        "value_json": Reported(**news)
-    }  # nothing else: what is shown is not the sensor's value
-    if not eval(condition, words):
-        return str(eval(otherwise, words))
-    value, *filters = value.split(" | ")
-    result = eval(value, words)
-    for each in filters:
-        result = FILTERS[each](result)
-    return str(result)
+    return jinja2.Template(template).render(value_json=news)
+
+
+@pytest.mark.parametrize(
+    ("news", "shown"),
+    [
+        ({"power_w": {"1": 0, "2": 0}}, "0"),
+        ({"power_w": {"1": 0, "2": 0}, "unknown_power": ["2"]}, "None"),
+        ({"power_w": {"1": 7, "2": 0}, "unknown_power": ["2"]}, "7"),
+    ],
+)
+def test_unknown_power_is_not_shown_as_zero(news, shown):
+    assert rendered(SENSORS["charger"]["power"]["val_tpl"], {"kind": "seller", **news}) == shown
 
 
 class NumericSensor:
