@@ -18,6 +18,7 @@ from textual.screen import Screen
 from textual.widgets import ContentSwitcher
 
 from tangleway.alerts.alert import Alert
+from tangleway.dashboard import attention
 from tangleway.dashboard.crash import crash_words
 from tangleway.dashboard.drawing.alert_texts import heading
 from tangleway.dashboard.drawing.bar import ALERTS_KEY, SiteBar, screen_key
@@ -41,6 +42,7 @@ from tangleway.dashboard.screens.tangle import TanglePane
 from tangleway.dashboard.themes import THEMES
 from tangleway.dashboard.view_app import ViewApp
 from tangleway.dashboard.viewer import Viewer
+from tangleway.dashboard.widgets.alert_list import AlertList
 from tangleway.dashboard.widgets.key_line import KeyLine
 from tangleway.dashboard.widgets.live_table import LiveTable
 
@@ -104,6 +106,7 @@ class DashboardApp(ViewApp):
         past: The owner's journals, from which the sessions screen lists finished sales.
         on_call: Whether to open on the alerts, above everybody who should be there.
         forget: Removes a silent seller from the town, for that screen.
+        bell: Whether a new urgent alert rings the terminal's bell.
 
     Raises:
         ScreenError: There is no such screen.
@@ -148,6 +151,7 @@ class DashboardApp(ViewApp):
         past: "JournalSales | None" = None,
         on_call: bool = False,
         forget: Callable[[str], str] | None = None,
+        bell: bool = True,
     ) -> None:
         exports = None if state is None else state / EXPORTS
         super().__init__(viewer, exports=exports, newer=newer)
@@ -155,6 +159,9 @@ class DashboardApp(ViewApp):
         self._site = site
         self._past = past
         self._forget = forget
+        self._has_bell = bell
+        self._new_alerts = attention.NewAlerts()
+        self._window_title = ""
         self.is_on_call = on_call or start == ALERTS
         self._gates = gates
         missing = set(GATE_SCREENS).difference(each.screen for each in gates)
@@ -233,8 +240,10 @@ class DashboardApp(ViewApp):
             self.run_worker(updating, group="sales")
 
     async def on_unmount(self) -> None:
-        """Let other output of this process name its tokens again."""
+        """Let other output of this process name its tokens again, and restore the title."""
         hide_tokens(False)
+        if self._window_title:
+            self._control_terminal(attention.SET_TITLE.format("") + attention.RESTORE_TITLE)
 
     @property
     def pane(self) -> Pane:
@@ -255,6 +264,29 @@ class DashboardApp(ViewApp):
                 self._update_frame()
                 if not self.viewer.is_paused:
                     self.pane.update_content()
+                self._call_attention()
+
+    def _call_attention(self) -> None:
+        """Ring for a new urgent alert, except in a recording, and count the alerts in the title."""
+        model = self.viewer.shown
+        is_live = not self.viewer.playback_state
+        if is_live and self._new_alerts.has_any(model) and self._has_bell:
+            self.bell()
+        site = self.site_bar()
+        title = attention.window_title(model, site.name if site else "")
+        if title != self._window_title:
+            saving = "" if self._window_title else attention.SAVE_TITLE
+            self._control_terminal(saving + attention.SET_TITLE.format(title))
+            self._window_title = title
+
+    def _control_terminal(self, sequence: str) -> None:
+        if self._driver is not None and not self.is_headless:
+            self._driver.write(sequence)
+
+    def action_toggle_bell(self) -> None:
+        """Switch the bell off, or on again."""
+        self._has_bell = not self._has_bell
+        self.notify("new urgent alerts ring the bell" if self._has_bell else "the bell is off")
 
     def action_go(self, name: str) -> None:
         """Show another screen."""
@@ -392,7 +424,8 @@ class DashboardApp(ViewApp):
 
     def _listed_keys(self) -> dict[str, str]:
         with contextlib.suppress(NoMatches):  # The screens are still being added, or are gone.
-            if self.is_about_one_site and isinstance(self.focused, LiveTable | Pane):
+            is_at_site = self.is_about_one_site and isinstance(self.focused, LiveTable | Pane)
+            if is_at_site or isinstance(self.focused, AlertList):
                 return self.pane.listed_keys
         return {}
 
@@ -438,6 +471,7 @@ def _palette_commands(dashboard: DashboardApp, names: Sequence[str]) -> Iterator
         "Export", "the table on the screen, as a workbook, CSV and JSON", dashboard.action_export
     )
     yield SystemCommand("Acknowledge", "a ledger alarm", dashboard.action_acknowledge)
+    yield SystemCommand("Bell", "switch it off or on", dashboard.action_toggle_bell)
     yield SystemCommand("Find", "rows that contain a text", dashboard.action_find)
     yield SystemCommand("Copy id", "of the selected item", dashboard.action_copy_id)
     yield SystemCommand("Show on the map", "the selected agent", dashboard.action_locate)

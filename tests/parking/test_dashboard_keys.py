@@ -5,10 +5,14 @@ import json
 
 import pytest
 
+from parking_agent import ParkingSettings
 from parking_agent.operator_console import ParkingByHand
 from parking_agent.plates import Plate
+from tangleway.alerts.alert import alert_of
+from tangleway.alerts.kinds.barriers import BARRIER_FAULT
 from tangleway.cli.command import run_command
 from tangleway.dashboard.errors import ScreenError
+from tangleway.settings import load
 from tests.parking.staffed_gates import (
     CAR_PARK,
     TOLL_GATE,
@@ -183,3 +187,20 @@ def test_network_wide_dashboard_has_no_screen_for_operating_barriers(tmp_path):
     for path in (town, invitation):
         with pytest.raises(ScreenError, match="There is no screen 'toll'"):
             dashboard_of(path, start="toll")
+
+
+@pytest.mark.parametrize("keys", [["o"], ["enter", "o"]])
+async def test_key_on_an_alert_opens_its_barrier(keys, tmp_path):
+    config = written(tmp_path, CAR_PARK)
+    async with running(config):
+        app = dashboard_of(config, start="overview")
+        async with app.run_test(size=SIZE) as pilot:
+            await sees(app, "south FAULT")
+            seller = load(config, ParkingSettings).name
+            alert = alert_of(BARRIER_FAULT.quoting("it is offline"), subject=seller, about="south")
+            app.viewer.shown.alerts.update([alert], 1)
+            await pilot.press("9")
+            await sees(app, "the keys below act on south", "Enter Show c Close o Open")
+
+            await pilot.press(*keys)
+            await sees(app, "Open south for one car?")

@@ -11,6 +11,7 @@ from textual.binding import Binding, BindingType
 from ledger_core import TanglewayError, currency_in_use, format_sum
 from tangleway.alerts.alert import AlertCode
 from tangleway.basics.text_width import cell_len
+from tangleway.basics.visible_text import visible
 from tangleway.dashboard.drawing.alert_texts import alert_lines, explanation, sign_of
 from tangleway.dashboard.drawing.alerts_bar import alerts_bar, is_informed
 from tangleway.dashboard.drawing.query import parse
@@ -18,6 +19,7 @@ from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.table import Column, SortedTable
 from tangleway.dashboard.drawing.words import age_in_words, latest_outcome
 from tangleway.dashboard.model import WELL, RosterRow, roster_of, tokens, urgency
+from tangleway.dashboard.screens.alert_places import PLACE_KEYS, Place, PlacesPane, place_of
 from tangleway.dashboard.screens.confirm import ConfirmScreen
 from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.widgets.alert_list import AlertList
@@ -51,6 +53,7 @@ class AlertsPane(Pane):
         Binding("tab", "next_list", "List", key_display="Tab"),
         Binding("d", "forget", "Has left"),
         Binding("1", "first_screen", "Screens", key_display="1-7"),
+        *(Binding(key, f"at_place({key!r})", show=False) for key in PLACE_KEYS),
     ]
 
     def __init__(self, dashboard: Dashboard, forget: Callable[[str], str] | None) -> None:
@@ -162,9 +165,33 @@ class AlertsPane(Pane):
         if alert is None or not lines:
             return 0
         frame.styles.height = len(lines) + FRAME_HEIGHT
-        frame.label("What to do", alert.kind)
+        frame.label("What to do", alert.kind, foot=self._place_hint())
         frame.show(lines)
         return len(lines) + FRAME_HEIGHT
+
+    @property
+    def _place(self) -> Place | None:
+        """The outlet or barrier of the chosen alert, if this dashboard can command it."""
+        alert = self._list.chosen
+        if alert is None or self._table.has_focus:
+            return None
+        return place_of(alert, (it for it in self.siblings if isinstance(it, PlacesPane)))
+
+    def _place_hint(self) -> Line:
+        if (place := self._place) is None:
+            return ()
+        return (Span(f"no command needed: the keys below act on {visible(place.label)}"),)
+
+    @property
+    def listed_keys(self) -> dict[str, str]:
+        """The keys of the chosen alert's place."""
+        place = self._place
+        return {"enter": "Show"} | place.key_names if place else {}
+
+    async def action_at_place(self, key: str) -> None:
+        """Do what a key does at the chosen alert's place."""
+        if (place := self._place) is not None:
+            await place.press(key)
 
     @property
     def main_table(self) -> LiveTable | None:
@@ -233,14 +260,18 @@ class AlertsPane(Pane):
         self._list.focus()
 
     def open_chosen(self) -> bool:
-        """Open a seller's page, the ledger's screen, or else the log."""
-        if not super().open_chosen():
+        """Open an outlet or a barrier, a seller's page, the ledger's screen, or else the log."""
+        if (place := self._place) is not None:
+            place.pane.open_place(place.name)
+        elif not super().open_chosen():
             is_ledger = self.subject in {"ledger", *self.model.ledger.validators}
             self.dashboard.action_go("ledger" if is_ledger else "log")
         return True
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
         """Offer keys only where they work."""
+        if action == "at_place":
+            return (place := self._place) is not None and parameters[0] in place.keys
         if action == "forget":
             return self._forget is not None
         return action not in {"next_list", "first_screen"} or self.dashboard.is_on_call

@@ -9,6 +9,9 @@ from textual.binding import Binding, BindingType
 
 from charger_agent.staff import moment_text
 from parking_agent.gate_view import CarView, CheckView, LaneView
+from tangleway.alerts.alert import Alert
+from tangleway.alerts.catalogue import kinds_in
+from tangleway.alerts.kinds import barriers
 from tangleway.dashboard.drawing import gate_columns, gate_lines
 from tangleway.dashboard.drawing.alert_texts import fitted_alerts
 from tangleway.dashboard.drawing.booked_sales import whole_names
@@ -20,7 +23,8 @@ from tangleway.dashboard.gate_link import GateLink, command_text
 from tangleway.dashboard.model import count, money
 from tangleway.dashboard.past_sales import BookedSession, JournalSales
 from tangleway.dashboard.periods import Period
-from tangleway.dashboard.screens.gate_keys import GateKeysPane
+from tangleway.dashboard.screens.alert_places import Place, PlacesPane
+from tangleway.dashboard.screens.gate_keys import COMMAND_KEYS, GateKeysPane
 from tangleway.dashboard.screens.pane import Dashboard
 from tangleway.dashboard.screens.sale_page import SalePagePane
 from tangleway.dashboard.widgets.live_table import LiveTable
@@ -39,8 +43,11 @@ CAR_PARK_SALES_ROWS = 6
 COMMAND_ROWS = 5
 """Maximum number of the latest commands. They get only the rows that the lists leave."""
 
+GATE_KINDS = frozenset(each.code for each in kinds_in(barriers))
+"""The kinds of alerts that are handled on these screens, even if they name no barrier."""
 
-class GatePane(GateKeysPane):
+
+class GatePane(GateKeysPane, PlacesPane):
     """The figures and alerts of one seller, its lists, and its latest commands."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -111,8 +118,8 @@ class GatePane(GateKeysPane):
 
     @property
     def selected(self) -> object:
-        """The row with the cursor."""
-        return self.table.table.chosen
+        """The row with the cursor; while the screen is hidden, the barrier of an alert."""
+        return (self.table if self.display else self._lanes).table.chosen
 
     @property
     def subject(self) -> str:
@@ -150,6 +157,34 @@ class GatePane(GateKeysPane):
         elif not isinstance(focused, LiveTable) or not (focused.display and focused.table.order):
             self.screen.set_focus(self.main_table)
         self._had_lanes = has_lanes
+
+    # The places of alerts.
+
+    def place_of(self, alert: Alert) -> Place | None:
+        """Return the barrier that an alert is about, or else this seller if it is about that."""
+        if alert.subject != self.link.name or self.link.view is None:
+            return None
+        part = alert.about.partition(", ")[0]
+        is_lane = any(each.name == part for each in self.gate_view.lanes)
+        if not is_lane and alert.kind not in GATE_KINDS:
+            return None
+        wanted = "ocO" if is_lane else "cOG"
+        names = self.key_names
+        keys = {key: (names[key], COMMAND_KEYS[key][1]) for key in wanted if key in names}
+        return Place(self, part if is_lane else "", part if is_lane else self.link.name, keys)
+
+    def select(self, name: str) -> None:
+        """Move the barriers' cursor to one of them."""
+        self._lanes.table.update_rows(self.gate_view.lanes)
+        if name:
+            self._lanes.table.cursor = name
+
+    def open_place(self, name: str) -> None:
+        """Show this screen, with the cursor on a barrier."""
+        self.select(name)
+        self.dashboard.action_go(self.NAME)
+        if name:
+            self.screen.set_focus(self._lanes)
 
     # The search.
 

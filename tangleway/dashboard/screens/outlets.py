@@ -11,6 +11,7 @@ from charger_agent.staff import (
     SiteView,
 )
 from ledger_core import currency_in_use
+from tangleway.alerts.alert import Alert
 from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.alert_texts import fitted_alerts
 from tangleway.dashboard.drawing.outlet_columns import (
@@ -27,8 +28,9 @@ from tangleway.dashboard.drawing.site_lines import (
 )
 from tangleway.dashboard.drawing.spans import Line, Span, cut
 from tangleway.dashboard.drawing.table import SortedTable
+from tangleway.dashboard.screens.alert_places import Place, PlacesPane
 from tangleway.dashboard.screens.outlet_page import OutletPagePane
-from tangleway.dashboard.screens.site_keys import SitePane
+from tangleway.dashboard.screens.site_keys import SitePane, keys_at
 from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.painted import Painted
 
@@ -92,7 +94,7 @@ class OutletTablePane(SitePane):
         super().update_content()
 
 
-class OutletsPane(OutletTablePane):
+class OutletsPane(OutletTablePane, PlacesPane):
     """All outlets of a site, and its latest events."""
 
     NAME = "outlets"
@@ -109,6 +111,28 @@ class OutletsPane(OutletTablePane):
     def columns(self, widths: NameWidths) -> tuple[OutletColumn, ...]:
         """Return the table's columns."""
         return outlet_columns(widths, lambda: self.model.now_us)
+
+    def place_of(self, alert: Alert) -> Place | None:
+        """Return the first outlet that an alert is about, or the first one of its station."""
+        view = self.site_view
+        part = alert.about.partition(", ")[0]
+        outlets = view.outlets if part and alert.subject == view.name else ()
+        named = [each for each in outlets if each.name == part]
+        for each in named or [each for each in outlets if each.station == part]:
+            return Place(self, each.name, f"outlet {each.name}", keys_at(each))
+        return None
+
+    def select(self, name: str) -> None:
+        """Move the cursor to an outlet, whatever was searched for."""
+        table = self.query_one(LiveTable).table
+        table.wanted = ""
+        table.update_rows(self.site_view.outlets)
+        table.cursor = name
+
+    def open_place(self, name: str) -> None:
+        """Open an outlet's past."""
+        self.select(name)
+        self.action_page("past")
 
     def update_content(self) -> None:
         """Update everything."""

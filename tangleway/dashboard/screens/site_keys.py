@@ -108,8 +108,7 @@ class SitePane(Pane):
     @property
     def key_names(self) -> dict[str, str]:
         """What each command key does for the selected outlet."""
-        names = {key: name for key, (name, _) in COMMAND_KEYS.items()}
-        return names | ({"c": "Resume"} if self.outlet and self.outlet.is_closed else {})
+        return {key: name for key, (name, _) in keys_at(self.outlet).items()}
 
     def key_line(self) -> Line:
         """Return the line with the keys, or the reason why they do not work."""
@@ -170,6 +169,12 @@ class SitePane(Pane):
         if reply.exit_code:
             raise RefusedError(reply.text)
         return reply.text
+
+
+def keys_at(outlet: OutletView | None) -> dict[str, tuple[str, str]]:
+    """Return the name and the action of each command key at an outlet."""
+    is_closed = outlet is not None and outlet.is_closed
+    return COMMAND_KEYS | ({"c": ("Resume", COMMAND_KEYS["c"][1])} if is_closed else {})
 
 
 def _details(outlet: OutletView) -> str:
