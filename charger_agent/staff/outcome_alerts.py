@@ -1,4 +1,4 @@
-"""Words the alerts about bad outcomes, and leaves them out if another alert names the cause."""
+"""Words the alerts about bad outcomes, and leaves them out if an urgent one names the cause."""
 
 import math
 from collections.abc import Collection, Iterator, Sequence
@@ -15,7 +15,7 @@ from charger_agent.staff.running_site import RunningSite
 from charger_agent.staff.wording import kw_text
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.outcomes import NO_POWER, OVERLOAD
-from tangleway.alerts.problem import Problem
+from tangleway.alerts.problem import Problem, Severity
 from tangleway.capacity import CapacitySource
 from tangleway.runtime.sessions.seller_status import SellerStatus
 
@@ -97,7 +97,7 @@ class OutcomeAlerts:
         return self._no_power.waiting_for(LONG_WAIT_S)
 
     def unexplained(self, faults: Faults) -> dict[str, Problem]:
-        """Return the alerts whose causes none of the site's other faults names."""
+        """Return the alerts whose causes none of the site's other urgent alerts names."""
         site = self._site
         if not self._found:
             return {}
@@ -105,7 +105,7 @@ class OutcomeAlerts:
             faults = Faults(
                 faults, SellerStatus(site.runtime, site.seller, site.runtime.sales).obstacles
             )
-        alerted = {about for about, each in faults.problems() if not each.is_warning}
+        alerted = {about for about, each in faults.problems() if each.severity is Severity.URGENT}
         now_s = site.ports.clock.story_s()
         self._explained_s |= {about: now_s for about, _, causes in self._found if alerted & causes}
         return {

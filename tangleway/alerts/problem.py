@@ -13,7 +13,8 @@ class Severity(StrEnum):
     """How soon a person must act."""
 
     URGENT = "urgent"
-    """Now: customers or money are affected. Its level is `ERR`."""
+    """Now: a customer is stuck, a fuse or safety is at risk, money or data is being lost, or a site
+    cannot sell. Its level is `ERR`."""
     SOON = "soon"
     """Within days. Its level is `WARN`; it fails `status --check`, and is sent."""
     WARNING = "warning"

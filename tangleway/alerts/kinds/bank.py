@@ -16,6 +16,7 @@ NO_BANK_PAGES = AlertKind(
 
 BANK_REQUESTS_FAIL = AlertKind(
     code="bank-payment-stuck",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="the kiosk cannot {work}, because {cause}",
     remedy="{remedy}",

@@ -40,6 +40,7 @@ EXIT_BLOCKED = AlertKind(
 
 SENSOR_FAULT = AlertKind(
     code="sensor-fault",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="its sensor did not detect the last {count} cars",
     remedy="check the sensor",
@@ -50,6 +51,7 @@ SENSOR_STUCK = SENSOR_FAULT.worded("its sensor always detects a car")
 
 CAMERA_FAULT = AlertKind(
     code="camera-fault",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="its camera is offline, so cars are only counted",
     remedy="check its power and broker",
@@ -73,6 +75,7 @@ CROSSINGS_NOT_SAVED = AlertKind(
 
 WIRING_UNKNOWN = AlertKind(
     code="wiring-unknown",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="its settings omit `opens_on_fault`, so it may close when a driver pays",
     remedy="set that to true if the barrier opens while its relay has no power, or else to false",
@@ -88,12 +91,18 @@ _ONLY_ONE = (
 
 SITE_CLOSED = AlertKind(
     code="site-closed",
+    severity=Severity.SOON,
     sales=Sales.STOP_THERE,
     cause="this site is closed by staff{why}",
     remedy="to sell again, run tangleway gate resume",
-    meaning="Staff have closed a car park or a gate. This lasts through restarts.",
-    steps="When the reason is gone, run `tangleway gate resume --reason TEXT`." + _ONLY_ONE,
-    impersonal="this site is closed by staff: to sell again, run tangleway gate resume",
+    meaning="Staff have closed an outlet, a car park or a gate. This lasts through restarts. The"
+    " faults of a closed outlet are hidden, and do not count as repaired.",
+    steps="When the reason is gone, run `tangleway site resume OUTLET --reason TEXT` for an outlet,"
+    " and otherwise `tangleway gate resume --reason TEXT`." + _ONLY_ONE,
+    impersonal="this place is closed by staff: to sell again, resume it",
+)
+OUTLET_CLOSED = SITE_CLOSED.worded(
+    "it is closed by staff{why}", "to sell again, run tangleway site resume {outlet}"
 )
 
 ALL_HELD_OPEN = AlertKind(
@@ -109,6 +118,7 @@ ALL_HELD_OPEN = AlertKind(
 
 CARS_TO_CHECK = AlertKind(
     code="cars-to-check",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="{cars} a check",
     remedy="see the dashboard (key 0) or tangleway gate show",
@@ -120,6 +130,7 @@ CARS_TO_CHECK = AlertKind(
 
 HOLIDAYS_UNUSED = AlertKind(
     code="holidays-unused",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="all dates in pricing.holidays are past",
     remedy="add the coming holidays",

@@ -5,6 +5,7 @@ from tangleway.alerts.problem import Severity
 
 BUILDING_METER_SILENT = AlertKind(
     code="building-meter-silent",
+    severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="it sends nothing, or repeats an old value, so the outlets get {amount}",
     remedy="check its power, its network and its options",
@@ -24,6 +25,7 @@ BUILDING_METER_WRONG = AlertKind(
 
 GRID_OPERATOR_FAULT = AlertKind(
     code="grid-operator-fault",
+    severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="it does not answer, so the outlets get {amount}",
     remedy="check its relay or server, and the network",
@@ -32,6 +34,7 @@ GRID_OPERATOR_FAULT = AlertKind(
 
 FEEDER_SILENT = AlertKind(
     code="feeder-silent",
+    severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="it does not answer, so the outlets get {amount}",
     remedy="check its agent, and the network",
@@ -54,6 +57,7 @@ PHASES_UNKNOWN = AlertKind(
 
 PHASES_WRONG = AlertKind(
     code="phases-wrong",
+    severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="it counts as one phase of {rated_kw:g} kW, but has drawn {drawn_kw:.1f} kW",
     remedy="if it has three phases, set phases = 3 in its options, and check power_w_max",

@@ -1,6 +1,7 @@
 """The kiosk."""
 
 from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 KIOSK_DOWN = AlertKind(
     code="kiosk-down",
@@ -23,6 +24,7 @@ KIOSK_MONEY_LOW = AlertKind(
 
 MEMBERS_INVALID = AlertKind(
     code="members-invalid",
+    severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="{problem}",
     remedy="correct the row",
@@ -35,6 +37,7 @@ MEMBERS_INVALID = AlertKind(
 
 RECEIPT_NOT_ISSUED = AlertKind(
     code="receipt-not-issued",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="a receipt cannot be issued: {reason}",
     remedy="correct that",
@@ -45,6 +48,7 @@ RECEIPT_NOT_ISSUED = AlertKind(
 
 SHORTFALL = AlertKind(
     code="shortfall",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="{payer} has paid {amount} less than the bill at outlet {outlet} after an outage, and the"
     " kiosk's account has paid that",

@@ -122,6 +122,7 @@ DEBTS_OVERDUE = AlertKind(
 
 NAME_IN_USE = AlertKind(
     code="name-in-use",
+    severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="{reason}",
     remedy="give one of them another name",
@@ -141,6 +142,7 @@ LEDGER_BEHIND = AlertKind(
 
 MACHINE_FAULT = AlertKind(
     code="machine-fault",
+    severity=Severity.SOON,
     sales=Sales.UNKNOWN,
     cause="{reason}",
     remedy="check that machine",
@@ -151,6 +153,7 @@ MACHINE_FAULT = AlertKind(
 
 SELLERS_NOT_SAVED = AlertKind(
     code="sellers-not-saved",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="it remembers no more than {count:,}",
     remedy="run tangleway ledger forget with --silent",

@@ -59,6 +59,7 @@ PROCESS_FROZEN = AlertKind(
 
 RUNNER_FROZEN = AlertKind(
     code="runner-frozen",
+    severity=Severity.SOON,
     sales=Sales.UNKNOWN,
     cause="the site's main process is frozen",
     remedy="restart the site",
@@ -71,6 +72,7 @@ RUNNER_FROZEN = AlertKind(
 
 PROCESS_DYING = AlertKind(
     code="process-dying",
+    severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="it keeps dying ({how})",
     remedy="see {log}",
@@ -88,11 +90,23 @@ PROCESS_STOPPED = AlertKind(
 
 NOTIFY_FAILS = AlertKind(
     code="notify-fails",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="alerts cannot be posted ({reason})",
     remedy="check the setting notify, and the internet connection",
-    meaning="The webhook does not accept notifications, so no alert reaches your phone. They are"
-    " retried.",
+    meaning="The service does not accept notifications, so no alert reaches your phone. They are"
+    " retried. After ten minutes, the heartbeat pauses until they work again.",
+)
+
+NOTIFY_NEEDS_EXTRA = AlertKind(
+    code="notify-needs-extra",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="the address in notify needs the extra notify, which is not installed",
+    remedy="{advice}",
+    meaning="Slack, Teams, Discord, Telegram, Gotify and e-mail need the library Apprise. Without"
+    " it, a web address gets plain text, which these services refuse or drop.",
+    steps="Install the extra `notify` with the alert's command, and restart the program.",
 )
 
 CLOCK_UNCONFIRMED = AlertKind(

@@ -8,7 +8,7 @@ NO_POWER = AlertKind(
     sales=Sales.LIMITED,
     cause="a paid car has had no power for 15 minutes ({reason})",
     remedy="{remedy}",
-    meaning="A paid car has had no power for 15 minutes, and no other alert explains that. Full"
+    meaning="A paid car has had no power for 15 minutes, and no urgent alert explains that. Full"
     " cars, timers, planned waits and fair turns do not count.",
     steps="If the text names a limit, compare it with reality: the site's and the circuit's power,"
     " the meter's unit, or the grid operator's order. If other cars keep the power, stop one of"

@@ -1,6 +1,7 @@
 """Outlets and charging stations."""
 
 from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 OUTLET_OFFLINE = AlertKind(
     code="outlet-offline",
@@ -99,6 +100,7 @@ METER_DEAD = METER_WRONG.worded(
 
 CERTIFICATE_EXPIRES = AlertKind(
     code="certificate-expires",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="{file} {expiry}, which locks stations out",
     remedy="renew it",

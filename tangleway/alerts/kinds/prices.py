@@ -1,9 +1,11 @@
 """Prices and custom code."""
 
 from tangleway.alerts.kind import AlertKind, Sales
+from tangleway.alerts.problem import Severity
 
 PRICES_UNUSABLE = AlertKind(
     code="prices-unusable",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="{reason}",
     remedy="check their source",
@@ -24,6 +26,7 @@ OWN_CODE_FAILS = AlertKind(
 
 NOT_NETTED = AlertKind(
     code="flow-not-netted",
+    severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="an answer of the control function was cut although its net flow fits, because charging"
     " and selling must each keep the limits",
@@ -34,6 +37,7 @@ NOT_NETTED = AlertKind(
 
 FUNDS_LOW = AlertKind(
     code="funds-low",
+    severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="its funds are too low to buy energy from cars",
     remedy="give it more funds",
