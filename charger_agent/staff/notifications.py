@@ -9,7 +9,7 @@ from charger_agent.staff.messages import SiteEvent, SiteEventKind
 from tangleway.alerts.alert import Alert
 from tangleway.alerts.problem import GENERAL
 from tangleway.runtime import Clock
-from tangleway.supervision.notifier import Notification, Notifier, Recipient
+from tangleway.supervision.notifier import UNSENT, Notification, Notifier, Recipient
 
 
 def site_notifier(
@@ -31,9 +31,9 @@ def site_notifier(
 
 
 def notification_event(alert: Alert, state: str, *, at_us: int) -> SiteEvent:
-    """Return the event that records a notification."""
+    """Return the event that records a notification; for an unsent one, at its alert's beginning."""
     return SiteEvent(
-        at_us=at_us,
+        at_us=alert.at_us if state == UNSENT and alert.at_us else at_us,
         kind=SiteEventKind.ALERT,
         code=state,
         target=alert.about,
@@ -46,7 +46,10 @@ def notifications_in(events: Iterable[SiteEvent]) -> list[Notification]:
     """Return the notifications that some events have recorded."""
     return [
         Notification(
-            Alert(about=each.target, problem=each.text, kind=each.reason or GENERAL), each.code
+            Alert(
+                about=each.target, problem=each.text, kind=each.reason or GENERAL, at_us=each.at_us
+            ),
+            each.code,
         )
         for each in events
     ]

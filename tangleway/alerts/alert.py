@@ -18,6 +18,9 @@ NOTIFY_AFTER_S = 120
 
 NotifyDelay = Annotated[float, msgspec.Meta(ge=1, le=3_600)]
 
+APPRISE_ADDRESS = re.compile(r"(?!(https?|ftp|file):)[a-z0-9]{1,32}://[!-~]+", re.IGNORECASE)
+"""Matches what may be an address of the library Apprise, such as `tgram://token/chat`."""
+
 FAULT_READERS = "fault readers"
 """The key under which a site's drivers share a set of functions that return alerts by topic."""
 
@@ -222,12 +225,20 @@ def merged(alerts: Iterable[Alert]) -> list[Alert]:
     return list(by_cause.values())
 
 
-def check_notify(text: str) -> None:
-    """Raise a `ValueError` unless the setting `notify` is empty, or a web address."""
+def is_web_address(text: str) -> bool:
+    """Return whether a text is a whole `http` or `https` address, in ASCII and without spaces."""
     try:
         address = urlsplit(text)
         is_valid = address.scheme in {"http", "https"} and address.hostname and address.port != 0
     except ValueError:
-        is_valid = False
-    if text and not (is_valid and re.fullmatch("[!-~]+", text)):
+        return False
+    return bool(is_valid and re.fullmatch("[!-~]+", text))
+
+
+def check_notify(text: str) -> None:
+    """Raise a `ValueError` unless the setting `notify` is empty, a web address or one of Apprise.
+
+    Only Apprise knows its addresses, so the notifier checks those when it starts.
+    """
+    if text and not is_web_address(text) and not APPRISE_ADDRESS.fullmatch(text):
         raise ValueError("notify must be an address like https://ntfy.example/topic")

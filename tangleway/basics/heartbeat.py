@@ -27,12 +27,10 @@ FROZEN_S = 120.0
 
 def check_heartbeat(url: str) -> None:
     """Raise a `ValueError` unless the setting `heartbeat` is empty, or a web address."""
-    from tangleway.alerts.alert import check_notify
+    from tangleway.alerts.alert import is_web_address
 
-    try:
-        check_notify(url)
-    except ValueError:
-        raise ValueError("heartbeat must be an address like https://hc.example/secret") from None
+    if url and not is_web_address(url):
+        raise ValueError("heartbeat must be an address like https://hc.example/secret")
 
 
 def has_runner() -> bool:

@@ -2,7 +2,7 @@
 
 from ledger_core.units import US_PER_S
 from tangleway.alerts.alert import NOTIFY_AFTER_S
-from tangleway.alerts.kind import Severity
+from tangleway.alerts.problem import Severity
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.model import Model, count
 

@@ -111,6 +111,8 @@ def secrets_in(settings: Mapping[str, object], folder: Path = Path()) -> set[str
                 found.update(RANDOM_WORD.findall(text.partition("://")[2].partition("/")[2]))
             if name in SECRET_ADDRESSES:
                 found.add(text)
+            if name == "notify" and not text.lower().startswith("http"):  # Its host may be a token.
+                found.update(RANDOM_WORD.findall(text.partition("://")[2]))
         elif _is_secret_name(name) or (is_own and SECRET_OPTION.search(name)):
             found.update((text, text.rpartition(" ")[2]))  # also what follows "Bearer"
         elif is_own and not PLAIN_ADDRESS.fullmatch(text):

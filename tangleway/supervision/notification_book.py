@@ -1,16 +1,17 @@
 """Remembers sent alerts, so that a restart neither repeats them nor loses their end."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from msgspec.structs import replace
 from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel, select
 
 from ledger_core import UnavailableError
 from tangleway.alerts.alert import Alert, AlertCode
 from tangleway.alerts.problem import GENERAL
-from tangleway.supervision.notifier import ENDED, Notification
+from tangleway.supervision.notifier import ENDED, UNSENT, Notification
 from tangleway.supervision.small_database import transaction
 
 
@@ -43,6 +44,15 @@ class NotificationRow(_NotificationTables, table=True):
     state: str
 
 
+class BeginningRow(_NotificationTables, table=True):
+    """When an unsent alert has begun. It has its own table, so that 0.11.0 can use the file."""
+
+    __tablename__ = "beginning"
+
+    key: str = Field(primary_key=True)
+    at_us: int
+
+
 class NotificationBook:
     """One notifier's notifications. Errors are ignored, so that a bad disk is still reported."""
 
@@ -52,6 +62,7 @@ class NotificationBook:
     def load(self) -> list[Notification]:
         """Return the alerts that were open when the last run ended."""
         rows: Sequence[NotificationRow] = ()
+        began_us: dict[str, int] = {}
         if self._file.exists():
             with (
                 suppress(UnavailableError),
@@ -61,7 +72,8 @@ class NotificationBook:
                     file.merge(NotificationRow(**released.model_dump(), kind=GENERAL))
                     file.delete(released)
                 rows = file.exec(select(NotificationRow)).all()
-        return [Notification(_alert_of(each), each.state) for each in rows]
+                began_us = {each.key: each.at_us for each in file.exec(select(BeginningRow))}
+        return [Notification(_alert_of(each, began_us), each.state) for each in rows]
 
     def save(self, notifications: Sequence[Notification]) -> None:
         """Record the new state of some alerts."""
@@ -73,13 +85,18 @@ class NotificationBook:
                     file.merge(NotificationRow(**key, problem=alert.problem, state=state))
                 elif row := file.get(NotificationRow, key):
                     file.delete(row)
+                if state == UNSENT:
+                    file.merge(BeginningRow(key=alert.key, at_us=alert.at_us))
+                elif beginning := file.get(BeginningRow, alert.key):
+                    file.delete(beginning)
 
 
-def _alert_of(row: NotificationRow) -> Alert:
-    return Alert(
+def _alert_of(row: NotificationRow, began_us: Mapping[str, int]) -> Alert:
+    alert = Alert(
         subject=row.subject,
         code=AlertCode(row.code),
         about=row.about,
         problem=row.problem,
         kind=row.kind,
     )
+    return replace(alert, at_us=began_us.get(alert.key, 0))

@@ -49,6 +49,7 @@ class Reported(NamedTuple):
     alert: Alert
     began_us: int = 0
     ended_us: int = 0
+    is_present: bool = False
 
 
 def message_about(
@@ -61,7 +62,7 @@ def message_about(
     """
     by_times: dict[str, list[Alert]] = {}
     for each in reported:
-        by_times.setdefault(_times_text(each, is_end=is_end), []).append(each.alert)
+        by_times.setdefault(_times_text(each), []).append(each.alert)
     entries = [(it, times) for times, alerts in by_times.items() for it in merged(alerts)]
     entries.sort(key=lambda entry: entry[0].severity is not Severity.URGENT)
 
@@ -84,13 +85,13 @@ def _place(alert: Alert, outlets: Collection[str]) -> str:
     return "".join(f"{each}: " for each in (alert.subject, part) if each)
 
 
-def _times_text(reported: Reported, *, is_end: bool) -> str:
+def _times_text(reported: Reported) -> str:
     times = [
         f"{verb} {_time_text(at_us)}"
         for verb, at_us in (("began", reported.began_us), ("ended", reported.ended_us))
         if at_us
     ]
-    if times and not is_end:
+    if times and reported.is_present:
         times.append("not ended yet")
     return f" ({', '.join(times)})" if times else ""
 

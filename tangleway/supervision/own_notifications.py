@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 
-from tangleway.alerts.alert import fault_alerts
+from tangleway.alerts.alert import Alert, fault_alerts
 from tangleway.alerts.faults import Faults
 from tangleway.runtime import Runtime, end_tasks
 from tangleway.supervision.notification_book import NotificationBook
@@ -23,16 +23,11 @@ async def posting(
     notifier = Notifier(recipient, clock=runtime.clock, log=runtime.log, save=book.save)
     notifier.restore(book.load())
 
-    async def post() -> None:
-        while True:
-            await runtime.clock.sleep(notifier.interval_s)
-            try:
-                await notifier.update(fault_alerts(faults()), is_starting=notifier.is_new)
-            except Exception:  # A driver's status may fail; later alerts must still be posted.
-                runtime.log.exception("background task failed; restarting it")
-            runtime.faults.replace(NOTIFY, *notifier.faults.of(NOTIFY))
+    def alerts() -> list[Alert]:
+        runtime.faults.replace(NOTIFY, *notifier.faults.of(NOTIFY))
+        return fault_alerts(faults())
 
-    task = asyncio.create_task(post())
+    task = asyncio.create_task(notifier.run(alerts))
     try:
         yield
     finally:

@@ -48,8 +48,8 @@ def test_json_metrics_and_notifications_of_an_alert_keep_their_fields(tmp_path):
     assert_fields_are_kept(views["status"]["alerts"], old["status"]["alerts"])
     assert_fields_are_kept(views["site show"]["alerts"], old["site show"]["alerts"])
     assert_fields_are_kept(fault_labels(views["metrics"]), fault_labels(old["metrics"]))
-    (title, body), (old_title, _) = (it["notifications"][0].split("\n", 1) for it in (views, old))
-    assert title == old_title
+    title, body = views["notifications"][0].split("\n", 1)
+    assert title.startswith("mill: outlet 1, 2: station 'CP1' is not connected")
     assert "CP1" in body
 
 

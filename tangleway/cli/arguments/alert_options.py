@@ -9,7 +9,8 @@ from ledger_core import InputError
 from tangleway.alerts.alert import check_notify
 
 Notify = Annotated[
-    str, Option(metavar="URL", help="Send lasting alerts to this webhook, such as an ntfy topic.")
+    str,
+    Option(metavar="URL", help="Send lasting alerts to ntfy, a chat, or an address of Apprise."),
 ]
 NotifyAfter = Annotated[
     float,

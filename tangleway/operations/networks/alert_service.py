@@ -40,7 +40,7 @@ class AlertService:
         """Whether the present alerts have been posted, in a few words."""
         if not self._is_posting:
             return "no notifications are sent: see --notify"
-        if self.notifier.faults:
+        if self.notifier.is_failing:
             return "posts fail"
         alerts = [each for each in self.alerts() if each.about != NOTIFY]
         if waiting := sum(not self.notifier.has_posted(each) for each in alerts):
@@ -58,14 +58,12 @@ class AlertService:
             advance(self._model, self._clock.now_us())
 
     async def _post(self) -> None:
-        notifier = self.notifier
-        is_hidden = partial(may_last, self._model)
-        notifier.restore(self._book.load())
-        while True:
-            await self._clock.sleep(notifier.interval_s)
+        def alerts() -> list[Alert]:
             # The wait begins when this process sees an alert, since it may have slept itself.
-            alerts = [replace(each, at_us=0) for each in self.alerts()]
-            await notifier.update(alerts, is_starting=notifier.is_new, may_last=is_hidden)
+            return [replace(each, at_us=0) for each in self.alerts()]
+
+        self.notifier.restore(self._book.load())
+        await self.notifier.run(alerts, may_last=partial(may_last, self._model))
 
 
 @contextmanager

@@ -159,7 +159,10 @@ async def watch_town(
                 broker=BrokerTarget(url=first.broker, network=own.network, receives_findings=False),
             )
             watch = TownWatch(folder, targets, service=service, faults=problems, clock=clock)
-            beats = sender.run(partial(is_open, first.node, key))
+            beats = sender.run(
+                partial(is_open, first.node, key),
+                do_notifications_fail=lambda: service.notifier.is_failing,
+            )
             await run_until_first_done(watch.run(), beats, until_new_password(first.broker))
 
     with suppress(TimeoutError):

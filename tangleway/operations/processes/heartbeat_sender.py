@@ -1,7 +1,8 @@
 """Fetches an address every minute while a site or a network is open.
 
 A monitoring service, such as Healthchecks or Uptime Kuma, tells the owner when that stops. So this
-also covers what no alert can report: a machine that has died, or has lost its internet.
+also covers what no alert can report: a machine that has died, or has lost its internet, and
+notifications that fail.
 """
 
 import asyncio
@@ -24,6 +25,9 @@ RECHECK_INTERVAL_S = 5.0
 
 NODE_TIMEOUT_S = 5.0
 
+UNNOTIFIED_MAX_S = 600.0
+"""How long notifications may fail before the heartbeat pauses. [s]"""
+
 FAILURES_ALERTED = 5
 """After so many heartbeats in a row have failed, there is an alert."""
 
@@ -39,16 +43,22 @@ class HeartbeatSender:
         self._url = url
         self._clock = clock
         self._failures = 0
+        self._unnotified_s = 0.0
         self.faults = Faults()
 
-    async def run(self, is_open: Callable[[], Awaitable[bool]]) -> None:
-        """Send heartbeats until cancelled."""
+    async def run(
+        self, is_open: Callable[[], Awaitable[bool]], *, do_notifications_fail: Callable[[], bool]
+    ) -> None:
+        """Send heartbeats until cancelled. A pause tells the owner that notifications fail."""
         if not self._url:
             await asyncio.Event().wait()
         while True:
-            while not await is_open():
-                await self._clock.sleep(RECHECK_INTERVAL_S)
-            await asyncio.gather(self._send(), self._clock.sleep(INTERVAL_S))
+            is_failing = do_notifications_fail()
+            self._unnotified_s = self._unnotified_s if is_failing else 0
+            is_sent = self._unnotified_s < UNNOTIFIED_MAX_S and await is_open()
+            pause_s = INTERVAL_S if is_sent else RECHECK_INTERVAL_S
+            await asyncio.gather(self._clock.sleep(pause_s), *([self._send()] if is_sent else []))
+            self._unnotified_s += pause_s if is_failing else 0
 
     async def _send(self) -> None:
         # A thread of its own keeps a slow receiver from delaying other work, or the program's end.

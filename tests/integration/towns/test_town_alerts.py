@@ -52,8 +52,8 @@ def test_unreachable_and_then_dead_gate_raises_alerts_that_end_when_it_is_remove
         file.write_text(top + file.read_text().replace("0.1:*", f"0.1:{four_ports()}"))
         town.type("toll --config bridge/toll.toml &")
 
-        until_notified(f"street: needs attention\nbridge: address: no car can reach {nowhere}")
-        until_notified(f"bridge: needs attention\naddress: no car can reach {nowhere}")
+        until_notified(f"street: bridge: address: no car can reach {nowhere}")
+        until_notified(f"{nowhere}\naddress: no car can reach {nowhere}")
         assert nowhere in alerts_of("bridge")
         assert "seller-unreachable" in run_here("status", "bridge", "--json").stdout
 

@@ -5,7 +5,7 @@ from contextlib import closing
 
 from tangleway.alerts.alert import Alert
 from tangleway.supervision.notification_book import NotificationBook
-from tangleway.supervision.notifier import ENDED, OPEN, Notification
+from tangleway.supervision.notifier import ENDED, OPEN, UNSENT, Notification
 
 RELEASED_FILE = """
 CREATE TABLE post (
@@ -32,3 +32,10 @@ def test_released_alert_is_kept_beside_two_new_ones_of_its_part(tmp_path):
     book.save([Notification(released.alert, ENDED), Notification(shut, ENDED)])
     assert book.load() == [(blind, OPEN)]
     assert released.alert.problem == "it is hot: cool it"
+
+
+def test_unsent_alert_keeps_its_beginning(tmp_path):
+    unsent = Notification(Alert(subject="mill", about="exit", problem="shut", at_us=7), UNSENT)
+    NotificationBook(tmp_path, "town").save([unsent])
+
+    assert NotificationBook(tmp_path, "town").load() == [unsent]

@@ -1,5 +1,6 @@
 """Alerts are posted once they have lasted, and so is their end."""
 
+import time
 from itertools import pairwise
 from types import SimpleNamespace
 
@@ -9,6 +10,7 @@ from structlog.testing import capture_logs
 
 from charger_agent.staff import notifications_in, site_notifier
 from tangleway.alerts.alert import Alert, alert_of
+from tangleway.alerts.kinds.barriers import OUTLET_CLOSED
 from tangleway.alerts.kinds.outlets import METER_DEAD, UNSOLD_POWER
 from tangleway.basics.http_requests import HttpAnswer, HttpRequester
 
@@ -58,6 +60,8 @@ class Bench:
 
 @pytest.fixture
 def bench(monkeypatch):
+    monkeypatch.setenv("TZ", "UTC")
+    time.tzset()
     found = Bench()
     monkeypatch.setattr(HttpRequester, "request", found.receive)
     return found
@@ -85,11 +89,11 @@ async def test_lasting_fault_and_its_end_are_each_notified_once(bench):
     assert bench.headers["Authorization"] == "Basic am9lOnBAc3M="
 
 
-async def test_fault_that_returns_immediately_is_not_notified_as_ended(bench):
+async def test_fault_that_returns_within_its_wait_is_not_notified_as_ended(bench):
     bench.fail("kiosk", "it is down")
     await bench.wait(120)
     bench.faults.clear()
-    await bench.wait(15)
+    await bench.wait(105)
     bench.fail("kiosk", "it is down")
     await bench.wait(600)
 
@@ -105,24 +109,86 @@ async def test_failed_webhook_notifications_are_delivered_later(bench):
     assert "(HTTP status 503)" in bench.notifier.faults["notify"]
     bench.faults.clear()
     bench.is_failing = False
-    await bench.wait(60)
+    await bench.wait(150)
 
-    assert bench.posts == ["kiosk: it is down", "Ended: kiosk: it is down"]
+    assert bench.posts == [
+        "Ended: kiosk: it is down (began 1 Jan 00:00 UTC, ended 1 Jan 00:05 UTC)"
+    ]
     assert len(lines) == 1
     assert "topic" not in str(lines)
     assert not bench.notifier.faults
 
 
 async def test_an_unsent_alert_and_an_unsent_end_survive_restarts(bench):
+    bench.is_failing = True
     bench.fail("kiosk", "it is down")
-    for notifications in (["kiosk: it is down"], ["kiosk: it is down", "Ended: kiosk: it is down"]):
-        bench.is_failing = True
-        await bench.wait(300)
-        bench.restart()
-        bench.is_failing = False
-        await bench.wait(15 * len(notifications))
+    await bench.wait(300)
+    bench.restart()
+    bench.fail("kiosk", "it is down")
+    bench.is_failing = False
+    await bench.wait(15)
+    assert bench.posts == ["kiosk: it is down (began 1 Jan 00:00 UTC, not ended yet)"]
 
-        assert bench.posts == notifications
+    bench.is_failing = True
+    bench.faults.clear()
+    await bench.wait(300)
+    bench.restart()
+    bench.is_failing = False
+    await bench.wait(150)
+    assert bench.posts[1:] == ["Ended: kiosk: it is down"]
+
+
+async def test_late_end_says_when_the_problem_has_ended(bench):
+    bench.fail("kiosk", "it is down")
+    await bench.wait(600)
+    bench.is_failing = True
+    bench.faults.clear()
+    await bench.wait(3600)
+    bench.is_failing = False
+    await bench.wait(1800)
+
+    times = "(began 1 Jan 00:00 UTC, ended 1 Jan 00:10 UTC)"
+    assert bench.posts == ["kiosk: it is down", f"Ended: kiosk: it is down {times}"]
+
+
+async def test_short_faults_with_long_gaps_never_add_up(bench):
+    for _ in range(20):
+        bench.fail("1", "too hot")
+        await bench.wait(90)
+        bench.faults.clear()
+        await bench.wait(150)
+
+    assert not bench.posts
+
+
+@pytest.mark.parametrize("jump_s", [-86_400, 86_400])
+async def test_clock_that_is_set_loses_no_alert(bench, jump_s):
+    bench.now_s = 100_000
+    bench.fail("1", "too hot")
+    await bench.wait(60)
+    bench.now_s += jump_s
+    await bench.wait(90)
+
+    assert len(bench.posts) == 1
+
+
+async def test_closing_a_faulty_outlet_is_no_all_clear(bench):
+    bench.raise_alert("2", METER_DEAD())
+    await bench.wait(300)
+    assert bench.headers["Priority"] == "high"
+
+    bench.faults.clear()
+    bench.raise_alert("2", closed := OUTLET_CLOSED(outlet="2", why=""))
+    await bench.wait(3600)
+    bench.restart()
+    bench.raise_alert("2", closed)
+    await bench.wait(3600)
+    assert bench.posts[1:] == [f"outlet 2: {closed}"]
+    assert bench.headers["Priority"] == "low"
+
+    bench.faults.clear()
+    await bench.wait(300)
+    assert bench.posts[2:] == [f"Ended: outlet 2: {METER_DEAD()}\nEnded: outlet 2: {closed}"]
 
 
 async def test_a_restart_neither_ends_nor_repeats_an_alert(bench):
@@ -176,7 +242,7 @@ async def test_webhook_retries_back_off_until_one_succeeds(bench, failure, pause
 
         bench.is_failing = False
         await bench.wait(pauses_s[-1])
-        assert bench.posts[-1] == f"outlet {name}: too hot"
+        assert bench.posts[-1].startswith(f"outlet {name}: too hot (began 1 Jan")
 
 
 async def test_two_alerts_of_one_outlet_end_apart_also_after_a_restart(bench):
