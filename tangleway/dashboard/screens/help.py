@@ -24,7 +24,7 @@ KEYS = (
     ("Time", "Space freezes the screen   t charts of 1, 5 or 15 minutes"),
     ("Replay", "r again  [ ] 1 s  { } 10 s  ( ) slower, faster  Ctrl+End end"),
     ("Data", "y copy the id or name   e write the table as XLSX, CSV and JSON"),
-    ("Alerts", "9 what to do  Enter its place  a clear an alarm  d forget a seller"),
+    ("Alerts", "9 list  Enter its place  a clear an alarm  d forget a seller"),
     ("Palette", ": or Ctrl+P: all of this by name, and other colours"),
     ("Leave", "q, Ctrl+C: the run continues (beside a run Ctrl+C stops it)"),
     ("Run", "n next purchase   x kills its seller, or the selected agent"),

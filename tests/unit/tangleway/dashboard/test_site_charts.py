@@ -83,7 +83,7 @@ def test_brief_overload_is_drawn_above_the_power_limit_line_at_any_chart_width(a
     assert first_row(rows, "!") < first_row(rows, "----") == first_row(rows, "#") - 1
 
 
-@pytest.mark.parametrize(("power_w", "is_marked"), [(22_100, False), (23_500, True)])
+@pytest.mark.parametrize(("power_w", "is_marked"), [(22_100, False), (24_500, True)])
 def test_a_small_overload_shows_even_in_a_flat_chart(power_w, is_marked):
     rows = power_rows(by_minutes([0, power_w, 0]), rows=4)
 

@@ -13,6 +13,7 @@ from charger_agent.drivers.ocpp.connection.frame_trace import masked_frames, tra
 from parking_agent.closures import closure_alert, closure_of
 from parking_agent.operator_commands import SiteStanding
 from tangleway.alerts.alert import alert_of, quoted_alerts
+from tangleway.alerts.catalogue import KINDS
 from tangleway.runtime import DriverSilentError, ManualClock
 from tangleway.runtime.settings import AgentSettings
 from tangleway.runtime.traces.alerts import AlertTracer
@@ -229,4 +230,4 @@ async def test_trace_of_a_site_closure_omits_the_free_text_reason_that_staff_typ
     AlertTracer(site.traces.device("alerts")).update([alert_of(alert, about="site")])
 
     recorded = (await site.traces.latest("alerts"))[-1].text
-    assert recorded == str(closure_alert(closure_of(standing, "")))
+    assert recorded == KINDS[closure_alert(closure_of(standing, "")).kind].impersonal
