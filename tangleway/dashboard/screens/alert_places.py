@@ -15,7 +15,7 @@ class PlacesPane(Pane):
     """A screen with places that staff can command."""
 
     @abstractmethod
-    def place_of(self, alert: Alert) -> "Place | None":
+    def place_of(self, alert: Alert) -> "AlertPlace | None":
         """Return the place of this screen that an alert is about, if any."""
 
     @abstractmethod
@@ -27,7 +27,7 @@ class PlacesPane(Pane):
         """Show a place."""
 
 
-class Place(NamedTuple):
+class AlertPlace(NamedTuple):
     """An outlet, a barrier, or a whole car park or toll gate."""
 
     pane: PlacesPane
@@ -49,6 +49,6 @@ class Place(NamedTuple):
         await self.pane.run_action(self.keys[key][1])
 
 
-def place_of(alert: Alert, panes: Iterable[PlacesPane]) -> Place | None:
+def place_of(alert: Alert, panes: Iterable[PlacesPane]) -> AlertPlace | None:
     """Return the place that an alert is about; of several, the first."""
     return next(filter(None, (each.place_of(alert) for each in panes)), None)

@@ -19,7 +19,7 @@ from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.table import Column, SortedTable
 from tangleway.dashboard.drawing.words import age_in_words, latest_outcome
 from tangleway.dashboard.model import WELL, RosterRow, roster_of, tokens, urgency
-from tangleway.dashboard.screens.alert_places import PLACE_KEYS, Place, PlacesPane, place_of
+from tangleway.dashboard.screens.alert_places import PLACE_KEYS, AlertPlace, PlacesPane, place_of
 from tangleway.dashboard.screens.confirm import ConfirmScreen
 from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.widgets.alert_list import AlertList
@@ -170,7 +170,7 @@ class AlertsPane(Pane):
         return len(lines) + FRAME_HEIGHT
 
     @property
-    def _place(self) -> Place | None:
+    def _place(self) -> AlertPlace | None:
         """The outlet or barrier of the chosen alert, if this dashboard can command it."""
         alert = self._list.chosen
         if alert is None or self._table.has_focus:

@@ -23,7 +23,7 @@ from tangleway.dashboard.gate_link import GateLink, command_text
 from tangleway.dashboard.model import count, money
 from tangleway.dashboard.past_sales import BookedSession, JournalSales
 from tangleway.dashboard.periods import Period
-from tangleway.dashboard.screens.alert_places import Place, PlacesPane
+from tangleway.dashboard.screens.alert_places import AlertPlace, PlacesPane
 from tangleway.dashboard.screens.gate_keys import COMMAND_KEYS, GateKeysPane
 from tangleway.dashboard.screens.pane import Dashboard
 from tangleway.dashboard.screens.sale_page import SalePagePane
@@ -160,7 +160,7 @@ class GatePane(GateKeysPane, PlacesPane):
 
     # The places of alerts.
 
-    def place_of(self, alert: Alert) -> Place | None:
+    def place_of(self, alert: Alert) -> AlertPlace | None:
         """Return the barrier that an alert is about, or else this seller if it is about that."""
         if alert.subject != self.link.name or self.link.view is None:
             return None
@@ -171,7 +171,7 @@ class GatePane(GateKeysPane, PlacesPane):
         wanted = "ocO" if is_lane else "cOG"
         names = self.key_names
         keys = {key: (names[key], COMMAND_KEYS[key][1]) for key in wanted if key in names}
-        return Place(self, part if is_lane else "", part if is_lane else self.link.name, keys)
+        return AlertPlace(self, part if is_lane else "", part if is_lane else self.link.name, keys)
 
     def select(self, name: str) -> None:
         """Move the barriers' cursor to one of them."""

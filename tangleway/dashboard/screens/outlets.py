@@ -28,7 +28,7 @@ from tangleway.dashboard.drawing.site_lines import (
 )
 from tangleway.dashboard.drawing.spans import Line, Span, cut
 from tangleway.dashboard.drawing.table import SortedTable
-from tangleway.dashboard.screens.alert_places import Place, PlacesPane
+from tangleway.dashboard.screens.alert_places import AlertPlace, PlacesPane
 from tangleway.dashboard.screens.outlet_page import OutletPagePane
 from tangleway.dashboard.screens.site_keys import SitePane, keys_at
 from tangleway.dashboard.widgets.live_table import LiveTable
@@ -112,14 +112,14 @@ class OutletsPane(OutletTablePane, PlacesPane):
         """Return the table's columns."""
         return outlet_columns(widths, lambda: self.model.now_us)
 
-    def place_of(self, alert: Alert) -> Place | None:
+    def place_of(self, alert: Alert) -> AlertPlace | None:
         """Return the first outlet that an alert is about, or the first one of its station."""
         view = self.site_view
         part = alert.about.partition(", ")[0]
         outlets = view.outlets if part and alert.subject == view.name else ()
         named = [each for each in outlets if each.name == part]
         for each in named or [each for each in outlets if each.station == part]:
-            return Place(self, each.name, f"outlet {each.name}", keys_at(each))
+            return AlertPlace(self, each.name, f"outlet {each.name}", keys_at(each))
         return None
 
     def select(self, name: str) -> None:
