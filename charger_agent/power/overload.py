@@ -11,6 +11,7 @@ from typing import NamedTuple
 from charger_agent.outlet_meter import FLOWS_W
 from charger_agent.power.binding_limit import KINDS_BY_SOURCE, LimitKind
 from charger_agent.power.site_power import SitePower
+from charger_agent.power.tolerance import TOLERANCE
 from charger_agent.power.wiring import Headroom
 from tangleway.capacity import CapacitySource
 
@@ -19,10 +20,6 @@ OVERLOAD_S = 300.0
 
 CALM_S = 60.0
 """How long the load must keep its limit to end an overload. [simulated s]"""
-
-TOLERANCE = 1.1
-"""The voltage, and so the power, may be 10 % too high (EN 50160). A breaker holds 1.13 times its
-rating for an hour (IEC 60898-1)."""
 
 
 class Overload(NamedTuple):

@@ -6,12 +6,13 @@ A task that waits for a broker or a device may miss its cancellation.
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
-from typing import Any
-
-from structlog.typing import FilteringBoundLogger
+from typing import TYPE_CHECKING, Any
 
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.errors import JournalDamagedError, JournalUnavailableError
+
+if TYPE_CHECKING:  # Programs that only watch need no log.
+    from structlog.typing import FilteringBoundLogger
 
 CANCEL_AGAIN_S = 0.1
 """How long to wait before cancelling a task again. [s]"""
@@ -32,7 +33,7 @@ async def keep_running(
     what: str,
     *,
     clock: Clock,
-    log: FilteringBoundLogger,
+    log: "FilteringBoundLogger",
     fatal: tuple[type[Exception], ...] = (),
     event: str = "background task failed; restarting it",
     pause_s: float = TASK_RESTART_S,

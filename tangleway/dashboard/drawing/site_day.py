@@ -6,7 +6,7 @@ from operator import attrgetter
 from statistics import median
 from typing import NamedTuple
 
-from charger_agent.power.overload import TOLERANCE
+from charger_agent.power.tolerance import TOLERANCE
 from charger_agent.staff import MINUTE_US, QUARTER_US, SiteHistory, SiteMinute, SiteView
 from ledger_core.units import US_PER_DAY, ceil_div
 
