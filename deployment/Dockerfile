@@ -7,7 +7,8 @@ COPY . /source
 # Without it, each start and each health check would compile all modules again.
 RUN pip install --no-cache-dir "uv>=0.9" \
     && UV_PROJECT_ENVIRONMENT=/opt/tangleway uv sync --project /source --frozen --no-cache --no-dev \
-        --no-editable --compile-bytecode --extra fast --extra kiosk --extra modbus --extra postgres \
+        --no-editable --compile-bytecode --extra fast --extra kiosk --extra modbus \
+        --extra notify --extra postgres \
     && python -m compileall -q -x '/(tests?|site-packages)/' \
         "$(python -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')" \
     && pip uninstall --yes uv && rm -r /source
