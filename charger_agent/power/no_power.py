@@ -4,8 +4,7 @@ A car's wait counts unless the site can explain it:
 
 - The car wants no power: it is full, has a timer, or its buyer has paused it.
 - The wait is planned, for lower prices, the sun, or a later departure time.
-- It waits for a fair turn: other cars have the power, and must hand it over, at the latest when
-  they have their minimum charge.
+- It waits for a fair turn: other cars have the power, and must hand it over.
 """
 
 import math
@@ -15,7 +14,6 @@ from dataclasses import dataclass
 from charger_agent.drivers import LEAST_A, meant_w
 from charger_agent.outlet_meter import FLOWS_W
 from charger_agent.power.allocation import TURN_S
-from charger_agent.power.ranks import MINIMUM_RANK
 from charger_agent.power.site_power import SitePower
 from charger_agent.power.wiring import Headroom
 from charger_agent.site import Outlet
@@ -79,7 +77,7 @@ class NoPowerWatch:
         for name, visit in cars.items():
             wait = waits[name]
             step_s = passed_s if wait is self._waits.get(name) else 0.0
-            wait.total_s += 0.0 if self._is_behind_minimum(name) else step_s
+            wait.total_s += step_s
             if visit is not None and self._is_offered(visit):
                 continue  # The car may be starting; one that does not will count as idle.
             has_time = visit is not None and now_s < visit.agreed.leaves_at_s < math.inf
@@ -111,12 +109,6 @@ class NoPowerWatch:
         if visit.agreed.is_for_visitor:  # The driver has paid the kiosk, whatever that does now.
             return True
         return visit.demand_w > 0 and not visit.awaits_voucher
-
-    def _is_behind_minimum(self, name: str) -> bool:
-        """Return whether other cars get their minimum charge first, so that no turn is due."""
-        claims = self._site.claims
-        is_served = any(each.limit_w and each.rank == MINIMUM_RANK for each in claims.values())
-        return is_served and claims[name].rank != MINIMUM_RANK
 
     def _is_idle(self, name: str) -> bool:
         """Return whether a car took nothing when it was last offered power."""
@@ -154,7 +146,7 @@ class NoPowerWatch:
                 for each, share_w in shares_w.items()
                 if name in site.switched
                 or each in site.switched
-                or (MINIMUM_RANK < site.claims[each].rank < claim.rank and not has_time)
+                or (site.claims[each].rank < claim.rank and not has_time)
             }
         least_w = max(1, min(claim.least_w, claim.most_w))
         return Headroom(site.limits, kept_w).highest_w(name) >= least_w

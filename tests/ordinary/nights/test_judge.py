@@ -105,3 +105,21 @@ def test_checker_allows_a_brief_overload_only_from_a_station_that_ignores_its_li
     planted.cable.insert(1, CableValue(22 + seconds / 3600, 0.3, 16, 16))
     found = failures(replace(NIGHT, habits={1: (habit,)}), {STAY: planted})
     assert [each.cause for each in found] == ["overload"] * is_found
+
+
+@pytest.mark.parametrize(
+    ("minimum_kwh", "wait_h", "is_too_long"), [(10, 0.3, False), (10, 0.6, True), (0, 0.6, False)]
+)
+def test_checker_lets_a_visitor_wait_for_turns_but_not_for_minimum_charges(
+    minimum_kwh, wait_h, is_too_long
+):
+    visitor = Stay(3, "visitor", 18, 20, 1)
+    values = [(18, 0, 0, 0), (18 + wait_h, 0, 6, 6), (19, 1, 6, 0), (20, 1, 0, 0)]
+    outcomes = {visitor: Outcome([CableValue(*each) for each in values])}
+    for outlet in (1, 2):
+        member = Stay(outlet, "member", 18, 20, 9, ready=31, minimum_kwh=minimum_kwh)
+        outcomes[member] = Outcome([CableValue(18, 0, 8, 8), CableValue(20, 9, 0, 0)])
+
+    found = failures(Night(list(outcomes), site_a=16), outcomes)
+
+    assert any(each.cause == "long wait" for each in found) == is_too_long

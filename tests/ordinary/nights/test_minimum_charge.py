@@ -1,10 +1,11 @@
-"""A minimum charge comes before the energy of other cars."""
+"""A minimum charge comes before the energy of other cars, but never shuts them out."""
 
 import pytest
 
 from tests.ordinary.nights.garage import play
 from tests.ordinary.nights.judge import failures
-from tests.ordinary.nights.plan import Night, Stay
+from tests.ordinary.nights.plan import Night, Stay, generated_night
+from tests.ordinary.nights.staffed_garage import watch
 from tests.support.shares import slow_after
 
 OTHERS = {
@@ -25,7 +26,7 @@ def test_member_who_leaves_after_an_hour_has_the_minimum_charge_beside_other_car
     assert [each for each in failures(night, outcomes) if each.outlet in {0, member.outlet}] == []
 
 
-def test_visitor_who_waits_for_two_slow_minimum_charges_raises_no_alert_and_is_served_afterwards():
+def test_visitor_beside_two_slow_minimum_charges_is_served_and_raises_no_alert():
     slow = {"ready": 31, "named_kwh": 20, "phases": 1, "minimum_kwh": 6}
     visitor = Stay(3, "visitor", 18.1, 20.5, 5)
     night = Night([*(Stay(outlet, "member", 18, 20.5, 9, **slow) for outlet in (1, 2)), visitor])
@@ -34,6 +35,63 @@ def test_visitor_who_waits_for_two_slow_minimum_charges_raises_no_alert_and_is_s
 
     assert (outcomes[visitor].kwh, outcomes[visitor].alerts) == (pytest.approx(5), set())
     assert failures(night, outcomes) == []
+
+
+def members(count, **keys):
+    habit = {"ready": 31, "named_kwh": 20} | keys
+    return [Stay(outlet, "member", 18, 19.2, 20, **habit) for outlet in range(1, count + 1)]
+
+
+@pytest.mark.parametrize(
+    ("count", "phases", "site_a", "least_a"),
+    slow_after(2, [(4, 3, 32, 6), (2, 3, 16, 8), (4, 1, 32, 6), (7, 3, 32, 6), (3, 3, 12, 6)]),
+)
+def test_visitor_is_served_beside_minimum_charges_that_could_use_all_power(
+    count, phases, site_a, least_a
+):
+    visitor = Stay(8, "visitor", 18.1, 19.2, 20, least_a=least_a)
+    night = Night([*members(count, phases=phases), visitor], site_a=site_a)
+
+    outcomes = play(night)
+
+    found = {each.cause for each in failures(night, outcomes) if each.outlet in {0, 8}}
+    if least_a == 6:
+        assert (outcomes[visitor].kwh > 4, found) == (True, set())
+    else:  # Two probes, a quarter of an hour apart, find the current that this car needs.
+        assert (outcomes[visitor].kwh > 2, found) == (True, {"short battery"})
+
+
+def test_visitors_take_turns_on_the_current_that_minimum_charges_leave():
+    visitors = [Stay(outlet, "visitor", 18.1, 19.2, 20) for outlet in (6, 7, 8)]
+    night = Night([*members(4), *visitors])
+
+    outcomes = play(night)
+
+    assert min(outcomes[each].kwh for each in visitors) > 0.9
+    assert sum(outcomes[each].kwh for each in visitors) < 6 * 0.69 * 1.1
+    assert failures(night, outcomes) == []
+
+
+def test_wait_behind_a_minimum_charge_raises_an_alert_if_only_one_car_fits():
+    (member,) = members(1)
+    night = Night([member, Stay(2, "visitor", 18.1, 19, 20)], site_a=10)
+
+    async def observe(garage):
+        found = []
+        for minute in (13, 18):
+            await garage.until(18.1 + minute / 60)
+            found.append([each.text for each in (await garage.ask()).alerts])
+        return found
+
+    none, (alert,) = watch(night, observe)
+    assert none == []
+    assert "no power for 15 minutes" in alert
+
+
+def test_planned_car_that_needs_8_a_is_not_reported_as_asleep_when_it_gets_only_6_a():
+    night = generated_night(810169, has_plain_stations=True)
+
+    assert failures(night, play(night)) == []
 
 
 def test_probes_of_a_car_with_a_timer_do_not_count_as_its_minimum_charge():

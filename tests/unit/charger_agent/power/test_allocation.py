@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from charger_agent import Outlet, Site
-from charger_agent.power.allocation import PowerClaim, allocate
+from charger_agent.power.allocation import MINIMUM_RANK, PowerClaim, allocate
 from charger_agent.power.wiring import SharedLimit, SiteLimits, Wiring
 from tests.support.shares import slow_after
 from tests.unit.charger_agent.power.garage import (
@@ -145,3 +145,40 @@ def test_week_in_a_32_a_garage_has_no_overload_and_delivers_97_percent_of_the_op
     assert share >= 0.97
     assert garage.timer_wait_s <= 20 * 60
     assert garage.hourly_profiles <= 5
+
+
+def minimum(**known):
+    return car(rank=MINIMUM_RANK, **known)
+
+
+def switched(*, is_on, **known):
+    rated_w = 16 * AMPERE_W
+    return PowerClaim(most_w=rated_w, least_w=rated_w, is_switched_on=is_on, **known)
+
+
+@pytest.mark.parametrize(
+    ("site_a", "cars", "expected"),
+    [
+        (32, [minimum(), minimum(), car(), car()], [13, 13, 6, 0]),
+        (18, [minimum(), minimum(), minimum(), car()], [6, 6, 0, 6]),
+        (12, [minimum(), car()], [6, 6]),
+        (11, [car(), minimum()], [0, 11]),
+        (20, [minimum(), car(rank=1), car()], [14, 0, 6]),
+        (20, [minimum(), car(needs_w=8 * AMPERE_W)], [12, 8]),
+        (13, [minimum(), car(needs_w=8 * AMPERE_W), car()], [7, 0, 6]),
+        (20, [minimum(), car(is_resting=True, is_try_owed=True)], [10, 10]),
+        (20, [minimum(), car(is_resting=True)], [20, 0]),
+        (32, [minimum(), switched(is_on=False)], [16, 16]),
+        (32, [*(switched(is_on=True, rank=MINIMUM_RANK) for _ in range(2)), car()], [16, 16, 0]),
+    ],
+)
+def test_minimum_charges_leave_one_other_car_its_least_current_if_two_fit(site_a, cars, expected):
+    assert amperes(site_a, cars) == expected
+
+
+def test_minimum_charge_keeps_a_circuit_for_one_car_although_the_site_has_room_for_more():
+    claims = {"outside": minimum(), "member": minimum(), "visitor": car()}
+    circuit = SharedLimit(power_w=10 * AMPERE_W, outlets=("member", "visitor"))
+    power = SharedLimit(power_w=32 * AMPERE_W, outlets=("outside",), below=(circuit,))
+    shares_w = allocate(claims, SiteLimits(power=power), 0)
+    assert shares_w == {"outside": 22 * AMPERE_W, "member": 10 * AMPERE_W, "visitor": 0}
