@@ -82,7 +82,7 @@ def _overloads(plan, record):
     can_stop = {"node down", *(OF_LIMITS if plan.is_ocpp else ())}
     helpless = [each for each in plan.troubles if each.kind not in can_stop]
     helpless = [each for each in helpless if each.outlet != plan.sleeper]
-    allowed_s = OVERLOAD_S + max(each.age_s for each in plan.devices.values())
+    allowed_s = OVERLOAD_S + max(map(plan.age_s, plan.devices))
     allowed_s += (
         plan.sample_s * any(each.kind in OF_LIMITS for each in plan.troubles) * plan.is_ocpp
     )
@@ -222,7 +222,7 @@ def _shown_powers(plan, record):
     A plausible estimate may be off if the row marks it, and concludes nothing from it.
     """
     for outlet, trace in record.traces.items():
-        age_s = max(120, 2 * plan.sample_s * plan.is_ocpp + plan.devices[outlet].age_s)
+        age_s = max(120, 2 * plan.sample_s * plan.is_ocpp + plan.age_s(outlet))
         unseen, is_accepted = plan.troubles_at(outlet, *OUTAGES, "frozen meter"), False
         for at_s, rows in record.shown.items():
             if rows[outlet].is_estimate and "the car" in rows[outlet].text:

@@ -4,7 +4,7 @@ import math
 import random
 from dataclasses import dataclass, field, fields
 
-from tests.ordinary.stacks import drawn_stack
+from tests.ordinary.stacks import STACKS, drawn_stack
 
 VOLTS = 230
 AMPERE_W = 3 * VOLTS
@@ -21,6 +21,9 @@ STATIONS = ("ocpp16", "ocpp201")
 DRIVERS = (*STATIONS * 4, "own", "own", "alfen", "keba", "goe", "goe")
 SIMILAR = {"keba": ("keba", "keba", "bender", "vestel"), "goe": ("goe", "everest")}
 """`alfen`, `keba`, `bender` and `vestel` use Modbus; `goe` and `everest` use MQTT."""
+
+SCHNEIDER = "schneider_pro_ac"
+"""A Modbus wallbox whose set point reads 99 without a charge."""
 
 ON_A_LINE = "heidelberg"
 """The make whose wallboxes share an RS-485 line. It has at most 16 A."""
@@ -50,6 +53,10 @@ HABITS = {
     "no power values": 0.08,
     "boots on reconnect": 0.15,
     "drops refused start": 0.08,
+    "names no fault": 0.5,
+    "no triggers": 0.3,
+    "dates interval start": 0.4,
+    "schneider": 0.3,
     "loses count": 0.5,
     "refuses after boot": 0.3,
     "cars change in a trouble": 0.25,
@@ -86,10 +93,6 @@ class Device(Brief):
     """Whether it is the second connector of the previous outlet's station."""
     habits: tuple = ()
     """Names from `stations.HABITS`; for a wallbox, `loses count` or `no power values`."""
-
-    @property
-    def age_s(self):
-        return self.reads_s + self.lag_s
 
 
 @dataclass(repr=False, eq=False)
@@ -176,6 +179,12 @@ class Plan(Brief):
     def has(self, outlet, habit):
         return habit in self.devices[self.station_of(outlet)].habits
 
+    def age_s(self, outlet):
+        """Return how old an outlet's values can be when its device sends them."""
+        device = self.devices[outlet]
+        late_s = self.sample_s if self.has(outlet, "dates interval start") else 0
+        return device.reads_s + device.lag_s + late_s
+
     def starts_once(self, outlet):
         return self.driver == "everest" or self.has(outlet, "everest")
 
@@ -215,6 +224,7 @@ def generated_plan(seed, *, is_imperfect=True, is_troubled=True, is_varied=True)
         _add_flaws(plan, flaws)
         _add_stacks(plan, random.Random(f"{seed}/stacks"))
         _add_boot_habits(plan, random.Random(f"{seed}/boots"))
+        _add_make_habits(plan, random.Random(f"{seed}/makes"))
     return plan
 
 
@@ -253,6 +263,20 @@ def _add_boot_habits(plan, chance):
             continue
         if chance.random() < HABITS[habit]:
             device.habits += (habit,)
+
+
+def _add_make_habits(plan, chance):
+    """Draw the habits of tfocpp for stations without another stack, and Schneider's wallbox."""
+    if plan.driver in SIMILAR["keba"] and chance.random() < HABITS["schneider"]:
+        plan.driver = SCHNEIDER
+        for device in plan.devices.values():
+            device.habits = ()  # Its register counts for all cars.
+    names = ("names no fault", "dates interval start")
+    for device in plan.devices.values() if plan.driver == "ocpp16" else ():
+        if not (device.is_second or set(device.habits) & set(STACKS)):
+            device.habits += tuple(each for each in names if chance.random() < HABITS[each])
+            if chance.random() < HABITS["no triggers"] or "dates interval start" in device.habits:
+                device.habits += ("no triggers",)  # tfocpp has no current value to send.
 
 
 def _add_stacks(plan, chance):

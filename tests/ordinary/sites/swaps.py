@@ -8,7 +8,7 @@ PAYS_S = 10
 REPORTS_S = 10
 """How long a device that is back may take to show its cable."""
 
-KNOWS_NO_CARS = {"own", "alfen", "heidelberg"}
+KNOWS_NO_CARS = {"own", "alfen", "heidelberg", "schneider_pro_ac"}
 REPORTS_UPTIME = {"goe", "everest"}
 """Only these show that an outage was no reboot, so that a fallen count proves another car."""
 LOSES_COUNT = {"openevse", "evcc"}

@@ -6,7 +6,7 @@ import pytest
 
 from tests.ordinary.sites import stations
 from tests.ordinary.sites.one_driver import play
-from tests.ordinary.sites.plan import Device, Plan
+from tests.ordinary.sites.plan import PRICE, Device, Plan
 from tests.support.shares import slow_after
 from tests.visits.virtual_time import wait
 
@@ -58,3 +58,20 @@ def test_power_is_steady_with_short_limits_and_values_that_are_a_minute_old(driv
     device = Device(habits=("dates interval start", *habits))
     with patch.dict(stations.HABITS, {"dates events": DatesEvents}):
         play(steps, driver, plan=Plan(driver, 16, 32, {1: device}, sample_s=60), limit_valid_s=60)
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["ocpp16", "ocpp201"]))
+def test_final_value_is_plausible_after_late_ones_so_no_energy_is_lost(driver):
+    async def steps(stage):
+        await stage.start_charge()
+        await wait(295)
+        stage.bay.unplug()
+        await wait(90)
+
+        billed_wh = await stage._spent(next(iter(stage._people))) * 1_000 / PRICE
+        events = (await stage.staff_view()).events
+        unsold_wh = sum(each.energy_wh for each in events if each.kind == "unsold")
+        assert billed_wh + unsold_wh == pytest.approx(stage.bay.cable.energy_wh, abs=15)
+
+    device = Device(habits=("dates interval start", "no triggers"))
+    play(steps, driver, plan=Plan(driver, 16, 32, {1: device}, sample_s=60))

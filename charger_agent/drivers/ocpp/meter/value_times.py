@@ -61,6 +61,17 @@ class ValueTimes:
         is_live = step_s > LATE_S and (abs(step_s - dated_step_s) <= LATE_S or dated_step_s <= 0)
         return 0.0 if is_live or delay_s < QUEUED_S else delay_s
 
+    def lateness_s(self, dated_us: int | None) -> float:
+        """Return how much older the previous value was than it seemed, by a date that arrives now.
+
+        Some stations send each periodic value one interval late, but their final value at once.
+        """
+        if dated_us is None or self._dated_us is None:
+            return 0.0
+        passed_s = self._now_s - self._arrived_s + self._delay_s
+        late_s = (dated_us - self._dated_us) / US_PER_S - passed_s
+        return min(late_s, SILENT_S) if late_s > LATE_S else 0.0
+
     def add(self, sample: Sample, *, delay_s: float, is_idle: bool) -> None:
         """Record a value that is newer than all others."""
         step_s = self._now_s - self._arrived_s
