@@ -1,8 +1,8 @@
 """Compares an outlet's meter with its number of phases, if that is assumed or is one.
 
-Power on several phases proves that the outlet has three, whatever its settings say, until the site
-restarts. Power on one phase proves that only for the present car, because it may be a car with one
-phase. So the next car begins with the assumed number again.
+What the meter shows holds only for the present car, which may have one phase; and a device that is
+late with a limit or a value can look like three. So each car begins with the assumed number again.
+Only an outlet that counts as one phase and has shown several keeps them, until the site restarts.
 """
 
 import math
@@ -93,6 +93,15 @@ class PhaseWatch:
         self._highest_a = 0.0
         self._candidate = 0
         if self.measured != THREE_PHASES:
+            self.measured = 0
+
+    def forget_cable(self) -> None:
+        """Test three assumed phases again with the next car.
+
+        Not before: a car that is tapering off looks like one phase, and would get three times its
+        current.
+        """
+        if self.measured == self._first_phases == THREE_PHASES:
             self.measured = 0
 
     @property

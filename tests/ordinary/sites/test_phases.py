@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from charger_agent import OutletSettings, check_up
 from tests.ordinary.sites.cable import story_s
 from tests.ordinary.sites.one_driver import play
-from tests.ordinary.sites.plan import Device, Plan, Stay
+from tests.ordinary.sites.plan import PRICE, Device, Plan, Stay
 from tests.ordinary.sites.stage import Stage
 from tests.ordinary.sites.stations import Connector, StationBay, Troubled
 from tests.ordinary.sites.wallboxes import WALLBOXES
@@ -254,3 +254,101 @@ def test_doctor_names_the_key_that_fits_the_test_charge(
 
 def test_doctor_has_no_complaint_about_the_right_key():
     assert not examined("keba", {"phases": 1}, phases=1, rated_w=3_700)
+
+
+@pytest.mark.parametrize("driver", slow_after(1, ["own", "everest", "keba"]))
+def test_next_car_is_tested_again_after_a_late_meter_has_looked_like_three_phases(driver):
+    async def steps(stage):
+        await stage.start_charge()
+        await wait(200)
+        await stage.trouble("site restart", 5)
+        await wait(200)
+        stage.bay.unplug()
+        await wait(40)
+
+        stage.plug_in()
+        await stage.pay(await stage.new_person())
+        await wait(200)
+        assert stage.power_w == pytest.approx(7_400, abs=50)
+
+    play(steps, driver, plan=outlet(driver, 1, 32, site_a=36, lag_s=30, reads_s=10))
+
+
+def test_car_that_has_shown_three_phases_is_not_tested_again_in_its_second_sale():
+    async def steps(stage):
+        stage.bay.cable.rated_w = 22_080
+        await stage.start_charge()
+        await wait(60)
+        await stage.stop()
+        stage.draw(2_300)  # It tapers off, and so looks like a car with one phase.
+        await wait(40)
+        await stage.pay()
+        await wait(100)
+        assert stage.power_w == 2_300
+
+        stage.draw(22_080)
+        await wait(20)
+        assert highest_w(stage) == 6_900
+
+    play(steps, "own", plan=outlet("own", 3, 10))
+
+
+@pytest.mark.parametrize(
+    ("count", "site_a", "site_phases"),
+    slow_after(2, [(2, 16, 0), (1, 10, 0), (2, 16, 3), (3, 25, 0)]),
+)
+def test_openevse_of_11_kw_without_the_key_keeps_the_fuse_and_bills_one_phase(
+    count, site_a, site_phases
+):
+    devices = {number: Device() for number in range(1, count + 1)}
+    plan = Plan("openevse", 16, site_a, devices, site_phases=site_phases, names_phases=False)
+
+    async def steps(stage):
+        for number, bay in stage.bays.items():
+            bay.plug_in(Stay(number, 0))
+            person = stage.person if number == 1 else await stage.new_person()
+            await person.scan(f"/at/{stage.site.name}/{number}")
+            await person.pay(takes_s=5)
+        await wait(20)
+        for _ in range(120):
+            await wait(1)
+            amperes = [bay.cable.power_w / 690 for bay in stage.bays.values()]
+            assert min(amperes) >= 6
+            assert site_a - 1 < sum(amperes) <= site_a
+        view = await stage._show()
+        assert [ASKS in each.text for each in (*view.alerts, *view.warnings)] == [True]
+
+        stage.bay.unplug()
+        await wait(60)
+        billed_wh = await stage._spent(next(iter(stage._people))) * 1_000 / PRICE
+        assert billed_wh == pytest.approx(stage.bay.cable.energy_wh / 3, abs=15)
+
+    play(steps, "openevse", plan=plan)
+
+
+def test_openevse_of_11_kw_without_the_key_stops_as_soon_as_with_it_if_the_site_fails():
+    def unseen_wh(*, names_phases):
+        energies_wh = []
+
+        async def steps(stage):
+            await stage.start_charge()
+            from_s = story_s()
+            await stage.trouble("link down", 600)
+            stage.bay.cable.pass_time()
+            energies_wh.append(stage.bay.cable.trace.between_wh(from_s, from_s + 600))
+
+        plan = Plan("openevse", 16, 32, {1: Device()}, names_phases=names_phases)
+        play(steps, "openevse", plan=plan)
+        return energies_wh[0]
+
+    assert unseen_wh(names_phases=False) <= 1.5 * unseen_wh(names_phases=True)
+
+
+def test_openevse_of_7_4_kw_without_the_key_gives_its_power_and_only_a_warning():
+    async def steps(stage):
+        await stage.start_charge()
+        assert stage.power_w == pytest.approx(7_400, abs=50)
+        view = await stage._show()
+        assert (view.alerts, [ASKS in each.text for each in view.warnings]) == ((), [True])
+
+    play(steps, "openevse", plan=outlet("openevse", 1, 32))
