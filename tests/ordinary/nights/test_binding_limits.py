@@ -197,7 +197,7 @@ def test_staff_view_shows_that_the_sharing_function_prioritises_other_cars():
 
 def test_row_of_a_visitor_who_waits_for_minimum_charges_says_so():
     member = car(1, ready=31, named_kwh=20)
-    night = Night([member, Stay(2, "visitor", 22.05, 31, 60)], site_a=16)
+    night = Night([member, Stay(2, "visitor", 22.05, 31, 60)], site_a=10)
     view, _, _ = observed(night)
 
     assert view.outlets[1].why == (
