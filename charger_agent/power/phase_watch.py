@@ -23,7 +23,7 @@ from charger_agent.drivers.phases import (
 )
 from charger_agent.station_outlet import OutletLoad
 from ledger_core.units import W_PER_KW
-from tangleway.alerts.kinds.grid import PHASES_UNKNOWN, PHASES_WRONG
+from tangleway.alerts.kinds.grid import PHASES_UNKNOWN, PHASES_UNMEASURED, PHASES_WRONG
 from tangleway.alerts.problem import Problem
 
 SETTLES_S = {1: 20.0, THREE_PHASES: 5.0}
@@ -110,5 +110,8 @@ class PhaseWatch:
         rated_kw = self._rated_w / W_PER_KW
         if self._first_phases == 1 and self.measured == THREE_PHASES:
             return PHASES_WRONG(rated_kw=rated_kw, drawn_kw=self._drawn_w / W_PER_KW)
+        is_unmeasured = self._is_assumed and metered_phases_of(self._driver)
+        if is_unmeasured and self._first_phases == THREE_PHASES:
+            return PHASES_UNMEASURED(rated_kw=rated_kw)
         fits_both = fits_three_phases(self._rated_w, voltage_v=voltage_of(self._driver))
         return PHASES_UNKNOWN(rated_kw=rated_kw) if self._is_assumed and fits_both else None

@@ -50,7 +50,21 @@ PHASES_UNKNOWN = AlertKind(
     meaning=(
         "The settings do not name the outlet's phases. Each car starts as if there were three, and"
         " gets more current only after the meter has shown one phase. An OpenEVSE cannot show that,"
-        " and is limited and billed for one phase."
+        " so below 11 kW it is limited and billed for one phase."
+    ),
+    steps="Set `phases` in the outlet's `options`, and restart the site.",
+)
+
+PHASES_UNMEASURED = AlertKind(
+    code="phases-unmeasured",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="its {rated_kw:g} kW count as three phases, but it measures and bills only one",
+    remedy="set phases = 1 or phases = 3 in the outlet's options",
+    meaning=(
+        "An OpenEVSE measures one phase, and the settings do not name how many it has. Its limits"
+        " are divided among three, which protects the fuse. So an outlet with three phases bills a"
+        " third of its energy, and an outlet with one gives a third of its power."
     ),
     steps="Set `phases` in the outlet's `options`, and restart the site.",
 )

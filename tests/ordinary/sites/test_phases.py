@@ -293,6 +293,7 @@ def test_car_that_has_shown_three_phases_is_not_tested_again_in_its_second_sale(
     play(steps, "own", plan=outlet("own", 3, 10))
 
 
+@pytest.mark.alerts("phases-unmeasured")
 @pytest.mark.parametrize(
     ("count", "site_a", "site_phases"),
     slow_after(2, [(2, 16, 0), (1, 10, 0), (2, 16, 3), (3, 25, 0)]),
@@ -316,7 +317,7 @@ def test_openevse_of_11_kw_without_the_key_keeps_the_fuse_and_bills_one_phase(
             assert min(amperes) >= 6
             assert site_a - 1 < sum(amperes) <= site_a
         view = await stage._show()
-        assert [ASKS in each.text for each in (*view.alerts, *view.warnings)] == [True]
+        assert (view.warnings, {ASKS in each.text for each in view.alerts}) == ((), {True})
 
         stage.bay.unplug()
         await wait(60)
