@@ -30,6 +30,7 @@ LISTED_BY_RELEASE = {
         "53238072",
         "24a4a97c",
         "a54fc366",
+        "00e2073c",
     )
 }
 """These releases have themselves saved an entry for staff."""

@@ -14,6 +14,7 @@ def test_all_messages_of_a_released_kept_file_are_genuine(release, tmp_path):
     file = tmp_path / "air.jsonl"
     file.write_text(KEPT[f"air.jsonl at {release}"], "utf-8")
     count = len(KEPT[f"printed at {release}"].splitlines())
+    count += release == "00e2073c"  # Its `--count` has saved a whole slice, and printed a part.
 
     done = run_here("data", "verify", file, "--channel", KEPT[f"key at {release}"])
 

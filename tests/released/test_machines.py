@@ -26,7 +26,8 @@ def show_logs(home):
 
 
 @pytest.mark.parametrize(
-    "release", slow_after(1, ["a54fc366", "24a4a97c", "53238072", "105a37eb", "db993cd4"])
+    "release",
+    slow_after(1, ["00e2073c", "a54fc366", "24a4a97c", "53238072", "105a37eb", "db993cd4"]),
 )
 def test_three_machine_cluster_keeps_balances_and_sells_again_after_an_upgrade(
     release, server_program, monkeypatch

@@ -50,6 +50,7 @@ def put_town_back(release, folder):
     slow_after(
         1,
         [
+            ("00e2073c", 1),
             ("a54fc366", 1),
             ("24a4a97c", 1),
             ("53238072", 1),

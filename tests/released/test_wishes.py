@@ -24,6 +24,7 @@ from tests.support.town.town import GRANT, Town
         "53238072",
         "24a4a97c",
         "a54fc366",
+        "00e2073c",
     ],
 )
 async def test_home_charge_continues_after_an_upgrade_and_keeps_its_spending_limit(

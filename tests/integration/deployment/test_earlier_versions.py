@@ -46,6 +46,7 @@ VERSIONS = (
     "53238072",
     "24a4a97c",
     "a54fc366",
+    "00e2073c",
 )
 """Commits that count as released."""
 
