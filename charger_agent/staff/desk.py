@@ -21,7 +21,7 @@ from charger_agent.staff.monitor import SiteMonitor
 from charger_agent.staff.refunding import refund
 from charger_agent.staff.releasing import release
 from charger_agent.staff.running_site import RunningSite
-from charger_agent.staff.sale_commands import close, resume, start, stop
+from charger_agent.staff.sale_commands import close, dismiss, resume, start, stop
 from charger_agent.staff.showing import may_be_receipt, show
 from charger_agent.staff.station_commands import messages, reset, unlock, write_traces
 from ledger_core import TOKENS, InputError, TanglewayError, using_currency
@@ -43,6 +43,7 @@ ACTIONS: dict[str, Handler] = {
     "refund": refund,
     "close": close,
     "resume": resume,
+    "dismiss": dismiss,
     "unlock": unlock,
     "reset": reset,
     "release": release,

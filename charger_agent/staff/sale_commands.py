@@ -1,4 +1,7 @@
-"""The commands that decide what an outlet sells: `stop`, `start`, `close` and `resume`."""
+"""The commands that decide what an outlet sells: `stop`, `start`, `close` and `resume`.
+
+`dismiss` only ends the alerts about an outlet's shortfalls.
+"""
 
 import contextlib
 from collections.abc import Callable
@@ -153,6 +156,16 @@ async def resume(site: RunningSite, command: SiteCommand) -> SiteReply:
     if await _dismiss_shortfalls(site, outlet.name):
         return replace(reply, text=f"{reply.text}; its shortfalls are dismissed")
     return reply
+
+
+async def dismiss(site: RunningSite, command: SiteCommand) -> SiteReply:
+    """End the alerts about an outlet's shortfalls, and change nothing else."""
+    name = site.outlet(command.target).name
+    request = DismissShortfalls(seller=site.settings.name, outlet=name)
+    if not (await site.kiosk.ask(request)).purchases:
+        raise RefusedError(f"outlet {name} has no shortfall: there is nothing to dismiss")
+    await site.kiosk.refresh()
+    return SiteReply(text=f"outlet {name}: its shortfalls are dismissed", facts={"outlet": name})
 
 
 async def _dismiss_shortfalls(site: RunningSite, name: str) -> bool:

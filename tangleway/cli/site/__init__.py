@@ -24,6 +24,7 @@ VERBS = {
     "refund": ("refund", "Refund a sale to the card or account that has paid it."),
     "close": ("site.outlets", "Take an outlet out of service."),
     "resume": ("site.outlets", "Put a closed outlet back into service."),
+    "dismiss": ("site.outlets", "End the alerts about an outlet's shortfalls."),
     "unlock": ("site.stations", "Ask an OCPP station to release a cable."),
     "reset": ("site.stations", "Ask an OCPP station to restart."),
     "release": ("site.release", "Give an OCPP station back, with its old settings."),

@@ -62,3 +62,11 @@ def resume(
     This also clears its faults, and dismisses its shortfalls.
     """
     return act(site, "resume", target=outlet, reason=reason, json=json)
+
+
+@verbs.command(epilog='Example: tangleway site dismiss 7 --reason "paid in cash"')
+def dismiss(
+    outlet: OutletName, *, reason: Reason = "", site: SitePath = None, json: Json = False
+) -> int:
+    """End the alerts about an outlet's shortfalls. A closed outlet stays closed."""
+    return act(site, "dismiss", target=outlet, reason=reason, json=json)
