@@ -92,7 +92,7 @@ class ParkingByHand:
         if not self._backend.cars:
             return "no cars are listed as inside, so no parking session has ended"
         await self._backend.note_exit_by_hand(b"")
-        return "no parking session has ended; if you know the car, end it with tangleway gate left"
+        return "no parking session has ended; if you know the car, run tangleway gate left BAY"
 
     async def note_left(self, who: str) -> str:
         """Record that a car has left through an open barrier; return the new state as text.

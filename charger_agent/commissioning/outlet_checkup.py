@@ -37,6 +37,7 @@ from charger_agent.settings import ChargerSettings
 from charger_agent.station_outlet import station_of
 from ledger_core import TanglewayError, UnavailableError
 from ledger_core.units import US_PER_S, WH_PER_KWH
+from tangleway.basics.commands import command_line
 from tangleway.runtime import (
     Clock,
 )
@@ -182,7 +183,8 @@ class Checkup:
             released = await driver.release()
         except TanglewayError as error:
             if not self._report.has("reach", CheckVerdict.AWAY):
-                remedy = "it may give no power until you run tangleway site release"
+                command = command_line("site", "release", self._outlet)
+                remedy = f"it may give no power until you run {command}"
                 self._report.add("restore", CheckVerdict.FAILED, f"{remedy}, because {error}")
         else:
             verdict = CheckVerdict.FAILED if released.remedy else CheckVerdict.OK

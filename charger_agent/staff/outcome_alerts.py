@@ -16,6 +16,7 @@ from charger_agent.staff.wording import kw_text
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.outcomes import NO_POWER, OVERLOAD
 from tangleway.alerts.problem import Problem, Severity
+from tangleway.basics.commands import command_line
 from tangleway.capacity import CapacitySource
 from tangleway.runtime.sessions.seller_status import SellerStatus
 
@@ -136,7 +137,8 @@ class OutcomeAlerts:
 
         if site.seller.overview.visit_at(name) is None or waits_for_kiosk(site, view):
             causes |= {"kiosk", "ledger", "own ledger"}
-        remedy = "look at the charger, and run tangleway doctor charger"
+        command = command_line("site", "messages", name)
+        remedy = f"look at the charger, and read its messages with {command}"
         return NO_POWER(reason=view.why or view.state, remedy=remedy), causes
 
     def _about_limit(

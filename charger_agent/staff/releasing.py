@@ -20,6 +20,7 @@ from charger_agent.staff.messages import SiteCommand, SiteReply
 from charger_agent.staff.running_site import RunningSite, one_of
 from charger_agent.staff.station_controls import StationControls, stations_of
 from ledger_core import InputError, RefusedError
+from tangleway.basics.commands import command_line
 from tangleway.runtime import Clock, DevicePorts, SqlJournal
 
 UNSAVED = (
@@ -33,7 +34,8 @@ async def release(site: RunningSite, command: SiteCommand) -> SiteReply:
     stations = _outlets_of(command.target, site.stations)
     for name in stations:
         if site.sale_at(site.outlet(name)) is not None:
-            raise RefusedError(f"outlet {name} has a sale: end it with tangleway site stop {name}")
+            stopping = command_line("site", "stop", name)
+            raise RefusedError(f"outlet {name} has a sale: end it with {stopping}")
     for name in stations:
         if site.outlet(name).is_closed:
             await site.closures.resume(name)

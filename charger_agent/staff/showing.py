@@ -12,6 +12,7 @@ from charger_agent.staff.monitor import SiteMonitor
 from charger_agent.staff.refunding import refunded_sum
 from charger_agent.staff.running_site import RunningSite
 from ledger_core import InputError, currency_in_use
+from tangleway.basics.commands import command_line
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 
 EVENTS_SHOWN = 100
@@ -34,8 +35,8 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         outlets = [each for each in outlets if each.receipt.startswith(number)]
         if not events and not outlets:
             raise InputError(
-                f"there is no outlet or recent sale {target!r}: for older sales, use tangleway"
-                " receipt show"
+                f"there is no outlet or recent sale {target!r}: for older sales, use"
+                f" {command_line('receipt', 'show', target)}"
             )
     else:
         if target:

@@ -50,6 +50,8 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """The sentence about the car's latest purchase or refusal, which outlasts a restart."""
     latest_us: int = 0
     """When that was; 0 for never. [µs since 1970]"""
+    settings_file: str = ""
+    """A car's settings file, as the report's reader was given it."""
 
     @classmethod
     def of(cls, faults: Faults) -> Self:

@@ -4,9 +4,10 @@ Each argument is one line. Text from a device, car or file can neither end a lin
 """
 
 import json
-import shlex
 import sys
+from collections.abc import Iterable
 
+from tangleway.basics.commands import with_site
 from tangleway.basics.encodable_text import encodable, is_unicode
 from tangleway.basics.visible_text import visible, visible_json
 
@@ -17,14 +18,18 @@ def say(*lines: str, end: str = "\n") -> None:
     Args:
         end: What follows the last line.
     """
-    print("\n".join(map(visible, lines)), end=end, flush=True)
+    print(_shown(lines), end=end, flush=True)
+
+
+def _shown(lines: Iterable[str]) -> str:
+    return "\n".join(visible(with_site(each)) for each in lines)
 
 
 def say_data(*lines: str) -> None:
-    """Print lines like `say`, but give a file or a pipe UTF-8 rather than similar characters."""
+    """Print lines unchanged, and give a file or a pipe UTF-8 rather than similar characters."""
     text = "\n".join(map(visible, lines))
     if sys.stdout.isatty() or encodable(text, sys.stdout.encoding or "utf-8") == text:
-        say(*lines)
+        print(text, flush=True)
         return
 
     remark(f"tangleway: the output is UTF-8, because {sys.stdout.encoding} lacks some characters")
@@ -39,13 +44,8 @@ def remark(*lines: str, end: str = "\n") -> None:
     Args:
         end: What follows the last line.
     """
-    text = encodable("\n".join(map(visible, lines)), sys.stderr.encoding or "utf-8")
+    text = encodable(_shown(lines), sys.stderr.encoding or "utf-8")
     print(text, end=end, file=sys.stderr, flush=True)
-
-
-def command_line(*words: object) -> str:
-    """Return a command of Tangleway that can be pasted into a shell."""
-    return shlex.join(["tangleway", *map(str, words)])
 
 
 def say_encoded(document: bytes) -> None:

@@ -94,7 +94,7 @@ def read_card(folder: Path) -> RunCard:
     except OSError as error:
         raise _run_folder_error(
             f"{folder} is not the folder of a run ({CARD_FILE}: {error.strerror}): name a run's"
-            " folder, as `tangleway run` prints it."
+            " folder, as `tangleway run SCENARIO` prints it."
         ) from error
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
         raise _run_folder_error(

@@ -72,7 +72,7 @@ async def watch_cover(cards: PrepaidCards, kiosk: Kiosk, runtime: Runtime) -> No
             if cover.spare is not None and cover.spare < 0:
                 runtime.log.warning(
                     "the kiosk's account does not cover the money on its cards: fill it with"
-                    " tangleway ledger credit",
+                    " tangleway ledger credit FOLDER ADDRESS AMOUNT",
                     missing=format_sum(-cover.spare),
                 )
         await runtime.clock.sleep(CHECK_INTERVAL_S)

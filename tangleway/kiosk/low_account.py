@@ -29,7 +29,8 @@ async def warn_when_low(buyer: CardBuyer, *, up_to: int) -> None:
             if is_low and not was_low:
                 runtime.log.warning(
                     "the kiosk's account is almost empty, and then visitors can neither buy nor pay"
-                    " for their way out: fill it with tangleway ledger credit",
+                    " for their way out: fill it with tangleway ledger credit FOLDER ADDRESS"
+                    " AMOUNT",
                     account=encode_address(
                         runtime.wallet.public_key, network=runtime.settings.network
                     ),

@@ -18,7 +18,7 @@ SCHEMA_COOKIE = slice(40, 44)
 """The bytes of a SQLite file that count changes of its tables; zero until the first table is
 created (https://sqlite.org/fileformat2.html, "The Database Header")."""
 
-RESTORE = "bring it back from your backup (tangleway restore)"
+RESTORE = "bring it back from your backup (tangleway restore BACKUP)"
 
 
 class MissingFileError(InputError):
@@ -70,7 +70,7 @@ def require_finished_key_change(key_file: Path) -> None:
         if new.read_bytes() != key_file.read_bytes():
             raise MissingFileError(
                 f"a change of {key_file} was interrupted, and {new} may have its money: repeat"
-                " tangleway key site"
+                " tangleway key site FOLDER"
             )
 
 

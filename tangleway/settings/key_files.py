@@ -8,6 +8,7 @@ import os
 from pathlib import Path
 
 from ledger_core import KeyPair
+from tangleway.basics.commands import command_line
 from tangleway.basics.denied_files import why_unreadable
 from tangleway.basics.platforms import GROUP_AND_OTHERS, is_open_to
 from tangleway.basics.private_files import write_new_private
@@ -36,8 +37,8 @@ def read_key(path: str | Path, *, needed_by: Path | None = None) -> KeyPair:
     if needed_by is not None and needed_by.exists() and not Path(path).exists():
         raise KeyFileError(
             f"{path}: this key file does not exist: bring it back from your backup (tangleway"
-            f" restore), because {needed_by} has data; if the key is lost or was never made, see"
-            " the manual on backups"
+            f" restore BACKUP), because {needed_by} has data; if the key is lost or was never made,"
+            " see the manual on backups"
         )
     return KeyPair.from_seed(_parse_seed(_read_private(Path(path)), path))
 
@@ -72,8 +73,8 @@ def _read_private(path: Path) -> bytes:
             return file.read(KEY_FILE_SIZE_MAX + 1)
     except FileNotFoundError as error:
         raise KeyFileError(
-            f"{path}: this key file does not exist: name another one, or create it with tangleway"
-            f" key new {path}"
+            f"{path}: this key file does not exist: name another one, or create it with"
+            f" {command_line('key', 'new', path)}"
         ) from error
     except OSError as error:
         raise KeyFileError(f"{path}: cannot read the key file: {why_unreadable(error)}") from error

@@ -98,7 +98,7 @@ def decode_address(text: str, *, network: str) -> bytes:
     if re.fullmatch(r"[0-9a-fA-F]{64}", text):
         raise AddressError(
             "This is a public key, in which a typing error would go unnoticed: convert it into"
-            " an address with tangleway wallet address --public-key."
+            " an address with tangleway wallet address --public-key KEY."
         )
 
     prefix, symbols = decode(text)

@@ -3,13 +3,13 @@
 import datetime as dt
 
 import pytest
+from tangleway.lab.benchmarks.commuter_weeks import commuters
 
 import tangleway as tw
 from charger_agent.sale.overview import SiteOverview
 from scenarios.simulation.site_changes import SiteChanges
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.outlets import METER_DEAD
-from tangleway.lab.benchmarks.commuter_weeks import commuters
 from vehicle_agent.simulated.agent import VehicleAgent
 
 CHARGE = {"step": "charge", "energy_wh": "11 kWh"}

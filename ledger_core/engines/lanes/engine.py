@@ -91,8 +91,8 @@ class LanesEngine:
         self._on_disagreement(
             f"The engine 'lanes' found the key {key} {verdicts[int(good[differing[0]])]} for an"
             f" account, and libsodium found it {verdicts[int(not good[differing[0]])]}: libsodium"
-            " checks from now on. Check the stored ledger with `tangleway ledger verify --engine"
-            " sodium`, and report this."
+            " checks from now on. Check the stored ledger with `tangleway ledger verify DIR"
+            " --engine sodium`, and report this."
         )
         return check_keys_by_sodium(public_keys)
 
@@ -131,5 +131,6 @@ def _disagreement_text(key: bytes, message: bytes, signature: bytes, *, is_good:
         f"The engine 'lanes' found a signature {verdicts[0]} that libsodium finds {verdicts[1]}"
         f" (key {key.hex()}, signature {signature.hex()}, message of {len(message)} bytes with"
         f" SHA-256 {hashlib.sha256(message).hexdigest()}): libsodium verifies from now on. Check"
-        " the stored ledger with `tangleway ledger verify --engine sodium`, and report this."
+        " the stored ledger with `tangleway ledger verify DIR --engine sodium`, and report"
+        " this."
     )

@@ -46,14 +46,12 @@ AGENT_SILENT = AlertKind(
     meaning="A program that should run was stopped, or has not reported for 30 seconds. A seller"
     " without telemetry counts as running while it is connected to the broker.",
     steps="If `tangleway site run` still runs, wait: it restarts a frozen program. Otherwise start"
-    " it, or a car with `tangleway vehicle`, and check the machine and network. If a town's seller"
-    " has left for good, run `tangleway ledger forget`.",
+    " it, or a car with `tangleway vehicle FILE`, and check the machine and network. If a town's"
+    " seller has left for good, run `tangleway ledger forget . SELLER`.",
 )
 AGENT_STOPPED = AGENT_SILENT.worded("was stopped", "start it{or_forget}")
 SITE_STOPPED = AGENT_SILENT.worded("does not run", "start it with tangleway site run")
-CAR_SILENT = AGENT_SILENT.worded(
-    "its agent {state}, so the car pays nothing", "run tangleway vehicle"
-)
+CAR_SILENT = AGENT_SILENT.worded("its agent {state}, so the car pays nothing", "run {command}")
 RUNNER_FROZEN = AGENT_SILENT.worded("is frozen, so it posts and restarts nothing", "start it again")
 AGENT_DIED = AGENT_SILENT.worded("ended unexpectedly", "its runner restarts it if it can")
 RUN_SILENT = AGENT_SILENT.worded("does not answer{place}", "check that it runs")
@@ -92,11 +90,11 @@ LEDGER_WRONG = AlertKind(
     code="ledger-wrong",
     sales=Sales.UNKNOWN,
     cause="balances and holds are {found}, but {minted} were minted",
-    remedy="run ledger verify",
+    remedy="run tangleway ledger verify DIR",
     meaning="The money does not add up, or a validator has signed a different ledger. This is the"
     " only alert that does not end by itself.",
-    steps="Audit the ledger with `tangleway ledger verify`. Then clear the alert with"
-    " `tangleway ledger forget --evidence`, or with the key `a` in a dashboard.",
+    steps="Audit the ledger with `tangleway ledger verify DIR`. Then clear the alert with"
+    " `tangleway ledger forget . --evidence`, or with the key `a` in a dashboard.",
 )
 
 CLOCK_WRONG = AlertKind(
@@ -156,8 +154,8 @@ SELLERS_NOT_SAVED = AlertKind(
     severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="it remembers no more than {count:,}",
-    remedy="run tangleway ledger forget with --silent",
+    remedy="run tangleway ledger forget . --silent",
     meaning="`ledger run` cannot remember a new seller, so it would not miss that one after a"
     " restart.",
-    steps="Run `tangleway ledger forget` with `--silent`, or repair the file that the alert names.",
+    steps="Run `tangleway ledger forget . --silent`, or repair the file that the alert names.",
 )

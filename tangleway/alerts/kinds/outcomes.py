@@ -12,7 +12,8 @@ NO_POWER = AlertKind(
     " cars, timers, planned waits and fair turns do not count.",
     steps="If the text names a limit, compare it with reality: the site's and the circuit's power,"
     " the meter's unit, or the grid operator's order. If other cars keep the power, stop one of"
-    " their charges. Otherwise, look at the charger, and run `tangleway doctor charger`.",
+    " their charges. Otherwise, look at the charger, and read its messages with"
+    " `tangleway site messages OUTLET`.",
 )
 
 OVERLOAD = AlertKind(
@@ -46,14 +47,14 @@ TAKES_NO_LIMITS = AlertKind(
     severity=Severity.WARNING,
     sales=Sales.GO_ON,
     cause="station {station!r} takes no power limits, " + _WHOLE_RATING,
-    remedy='install newer firmware, or set limits = "none"',
+    remedy="install newer firmware",
     meaning="The station refuses charging profiles, or they have no effect. Cars charge there at"
     " the outlet's whole rating.",
-    steps='Install newer firmware. If there is none, set the option `limits = "none"`.',
+    steps="Install newer firmware. Until then, the site lets the cars take turns by itself.",
 )
 EXCEEDS_LIMITS = TAKES_NO_LIMITS.worded(
     "station {station!r} exceeds its power limits, however they are sent",
-    'update its firmware, or set limits = "none"',
+    "update its firmware",
 )
 
 IGNORES_LIMITS_OFFLINE = AlertKind(
@@ -126,6 +127,6 @@ WITHHOLDS_POWER = AlertKind(
     code="station-withholds-power",
     sales=Sales.LIMITED,
     cause="station {station!r} gives no power although its limit allows it, however that is sent",
-    remedy='check its own schedule and load management, or set limits = "none"',
+    remedy="switch off its own schedule and load management",
     meaning="The station keeps a paid car waiting for a reason of its own.",
 )

@@ -7,6 +7,7 @@ Any other folder stands for the settings file in it that suits the command.
 
 import os
 from collections.abc import Sequence
+from itertools import pairwise
 from pathlib import Path
 
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
@@ -85,6 +86,21 @@ def with_site_folder(arguments: Sequence[str]) -> list[str]:
     for word in arguments:
         words += word.split("=", 1) if word.startswith(("--config=", "--data=")) else [word]
     return _with_settings_files(_with_folder_option(words))
+
+
+def named_site(arguments: Sequence[str]) -> str:
+    """Return the site, town or seller that a command names, unless that is the current one."""
+    words = [part for each in arguments for part in each.split("=", 1)]
+    if words[:1] not in (["kiosk"], ["site"], ["ledger"]) and not any(
+        _begins_with(words, it) for it in OPTIONS
+    ):
+        return ""
+    for before, word in pairwise(words):
+        if before.startswith("-") and before not in {"--config", "--site", "--data", "--check"}:
+            continue
+        if _has_settings(word, ("site",)):
+            return "" if Path(word).absolute() in {Path.cwd(), Path.cwd() / SITE_FILE} else word
+    return ""
 
 
 def missing_site(arguments: Sequence[str]) -> str:

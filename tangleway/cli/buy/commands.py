@@ -82,7 +82,7 @@ def buy(
         Option(
             metavar="FILE",
             envvar="TANGLEWAY_CARD",
-            help="The card file that pays; `tangleway ledger card` makes one.",
+            help="The card file that pays; `ledger card` makes one.",
         ),
     ],
     outlet: Annotated[

@@ -165,12 +165,12 @@ def cards(
         raise CheckFailedError(
             f"the cards have {format_money(abs(difference))} {'less' if difference > 0 else 'more'}"
             " than their bookings say: if an earlier release has run on this journal, book that"
-            " with tangleway kiosk correct"
+            " with tangleway kiosk correct --reason TEXT"
         )
     if cover.spare is not None and cover.spare < 0:
         raise CheckFailedError(
             f"the kiosk's account lacks {format_money(-cover.spare)} to cover its cards: fill it"
-            " with tangleway ledger credit"
+            " with tangleway ledger credit FOLDER ADDRESS AMOUNT"
         )
 
 
@@ -307,7 +307,7 @@ def _warn_if_uncovered(before: CardCover, *, new_amount: int) -> None:
     elif new_amount > before.spare:
         remark(
             f"tangleway: the kiosk's account lacks {format_money(new_amount - before.spare)} to"
-            " cover its cards now: fill it with tangleway ledger credit"
+            " cover its cards now: fill it with tangleway ledger credit FOLDER ADDRESS AMOUNT"
         )
 
 

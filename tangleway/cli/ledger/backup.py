@@ -10,6 +10,7 @@ from typer import Argument, Option
 
 from ledger_core import InputError
 from ledger_core.units import US_PER_S
+from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import Directory, Json
 from tangleway.cli.terminal.check_output import log_to_stderr
@@ -70,7 +71,8 @@ def restore(
         data = config.parent / "data"
         raise InputError(
             f"several machines restore into a new database: stop them, move {data} aside, restore"
-            f" with --data {data}, then run tangleway ledger new --from {config.parent}"
+            f" with --data {data}, then run"
+            f" {command_line('ledger', 'new', 'NAME', '--from', config.parent)}"
         )
 
     settings = None if config is None else load(config, NodeSettings)

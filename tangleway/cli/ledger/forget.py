@@ -7,6 +7,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError
+from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import say
 from tangleway.operations.machines.changing import changing_town
 from tangleway.operations.networks.known_sellers import KnownSellers
@@ -47,7 +48,9 @@ def forget_sellers(folder: Path, name: str = "") -> str:
     if name:
         sellers = [each for each in sellers if name in {each.name, f"{each.name} ({each.role})"}]
         if not sellers:
-            raise InputError(f"no seller {name!r} is expected: see tangleway status {folder}")
+            raise InputError(
+                f"no seller {name!r} is expected: see {command_line('status', folder)}"
+            )
     else:
         sellers = [each for each in sellers if each.silent_since_us]
     known.remove(sellers)

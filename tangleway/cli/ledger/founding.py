@@ -16,6 +16,7 @@ from ledger_core import (
     log_key,
     quorum_size,
 )
+from tangleway.basics.commands import command_line
 from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.basics.terminal_lines import say
 from tangleway.cli.arguments.options import CurrencyOption
@@ -159,12 +160,14 @@ def _say_starts(
 ) -> None:
     if not _has_machines(machines, store):
         machines = ()
-        say(f"start node and broker: tangleway ledger run {place}")
+        say(f"start node and broker: {command_line('ledger', 'run', place)}")
     for number, machine in enumerate(machines, 1):
         own = member_name(number)
-        say(f"copy {place / own} to {machine.name}, and start it there: tangleway ledger run {own}")
+        command = command_line("ledger", "run", own)
+        say(f"copy {place / own} to {machine.name}, and start it there: {command}")
     for each in (validator.key.name for validator in joining if validator.key_pair):
-        say(f"and {each}: tangleway validator --config {place / each / 'validator.toml'}")
+        settings = place / each / "validator.toml"
+        say(f"and {each}: {command_line('validator', '--config', settings)}")
     say(f"sellers and validators join with {place / INVITATION}")
 
 

@@ -7,6 +7,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError
+from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import say
 from tangleway.node.operators import INVITATION, with_login
 from tangleway.operations.folders.site_folder import NODE_SETTINGS
@@ -52,9 +53,10 @@ def password(
             f"cannot write {error.filename} ({error.strerror}): run this as the owner of {folder}"
         ) from error
 
+    file = (folder / INVITATION).absolute()
     say(
         f"{folder / INVITATION} has the new password: give it to all members",
         "  gates, car parks and validators start again with --join",
-        "  sites stop, and run tangleway site join",
-        f"  cards need tangleway ledger renew {folder} CARD",
+        f"  sites stop, and run in their folder: {command_line('site', 'join', '.', file)}",
+        f"  cards need {command_line('ledger', 'renew', folder, 'CARD')}",
     )

@@ -157,8 +157,8 @@ def _prepare(folder: Path, broker: str | None) -> Invitation:
     inner = node_folder(folder)
     if any((each / RETIRED).exists() for each in (inner, folder / NODE)):
         raise InputError(
-            f"{folder} was converted: move it away, then copy and run a folder from tangleway"
-            " ledger new --from"
+            f"{folder} was converted: move it away, then copy and run a folder from"
+            " `ledger new --from`"
         )
     if not (inner / NODE_SETTINGS).exists():
         raise InputError(f"{folder} has no node: {no_node_advice(folder)}")

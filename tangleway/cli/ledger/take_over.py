@@ -10,6 +10,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import Currency, InputError, KeyPair, Policy, log_key, quorum_size
+from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import remark, say
 from tangleway.cli.ledger.change import Leaving, changed_validators
 from tangleway.cli.ledger.operator_options import OwnBroker, Quorum
@@ -78,9 +79,9 @@ def take_over(
         write_invitation(draft, first=first, own_broker=bool(broker), joining=others)
 
     say(
-        f"created {folder}: start its node and broker with tangleway ledger run {folder}",
+        f"created {folder}: start its node and broker with {command_line('ledger', 'run', folder)}",
         f"{old.quorum} of the {len(old.validators)} validators must stop, sign, and start again:",
-        f"  tangleway ledger sign {folder / file.name} --config {config}",
+        f"  {command_line('ledger', 'sign', folder / file.name, '--config', config)}",
         f"devices follow once these signatures are in {folder}; the key to compare is",
         f"  {new.log.encode()}",
     )

@@ -87,7 +87,7 @@ def join_as_validator(name: str, file: Path) -> Path:
     if validator_key(name, read_key(folder / f"{name}.key").public_key) not in policy.validators:
         raise RefusedError(
             f"{invitation.network} has not admitted this key yet: send {public} to the node's"
-            " operator for tangleway ledger change --validator, then join with the new invitation"
+            " operator for `ledger change --validator`, then join with the new invitation"
         )
     node = FollowedNode(endpoint=invitation.operators[0].node, node_key=policy.log.public_key.hex())
     record = parse_records(bytes.fromhex(invitation.genesis)).reshape(())

@@ -8,6 +8,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError
+from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import say
 from tangleway.cli.site.options import SitePath
 from tangleway.operations.sites.emulation import (
@@ -48,7 +49,7 @@ def unplug(outlet: Outlet, *, site: SitePath = None) -> None:
     say(f"outlet {outlet} is now unplugged")
 
 
-@verbs.command(epilog=f"Example: tangleway site tap 1 {BADGE}")
+@verbs.command(epilog=f"Example: {command_line('site', 'tap', 1, BADGE)}")
 def tap(
     outlet: Outlet,
     badge: Annotated[str, Argument(metavar="[BADGE]", help="The badge's id.")] = BADGE,

@@ -8,6 +8,7 @@ import typer
 from typer import Argument
 
 from ledger_core import Currency, InputError, UnavailableError
+from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import say
 from tangleway.node.operators import Invitation
 from tangleway.operations.folders.in_use import is_journal_in_use
@@ -46,10 +47,11 @@ def join(
     check_currency(layout.currency, invitation)
     if any(is_journal_in_use(each / JOURNAL) for each in (layout.data, *layout.gate_folders)):
         raise UnavailableError(f"{folder} is running: stop it first")
+    starting = command_line("site", "run", folder)
     earlier = Invitation.in_folder(layout.folder)
     if earlier and earlier.genesis == invitation.genesis and not layout.has_own_ledger:
         join_again(layout.file, invitation)
-        say(f"the site has the new invitation: start it with tangleway site run {folder}")
+        say(f"the site has the new invitation: start it with {starting}")
         return
     if named := [key for key in NETWORK_KEYS if key in layout.table]:
         raise InputError(f"{layout.file} sets {' and '.join(named)}: delete that there, then join")
@@ -61,7 +63,7 @@ def join(
     except OSError as error:
         raise InputError(f"cannot write {layout.folder}: {error.strerror}") from error
     replace_text(layout.file, text)
-    say(f"the site has joined {invitation.network}: start it with tangleway site run {folder}")
+    say(f"the site has joined {invitation.network}: start it with {starting}")
     if "kiosk" not in layout.table:
         say("without a [kiosk], it gives up its own ledger: replace or refund its card files")
 

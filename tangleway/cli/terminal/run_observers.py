@@ -10,6 +10,7 @@ from pathlib import Path
 from ledger_core.units import NS_PER_US
 from scenarios import AgentSaid, RunEvent, ScenarioBegan
 from scenarios.reporting import Chronicle
+from tangleway.basics.commands import command_line
 from tangleway.cli.terminal.progress import EventLines, Window
 from tangleway.dashboard import RECORDING_FILE
 from tangleway.dashboard.headless import AgentNews, LiveViewer, Recorder, targets_of
@@ -76,7 +77,8 @@ class RunObservers:
         await self.finish_recording()
         if self._recorder is None or self._wanted_recorder is None:
             return
-        replay = f"{self._recorder.path}: replay it with `tangleway dashboard --replay`"
+        command = command_line("dashboard", "--replay", self._recorder.path)
+        replay = f"{self._recorder.path}: replay it with `{command}`"
         self._progress.say(self._recorder.trouble or f"recorded in {replay}")
 
     async def _record(self, folder: Path, recorder: Recorder) -> None:

@@ -53,7 +53,7 @@ def report_readers(paths: Sequence[Path]) -> dict[str, Callable[[], LocalReport]
     for name, file in car_files(paths).items():
         from tangleway.scripting.checkout import folder_of  # A seller's view starts without it.
 
-        readers[name] = partial(read_local_report, report_file(folder_of(card_in(file)), CAR))
+        readers[name] = partial(_read_car, report_file(folder_of(card_in(file)), CAR), file)
     for path in paths:
         sellers = [each for each in own_sellers(path) if each.name and each.network]
         journals = {each.name: Path(each.journal) for each in sellers}
@@ -94,6 +94,10 @@ def _runs_own_ledger(path: Path) -> bool:
         and (site.kept_ledger or site).has_own_ledger
         and os.access(site.run_folder, os.R_OK)
     )
+
+
+def _read_car(report: Path, settings_file: Path) -> LocalReport:
+    return replace(read_local_report(report), settings_file=str(settings_file))
 
 
 def _read_seller(journal: Path, name: str, *, is_host: bool) -> LocalReport:

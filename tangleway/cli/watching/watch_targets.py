@@ -152,7 +152,7 @@ class SourceOptions:
         if self.ledger is not None and self.node_key is None:
             raise InputError(
                 "--ledger needs --node-key, the node's public key: ask its operator, or run"
-                " `tangleway ledger info` there"
+                " `tangleway ledger info DIR` there"
             )
         if self.mqtt is not None and self.network is None:
             raise InputError("--mqtt needs --network, the network's name")

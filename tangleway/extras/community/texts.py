@@ -7,6 +7,7 @@ from hashlib import sha256
 import msgspec
 
 from ledger_core import Currency
+from tangleway.basics.commands import command_line
 from tangleway.basics.visible_text import visible
 from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.extras.community.bills import MemberBill, MonthBills, PublicSums, quarters_text
@@ -105,7 +106,8 @@ def bill_text(bill: MemberBill) -> str:
         "",
         *_explanations(bill),
         "",
-        f'Check it: tangleway community check "{bill_name(bill)}.json" my-readings.csv',
+        "Check it: "
+        + command_line("community", "check", f"{bill_name(bill)}.json", "my-readings.csv"),
         f"All bills of this issue have the same sums and prices: {fingerprint(bill)}.",
         "This is not a tax invoice.",
     ]

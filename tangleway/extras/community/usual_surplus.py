@@ -64,8 +64,8 @@ class UsualSurplus:
             found = None
         if found is None or head != _HEAD or list(times) != _TIMES:
             raise CommunityError(
-                "this is not the usual surplus: use the sun.csv that tangleway community bills"
-                " --issue writes"
+                "this is not the usual surplus: use the sun.csv that"
+                " `community bills --issue` writes"
             )
         return found
 

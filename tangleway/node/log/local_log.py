@@ -29,6 +29,7 @@ from pathlib import Path
 from sqlalchemy import insert
 from sqlalchemy.exc import DBAPIError, OperationalError
 
+from tangleway.basics.commands import command_line
 from tangleway.node.errors import LogDamagedError, LogWriteError
 from tangleway.node.log.database_log import DatabaseLog
 from tangleway.node.log.port import LogEntry
@@ -213,7 +214,7 @@ class LocalLog(DatabaseLog):
         if isinstance(error, OperationalError) and _is_disk_full(self._path.parent):
             return LogWriteError(
                 f"{self._path} cannot be opened, because the disk is full: free some space, or run"
-                " `tangleway ledger prune`."
+                f" `{command_line('ledger', 'prune', self._path.parent)}`."
             )
         if isinstance(error, OperationalError):
             return LogWriteError(

@@ -38,7 +38,8 @@ from tangleway.node.protocol import OPERATORS_MAX, OperatorAddress
 SAVED_NETWORK = "network.json"
 
 NO_SUCCESSOR_KNOWN = (
-    "If another operator has taken over, get its invitation; a card needs tangleway ledger renew."
+    "If another operator has taken over, get its invitation; a card needs tangleway ledger renew"
+    " INVITATION CARD."
 )
 
 CONNECT_S = 0.5

@@ -14,7 +14,6 @@ or the operator. After a long time without records, the ledger waits for that (`
 
 import asyncio
 import ctypes
-import shlex
 import time
 from collections.abc import Callable, Coroutine
 from pathlib import Path
@@ -24,6 +23,7 @@ import structlog
 
 from ledger_core import CLOCK_SKEW_MAX_US
 from ledger_core.units import US_PER_S
+from tangleway.basics.commands import command_line
 from tangleway.node.boot import boot_id
 from tangleway.node.errors import LogWriteError, WrongClockError
 
@@ -356,7 +356,7 @@ def local_time_text() -> str:
 
 
 def _confirm_command(directory: Path) -> str:
-    return f"`tangleway ledger confirm-clock {shlex.quote(str(directory.absolute()))}`"
+    return f"`{command_line('ledger', 'confirm-clock', directory.absolute())}`"
 
 
 def check_time(ledger_us: int, *, now_us: int) -> None:

@@ -32,7 +32,7 @@ def check_place(data: Path, key_file: Path) -> None:
         )
     raise NoLedgerError(
         f"{data} has no ledger, although this node has had one: bring it back from your backup"
-        f" (tangleway restore), or delete {note} to start an empty ledger."
+        f" (tangleway restore BACKUP), or delete {note} to start an empty ledger."
     )
 
 

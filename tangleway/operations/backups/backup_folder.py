@@ -24,6 +24,7 @@ import msgspec
 
 from ledger_core import DamagedError, InputError, UnavailableError
 from ledger_core.units import US_PER_S
+from tangleway.basics.commands import command_line
 from tangleway.basics.whole_files import settle_folder, whole_file, write_whole
 from tangleway.operations.folders.program_files import (
     CARD_FOLDERS,
@@ -121,8 +122,8 @@ def read_manifest(backup: Path) -> BackupManifest:
         return msgspec.json.decode(file.read_bytes(), type=BackupManifest)
     except OSError as error:
         raise InputError(
-            f"cannot read {file} ({error.strerror}): name a folder of tangleway backup; for one of"
-            " tangleway ledger backup, use tangleway ledger restore"
+            f"cannot read {file} ({error.strerror}): name a folder that `backup` has made;"
+            f" for one of `ledger backup`, use {command_line('ledger', 'restore', file.parent)}"
         ) from error
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise DamagedError(f"{file} is damaged ({error}): use another backup") from error

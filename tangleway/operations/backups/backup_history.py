@@ -118,6 +118,11 @@ def note_backup(
                 write_whole(folder / HISTORY_FILE, msgspec.json.encode(history))
 
 
+def latest_backup(folder: Path) -> str:
+    """Return where a folder's latest backup was made, or a placeholder for a message's command."""
+    return next(reversed(read_history(folder).runs), "BACKUP")
+
+
 def backup_faults(folder: Path, now_us: int) -> dict[str, Problem]:
     """Return the problem of the backups whose history is in a folder, if they have one."""
     history = read_history(folder)

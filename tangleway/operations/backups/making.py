@@ -18,8 +18,8 @@ from pathlib import Path
 import msgspec
 
 from ledger_core import InputError, RefusedError, UnavailableError
+from tangleway.basics.commands import command_line
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
-from tangleway.basics.terminal_lines import command_line
 from tangleway.basics.whole_files import settle_folder, write_whole
 from tangleway.dashboard import state_folder
 from tangleway.node.exports import back_up

@@ -16,7 +16,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from ledger_core import DamagedError, InputError, RefusedError, UnavailableError
-from tangleway.basics.terminal_lines import command_line, remark
+from tangleway.basics.commands import command_line
+from tangleway.basics.terminal_lines import remark
 from tangleway.basics.whole_files import write_whole
 from tangleway.dashboard import state_folder
 from tangleway.node import read_policy
@@ -231,15 +232,15 @@ class BackupRestore:
     def _next_steps(self, program: OwnedProgram) -> Iterator[str]:
         settings = str(self._target_of(program.settings_file)) if program.settings_file else "FILE"
         if program.verb == "site":
-            yield f"start the site: tangleway site run {shlex.quote(settings)}"
+            yield f"start the site: {command_line('site', 'run', settings)}"
             if program.page:
                 yield "cards have the money that they had then, and later cards are unknown"
         elif program.site_folder:
             folder = str(self._target_of(program.site_folder))
             words = [program.verb, settings, "--with-ledger", "--data", folder]
-            yield f"start the site: tangleway {shlex.join(words)}"
+            yield f"start the site: {command_line(*words)}"
         elif program.verb == "kiosk":
-            yield f"start the kiosk: tangleway kiosk run {shlex.quote(settings)}"
+            yield f"start the kiosk: {command_line('kiosk', 'run', settings)}"
             has_old_ledger = any(item.kind is ItemKind.LEDGER for item in self._missing)
             if has_old_ledger:
                 spending = (
@@ -256,8 +257,8 @@ class BackupRestore:
                 words = [str(self._copy_of(ledger)), "--config", settings]
                 yield (
                     f"its ledger is now in files: delete the setting store in {settings}; for a"
-                    f" database server, delete {self._target_of(ledger)} instead, and run tangleway"
-                    f" ledger restore {shlex.join(words)}"
+                    f" database server, delete {self._target_of(ledger)} instead, and run"
+                    f" {command_line('ledger', 'restore', *words)}"
                 )
             yield _ledger_start(program.verb, Path(settings))
             if program.verb == "node" or not self._has_accepted:

@@ -5,7 +5,7 @@ from contextlib import suppress
 from itertools import count
 from pathlib import Path
 
-from tangleway.basics.terminal_lines import command_line
+from tangleway.basics.commands import command_line
 from tangleway.node.operators import INVITATION, Invitation
 from tangleway.node.store import has_ledger, noted_store
 from tangleway.operations.folders.site_folder import NODE_SETTINGS

@@ -59,7 +59,7 @@ class NewValidator(NamedTuple):
         except KeyFormatError:  # Its message could quote a file with a secret key.
             raise SettingsError(
                 f"{given!r} is neither a name nor a validator's key: give the line or the file"
-                " NAME.pub from tangleway ledger key"
+                " NAME.pub from tangleway ledger key NAME"
             ) from None
         return cls(key, None, operator_at(key.name, placed[2], int(placed[3])) if placed else None)
 

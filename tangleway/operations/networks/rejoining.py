@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-from tangleway.basics.terminal_lines import command_line
+from tangleway.basics.commands import command_line
 from tangleway.node.operators import INVITATION, Invitation
 from tangleway.node.protocol import OperatorAddress
 from tangleway.operations.folders.network_folder import AGENTS

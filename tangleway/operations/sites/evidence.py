@@ -120,5 +120,5 @@ def _settings_file(path: Path) -> Path:
         return file
     raise InputError(
         f"{path.absolute()} has no site.toml: name the site's folder or a seller's settings file,"
-        " or make a site with tangleway site new"
+        " or make a site with tangleway site new NAME"
     )

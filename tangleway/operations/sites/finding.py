@@ -98,5 +98,5 @@ def _settings_file(path: Path) -> Path:
             return path / name
     raise InputError(
         f"{path.absolute()} has no {' or '.join(SETTINGS_NAMES)}: name the site's folder or"
-        " settings file, or make one with tangleway site new"
+        " settings file, or make one with tangleway site new NAME"
     )

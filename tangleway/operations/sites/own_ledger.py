@@ -7,6 +7,7 @@ It *moves* to the site's own ledger at the first start at which it has nothing l
 from pathlib import Path
 
 from ledger_core import parse_records
+from tangleway.basics.commands import command_line
 from tangleway.basics.private_files import private_files
 from tangleway.basics.whole_files import write_whole
 from tangleway.kiosk import has_open_business
@@ -64,6 +65,6 @@ def _keep_credit(card: Path, *, folder: Path) -> None:
     for name in (INVITATION, SAVED_NETWORK):
         (folder / name).unlink(missing_ok=True)
     emit(
-        "the kiosk needs no credit any more: to get the rest back, run tangleway ledger cash-out"
-        f" {folder / NETWORK_CARD}"
+        "the kiosk needs no credit any more: to get the rest back, run"
+        f" {command_line('ledger', 'cash-out', folder / NETWORK_CARD)}"
     )

@@ -65,7 +65,7 @@ async def earlier_credit_note(
                 "cannot find out whether this payment was refunded: the journal may come from a"
                 " backup, and the node has pruned its transactions. Look for the refund in a copy"
                 f" of the ledger; if it is missing, send the {money_noun()} with `tangleway wallet"
-                " send`"
+                " send ADDRESS AMOUNT`"
             )
         case Absent() | Forgotten():
             return None

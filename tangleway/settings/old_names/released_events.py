@@ -11,9 +11,14 @@ RELEASED_EVENTS = {
         " which other program controls it"
     ),
     "the kiosk's account is almost empty, and then visitors can neither buy nor pay for their way"
-    " out: fill it with tangleway ledger credit": (
+    " out: fill it with tangleway ledger credit FOLDER ADDRESS AMOUNT": (
         "the kiosk's account is almost empty, and then visitors can neither buy nor pay for their"
         " way out: add tokens with tangleway ledger credit"
+    ),
+    "the kiosk's account does not cover the money on its cards: fill it with tangleway ledger"
+    " credit FOLDER ADDRESS AMOUNT": (
+        "the kiosk's account does not cover the money on its cards: fill it with tangleway ledger"
+        " credit"
     ),
     "`tangleway gate` does not work for this site": ("nobody can give orders to this site"),
     "a background task for the station failed": ("work for the station has failed"),

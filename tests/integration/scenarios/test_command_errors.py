@@ -91,7 +91,7 @@ def test_unwritable_result_path_is_reported_before_the_run_starts(tmp_path: Path
 @pytest.mark.parametrize("scenario", ["real_people", "two_nodes"])
 def test_simulate_refuses_a_scenario_that_needs_real_processes(scenario: str) -> None:
     """It is refused before the first seed."""
-    assert "run this scenario with tangleway run" in complaint("simulate", scenario, code=2)
+    assert "use tangleway run SCENARIO" in complaint("simulate", scenario, code=2)
 
 
 @pytest.mark.parametrize("verb", ["vehicle", "charger", "parking", "toll", "node"])

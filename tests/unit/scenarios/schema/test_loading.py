@@ -265,7 +265,7 @@ def test_kiosk_scenario_is_refused_in_a_simulation_or_without_its_packages(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     scenario = load_scenario(INCLUDED_SCENARIOS / "real_people.toml")
-    with pytest.raises(ScenarioError, match="run this scenario with tangleway run"):
+    with pytest.raises(ScenarioError, match="use tangleway run SCENARIO"):
         check_simulated(scenario)
     monkeypatch.setattr(loading, "KIOSK_PACKAGES", ("a_missing_package",))
     with pytest.raises(ScenarioError, match=r"pip install .*\[kiosk\]"):
