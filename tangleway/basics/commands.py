@@ -67,7 +67,7 @@ def with_site(line: str) -> str:
 
     def complete(command: re.Match[str]) -> str:
         word = found[1] if (found := _NEXT_WORD.match(line, command.end())) else ""
-        has_site = word in _WITHOUT_FOLDER or _is_path(word.strip("'"))
+        has_site = word in _WITHOUT_FOLDER or word == folder or _is_path(word.strip("'"))
         return command[0] if has_site else f"{command[0]} {folder}"
 
     return _FOR_SITE.sub(complete, _WITH_DOT.sub(lambda it: f"{it[1]} {folder}", line))

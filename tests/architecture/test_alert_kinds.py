@@ -1,27 +1,10 @@
 """The catalogue of alerts is consistent, the product uses it, and tests raise each kind."""
 
-import ast
 import re
 from collections import Counter
 
 from tangleway.alerts.catalogue import KINDS, SUBJECTS, kinds_in
-from tests.support.project import ROOT
-
-MARK = re.compile(r"mark\.alerts\((.*?)\)", re.DOTALL)
-
-
-def marked_codes():
-    """Yield the codes in the marks `alerts`, which `tests/conftest.py` verifies as tests run.
-
-    It cannot see into other processes, so such a test must name the code once more, in an assert.
-    """
-    for file in (ROOT / "tests").rglob("test_*.py"):
-        source = file.read_text()
-        for arguments in MARK.findall(source):
-            call = ast.parse(f"alerts({arguments})", mode="eval").body
-            for code in map(ast.literal_eval, call.args):
-                if not call.keywords or f'"{code}"' in MARK.sub("", source):
-                    yield code
+from tests.architecture.marks import marked_codes
 
 
 def test_each_code_is_declared_once_and_can_be_an_anchor():
@@ -38,4 +21,4 @@ def test_each_kind_is_explained_in_whole_sentences_without_values():
 
 
 def test_each_kind_is_raised_by_a_test():
-    assert sorted(KINDS.keys() - set(marked_codes())) == []
+    assert sorted(KINDS.keys() - set(marked_codes("alerts"))) == []
