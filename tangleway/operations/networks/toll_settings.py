@@ -21,7 +21,6 @@ from tangleway.operations.networks.joining import (
 from tangleway.operations.networks.operators import check_name
 from tangleway.settings import from_table
 from tangleway.settings.editing import changed_text, read_text, replace_text
-from tangleway.supervision.ports import choose_ports
 
 ACCOUNTS_MIN = 5
 """With `--offline`, so many accounts can owe their most before the gate's own limit is reached."""
@@ -110,12 +109,9 @@ def _offline_keys(total: int, settings: TollSettings) -> dict[str, object]:
     if total < min(tolls, default=0):
         raise InputError("--offline is less than one toll: name what all cars may owe, like 50")
 
-    keys: dict[str, object] = {
+    return {
         "offline.max_total": format_amount(total),
         "offline.max_account": format_amount(min(total, max([total // ACCOUNTS_MIN, *tolls]))),
         "offline.known_only": True,
         "offline.within_s": US_PER_DAY // US_PER_S,
     }
-    if settings.listen.endswith(":*"):  # Without a broker, cars know only its last address.
-        keys["listen"] = f"{settings.listen.removesuffix('*')}{choose_ports(0)[0]}"
-    return keys

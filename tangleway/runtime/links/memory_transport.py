@@ -98,10 +98,12 @@ class MemoryNetwork:
         Args:
             endpoint: The requested endpoint, `tcp://host:port` or `tcp://host:*`.
         """
-        if endpoint.endswith(":*"):
+        if not endpoint.endswith(":*"):
+            return endpoint
+        while True:
             self._port += 1
-            return f"{endpoint[:-1]}{self._port}"
-        return endpoint
+            if (free := f"{endpoint[:-1]}{self._port}") not in self.listeners:
+                return free
 
     def next_peer(self) -> bytes:
         """Return a new, unique peer name."""

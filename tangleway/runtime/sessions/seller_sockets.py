@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from tangleway.alerts.kinds.network import SELLER_UNREACHABLE
 from tangleway.runtime.endpoint_exposure import advertised_endpoint, is_loopback
 from tangleway.runtime.errors import EndpointError, EndpointInUseError
+from tangleway.runtime.last_port import listen_as_before
 from tangleway.runtime.links import (
     Listener,
     SupportsAddresses,
@@ -71,7 +72,7 @@ class SellerSockets:
         settings = self._runtime.settings
         advertised_endpoint(settings, settings.listen)  # A mistake in the settings stops the start.
         if runtime.own is not None:
-            self._listen(OWN, "tcp://127.0.0.1:*")
+            self._add(OWN, runtime.transport.listen("tcp://127.0.0.1:*", runtime.key_pair))
             await self._advertise(runtime.own, self._sockets[OWN].endpoint)
             return  # The kiosk must not wait for a name server: `follow_address` does the rest.
         try:
@@ -112,12 +113,14 @@ class SellerSockets:
     async def _listen_for_network(self) -> None:
         settings = self._runtime.settings
         try:
-            self._listen(NETWORK, settings.listen)
+            socket = await listen_as_before(self._runtime, settings.listen)
         except EndpointError:
             if settings.public_endpoint or _joined_node(self._runtime) is None:
                 raise
             # Up to release 0.3.0, `--join` wrote the address of that day into the settings.
-            self._listen(NETWORK, await self._at_present_address(settings.listen))
+            endpoint = await self._at_present_address(settings.listen)
+            socket = await listen_as_before(self._runtime, endpoint)
+        self._add(NETWORK, socket)
 
     async def _at_present_address(self, endpoint: str) -> str:
         node = _joined_node(self._runtime) or self._runtime.settings.ledger.endpoint
@@ -126,8 +129,7 @@ class SellerSockets:
             raise EndpointError(f"this machine has no route to {node}: check its connection")
         return f"tcp://{host}:{endpoint.rpartition(':')[2]}"
 
-    def _listen(self, side: bytes, endpoint: str) -> None:
-        socket = self._runtime.transport.listen(endpoint, self._runtime.key_pair)
+    def _add(self, side: bytes, socket: Listener) -> None:
         if isinstance(socket, SupportsSparing):
             socket.spare(lambda: [peer[1:] for peer in self._spared() if peer[:1] == side])
         self._sockets[side] = socket

@@ -12,7 +12,7 @@ import structlog
 
 from ledger_core import KeyPair
 from tangleway.alerts.faults import Faults
-from tangleway.runtime import SystemClock, ZmqTransport
+from tangleway.runtime import MemoryJournal, SystemClock, ZmqTransport
 from tangleway.runtime.sessions import seller_sockets
 from tests.support.patience import PATIENCE_S, beside, until
 
@@ -88,6 +88,7 @@ async def test_a_seller_advertises_the_address_that_its_machine_has_now(host, mo
             follower=SimpleNamespace(node="tcp://127.0.0.1:9"),
             own=None,
             faults=Faults(),
+            journal=MemoryJournal(),
             transport=transport,
             key_pair=KEY,
             clock=SystemClock(),

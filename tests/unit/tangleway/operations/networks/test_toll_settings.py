@@ -31,12 +31,11 @@ def joined(**options):
     return load(join_as_toll_gate("ring", INVITATION, TollOptions(**options)), TollSettings)
 
 
-def test_enabling_offline_tolls_writes_credit_limits_and_a_fixed_port_to_the_settings():
+def test_enabling_offline_tolls_writes_credit_limits_to_the_settings():
     gate = joined(price="2.50", offline="50")
     assert gate.offline == OfflineSettings(
         max_total=50 * TOKEN, max_account=10 * TOKEN, known_only=True, within_s=86_400
     )
-    assert gate.listen.rpartition(":")[2].isdecimal()
     smaller = joined(offline="5 €")
     assert (smaller.listen, smaller.offline.max_account) == (gate.listen, 2.5 * TOKEN)
     assert joined(offline="0").offline == OfflineSettings()
