@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import msgspec
 import zmq
 
-from ledger_core import RECORD_SIZE, KeyPair, Policy, UnavailableError
+from ledger_core import RECORD_SIZE, KeyPair, Policy, TanglewayError, UnavailableError
 from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.node.client.connection import NodeConnection
 from tangleway.node.client.host_names import end_context
@@ -273,7 +273,11 @@ class Watcher:
         publish = self._publish or await self._event_addresses()
         if self._context is None:
             raise self._closed_error()
-        subscription = Subscription(self._context, publish, node_key=self._node_key)
+        is_silent = asyncio.Event()
+        subscription = Subscription(
+            self._context, publish, node_key=self._node_key, on_silence=is_silent.set
+        )
+        checking = asyncio.create_task(self._ask_after_silence(is_silent))
         self._subscriptions.add(subscription)
         takeovers = None
         if self._publish is None and len(endpoints_of(self._endpoint)) > 1:
@@ -282,10 +286,19 @@ class Watcher:
             async for event in subscription.events(read):
                 yield event
         finally:
+            checking.cancel()
             if takeovers is not None:
                 takeovers.cancel()
             subscription.close()
             self._subscriptions.discard(subscription)
+
+    async def _ask_after_silence(self, is_silent: asyncio.Event) -> None:
+        """Test the connection for requests whenever the events stop, so that `trouble` is true."""
+        while True:
+            await is_silent.wait()
+            is_silent.clear()
+            with suppress(TanglewayError):
+                await self.info()
 
     async def _event_addresses(self) -> str:
         """Return the possible addresses for events, as seen from this machine."""

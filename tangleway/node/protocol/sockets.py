@@ -11,6 +11,7 @@ which takes a third of the time that a future for each message would take.
 import asyncio
 import select
 import sys
+from contextlib import suppress
 from functools import cached_property
 from random import SystemRandom
 from typing import Self
@@ -215,6 +216,18 @@ def connect(socket: Socket, endpoint: str) -> None:
                 f"{address} is not an endpoint ({_error_text(error)}); write it like "
                 "tcp://127.0.0.1:5600."
             ) from error
+
+
+def reconnect(socket: Socket, endpoint: str) -> None:
+    """Replace a socket's connections by new ones; messages that wait in them are dropped.
+
+    Args:
+        endpoint: What was passed to `connect`.
+    """
+    for address in endpoints_of(endpoint):
+        with suppress(zmq.ZMQError):  # ZeroMQ gives up an address after a failed handshake.
+            socket.disconnect(address)
+    connect(socket, endpoint)
 
 
 def endpoints_of(text: str) -> list[str]:

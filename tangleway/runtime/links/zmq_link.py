@@ -5,12 +5,13 @@ sends it to all subscribers, but slow subscribers lose some messages.
 
 The *kept* messages are repeated for new subscribers. So that the others do not receive them again,
 each new subscriber also subscribes to a name of its own, and gets the kept messages under this
-name.
+name. A subscriber that receives nothing asks for them under a second name, as a sign of life.
 """
 
 import asyncio
-import hashlib
+import secrets
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Self
 
 import zmq
@@ -19,6 +20,7 @@ from zmq.utils.monitor import parse_monitor_message
 from ledger_core import KeyPair
 from tangleway.basics.connections import allow_sockets, allowed_files
 from tangleway.basics.old_names.renamed import with_old_names
+from tangleway.basics.silence import SilenceWatch
 from tangleway.node.client import end_context, is_address
 from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.errors import EndpointError, EndpointInUseError
@@ -114,6 +116,10 @@ def _read_remaining_frames(socket: "zmq.Socket[bytes]") -> list[bytes]:
     while socket.get(_MORE):
         frames.append(socket.recv(_NOW))
     return frames
+
+
+def _new_name() -> bytes:
+    return _WELCOME + secrets.token_hex(16).encode()
 
 
 def _new_socket(context: "zmq.Context[zmq.Socket[bytes]]", kind: int) -> "zmq.Socket[bytes]":
@@ -230,8 +236,10 @@ class ZmqSubscriber:
         socket = _new_socket(context, zmq.SUB)
         self._socket = socket
         socket.maxmsgsize = PAYLOAD_SIZE_MAX
-        secret_key = prepare_to_connect(socket, endpoint, server_key)
-        self._name = _WELCOME + hashlib.sha256(secret_key).hexdigest()[:32].encode()
+        prepare_to_connect(socket, endpoint, server_key)
+        self._name = _new_name()
+        self._probe_name = b""
+        self._silence: SilenceWatch | None = None
         self._subscriptions: list[tuple[str, Receiver]] = []
         self._callbacks: dict[bytes, tuple[str, tuple[Receiver, ...]]] = {}
         """A cache by encoded topic: the topic as a text, and the callbacks that match it."""
@@ -258,9 +266,30 @@ class ZmqSubscriber:
             self._socket.unsubscribe(self._name)
             self._socket.subscribe(self._name)
 
+    def _probe(self) -> None:
+        if self._probe_name:
+            self._socket.unsubscribe(self._probe_name)
+        self._probe_name = _new_name()
+        self._socket.subscribe(self._probe_name)
+        self._readers[0].read_waiting()
+
+    def _replace(self) -> None:
+        """Replace a silent connection. The new one brings the retained messages again."""
+        self.is_up = False
+        with suppress(zmq.ZMQError):  # ZeroMQ gives up an address after a failed handshake.
+            self._socket.disconnect(self._endpoint)
+        # The publisher may still have the old connection, and only sees subscriptions that are new.
+        self._socket.unsubscribe(self._name)
+        self._name = _new_name()
+        self._socket.subscribe(self._name)
+        self._socket.connect(self._endpoint)
+        self._readers[0].read_waiting()
+
     def _receive(self) -> None:
         """Process a message."""
         topic = self._socket.recv(_NOW)
+        if self._silence is not None:
+            self._silence.record_message()
         if topic not in self._callbacks:
             self._process_new_topic([topic, *_read_remaining_frames(self._socket)])
             return
@@ -310,10 +339,13 @@ class ZmqSubscriber:
             _SocketReader(self._socket, self._receive),
             _SocketReader(self._monitor, self._update_is_up),
         ]
+        self._silence = SilenceWatch(self._replace, probe=self._probe)
         return self
 
     async def __aexit__(self, *reason: object) -> None:
         """Stop receiving."""
+        if self._silence is not None:
+            self._silence.close()
         for reader in self._readers:
             reader.end()
         self._close()
