@@ -168,7 +168,9 @@ class _CardSale:
 
         try:
             pay_finally(self.network.node, self.network.name, pay, no_wait=no_wait)
-        except PaymentUnknownError:
+        except (PaymentUnknownError, KeyboardInterrupt):
+            if self.card is None:
+                raise
             renew = shlex.join(["tangleway", "ledger", "renew", str(self.folder), str(self.output)])
             remark(
                 f"tangleway: keep {self.output}, but do not hand it out yet; if its payment turns"

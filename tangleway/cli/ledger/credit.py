@@ -59,13 +59,13 @@ def credit(
     treasury: Annotated[
         Path | None, Option(metavar="FILE", help="The treasury's key; default: DIR/treasury.key.")
     ] = None,
-    yes: Annotated[bool, Option("--yes", help="Do not ask before a large amount.")] = False,
+    yes: Annotated[bool, Option("--yes", help="Do not ask for a confirmation.")] = False,
     no_wait: NoWait = False,
     json: Json = False,
 ) -> None:
     """Issue prepaid credit from the network's treasury.
 
-    At a terminal, it asks before issuing more than 1,000.
+    At a terminal, it asks before issuing more than 1,000, or to a name from a seller's advert.
     If the network's validators do not sign it within seconds, the exit code is 3.
     """
     network, folder = network_at(folder)
@@ -75,7 +75,9 @@ def credit(
     wallet.check_amount(amount)
     account = account_of(payee, folder, network=network.name)
     payer = read_treasury(folder, treasury)
+    asks = not yes and sys.stdin is not None and sys.stdin.isatty()
     if not is_address(payee.strip(), network=network.name):
+        is_advertised = AccountNames(folder).all()[account].search_name is None
         find = partial(_current_key, key=account, folder=folder)
         current = run_with_node(network.node, network.name, find)
         if current.is_assumed_card:
@@ -91,7 +93,9 @@ def credit(
                 "tangleway: this account's key was replaced, so the credit goes to its successor"
             )
         account = current.key
-    if not yes and sys.stdin is not None and sys.stdin.isatty():
+        if is_advertised:
+            _confirm_advertised(payee, encode_address(account, network=network.name), asks=asks)
+    if asks:
         _confirm_if_large(provisional_amount(amount), payee)
     wallet.pay_and_report(network, payer, account, amount=amount, no_wait=no_wait, json=json)
 
@@ -111,11 +115,21 @@ def _uncertain_key_text(name: str, folder: Path, *, address: str) -> str:
     )
 
 
+def _confirm_advertised(payee: str, address: str, *, asks: bool) -> None:
+    remark(f"tangleway: {payee} is the name that {address} has chosen in its advert")
+    if asks and not _agrees("Is that your seller's address?"):
+        raise RefusedError("no credit was issued: ask the seller for its address, and give that")
+
+
 def _confirm_if_large(amount: int, payee: str) -> None:
-    if amount > CONFIRM_ABOVE:
-        remark(f"Issue {format_money(amount)} to {payee}? You cannot take it back. [y/N] ", end="")
-        if sys.stdin.readline().strip().lower() not in {"y", "yes"}:
-            raise RefusedError("no credit was issued: check the amount, and run the command again")
+    question = f"Issue {format_money(amount)} to {payee}? You cannot take it back."
+    if amount > CONFIRM_ABOVE and not _agrees(question):
+        raise RefusedError("no credit was issued: check the amount, and run the command again")
+
+
+def _agrees(question: str) -> bool:
+    remark(f"{question} [y/N] ", end="")
+    return sys.stdin.readline().strip().lower() in {"y", "yes"}
 
 
 def read_treasury(folder: Path, given: Path | None) -> KeyPair:

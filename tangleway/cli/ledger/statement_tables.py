@@ -46,6 +46,7 @@ class Statement:
         holders = books.holders | {each.account for each in books.cash_outs}
         kinds = dict.fromkeys(map(books.current_key, holders), str(AccountKind.HOLDER))
         kinds |= {key: each.kind for key, each in owners.items()}
+        known = set(kinds)
         kinds |= dict.fromkeys(map(books.current_key, books.sellers), str(AccountKind.SELLER))
 
         rows: dict[bytes, _Row] = {}
@@ -53,7 +54,9 @@ class Statement:
         self._total = _Row("total", "", "", Counter())
         for key, sums in books.accounts().items():
             self._total.sums.update(sums)
-            if key not in kinds and not (sums[BookColumn.OPENING] or sums[BookColumn.CLOSING]):
+            # A till's payment into a trip's account looks like a sale, but a seller buys nothing.
+            is_trip = key not in known and (key not in kinds or sums[BookColumn.SPENDING] > 0)
+            if is_trip and not (sums[BookColumn.OPENING] or sums[BookColumn.CLOSING]):
                 others.sums.update(sums)
             elif key in owners or any(sums.values()):
                 name = owners[key].name if key in owners else ""

@@ -13,6 +13,7 @@ from typing import Annotated
 from typer import Option
 
 from ledger_core import TanglewayError, UnavailableError, verify_receipt
+from tangleway.accounting.month_books import REFERENCE_DIGITS
 from tangleway.basics.terminal_lines import remark
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
@@ -44,9 +45,15 @@ def pay_finally(
     Raises:
         PaymentUnknownError: It may or may not last. After any other error, nothing was paid.
     """
+    tellers: list[Teller] = []
 
     async def work(client: LedgerClient, teller: Teller) -> Payment | None:
-        payment = await pay(teller)
+        tellers.append(teller)
+        try:
+            payment = await pay(teller)
+        except PaymentUnknownError as error:
+            remark(f"tangleway: to look it up: {check_command(error.transaction_id, node)}")
+            raise
         if payment and not no_wait and not await becomes_final(client, payment.id):
             raise _not_final_error(payment, node)
         if payment and no_wait:
@@ -56,7 +63,13 @@ def pay_finally(
     try:
         return run_with_node(node, network, work)
     except (KeyboardInterrupt, asyncio.CancelledError):
-        remark("tangleway: interrupted: check `tangleway wallet history` before you pay again")
+        if sent := next((each.submitted for each in tellers), b""):
+            remark(
+                f"tangleway: interrupted, but payment {sent.hex()[:REFERENCE_DIGITS]} may have been"
+                f" made: before you pay again, ask {check_command(sent, node)}"
+            )
+        else:
+            remark("tangleway: interrupted before this payment was sent")
         raise
 
 

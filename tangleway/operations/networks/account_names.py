@@ -46,7 +46,7 @@ class NamedAccount(_Row, table=True):
     """An `AccountKind`."""
     search_name: str | None = Field(default=None, unique=True)
     """The name in lower case, if the treasurer has given it. None for a name from an advert: any
-    member can advertise any name, so nothing is paid to those."""
+    member can advertise any name, so it need not be unique, and a given name comes first."""
 
 
 class KeyCheck(_Row, table=True):
@@ -114,13 +114,26 @@ class AccountNames:
             session.merge(check)
 
     def key_of(self, name: str) -> bytes:
-        """Return the account to which the treasurer has given a name, in any case of letters."""
-        given = {each.search_name: each for each in self.all().values() if each.search_name}
-        if found := given.get(wanted := _normal(name).casefold()):
-            return found.key
-        similar = [each for each in given if wanted in each]
-        similar = similar or difflib.get_close_matches(wanted, given)
-        hint = f"did you mean {given[similar[0]].name!r}?" if similar else "give the address"
+        """Return the account with a given or else an advertised name, in any case of letters."""
+        accounts = self.all()
+        wanted = _normal(name).casefold()
+        if given := [key for key, each in accounts.items() if each.search_name == wanted]:
+            return given[0]
+
+        keys = {key for key, each in accounts.items() if each.name.casefold() == wanted}
+        keys -= {key for key, check in self.key_checks().items() if check.successor in keys}
+        if len(keys) > 1:
+            raise InputError(
+                f"{len(keys)} sellers have advertised as {name!r}: ask yours for its address, and"
+                " give that"
+            )
+        if keys:
+            return keys.pop()
+
+        known = {each.name.casefold(): each.name for each in accounts.values()}
+        similar = [each for each in known if wanted in each]
+        similar = similar or difflib.get_close_matches(wanted, known)
+        hint = f"did you mean {known[similar[0]]!r}?" if similar else "give the address"
         raise InputError(f"{self._file.parent} knows no account with the name {name!r}: {hint}")
 
     def give(self, key: bytes, name: str, kind: AccountKind | None = None) -> None:

@@ -4,7 +4,7 @@ import csv
 import os
 import re
 import shutil
-from contextlib import ExitStack
+from contextlib import ExitStack, chdir
 from decimal import Decimal
 from pathlib import Path
 
@@ -230,3 +230,20 @@ def test_kiosk_of_an_earlier_release_keeps_its_credit_and_refunds_after_the_upgr
     wait_for(lambda: mill.ask("kiosk cards")["refunded"] == paid, "the refund on the card")
     assert sell_to_a_visitor(mill)["network"] == "pilot"
     assert "10000.00" in town.type(re.search("tangleway ledger cash-out .*", mill.said)[0])
+
+
+def test_refund_after_a_cash_out_names_the_top_up_that_makes_it_possible(town, mill):
+    join(town)
+    mill.start()
+    sale = sell_to_anna(town, mill)
+    town.type("ledger cash-out mill")
+
+    command = f"site refund {sale['number']} --reason test"
+    wait_for(lambda: "not final yet" not in mill.attempt(command).stderr, "a final payment")
+    refused = mill.attempt(command)
+    assert refused.returncode == 4
+    with chdir("street"):
+        town.type(re.search("`(tangleway ledger credit .*?)`", refused.stderr)[1])
+
+    refund(mill, sale)
+    assert on_towns_ledger(town)[0] == 200_000_000

@@ -4,6 +4,7 @@ import csv
 import io
 import re
 import shlex
+import signal
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -11,7 +12,12 @@ from types import SimpleNamespace
 
 import pytest
 
+from ledger_core import KeyPair
+from tangleway.operations.networks.account_names import AccountNames
 from tests.integration.support.town_owners import owners_in
+from tests.integration.support.whole_site import wait_for
+from tests.support.patience import PATIENCE_S
+from tests.support.processes import forked_process
 from tests.support.processes.running_command import run_here
 
 EURO = 1_000_000
@@ -101,3 +107,54 @@ def test_top_up_by_account_name_never_goes_to_a_replaced_key(town):
     for command in re.search("run (.*) and (.*), then", refused.stderr).groups():
         town.type(command.replace("ADDRESS", address("unseen")))
     assert town.facts("ledger credit street unseen 7")["to"] == address("unseen")
+
+
+def test_top_up_takes_a_sellers_name_from_the_statement_unless_two_have_it(town, monkeypatch):
+    town.type("ledger card street 20 -o anna.toml --name Anna")
+    town.type("toll --name bridge --price 1 --join street/invitation.toml &")
+    town.type("buy bridge --yes --card anna.toml")
+    assert "bridge" in town.type("ledger statement street")
+
+    done = attempt("ledger credit street Bridge 2")
+    assert (done.returncode, "has chosen in its advert" in done.stderr) == (0, True)
+    with monkeypatch.context() as patch:
+        patch.setattr("tangleway.cli.ledger.credit.sys", SimpleNamespace(stdin=Terminal("n\n")))
+        assert attempt("ledger credit street bridge 2").returncode == 4
+    AccountNames(Path("street")).add_advertised({KeyPair.generate().public_key: "bridge"})
+    done = attempt("ledger credit street bridge 2")
+    assert (done.returncode, "2 sellers have advertised" in done.stderr) == (2, True)
+
+    rows = town.facts("ledger statement street")["accounts"]
+    assert sum(each["credit"] for each in rows if each["name"] == "bridge") == 2 * EURO
+
+
+def test_after_ctrl_c_each_payment_is_named_with_a_command_that_looks_it_up(tmp_path, monkeypatch):
+    def balance(card):
+        return town.facts(f"wallet show --card {card}")["balance"]
+
+    def interrupt(line, is_sent):
+        with Path("errors.log").open("w") as errors:
+            words = [forked_process.COMMAND, *shlex.split(line)]
+            process = forked_process.start(words, stdout=errors, stderr=errors)
+        wait_for(is_sent, line)
+        process.send_signal(signal.SIGINT)
+        assert process.wait(PATIENCE_S) in {130, 3}, "3 if a slow machine has let it time out"
+        said = Path("errors.log").read_text()
+        assert ("keep ben.toml" in said) == ("ben.toml" in line)
+        return re.search(r"ask (tangleway wallet check .*)", said)[1]
+
+    with owners_in(tmp_path, monkeypatch) as town:
+        town.found("city")
+        town.type("ledger card street 20 -o anna.toml --name Anna")
+        town.stop("city")
+        checks = [
+            interrupt("ledger credit street Anna 7", lambda: balance("anna.toml") == 27 * EURO),
+            interrupt("ledger cash-out anna.toml 2", lambda: balance("anna.toml") == 25 * EURO),
+            interrupt(
+                "ledger card street 5 -o ben.toml",
+                lambda: Path("ben.toml").exists() and balance("ben.toml"),
+            ),
+        ]
+        town.type("validator --name city --join street/invitation.toml &")
+        answers = [town.type(each) for each in checks]
+    assert answers == [f"the payment of {each}.00 € is final\n" for each in (7, 2, 5)]

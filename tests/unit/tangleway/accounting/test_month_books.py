@@ -1,5 +1,6 @@
 """The treasurer's sums, against balances that are added up by hand."""
 
+import datetime as dt
 from types import SimpleNamespace
 
 import numpy as np
@@ -8,6 +9,8 @@ import pytest
 from ledger_core import KeyPair, RefusedError, data, hold, id_of_record, settle, transfer
 from ledger_core.proofs.snapshots import ACCOUNT_ROW
 from tangleway.accounting.month_books import BookColumn, MonthBooks
+from tangleway.accounting.sold_sessions import Days
+from tangleway.cli.ledger.statement_tables import Statement
 from tangleway.node.client import successor_channel
 from tests.support.ledger.signing import signed
 
@@ -71,3 +74,23 @@ def test_monthly_account_totals_are_the_same_after_older_transactions_were_prune
 def test_monthly_totals_are_refused_if_transactions_that_they_need_were_pruned():
     with pytest.raises(RefusedError, match="has pruned transactions of this month"):
         books_from(3, LATE)
+
+
+def test_emptied_accounts_of_private_trips_share_one_row_of_the_statement():
+    till, *trips = (KeyPair.from_seed(bytes([each] * 32)) for each in range(10, 14))
+    records = [paid(BANK, ANNA, 1_000), paid(ANNA, till, 900, digest=b"b" * 32)]
+    for trip in trips:
+        records += [
+            paid(till, trip, 100, digest=b"p" * 32),
+            paid(trip, MILL, 30, digest=b"t" * 32),
+            paid(trip, till, 70, digest=b"r" * 32),
+        ]
+    records.append(paid(MILL, ANNA, 90))  # A seller that empties its account keeps its row.
+    books = MonthBooks(MONTH, treasuries=[BANK.public_key])
+    for position, record in enumerate(records):
+        books.add(record.reshape(1), first=position, at_us=150)
+
+    days = Days(dt.date(2027, 1, 1), dt.date(2027, 1, 31), dt.UTC)
+    rows = Statement(books, {}, network="street", days=days).facts()["accounts"]
+    assert [each["kind"] for each in rows] == ["seller", "seller", "holder", "other"]
+    assert (rows[-1]["earnings"], rows[-1]["spending"]) == (300, 300)

@@ -156,7 +156,7 @@ async def test_unanswered_payment_raises_an_error_with_its_id_and_expiry_time(
 ) -> None:
     ledger.lost_answers = 1_000_000
     issued_at_us = ledger.clock.now_us()
-    with pytest.raises(PaymentUnknownError, match="wallet history before you pay again") as caught:
+    with pytest.raises(PaymentUnknownError, match="look it up before you pay again") as caught:
         await teller.pay(TREASURY, ANN.public_key, 10)
     assert caught.value.transaction_id == ledger.all[1].id
     assert caught.value.transaction_id.hex() in str(caught.value)
