@@ -10,7 +10,9 @@ from tangleway.extras.grid.agent import FEEDER_ROLE, FeederAgent
 from tangleway.extras.grid.settings import FeederSettings
 from tangleway.runtime import AgentKind
 
-KIND = AgentKind(role=FEEDER_ROLE, settings_type=FeederSettings, agent_type=FeederAgent)
+KIND = AgentKind(
+    role=FEEDER_ROLE, settings_type=FeederSettings, agent_type=FeederAgent, needs_broker=True
+)
 
 main = KIND.run
 """Runs the agents whose settings files are named on the command line."""

@@ -9,7 +9,9 @@ import sys
 from tangleway.extras.till.till import TILL_ROLE, TillAgent, TillSettings
 from tangleway.runtime import AgentKind
 
-KIND = AgentKind(role=TILL_ROLE, settings_type=TillSettings, agent_type=TillAgent)
+KIND = AgentKind(
+    role=TILL_ROLE, settings_type=TillSettings, agent_type=TillAgent, needs_broker=True
+)
 
 main = KIND.run
 """Runs the agents whose settings files are named on the command line."""
