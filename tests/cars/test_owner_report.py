@@ -1,8 +1,11 @@
 """A car's owner is told what must be mended, in time, and nothing else."""
 
+from unittest.mock import patch
+
 import pytest
 
 from ledger_core import TOKEN
+from tangleway.runtime import MemoryNetwork
 from tests.cars.road import AT_M, MONEY, trip
 from tests.visits.virtual_time import MINUTE, wait
 from vehicle_agent.real import OwnerReport
@@ -77,3 +80,44 @@ async def test_station_outage_alert_clears_once_it_is_over_and_the_car_is_full(r
     road.station.link.restore()
     await wait(2 * MINUTE)
     assert not (await report_of(anna)).faults, anna.lines
+
+
+@pytest.mark.heavy
+@trip
+@pytest.mark.alerts("car-seller-silent")
+@pytest.mark.parametrize("seller", ["mill", "square"])
+async def test_seller_that_stays_silent_raises_an_alert_until_it_answers_again(road, seller):
+    async def kinds():
+        return [each.kind for each in (await report_of(anna)).alerts]
+
+    await (road.site() if seller == "mill" else road.car_park())
+    anna = await road.car(outlets={"mill": "1"})
+    if seller == "mill":
+        anna.at_m = AT_M["mill"]
+        anna.plug(1)
+    else:
+        await anna.pass_barrier("entry")
+    await wait(5 * MINUTE)
+    assert await kinds() == []
+
+    with patch.object(MemoryNetwork, "carry", lambda *_, **__: None):
+        await wait(MINUTE)
+        assert await kinds() == []
+        await wait(4 * MINUTE)
+        assert await kinds() == ["car-seller-silent"]
+    await wait(2 * MINUTE)
+    assert await kinds() == []
+    assert anna.is_charging() == (seller == "mill")
+
+
+@pytest.mark.heavy
+@trip
+async def test_site_whose_station_is_offline_does_not_count_as_silent(road):
+    await road.site()
+    anna = await road.car(outlets={"mill": "1"})
+    anna.at_m = AT_M["mill"]
+    anna.plug(1)
+    await wait(MINUTE)
+    road.station.link.cut()
+    await wait(10 * MINUTE)
+    assert "car-seller-silent" not in [each.kind for each in (await report_of(anna)).alerts]

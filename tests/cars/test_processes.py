@@ -97,6 +97,9 @@ async def test_car_with_generated_settings_pays_a_toll_from_gpsd_positions(stree
     options = ("--from-card", await street.new_card("owner"), "--seller", "bridge")
     async with running(*command, *options, "--plate", PLATE) as writing:
         assert await writing.wait() == 0
+        printed = os.fsdecode(await writing.stdout.read())
+    assert "remove the # before it" in printed
+    assert all(each in printed for each in street.sellers)
     text = file.read_text()
     assert [f'# "{each}",' in text for each in sorted(street.sellers)] == [False, True, True]
     file.write_text(text.replace(":2947", f":{port}"))

@@ -246,23 +246,29 @@ async def test_fast_charge_ends_early_to_keep_money_for_two_tolls(road, settings
 
 @pytest.mark.heavy
 @trip
-@pytest.mark.parametrize("has_car_park", [True, False])
-async def test_car_with_low_balance_charges_only_if_no_parking_fee_needs_the_money(
-    road, has_car_park
+@pytest.mark.parametrize(("has_car_park", "money"), [(True, 4), (False, 4), (True, 10.09)])
+async def test_car_with_low_balance_charges_and_keeps_at_most_half_for_the_way_home(
+    road, has_car_park, money
 ):
     await open_site(road)
     if has_car_park:
         await road.car_park()
-    anna = await Car.on(road, CarPlan(battery_wh=60_000), money=4)
+    anna = await Car.on(road, CarPlan(battery_wh=60_000), money=money)
     if has_car_park:
         await anna.through("entry")
     await anna.park_at(AT_M["mill"])
+    spendable = road.earned("anna")
     anna.plug()
     await wait(3 * MINUTE)
-    assert (not anna.is_charging(), reported(anna, "for the way home")) == (
-        has_car_park,
-        has_car_park,
-    )
+    assert anna.is_charging(), anna.lines
+    (line,) = [each for each in anna.lines if "This charge is limited to" in each]
+    assert ("the card has only" in line, "for the way home" in line) == (True, has_car_park)
+
+    while anna.is_charging():
+        await wait(2 * MINUTE)
+    await wait(2 * MINUTE)  # No second order takes half of the rest.
+    assert road.earned("mill") == pytest.approx(spendable / (2 if has_car_park else 1), abs=0.2)
+    anna.unplug()
     if has_car_park:
         await anna.depart()
         assert anna.waits_s["exit"] < 10

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import cached_property
 from types import MappingProxyType
-from typing import Self
+from typing import NamedTuple, Self
 
 import msgspec
 
@@ -22,6 +22,7 @@ from tangleway.buying import (
     PricedOffer,
     PurchaseOrder,
     RunningPurchase,
+    SellerUnavailableError,
     Visit,
     VisitRecord,
 )
@@ -64,6 +65,17 @@ OPENINGS = {
 }
 
 
+ASKS_AGAIN_S = 900.0
+"""A car that still needs a seller repeats its request within this time. [real s]"""
+
+
+class _Unanswered(NamedTuple):
+    """When a seller's first and latest unanswered request were made. [real s]"""
+
+    first_s: float
+    last_s: float
+
+
 class CarBuyer(CardBuyer):
     """Buys for one car. Until `resume` is called, it has one visit and no limits, like a card."""
 
@@ -84,6 +96,7 @@ class CarBuyer(CardBuyer):
         await budget.load(resumed)
         self._budget = budget
         self._accepting = asyncio.Lock()
+        self._unanswered: dict[str, _Unanswered] = {}  # By seller; `for_visit` shares it.
         return resumed
 
     async def watch_sellers(self) -> None:
@@ -98,6 +111,35 @@ class CarBuyer(CardBuyer):
     async def find(self, name: str) -> Advert:
         """Return a seller's advert; for a toll, it may be a saved one."""
         return self.toll_adverts.instead_of_live(name) or await super().find(name)
+
+    async def _offer_for(self, rest: PurchaseOrder, visit: Visit) -> PricedOffer:
+        if self._budget is None:
+            return await super()._offer_for(rest, visit)
+        name = rest.seller.partition("@")[0]
+        asked_s = physics_s(self.runtime.clock)
+        try:
+            offer = await super()._offer_for(rest, visit)
+        except SellerUnavailableError:
+            earlier = self._unanswered.get(name)
+            goes_on = earlier is not None and asked_s < earlier.last_s + ASKS_AGAIN_S
+            first_s = earlier.first_s if earlier and goes_on else asked_s
+            self._unanswered[name] = _Unanswered(first_s, asked_s)
+            raise
+        except RefusedError:
+            self._unanswered.pop(name, None)
+            raise
+        self._unanswered.pop(name, None)
+        return offer
+
+    def silent_sellers(self, *, for_s: float) -> set[str]:
+        """Return the sellers that have long sent nothing in a purchase, or answered no request."""
+        now_s = physics_s(self.runtime.clock)
+        sessions = (each for each in self._buyer_sessions if not each.memory.ended)
+        return {each.memory.partner_name for each in sessions if each.silent_s >= for_s} | {
+            name
+            for name, asked in self._unanswered.items()
+            if asked.first_s + for_s <= now_s < asked.last_s + ASKS_AGAIN_S
+        }
 
     def _rest_s(self, order: PurchaseOrder, /) -> float:
         return REST_S if order.energy_wh or order.ready_by_us else 0
@@ -201,29 +243,33 @@ class CarBuyer(CardBuyer):
         """Return an offer for as much of a charge as the money allows, without the way home."""
         balance = await self.balance()
         left = budget.left()
-        kept = budget.way_home()
+        kept = budget.way_home(min(balance, left))
         money = min(balance, left) - kept
         wanted = offer.order.at_most
         if not balance or money >= (wanted or offer.terms.limits.amount_max):
             return await self._within(offer, wanted or left)
 
+        detail = f", and {format_cost(kept)} must stay for the way home" if kept else ""
+        owner = "the card has" if balance <= left else "the spending limits leave"
+        shortage = f"{owner} only {format_cost(min(balance, left))}{detail}"
+
         limits = offer.terms.limits
         if money > 0:
             with suppress(OfferRefusedError):
-                return await self._within(offer, money)
+                return await self._cut_to(offer, money, shortage=shortage)
         # A lower maximum may not do, as with prices by the hour. Then the order itself shrinks.
         energy_wh = limits.energy_wh_max * money // max(1, money, limits.amount_max)
         if energy_wh >= SHRUNK_WH_MIN:
             offer = await self.price(msgspec.structs.replace(offer.order, energy_wh=energy_wh))
             with suppress(OfferRefusedError):
-                return await self._within(offer, money)
+                return await self._cut_to(offer, money, shortage=shortage)
         if offer.is_open:
             await self.decline(offer, LOW_CARD if balance <= left else ABOVE_LIMITS)
 
-        detail = f", and {format_cost(kept)} must stay for the way home" if kept else ""
-        if balance <= left:
-            raise LowCardError.of(balance, detail)
-        raise OverLimitError(f"the spending limits leave only {format_cost(left)}{detail}")
+        raise LowCardError.of(balance, detail) if balance <= left else OverLimitError(shortage)
+
+    async def _cut_to(self, offer: PricedOffer, money: int, *, shortage: str) -> PricedOffer:
+        return dataclasses.replace(await self._within(offer, money), shortage=shortage)
 
     async def _negotiate_within_limit(
         self, session: BuyerSession, order: PurchaseOrder, *, balance: int

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from ledger_core import format_cost
 from ledger_core.units import S_PER_MINUTE, US_PER_S, WH_PER_KWH
 from tangleway.basics.visible_text import visible
-from tangleway.buying import Ending, Visit
+from tangleway.buying import Ending, Visit, cost_of
 from tangleway.negotiation import Service
 from tangleway.runtime import Clock
 from vehicle_agent.real.troubles import CarTrouble, CarTroubleKind
@@ -108,9 +108,16 @@ class OwnerLines:
             Service.TOLL: "the toll",
         }.get(latest.service, place)
 
-        line = f"Paid {format_cost(visit.cost)} for {goods} at {latest.partner_name}"
+        # After a restored backup, the earlier agreements may even belong to another stay.
+        has_own_receipt = latest.service is Service.PARK and latest.issued is not None
+        earlier = visit.cost - cost_of(latest) if has_own_receipt else 0
+        goods = "parking" if earlier else goods
+
+        line = f"Paid {format_cost(visit.cost - earlier)} for {goods} at {latest.partner_name}"
         if latest.issued is not None:
             line += f" (receipt {latest.issued.number})"
+        if earlier:
+            line += f", after {format_cost(earlier)} on earlier receipts"
         if latest.service is Service.CHARGE and len(visit.agreements) > 1:
             line += ", in all"  # Each earlier agreement has had its line.
         if latest.service is Service.CHARGE and latest.reason and visit.ending not in USUAL_ENDS:

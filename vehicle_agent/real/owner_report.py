@@ -13,7 +13,12 @@ from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.alerts.alert import fault_alerts
 from tangleway.alerts.faults import Faults
-from tangleway.alerts.kinds.vehicles import CAR_SOURCE_LOST, CARD_LOW, PURCHASE_FAILED
+from tangleway.alerts.kinds.vehicles import (
+    CAR_SOURCE_LOST,
+    CARD_LOW,
+    PURCHASE_FAILED,
+    SELLER_SILENT,
+)
 from tangleway.alerts.local_reports import (
     CAR,
     LocalReport,
@@ -35,6 +40,9 @@ REPORT_INTERVAL_S = 10.0
 """A third of the time after which a car counts as silent. [s]"""
 
 BALANCE_INTERVAL_S = 10.0
+
+SELLER_SILENT_S = 120.0
+"""How long a seller may send nothing before that is an alert; a lost link heals earlier. [s]"""
 
 CONNECTING_US = 10 * US_PER_S
 """How long the source of a car's signals may take to connect. [µs]"""
@@ -111,7 +119,16 @@ class OwnerReport:
             faults["signals"] = CAR_SOURCE_LOST.quoting_any(car.signals.source_problem)
         if (trouble := car.lines.trouble) and trouble.kind is not CarTroubleKind.QUEUE:
             faults[trouble.seller or "purchase"] = PURCHASE_FAILED.quoting(trouble.line.rstrip("."))
-        return Faults(self._runtime.faults, faults)
+        silent = dict.fromkeys(self._silent_sellers(), SELLER_SILENT())
+        return Faults(self._runtime.faults, silent, faults)
+
+    def _silent_sellers(self) -> list[str]:
+        """Return the silent sellers at which the car is parked, or may be plugged in."""
+        car = self._car
+        parks = {seller_name(name): each.is_inside for name, each in car.places.car_parks.items()}
+        is_plugged = bool(car.signals.last(CarValue.PLUGGED) or car.budget.charging_site())
+        silent = car.buyer.silent_sellers(for_s=SELLER_SILENT_S)
+        return sorted(name for name in silent if parks.get(name, is_plugged))
 
     async def read_balance(self) -> None:
         """Ask the node for the balance. Money on hold counts as far as it will come back."""

@@ -53,6 +53,8 @@ class CarBudget:
         passes_barriers: Callable[[], bool] = lambda: False,
     ) -> None:
         self._passes_barriers = passes_barriers
+        self.cable_cost: Callable[[], int] = lambda: 0
+        """Returns what the charges at the car's present cable have cost. [base units]"""
         self.purse = limits
         self.kwh_price_max = kwh_price_max
         self._charge_request = charge_request
@@ -143,14 +145,15 @@ class CarBudget:
         running = (each.memory for each in self._expenses.open_sessions())
         return next((each.partner_name for each in running if each.service is Service.CHARGE), "")
 
-    def way_home(self) -> int:
-        """Return what a charge leaves of limit and balance. [base units]
+    def way_home(self, money: int) -> int:
+        """Return what a charge leaves of the money that the car can spend now. [base units]
 
-        That is two tolls, but at most half of the lowest limit, so that the car can still charge.
+        That is two tolls, but at most half of what the car had when it was plugged in, so that it
+        can always charge.
         """
         if not self._passes_barriers():
             return 0
-        return min(2 * self.purse.toll_max, self.purse.room(spent=0, held=0) // 2)
+        return min(2 * self.purse.toll_max, (money + self.cable_cost()) // 2)
 
     def owed_to(self, gate: bytes) -> int:
         """Return the tolls that a gate has taken on trust, and never received. [base units]"""

@@ -33,6 +33,15 @@ PURCHASE_FAILED = AlertKind(
     steps="Follow the alert's text. Meanwhile, the driver can pay at the site's kiosk.",
 )
 
+SELLER_SILENT = AlertKind(
+    code="car-seller-silent",
+    sales=Sales.LIMITED,
+    cause="it has not answered the car for minutes, so a charge pauses or an exit stays shut",
+    remedy="check this machine's connection, or call the seller's staff",
+    meaning="A car is charging or parked, but receives nothing from the seller, although it has"
+    " tried new connections. The purchase continues by itself when the seller answers again.",
+)
+
 OLD_TILL_JOURNAL = AlertKind(
     code="till-journal-old",
     sales=Sales.STOP,

@@ -45,6 +45,12 @@ LINE_WIDTH = 60
 STOPPING = (signal.SIGINT, signal.SIGTERM, *HANGUP_SIGNALS)
 """Signals that end a purchase; the delivered part is paid even if the terminal is closed."""
 
+COMPLETED_LATER = (
+    "you pay only for what was delivered, and your next tangleway buy with this card completes this"
+    " purchase"
+)
+STILL_PARKED = "if the exit is still shut, run this command again, and press Ctrl+C there"
+
 KEYBOARD = TypedLines()
 
 
@@ -123,7 +129,8 @@ class Checkout(PurchaseLoop):
         service = visit.latest.service
         # Only Ctrl+C means that the parked car is at the exit.
         signals = (signal.SIGINT,) if service is Service.PARK else STOPPING
-        async with stopped_by_signals(purchase, signals):
+        advice = STILL_PARKED if service is Service.PARK else COMPLETED_LATER
+        async with stopped_by_signals(purchase, signals, advice=advice):
             if self._needs_proof and service is Service.CHARGE:
                 await self._confirm_or_stop_charging(purchase)
             purchase.prove_cable()
@@ -229,19 +236,34 @@ async def ask_yes_or_no(question: str, *, usual: bool) -> bool:
 
 @asynccontextmanager
 async def stopped_by_signals(
-    purchase: RunningPurchase, signals: tuple[signal.Signals, ...]
+    purchase: RunningPurchase, signals: tuple[signal.Signals, ...], *, advice: str
 ) -> AsyncIterator[None]:
-    """Let a signal end a purchase during a `with` block; a second one ends the program."""
+    """Let a signal end a purchase during a `with` block; a second one ends the program.
+
+    Args:
+        advice: What to do if the purchase cannot be completed.
+
+    Raises:
+        UnavailableError: The seller or the ledger does not complete the stopped purchase.
+    """
     loop = asyncio.get_running_loop()
     task = asyncio.current_task()
     stopping: list[asyncio.Task[None]] = []
+
+    obstacle = ""
+
+    async def stop_or_give_up() -> None:
+        nonlocal obstacle
+        await purchase.stop("stopped by the buyer")
+        obstacle = await purchase.until_stuck()
+        stop()
 
     def stop() -> None:
         if stopping and task is not None:
             task.cancel()
             return
         remark("", "Stopping, and paying for what was delivered …")
-        stopping.append(asyncio.create_task(purchase.stop("stopped by the buyer")))
+        stopping.append(asyncio.create_task(stop_or_give_up()))
 
     # Event loops on Windows have no `add_signal_handler`.
     before = {
@@ -250,6 +272,13 @@ async def stopped_by_signals(
     }
     try:
         yield
+    except asyncio.CancelledError:
+        if not obstacle or task is None:
+            raise
+        task.uncancel()
+        raise UnavailableError(f"{obstacle}: {advice}") from None
     finally:
+        for each in stopping:
+            each.cancel()
         for number, handler in before.items():
             signal.signal(number, handler)

@@ -31,6 +31,9 @@ TEMPLATE = Path(__file__).with_name("car.toml.template")
 
 RESTART_INTERVAL_S = 60.0
 
+OTHERS_MAX = 5
+"""Maximum number of unlisted sellers that are printed; the file has all of them."""
+
 BROKER = 'broker = "mqtt://127.0.0.1:1883"'
 
 SOURCES = {
@@ -107,8 +110,25 @@ def write_car_file(
         raise InputError(f"cannot write {file}: {error.strerror}") from error
     say(
         f"{file} lets the car buy from {', '.join(listed) or 'no seller yet'}.",
+        *(_other_sellers_lines(file, listed, online) if sellers else ()),
         f"Check its sellers, limits and source, then run: tangleway vehicle {file}",
     )
+
+
+def _other_sellers_lines(file: Path, listed: Sequence[str], online: Sequence[Advert]) -> list[str]:
+    """Return how to allow the sellers that are not listed, beginning with those of a listed site.
+
+    They are not added, because anybody can advertise under a name like `mill-parking`.
+    """
+    sites = tuple(f"{each.partition('@')[0]}-" for each in listed)
+    others = [each for each in online if list_entry(each) not in listed]
+    others.sort(key=lambda each: not each.agent.startswith(sites))
+    named = [f"  {list_entry(each)} ({_kind(each)})" for each in others[:OTHERS_MAX]]
+    advice = (
+        "A site's car park and toll gate are sellers of their own. To allow one of these, remove"
+        f" the # before it in {file}:"
+    )
+    return [advice, *named] if named else []
 
 
 def _entry_of(seller: str, online: Sequence[Advert]) -> str:

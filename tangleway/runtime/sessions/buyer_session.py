@@ -68,10 +68,12 @@ from tangleway.negotiation import (
     unseal,
 )
 from tangleway.negotiation.messages import ReasonDetail, attach_ticket, detach_ticket
+from tangleway.runtime.clock import physics_s
 from tangleway.runtime.errors import (
     ConnectionClosedError,
     EndpointError,
     LedgerUnavailableError,
+    PeerUnreachableError,
 )
 from tangleway.runtime.journal.session_summary import SessionSummary
 from tangleway.runtime.ledger import (
@@ -158,6 +160,7 @@ class BuyerSession(Session):
         self._checks = LedgerChecks(runtime.ledger, runtime.wallet, runtime.clock)
         self._endpoint = endpoint
         self._connection = self._connect(endpoint)
+        self._received_s = physics_s(runtime.clock)
         self._next_change = asyncio.Event()
         self._changes = 0
         self._is_aborted = False
@@ -330,9 +333,10 @@ class BuyerSession(Session):
             except FrameError as error:
                 self._log.info("ignoring a frame", reason=str(error))
             except ConnectionClosedError:
-                if connection is self._connection:  # Otherwise, `_follow_seller` has replaced it.
+                if connection is self._connection:  # Otherwise, it was replaced.
                     return
             else:
+                self._received_s = physics_s(self._runtime.clock)
                 if ticket and 0 <= envelope.number <= COUNTERS_MAX:
                     # A repeated request gets another offer, which the dialogue ignores.
                     self._tickets.setdefault(envelope.number, ticket)
@@ -695,6 +699,27 @@ class BuyerSession(Session):
         """Whether a delivery is requested or under way, and is of a kind that survives restarts."""
         return self._dialogue.lives_on and self.memory.phase is Phase.OPEN
 
+    @property
+    def silent_s(self) -> float:
+        """How long the seller of a running delivery has sent nothing; 0 without one. [real s]"""
+        memory = self.memory
+        is_running = memory.service.on_hold and memory.phase in SILENT_MAX_S
+        if not is_running or memory.awaits_ledger:
+            return 0.0
+        started_s = (self.now().at_us - memory.started.at_us) / US_PER_S if memory.started else 0
+        return min(started_s, physics_s(self._runtime.clock) - self._received_s)
+
+    async def reaches_seller(self, *, within_s: float) -> bool:
+        """Replace the connection at once, and return whether the seller accepts the new one."""
+        try:
+            await self._connect_again(self._endpoint)
+            await self._connection.ready(within_s)
+        except PeerUnreachableError:
+            return False
+        except ConnectionClosedError:
+            pass  # The dialogue has ended, or the seller has moved.
+        return True
+
     async def give_up(self) -> None:
         """End a reopened dialogue that the agent does not continue; a parked car stays."""
         await self.do(self._dialogue.give_up_after_restart)
@@ -716,16 +741,15 @@ class BuyerSession(Session):
             if endpoint in {"", self._endpoint}:
                 await discovery.wait_for_change()
                 continue
-            try:
-                connection = self._connect(endpoint)
-            except EndpointError:
-                continue
+            with contextlib.suppress(EndpointError):
+                await self._connect_again(endpoint)
+                self._log.info("the seller has a new address", endpoint=endpoint)
 
-            self._log.info("the seller has a new address", endpoint=endpoint)
-            self._endpoint = endpoint
-            old_connection, self._connection = self._connection, connection
-            await old_connection.close()
-            await self.send(self.memory.last_frame)  # So that the seller learns our new connection.
+    async def _connect_again(self, endpoint: str) -> None:
+        old_connection, self._connection = self._connection, self._connect(endpoint)
+        self._endpoint = endpoint
+        await old_connection.close()
+        await self.send(self.memory.last_frame)  # So that the seller learns our new connection.
 
     async def _watch_hold(self) -> None:
         """End a delivery whose seller is silent, if the ledger shows that its hold is closed."""

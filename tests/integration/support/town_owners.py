@@ -65,6 +65,9 @@ class TownOwners:
         for process in stopped:
             process.wait(PATIENCE_S)
 
+    def send_signal(self, name, number):
+        self._running[name].send_signal(number)
+
     def _start(self, words):
         name = "watch" if words[0] == "watch" else Path(words[2]).parts[0]
         log = Path(f"{name}.log")

@@ -46,6 +46,7 @@ class ScriptedSession:
 
     pays_offline, shown_power_w, is_cable_proved = False, 0, False
     knows_power = is_power_estimated = False
+    silent_s = 0.0
     terms = property(lambda self: self.memory.terms)
     shown_bill = property(lambda self: self.memory.bill)
     is_running = property(lambda self: self.memory.phase is Phase.OPEN)

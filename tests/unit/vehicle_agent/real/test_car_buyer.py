@@ -37,7 +37,7 @@ def buy(car, seller, **order):
         (16, 12, "unlisted", 12),
         (22, 99, "bridge", 12),
         (99, 16, "bridge", 8),
-        (10.4, 99, "bridge", 0.4),
+        (10.4, 99, "bridge", 5.2),
     ],
 )
 def test_charge_is_reduced_to_leave_money_for_tolls(
@@ -60,7 +60,7 @@ def test_lower_of_the_orders_and_the_owners_spending_limits_applies(car, mill, a
     ("balance", "limit", "error", "reported"),
     [
         (0, 99, EmptyCardError, "is empty"),
-        (10, 99, LowCardError, "has only 10.00 tokens, and 10.00 tokens must stay"),
+        (0.6, 99, LowCardError, "has only 0.60 tokens, and 0.30 tokens must stay"),
         (0.6, 0.6, LowCardError, "has only 0.60"),
         (99, 0.6, OverLimitError, "leave only 0.60 tokens, and 0.30 tokens must stay"),
     ],
