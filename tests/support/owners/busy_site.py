@@ -54,8 +54,8 @@ CONNECTORS = {"visitor": 1, "member": 2}
 class Expected:
     """What a procedure changes on purpose. The judge takes everything else for harm."""
 
-    alerts: set[str] = field(default_factory=set)
-    """The kinds of alerts that may be open."""
+    alerts: set[str] = field(default_factory=lambda: {"site-closed"})
+    """The kinds of alerts that may be open. The closed outlet has one from the beginning."""
     ended: set[str] = field(default_factory=set)
     """The customers whose sale ends: `visitor`, `member`, `parker`."""
     reason: str = ""
