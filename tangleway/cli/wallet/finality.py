@@ -5,7 +5,6 @@ them, but validators no longer sign its records.
 """
 
 import asyncio
-import shlex
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Annotated
@@ -14,6 +13,7 @@ from typer import Option
 
 from ledger_core import TanglewayError, UnavailableError, verify_receipt
 from tangleway.accounting.month_books import REFERENCE_DIGITS
+from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import remark
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
@@ -114,10 +114,10 @@ async def _is_final(client: LedgerClient, transaction: bytes) -> bool:
 
 def check_command(transaction: bytes, node: NodeAddress) -> str:
     """Return the command that tells what has become of a payment."""
-    words = ["tangleway", "wallet", "check", transaction.hex()]
+    words = ["wallet", "check", transaction.hex()]
     words += ["--node", node.endpoint, "--node-key", node.key.hex()]
     words += ["--policy", str(node.policy_file.absolute())] if node.policy_file else []
-    return shlex.join(words)
+    return command_line(*words)
 
 
 def _not_final_error(payment: Payment, node: NodeAddress) -> PaymentUnknownError:

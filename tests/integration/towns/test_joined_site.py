@@ -4,7 +4,7 @@ import csv
 import os
 import re
 import shutil
-from contextlib import ExitStack, chdir
+from contextlib import ExitStack
 from decimal import Decimal
 from pathlib import Path
 
@@ -242,8 +242,7 @@ def test_refund_after_a_cash_out_names_the_top_up_that_makes_it_possible(town, m
     wait_for(lambda: "not final yet" not in mill.attempt(command).stderr, "a final payment")
     refused = mill.attempt(command)
     assert refused.returncode == 4
-    with chdir("street"):
-        town.type(re.search("`(tangleway ledger credit .*?)`", refused.stderr)[1])
+    town.type(re.search("`(tangleway ledger credit .*?)`", refused.stderr)[1])
 
     refund(mill, sale)
     assert on_towns_ledger(town)[0] == 200_000_000
