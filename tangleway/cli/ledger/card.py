@@ -18,6 +18,7 @@ from ledger_core import (
     currency_in_use,
     format_money,
 )
+from tangleway.basics.commands import command_line
 from tangleway.basics.private_files import write_new_private
 from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.buying import PrepaidCard, write_card
@@ -217,7 +218,7 @@ def new_card(
 
 def _advice(file: Path, address: str, *, listed_as: str | None, folder: Path) -> list[str]:
     """Return what to do with a new card."""
-    lines = [] if listed_as == KIOSK else [f"use it: tangleway buy --card {file}"]
+    lines = [] if listed_as == KIOSK else [f"use it: {command_line('buy', '--card', file)}"]
     if listed_as:
         setting = (
             "pricing.kiosks" if listed_as == KIOSK else f"the accounts of the group {listed_as}"

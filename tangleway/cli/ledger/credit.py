@@ -10,6 +10,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import TOKEN, AmountError, InputError, KeyPair, RefusedError, format_money
+from tangleway.basics.commands import command_line
 from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.buying import read_card
 from tangleway.cli.arguments.options import Json
@@ -83,7 +84,8 @@ def credit(
         if current.is_assumed_card:
             remark(
                 f"tangleway: {payee} is treated as a card; if it is a site, it may have replaced"
-                " its key, so name its current address with tangleway ledger name --seller"
+                " its key, so name its current address with"
+                f" {command_line('ledger', 'name', folder, 'ADDRESS', 'NAME', '--seller')}"
             )
         elif not current.is_certain:
             address = encode_address(current.key, network=network.name)
@@ -172,7 +174,7 @@ def supply(folder: NetworkFolder, *, json: Json = False) -> None:
         remark(
             f"tangleway: WARNING: the treasury's key has named the successor {address}, which"
             f" {folder} does not know: pay nothing to it until the owner confirms it; if it is a"
-            " thief's, the owner needs tangleway ledger move"
+            f" thief's, the owner needs {command_line('ledger', 'move', folder, '--to', 'NEW')}"
         )
     if json:
         known = {"address": address, "first": found.first, **facts}

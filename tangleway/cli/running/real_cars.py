@@ -16,6 +16,7 @@ from string import Template
 import structlog
 
 from ledger_core import InputError, TanglewayError
+from tangleway.basics.commands import command_line
 from tangleway.basics.private_files import write_new_private
 from tangleway.basics.service_manager import report_started
 from tangleway.basics.terminal_lines import remark, say
@@ -65,7 +66,8 @@ def are_real_cars(files: Sequence[Path]) -> bool:
     for file, table in tables.items():
         if "key" in table and "node" in table:
             raise InputError(
-                f"{file} is a card: first run tangleway vehicle my-car.toml --from-card {file}"
+                f"{file} is a card: first run"
+                f" {command_line('vehicle', 'my-car.toml', '--from-card', file)}"
             )
     kinds = {"card" in each or {"sellers", "data"} <= each.keys() for each in tables.values()}
     if len(kinds) > 1:
@@ -111,7 +113,7 @@ def write_car_file(
     say(
         f"{file} lets the car buy from {', '.join(listed) or 'no seller yet'}.",
         *(_other_sellers_lines(file, listed, online) if sellers else ()),
-        f"Check its sellers, limits and source, then run: tangleway vehicle {file}",
+        f"Check its sellers, limits and source, then run: {command_line('vehicle', file)}",
     )
 
 

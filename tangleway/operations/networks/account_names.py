@@ -142,9 +142,9 @@ class AccountNames:
             same = select(NamedAccount).where(NamedAccount.search_name == name.casefold())
             if (other := session.exec(same).first()) and other.key != key:
                 raise InputError(
-                    f"another account has the name {other.name!r}: top that one up with tangleway"
-                    f" ledger credit, or choose a name like {name + ' 2'!r}; if its card is lost,"
-                    " first rename it with tangleway ledger name"
+                    f"another account has the name {other.name!r}: top that one up with"
+                    f" `ledger credit`, or choose a name like {name + ' 2'!r}; if its card is lost,"
+                    " first rename it with `ledger name`"
                 )
             earlier = session.get(NamedAccount, key)
             chosen = kind or (earlier.kind if earlier else AccountKind.HOLDER)
