@@ -33,11 +33,12 @@ def test_watts_that_are_read_as_kilowatts_raise_alerts_that_name_the_unit():
     assert "of the site's 17.2 kW): no car charges" in first(run, "overload").text
 
 
-def test_three_phase_wallbox_with_the_rating_of_a_single_phase_one_does_not_overload_in_silence():
+def test_three_phase_wallbox_with_the_rating_of_a_single_phase_one_charges_without_an_overload():
     run = play("keba", "assumed phases", site_a=7, for_s=460)
 
-    overloads = [it for it in run.outcomes if it.kind == "overload" and it.to_s - it.from_s > 400]
-    assert run.alerts or not overloads
+    [start] = run.outcomes
+    assert (start.kind, run.alerts) == ("no-power", [])
+    assert start.to_s < 60
 
 
 def test_turn_that_never_comes_raises_an_alert_that_names_the_circuit():

@@ -36,7 +36,8 @@ def test_the_manuals_example_prints_what_the_manual_shows(tmp_path, capsys):
     (tmp_path / "site.toml").write_text(site, "utf-8")
     options = ("--at", "2027-03-01 10:00", "--stay", "90 min", "--stay", "2 d")
     assert prices(tmp_path, *options) == 0
-    assert capsys.readouterr().out in MANUAL
+    shown = MANUAL.partition('--stay "90 min" --stay "2 d"\n')[2].partition("```")[0]
+    assert capsys.readouterr().out == shown != ""
 
 
 def test_toll_listing_shows_each_price_change_in_the_next_24_hours(tmp_path, capsys):
