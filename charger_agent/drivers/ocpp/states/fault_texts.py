@@ -3,29 +3,28 @@
 from charger_agent.drivers.ocpp.connection.payloads import Payload
 from charger_agent.drivers.ocpp.states.connector_state import UNAVAILABLE
 
-UNKNOWN = "a fault", "look at its display or log, and restart it"
+UNKNOWN = "a fault{codes}: look at its display or log, and restart it"
 
 FAULTS = {
     "ConnectorLockFailure": (
-        "a jammed cable lock",
-        "check the socket, and plug the cable in again",
+        "a jammed cable lock{codes}: check the socket, and plug the cable in again"
     ),
-    "EVCommunicationError": ("that it cannot talk to the car", "use another cable or car"),
-    "GroundFailure": ("a ground fault", "have an electrician check the cable and the RCD"),
-    "HighTemperature": ("overheating", "let it cool down, and check its vents and contacts"),
-    "InternalError": ("an internal error", "restart it, and call its maker if the error stays"),
-    "LocalListConflict": ("a conflict with its list of cards", "clear its local list"),
+    "EVCommunicationError": "that it cannot talk to the car{codes}: use another cable or car",
+    "GroundFailure": "a ground fault{codes}: have an electrician check the cable and the RCD",
+    "HighTemperature": "overheating{codes}: let it cool down, and check its vents and contacts",
+    "InternalError": "an internal error{codes}: restart it, and call its maker if the error stays",
+    "LocalListConflict": "a conflict with its list of cards{codes}: clear its local list",
     "OtherError": UNKNOWN,
-    "OverCurrentFailure": ("too much current", "unplug the car, and check the breaker"),
-    "OverVoltage": ("too high a voltage", "have an electrician check its supply"),
-    "PowerMeterFailure": ("a broken meter", "have the meter and its wiring checked"),
-    "PowerSwitchFailure": ("a broken contactor", "switch its breaker off, and have it repaired"),
-    "ReaderFailure": ("a broken card reader", "restart it, or have the reader replaced"),
-    "ResetFailure": ("that it cannot restart", "switch its breaker off and on"),
-    "UnderVoltage": ("too low a voltage", "check the fuses of all phases"),
-    "WeakSignal": ("a weak radio signal", "move its antenna, or connect it by cable"),
+    "OverCurrentFailure": "too much current{codes}: unplug the car, and check the breaker",
+    "OverVoltage": "too high a voltage{codes}: have an electrician check its supply",
+    "PowerMeterFailure": "a broken meter{codes}: have the meter and its wiring checked",
+    "PowerSwitchFailure": "a broken contactor{codes}: switch its breaker off, and have it repaired",
+    "ReaderFailure": "a broken card reader{codes}: restart it, or have the reader replaced",
+    "ResetFailure": "that it cannot restart{codes}: switch its breaker off and on",
+    "UnderVoltage": "too low a voltage{codes}: check the fuses of all phases",
+    "WeakSignal": "a weak radio signal{codes}: move its antenna, or connect it by cable",
 }
-"""For each error code of OCPP 1.6: what the station reports, and the remedy."""
+"""For each error code of OCPP 1.6: the rest of the sentence "the station reports"."""
 
 
 def fault_details(status: Payload) -> str:
@@ -47,6 +46,6 @@ def fault_sentence(identity: str, status: Payload) -> str:
     >>> fault_sentence("CP1", {"errorCode": "UnderVoltage"})
     "station 'CP1' reports too low a voltage (UnderVoltage): check the fuses of all phases"
     """
-    problem, remedy = FAULTS.get(status.get("errorCode", ""), UNKNOWN)
-    details = f" ({words})" if (words := fault_details(status)) else ""
-    return f"station {identity!r} reports {problem}{details}: {remedy}"
+    text = FAULTS.get(status.get("errorCode", ""), UNKNOWN)
+    codes = f" ({words})" if (words := fault_details(status)) else ""
+    return f"station {identity!r} reports {text.format(codes=codes)}"
