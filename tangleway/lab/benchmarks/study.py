@@ -20,7 +20,8 @@ from types import ModuleType
 from typing import NamedTuple
 
 from ledger_core import CheckFailedError, UnavailableError
-from tangleway.lab.benchmarks import depot_nights, replay_days, workplace_day
+from ledger_core.units import MS_PER_S
+from tangleway.lab.benchmarks import commuter_weeks, depot_nights, replay_days, workplace_day
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 from tangleway.lab.benchmarks.rounds import Rounds
@@ -31,6 +32,9 @@ STAYS = 10
 STAYS_QUICK = 1
 DEPOT_CARS = 30
 DEPOT_CARS_QUICK = 2
+WALLBOXES = 20
+WALLBOXES_QUICK = 2
+WALLBOX_DAYS = 14
 REPLAY_DAYS = 30
 LARGER = 10
 """The large town has so many times the cars."""
@@ -56,8 +60,8 @@ def run(options: Options) -> list[Result]:
 
     Returns:
         ``study.day_s``, ``study.large_s``, ``study.large_mb``, ``study.stays_s``,
-        ``study.turns_s``, ``study.sun_s``, ``study.operator_s``, ``study.replay`` and
-        ``study.replay_large``.
+        ``study.weeks_ms``, ``study.turns_s``, ``study.sun_s``, ``study.operator_s``,
+        ``study.replay`` and ``study.replay_large``.
     """
     cars = CARS_QUICK if options.is_quick else CARS
     acn_python = os.environ.get("ACN_PYTHON") or (sys.executable if find_spec("acnportal") else "")
@@ -65,6 +69,7 @@ def run(options: Options) -> list[Result]:
     acn = _Simulator("acn", acn_python)
     day, large, replay, replay_large = (Rounds[Figures]() for _ in range(4))
     stays = Rounds[float]()
+    weeks = Rounds[float]()
     depots = {setting: Rounds[float]() for setting in depot_nights.SETTINGS}
 
     for done in range(options.runs):
@@ -75,6 +80,7 @@ def run(options: Options) -> list[Result]:
             replay_large, (ours, acn), (LARGER * cars, REPLAY_DAYS // LARGER, "unrounded")
         )
         _measure_stays(stays, options)
+        _measure_weeks(weeks, options)
         if done < LONG_RUNS:
             _measure_days(large, (ours, LARGER * cars), (ours, cars))
             _measure_depots(depots, options)
@@ -88,6 +94,7 @@ def run(options: Options) -> list[Result]:
         ),
         summarize("study.large_mb", [each["resident_mb"] for each in large.own], unit="MB"),
         stays.result("study.stays_s", unit="s", peer_name="charges of that length"),
+        weeks.result("study.weeks_ms", unit="ms", peer_name=f"a charge in the day of {cars} cars"),
         *(
             rounds.result(f"study.{setting}_s", unit="s", peer_name="the plain depot")
             for setting, rounds in depots.items()
@@ -140,6 +147,26 @@ def _measure_stays(rounds: Rounds[float], options: Options) -> None:
     if not rounds.own:
         _office_day_s(1, charge)  # Loads the modules.
     rounds.measure(partial(_office_day_s, cars, park), partial(_office_day_s, cars, charge))
+
+
+def _measure_weeks(rounds: Rounds[float], options: Options) -> None:
+    """Compare a charge in weeks of commuting, in which agents mostly wait, with one in the day."""
+    from tangleway.scripting.simulating import simulate
+
+    boxes = WALLBOXES_QUICK if options.is_quick else WALLBOXES
+    cars = CARS_QUICK if options.is_quick else CARS
+
+    def weeks_ms() -> float:
+        began_s = time.process_time()
+        charges = len(simulate(commuter_weeks.commuters(boxes, WALLBOX_DAYS)).sales)
+        return MS_PER_S * (time.process_time() - began_s) / charges
+
+    def day_ms() -> float:
+        began_s = time.process_time()
+        workplace_day.with_tangleway(workplace_day.random_sites(cars))
+        return MS_PER_S * (time.process_time() - began_s) / cars
+
+    rounds.measure(weeks_ms, day_ms)
 
 
 def _measure_depots(depots: Mapping[str, Rounds[float]], options: Options) -> None:
