@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tangleway.extras.channels.data_seller import MESSAGES_PER_SLICE, SLICES_OPEN
-from tangleway.negotiation import Needs, Service, State, Usage
+from tangleway.negotiation import Needs, Service, State
 from tests.support.town.shopper import shopper
 from tests.support.town.sold_channel import PER_MESSAGE, reading, selling
 from tests.support.town.town import GRANT, Town
@@ -90,16 +90,16 @@ async def test_new_buyer_that_falls_silent_is_billed_for_no_more_than_its_advanc
 
         async def end(terms, *arguments, end=seller.end):
             last = await end(terms, *arguments)
-            bills.append(terms.tariff.cost(Usage(messages=last.messages)))
+            billed.append(last.messages)
             return last
 
-        bills, seller.end = [], end
+        billed, seller.end = [], end
         bursting = asyncio.create_task(burst())
         await town.play(buy(town, received, "eve", count=500, pays=False))
         await bursting
-    advance = SLICES_OPEN * MESSAGES_PER_SLICE * PER_MESSAGE
+    paid = (GRANT - town.balance("eve")) // PER_MESSAGE
     assert received
-    assert bills == [advance] == [GRANT - town.balance("eve")]
+    assert billed == [paid] == [SLICES_OPEN * MESSAGES_PER_SLICE]
 
 
 @pytest.mark.parametrize("pays", [True, False])
