@@ -5,14 +5,15 @@ The judge compares balances with the crossings that were driven and the barrier'
 
 import asyncio
 import random
+import re
 from contextlib import suppress
 
 import pytest
 from msgspec.structs import replace
 
-from ledger_core import RefusedError, UnavailableError
+from ledger_core import TOKEN, RefusedError, UnavailableError
 from tangleway.negotiation import DialogueState
-from tests.cars.road import TOLL, entry_of, place, trip
+from tests.cars.road import AT_M, TOLL, entry_of, place, trip
 from tests.cars.toll_road import OFFLINE, TollSeller, backup_of, outage, restore
 from tests.support.shares import slow_after
 from tests.visits.virtual_time import MINUTE, wait
@@ -106,3 +107,36 @@ async def test_no_crossing_is_paid_twice_after_a_restore(road, seed):
         assert 0 < road.earned("ring") == len(times_us) * TOLL <= day.crossings * TOLL
     else:
         assert road.earned("ring") == day.crossings * TOLL
+
+
+@trip
+@pytest.mark.parametrize("is_inside", [True, False], ids=["restored inside", "restored outside"])
+async def test_car_restored_to_an_earlier_stay_prints_the_sum_of_its_new_receipt(road, is_inside):
+    async def enter():
+        anna.at_m = AT_M["entry"] - 100
+        await wait(5)
+        await anna.pass_barrier("entry", within_s=120)
+
+    await road.car_park()
+    anna = await road.car()
+    await enter()
+    await wait(8 * MINUTE)
+    backup = backup_of(road, "anna")
+    await anna.pass_barrier("exit")
+    await wait(20 * MINUTE)
+    earned = road.earned("square")
+
+    if is_inside:
+        await enter()
+    await restore(anna, backup)
+    if not is_inside:
+        await enter()
+    await wait(3 * MINUTE)
+    await anna.pass_barrier("exit", within_s=120)
+    await wait(MINUTE)
+
+    sales = await road.town.journals["square"].sales(0)
+    paid, minutes = re.match(r"Paid (\S+) tokens for (\d*)", anna.lines[-1]).groups()
+    assert float(paid) == pytest.approx(sales[-1].paid / TOKEN, abs=0.005), anna.lines
+    assert float(paid) <= road.earned("square") - earned + 0.005
+    assert int(minutes or 0) < 8, anna.lines

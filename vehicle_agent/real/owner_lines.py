@@ -95,29 +95,29 @@ class OwnerLines:
         self._shown = [*self._shown[-REMEMBERED_LINES_MAX:], key]
         return True
 
-    def paid(self, visit: Visit) -> None:
-        """Show the bill of a visit."""
+    def paid(self, visit: Visit, *, first: int = 0) -> None:
+        """Show the bill of a visit.
+
+        Args:
+            first: The index of the first agreement that counts, if earlier ones were for another
+                parking session.
+        """
         latest = visit.agreements[-1]
         place = latest.terms.place if latest.terms else ""
         time_s = sum(each.bill.usage.stay_s for each in visit.agreements)
         if latest.service is Service.PARK:  # Time between two agreements is paid as a fee.
             time_s = max(time_s, (visit.delivered_us - visit.record.began_us) // US_PER_S)
+        minutes = "" if first else f"{max(1, round(time_s / S_PER_MINUTE))} min of "
         goods = {
             Service.CHARGE: f"{visit.energy_wh / WH_PER_KWH:.2f} kWh from outlet {place}",
-            Service.PARK: f"{max(1, round(time_s / S_PER_MINUTE))} min of parking",
+            Service.PARK: f"{minutes}parking",
             Service.TOLL: "the toll",
         }.get(latest.service, place)
 
-        # After a restored backup, the earlier agreements may even belong to another stay.
-        has_own_receipt = latest.service is Service.PARK and latest.issued is not None
-        earlier = visit.cost - cost_of(latest) if has_own_receipt else 0
-        goods = "parking" if earlier else goods
-
-        line = f"Paid {format_cost(visit.cost - earlier)} for {goods} at {latest.partner_name}"
+        cost = sum(map(cost_of, visit.agreements[first:])) if first else visit.cost
+        line = f"Paid {format_cost(cost)} for {goods} at {latest.partner_name}"
         if latest.issued is not None:
             line += f" (receipt {latest.issued.number})"
-        if earlier:
-            line += f", after {format_cost(earlier)} on earlier receipts"
         if latest.service is Service.CHARGE and len(visit.agreements) > 1:
             line += ", in all"  # Each earlier agreement has had its line.
         if latest.service is Service.CHARGE and latest.reason and visit.ending not in USUAL_ENDS:

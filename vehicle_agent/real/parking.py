@@ -254,12 +254,14 @@ class CarParkVisit:
         return latest is not None and latest.is_vouched_for and latest.ending is Ending.CAR_GONE
 
     async def _record_exit(self) -> None:
+        # A restored backup may have an earlier stay, whose bill was shown when it ended.
+        first = self.visit.record.left_after
         await self.visit.record_exit()
         self._blind_openings = BLIND_OPENINGS
         if self._has_promised:
             self._lines.tell("The ledger is offline: the exit opens, and the car pays later.")
-        elif self.visit.agreements:
-            self._lines.paid(self.visit)
+        elif self.visit.agreements[first:]:
+            self._lines.paid(self.visit, first=first)
 
     # Between the barriers, and afterwards.
 

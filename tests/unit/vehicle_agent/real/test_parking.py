@@ -4,18 +4,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from ledger_core import TOKEN, RefusedError, UnavailableError, format_cost
-from tangleway.buying import Ending, cost_of
+from ledger_core import TOKEN, RefusedError, UnavailableError
+from tangleway.buying import Ending
 from tangleway.negotiation import Bill, CarDetails, Cause, Phase
 from tangleway.negotiation.messages import NO_BAY
-from tangleway.runtime import SystemClock
 from tests.unit.vehicle_agent.real.bench import spending_limits
 from tests.unit.vehicle_agent.real.scripted_sellers import (
     SILENT,
     ScriptedCarPark,
     entry_of,
 )
-from vehicle_agent.real.owner_lines import OwnerLines
 
 BY_CALL, BY_POSITION = CarDetails(), CarDetails(is_at_barrier=True)
 
@@ -203,7 +201,7 @@ def test_only_a_car_still_stuck_at_the_exit_after_paying_buys_a_lost_ticket(
     square.bay, square.debt = NO_BAY, TOKEN
     if first is second is BY_POSITION:
         leave(car, second)
-        assert car.told("Paid 1.06")
+        assert car.told("Paid 1.00")
     else:
         with pytest.raises(RefusedError, match="has no parking session there"):
             leave(car, second)
@@ -280,19 +278,3 @@ def test_bill_shown_to_the_owner_includes_the_receipt_number(car, square):
     square.running.change(issued=SimpleNamespace(number="S-7"))
     leave(car)
     assert car.told("at square (receipt S-7).")
-
-
-def test_bill_names_the_sum_of_its_receipt_apart_from_earlier_agreements(car, square):
-    """After a restored backup, those belong to a stay that has long ended."""
-    run_into_debt(car, square)
-    square.bay = NO_BAY
-    leave(car)
-    visit = stay(car).visit
-    first, last = (cost_of(visit.agreements[at]) for at in (0, -1))
-    visit.latest.issued = SimpleNamespace(number="S-7")
-    OwnerLines(car.lines.append, SystemClock()).paid(visit)
-    assert min(first, last) > 0
-    assert car.lines[-1] == (
-        f"Paid {format_cost(last)} for parking at square (receipt S-7), after"
-        f" {format_cost(visit.cost - last)} on earlier receipts."
-    )
