@@ -62,6 +62,20 @@ async def test_readers_and_verify_name_the_time_in_which_a_publisher_missed_its_
     assert stranger.messages == [b"before", b"after"]
 
 
+async def test_burst_of_a_sensor_arrives_whole_or_the_reader_is_told(bench, server_program):
+    reader = await bench.reader("--keep", "city.jsonl")
+    await listening_publisher(bench)
+    readings = [str(number) for number in range(5_000)]
+    words = ("-h", "127.0.0.1", "-p", str(bench.port), "-q", "1", "-t", "tele/hall", "-l")
+    sensor = await asyncio.create_subprocess_exec(
+        server_program("mosquitto_pub"), *words, stdin=asyncio.subprocess.PIPE
+    )
+    await sensor.communicate("\n".join(readings).encode() + b"\n")
+    await bench.send("tele/hall", "end")
+    await reader.prints("end")
+    assert reader.lines[:-1] == readings or ABSENT in reader.err
+
+
 async def test_each_run_with_count_or_a_failing_output_continues_with_the_next_message(bench):
     publisher = await bench.publisher("--keep", "air.jsonl")
     for number, first in enumerate((0, 10), 1):
