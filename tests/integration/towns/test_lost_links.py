@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 import tangleway as tw
+from tangleway.negotiation.dialogue import WORK_S
 from tests.integration.support.town_owners import owners_in
 from tests.integration.support.whole_site import owner_in, wait_for
 from tests.support.patience import PATIENCE_S
@@ -68,6 +69,19 @@ def balance(town, card):
     return town.facts(f"wallet show --card {card}")["balance"]
 
 
+def the_node():
+    return tomllib.loads(Path("street/agents.toml").read_text())["ledger"]
+
+
+def node_behind_tunnel(stack):
+    """Write the invitation `far.toml`, whose members reach the node only through a tunnel."""
+    endpoint = the_node()["endpoint"]
+    tunnel = stack.enter_context(Tunnel(endpoint))
+    invitation = Path("street/invitation.toml").read_text()
+    Path("far.toml").write_text(invitation.replace(endpoint, tunnel.endpoint))
+    return tunnel
+
+
 def behind_tunnel(stack, settings):
     """Let cars reach a stopped seller only through a tunnel."""
     port = free_port()
@@ -83,12 +97,8 @@ def test_charge_parked_car_toll_gate_and_validator_recover_from_a_forgetful_tunn
     town.type("ledger key city")
     town.type("ledger new street --currency EUR --validator city/city.pub")
     town.type("ledger run street &")
-    invitation = Path("street/invitation.toml").read_text()
-    node = tomllib.loads(invitation)["operators"][0]["node"]
-
     with ExitStack() as stack:
-        tunnels = [stack.enter_context(Tunnel(node))]
-        Path("far.toml").write_text(invitation.replace(node, tunnels[0].endpoint))
+        tunnels = [node_behind_tunnel(stack)]
         town.type("validator --name city --join far.toml &")
         town.type("toll --name bridge --price 0.25 --join far.toml &")
         car_park = CAR_PARK.replace("street/invitation", "far")
@@ -116,7 +126,9 @@ def test_charge_parked_car_toll_gate_and_validator_recover_from_a_forgetful_tunn
         stayed = progress_lines(park_log)
 
         credit = town.facts("ledger credit street cleo 1 --no-wait")["id"]
-        check = ("wallet", "check", credit, "--node", node, "--node-key", node_key())
+        node = the_node()
+        check = ("wallet", "check", credit, "--node", node["endpoint"])
+        check += ("--node-key", node["node_key"])
         wait_for(lambda: run_here(*check).returncode == 0, "the validator's signature")
         while run_here("buy", "bridge", "--yes", "--card", "cleo.toml").returncode:
             assert time.monotonic() - forgotten_s < RECOVERY_S
@@ -135,10 +147,6 @@ def test_charge_parked_car_toll_gate_and_validator_recover_from_a_forgetful_tunn
         assert balance(town, "cleo.toml") == 200.75 * EURO
         mill.stop()
         town.stop("city", "bridge", "square")
-
-
-def node_key():
-    return tomllib.loads(Path("street/agents.toml").read_text())["ledger"]["node_key"]
 
 
 def test_new_password_and_restarts_stop_no_charge_and_lock_no_car_in(town, mill):
@@ -191,3 +199,27 @@ def test_ctrl_c_ends_buy_at_a_silent_seller_and_the_same_command_completes_it(to
         wait_for(lambda: progress_lines(log), "the parked car")
         assert press_ctrl_c(parked) == 0, log.read_text()
     wait_for(lambda: balance(town, "ben.toml") > 19 * EURO, "the rest of both holds")
+
+
+def test_ctrl_c_ends_buy_at_a_seller_without_its_node_and_the_money_comes_back(town):
+    town.found()
+    town.type("ledger card street 20 -o ben.toml")
+    with ExitStack() as stack:
+        tunnel = node_behind_tunnel(stack)
+        town.type(CAR_PARK.replace("street/invitation", "far"))
+        wait_for(lambda: "square" in run_here("buy", "--card", "ben.toml").stdout, "its advert")
+        tunnel.is_silent = True
+        tunnel.forget()
+        with buying("square --time 1h", "ben.toml") as (parked, log):
+            wait_for(lambda: balance(town, "ben.toml") < 20 * EURO or parked.poll(), "the hold")
+            pressed_s = time.monotonic()
+            assert press_ctrl_c(parked) == 3, log.read_text()
+            assert time.monotonic() - pressed_s < WORK_S, "it does not wait for the seller"
+        town.stop("square")
+        tunnel.is_silent = False
+        town.type(CAR_PARK.replace("street/invitation", "far"))
+        with buying("square --time 1h", "ben.toml") as (parked, log):
+            wait_for(lambda: progress_lines(log), "the parked car")
+            assert press_ctrl_c(parked) == 0, log.read_text()
+        wait_for(lambda: balance(town, "ben.toml") > 19 * EURO, "the rest of both holds")
+        town.stop("square")
