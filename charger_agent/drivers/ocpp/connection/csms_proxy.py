@@ -30,6 +30,7 @@ from websockets.typing import Subprotocol
 
 from charger_agent.drivers.agent_ports import DriverNotes
 from charger_agent.drivers.ocpp.connection.dialects import Dialect, Fault
+from charger_agent.drivers.ocpp.connection.frames import Call, call_frame, parse
 from charger_agent.drivers.ocpp.connection.listener import PING_S, PONG_S, Socket
 from charger_agent.drivers.ocpp.connection.payloads import Payload, connector_states
 from charger_agent.drivers.ocpp.connection.schemas import check_request, valid_part
@@ -37,12 +38,9 @@ from charger_agent.drivers.ocpp.connection.tolerant_reading import read_as_meant
 from charger_agent.drivers.ocpp.connection.wire import (
     FRAME_SIZE_MAX,
     Answer,
-    Call,
     Handler,
     StationConnection,
     StationLink,
-    call_frame,
-    parse,
 )
 from charger_agent.drivers.ocpp.options import OcppOptions
 from charger_agent.errors import CallRefusedError

@@ -2,10 +2,7 @@
 
 There are three layers. A `Wire` is the WebSocket. A `StationLink` matches requests and answers on
 one wire, and ends with it. A `StationConnection` lasts across reconnects, and uses the newest link.
-
-A request is `[2, id, action, payload]`, an answer `[3, id, payload]`, and a refusal `[4, id, code,
-text, details]`. OCPP 2.1 adds two frames that get no answer: 5 refuses an answer, and 6 reports
-something. Fractions are read as `Decimal`, so that 21.4 A are a multiple of 0.1 A.
+The format of the messages is in `frames`.
 
 The agent sends one request at a time, and the next one after the answer or the time limit. Requests
 from the station are answered one after another, in the order of their arrival; answers to the
@@ -15,25 +12,30 @@ itself, since it would wait forever: it leaves this to a task of `StationConnect
 
 import asyncio
 import contextlib
-import json
-import re
-from collections.abc import Awaitable, Callable, Mapping
-from decimal import Decimal
-from enum import IntEnum
-from typing import Any, NamedTuple, NoReturn, Protocol
+from collections.abc import Awaitable, Callable
+from typing import Protocol
 
 from structlog.typing import FilteringBoundLogger
 
 from charger_agent.drivers.agent_ports import DriverClock
-from charger_agent.drivers.ocpp.connection.dialects import TRANSACTION_ACTIONS, Dialect, Fault
+from charger_agent.drivers.ocpp.connection.dialects import Dialect, Fault
 from charger_agent.drivers.ocpp.connection.frame_trace import trace_frame
-from charger_agent.drivers.ocpp.connection.payloads import CLOCK_UNTIL_US, Payload
-from charger_agent.drivers.ocpp.connection.schemas import DEPTH_MAX, check_response
-from charger_agent.drivers.ocpp.connection.tolerant_reading import (
-    INTEGER_MAX,
-    is_exact,
-    read_as_meant,
+from charger_agent.drivers.ocpp.connection.frames import (
+    UNREADABLE_ID,
+    Call,
+    CallError,
+    CallResult,
+    MessageType,
+    OneWayFrame,
+    call_frame,
+    error_frame,
+    parse,
+    result_frame,
 )
+from charger_agent.drivers.ocpp.connection.payloads import Payload
+from charger_agent.drivers.ocpp.connection.schemas import check_response
+from charger_agent.drivers.ocpp.connection.station_clock import StationClock
+from charger_agent.drivers.ocpp.connection.tolerant_reading import read_as_meant
 from charger_agent.errors import CallRefusedError
 from ledger_core.units import US_PER_S
 from tangleway.runtime import DriverError, DriverRefusedError, DriverSilentError
@@ -54,6 +56,11 @@ QUEUE_S = 5.0
 STUCK_S = 30.0
 """How long after it has connected a station may still have to be freed by `wake_if_stuck`. [real
 s]"""
+
+FRAME_SIZE_MAX = 128 * 1024
+"""Maximum size of a frame. Even the StopTransaction of a long session, with all of its meter
+values, has only a third of this size. A station that sends more is disconnected with code 1009, as
+defined by WebSocket. [bytes]"""
 
 CALLS_WAITING_MAX = 64
 """Maximum number of requests from a station that wait for an answer. Nothing more is read from the
@@ -80,55 +87,6 @@ UNSUPPORTED = frozenset({"NotImplemented", "NotSupported"})
 REPLACED = 1008
 UNWANTED = 1002
 LEAVING = 1001
-
-
-class MessageType(IntEnum):
-    """The kind of a message, which is its first element."""
-
-    CALL = 2
-    RESULT = 3
-    ERROR = 4
-    RESULT_ERROR = 5
-    SEND = 6
-
-
-class Call(NamedTuple):
-    """A request."""
-
-    id: str | int
-    """The message's id, which the answer repeats."""
-    action: str
-    """The requested action."""
-    payload: Payload
-    """The request's data."""
-
-
-class CallResult(NamedTuple):
-    """An answer."""
-
-    id: str
-    """The id of the request."""
-    payload: Payload
-    """The answer's data."""
-
-
-class CallError(NamedTuple):
-    """A refusal, or the answer to an unreadable message."""
-
-    id: str
-    """The id of the request."""
-    code: str
-    """The error code from the OCPP specification; empty if it cannot be read."""
-    text: str
-    """The reason in words."""
-
-
-class OneWayFrame(NamedTuple):
-    """A SEND or CALLRESULTERROR of OCPP 2.1."""
-
-    kind: MessageType
-    subject: str
-    """The action of a SEND, or the error code of a CALLRESULTERROR."""
 
 
 Answer = Callable[[Call], Awaitable[Payload]]
@@ -617,337 +575,3 @@ class StationConnection:
     def _cancel_tasks(self) -> None:
         for task in self._tasks:
             task.cancel()
-
-
-# --- frames
-
-FRAME_SIZE_MAX = 128 * 1024
-"""Maximum size of a frame. Even the StopTransaction of a long session, with all of its meter
-values, has only a third of this size. A station that sends more is disconnected with code 1009, as
-defined by WebSocket. [bytes]"""
-
-ID_LENGTH_MAX = 36
-"""Maximum length of a message's id. [characters]"""
-
-UNREADABLE_ID = "-1"
-"""Replaces the id of a message whose own id cannot be read."""
-
-TEXT_LENGTH_MAX = 255
-"""Maximum length of an error's description. [characters]"""
-
-
-def parse(
-    frame: str | bytes, *, has_one_way_frames: bool = False
-) -> Call | CallResult | CallError | OneWayFrame | None:
-    """Return the message in a frame, or None for an answer that cannot belong to a request.
-
-    An empty payload may be written as `null`. A message about a transaction is accepted even with
-    faults outside its payload, since it must be answered.
-
-    Args:
-        frame: The WebSocket message.
-        has_one_way_frames: Whether the connection's version knows SEND and CALLRESULTERROR.
-
-    Raises:
-        CallRefusedError: The frame is not a message, and must be answered with this error.
-    """
-    message = _decode(frame)
-    is_storable = _is_storable(message, DEPTH_MAX)
-    match message:
-        case [MessageType.CALL, *rest]:
-            return _read_call(rest, is_storable=is_storable)
-        case [MessageType.RESULT, str(number), dict() | None as payload] if is_storable:
-            return CallResult(number, payload or {})
-        case [MessageType.RESULT, str(number), *_]:
-            return CallError(number, "", "cannot read the answer")
-        case [MessageType.ERROR, str(number), *rest]:
-            code = str(rest[0]) if rest else ""
-            text = str(rest[1]) if len(rest) > 1 else ""
-            return CallError(number, code, text[:TEXT_LENGTH_MAX])
-        case [MessageType.RESULT | MessageType.ERROR, *_]:
-            return None  # An answer without a request must not be answered itself.
-        case [MessageType.RESULT_ERROR | MessageType.SEND as kind, *rest] if has_one_way_frames:
-            subject = str(rest[1]) if is_storable and len(rest) > 1 else ""
-            return OneWayFrame(MessageType(kind), subject[:50])
-        case [int(), *_] if has_one_way_frames:
-            return None  # OCPP 2.1 ignores unknown types, by its errata.
-        case [int(), *rest]:
-            reason = "a message must be a call, an answer or an error"
-            raise CallRefusedError(reason, fault=Fault.KIND, message=_answer_id(rest))
-        case [_, *rest]:
-            reason = "a message must begin with its type number"
-            raise CallRefusedError(reason, fault=Fault.FRAME, message=_answer_id(rest))
-    raise _unreadable_error("the frame is not an array with a message")
-
-
-def _read_call(rest: list[Any], *, is_storable: bool) -> Call:
-    answer_id = _answer_id(rest)
-    match rest:
-        case [_, str(action), *_] if action in TRANSACTION_ACTIONS and answer_id != UNREADABLE_ID:
-            payload = _without_invalid_values(rest[2], DEPTH_MAX) if len(rest) > 2 else {}
-            return Call(answer_id, action, payload if isinstance(payload, dict) else {})
-        case [str() | int() as number, str(action), payload] if _is_valid_id(number):
-            if not is_storable:
-                reason = "it contains text, numbers or nesting that many JSON programs cannot read"
-                raise CallRefusedError(reason, fault=Fault.VALUE, message=answer_id)
-            if not isinstance(payload, dict | None):
-                reason = "the payload is not an object"
-                raise CallRefusedError(reason, fault=Fault.TYPE, message=answer_id)
-            return Call(number, action, payload or {})
-    reason = (
-        f"a call must be [2, id, action, payload], with an id of 1 to {ID_LENGTH_MAX} characters"
-    )
-    raise CallRefusedError(reason, fault=Fault.FRAME, message=answer_id)
-
-
-def _is_valid_id(value: str | int) -> bool:
-    """Return whether a value can be the id of a request; some stations use numbers."""
-    if isinstance(value, str):
-        return 0 < len(value) <= ID_LENGTH_MAX
-    return not isinstance(value, bool) and abs(value) <= INTEGER_MAX
-
-
-def _answer_id(rest: list[Any]) -> str | int:
-    """Return the id for the answer to an invalid request: the request's own id, if possible.
-
-    The request's id is also used if it is a number, or somewhat longer than allowed.
-    """
-    match rest:
-        case [bool(), *_]:
-            return UNREADABLE_ID
-        case [int(number), *_] if _is_storable(number, 0):
-            return number
-        case [str(number), *_] if 0 < len(number) <= TEXT_LENGTH_MAX and _is_storable(number, 0):
-            return number
-    return UNREADABLE_ID
-
-
-def call_frame(message: str, action: str, payload: Mapping[str, Any]) -> str:
-    """Return the frame of a request."""
-    return _encode([MessageType.CALL, message, action, payload])
-
-
-def result_frame(message: str | int, payload: Mapping[str, Any]) -> str:
-    """Return the frame of an answer."""
-    return _encode([MessageType.RESULT, message, payload])
-
-
-def error_frame(
-    message: str | int, code: str, text: str, *, kind: MessageType = MessageType.ERROR
-) -> str:
-    """Return the frame of a refusal."""
-    return _encode([kind, message, code, text[:TEXT_LENGTH_MAX], {}])
-
-
-def _decode(frame: str | bytes) -> Any:  # noqa: ANN401 (whatever JSON holds)
-    """Return a frame's data, without additions such as null characters or byte order marks."""
-    try:
-        text = frame.decode("utf-8") if isinstance(frame, bytes) else frame
-        text = text.replace("\0", "").strip("\ufeff \t\r\n")
-        return json.loads(text, parse_float=Decimal, parse_constant=_refuse_constant, strict=False)
-    except UnicodeDecodeError as error:
-        raise _unreadable_error("the frame is binary: send text") from error
-    except (ValueError, RecursionError) as error:
-        if (read := _decode_invalid_json(text)) is not None:
-            return read
-        raise _unreadable_error("the frame is not JSON") from error
-
-
-_COMMAS = re.compile(r'("(?:[^"\\]|\\.)*")|(?<=[\[{]),+|,(?=[,\]}])')
-"""Matches superfluous commas, which are removed, and quoted texts, which remain unchanged."""
-
-
-def _decode_invalid_json(frame: str) -> list[Any] | None:
-    """Read an answer, or a message about a transaction, despite `NaN` or superfluous commas.
-
-    Return None for any other message; its sender learns that it is not valid JSON.
-    """
-    try:
-        text = _COMMAS.sub(lambda match: match[1] or "", frame)
-        read = json.loads(text, parse_float=Decimal, parse_constant=lambda _: None, strict=False)
-    except (ValueError, RecursionError):
-        return None
-    match read:
-        case [MessageType.CALL, _, str(action), *_] if action in TRANSACTION_ACTIONS:
-            return list(read)
-        case [MessageType.RESULT, *_]:
-            return list(read)
-    return None
-
-
-def _without_invalid_values(value: Any, depth: int) -> Any:  # noqa: ANN401 (whatever JSON holds)
-    """Return a value that can be stored and sent on, without invalid characters and numbers."""
-    match value:
-        case str():
-            return value.encode("utf-8", "replace").decode("utf-8")
-        case dict() if depth:
-            parts = value.items()
-            return {
-                _without_invalid_values(key, 0): _without_invalid_values(each, depth - 1)
-                for key, each in parts
-            }
-        case list() if depth:
-            return [_without_invalid_values(each, depth - 1) for each in value]
-    return value if _is_storable(value, 0) else None
-
-
-def _is_storable(value: object, depth: int) -> bool:
-    """Return whether a value can be stored and sent on: no invalid characters or numbers."""
-    match value:
-        case bool() | None:
-            return True
-        case int():
-            return abs(value) <= INTEGER_MAX
-        case Decimal():
-            return is_exact(value)
-        case str():
-            return not any("\ud800" <= character <= "\udfff" for character in value)
-        case list():
-            return depth > 0 and all(_is_storable(each, depth - 1) for each in value)
-        case dict():
-            parts = (*value.keys(), *value.values())
-            return depth > 0 and all(_is_storable(each, depth - 1) for each in parts)
-    return False
-
-
-def _encode(value: object) -> str:
-    return json.dumps(value, separators=(",", ":"), default=float, allow_nan=False)
-
-
-def _refuse_constant(name: str) -> NoReturn:
-    raise ValueError(f"{name} is not a JSON number")
-
-
-def _unreadable_error(reason: str) -> CallRefusedError:
-    return CallRefusedError(reason, fault=Fault.UNREADABLE, message=UNREADABLE_ID)
-
-
-# --- the station's clock
-
-
-AGREE_US = 2 * US_PER_S
-"""Times in two messages count as equal if they differ by no more than this. Stations send whole
-seconds, and networks are slow. [µs]"""
-
-APART_US = US_PER_S
-"""Two messages prove that the station's clock was changed only if at least this time is between
-them, because queued messages arrive all at once. [µs]"""
-
-USUAL_INTERVAL_S = 60.0
-"""Some stations send a meter value once a minute, whatever interval is set. [real s]"""
-
-
-class StationClock:
-    """How far a station's clock is off, judging by the times in its messages.
-
-    Some clocks are a few seconds off, some show local time as UTC, and some were never set or are
-    set while a car charges. Each message with a time shows how far the clock is off, unless the
-    message has waited in a queue. Queued messages are recognized by two signs: their time is in the
-    past, and they arrive all at once.
-    """
-
-    def __init__(self, clock: DriverClock) -> None:
-        self._clock = clock
-        # A new difference that another message must confirm, and when it was measured.
-        self._unconfirmed_us = 0
-        self._unconfirmed_at_us = 0
-        # The latest time that the station has sent, and since when it has sent no other.
-        self._last_time_us = 0
-        self._last_time_since_us = 0
-        self._before_us: int | None = None  # the difference by another message
-        self._is_verified = False  # whether more than periodic meter values have shown it
-        self.ahead_us: int | None = None
-        """How far the station's clock is ahead of the agent's; None while that is unknown. [µs]"""
-
-    @property
-    def now_us(self) -> int:
-        """The station's own time, or the agent's if that is unknown. [µs since 1970]"""
-        return self._clock.now_us() + (self.ahead_us or 0)
-
-    @property
-    def is_off(self) -> bool:
-        """Whether the station's clock differs from the agent's."""
-        return abs(self.ahead_us or 0) > AGREE_US
-
-    def forget(self) -> None:
-        """Forget the difference between the clocks until the station's next message."""
-        self.ahead_us = None
-        self._is_verified = False
-        self._unconfirmed_at_us = 0
-
-    def compare(self, dated_us: int | None, *, is_now: bool = False) -> None:
-        """Measure the error of the station's clock from the time in a message.
-
-        Args:
-            dated_us: The time; None if the message has none. [µs since 1970]
-            is_now: Whether the message is certainly new, for example an answer to a request.
-        """
-        if (ahead_us := self._shown_ahead_us(dated_us)) is not None:
-            self._is_verified = True
-            self._adjust(ahead_us, is_now=is_now)
-
-    def compare_periodic(self, dated_us: int | None, *, interval_s: float) -> None:
-        """Measure it from the date of a periodic meter value, which never sets the clock back.
-
-        Such a value may bear the date of its interval's start. A much older date can only confirm
-        what another message has shown, or stand in while there has been none.
-
-        Args:
-            interval_s: The interval of these values; 0 if it is unknown. [real s]
-        """
-        late_max_us = max(interval_s, USUAL_INTERVAL_S) * US_PER_S + 2 * AGREE_US
-        if (ahead_us := self._shown_ahead_us(dated_us, repeats_us=late_max_us)) is None:
-            return
-        behind_us = ((self.ahead_us or 0) if self._is_verified else 0) - ahead_us
-        if AGREE_US < behind_us <= late_max_us:
-            if not self._is_verified:  # Forget what older values from a queue have suggested.
-                self.ahead_us = None
-        elif behind_us <= AGREE_US or not self._is_verified or self._is_confirmed(ahead_us):
-            self._adjust(ahead_us, is_now=False)
-
-    def _shown_ahead_us(self, dated_us: int | None, *, repeats_us: float = AGREE_US) -> int | None:
-        """Return how far a message's time is ahead; None if it is no running clock's. [µs]
-
-        Args:
-            repeats_us: How long after an earlier message it may have the same time. [µs]
-        """
-        if dated_us is None or not 0 <= dated_us < CLOCK_UNTIL_US:
-            return None
-        now_us = self._clock.now_us()
-        is_stopped = self._check_if_stopped(dated_us, now_us, repeats_us=repeats_us)
-        return None if is_stopped else dated_us - now_us
-
-    def _adjust(self, ahead_us: int, *, is_now: bool) -> None:
-        known_us = self.ahead_us
-        if known_us is not None and abs(ahead_us - known_us) <= AGREE_US:
-            self.ahead_us = max(known_us, ahead_us)
-            self._unconfirmed_at_us = 0
-        elif known_us is None or is_now or ahead_us > known_us or self._is_confirmed(ahead_us):
-            self.ahead_us = ahead_us
-            self._before_us = known_us
-            self._unconfirmed_at_us = 0
-        elif not self._unconfirmed_at_us or abs(ahead_us - self._unconfirmed_us) > AGREE_US:
-            # The message may have waited in a queue, so another one must confirm it.
-            self._unconfirmed_us = ahead_us
-            self._unconfirmed_at_us = self._clock.now_us()
-
-    def _check_if_stopped(self, dated_us: int, now_us: int, *, repeats_us: float) -> bool:
-        """Return whether the station repeats the same old time, and so has no running clock.
-
-        If the known difference comes from this time, restore the one before it.
-        """
-        if dated_us != self._last_time_us:
-            self._last_time_us = dated_us
-            self._last_time_since_us = now_us
-            return False
-        is_still = now_us - self._last_time_since_us > repeats_us
-        if is_still and self.ahead_us == dated_us - self._last_time_since_us:
-            self.ahead_us = self._before_us
-        return is_still
-
-    def _is_confirmed(self, ahead_us: int) -> bool:
-        """Return whether an earlier message has shown the same difference between the clocks."""
-        if not self._unconfirmed_at_us:
-            return False
-        is_apart = self._clock.now_us() - self._unconfirmed_at_us >= APART_US
-        return is_apart and abs(ahead_us - self._unconfirmed_us) <= AGREE_US

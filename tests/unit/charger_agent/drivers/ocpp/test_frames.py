@@ -5,8 +5,7 @@ from decimal import Decimal
 import pytest
 
 from charger_agent.drivers.ocpp.connection.dialects import OCPP16, OCPP201, Fault
-from charger_agent.drivers.ocpp.connection.schemas import DEPTH_MAX
-from charger_agent.drivers.ocpp.connection.wire import (
+from charger_agent.drivers.ocpp.connection.frames import (
     Call,
     CallError,
     CallResult,
@@ -15,6 +14,7 @@ from charger_agent.drivers.ocpp.connection.wire import (
     parse,
     result_frame,
 )
+from charger_agent.drivers.ocpp.connection.schemas import DEPTH_MAX
 from charger_agent.errors import CallRefusedError
 
 UNREADABLE = [

@@ -15,6 +15,7 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus
 from websockets.typing import Subprotocol
 
 from charger_agent.drivers.ocpp.connection.dialects import OCPP16, Fault
+from charger_agent.drivers.ocpp.connection.frames import Call
 from charger_agent.drivers.ocpp.connection.listener import (
     GONE,
     Socket,
@@ -27,7 +28,6 @@ from charger_agent.drivers.ocpp.connection.wire import (
     FRAME_SIZE_MAX,
     REPLACED,
     UNWANTED,
-    Call,
     StationConnection,
 )
 from charger_agent.errors import CallRefusedError

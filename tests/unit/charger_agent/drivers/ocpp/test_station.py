@@ -2,7 +2,7 @@
 
 import pytest
 
-from charger_agent.drivers.ocpp.connection.wire import StationClock
+from charger_agent.drivers.ocpp.connection.station_clock import StationClock
 from tangleway.runtime import SystemClock
 
 US_PER_S = 1_000_000
