@@ -72,7 +72,7 @@ def in_diagnostics(owner):
 
 
 def posted(owner, start=""):
-    lines = "\n".join(owner.posts).splitlines()
+    lines = [line for post in owner.posts for line in post.splitlines()[1:]]  # After the title.
     return [each for each in lines if SENTENCE in each and each.startswith(start)]
 
 
@@ -141,4 +141,4 @@ def test_kiosks_alert_reaches_a_site_without_outlets_and_does_not_end_when_it_st
         owner.stop()
 
         assert "Ended" not in "".join(owner.posts)
-        assert "".join(owner.posts).count("members: ") == 1
+        assert sum("members: " in each for each in owner.posts) == 1

@@ -180,7 +180,7 @@ class AlertsPane(Pane):
     def _place_hint(self) -> Line:
         if (place := self._place) is None:
             return ()
-        return (Span(f"no command needed: the keys below act on {visible(place.label)}"),)
+        return (Span(f"the keys below act on {visible(place.label)}"),)
 
     @property
     def listed_keys(self) -> dict[str, str]:

@@ -128,7 +128,11 @@ def outlet_out_of_service(site):
         site.do(f"tangleway site close {outlet} --reason 'cable damaged'")
     site.stop("charger")
     site.start(START_SITE)
-    site.until_all_work()
+
+    def alerts():
+        return [(it["about"], it["kind"]) for it in site.ask("tangleway site show")["alerts"]]
+
+    site.until(lambda: sorted(alerts()) == [([it], "site-closed") for it in "134"], "reminders")
 
     for outlet in "134":
         assert site.until_outlet(outlet, state="closed")["why"].endswith(": cable damaged")

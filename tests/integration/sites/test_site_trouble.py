@@ -80,7 +80,7 @@ def the_charger_keeps_dying(owner):
     until_notified(owner, alert)
     wait_for(lambda: alert in owner.do("site show"), "the alert in site show")
     assert "keeps dying" in owner.attempt("status . --check").stdout
-    assert "".join(owner.posts).count(alert) == 1
+    assert sum(alert in each for each in owner.posts) == 1
 
 
 def a_reboot_after_quiet_days(owner, machine):
