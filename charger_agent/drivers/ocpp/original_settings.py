@@ -2,9 +2,8 @@
 
 from collections.abc import Mapping
 
-import msgspec
-
 from charger_agent.drivers.agent_ports import DriverNotes
+from tangleway.runtime import JournalNotes
 
 NOTE = "ocpp_originals/"
 """Prefix of the journal key. The station's identity follows it."""
@@ -14,12 +13,10 @@ class OriginalSettings:
     """The saved settings of one station, by key; in OCPP 2.0.1, by `Component.Variable`."""
 
     def __init__(self, identity: str, notes: DriverNotes) -> None:
-        self._name = NOTE + identity
-        self._notes = notes
+        self._note = JournalNotes(notes, NOTE + identity, dict[str, str])
 
     async def load(self) -> dict[str, str]:
-        note = (await self._notes.notes(self._name)).get(self._name)
-        return msgspec.json.decode(note, type=dict[str, str]) if note else {}
+        return await self._note.get() or {}
 
     async def add(self, values: Mapping[str, str]) -> None:
         """Save values that are about to be changed. A key keeps the value that was saved first."""
@@ -28,4 +25,4 @@ class OriginalSettings:
             await self.replace({**values, **saved})
 
     async def replace(self, values: Mapping[str, str]) -> None:
-        await self._notes.note(self._name, msgspec.json.encode(values) if values else None)
+        await self._note.set("", dict(values) or None)

@@ -4,10 +4,8 @@ import contextlib
 import math
 from dataclasses import dataclass
 
-import msgspec
-
 from charger_agent.drivers.agent_ports import DriverClock, DriverNotes
-from tangleway.runtime import JournalDamagedError, JournalUnavailableError
+from tangleway.runtime import JournalDamagedError, JournalNotes, JournalUnavailableError
 
 LIMITS_NOTE = "ocpp_limits/"
 """Prefix of the journal key. The station's identity and the connector follow it."""
@@ -53,9 +51,8 @@ class PossibleLimits:
     """
 
     def __init__(self, name: str, *, clock: DriverClock, notes: DriverNotes) -> None:
-        self._name = LIMITS_NOTE + name
         self._clock = clock
-        self._notes = notes
+        self._note = JournalNotes(notes, LIMITS_NOTE + name, dict[int, float], is_binary=True)
         self.until_s: dict[int, float] = {}
         """For each power, until when it counts. [W, simulated s]"""
         self._saved: dict[int, float] | None = None  # None until the journal was read
@@ -89,12 +86,11 @@ class PossibleLimits:
         lasts_s = {power_w: until_s - now_s for power_w, until_s in self.until_s.items()}
         # A lower limit must be sent even if the journal fails; the seller notices that, too.
         with contextlib.suppress(JournalDamagedError, JournalUnavailableError):
-            await self._notes.note(self._name, msgspec.msgpack.encode(lasts_s) if lasts_s else None)
+            await self._note.set("", lasts_s or None)
 
     async def restore(self) -> None:
         """Count the limits that an earlier run has saved, from now on."""
-        note = (await self._notes.notes(self._name)).get(self._name)
+        lasts_s = await self._note.get() or {}
         if self._saved is None:
-            lasts_s = msgspec.msgpack.decode(note, type=dict[int, float]) if note else {}
             self.until_s = {w: self._clock.story_s() + each_s for w, each_s in lasts_s.items()}
             self._saved = dict(self.until_s)

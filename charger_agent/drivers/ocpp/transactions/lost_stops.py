@@ -21,7 +21,7 @@ from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.meter.samples import Sample
 from charger_agent.drivers.ocpp.transactions.unsold_transactions import UnsoldTransactions
 from charger_agent.station_outlet import OVERBILLED, OverbilledEnergy
-from tangleway.runtime import DriverRefusedError, DriverSilentError
+from tangleway.runtime import DriverRefusedError, DriverSilentError, JournalNotes
 
 NOTE = "ocpp_lost_stops/"
 """Prefix of the journal key. The station's identity follows it."""
@@ -64,8 +64,7 @@ class LostStops:
     def __init__(self, station: _Station, setup: DriverSetup) -> None:
         self._station = station
         self._clock = setup.clock
-        self._notes = setup.notes
-        self._name = NOTE + station.identity
+        self._note = JournalNotes(setup.notes, NOTE + station.identity, dict[str, _Billed])
         self._overbilled = setup.shared.part(OVERBILLED, asyncio.Queue[OverbilledEnergy])
         self._lock = asyncio.Lock()  # for the journal entry
         self._watched: dict[int, str] = {}  # the transaction of each connector whose car has left
@@ -166,8 +165,7 @@ class LostStops:
         return True
 
     async def _load(self) -> dict[str, _Billed]:
-        note = (await self._notes.notes(self._name)).get(self._name, b"{}")
-        return msgspec.json.decode(note, type=dict[str, _Billed])
+        return await self._note.get() or {}
 
     async def _save(self, billed: dict[str, _Billed]) -> None:
-        await self._notes.note(self._name, msgspec.json.encode(billed) if billed else None)
+        await self._note.set("", billed or None)

@@ -14,6 +14,7 @@ from charger_agent.drivers.ocpp.connection.payloads import Payload
 from charger_agent.drivers.ocpp.connection.wire import StationConnection
 from charger_agent.drivers.ocpp.options import OcppOptions
 from charger_agent.drivers.ocpp.transactions.id_tokens import is_ours
+from tangleway.runtime import JournalNotes
 
 IDS_MAX = 200
 """The number of transactions for which both ids are stored."""
@@ -33,15 +34,12 @@ class CsmsProxy16(CsmsProxy):
         judge: TransactionJudge,
     ) -> None:
         super().__init__(options, connection, notes=notes, judge=judge)
-        self._ids_prefix = f"{self._prefix}ids/"
+        self._saved_ids = JournalNotes(notes, f"{self._prefix}ids/", int)
         self._their_ids: dict[int, int] = {}
 
     async def run(self) -> None:
         """Keep the connection open while the station is online."""
-        found = await self._notes.notes(self._ids_prefix)
-        saved = {
-            int(name.removeprefix(self._ids_prefix)): int(value) for name, value in found.items()
-        }
+        saved = {int(key): each for key, each in (await self._saved_ids.all()).items()}
         self._their_ids = dict(sorted(saved.items())) | self._their_ids
         await super().run()
 
@@ -80,13 +78,11 @@ class CsmsProxy16(CsmsProxy):
         if not message.started_id:
             return
         self._their_ids[message.started_id] = answer["transactionId"]
-        await self._notes.note(
-            f"{self._ids_prefix}{message.started_id}", str(answer["transactionId"]).encode()
-        )
+        await self._saved_ids.set(str(message.started_id), answer["transactionId"])
         while len(self._their_ids) > IDS_MAX:
             oldest = next(iter(self._their_ids))
             del self._their_ids[oldest]
-            await self._notes.note(f"{self._ids_prefix}{oldest}", None)
+            await self._saved_ids.set(str(oldest), None)
 
     def translate_for_station(self, payload: Payload) -> Payload:
         """Replace the transaction ids in a back end's request with those that the station uses."""

@@ -13,6 +13,7 @@ import msgspec
 
 from charger_agent.drivers.agent_ports import DriverClock, DriverNotes
 from charger_agent.drivers.ocpp.transactions.id_tokens import masked
+from tangleway.runtime import JournalNotes
 
 NOTE = "ocpp16/"
 """The prefix of all journal entries for OCPP 1.6."""
@@ -94,6 +95,7 @@ class TransactionBook:
         self._prefix = f"{NOTE}{identity}/"
         self._clock = clock
         self._notes = notes
+        self._saved = JournalNotes(notes, self._prefix, StartedTransaction, is_binary=True)
         self._known: dict[int, StartedTransaction] | None = None
         self._unknown_stops = 0
         self._shared_ids = shared_ids
@@ -180,16 +182,7 @@ class TransactionBook:
     async def load(self) -> dict[int, StartedTransaction]:
         """Return all stored transactions, by id."""
         if self._known is None:
-            found = await self._notes.notes(self._prefix)
-            transactions = {
-                name: value
-                for name, value in found.items()
-                if not name.startswith(self._prefix + LOST_NOTE)
-            }
-            rows = [
-                msgspec.msgpack.decode(value, type=StartedTransaction)
-                for value in transactions.values()
-            ]
+            rows = (await self._saved.all(without=LOST_NOTE)).values()
             self._known = {each.id: each for each in sorted(rows, key=lambda each: each.id)}
         return self._known
 
@@ -202,9 +195,7 @@ class TransactionBook:
         self._shared_ids["last"] = max(self._shared_ids.get("last", 0), transaction)
 
     async def _save(self, transaction: StartedTransaction) -> None:
-        await self._notes.note(
-            f"{self._prefix}{transaction.id}", msgspec.msgpack.encode(transaction)
-        )
+        await self._saved.set(str(transaction.id), transaction)
 
     async def _delete_old(self, known: dict[int, StartedTransaction]) -> None:
         rows = sorted(known.values(), key=lambda each: each.id)
@@ -212,7 +203,7 @@ class TransactionBook:
         refused = [each.id for each in rows if each.stop is None and each.status != "Accepted"]
         for number in (*ended[:-ENDED_KEPT], *refused[:-REFUSED_KEPT]):
             del known[number]
-            await self._notes.note(f"{self._prefix}{number}", None)
+            await self._saved.set(str(number), None)
 
     async def _save_unknown_stop(self, stop: dict[str, Any]) -> None:
         """Save a stop message for an unknown transaction; only the latest ones are kept."""

@@ -16,6 +16,7 @@ from typing import Any
 from charger_agent.drivers.agent_ports import DriverNotes
 from charger_agent.drivers.ocpp.connection.payloads import parse_time
 from charger_agent.drivers.ocpp.transactions.id_tokens import masked
+from tangleway.runtime import JournalNotes
 
 NOTE = "ocpp201/"
 """The prefix of all journal entries for OCPP 2.0.1."""
@@ -197,7 +198,7 @@ class OpenTransactions:
 
     def __init__(self, identity: str, notes: DriverNotes) -> None:
         self._prefix = f"{NOTE}{identity}/"
-        self._evse_prefix = f"{EVSE_NOTE}{identity}/"
+        self._saved_evses = JournalNotes(notes, f"{EVSE_NOTE}{identity}/", int)
         self._notes = notes
         self._known: dict[str, str] | None = None
         self._evses: dict[str, int] = {}
@@ -205,8 +206,7 @@ class OpenTransactions:
     async def load(self) -> dict[str, str]:
         """Return the token of each transaction by its id, or an empty text if it is unknown."""
         if self._known is None:
-            for name, value in (await self._notes.notes(self._evse_prefix)).items():
-                self._evses[name.removeprefix(self._evse_prefix)] = int(value)
+            self._evses |= await self._saved_evses.all()
             found = await self._notes.notes(self._prefix)
             self._known = {
                 name.removeprefix(self._prefix): value.decode() for name, value in found.items()
@@ -226,7 +226,7 @@ class OpenTransactions:
         known = await self.load()
         if evse and evse != self.evse_of(transaction):
             self._evses[transaction] = evse
-            await self._notes.note(self._evse_prefix + transaction, str(evse).encode())
+            await self._saved_evses.set(transaction, evse)
         if transaction in known and token in ("", known[transaction]):
             return
         known[transaction] = token
@@ -238,7 +238,7 @@ class OpenTransactions:
         """Delete a transaction that has ended."""
         known = await self.load()
         if self._evses.pop(transaction, 0):
-            await self._notes.note(self._evse_prefix + transaction, None)
+            await self._saved_evses.set(transaction, None)
         if transaction in known:
             del known[transaction]
             await self._notes.note(self._prefix + transaction, None)
