@@ -79,6 +79,7 @@ from .sockets import (
     endpoints_of as endpoints_of,
     has_message as has_message,
     receive as receive,
+    reconnect as reconnect,
     send as send,
     server_socket as server_socket,
 )

@@ -9,7 +9,7 @@ name. A subscriber that receives nothing asks for them under a second name, as a
 """
 
 import asyncio
-import secrets
+import hashlib
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Self
@@ -116,10 +116,6 @@ def _read_remaining_frames(socket: "zmq.Socket[bytes]") -> list[bytes]:
     while socket.get(_MORE):
         frames.append(socket.recv(_NOW))
     return frames
-
-
-def _new_name() -> bytes:
-    return _WELCOME + secrets.token_hex(16).encode()
 
 
 def _new_socket(context: "zmq.Context[zmq.Socket[bytes]]", kind: int) -> "zmq.Socket[bytes]":
@@ -236,8 +232,8 @@ class ZmqSubscriber:
         socket = _new_socket(context, zmq.SUB)
         self._socket = socket
         socket.maxmsgsize = PAYLOAD_SIZE_MAX
-        prepare_to_connect(socket, endpoint, server_key)
-        self._name = _new_name()
+        self._name_seed = hashlib.sha256(prepare_to_connect(socket, endpoint, server_key))
+        self._name = self._new_name()
         self._probe_name = b""
         self._silence: SilenceWatch | None = None
         self._subscriptions: list[tuple[str, Receiver]] = []
@@ -266,10 +262,14 @@ class ZmqSubscriber:
             self._socket.unsubscribe(self._name)
             self._socket.subscribe(self._name)
 
+    def _new_name(self) -> bytes:
+        self._name_seed.update(b"next")
+        return _WELCOME + self._name_seed.hexdigest()[:32].encode()
+
     def _probe(self) -> None:
         if self._probe_name:
             self._socket.unsubscribe(self._probe_name)
-        self._probe_name = _new_name()
+        self._probe_name = self._new_name()
         self._socket.subscribe(self._probe_name)
         self._readers[0].read_waiting()
 
@@ -280,7 +280,7 @@ class ZmqSubscriber:
             self._socket.disconnect(self._endpoint)
         # The publisher may still have the old connection, and only sees subscriptions that are new.
         self._socket.unsubscribe(self._name)
-        self._name = _new_name()
+        self._name = self._new_name()
         self._socket.subscribe(self._name)
         self._socket.connect(self._endpoint)
         self._readers[0].read_waiting()

@@ -8,7 +8,7 @@ import pytest
 from ledger_core import KeyPair
 from tangleway.basics import silence
 from tangleway.node import LedgerClient, NodeSilentError
-from tangleway.runtime import ZmqPublisher, ZmqSubscriber, ZmqTransport
+from tangleway.runtime import SystemClock, ZmqPublisher, ZmqSubscriber, ZmqTransport
 from tests.support.node.street_server import NODE_PAIR, serving
 from tests.support.patience import PATIENCE_S, beside, until
 from tests.support.tunnel import Tunnel
@@ -99,7 +99,7 @@ async def test_reader_of_a_quiet_channel_gets_the_retained_message_that_it_has_m
             async with ZmqSubscriber(tunnel.endpoint, KEY.public_key) as reader:
                 reader.listen("annex", lambda _topic, payload: received.append(payload))
                 await until(lambda: received)
-                await asyncio.sleep(3 * silence.QUIET_S)
+                await SystemClock().sleep(3 * silence.QUIET_S)
                 # Signs of life are not passed on. Only a stalled machine has connected again.
                 assert len(received) <= tunnel.connections
                 tunnel.forget()

@@ -7,6 +7,11 @@ import pytest
 
 from scenarios.simulation.loop import VirtualLoop
 from tangleway.basics.silence import SilenceWatch
+from tangleway.runtime import SystemClock
+
+
+async def let_pass(seconds):
+    await SystemClock().sleep(seconds)  # The loop's time is virtual.
 
 
 def replacements(script, *, probes=None):
@@ -19,7 +24,7 @@ def replacements(script, *, probes=None):
         watch = SilenceWatch(lambda: times.append(loop.time()), probe=probe)
         await script(watch)
         watch.close()
-        await asyncio.sleep(1_000)
+        await let_pass(1_000)
 
     with asyncio.Runner(loop_factory=VirtualLoop) as runner:
         runner.run(play())
@@ -29,7 +34,7 @@ def replacements(script, *, probes=None):
 async def keep_asking(watch, seconds):
     for _ in range(seconds):
         watch.expect()
-        await asyncio.sleep(1)
+        await let_pass(1)
 
 
 def test_client_of_a_stalled_peer_connects_again_once_soon_and_then_rarely():
@@ -51,7 +56,7 @@ def test_slow_peer_keeps_its_connection(delay_s):
 
 def test_idle_connection_is_replaced_only_when_a_request_gets_no_answer():
     async def script(watch):
-        await asyncio.sleep(3_600)
+        await let_pass(3_600)
         await keep_asking(watch, 5)
 
     assert replacements(script) == [3_604]
@@ -69,5 +74,5 @@ def test_answer_after_a_replacement_makes_the_next_one_prompt_again():
 
 def test_listener_probes_before_it_replaces_its_connection():
     probes = []
-    (replaced_s,) = replacements(lambda _: asyncio.sleep(60), probes=probes)
+    (replaced_s,) = replacements(lambda _: let_pass(60), probes=probes)
     assert probes == [pytest.approx(replaced_s - 4)]
