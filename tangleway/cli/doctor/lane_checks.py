@@ -149,8 +149,8 @@ class LaneCheckup:
             is_same = (other.settings.driver, other.settings.options) == own
             if is_same and isinstance(self._driver, RelayGate):
                 self._add("settings", FAILED, f"{other.name} has the same relay: correct one")
-        if self.is_exit and (alert := str.__str__(wiring_alert(self.settings, self._driver))):
-            self._add("wiring", WARNING, alert)
+        if self.is_exit and (alert := wiring_alert(self.settings, self._driver)):
+            self._add("wiring", WARNING, str(alert))
 
     async def _check_direction(self, others: "list[LaneCheckup]") -> None:
         is_down = await self._ask(
