@@ -47,12 +47,17 @@ class PrefixedNotes:
 
 
 def new_drivers(
-    settings: ChargerSettings, ports: DevicePorts, shared: SharedParts | None = None
+    settings: ChargerSettings,
+    ports: DevicePorts,
+    shared: SharedParts | None = None,
+    *,
+    only: Collection[str] | None = None,
 ) -> dict[str, ChargerDriver]:
     """Create the drivers of all outlets, by name, without connecting to the devices.
 
     Args:
         shared: The parts that the drivers share, if some exist already.
+        only: The names of the outlets that need one; None for all.
 
     Raises:
         UnknownDriverError: There is no such driver, or its options are invalid.
@@ -81,6 +86,7 @@ def new_drivers(
             )
         )
         for each in settings.outlets
+        if only is None or each.name in only
     }
     if ports.traces is not None:
         for name, driver in drivers.items():

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 from collections import defaultdict
-from collections.abc import AsyncIterator, Mapping
+from collections.abc import AsyncIterator, Collection, Mapping
 
 from charger_agent.commissioning.loop_blocking import LoopBlocks
 from charger_agent.power.wiring import Headroom, SiteLimits
@@ -15,13 +15,19 @@ class SharedChecks:
     Args:
         limits: The site's limits; None for a single outlet.
         ratings_w: The rated power of the outlets. [W]
+        taken: The outlets that may draw their rated power all the time.
     """
 
     def __init__(
-        self, limits: SiteLimits | None = None, ratings_w: Mapping[str, int] | None = None
+        self,
+        limits: SiteLimits | None = None,
+        ratings_w: Mapping[str, int] | None = None,
+        *,
+        taken: Collection[str] = (),
     ) -> None:
         self._limits = limits
         self._ratings_w = ratings_w or {}
+        self._taken_w = {name: self._ratings_w[name] for name in taken}
         self._switched_on: set[str] = set()
         self._power_freed = asyncio.Event()
         self.locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
@@ -49,4 +55,12 @@ class SharedChecks:
 
     def _fits(self, outlet: str) -> bool:
         ratings_w = {name: self._ratings_w[name] for name in (*self._switched_on, outlet)}
-        return self._limits is not None and Headroom(self._limits, {}).carries(ratings_w)
+        return self._limits is not None and Headroom(self._limits, {}).carries(
+            self._taken_w | ratings_w
+        )
+
+    def left_w(self, outlet: str) -> int:
+        """Return the highest limit that an outlet may have beside the taken power. [W]"""
+        if self._limits is None or not self._taken_w:
+            return self._ratings_w[outlet]
+        return max(0, Headroom(self._limits, self._taken_w).highest_w(outlet))

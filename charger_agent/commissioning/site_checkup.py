@@ -6,6 +6,7 @@ import random
 from collections.abc import (
     AsyncIterator,
     Callable,
+    Collection,
     Iterable,
     Mapping,
 )
@@ -25,7 +26,7 @@ from charger_agent.drivers.ocpp.states.reported_states import NOTE as STATES_NOT
 from charger_agent.power.grid_connection import connection_parts
 from charger_agent.power.limit_check import UnkeptLimit, unkept_limits
 from charger_agent.power.meter_trial import MeterTrial
-from charger_agent.settings import ChargerSettings
+from charger_agent.settings import ChargerSettings, OutletSettings
 from charger_agent.site import Site
 from tangleway.capacity import ImportCapacity
 from tangleway.runtime import (
@@ -35,6 +36,9 @@ from tangleway.runtime import (
     MemoryJournal,
     end_tasks,
 )
+
+LEFT_ALONE = "skipped"
+"""The name of the only check of an outlet whose device was not contacted."""
 
 CAPACITY_WAIT_S = 12.0
 """How long the building's meter and the grid operator get for a first value. [simulated s]"""
@@ -47,6 +51,8 @@ async def check_up(
     tell: Callable[[str], None] = lambda _: None,
     power_cut: bool = False,
     journal: Journal | None = None,
+    left_alone: Mapping[str, str] | None = None,
+    charging: Collection[str] = (),
 ) -> tuple[OutletCheckup, ...]:
     """Check all outlets of a site side by side, within its power limits.
 
@@ -58,6 +64,8 @@ async def check_up(
         tell: Called with a message about what the check is waiting for.
         power_cut: Whether to test what stations do after a person has cut their power.
         journal: The site's journal, with what it has learned about its stations. It is only read.
+        left_alone: The outlets whose devices must not be contacted, each with the reason.
+        charging: Those of them whose rated power counts as taken.
 
     Raises:
         UnknownDriverError: A driver cannot be loaded, or its options are invalid.
@@ -67,8 +75,12 @@ async def check_up(
     for prefix in (QUIRKS_NOTE, STATES_NOTE):
         await notes.note_all(await journal.notes(DRIVER_NOTE + prefix) if journal else {})
     ports = DevicePorts(clock=clock, random=chance, journal=notes)
+    left_alone = left_alone or {}
+    tested = tuple(each for each in settings.outlets if each.name not in left_alone)
     shared = SharedParts()
-    drivers = new_drivers(settings, ports, shared)
+    # The other drivers only tell their phases. They share no listener, so their stations stay out.
+    drivers = new_drivers(settings, ports, only=left_alone)
+    drivers |= new_drivers(settings, ports, shared, only=[each.name for each in tested])
     for endpoint in shared.doors:
         tell(f"stations can now connect to {endpoint.url}<station>")
 
@@ -76,7 +88,7 @@ async def check_up(
         tell("reading the building's meter")
     async with _site_with_capacity(settings, ports, drivers, shared=shared) as (site, trial):
         ratings_w = {each.name: each.power_w_max for each in settings.outlets}
-        together = SharedChecks(site.limits, ratings_w)
+        together = SharedChecks(site.limits, ratings_w, taken=charging)
         checkups = [
             Checkup(
                 each.name,
@@ -86,12 +98,12 @@ async def check_up(
                 fallback_w=each.fallback_w,
                 clock=clock,
                 site=settings,
-                carried_w=site.alone_w(each.name),
+                carried_w=min(site.alone_w(each.name), together.left_w(each.name)),
                 ask_power_cut=tell if power_cut else None,
                 shared=together,
                 tell=tell,
             )
-            for each in settings.outlets
+            for each in tested
         ]
         tell("connecting to the devices")
         await _run_side_by_side(checkups, trial)
@@ -99,8 +111,15 @@ async def check_up(
     site = settings.new_site()
     connect_outlets(settings, site, drivers)
     unkept = tuple(unkept_limits(settings, site, drivers))
-    first, *others = (_add_limit_checks(each.result(), unkept) for each in checkups)
+    results = {each.name: done.result() for each, done in zip(tested, checkups, strict=True)}
+    found = (results.get(each.name) or _skipped(each, left_alone) for each in settings.outlets)
+    first, *others = (_add_limit_checks(each, unkept) for each in found)
     return (_add_meter_checks(first, trial) if trial else first, *others)
+
+
+def _skipped(outlet: OutletSettings, reasons: Mapping[str, str]) -> OutletCheckup:
+    check = Check(name=LEFT_ALONE, verdict=CheckVerdict.SKIPPED, text=reasons[outlet.name])
+    return OutletCheckup(outlet=outlet.name, driver=outlet.driver, checks=(check,))
 
 
 async def _run_side_by_side(checkups: list[Checkup], trial: MeterTrial | None) -> None:

@@ -7,7 +7,7 @@ too, so that its display shows it; a station that is offline is notified when it
 import asyncio
 import contextlib
 
-from sqlalchemy import Executable, select
+from sqlalchemy import Connection, Executable, inspect, select
 from sqlalchemy.dialects.sqlite import insert
 from sqlmodel import Field
 
@@ -15,7 +15,13 @@ from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.staff.events import StaffRow
 from charger_agent.staff.station_controls import stations_of
 from ledger_core import TanglewayError
-from tangleway.runtime import Clock, DriverRefusedError, DriverSilentError, SqlJournal
+from tangleway.runtime import (
+    Clock,
+    DriverRefusedError,
+    DriverSilentError,
+    JournalReader,
+    SqlJournal,
+)
 
 RETRY_INTERVAL_S = 5.0
 """Interval between two attempts to tell a station that was offline. [real s]"""
@@ -49,7 +55,8 @@ class Closures:
 
     async def load(self) -> None:
         """Close the outlets that were closed when the site stopped; their sales go on."""
-        rows = await self._journal.transact(lambda file: file.execute(select(CLOSURES)).all())
+        await self._follow_sockets()
+        rows = await self._rows()
         sales = await self._journal.open_dialogues() if rows else []
         for name, is_closed, note in rows:
             if (outlet := self._backend.site.outlets.get(name)) is not None:
@@ -59,6 +66,17 @@ class Closures:
                     if each.agreed.get("place") == name
                 }
                 self._apply(name, is_closed=is_closed, note=note)
+
+    async def _rows(self) -> list[tuple[str, bool, str]]:
+        return await self._journal.transact(
+            lambda file: [*map(tuple, file.execute(select(CLOSURES)))]
+        )
+
+    async def _follow_sockets(self) -> None:
+        """Keep a closed socket closed under the new name that an edit has given it."""
+        for name, is_closed, note in await self._rows():
+            for other in self._backend.changes.new_names(name) if is_closed else ():
+                await self._save(other, is_closed=True, note=note)
 
     async def run(self) -> None:
         """Tell stations about changes that they have missed, until cancelled."""
@@ -124,3 +142,14 @@ class Closures:
 
     async def _execute(self, statement: Executable) -> None:
         await self._journal.transact(lambda file: file.execute(statement).close())
+
+
+def closed_outlets(journal: JournalReader) -> dict[str, str]:
+    """Return who has closed each closed outlet of a stopped site, and why."""
+
+    def read(file: Connection) -> dict[str, str]:
+        if not inspect(file).has_table(CLOSURES.name):
+            return {}
+        return {name: note for name, is_closed, note in file.execute(select(CLOSURES)) if is_closed}
+
+    return journal.read(read)

@@ -6,6 +6,7 @@ from tangleway.alerts.kind import AlertKind
 from tangleway.alerts.kinds import (
     bank,
     barriers,
+    edits,
     grid,
     kiosk,
     network,
@@ -25,6 +26,7 @@ SUBJECTS = (
     prices,
     kiosk,
     bank,
+    edits,
     operations,
     service,
     network,

@@ -209,6 +209,7 @@ _CAUSES = {
     Cause.NO_MONEY: Reason.NO_MONEY,
     Cause.ASK_AGAIN: Reason.NO_ANSWER,
     Cause.INTERRUPTED: Reason.INTERRUPTED,
+    Cause.PLACE_CHANGED: Reason.ENDED,
 }
 """The `Reason` for each `Cause`."""
 

@@ -106,6 +106,7 @@ def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
     if path is None:
         return
     from tangleway.cli.site.stickers import reach_problem
+    from tangleway.operations.sites.edits import edit_warnings
     from tangleway.operations.sites.preparing import checked_site
 
     try:
@@ -121,7 +122,7 @@ def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
         for warning in settings_file_warnings(seller, site.layout.file)
     )
     page = reach_problem(site.kiosk) if site.kiosk else ""
-    for warning in filter(None, [*sellers, *site.settings_warnings(), page]):
+    for warning in filter(None, [*sellers, *site.settings_warnings(), *edit_warnings(site), page]):
         yield MachineFinding(name="site", standing=CheckStatus.WARNING, text=warning)
     if site.kiosk and site.kiosk.stripe_key_file:
         bank = load_add_on("kiosk", "bank").check_account(site.kiosk, site.layout.currency)

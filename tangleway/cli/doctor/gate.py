@@ -22,10 +22,12 @@ from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.doctor.charger import MARKS, SCHEMA
 from tangleway.cli.doctor.lane_checks import Ask, LaneCheckup, check_lanes
+from tangleway.operations.folders.in_use import is_journal_in_use
 from tangleway.operations.folders.site_folder import site_folder
 from tangleway.operations.processes.own_modules import find_modules_here
 from tangleway.operations.sites.gates import FoundGate, find_gates
 from tangleway.operations.sites.layout import whole_site
+from tangleway.operations.sites.open_sales import open_sales
 from tangleway.runtime import BrokerUnavailableError, SystemClock, local_broker
 
 ANSWERS = {"y": True, "yes": True, "n": False, "no": False, "s": None, "skip": None}
@@ -51,7 +53,7 @@ def gate(
 
     Stand where you can see the barriers, have a car ready, and answer each question with y, n, or s
     to skip its check. No barrier is opened without your yes. The relays get their old settings back
-    afterwards.
+    afterwards. While a driver who has paid needs a barrier, its checks are skipped.
     """
     # Logs stay off the terminal: the table has all that matters.
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
@@ -101,10 +103,11 @@ def _new_lanes(
         InputError: There is no such lane, or its options are invalid.
     """
     ports = DevicePorts(clock=SystemClock(), random=random.SystemRandom())
-    ask = _terminal_questions()
+    terminal = _terminal_questions()
     names = []
     lanes = []
     for each in found:
+        ask = _yielding_to_drivers(terminal, each)
         exits = each.settings.ways_out if isinstance(each.settings, ParkingSettings) else {}
         for name, barrier in _barriers_of(each.settings).items():
             names.append(name)
@@ -139,6 +142,24 @@ async def _check(lanes: list[LaneCheckup], *, broker_ports: list[int], is_quiet:
             with suppress(BrokerUnavailableError):  # It runs already.
                 await running.enter_async_context(local_broker(port))
         await check_lanes(lanes, announce=announce)
+
+
+def _yielding_to_drivers(ask: Ask, seller: FoundGate) -> Ask:
+    """Skip questions while a paid driver needs a barrier, whose opening a test could take."""
+
+    def is_driver_waiting() -> bool:
+        if not is_journal_in_use(seller.journal):
+            return False
+        return open_sales(seller.journal, now_us=SystemClock().now_us()).at_barriers
+
+    async def ask_unless_waiting(question: str) -> bool | None:
+        answer = None if is_driver_waiting() else await ask(question)
+        if is_driver_waiting():
+            remark(f"  {'':8}a driver has paid at {seller.name}: repeat this when that car is out")
+            return None
+        return answer
+
+    return ask_unless_waiting
 
 
 def _terminal_questions() -> Ask:

@@ -179,6 +179,27 @@ def unlink(
     say("the card or car is linked to no prepaid card now: its owner can link it again")
 
 
+@verbs.command(epilog='Example: tangleway kiosk erase "Anna Berg"')
+def erase(
+    config: Config,
+    member: Annotated[str, Argument(metavar="MEMBER", help="The former member's name.")],
+) -> None:
+    """Replace a former member's name in the journals of a stopped site.
+
+    First delete the member's rows, and export the last bill. Receipts keep the name.
+    """
+    from tangleway.operations.sites.erasing import erase_member
+    from tangleway.operations.sites.finding import find_site, has_outlets
+
+    settings = kiosk_settings(config)
+    near = config if config.is_dir() or whole_site(config) else config.parent
+    chargers = [find_site(near).journal] if has_outlets(near) else []
+    pseudonym = asyncio.run(erase_member(member, settings, chargers=chargers))
+    say(f"the member is now {pseudonym}; issued receipts, exports and backups keep the name")
+    if not chargers:
+        say("a charger with a folder of its own keeps it among its events, too")
+
+
 @verbs.command(epilog="Example: tangleway kiosk export kiosk.toml --since 2027-01-01 -o bank.xlsx")
 def export(
     config: Config,

@@ -11,6 +11,7 @@ import os
 import shlex
 import shutil
 from collections import Counter
+from contextlib import suppress
 from pathlib import Path
 from typing import Annotated
 
@@ -72,6 +73,8 @@ from tangleway.operations.networks.new import (
 from tangleway.operations.networks.operators import NODE, write_invitation
 from tangleway.operations.sites.layout import whole_site
 from tangleway.operations.sites.local_ledger import running_node
+from tangleway.operations.sites.moved_sales import end_moved_sales
+from tangleway.operations.sites.open_sales import open_sales_in
 from tangleway.operations.sites.seller_kinds import GATE_PARTS
 from tangleway.runtime import SystemClock
 from tangleway.settings import load, read_key, read_table, write_key
@@ -99,10 +102,12 @@ def move(
         int | None,
         Option(metavar="POSITION", min=1, help="Use the balances from before this transaction."),
     ] = None,
+    yes: Annotated[bool, Option("--yes", help="End open sales without asking.")] = False,
 ) -> None:
     """Move a stopped network to a new ledger, with the balances of the old one.
 
-    Use this after a thief has had the treasury's key. The old folder stays as it is.
+    Use this after a thief has had the treasury's key. The old folder stays as it is. If a site has
+    open sales, the command names them and asks, because they end unpaid.
     """
     log_to_stderr()
     if is_machine(folder) or is_machine(folder / member_name(1)):
@@ -121,6 +126,9 @@ def move(
     left_out = [decode_address(address, network=network.name) for address in without or ()]
     carried = _carried_over(balances, _treasury_keys(folder, node), left_out, network=network.name)
 
+    if site.is_site_folder(folder) and not yes:
+        _confirm_end_of_sales(folder)
+
     with create_folder_atomically(to, option="--to") as draft:
         _write_network(draft, draft / node_folder, old=folder, old_node=node)
         asyncio.run(_pay_balances(draft, draft / node_folder, carried))
@@ -128,6 +136,7 @@ def move(
             copy_file(folder / NAMES, draft / NAMES)
         if site.is_site_folder(folder):
             _copy_seller(folder, draft)
+            asyncio.run(end_moved_sales(draft))
 
     say(f"{to} has a new ledger; accounts: {len(carried)}, with {format_money(carried.total())}")
     for key, amount in carried.most_common(LARGEST_SHOWN):
@@ -158,6 +167,22 @@ def renew(
                 changes["broker"] = fresh.broker
         change_settings(file, changes)
         say(f"{file} now pays on the ledger of {folder}")
+
+
+def _confirm_end_of_sales(folder: Path) -> None:
+    """Ask before open sales are given up: their money is on hold only on the old ledger.
+
+    Raises:
+        RefusedError: The owner has not agreed.
+    """
+    if not (sales := open_sales_in(folder)):
+        return
+    say(f"The site still has {sales}.")
+    say("Open sales end unpaid, and their money is released. Parked cars pay at the exit.")
+    with suppress(typer.Abort):  # There is no answer.
+        if typer.confirm("Move anyway?"):
+            return
+    raise RefusedError("nothing was moved: run the site until its sales have ended, or add --yes")
 
 
 def _treasury_keys(folder: Path, node: NodeSettings) -> set[bytes]:

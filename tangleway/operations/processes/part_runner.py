@@ -108,7 +108,10 @@ class PartRunner:
             keepers.append(keeper)
 
         async def stop() -> None:
-            await asyncio.gather(*(each.stop(STOP_S) for each in keepers))
+            # A stopping car park bills the time so far, and needs the kiosk to pay for that.
+            kiosks = [self._keepers[each.name] for each in parts if each.role == "kiosk"]
+            for group in ([each for each in keepers if each not in kiosks], kiosks):
+                await asyncio.gather(*(each.stop(STOP_S) for each in group))
 
         running.push_async_callback(stop)
         try:

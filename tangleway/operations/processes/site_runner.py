@@ -6,7 +6,7 @@
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -21,10 +21,13 @@ from tangleway.operations.processes.part_runner import PartRunner, emit, warn
 from tangleway.operations.processes.runner_watch import RunnerWatch
 from tangleway.operations.sites import local_ledger
 from tangleway.operations.sites.barrier_uptime import record_uptime
+from tangleway.operations.sites.edits import edit_warnings, removed_sellers
 from tangleway.operations.sites.emulation import emulated_lanes, emulated_stations
 from tangleway.operations.sites.kiosk_money import KioskMoney
+from tangleway.operations.sites.open_sales import OpenSales, open_sales
 from tangleway.operations.sites.own_ledger import on_own_ledger
 from tangleway.operations.sites.preparing import founding_seller, prepare, write_parts
+from tangleway.operations.sites.removed_parts import write_removed_parts
 from tangleway.operations.sites.site_file import PartSettings
 from tangleway.runtime import (
     BrokerUnavailableError,
@@ -98,7 +101,14 @@ class SiteRunner:
             await self._watch.report_failed_start(error)
             raise
         emit(f"{self._site.common.name} has stopped")
+        self._name_customers()
         return code
+
+    def _name_customers(self) -> None:
+        journals = (Path(each.journal) for each in self._site.sellers.values())
+        with suppress(TanglewayError):  # A seller reports a journal that cannot be read.
+            if left := sum(map(open_sales, journals), OpenSales()):
+                warn(f"it still has {left}: start it again soon, so that these customers go on")
 
     async def _serve(self, running: AsyncExitStack) -> None:
         """Start everything, and leave it on a stack that stops it in the reverse order."""
@@ -109,12 +119,15 @@ class SiteRunner:
         self._site = site
         data = site.layout.data
 
-        for warning in site.settings_warnings():
+        for warning in (*site.settings_warnings(), *edit_warnings(site, is_starting=True)):
             warn(warning)
+        removed = removed_sellers(site)
+        self._watch.report_removed(removed)
         if site.layout.has_own_ledger:
             await self._runner.start(running, [local_ledger.node_part(data)])
             await local_ledger.check_against_ledger(site.sellers[founder], folder=data)
         parts = write_parts(site)  # A kiosk moves only to a ledger that has started.
+        parts += write_removed_parts(site, removed)
         await self._start_broker(running)
 
         money = None

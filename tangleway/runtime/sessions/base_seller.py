@@ -176,6 +176,10 @@ class BaseSeller(ABC):
     def restore(self, memory: DialogueState) -> None:
         """Reserve a dialogue's place again after a restart, if the site still has that place."""
 
+    def _is_displaced(self, dialogue: bytes) -> bool:
+        """Return whether an edit of the settings has taken a restored sale's place away."""
+        return False
+
     async def watch(self) -> None:
         """Keep faulty devices out of service, also between sales, until cancelled."""
         await asyncio.Event().wait()

@@ -1,0 +1,47 @@
+"""Replaces a former member's name in the journal of a stopped kiosk."""
+
+import csv
+from pathlib import Path
+
+import msgspec
+from sqlalchemy import Connection, inspect, select
+
+from ledger_core import InputError, RefusedError
+from tangleway.kiosk.members.charge_table import CHARGES
+from tangleway.kiosk.members.member_file import names_and_badges
+from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SALE_NOTE
+from tangleway.runtime import SqlJournal
+
+
+def refuse_if_listed(name: str, members: Path) -> None:
+    """Refuse a member whom the members' file still lists."""
+    try:
+        names = names_and_badges(members)[0] if members.is_file() else set()
+    except (OSError, csv.Error) as error:
+        raise InputError(f"cannot read {members} ({error}): correct that file") from error
+    if name in names:
+        raise RefusedError(f"{name} is still in {members}: delete those rows first")
+
+
+async def rename_member(journal: SqlJournal, name: str, *, to: str) -> int:
+    """Return the number of changed sales and rows.
+
+    Raises:
+        RefusedError: The member has an open sale.
+    """
+    row = CHARGES.c
+
+    def rename(file: Connection) -> int:
+        if not inspect(file).has_table(CHARGES.name):
+            return 0
+        if file.execute(select(row.sale).where(row.member == name, row.cost.is_(None))).first():
+            return -1
+        return file.execute(CHARGES.update().where(row.member == name).values(member=to)).rowcount
+
+    if (rows := await journal.transact(rename)) < 0:
+        raise RefusedError(f"{name} has an open sale: run the site until that has ended")
+    old, new = (msgspec.json.encode(MEMBER_PAYER + each) for each in (name, to))
+    sales = await journal.notes(SALE_NOTE)
+    changed = {key: value.replace(old, new) for key, value in sales.items() if old in value}
+    await journal.note_all(changed)
+    return rows + len(changed)

@@ -1,0 +1,48 @@
+"""Which edits of the outlets take a sale's socket away."""
+
+import pytest
+
+from charger_agent import OutletSettings
+from charger_agent.outlet_changes import is_displaced, sockets_in
+from tests.support.town.shops import charger
+
+
+def site(driver, *options):
+    outlets = (
+        OutletSettings(name=str(number), driver=driver, options=each)
+        for number, each in enumerate(options, 1)
+    )
+    return charger(outlets=tuple(outlets))
+
+
+A1, A2, B1 = {"station": "A"}, {"station": "A", "connector": 2}, {"station": "B"}
+HERE, THERE = {"address": "tcp://10.0.0.1"}, {"address": "tcp://10.0.0.2"}
+GOE = {"broker": "mqtt://me:secret@10.0.0.1", "serial": "012345"}
+
+
+@pytest.mark.parametrize(
+    ("driver", "before", "now", "is_ended"),
+    [
+        ("ocpp16", [A1], [A1 | {"connector": 1, "sample_s": 5}], False),
+        ("ocpp16", [A1], [A1, B1], False),
+        ("ocpp16", [A1], [B1], False),  # The station decides.
+        ("ocpp16", [A1], [A2], True),
+        ("ocpp16", [A1, B1], [B1, A1], True),
+        ("ocpp16", [A1, B1 | {"connector": 2}], [B1], True),
+        ("modbus", [HERE], [THERE], False),
+        ("modbus", [HERE], [THERE, HERE], True),
+        ("modbus", [HERE | {"unit": 1}], [HERE | {"unit": 2}], True),
+        ("goe", [GOE], [GOE | {"broker": "mqtt://me:other@10.0.0.9"}], False),
+        ("goe", [GOE], [GOE | {"serial": "012346"}], True),
+        ("evcc", [{"loadpoint": 1}, {"loadpoint": 2}], [{"loadpoint": 2}, {}], True),
+        ("own:Box", [{"port": 1}, {"port": 2}], [{"port": 1, "speed": 9}, {"port": 2}], False),
+        ("own:Box", [{"port": 1}, {"port": 2}], [{"port": 2}, {"port": 1}], True),
+    ],
+)
+def test_sale_ends_only_if_its_outlet_leads_to_another_socket(driver, before, now, is_ended):
+    saved = sockets_in(site(driver, *before))
+    assert is_displaced("1", site(driver, *now), before=saved) is is_ended
+
+
+def test_saved_socket_has_no_password():
+    assert "secret" not in repr(sockets_in(site("goe", GOE)))
