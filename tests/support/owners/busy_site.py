@@ -23,6 +23,7 @@ they outlive a restart and know nothing of `site.toml`. Their meters are the tru
 import asyncio
 import random
 import re
+import ssl
 import time
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
@@ -58,8 +59,11 @@ class Expected:
     """The kinds of alerts that may be open. The closed outlet has one from the beginning."""
     ended: set[str] = field(default_factory=set)
     """The customers whose sale ends: `visitor`, `member`, `parker`."""
+    are_ended_free: bool = False
+    """Whether their charges cost nothing. Otherwise, they pay up to the last reading."""
     reason: str = ""
-    """What the page of such a customer says; a regular expression."""
+    parking_reason: str = ""
+    """What the visitor's and the parked driver's page then say; regular expressions."""
     unavailable: set[str] = field(default_factory=set)
     """The stickers that sell nothing: `3`, `entry`, `toll`."""
     kwh: float = KWH
@@ -69,6 +73,8 @@ class Expected:
     """The parked car's bill, if it does not depend on the time. [euros]"""
     refunded: float = 0
     """What `site.later` has got back. [euros]"""
+    paid_by_bank: float = 0
+    """What further customers have paid. [euros]"""
     past_sales_change: bool = False
 
 
@@ -87,8 +93,11 @@ class BusySite(Terminal):
         self.stations = {}
         self.station_tasks = {}
         self.lanes = {}
-        self.trusts = True
-        """What new phones use to check the page's certificate."""
+        self.trusts = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        """What phones use to check the page's certificate."""
+        self.closed_outlet = "4"
+        self.paid_exit_s = None
+        """When the parked driver has paid, if that was before driving to the exit."""
         self._passed = []
 
     # The devices.

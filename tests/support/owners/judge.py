@@ -34,8 +34,9 @@ async def harms(site):
     for who, connector in CONNECTORS.items():
         await site.at("CP1", f"unplug {connector}")
         cost = (site.meter_wh("CP1", connector) - site.first_wh[who]) / 1000 * KWH
-        # A sale that is cut off ends at its last reading, which may be before the last energy.
-        due[who] = (0.01 if who in site.expected.ended else cost, cost)
+        due[who] = (cost, cost)
+        if who in site.expected.ended:  # Its last reading may be before the last energy.
+            due[who] = (0, 0) if site.expected.are_ended_free else (2 * ROUNDING, cost)
     leaving, buying = await asyncio.gather(_leave_car_park(site, due), _buy_later(site, due))
     return [*found, *leaving, *buying, *await _check_books(site, due)]
 
@@ -64,7 +65,7 @@ async def _check_charges(site):
 async def _check_closed_outlet(site):
     async def is_closed():
         outlets = (await site.ask("site show")).get("outlets", ())
-        return any(each["name"] == "4" and each["state"] == "closed" for each in outlets)
+        return {each["name"]: each["state"] for each in outlets}.get(site.closed_outlet) == "closed"
 
     if site.meter_wh("CP2", 2) != site.closed_wh:
         return ["the closed outlet has given power"]
@@ -107,10 +108,10 @@ async def _leave_car_park(site, due):
     earliest_s, latest_s = site.entered_s
     if "parker" in site.expected.ended:
         due["parker"] = (0, (time.monotonic() - earliest_s) * PARKED_SECOND)
-        is_told = await site.shows(phone, site.expected.reason)
+        is_told = await site.shows(phone, site.expected.parking_reason)
         return [] if is_told else [f"the parked driver's page is wrong: {phone}"]
 
-    came_s = time.monotonic()
+    came_s = site.paid_exit_s or time.monotonic()
     before = site.passes("exit")
     site.lanes["exit"].drive_up("")
     await phone.load(site.stickers["exit"])
@@ -180,10 +181,10 @@ async def _wrong_books(site, due):
 
     rows = await site.export()
     exported = sum(float(each["EUR"]) - float(each["given back"]) for each in rows)
+    paid["bank"] = site.expected.paid_by_bank
     if abs(exported - sum(paid.values())) > ROUNDING:
         found.append(f"the export has {exported:.2f}, but customers paid {sum(paid.values()):.2f}")
-    if not site.expected.past_sales_change:
-        found += [
-            f"a past sale has changed: {each}" for each in site.past_sales if each not in rows
-        ]
-    return found
+    kept = () if site.expected.past_sales_change else site.past_sales
+    # A new tax adds a column.
+    changed = (each for each in kept if not any(each.items() <= row.items() for row in rows))
+    return [*found, *(f"a past sale has changed: {each}" for each in changed)]

@@ -20,28 +20,28 @@ class Phone:
         words = re.sub("<[^>]+>", " ", main[0] if main else self.html)
         return " ".join(html.unescape(words).split())
 
-    def __str__(self):
+    def __repr__(self):
         return f"{self.status} {self.text[:400]}"
 
     async def load(self, url=""):
         return await self._send("GET", url or self.url)
 
-    async def tap(self):
-        """Send the page's first form with its first button."""
-        form = re.search(
-            r'<form method="post"(?: action="([^"]+)")?.*?</form>', self.html, re.DOTALL
-        )
+    async def tap(self, *, button="", **typed):
+        """Send the page's first form that is not for bank cards, or the one with a named button."""
+        forms = re.finditer(r'(?s)<form method="post"(?: action="([^"]+)")?.*?</form>', self.html)
+        wanted = f'name="{button or "bank"}"'
+        form = next((each for each in forms if (wanted in each[0]) == bool(button)), None)
         if not form:
             return self.text
 
         fields = dict(re.findall('type="hidden" name="([^"]+)" value="([^"]+)"', form[0]))
-        if button := re.search(r'<button[^>]* name="(\w+)" value="(\w+)"', form[0]):
-            fields[button[1]] = button[2]
+        if first := re.search(r'<button[^>]* name="(\w+)"(?: value="(\w+)")?', form[0]):
+            fields[first[1]] = first[2] or ""
         if 'name="code"' in form[0]:
             fields["code"] = self.code
         origin = re.match(r"\w+://[^/]+", self.url)[0]
         url = origin + form[1] if form[1] else self.url
-        return await self._send("POST", url, data=fields, headers={"Origin": origin})
+        return await self._send("POST", url, data=fields | typed, headers={"Origin": origin})
 
     async def _send(self, method, url, **options):
         try:

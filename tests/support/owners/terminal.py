@@ -7,6 +7,7 @@ import json
 import os
 import re
 import shlex
+import signal
 import subprocess
 import time
 
@@ -14,6 +15,7 @@ from tangleway.runtime import SystemClock
 from tests.support.patience import PATIENCE_S
 from tests.support.processes import forked_process
 from tests.support.processes.forked_process import COMMAND
+from tests.support.processes.running_command import all_gone
 
 POLL_S = 0.3
 """The pause between two looks at a page or a meter. [s]"""
@@ -139,6 +141,19 @@ class Terminal:
             process.terminate()
             await asyncio.to_thread(process.wait, PATIENCE_S)
             self.transcript.append(f"$ site run -> {process.returncode}\n{self.said}")
+
+    async def crash(self):
+        """End all the site's processes at once, as a power cut does."""
+        parts = [int(each) for each in re.findall(r"runs \(process (\d+)\)", self.said)]
+        process, self.process = self.process, None
+
+        def kill():
+            with all_gone(parts):
+                for each in (*parts, process.pid):
+                    os.kill(each, signal.SIGKILL)
+            process.wait(PATIENCE_S)
+
+        await asyncio.to_thread(kill)
 
     async def apply_edits(self):
         """Do what the manual says after an edit, and return the doctor's findings on the site."""
