@@ -129,7 +129,11 @@ class OutcomeAlerts:
         causes = set(self._with_stations([name]))
         if is_underrated(power.site.outlets[name]):
             reason = "the outlet's rating is below 6 A"
-            return NO_POWER(reason=reason, remedy="check its power_w_max and phases"), causes
+            remedy = (
+                "check its power_w_max and phases, restart the site, and ask the driver to start a"
+                " new charge"
+            )
+            return NO_POWER(reason=reason, remedy=remedy), causes
 
         limit = power.binding_limit(name, 0)
         if limit.bottleneck is not None and not power.site.claims[name].limit_w:

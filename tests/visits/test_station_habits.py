@@ -131,7 +131,7 @@ async def test_cars_that_start_slowly_get_fair_power_shares(site, habits):
 
 @pytest.mark.parametrize(
     ("habits", "advice"),
-    [("no_profiles", 'limits = "none"'), ("no_default", "lower power_w_max")],
+    [("no_profiles", "install newer firmware"), ("no_default", "lower power_w_max")],
 )
 @visit(usual=4, drivers=["ocpp16", "ocpp201"])
 async def test_second_car_waits_if_the_station_would_charge_unlimited_after_a_power_cut(

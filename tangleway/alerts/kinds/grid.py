@@ -10,7 +10,8 @@ BUILDING_METER_SILENT = AlertKind(
     cause="it sends nothing, or repeats an old value, so the outlets get {amount}",
     remedy="check its power, its network and its options",
     meaning="The site does not know the building's load, so the outlets share only `silent_w`.",
-    steps="Check the meter's power and network, and the table `[meter]` in the settings.",
+    steps="Check the meter's power and network, and the table `[meter]` in the settings. Restart"
+    " the site after a correction.",
 )
 
 BUILDING_METER_WRONG = AlertKind(
@@ -46,7 +47,7 @@ PHASES_UNKNOWN = AlertKind(
     severity=Severity.WARNING,
     sales=Sales.GO_ON,
     cause="its {rated_kw:g} kW fit one phase as well as three",
-    remedy="set phases = 1 or phases = 3 in the outlet's options",
+    remedy="set phases = 1 or phases = 3 in the outlet's options, and restart the site",
     meaning=(
         "The settings do not name the outlet's phases. Each car starts as if there were three, and"
         " gets more current only after the meter has shown one phase. An OpenEVSE cannot show that,"
@@ -60,7 +61,7 @@ PHASES_UNMEASURED = AlertKind(
     severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="its {rated_kw:g} kW count as three phases, but it measures and bills only one",
-    remedy="set phases = 1 or phases = 3 in the outlet's options",
+    remedy="set phases = 1 or phases = 3 in the outlet's options, and restart the site",
     meaning=(
         "An OpenEVSE measures one phase, and the settings do not name how many it has. Its limits"
         " are divided among three, which protects the fuse. So an outlet with three phases bills a"
@@ -74,14 +75,16 @@ PHASES_WRONG = AlertKind(
     severity=Severity.SOON,
     sales=Sales.LIMITED,
     cause="it counts as one phase of {rated_kw:g} kW, but has drawn {drawn_kw:.1f} kW",
-    remedy="if it has three phases, set phases = 3 in its options, and check power_w_max",
+    remedy="if it has three phases, set phases = 3 in its options, check power_w_max, restart the"
+    " site, and ask the driver to start a new charge",
     meaning=(
         "A wallbox limits the current of each phase, so with three phases it draws three times the"
         " limit for one. Until it restarts, the site divides this outlet's limits among three"
         " phases. No car then charges with less than 4.14 kW."
     ),
     steps=(
-        "Correct `phases` and `power_w_max`, and restart the site. If the outlet has only one"
-        " phase, it ignores its limits: limit the current in the device."
+        "Correct `phases` and `power_w_max`, and restart the site. A running charge keeps the old"
+        " `power_w_max`, so ask its driver to start a new one. If the outlet has only one phase, it"
+        " ignores its limits: limit the current in the device."
     ),
 )

@@ -11,9 +11,10 @@ NO_POWER = AlertKind(
     meaning="A paid car has had no power for 15 minutes, and no urgent alert explains that. Full"
     " cars, timers, planned waits and fair turns do not count.",
     steps="If the text names a limit, compare it with reality: the site's and the circuit's power,"
-    " the meter's unit, or the grid operator's order. If other cars keep the power, stop one of"
-    " their charges. Otherwise, look at the charger, and read its messages with"
-    " `tangleway site messages OUTLET`.",
+    " the meter's unit, or the grid operator's order. Restart the site after a correction. A"
+    " running charge keeps the outlet's old `power_w_max`, so after raising that, ask the driver to"
+    " start a new one. If other cars keep the power, stop one of their charges. Otherwise, look at"
+    " the charger, and read its messages with `tangleway site messages OUTLET`.",
 )
 
 OVERLOAD = AlertKind(
@@ -24,7 +25,8 @@ OVERLOAD = AlertKind(
     meaning="The meters show over 10 % more than the grid connection, a circuit or the grid"
     " operator allows, and the site has not been able to end that. A breaker may trip.",
     steps="Stop a charge, or switch off another load. Then check each outlet's `phases` and"
-    " `power_w_max`, the site's power, and the unit of the building's meter.",
+    " `power_w_max`, the site's power, and the unit of the building's meter. Restart the site after"
+    " a correction.",
 )
 
 CAR_STUCK = AlertKind(
@@ -76,7 +78,9 @@ LOSES_LIMITS = AlertKind(
     " at such outlets take turns unless their whole ratings fit",
     remedy="update its firmware, or limit the current in the device and lower power_w_max",
     meaning="After a power cut, the station may give its whole rating until it reaches the site.",
-    steps="Update its firmware, or limit the current in the device and lower `power_w_max`.",
+    steps="Update its firmware. Or limit the current in the device, lower `power_w_max`, and"
+    " restart the site; this warning then stays unless the site has power for the whole ratings"
+    " of all outlets.",
 )
 
 PROFILE_CONFLICT = AlertKind(
@@ -119,8 +123,8 @@ FUSE_AT_RISK = AlertKind(
     remedy="{remedy}",
     meaning="A car charges at a station that can lose its limits, and the outlet's rating is more"
     " than the site has now. If the limits are lost, a breaker may trip.",
-    steps="Limit the current in the device, and lower `power_w_max`, or do what the text says about"
-    " the station.",
+    steps="Limit the current in the device, lower `power_w_max`, and restart the site. Or do what"
+    " the text says about the station.",
 )
 
 WITHHOLDS_POWER = AlertKind(
