@@ -8,7 +8,6 @@ that nobody mistakes one ledger for the other. The old folder is not changed.
 
 import asyncio
 import os
-import shlex
 import shutil
 from collections import Counter
 from contextlib import suppress
@@ -29,6 +28,7 @@ from ledger_core import (
     log_key,
     validator_key,
 )
+from tangleway.basics.commands import command_line
 from tangleway.basics.private_files import private_files
 from tangleway.basics.terminal_lines import say
 from tangleway.buying import read_card
@@ -113,7 +113,7 @@ def move(
     if is_machine(folder) or is_machine(folder / member_name(1)):
         raise InputError(
             "only a town on one machine can move: on one of its machines, run tangleway ledger new"
-            " with --from and one --host, move that town, and convert it again"
+            " NAME --from FOLDER --host HOST, move that town, and convert it again"
         )
     network = KnownNetwork.read(folder)
     adopt_currency(network.currency)
@@ -308,12 +308,13 @@ def _finish(old: Path, new: Path, node_folder: Path) -> None:
         )
         words = [verb, file, "--with-ledger", "--data", str(new)]
         words = ["site", "run", file] if whole_site(Path(file)) else words
-        say(f"start the site: tangleway {shlex.join(words)}")
+        say(f"start the site: {command_line(*words)}")
     else:
         settings = str(new / node_folder / site.NODE_SETTINGS)
-        say(f"start the node: tangleway node {shlex.quote(settings)}")
+        say(f"start the node: {command_line('node', settings)}")
     say(f"give other sellers and vehicles {new / AGENTS} and {new / POLICY}")
     for validator in read_policy(new / POLICY).validators:
         say(f"give the validator {validator.name} its new folder, {new / validator.name}")
-    say("renew the card files, the kiosk's too, with tangleway ledger renew")
+    renewing = command_line("ledger", "renew", new, "CARD")
+    say(f"renew the card files, the kiosk's too, with {renewing}")
     say(f"keep {old}: earlier receipts are checked with its policy")
