@@ -3,9 +3,12 @@
 Sources: the API description in Stripe's library `stripe` for 2026-06-24.dahlia; its changelog of
 2025-03-31 on partial captures; its page "Place a hold on a payment method"; and the refusals that
 users quote in QuantumNous/new-api 3200, alexmorrisnz/moodle-paygw_stripe 78 and getlago/lago-api
-6257.
+6257. The lists, statuses and balance transactions of refunds and disputes follow the types of that
+library's version 15.3.1.
 """
 
+import itertools
+import operator
 import re
 import secrets
 from collections.abc import Callable
@@ -30,8 +33,22 @@ SESSION_FIELDS = {
     *(f"{ITEM}[product_data][name]", f"{ITEM}[product_data][description]"),
 }
 
+REFUND_STATUSES = {"pending", "requires_action", "succeeded", "failed", "canceled"}
+UNPAID_REFUNDS = {"failed", "canceled"}
+
+INQUIRIES = {"warning_needs_response", "warning_under_review", "warning_closed"}
 CHARGEBACKS = {"needs_response", "under_review", "lost"}
-"""The states of a dispute in which the bank has taken the money. An inquiry takes none."""
+"""The statuses of a dispute in which the bank has taken the money. An inquiry takes none."""
+DISPUTE_STATUSES = INQUIRIES | CHARGEBACKS | {"won", "prevented"}
+
+DISPUTE_FEE = 2_000
+"""It is in a balance transaction's `fee` and `net`, but not in its `amount`."""
+
+LIST_FIELDS = {
+    *("limit", "starting_after", "payment_intent"),
+    *(f"created[{each}]" for each in ("gt", "gte", "lt", "lte")),
+}
+LIST_MAX = 100
 
 
 class Refusal(Exception):  # noqa: N818
@@ -87,6 +104,11 @@ class Account:
         self.authorisation_s = 7 * DAY_S
         self.refund_status = "succeeded"
         """The status of the next refunds."""
+        self.exchange_rate: float | None = None
+        """Set this for an account whose balance is in dollars."""
+        self._serials = itertools.count()
+        self._order: dict[str, int] = {}
+        """The order in which refunds and disputes were created, also within one second."""
 
     # What visitors, banks and the owner do.
 
@@ -117,39 +139,76 @@ class Account:
 
     def refund(self, payment: Payment, cents: int, **more: object) -> dict:
         """Refund as the dashboard does, which asks for a reason."""
-        if any(each["status"] in CHARGEBACKS for each in payment.disputes):
+        if not all(each["is_charge_refundable"] for each in payment.disputes):
             raise Refusal(400, "charge_disputed")
         if payment.status != "succeeded":
             raise Refusal(400, "payment_intent_unexpected_state")
-        if not payment.kept:
+        if payment.kept <= 0:
             raise Refusal(400, "charge_already_refunded")
         if not 0 < cents <= payment.kept:
             raise Refusal(400, None, "The amount is more than is left to refund.")
         usual = {"status": self.refund_status, "reason": "requested_by_customer"}
         return self._add_refund(payment, cents, usual | more)
 
-    def fail_refund(self, payment: Payment, refund: dict) -> None:
+    def fail_refund(self, payment: Payment, refund: dict, status: str = "failed") -> None:
         """Let the visitor's bank send a refund back."""
-        refund["status"] = "failed"
+        assert refund["status"] not in UNPAID_REFUNDS
+        refund["status"] = status
         payment.balance.append(("refund_failure", refund["amount"]))
 
-    def dispute(self, payment: Payment, cents: int = 0, status: str = "needs_response") -> None:
-        dispute = {"id": f"du_{secrets.token_hex(8)}", "amount": cents or payment.kept}
-        payment.disputes.append(dispute | {"status": status})
-        if status in CHARGEBACKS:
-            payment.balance.append(("dispute", -dispute["amount"]))
+    def dispute(
+        self, payment: Payment, cents: int = 0, status: str = "needs_response", **more: bool
+    ) -> dict:
+        """Open a dispute; see `close_dispute` for `more`."""
+        dispute = self._new_object("du", payment, cents or payment.kept)
+        payment.disputes.append(dispute | {"balance_transactions": []})
+        self.close_dispute(payment, status, **more)
+        return payment.disputes[-1]
 
-    def close_dispute(self, payment: Payment, status: str) -> None:
-        payment.disputes[-1]["status"] = status
-        if status == "won":
-            payment.balance.append(("dispute_reversal", payment.disputes[-1]["amount"]))
+    def close_dispute(self, payment: Payment, status: str, *, has_left: bool | None = None) -> None:
+        """Change the status of the latest dispute.
+
+        Args:
+            has_left: Whether its money is gone afterwards; by default, the status says that.
+        """
+        assert status in DISPUTE_STATUSES
+        dispute = payment.disputes[-1]
+        if has_left is None:
+            has_left = status in CHARGEBACKS | {"prevented"}
+        dispute |= {"status": status, "is_charge_refundable": status not in CHARGEBACKS}
+
+        moves = dispute["balance_transactions"]
+        if has_left == (len(moves) == 1):
+            return
+        assert len(moves) < 2, "a dispute has at most two balance transactions"
+        cents = -dispute["amount"] if has_left else dispute["amount"]
+        category = "dispute" if has_left else "dispute_reversal"
+        payment.balance.append((category, cents))
+        amount, fee = round(cents * (self.exchange_rate or 1)), DISPUTE_FEE if has_left else 0
+        move = {"id": f"txn_{secrets.token_hex(8)}", "amount": amount, "fee": fee}
+        move |= {"net": amount - fee, "type": "adjustment", "reporting_category": category}
+        currency = "usd" if self.exchange_rate else dispute["currency"]
+        moves.append(move | {"currency": currency, "exchange_rate": self.exchange_rate})
 
     def _add_refund(self, payment: Payment, cents: int, more: dict) -> dict:
-        refund = {"id": f"re_{secrets.token_hex(8)}", "amount": cents, "metadata": {}}
-        payment.refunds.append(refund | {"created": int(self._now_s()), "reason": None} | more)
-        if more["status"] != "failed":
+        assert more["status"] in REFUND_STATUSES
+        payment.refunds.append(self._new_object("re", payment, cents) | {"reason": None} | more)
+        if more["status"] not in UNPAID_REFUNDS:
             payment.balance.append(("refund", -cents))
         return payment.refunds[-1]
+
+    def _new_object(self, prefix: str, payment: Payment, cents: int) -> dict:
+        name = f"{prefix}_{secrets.token_hex(8)}"
+        self._order[name] = next(self._serials)
+        return {
+            "id": name,
+            "amount": cents,
+            "currency": payment.session.order[f"{ITEM}[currency]"],
+            "created": int(self._now_s()),
+            "charge": f"ch_{payment.id[3:]}",
+            "payment_intent": payment.id,
+            "metadata": {},
+        }
 
     def _require_authorised(self, payment: Payment) -> None:
         if self._status(payment) != "requires_capture":
@@ -175,8 +234,8 @@ class Account:
             return found
 
         match re.split("[ /]", request.replace("checkout/", "")):
-            case ["GET", _] if set(fields) == {"limit"}:
-                return {"data": [], "has_more": False}
+            case ["GET", "sessions" | "payment_intents"] if set(fields) == {"limit"}:
+                return _page([], fields)
             case ["GET", "events"]:
                 return self._list_events(fields)
             case ["POST", "sessions"]:
@@ -186,8 +245,10 @@ class Account:
             case ["POST", "sessions", name, "expire"]:
                 return self._expire(find(name, self.sessions))
             case ["GET", "refunds" | "disputes" as kind]:
-                payment = find(fields["payment_intent"], self.payments, 400)
-                return _page(getattr(payment, kind)[::-1], fields)
+                payments = [it for it in self.payments.values() if it.session.is_live == is_live]
+                if "payment_intent" in fields:
+                    payments = [find(fields["payment_intent"], self.payments, 400)]
+                return self._list([each for it in payments for each in getattr(it, kind)], fields)
             case ["POST", "refunds"]:
                 payment = find(fields["payment_intent"], self.payments, 400)
                 more = {"metadata": _metadata(fields), "reason": None}
@@ -236,7 +297,7 @@ class Account:
     def _intent(self, payment: Payment, *, is_expanded: bool) -> dict:
         paid_s = payment.session.paid_s
         card = {"brand": "visa", "last4": "4242", "capture_before": paid_s + self.authorisation_s}
-        refunds = (each for each in payment.refunds if each["status"] != "failed")
+        refunds = (each for each in payment.refunds if each["status"] not in UNPAID_REFUNDS)
         charge = {
             "id": f"ch_{payment.id[3:]}",
             "created": paid_s,
@@ -254,6 +315,17 @@ class Account:
             "latest_charge": charge if is_expanded else charge["id"],
         }
 
+    def _list(self, found: list[dict], fields: dict[str, str]) -> dict:
+        """Return a page of refunds or disputes, newest first."""
+        if fields.keys() - LIST_FIELDS:
+            raise Refusal(400, "parameter_unknown")
+        for name in ("gt", "gte", "lt", "lte"):
+            if (bound := fields.get(f"created[{name}]")) is not None:
+                holds = getattr(operator, name.replace("te", "e"))
+                found = [each for each in found if holds(each["created"], _whole(bound))]
+        found = sorted(found, key=lambda each: (each["created"], self._order[each["id"]]))
+        return _page(found[::-1], fields)
+
     def _list_events(self, fields: dict[str, str]) -> dict:
         assert fields["type"] == "checkout.session.completed"
         since_s = int(fields["created[gte]"])
@@ -265,8 +337,18 @@ def _metadata(fields: dict[str, str]) -> dict[str, str]:
     return {each[1]: fields[each[0]] for each in marks if each}
 
 
+def _whole(text: str) -> int:
+    if not text.isdecimal():
+        raise Refusal(400, "parameter_invalid_integer")
+    return int(text)
+
+
 def _page(found: list[dict], fields: dict[str, str]) -> dict:
+    ids = [each["id"] for each in found]
     if "starting_after" in fields:
-        found = found[[each["id"] for each in found].index(fields["starting_after"]) + 1 :]
-    limit = int(fields.get("limit", 10))
-    return {"data": found[:limit], "has_more": len(found) > limit}
+        if fields["starting_after"] not in ids:
+            raise Refusal(400, "resource_missing")
+        found = found[ids.index(fields["starting_after"]) + 1 :]
+    if not 1 <= (limit := _whole(fields.get("limit", "10"))) <= LIST_MAX:
+        raise Refusal(400, "parameter_invalid_integer")
+    return {"object": "list", "data": found[:limit], "has_more": len(found) > limit}
