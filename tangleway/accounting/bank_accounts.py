@@ -1,10 +1,12 @@
 """A kiosk's payments by bank card for accountants: a row links payout, receipt and ledger.
 
-In each row, `ledger` + `rounding` - `lost` = `paid`. A refund has a row of its own, on its own day.
-A test payment has its sums only in the column `test`.
+In each row, `ledger` + `rounding` - `lost` = `paid`. A refund has a row of its own, on its own day,
+and money that has come back is a negative refund. A test payment has its sums only in the
+column `test`.
 """
 
 import datetime as dt
+from collections.abc import Sequence
 from decimal import Decimal
 from pathlib import Path
 
@@ -13,11 +15,12 @@ from ledger_core.units import US_PER_S
 from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.kiosk import KioskSettings, stored_bank_payments
 from tangleway.records import RECEIPT_NUMBER_DIGITS, RecordSettings
+from tangleway.runtime.accounts import ReceiptBook, SaleDocument
 from tangleway.settings import load
 
 HEAD = (
     *("ended", "payment id", "receipt", "site", "place", "service", "currency"),
-    *("paid", "refunded", "lost", "rounding", "ledger", "sessions", "test"),
+    *("paid", "refunded", "lost", "rounding", "ledger", "sessions", "test", "refund id"),
 )
 
 CENTS = Decimal("0.01")
@@ -29,6 +32,11 @@ def bank_payments_table(
     """Return a row for each bank payment and refund of some days, in the seller's time zone."""
     zone = load(settings.records, RecordSettings).zone if settings.records else None
     rows: list[tuple[int, tuple[Cell, ...]]] = []
+    notes: dict[str, list[SaleDocument]] = {}
+    for each in ReceiptBook(Path(settings.data, "receipts")).with_bank_refunds():
+        if each.provider_id:
+            notes.setdefault(each.payment_id, []).append(each)
+
     for payment in stored_bank_payments(Path(settings.data)):
         quote = payment.quote
         lost = payment.due - payment.taken
@@ -37,17 +45,35 @@ def bank_payments_table(
         sessions = " ".join(payment.dialogues)
 
         paid = _sums(paid=payment.taken, lost=lost, ledger=payment.cost)
-        refunds = [(at_us, _sums(refunded=amount)) for at_us, amount in payment.refunds]
-        for at_us, sums in ((payment.closed_us, paid), *refunds):
+        refunds = _refunds(payment.refunds, notes.get(payment.payment_ids, []))
+        for at_us, sums, refund_id in ((payment.closed_us, paid, ""), *refunds):
             test: Cell = sums[0] - sums[1] if payment.is_test else ""
             ended = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone(zone)
             if (since or dt.date.min) <= ended.date() <= (until or dt.date.max):
                 cells: list[Cell] = [*about, payment.order.currency]
                 cells += _sums() if payment.is_test else sums
-                rows.append((at_us, (ended.replace(tzinfo=None), *cells, sessions, test)))
+                rows.append(
+                    (at_us, (ended.replace(tzinfo=None), *cells, sessions, test, refund_id))
+                )
 
     rows.sort(key=lambda each: each[0])
     return SalesTable("bank payments", HEAD, [row for _, row in rows], has_cents=True)
+
+
+def _refunds(
+    saved: Sequence[tuple[int, int]], notes: Sequence[SaleDocument]
+) -> list[tuple[int, list[Decimal], str]]:
+    """Return the time, the sums and the provider's id of each refund of a payment.
+
+    Args:
+        saved: See `BankPayment.refunds`. Only it has those of releases up to 0.11.0.
+        notes: The documents with a provider's id, which the journal copies a moment later.
+    """
+    booked_us = {each.dated_us for each in notes}
+    return [
+        *((at_us, _sums(refunded=amount), "") for at_us, amount in saved if at_us not in booked_us),
+        *((it.dated_us, _sums(refunded=-it.content.total), it.provider_id) for it in notes),
+    ]
 
 
 def _sums(*, paid: int = 0, refunded: int = 0, lost: int = 0, ledger: int = 0) -> list[Decimal]:

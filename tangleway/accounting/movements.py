@@ -2,7 +2,8 @@
 
 A movement has the date, the sum and the tax rates of its document. What the ledger has moved beyond
 the documents is a movement of its own, such as a kiosk's old debt. A sale or refund that has no
-document, or none yet, counts as the journal has it.
+document, or none yet, counts as the journal has it. A refund to a bank card usually has only its
+document, because the money leaves the provider's account, and not the ledger's.
 """
 
 import datetime as dt
@@ -15,6 +16,7 @@ from ledger_core.units import US_PER_S
 from tangleway.accounting.sold_sessions import Days, SoldSessions, StoredSale
 from tangleway.negotiation import SERVICES, Service
 from tangleway.records import TaxSettings
+from tangleway.records.listed_sales import CORRECTION
 from tangleway.runtime.accounts import (
     BookedSale,
     PaidRefund,
@@ -54,11 +56,15 @@ class Movement(NamedTuple):
     """The debt from an earlier sale that its payment includes. [base units]"""
     other: str = ""
     """The kind of money that is neither a sale nor its refund, such as `DEBT`. It has no taxes."""
+    bank_notes: tuple[SaleDocument, ...] = ()
+    """All credit notes and corrections of its sale, of any day, if these follow a bank."""
 
     @property
     def kind(self) -> str:
         if self.other == TEST and self.is_refund:
             return f"{TEST} refund"
+        if self.document and self.document.is_correction:
+            return CORRECTION
         return self.other or ("refund" if self.is_refund else "sale")
 
     @property
@@ -105,7 +111,7 @@ class IssuedDocuments:
     def __init__(self, books: Sequence[ReceiptBook], days: Days) -> None:
         self._books = books
         self._periods = max((book.tax_periods() for book in books), key=len, default=())
-        self._found: dict[str, dict[int, SaleDocument]] = {}
+        self._found: dict[str, dict[tuple[int, int], SaleDocument]] = {}
         for book in books:
             self._add(book.with_dates(days.times_us))
         self.sessions_of_days = list(self._found)
@@ -134,7 +140,7 @@ class IssuedDocuments:
     def _add(self, documents: list[SaleDocument]) -> None:
         for document in documents:
             for session in document.sessions:
-                self._found.setdefault(session, {})[document.refunded] = document
+                self._found.setdefault(session, {})[document.position, document.refunded] = document
 
 
 def movements_of(
@@ -221,6 +227,7 @@ def _of_documents(
         ended=dated,
         document=receipt,
         stated=(0, total),
+        bank_notes=tuple(documents[1:]) if any(each.provider_id for each in documents) else (),
     )
     if not (extra or documents[1:] or any(each.refund for each in sales)):
         yield issued
@@ -249,7 +256,7 @@ def _of_documents(
     at_us = max((each.at_us for each in refunds), default=0)
     kept = total - credited
     excess = max(0, _beyond_rounding(uncredited - kept, receipt))
-    if (amount := uncredited - excess) > 0:
+    if (amount := uncredited - excess) > 0 and not issued.bank_notes:
         stated = kept, max(0, whole.sale.paid - credited - amount)
         yield _refund(whole, PaidRefund(at_us=at_us, amount=amount), days)._replace(stated=stated)
     if excess:

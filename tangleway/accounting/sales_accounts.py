@@ -3,8 +3,8 @@
 A row is a *movement*: it changes what the seller *keeps* of a sale. In a currency, what is kept is
 rounded to cents before and after each movement, as on the receipt, and totals add up those cents.
 The ledger keeps fractions of cents, so the totals have a line "rounding": with it, they add up to
-what the seller's account has received. Money of two networks is never added up, but a joined site's
-own ledger counts with its network.
+what the seller's account has received, less the refunds that only a bank has paid. Money of two
+networks is never added up, but a joined site's own ledger counts with its network.
 
 Add new columns at the end, so that those of earlier releases keep their positions: up to "session"
 in the table of sales, and up to "given back" in totals.
@@ -225,13 +225,19 @@ def _grouped(
 
 
 def _paid_and_refunded(group: Iterable[Movement], currency: Currency) -> tuple[int, int]:
-    """Return the sums of sales and of refunds, each movement rounded. [base units]"""
+    """Return the sums of sales and of refunds, each movement rounded. [base units]
+
+    A correction is a negative refund.
+    """
     paid = 0
     refunded = 0
     for each in group:
         before, after = map(currency.round, each.kept)
-        paid += max(0, after - before)
-        refunded += max(0, before - after)
+        if each.document and each.document.is_correction:
+            refunded += before - after
+        else:
+            paid += max(0, after - before)
+            refunded += max(0, before - after)
     return paid, refunded
 
 

@@ -73,13 +73,17 @@ class SalesList:
             who = (document.member if document else "") or who or buyers.get(dialogue, "")
             parts = document.sessions if document else (dialogue,)
             refunds = [sessions.refunds[part] for part in parts if part in sessions.refunds]
-            refunded = sum(refund.amount for refund in refunds)
+            notes = each.bank_notes
+            refunded = notes[-1].refunded if notes else sum(refund.amount for refund in refunds)
             row = _row(each, parts, buyer=who, reason=reason, refunded=refunded)
             if each.is_sale and (own := [marks[part] for part in parts if part in marks]):
                 row = _marked(row, own, days=days, currency=each.origin.currency)
-            if refunds and not each.other:
-                paid_us = min(refund.at_us for refund in refunds)
-                why = reasons.reason_for(parts, service=each.sale.service, paid_us=paid_us)
+            if not each.other and (refunded or (notes and not each.is_sale)):
+                # A sale's row has its latest refund.
+                note = notes[-1] if notes and each.is_sale else document
+                paid_us = note.dated_us if notes and note else min(it.at_us for it in refunds)
+                why = note.reason if note else ""
+                why = why or reasons.reason_for(parts, service=each.sale.service, paid_us=paid_us)
                 paid = sessions.days.local(paid_us) if each.is_sale else None
                 row = replace(row, refunded_at=paid, refund_reason=why)
             rows.append(row)
@@ -156,7 +160,7 @@ def _row(
     is_sale = each.is_sale
     bay = sale.terms.bay if sale.terms else ""
     is_lost_ticket = document is not None and document.content.place == LOST_TICKET
-    if refunded:
+    if refunded and not each.bank_notes:
         refunded = min(amount, currency.round(sale.paid) - currency.round(sale.paid - refunded))
     return ListedSale(
         kind=each.kind,
@@ -177,6 +181,7 @@ def _row(
         currency=currency.code or "",
         reason=reason if is_sale else "",
         vehicle_class=each.vehicle_class,
+        is_by_bank=bool(document and document.payment_id),
     )
 
 

@@ -12,6 +12,8 @@ from tangleway.records.sales_receipts import LOST_TICKET
 
 SALE = "sale"
 REFUND = "refund"
+CORRECTION = "correction"
+"""Money of a refund or a dispute that has come back from a bank."""
 
 PLACE_NOUNS = {"charge": "outlet", "park": "bay"}
 
@@ -40,8 +42,8 @@ class ListedSale(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """One row of a seller's accounts, with its customer. Money is in base units."""
 
     kind: str
-    """`sale` or `refund`; `debt`, `lost` or `difference` for money that is on no document; `test`
-    or `test refund` for test money."""
+    """`sale`, `refund` or `correction`; `debt`, `lost` or `difference` for money that is on no
+    document; `test` or `test refund` for test money."""
     began: dt.datetime
     """In the site's time zone, like `ended`."""
     ended: dt.datetime
@@ -78,6 +80,8 @@ class ListedSale(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The reason that staff have given for a refund, on its own row and on that of its sale."""
     vehicle_class: str = ""
     """The class that a toll has paid for."""
+    is_by_bank: bool = False
+    """Whether a bank card has paid it, which can be refunded several times."""
 
     @property
     def energy_wh(self) -> int:
@@ -142,5 +146,5 @@ class SalesSum(NamedTuple):
             sales += row.kind == SALE
             energy_wh += row.energy_wh
             revenue[row.currency] += row.amount
-            refunded[row.currency] -= min(0, row.amount)
+            refunded[row.currency] -= row.amount if row.kind == CORRECTION else min(0, row.amount)
         return cls(sales, energy_wh, revenue, refunded)

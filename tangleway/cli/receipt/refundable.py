@@ -28,7 +28,7 @@ def find_receipt(typed: str, *, near: Iterable[Path | None]) -> SaleDocument | N
     found: dict[str, SaleDocument] = {}
     for book in books:
         with suppress(UnavailableError):  # The seller's own journal is enough for a refund.
-            found |= {each.sale: each for each in book.of_session(name) if not each.refunded}
+            found |= {each.sale: each for each in book.of_session(name) if each.is_receipt}
     return found.popitem()[1] if len(found) == 1 else None
 
 

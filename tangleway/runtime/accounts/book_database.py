@@ -2,6 +2,10 @@
 
 A book of an earlier release lacks tables and columns. It is read as it is, and gets them with the
 first change.
+
+Releases up to 0.11.0 expect the refunds of a sale only to grow. So an *amendment*, which is a
+correction or any later document of its sale, is stored under a key of its own, and without
+sessions. After a rollback, these releases overlook it, but do not use its number again.
 """
 
 import sqlite3
@@ -22,6 +26,7 @@ from sqlalchemy import (
     func,
     inspect,
     literal,
+    null,
 )
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import registry
@@ -33,6 +38,9 @@ from tangleway.basics.private_files import make_private
 
 BUSY_S = 10.0
 """How long to wait for another program that uses the book. [s]"""
+
+_LATER_COLUMNS = ("vehicle_class", "provider_id", "reason", "amends")
+"""The optional texts of a document, which an earlier release's book may lack."""
 
 
 class _Row(SQLModel, registry=registry()):
@@ -85,6 +93,10 @@ class _DocumentRow(_Row, table=True):
     )
     member: str | None = None
     vehicle_class: str | None = None
+    provider_id: str | None = None
+    reason: str | None = None
+    amends: str | None = Field(default=None, index=True)
+    """For an amendment: the key of its sale."""
 
 
 class _SeriesRow(_Row, table=True):
@@ -180,14 +192,14 @@ def document_columns(file: Connection) -> dict[str, Label[Any]]:
         columns["running_number"] = func.coalesce(row.running_number, row.row_order)
     else:
         columns |= {"running_number": row.row_order, "series": literal(""), "member": literal("")}
-    if not _has_vehicle_class(file):
-        columns["vehicle_class"] = literal("")
+    columns |= {name: null() for name in _missing_columns(file)}
     return {name: column.label(name) for name, column in columns.items()}
 
 
-def _has_vehicle_class(file: Connection) -> bool:
+def _missing_columns(file: Connection) -> list[str]:
     columns = file.exec_driver_sql("SELECT name FROM pragma_table_info('document')")
-    return "vehicle_class" in columns.scalars().all()
+    present = set(columns.scalars().all())
+    return [name for name in _LATER_COLUMNS if name not in present]
 
 
 def _begin_writing(file: Connection) -> None:
@@ -209,7 +221,8 @@ def _migrate(file: Connection) -> None:
             file.exec_driver_sql("ALTER TABLE document ADD member VARCHAR")
             file.exec_driver_sql("CREATE INDEX by_number ON document (series, number)")
         _Row.metadata.create_all(file)
-    if not _has_vehicle_class(file):
-        file.exec_driver_sql("ALTER TABLE document ADD vehicle_class VARCHAR")
+    for name in _missing_columns(file):
+        file.exec_driver_sql(f"ALTER TABLE document ADD {name} VARCHAR")
+    file.exec_driver_sql("CREATE INDEX IF NOT EXISTS ix_document_amends ON document (amends)")
     released = DOCUMENTS.update().filter_by(series="", running_number=None)
     file.execute(released.values(running_number=DOCUMENTS.c.row_order))

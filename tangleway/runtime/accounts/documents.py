@@ -1,12 +1,15 @@
 """Receipts and credit notes as a seller issues them.
 
-A refund adds a *credit note*, which has the seller's data and the tax rates of its receipt.
+A refund adds a *credit note*, which has the seller's data and the tax rates of its receipt. If the
+money of a credit note comes back from a bank, a *correction* follows: a credit note with a positive
+sum.
 """
 
 import datetime as dt
 import re
 from collections.abc import Sequence
 from functools import lru_cache
+from typing import NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -48,6 +51,25 @@ class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
     """0 if the document is not in a book."""
     series: str = ""
     """The prefix of its number; empty for the first series."""
+    provider_id: str = ""
+    """The provider's id of the refund or dispute that it books. Up to 0.11.0, there was none."""
+    reason: str = ""
+    """Why a bank's money has moved, for staff; empty if the kiosk has ordered that."""
+    is_amendment: bool = False
+    """Whether it is a correction, or follows one. Releases up to 0.11.0 cannot read those."""
+
+    @property
+    def is_receipt(self) -> bool:
+        return not (self.refunded or self.provider_id)
+
+    @property
+    def is_correction(self) -> bool:
+        return not self.is_receipt and self.content.total > 0
+
+    @property
+    def position(self) -> int:
+        """Its place among the documents of its sale; 0 for the receipt."""
+        return int(self.content.number.partition("-C")[2] or 0)
 
     @property
     def number(self) -> int | str:
@@ -72,6 +94,17 @@ class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def tax_rates(self) -> tuple[TaxSettings, ...]:
         return tuple(_tax_rate(tax.name, f"{tax.percentage:f}") for tax in self.content.taxes)
+
+
+class Booking(NamedTuple):
+    """The content of a new credit note or correction; see `SaleDocument`."""
+
+    amount: int
+    """What the customer has got back; negative for a correction. [base units]"""
+    payment_id: str = ""
+    """Empty if a prepaid card has got the money."""
+    provider_id: str = ""
+    reason: str = ""
 
 
 @lru_cache(maxsize=16)
@@ -149,7 +182,16 @@ def credit_note(earlier: list[SaleDocument], refunded: int, at: dt.datetime) -> 
             replace(tax, amount=tax.amount - was.amount) for was, tax in zip(old, new, strict=True)
         ),
     )
-    return replace(receipt, content=content, dated=at, refunded=refunded, running_number=0)
+    note = replace(receipt, content=content, dated=at, refunded=refunded, running_number=0)
+    return replace(note, is_amendment=refunded < before or earlier[-1].is_amendment)
+
+
+def booked_note(earlier: list[SaleDocument], booking: Booking, at: dt.datetime) -> SaleDocument:
+    """Return the next credit note of a sale, or a correction; see `credit_note`."""
+    note = credit_note(earlier, earlier[-1].refunded + booking.amount, at)
+    return replace(
+        note, payment_id=booking.payment_id, provider_id=booking.provider_id, reason=booking.reason
+    )
 
 
 def after_refunds(receipt: SaleDocument, refunded: int) -> SalesReceipt:
@@ -182,5 +224,6 @@ def completed_copies(documents: list[SaleDocument], seller: RecordSettings) -> l
     )
     copies = [replace(receipt, content=content, running_number=0)]
     for each in credit_notes:
-        copies.append(credit_note(copies, each.refunded, each.dated))
+        booking = Booking(-each.content.total, each.payment_id, each.provider_id, each.reason)
+        copies.append(booked_note(copies, booking, each.dated))
     return copies

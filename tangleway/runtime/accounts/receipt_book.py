@@ -9,7 +9,7 @@ issued late has the rate of its day.
 """
 
 import datetime as dt
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import lru_cache
 from pathlib import Path
@@ -46,7 +46,13 @@ from tangleway.runtime.accounts.book_database import (
     BookDatabase,
     document_columns,
 )
-from tangleway.runtime.accounts.documents import TEST_CARD, SaleDocument, credit_note
+from tangleway.runtime.accounts.documents import (
+    TEST_CARD,
+    Booking,
+    SaleDocument,
+    booked_note,
+    credit_note,
+)
 from tangleway.runtime.bulk_reading import rows_at_once
 
 BOOK_FILE = "issued.db"
@@ -94,10 +100,24 @@ class ReceiptBook:
             at: The time of the latest refund.
         """
         with self._database.transaction(may_write=True) as file:
-            documents = _select(file, DOCUMENTS.c.sale == receipt.sale) or [_add(file, receipt)]
+            documents = _of_sales(file, DOCUMENTS.c.sale == receipt.sale) or [_add(file, receipt)]
             refunded = min(refunded, documents[0].content.total)
             if refunded > documents[-1].refunded:
                 documents.append(_add(file, credit_note(documents, refunded, at)))
+        return documents
+
+    def book(
+        self, sale: str, missing: Callable[[list[SaleDocument]], list[Booking]], *, at: dt.datetime
+    ) -> list[SaleDocument]:
+        """Add credit notes and corrections to a receipt, and return all documents of its sale.
+
+        Args:
+            missing: Returns what some documents lack. It is called while the book is locked.
+        """
+        with self._database.transaction(may_write=True) as file:
+            documents = _of_sales(file, DOCUMENTS.c.sale == sale)
+            for booking in missing(documents):
+                documents.append(_add(file, booked_note(documents, booking, at)))
         return documents
 
     def of_sale(self, sale: str) -> list[SaleDocument]:
@@ -119,7 +139,17 @@ class ReceiptBook:
     def with_dates(self, times_us: range) -> list[SaleDocument]:
         """Return the documents of all sales that have one in a period. [µs since 1970]"""
         is_within = DOCUMENTS.c.dated_us.between(times_us.start, times_us.stop - 1)
-        return self._read(DOCUMENTS.c.sale.in_(select(DOCUMENTS.c.sale).where(is_within)))
+        return self._read(is_within)
+
+    def with_bank_refunds(self, *, since_us: int = 0) -> list[SaleDocument]:
+        """Return the documents of all sales with a recent one that has a `provider_id`."""
+        if not self.exists():
+            return []
+        with self._database.transaction() as file:
+            row = document_columns(file)
+            is_recent = DOCUMENTS.c.dated_us >= since_us
+            has_table = inspect(file).has_table(DOCUMENTS.name)
+            return _of_sales(file, is_recent & (row["provider_id"] != "")) if has_table else []
 
     def sales_by_session(self) -> dict[str, str]:
         """Return the key of the sale for each session that has a receipt."""
@@ -156,7 +186,7 @@ class ReceiptBook:
         with self._database.transaction(may_write=True) as file:
             missing = theirs - set(file.execute(select(DOCUMENTS.c.sale, DOCUMENTS.c.refunded)))
             for document in other._read(DOCUMENTS.c.row_order > 0) if missing else ():
-                if (document.sale, document.refunded) in missing:
+                if (_stored_key(document), document.refunded) in missing:
                     _insert(file, document)
             for row in series:
                 file.execute(insert(SERIES).prefix_with("OR IGNORE").values(row._asdict()))
@@ -226,12 +256,34 @@ class ReceiptBook:
         if not self.exists():
             return []
         with self._database.transaction() as file:
-            return _select(file, condition)
+            return _of_sales(file, condition)
 
 
 def _rows_of(file: Connection, table: Table, *columns: str) -> Sequence[Row[Any]]:
     has_table = inspect(file).has_table(table.name)
     return file.execute(select(*table.c[columns])).all() if has_table else []
+
+
+def _of_sales(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocument]:
+    """Return all documents of the sales that have one which meets a condition."""
+    amends = document_columns(file)["amends"]
+    sales = select(func.coalesce(amends, DOCUMENTS.c.sale)).where(condition)
+    documents = _select(file, DOCUMENTS.c.sale.in_(sales) | amends.in_(sales))
+
+    # An amendment lacks the sessions, and a release that has overlooked it has added up wrongly.
+    latest: dict[str, SaleDocument] = {}
+    for index, each in enumerate(documents):
+        if (before := latest.get(each.sale)) and (each.is_amendment or before.is_amendment):
+            refunded = before.refunded - each.content.total
+            documents[index] = replace(
+                each, sessions=before.sessions, refunded=refunded, is_amendment=True
+            )
+        latest[each.sale] = documents[index]
+    return documents
+
+
+def _stored_key(document: SaleDocument) -> str:
+    return f"{document.sale}/{document.position}" if document.is_amendment else document.sale
 
 
 def _select(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocument]:
@@ -257,16 +309,20 @@ def _insert(file: Connection, document: SaleDocument) -> None:
     content = document.content
     lists = ("address", "tax_numbers", "usage", "lines", "taxes")
     values = {
-        **{name: getattr(document, name) for name in ("sale", "refunded", "site", "payment_id")},
+        **{name: getattr(document, name) for name in ("refunded", "site", "payment_id")},
         **{name: getattr(content, name) for name in ("seller", "note", "place", "total")},
         **{name: msgspec.json.encode(getattr(content, name)).decode() for name in lists},
+        "sale": _stored_key(document),
+        "amends": document.sale if document.is_amendment else None,
+        "provider_id": document.provider_id or None,
+        "reason": document.reason or None,
         "receipt_id": content.number,
         "series": document.series,
         "running_number": document.running_number,
         "member": document.member,
         "vehicle_class": content.vehicle_class,
         "card": document.card,
-        "sessions": " ".join(document.sessions),
+        "sessions": "" if document.is_amendment else " ".join(document.sessions),
         "dated_us": document.dated_us,
         "dated": _time_text(document.dated),
         "started": _time_text(content.started),
@@ -304,7 +360,7 @@ def _document_of(row: SimpleNamespace) -> SaleDocument:
         ),
     )
     return SaleDocument(
-        sale=row.sale,
+        sale=row.amends or row.sale,
         sessions=tuple(row.sessions.split()),
         content=content,
         dated=_time_of(row.dated),
@@ -315,6 +371,9 @@ def _document_of(row: SimpleNamespace) -> SaleDocument:
         refunded=row.refunded,
         running_number=row.running_number,
         series=row.series,
+        provider_id=row.provider_id or "",
+        reason=row.reason or "",
+        is_amendment=bool(row.amends),
     )
 
 
