@@ -86,6 +86,9 @@ class OperatorCommand(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
     by: str = ""
     """The name of the person who gives the command."""
     reason: str = ""
+    kiosk: str | msgspec.UnsetType = msgspec.UNSET
+    """For a refund: the socket of the kiosk that has taken a bank card, if the sender knows it. It
+    is never stored, because releases up to 0.11.0 could not read such a command."""
 
     def __post_init__(self) -> None:
         """Check the length of all texts."""

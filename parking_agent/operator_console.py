@@ -67,6 +67,7 @@ from tangleway.runtime import (
     end_tasks,
     serve_operator_socket,
 )
+from tangleway.runtime.sessions.bank_refunds import refund_bank_payment
 from tangleway.runtime.sessions.receipt_refunds import refund_receipt
 
 ORDER_NOTE = "order/"
@@ -225,7 +226,8 @@ class OperatorConsole:
             except InputError as error:
                 return Reply(text=str(error), exit_code=error.exit_code)
 
-        noted = NotedOrder(at_us=self._clock.now_us(), user=user, order=order)
+        stored = msgspec.structs.replace(order, kiosk=msgspec.UNSET)
+        noted = NotedOrder(at_us=self._clock.now_us(), user=user, order=stored)
         await self._save_command(noted)
         reply = await self._answer_command(order)
         await self._save_command(msgspec.structs.replace(noted, outcome=reply.text))
@@ -315,8 +317,16 @@ class OperatorConsole:
         """
         if self.refunds is None:
             raise UnavailableError("the node has not answered yet: start it, or try again later")
-        if len(ids := order.who.split()) > 1:  # The receipt of a long stay.
-            typed = "" if order.amount is None else format_amount(order.amount)
+        ids = order.who.split()
+        typed = "" if order.amount is None else format_amount(order.amount)
+        if by_bank := await refund_bank_payment(
+            self.refunds, ids, typed, kiosk=order.kiosk or None
+        ):
+            text, facts = by_bank
+            if isinstance(self._site, GantrySeller):
+                await self._site.note_refunded([facts["dialogue"]])
+            return Reply(text=text, facts=facts)
+        if len(ids) > 1:  # The receipt of a long stay.
             text, facts = await refund_receipt(self.refunds, ids, typed)
             return Reply(text=text, facts=facts)
 

@@ -42,6 +42,8 @@ class SiteCommand(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """A sum of money as it was typed; the site reads it in its own currency."""
     total: int | None = None
     """For `refund`: the sum on the receipt, if the sender has found it. [base units]"""
+    kiosk: str = ""
+    """For `refund`: the socket of the kiosk that has taken a bank card, if the sender knows it."""
     hard: bool = False
     """Whether `reset` restarts the station's hardware, too."""
     by: str = ""

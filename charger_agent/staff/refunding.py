@@ -10,6 +10,7 @@ from charger_agent.staff.messages import SiteCommand, SiteReply
 from charger_agent.staff.running_site import RunningSite
 from ledger_core import InputError, TanglewayError
 from tangleway.runtime import Refunds
+from tangleway.runtime.sessions.bank_refunds import refund_bank_payment
 from tangleway.runtime.sessions.receipt_refunds import refund_receipt, refunded_for
 
 ID_DIGITS_MIN = 6
@@ -23,7 +24,11 @@ async def refund(site: RunningSite, command: SiteCommand) -> SiteReply:
     if not ids or min(map(len, ids)) < ID_DIGITS_MIN:
         raise InputError("copy the receipt's id, which has 12 letters and digits, or its number")
     try:
-        text, facts = await refund_receipt(refunds, ids, command.amount, total=command.total)
+        kiosk = command.kiosk or site.settings.kiosk_path
+        done = await refund_bank_payment(refunds, ids, command.amount, kiosk=kiosk)
+        text, facts = done or await refund_receipt(
+            refunds, ids, command.amount, total=command.total
+        )
     finally:
         await refunds.close()
     return SiteReply(text=text, facts=facts)

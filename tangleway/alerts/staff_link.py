@@ -21,6 +21,9 @@ REFUSAL_SHOWN_US = 15 * S_PER_MINUTE * US_PER_S
 """How long staff see an unknown badge or an expired link among the alerts. The badge itself is
 never written to a file or a log. [µs]"""
 
+KIOSK_SOCKET = "kiosk.sock"
+"""The name of the socket in the kiosk's data folder."""
+
 
 class _Request(msgspec.Struct, frozen=True, kw_only=True, tag_field="do"):
     seller: str
@@ -63,6 +66,15 @@ class CheckPlace(_Request, frozen=True, kw_only=True, tag="place"):
     outlet: str
 
 
+class RefundBankPayment(_Request, frozen=True, kw_only=True, tag="refund"):
+    """A request to refund a receipt, if bank cards have paid it. Any seller may send it."""
+
+    sessions: tuple[str, ...]
+    """The whole ids of the receipt's sessions."""
+    amount: str
+    """All that the visitor should have back, as it was typed; empty for the receipt's sum."""
+
+
 class UnsoldCables(_Request, frozen=True, kw_only=True, tag="cables"):
     """A request to buy for those of some cables that are at members' own outlets."""
 
@@ -72,7 +84,7 @@ class UnsoldCables(_Request, frozen=True, kw_only=True, tag="cables"):
     """How long each cable has been in, by outlet. [real s]"""
 
 
-StaffRequest = (
+StaffRequest = RefundBankPayment | (
     CheckPlace | AskForReport | StartFreeCharge | StopPurchases | DismissShortfalls | UnsoldCables
 )
 
@@ -112,11 +124,27 @@ class SeenBadge(msgspec.Struct, frozen=True, kw_only=True):
         return f": probably {name}'s in another notation, so add it as shown" if name else ""
 
 
+class BankRefund(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of a `RefundBankPayment`. Sums are in base units."""
+
+    paid: int
+    before: int
+    """What the visitor had got back already, in whichever way."""
+    ordered: int
+    card: str
+
+
 class KioskReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The kiosk's answer to each request."""
 
     error: str = ""
     """Why nothing was done."""
+    exit_code: int = 0
+    """The exit code of that error; 0 from a kiosk of 0.11.0 or earlier."""
+    bank_refund: BankRefund | None = None
+    """None if the ledger has to pay the refund."""
+    takes_bank_cards: bool = True
+    """False if a refund has found bank cards turned off."""
     account: str = ""
     """The key with which the kiosk buys charges, hexadecimal."""
     time_zone: str = ""

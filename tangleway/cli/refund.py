@@ -38,8 +38,8 @@ def refund(
 ) -> int:
     """Refund a sale to the card or account that has paid it.
 
-    A receipt can be refunded once, so the command is safe to repeat. The refund gets a credit note,
-    and lowers the revenue and the VAT of today.
+    The command is safe to repeat: a receipt can be refunded once, and a bank card gets only what it
+    still lacks of the amount. The refund gets a credit note, and lowers today's revenue and VAT.
     """
     # The commands that open a barrier start sooner without this module.
     from tangleway.cli.receipt.refunding import refund_sale

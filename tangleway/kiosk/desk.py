@@ -6,6 +6,7 @@ from pathlib import Path
 import msgspec
 
 from ledger_core import InputError, TanglewayError, UnavailableError, format_money
+from tangleway.alerts.staff_link import KIOSK_SOCKET
 from tangleway.kiosk.card_cover import CardCover, cover_of
 from tangleway.kiosk.cards.book import number_of
 from tangleway.kiosk.cards.prepaid import PrepaidCards
@@ -15,8 +16,6 @@ from tangleway.kiosk.rfid.presented_ids import PresentedId
 from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.negotiation import Service
-
-SOCKET = "kiosk.sock"
 
 TEXT_LENGTH_MAX = 200
 """Maximum length of a name or reason in the book of cards, which keeps it forever. [characters]"""
@@ -122,7 +121,7 @@ class DeskAnswer(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 def desk_socket(settings: KioskSettings) -> Path:
     """Return the path of the socket for the operator's requests."""
-    return Path(settings.data) / SOCKET
+    return Path(settings.data) / KIOSK_SOCKET
 
 
 class Desk:

@@ -4,7 +4,8 @@ The *proof* is the file with the signed offer, bill and payment, which `tanglewa
 checks. It arrives some seconds after the payment, and all numbers of the receipt come from it.
 A charge that was bought in several parts has one proof for each part that has cost something.
 All sales of a stay get one receipt, when the car has left. It is stored under the last of them.
-Those that test money has paid get one of their own.
+Those that test money has paid get one of their own. The credit notes of bank payments follow the
+provider, so `bank.books` issues them.
 """
 
 import asyncio
@@ -29,7 +30,13 @@ from tangleway.records import (
 )
 from tangleway.records.finished import moment
 from tangleway.records.sales_receipts import LOST_TICKET
-from tangleway.runtime.accounts import ON_ACCOUNT, ReceiptBook, SaleDocument, joined_receipt
+from tangleway.runtime.accounts import (
+    ON_ACCOUNT,
+    CreditBooking,
+    ReceiptBook,
+    SaleDocument,
+    joined_receipt,
+)
 from tangleway.settings import settings_warnings
 
 ISSUE_INTERVAL_S = 2.0
@@ -127,18 +134,29 @@ class ReceiptIssuer:
             sessions = set(stored[0].sessions)
             covered = [each for each in unissued if sessions.intersection(_sessions_of(each))]
             if sale in covered:
-                refunded = sum(each.refunded for each in covered)
-                if stored[-1].refunded >= refunded:
-                    return stored
-                return self._book.issue(stored[0], refunded=refunded, at=now)
+                return self._with_credit_note(stored, covered, now)
             unissued = [each for each in unissued if each not in covered]
 
         is_over = all(each.stage is SaleStage.ENDED and not each.is_inside for each in visit)
         has_proofs = all(self._proofs(_sessions_of(each)) for each in unissued)
         if not (_has_cost(sale) and is_over and has_proofs):
             return []
-        refunded = sum(each.refunded for each in unissued)
-        return self._book.issue(self._new_receipt(unissued, visit), refunded=refunded, at=now)
+        stored = self._book.issue(self._new_receipt(unissued, visit), refunded=0, at=now)
+        return self._with_credit_note(stored, unissued, now)
+
+    def _with_credit_note(
+        self, stored: list[SaleDocument], sales: list[VisitorSale], now: dt.datetime
+    ) -> list[SaleDocument]:
+        """Return a receipt's documents, with a credit note for all that no bank has refunded."""
+        refunded = sum(each.refunded for each in sales if not each.payment_id)
+
+        def missing(documents: list[SaleDocument]) -> list[CreditBooking]:
+            receipt, *notes = documents
+            credited = -sum(each.content.total for each in notes if not each.provider_id)
+            amount = min(refunded - credited, receipt.content.total - documents[-1].refunded)
+            return [CreditBooking(amount)] if amount > 0 else []
+
+        return self._book.book(stored[0].sale, missing, at=now) if missing(stored) else stored
 
     def _new_receipt(self, sales: list[VisitorSale], visit: list[VisitorSale]) -> SaleDocument:
         """Return the receipt of some sales; `visit` also has those without a cost."""

@@ -28,6 +28,7 @@ from tangleway.alerts.staff_link import (
     DismissShortfalls,
     KioskPurchase,
     KioskReport,
+    RefundBankPayment,
     SeenBadge,
     StaffRequest,
     StartFreeCharge,
@@ -35,6 +36,7 @@ from tangleway.alerts.staff_link import (
     UnsoldCables,
 )
 from tangleway.kiosk.bank.payments import BankPayments
+from tangleway.kiosk.bank.staff_refunds import StaffRefunds
 from tangleway.kiosk.cards.book import number_of
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
@@ -108,6 +110,7 @@ class SiteStaffDesk:
     Args:
         otherwise: Answers the other requests. Its refusals of badges are remembered for staff.
         alerts: Returns all the kiosk's problems, for a charging site that runs without `site run`.
+        refunds: Refunds bank payments; None if bank cards are turned off.
     """
 
     def __init__(
@@ -118,12 +121,14 @@ class SiteStaffDesk:
         *,
         otherwise: Callable[[bytes, int], Awaitable[bytes]],
         alerts: Callable[[], Faults] = Faults,
+        refunds: StaffRefunds | None = None,
     ) -> None:
         self._kiosk = kiosk
         self._payments = payments
         self._ids = ids
         self._otherwise = otherwise
         self._alerts = alerts
+        self._refunds = refunds
         self._own_outlets = OwnOutlets(kiosk, payments.members)
         self._refused: deque[tuple[str, KioskPurchase, str]] = deque(maxlen=REFUSALS_KEPT)
         """The site, the attempt, and the badge if it is unknown."""
@@ -141,7 +146,7 @@ class SiteStaffDesk:
         try:
             report = await self._carry_out(request)
         except TanglewayError as error:
-            report = KioskReport(error=str(error))
+            report = KioskReport(error=str(error), exit_code=error.exit_code)
         return msgspec.json.encode(report)
 
     async def _carry_out(self, request: StaffRequest) -> KioskReport:
@@ -152,6 +157,8 @@ class SiteStaffDesk:
             return KioskReport()
         if 0 < request.until_us < SystemClock().now_us():
             raise RefusedError("the request has reached the kiosk too late: repeat it")
+        if isinstance(request, RefundBankPayment):
+            return await self._refund(request)
         if isinstance(request, StartFreeCharge):
             return KioskReport(purchases=(await self._start_free(request),))
         if isinstance(request, CheckPlace):
@@ -159,6 +166,10 @@ class SiteStaffDesk:
         if isinstance(request, DismissShortfalls):
             return KioskReport(purchases=await self._dismiss_shortfalls(request))
         return KioskReport(purchases=self._stop(request))
+
+    async def _refund(self, request: RefundBankPayment) -> KioskReport:
+        refund = None if self._refunds is None else await self._refunds.refund(request)
+        return KioskReport(bank_refund=refund, takes_bank_cards=self._refunds is not None)
 
     async def _check_place(self, request: CheckPlace) -> KioskReport:
         try:

@@ -1,179 +1,264 @@
-"""Refunds by staff and in Stripe's dashboard, disputes, failed requests and restarts, at random.
+"""Refunds from both sides, disputes, failed requests, crashes and restored backups, at random.
 
-The judge reads only Stripe's books and the kiosk's alerts.
+The judge reads only Stripe's balance, the file of the book of receipts, and the kiosk's alerts.
+Sums are cents.
 """
 
 import random
 import re
-from contextlib import suppress
-from types import SimpleNamespace
+import sqlite3
+from collections import Counter
+from contextlib import closing, suppress
 
 import pytest
-import structlog
-from aiohttp import ClientSession
 
-from ledger_core import UnavailableError
-from tangleway.alerts.alert import fault_alerts
-from tangleway.kiosk.bank import refunds
-from tangleway.kiosk.bank.payments import BankPayments
-from tangleway.kiosk.bank.provider import PageOrder, Repayments
-from tangleway.kiosk.bank.records import BankPayment
-from tangleway.kiosk.bank.stripe import Stripe
-from tangleway.kiosk.offers.quotes import ShownPrice
-from tangleway.runtime import SqlJournal
-from tests.support.kiosk.bank_card_town import CENT, EURO
-from tests.support.kiosk.stripe_account import DAY_S, OLD_VERSION, Refusal
-from tests.support.kiosk.stripe_checkout import KEY, checkout
-from tests.support.town.shops import tariff
+from ledger_core import RefusedError, UnavailableError
+from tangleway.kiosk.bank import bookings, stripe
+from tangleway.kiosk.bank.provider import Repayments
+from tests.support.kiosk.bank_card_town import CENT
+from tests.support.kiosk.bank_office import AUTHORISED, HOUR_S, open_office
+from tests.support.kiosk.stripe_account import DAY_S, DISPUTE_STATUSES, UNPAID_REFUNDS, Refusal
 
-AUTHORISED = 300
 FAULTS = ("offline", "429", "500", "late 500", "lost")
-START_S = 1_800_000_000
+
+NEXT_STATUSES = {
+    "warning_needs_response": ["warning_under_review", "warning_closed", "needs_response"],
+    "warning_under_review": ["warning_closed", "needs_response"],
+    "needs_response": ["under_review", "lost", "won"],
+    "under_review": ["lost", "won"],
+    "lost": ["won"],
+}
+
+
+class Crash(BaseException):
+    """Ends the kiosk at once: nothing in it catches this."""
 
 
 class Case:
-    """One payment. Sums are cents."""
+    """Two payments of this site, and one of another site with the same account."""
 
-    def __init__(self, seed, client, journal):
-        self.chance, self.client, self.journal = random.Random(seed), client, journal
-        self.now_s, self.ordered, self.overpaid, self.story = START_S, 0, 0, []
-        self.cost = self.chance.choice([20, 150, 200, 300, self.chance.randint(1, 300)])
-
-    async def restart(self):
-        clock = SimpleNamespace(now_us=lambda: self.now_s * 10**6)
-        runtime = SimpleNamespace(
-            journal=self.journal, clock=clock, log=structlog.get_logger(), currency=EURO
-        )
-        provider = Stripe(self.client, address=self.stripe.address, key=KEY, clock=clock)
-        self.kiosk = BankPayments(runtime, provider, cards=None)
-        await self.kiosk.load()
+    def __init__(self, seed, office):
+        self.chance, self.office, self.stripe = random.Random(seed), office, office.stripe
+        self.story, self.overpaid, self.writes_left = [], 0, None
+        self.has_late_failure = False
 
     async def sell(self):
-        """Let a visitor pay; in one case of three, 0.10.0 has captured the cost."""
-        self.is_old = self.cost >= 50 and self.chance.random() < 1 / 3
-        texts = dict.fromkeys(("key", "title", "note", "language", "return_address"), "en")
-        until_us = (self.now_s + 3_600) * 10**6
-        order = PageOrder(amount=AUTHORISED * CENT, currency="EUR", until_us=until_us, **texts)
-        page = await self.kiosk.provider.open_page(order)
-        self.payment = self.stripe.authorise(self.stripe.sessions[page.id])
-        if self.is_old:
-            self.stripe.capture(self.payment, self.cost, OLD_VERSION)
-
-        quote = ShownPrice(seller="mill", place="", tariff=tariff(flat=1), at_most=order.amount)
-        facts = {"page": page, "payment_id": self.payment.id, "may_list_rest": self.is_old}
-        record = BankPayment(number="1", payer="", quote=quote, order=order, opened_us=0, **facts)
-        await self.kiosk.records.set("1", record)
+        chance, office = self.chance, self.office
+        self.stripe.exchange_rate = chance.choice([None, None, 1.17])
+        self.own = []
+        for _ in range(2):
+            cost = chance.choice([20, 150, 200, 300, chance.randint(1, 300)])
+            if chance.random() < 0.2:
+                await self.fail_request()
+            payment = await office.sell(cost, is_old=cost >= 50 and chance.random() < 0.3)
+            # Without a reason, nothing tells a refund of the released rest from that rest.
+            payment.rest = payment.refunds[:1] if payment.received == cost else []
+            payment.ordered = payment.most_refunded = 0
+            self.own.append(payment)
+            if payment.kept == cost and chance.random() < 0.3:
+                await self.book_as_released(payment)
+        self.foreign = await office.sell_elsewhere(200)
+        self.foreign.rest, self.foreign.cost = [], 200
+        await office.back_up()
 
         usual = self.stripe.refund
 
         def watched(payment, cents, **more):
             refund = usual(payment, cents, **more)
-            if "metadata" in more:
-                self.overpaid = max(self.overpaid, -self.lacking)
+            if "metadata" in more and refund["status"] not in UNPAID_REFUNDS:
+                self.overpaid = max(self.overpaid, payment.cost - payment.ordered - payment.kept)
             return refund
 
         self.stripe.refund = watched
 
-    @property
-    def lacking(self):
-        """What the visitor lacks of all that was ordered; negative for too much."""
-        return self.payment.kept - (self.cost - self.ordered)
+    async def book_as_released(self, payment):
+        cents = self.chance.randint(1, payment.cost)
+        if self.chance.random() < 0.5:
+            self.stripe.refund(payment, cents)
+        else:
+            self.stripe.dispute(payment, cents, self.chance.choice(["needs_response", "lost"]))
+        await self.office.book_as_released(payment, cents)
 
-    async def wait(self, seconds=None):
-        """Let time pass, while the kiosk repeats what is not done."""
-        for step_s in 0, seconds or self.chance.choice([15, 15, 60, 3_600]):
-            self.now_s += step_s
-            with suppress(UnavailableError):
-                await self.kiosk.capture("1", self.cost * CENT)
-                await self.kiosk.refund("1", self.ordered * CENT)
-            await self.kiosk.refunds.check_next()
+    def any_payment(self):
+        return self.chance.choice([*self.own, *self.own, self.foreign])
 
-    async def order(self):
-        self.ordered = self.chance.choice([self.cost, self.chance.randint(self.ordered, self.cost)])
-        await self.wait(1)
+    def new_order(self):
+        payment = self.chance.choice(self.own)
+        sums = [payment.cost, payment.ordered or 1, self.chance.randint(1, payment.cost)]
+        cents = self.chance.choice(sums)
+        payment.ordered = max(payment.ordered, cents)
+        return payment, cents
+
+    async def refund_by_staff(self):
+        payment, cents = self.new_order()
+        with suppress(RefusedError, UnavailableError):
+            await self.office.refund(payment, cents=cents)
+
+    async def refund_by_seller(self):
+        payment, cents = self.new_order()
+        with suppress(UnavailableError):
+            await self.office.payments.refund(payment.number, cents * CENT)
 
     async def refund_in_dashboard(self):
-        sums = [self.lacking, AUTHORISED - self.cost, self.chance.randint(1, self.cost)]
+        payment = self.any_payment()
+        sums = [payment.kept, AUTHORISED - payment.cost, self.chance.randint(1, payment.cost)]
         with suppress(Refusal):
             reason = self.chance.choice([None, "requested_by_customer"])
-            self.stripe.refund(self.payment, self.chance.choice(sums), reason=reason)
+            self.stripe.refund(payment, self.chance.choice(sums), reason=reason)
 
     async def dispute(self):
-        payment = self.payment
-        if payment.kept > 0 and not payment.disputes:
-            cents = self.chance.choice([payment.kept, self.chance.randint(1, payment.kept)])
-            status = self.chance.choice(["needs_response"] * 2 + ["warning_needs_response"])
-            self.stripe.dispute(payment, cents, status)
-        elif payment.disputes and payment.disputes[0]["status"] == "needs_response":
-            self.stripe.close_dispute(payment, self.chance.choice(["won", "lost"]))
+        payment = self.any_payment()
+        if payment.disputes and (later := NEXT_STATUSES.get(payment.disputes[-1]["status"])):
+            self.stripe.close_dispute(payment, self.chance.choice(later))
+        elif payment.kept > 0:
+            sums = [payment.kept, payment.received, self.chance.randint(1, payment.kept)]
+            status = self.chance.choice(sorted(DISPUTE_STATUSES))
+            # A dispute that is prevented may have cost nothing.
+            has_left = self.chance.random() < 0.7 if status == "prevented" else None
+            self.stripe.dispute(payment, self.chance.choice(sums), status, has_left=has_left)
 
     async def send_refund_back(self):
-        real = self.payment.refunds[self.is_old and self.cost < AUTHORISED :]
-        if real := [each for each in real if each["status"] != "failed"]:
-            self.stripe.fail_refund(self.payment, self.chance.choice(real))
+        payment = self.any_payment()
+        paid = [it for it in payment.refunds if it["status"] not in UNPAID_REFUNDS]
+        if real := [each for each in paid if each not in payment.rest]:
+            status = self.chance.choice(sorted(UNPAID_REFUNDS))
+            self.stripe.fail_refund(payment, refund := self.chance.choice(real), status)
+            self.has_late_failure |= self.office.now_s > refund["created"] + 89 * DAY_S
 
     async def fail_request(self):
         self.stripe.faults.append((self.chance.choice(FAULTS), "refunds"))
 
     async def change_balance(self):
-        self.stripe.refund_status = self.chance.choice(["succeeded", "pending", "failed"])
+        statuses = ["succeeded", "succeeded", "pending", "requires_action", "failed"]
+        self.stripe.refund_status = self.chance.choice(statuses)
+
+    async def change_connection(self):
+        self.stripe.is_offline = self.chance.random() < 0.3
+        self.stripe.forbidden = {"GET disputes"} if self.chance.random() < 0.3 else set()
+
+    async def wait(self):
+        await self.office.wait(self.chance.choice([15, HOUR_S, HOUR_S, DAY_S, 40 * DAY_S]))
+
+    async def crash_soon(self):
+        """Let the kiosk die just before or after one of its next writes or requests."""
+        self.writes_left = self.chance.randint(0, 8)
+        office = self.office
+
+        def count():
+            self.writes_left -= 1
+            if self.writes_left == -1:
+                raise Crash
+
+        def counted(usual):
+            async def call(*values, **named):
+                count()
+                result = await usual(*values, **named)
+                count()
+                return result
+
+            return call
+
+        office.journal.transact = counted(office.journal.transact)
+        office.payments.note_booked = counted(office.payments.note_booked)
+        office.payments.provider.refund = counted(office.payments.provider.refund)
 
     async def play(self):
-        await self.restart()
+        office = self.office
         await self.sell()
-        steps = [self.order, self.refund_in_dashboard, self.fail_request] * 2
-        steps += [self.dispute, self.dispute, self.send_refund_back, self.change_balance]
-        await self.wait(1)
-        for step in self.chance.choices([*steps, self.restart, self.wait], k=10):
-            await step()
-            self.story.append((step.__name__, self.ordered, self.payment.kept))
-        self.stripe.faults.clear()
-        for _ in range(3):
-            await self.wait(DAY_S)
+        steps = [self.refund_by_staff, self.dispute, self.wait] * 3
+        steps += [self.refund_in_dashboard, self.send_refund_back, self.fail_request] * 2
+        steps += [self.refund_by_seller, self.change_balance, self.change_connection]
+        steps += [self.crash_soon, self.crash_soon, office.start, office.back_up, office.restore]
+        for step in self.chance.choices(steps, k=24):
+            try:
+                await step()
+            except Crash:
+                await office.start()
+            self.story.append((step.__name__, *((it.ordered, it.kept) for it in self.own)))
+            for each in self.own:
+                paid = [it for it in each.refunds if it["status"] not in UNPAID_REFUNDS]
+                refunded = sum(it["amount"] for it in paid if it not in each.rest)
+                each.most_refunded = max(each.most_refunded, refunded)
+
+        self.writes_left = -1
+        self.stripe.is_offline, self.stripe.faults, self.stripe.forbidden = False, [], set()
+        for payment in self.own:
+            if any(it["status"] in {"needs_response", "under_review"} for it in payment.disputes):
+                self.stripe.close_dispute(payment, self.chance.choice(["won", "lost"]))
+        for _ in range(2):
+            await office.wait(HOUR_S)
+        if self.has_late_failure:  # Such old refunds are read only once a day.
+            await office.wait(DAY_S)
 
     def judge(self):
-        alerts = {each.kind: each.problem for each in fault_alerts(self.kiosk.alerts)}
-        facts = self.cost, self.story, alerts
-        assert self.payment.kept >= 0, facts
-        assert not self.overpaid, ("the kiosk has paid more than was ordered", facts)
-        if self.lacking > 0:
-            assert alerts.keys() - {"bank-refund-unbooked"}, ("money is missing in silence", facts)
-        elif all(each["status"] != "pending" for each in self.payment.refunds):
-            assert alerts.keys() <= ({"bank-refund-unbooked"} if self.lacking else set()), facts
-        for told in re.findall(r"refund of ([\d.]+)", alerts.get("bank-refund-failed", "")):
-            assert round(float(told) * 100) <= self.lacking, ("staff would pay too much", facts)
+        office = self.office
+        assert not self.overpaid, ("the kiosk has paid more than was ordered", self.story)
+        assert not office.documents(self.foreign)
+        alerts = [str(each) for _, each in office.payments.alerts.problems()]
+        for payment in self.own:
+            documents = office.documents(payment)
+            facts = payment.cost, documents, payment.balance, alerts, self.story
+            kept = min(max(payment.kept, 0), payment.cost)
+            assert office.booked(payment) == kept, ("the books differ from Stripe", facts)
+
+            sums = Counter()
+            for name, total in documents:
+                sums[name] -= total
+            for each in (*payment.refunds, *payment.disputes):
+                assert sums[each["id"]] <= each["amount"], ("it was booked twice", facts)
+
+            excess = payment.received - payment.cost
+            promised = max(payment.ordered + excess, payment.most_refunded)
+            lacking = promised - (payment.received - payment.kept)
+            pattern = rf"refund of ([\d.]+) € for the payment {payment.id} has failed"
+            for told in re.findall(pattern, " ".join(alerts)):
+                assert round(float(told) * 100) <= lacking, ("staff would pay too much", facts)
+
+        with closing(sqlite3.connect(office.book.file)) as book:
+            numbers = book.execute("SELECT series, number FROM document").fetchall()
+        assert len(set(numbers)) == len(numbers)
 
 
 async def play(seed, folder):
-    journal = await SqlJournal.open(folder / f"{seed}.db")
-    try:
-        async with ClientSession() as client:
-            case = Case(seed, client, journal)
-            async with checkout(lambda: case.now_s) as case.stripe:
-                await case.play()
-                case.judge()
-    finally:
-        await journal.close()
-
-
-@pytest.mark.parametrize(
-    "seeds", [range(60), pytest.param(range(60, 1_000), marks=pytest.mark.slow)], ids=str
-)
-async def test_visitor_gets_back_what_was_ordered_or_staff_get_an_alert(seeds, tmp_path):
-    for seed in seeds:
+    (folder := folder / str(seed)).mkdir()
+    async with open_office(folder) as office:
+        case = Case(seed, office)
         try:
-            await play(seed, tmp_path)
+            await case.play()
+            case.judge()
         except AssertionError as error:
             error.add_note(f"The seed is {seed}.")
             raise
 
 
-async def test_judge_notices_a_kiosk_that_overlooks_refunds_in_the_dashboard(tmp_path, monkeypatch):
-    def blind(orders, found):
-        return usual(orders, Repayments(refunds=tuple(it for it in found.refunds if it.purpose)))
+@pytest.fixture(autouse=True)
+def _short_pages(monkeypatch):
+    monkeypatch.setattr(stripe, "LIST_SIZE", 2)
 
-    usual = refunds.compared
-    monkeypatch.setattr(refunds, "compared", blind)
-    with pytest.raises(AssertionError, match="paid more than was ordered|would pay too much"):  # noqa: PT012, RUF043
-        for seed in range(60):
+
+SLOW = [pytest.param(range(it, it + 240), marks=pytest.mark.slow) for it in range(40, 1_000, 240)]
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("seeds", [range(40), (176, 470, 595, 854, 980), *SLOW], ids=str)
+async def test_books_end_equal_to_stripe_and_nobody_is_paid_twice(seeds, tmp_path):
+    for seed in seeds:
+        await play(seed, tmp_path)
+
+
+def without_dashboard(found):
+    return sum(each.paid for each in found.refunds if each.purpose)
+
+
+@pytest.mark.parametrize(
+    ("owner", "name", "error", "verdict"),
+    [
+        (Repayments, "refunded", property(without_dashboard), "paid more|would pay too much"),
+        (bookings, "_without_id", lambda *_: [], "differ from Stripe"),
+    ],
+)
+async def test_judge_notices_a_planted_error(owner, name, error, verdict, tmp_path, monkeypatch):
+    monkeypatch.setattr(owner, name, error)
+    with pytest.raises(AssertionError, match=verdict):  # noqa: PT012
+        for seed in range(40):
             await play(seed, tmp_path)

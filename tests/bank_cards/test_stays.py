@@ -11,7 +11,6 @@ import pytest
 
 from ledger_core import TOKEN
 from parking_agent import ParkingPricing
-from tangleway.accounting import bank_accounts
 from tangleway.kiosk.bank import sales
 from tangleway.kiosk.sales import refunds
 from tangleway.runtime import Refunds
@@ -161,13 +160,6 @@ async def test_refund_is_made_only_once_although_stripes_response_is_lost(
     await visitor.until("back.")
     assert (await street.sale()).refunded == 20 * CENT
     assert await street.stripe.money() == [("succeeded", paid - 20)]
-
-    # The accounts have it once, in a row of its own.
-    stored = await street.kiosk._payments.records.all()
-    monkeypatch.setattr(bank_accounts, "stored_bank_payments", lambda _: stored.values())
-    table = bank_accounts.bank_payments_table(street.settings, since=None, until=None)
-    rows = [dict(zip(table.head, row, strict=True)) for row in table.rows]
-    assert [(row["paid"] * 100, row["refunded"] * 100) for row in rows] == [(paid, 0), (0, 20)]
 
 
 async def test_parking_longer_than_the_card_authorisation_still_pays_the_actual_cost(

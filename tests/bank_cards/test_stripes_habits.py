@@ -1,16 +1,12 @@
 """What Stripe does beyond its formats: repeated errors, limits on reads, and its own sentences."""
 
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 from structlog.testing import capture_logs
 
 from ledger_core import Currency, InputError
-from ledger_core.units import US_PER_DAY
-from tangleway.kiosk.bank.refunds import BankRefunds
 from tangleway.kiosk.bank.setup import bank_payments
-from tangleway.runtime import SqlJournal
 from tests.support.kiosk.bank_card_town import Street, Visitor
 from tests.support.kiosk.stripe_checkout import KEY
 
@@ -82,27 +78,6 @@ async def test_refund_that_stays_pending_or_fails_later_raises_an_alert(street: 
     status = "failed"
     await street.until(lambda: "has failed" in alert(street))
     assert street.stripe.requests.count("POST refunds") == 1
-
-
-async def test_unconfirmed_refund_survives_a_restart_but_is_not_retried_after_a_day(
-    street: Street,
-) -> None:
-    """Stripe has forgotten the key by then."""
-    await stop_and_pay(street, await charging(street, 60))
-    journal, clock = await SqlJournal.open(street.folder / "journal.db"), street.town.clock
-    runtime = replace(street.shop.runtime, journal=journal)
-    tomorrow = SimpleNamespace(now_us=lambda: clock.now_us() + US_PER_DAY)
-    before = BankRefunds(runtime, street.payments.provider)
-    after = BankRefunds(replace(runtime, clock=tomorrow), street.payments.provider)
-    street.stripe.faults = [("500", "refunds")]
-    try:
-        (payment,) = (await street.payments.records.all()).values()
-        await before.order(payment, 200_000, purpose="refund")
-        await after.load()
-        await after.check_next()
-    finally:
-        await journal.close()
-    assert (len(after.alerts), street.stripe.requests.count("POST refunds")) == (1, 1)
 
 
 async def test_a_refund_that_was_made_despite_a_server_error_is_not_repeated(

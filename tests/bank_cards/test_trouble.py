@@ -84,6 +84,22 @@ async def test_capture_that_keeps_failing_is_an_alert_but_one_failure_is_not(str
     assert (street.alerts(), street.stripe.latest.kept) == ({}, street.earned())
 
 
+async def test_new_key_and_a_restart_end_the_alerts_about_an_expired_one(street):
+    visitor = await charging(street)
+    street.stripe.keys = {"rk_live_new"}
+    await visitor.tap("Stop")
+    await street.until(street.alerts)
+    await restart_with(street, KEY)
+    await street.until(lambda: len(street.alerts()) == 2)
+    assert street.alerts().keys() == {"bank-cards-unavailable", "bank-payment-stuck"}
+    assert all("stripe_key_file" in each for each in street.alerts().values())
+
+    await restart_with(street, "rk_live_new")
+    await street.until_ended()
+    await street.town.clock.sleep(60)
+    assert (street.alerts(), street.stripe.latest.kept) == ({}, street.earned())
+
+
 @pytest.mark.alerts("bank-payment-lost")
 async def test_cancelled_authorisation_is_an_alert_that_outlasts_a_restart(street):
     visitor = await charging(street)

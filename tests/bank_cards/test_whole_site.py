@@ -14,6 +14,7 @@ from tests.support.kiosk.bank_card_site import (
     alerts,
     create,
     document,
+    kept_in_books,
     pay,
     table,
     total_on,
@@ -45,7 +46,6 @@ def test_test_sale_at_a_real_toll_gate_is_marked_and_later_trouble_raises_alerts
     sale = pay(owner, "mill-toll")
     assert "Test mode" not in "".join([*owner.pages, document(owner, f"{sale}/receipt")])
     assert alerts(owner) == []
-    owner.stripe.refund_status = "failed"
     owner.do("site refund 1 --reason trial")
     owner.do("site refund 2 1.00 --reason goodwill")
     assert "Test mode" in document(owner, f"{trial}/credit-note")
@@ -68,6 +68,7 @@ def test_test_sale_at_a_real_toll_gate_is_marked_and_later_trouble_raises_alerts
         *(("0.00", "1.00", ""), ("2.50", "0.00", "")),
     ]
 
+    owner.stripe.fail_refund(owner.stripe.latest, owner.stripe.latest.refunds[0])
     wait_for(lambda: alerts(owner) == ["bank-refund-failed"], "the alert about the refund")
     owner.stripe.keys.clear()
     assert "Bank cards cannot be used now" in pay(owner, "mill-toll")
@@ -105,13 +106,14 @@ def test_payments_of_0_10_0_are_captured_and_refunded_to_the_cent_after_an_upgra
     assert second.balance == [("charge", second_cost * 100)]
     stripe.refund(first, 100)
     owner.do("site refund 1 1.50 --reason test")
-    assert total_on(document(owner, f"{captured}/credit-note")) == Decimal("-1.50")
-    assert "only once" in owner.attempt("site refund 1 1.50 --reason test").stderr
+    notes = document(owner, f"{captured}/credit-note")
+    assert re.findall(r"Total (\S+) €", notes) == ["-1.00", "-0.50"]
+    assert "nothing is due" in owner.do("site refund 1 1.50 --reason test")
 
     assert [each["amount"] for each in first.refunds[1:]] == [100, 50]
     assert first.kept == first_cost * 100 - 150
     assert document(owner, f"{captured}/receipt") == receipt
-    expected = [(first_cost, 0), (second_cost, 0), (0, Decimal("1.50"))]
+    expected = [(first_cost, 0), (second_cost, 0), (0, 1), (0, Decimal("0.50"))]
     assert [(Decimal(it["EUR"]), Decimal(it["given back"])) for it in owner.sales()] == expected
     rows = table(owner, "kiosk export")
     assert [(Decimal(it["paid"]), Decimal(it["refunded"])) for it in rows] == expected
@@ -161,3 +163,54 @@ def test_doctor_opens_a_payment_page_and_leaves_none_open(owner, name, value, st
     assert (words in said, KEY in said) == (True, False)
     pages = [each.status for each in owner.stripe.sessions.values()]
     assert pages == (["expired"] if standing in {"ok", "warning"} else [])
+
+
+@pytest.mark.timeout(300)
+def test_money_that_stripe_returns_after_a_ledger_move_is_in_all_totals_and_documents(owner):
+    create(owner, "--emulated", *TOLL)
+    owner.start()
+    stripe, pages = owner.stripe, []
+    for _ in range(6):
+        owner.do("site drive gate")
+        pages.append(pay(owner, "mill-toll"))
+        document(owner, f"{pages[-1]}/receipt")
+    never, lost, later, won, prevented, late_win = stripe.payments.values()
+    owner.stop()
+    owner.do("ledger move data --to data-2")
+    owner.start()
+
+    stripe.refund(never, 250)
+    stripe.dispute(lost, status="lost")
+    stripe.dispute(won)
+    stripe.dispute(prevented, status="prevented")
+    stripe.dispute(late_win, status="lost")
+    said = owner.do("site refund 3 0.50 --reason goodwill")
+    assert re.match(r"0.50 € of 2.50 € were refunded for receipt \w+, to the bank card Visa", said)
+    assert "is disputed" in owner.attempt("site refund 4 --reason dispute").stderr
+    assert "nothing is due" in owner.do("site refund 5 --reason dispute")
+    wait_for(lambda: alerts(owner) == ["bank-dispute-open"], "the alert about the dispute")
+
+    stripe.refund(later, 100)
+    stripe.close_dispute(won, "won")
+    stripe.close_dispute(late_win, "won")
+    assert owner.ask("site refund 3 2.50 --reason rest")["ordered"] == 1_000_000
+    wait_for(lambda: kept_in_books(owner) == 5 and not alerts(owner), "the right totals")
+    assert [each.kept for each in stripe.payments.values()] == [0, 0, 0, 250, 0, 250]
+    month, _ = table(owner, "sessions export --by month")
+    assert [month[each] for each in ("EUR", "given back", "VAT 19 %")] == ["15.00", "10.00", "0.80"]
+    assert all(each["number"] for each in owner.sales())
+    sums = r"today 15\.00 € in 6 sales.*\nrefunded +today 10\.00 €"
+    wait_for(lambda: re.search(sums, owner.attempt("status").stdout), "the sums of the status")
+
+    listed = owner.ask("sessions list")
+    assert (listed["revenue"], listed["refunded"]) == (5_000_000, 10_000_000)
+    third = next(each["receipt"] for each in listed["rows"] if each["number"] == "3")
+    reasons = [each["refund_reason"] for each in listed["rows"] if each["receipt"] == third]
+    assert reasons[1:] == ["goodwill", "refunded in Stripe's dashboard", "rest"]
+    shown = owner.do("receipt show 6 --data .")
+    assert re.search(
+        rf"Correction .*{late_win.disputes[0]['id']}.*Total +2\.50 €", shown, re.DOTALL
+    )
+    page = document(owner, f"{pages[5]}/credit-note")
+    assert re.search("Credit note .* Total -2.50 € .* Refund reversed .* Total 2.50 €", page)
+    assert "Total -2.50 €" in document(owner, f"{pages[0]}/credit-note")

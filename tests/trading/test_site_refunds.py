@@ -53,7 +53,7 @@ async def sales(town: Town) -> list:
 
 async def order(runtime, entries: list, amount: str = "") -> str:
     ids = ", ".join(each.dialogue[:12] for each in entries)
-    site = SimpleNamespace(connected=lambda: runtime)
+    site = SimpleNamespace(connected=lambda: runtime, settings=SimpleNamespace(kiosk_path=None))
     return (await refund(site, SiteCommand(verb="refund", target=ids, amount=amount))).text
 
 
@@ -231,6 +231,11 @@ async def test_no_refund_exceeds_the_sum_on_the_receipt(town: Town) -> None:
         (entry,), before = await sales(town), town.balance("mill")
         async with town.runtime(MILL, "charger") as runtime:
             command = SiteCommand(verb="refund", target=entry.dialogue, total=10_000)
-            await refund(SimpleNamespace(connected=lambda: runtime), command)
+            await refund(
+                SimpleNamespace(
+                    connected=lambda: runtime, settings=SimpleNamespace(kiosk_path=None)
+                ),
+                command,
+            )
 
         assert town.balance("mill") == before - 10_000 > 0

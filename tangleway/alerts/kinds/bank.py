@@ -51,10 +51,11 @@ REFUND_FAILED = AlertKind(
     severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="the refund of {amount} for the payment {payment} has failed at Stripe",
-    remedy="refund this sum in its dashboard, or else pay the visitor in another way",
-    meaning="The visitor lacks this much of a credit note: Stripe or the bank has refused the"
-    " refund, or you have won a dispute that was booked. The alert ends when Stripe has the refund,"
-    " or after a week.",
+    remedy="refund this sum in its dashboard, or repeat tangleway site refund",
+    meaning="Stripe or the visitor's bank has refused the refund, so the visitor lacks this sum,"
+    " and your books keep it. The alert ends when Stripe has the refund, or after a week.",
+    steps="Refund this sum in Stripe's dashboard, or run `tangleway site refund` again with the"
+    " whole sum. If the card is closed, pay the visitor in another way, and tell your accountant.",
 )
 
 REFUND_UNCONFIRMED = AlertKind(
@@ -79,27 +80,44 @@ REFUND_WAITS = AlertKind(
 )
 REFUND_BLOCKED = REFUND_WAITS.worded(
     "the refund of {amount} for the payment {payment} waits for the end of a dispute",
-    "answer that in Stripe's dashboard",
-)
-DISPUTE_UNREAD = REFUND_WAITS.worded(
-    "the refund of {amount} for the payment {payment} meets a dispute whose sum is unknown",
-    "let the key in stripe_key_file read Disputes",
+    "answer that in Stripe's dashboard, and let the key read Disputes",
 )
 
-REFUND_UNBOOKED = AlertKind(
-    code="bank-refund-unbooked",
+DISPUTE_OPEN = AlertKind(
+    code="bank-dispute-open",
     severity=Severity.SOON,
     sales=Sales.GO_ON,
-    cause="the visitor of the payment {payment} has got {amount} more back than your books say",
-    remedy="book it with tangleway site refund",
-    meaning="Refunds in Stripe's dashboard, or a dispute, have returned more than the sale's credit"
-    " notes. A receipt that has a refund gets no second one, so the exports then lack this sum."
-    " The visitor has the money: do not pay it again. The alert ends after a week.",
+    cause="a visitor's bank disputes {amount} of the payment {payment}",
+    remedy="answer or accept the dispute in Stripe's dashboard, before its deadline",
+    meaning="Without an answer, you lose the sum and a fee. Do not refund it: a lost dispute is"
+    " booked by itself. The alert ends within an hour of your answer.",
+    steps="Answer or accept the dispute in Stripe's dashboard. Your evidence is the receipt, which"
+    " `tangleway kiosk export` names beside the payment's id.",
 )
-REFUND_UNBOOKABLE = REFUND_UNBOOKED.worded(
-    "the visitor of the payment {payment} has got {amount} more back than its credit note says",
-    "tell your accountant this sum, because a receipt gets no second refund in the books",
+
+DISPUTES_UNREAD = AlertKind(
+    code="bank-disputes-unread",
+    severity=Severity.WARNING,
+    sales=Sales.GO_ON,
+    cause="the key for Stripe may not read disputes, so lost ones are not booked",
+    remedy="in Stripe's dashboard, let the key in stripe_key_file read Disputes",
+    meaning="Refunds are still booked. Within an hour of getting that permission, the kiosk books"
+    " the earlier disputes, too, and ends the warning.",
 )
+
+BOOKS_BEHIND = AlertKind(
+    code="bank-books-behind",
+    severity=Severity.SOON,
+    sales=Sales.GO_ON,
+    cause="refunds and disputes are not booked, because {cause}",
+    remedy="{remedy}",
+    meaning="For an hour, the kiosk could not read Stripe's lists, or could not write to the book"
+    " of receipts. It keeps trying, and then books all that it has missed.",
+    steps="Run `tangleway doctor --site .`. If the key has expired, save a new one of the same"
+    " Stripe account, and restart the site.",
+)
+
+# Releases up to 0.11.0 had the code `bank-refund-unbooked`. It is never used again.
 
 TEST_KEY = AlertKind(
     code="bank-test-key",

@@ -8,7 +8,7 @@ from ledger_core import InputError, UnavailableError, currency_in_use
 from tangleway.basics.terminal_lines import say
 from tangleway.cli.arguments.options import SESSION_DIGITS_MIN
 from tangleway.cli.gate_orders import reason_or_ask, send_and_print, send_order, sites_currency
-from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
+from tangleway.cli.receipt.refundable import find_receipt, kiosk_to_ask, sessions_to_refund
 from tangleway.cli.site.sending import act
 from tangleway.negotiation import Service
 from tangleway.operations.folders.network_currency import adopt_currency, settings_currency
@@ -24,9 +24,10 @@ def refund_sale(site: Path | None, receipt: str, *, amount: str, reason: str, js
     if not gates_at(path) or _is_charge(path, receipt):
         return _refund_charge(site, receipt, amount=amount, reason=reason, json=json)
 
-    gate, sessions = _sessions_named(receipt, path)
+    gate, sessions, issued = _sessions_named(receipt, path)
     who = " ".join(sessions)
     order: dict[str, Any] = {"verb": "refund", "who": who, "reason": reason_or_ask(reason)}
+    order |= kiosk_to_ask(issued, path)
     if amount:
         adopt_currency(
             settings_currency(gate.settings_file)
@@ -37,22 +38,22 @@ def refund_sale(site: Path | None, receipt: str, *, amount: str, reason: str, js
 
 
 def _refund_charge(site: Path | None, receipt: str, *, amount: str, reason: str, json: bool) -> int:
-    issued = _charges_receipt(find_site(site), receipt)
+    found = find_site(site)
+    issued = _charges_receipt(found, receipt)
+    file = found.settings_file
     code = act(
         site,
         "refund",
-        target=" ".join(sessions_to_refund(issued)) if issued else receipt_id(receipt),
+        target=" ".join(sessions_to_refund(issued, file)) if issued else receipt_id(receipt),
         amount=amount,
         total=issued.content.total if issued else None,
         reason=reason,
         json=json,
+        **kiosk_to_ask(issued, file),
     )
-    if issued is not None and issued.site and not code and not json:
-        card = f"bank card {issued.card}".strip() if issued.payment_id else "visitor's card"
-        card = "member's bill" if issued.card == ON_ACCOUNT else card
+    if issued is not None and issued.site and not (issued.payment_id or code or json):
+        card = "member's bill" if issued.card == ON_ACCOUNT else "visitor's card"
         say(f"the kiosk passes that on to the {card}, and issues the credit note")
-        if issued.payment_id:
-            say("refunds in Stripe's dashboard and disputes count as a part of that sum")
     return code
 
 
@@ -81,8 +82,11 @@ def _has_session(gate: FoundGate, typed: str) -> bool:
     return False
 
 
-def _sessions_named(typed: str, config: Path) -> tuple[FoundGate, list[str]]:
-    """Return the seller, and all sessions of a receipt if a text names one; else that text."""
+def _sessions_named(typed: str, config: Path) -> tuple[FoundGate, list[str], SaleDocument | None]:
+    """Return the seller, all sessions of the receipt that a text names, and that receipt.
+
+    If the text names a single session, it is returned as it is.
+    """
     gates = find_gates(config)
     near = [config, gates[0].socket.parent, *(each.journal.parent for each in gates)]
     try:
@@ -92,7 +96,8 @@ def _sessions_named(typed: str, config: Path) -> tuple[FoundGate, list[str]]:
             raise
         issued = None
     if issued is None:
-        return next((each for each in gates[1:] if _has_session(each, typed)), gates[0]), [typed]
+        gate = next((each for each in gates[1:] if _has_session(each, typed)), gates[0])
+        return gate, [typed], None
     if issued.content.service is Service.CHARGE:
         raise InputError(f"receipt {typed} is for a charge: name the charging site in --config")
 
@@ -100,8 +105,8 @@ def _sessions_named(typed: str, config: Path) -> tuple[FoundGate, list[str]]:
     name = receipt_id(typed)
     is_session = len(name) >= SESSION_DIGITS_MIN and name != issued.content.number
     if is_session and any(each.startswith(name) for each in issued.sessions):
-        return gate, [typed]
-    return gate, sessions_to_refund(issued)
+        return gate, [typed], issued
+    return gate, sessions_to_refund(issued, config), issued
 
 
 def parts_to_refund(site: FoundSite, name: str) -> list[str]:
@@ -111,7 +116,7 @@ def parts_to_refund(site: FoundSite, name: str) -> list[str]:
         RefusedError: The kiosk could no longer pass the refund on to its visitor.
     """
     issued = _charges_receipt(site, name)
-    return [name] if issued is None else sessions_to_refund(issued)
+    return [name] if issued is None else sessions_to_refund(issued, site.settings_file)
 
 
 def _charges_receipt(site: FoundSite, typed: str) -> SaleDocument | None:

@@ -9,7 +9,7 @@ from pathlib import Path
 from charger_agent.staff import SiteCommand, ask_site
 from ledger_core import InputError, RefusedError, currency_in_use
 from tangleway.cli.arguments.options import user_name
-from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
+from tangleway.cli.receipt.refundable import find_receipt, kiosk_to_ask, sessions_to_refund
 from tangleway.cli.sessions.reading import ListedFiles
 from tangleway.negotiation import Service
 from tangleway.operations.folders.network_currency import adopt_currency
@@ -58,12 +58,19 @@ class OwnSales:
     def refund(self, sale: ListedSale, *, amount: str, reason: str) -> str:
         path = self._path_of(sale)
         issued = find_receipt(sale.receipt, near=self._files.books)
-        parts = " ".join(sessions_to_refund(issued) if issued else sale.sessions)
+        parts = " ".join(sessions_to_refund(issued, path) if issued else sale.sessions)
+        kiosk = kiosk_to_ask(issued, path)
         if sale.service == Service.CHARGE:
             total = issued.content.total if issued else None
             by = user_name(os.environ)
             command = SiteCommand(
-                verb="refund", target=parts, amount=amount, total=total, reason=reason, by=by
+                verb="refund",
+                target=parts,
+                amount=amount,
+                total=total,
+                reason=reason,
+                by=by,
+                kiosk=kiosk.get("kiosk", ""),
             )
             reply = ask_site(find_site(path).socket, command)
             text = reply.text
@@ -74,7 +81,7 @@ class OwnSales:
 
             part = currency_in_use().parse(amount) if amount else None
             order = {"verb": "refund", "who": parts, "amount": part, "reason": reason}
-            answer = send_order(gate_selling(path, Service(sale.service)), order)
+            answer = send_order(gate_selling(path, Service(sale.service)), order | kiosk)
             text = answer.text
             exit_code = answer.exit_code
         if exit_code:

@@ -55,7 +55,7 @@ def gate_report(
         name=gate.name,
         sales=len(sales),
         revenue=sum(each.amount for each in sales),
-        refunded=-sum(each.amount for each in rows if each.kind == "refund"),
+        refunded=-sum(each.amount for each in rows if each.kind in {"refund", "correction"}),
         barriers=barriers,
         free_crossings=free,
     )

@@ -19,7 +19,7 @@ from tangleway.dashboard.model.model import KEY_DIGITS
 from tangleway.dashboard.past_sales import BookedSession
 from tangleway.dashboard.periods import DAY, MONTH, WEEK, day_text
 from tangleway.dashboard.plain_text import plain
-from tangleway.records.listed_sales import REFUND, SALE, SalesSum, place_text
+from tangleway.records.listed_sales import CORRECTION, REFUND, SALE, SalesSum, place_text
 
 EXPLANATIONS = {
     "debt": "the buyer has paid the debt of an earlier sale",
@@ -136,7 +136,8 @@ def sale_name(session: BookedSession) -> str:
     sale = session.sale
     if not sale.number:
         return f"{sale.kind} {sale.receipt}"
-    return f"{'credit note' if sale.kind == REFUND else 'receipt'} {sale.number}"
+    names = {REFUND: "credit note", CORRECTION: CORRECTION}
+    return f"{names.get(sale.kind, 'receipt')} {sale.number}"
 
 
 def sale_summary(session: BookedSession) -> str:
@@ -233,6 +234,6 @@ def _remark(session: ShownSession) -> str:
         return f"{sums_text({session.sale.currency: gap.amount})} since cable unseen"
     if not _is_present_money(session):
         return f"paid in {Currency.announced(session.sale.currency).unit}"
-    if session.sale.kind == REFUND:
+    if session.sale.kind in {REFUND, CORRECTION}:
         return plain(session.sale.refund_reason)
     return EXPLANATIONS.get(session.sale.kind) or staff_text(session.reason)

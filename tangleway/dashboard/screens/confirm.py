@@ -22,7 +22,7 @@ TEXT_LENGTH_MAX = 200
 OUTCOME_SHOWN_S = 12.0
 """How long a command's outcome stays on the screen; the seller's journal keeps it. [s]"""
 
-ONLY_ONCE = "Only one refund is possible: after a part, the rest cannot follow."
+ONLY_ONCE = "Only one refund is possible, except to a bank card: there, name the total."
 
 
 class ConfirmScreen(ModalScreen[bool]):

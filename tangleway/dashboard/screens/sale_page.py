@@ -109,7 +109,7 @@ def ask_for_refund(pane: Pane, past: JournalSales, session: ShownSession | None)
         return
     sale = session.sale
     name = sale_name(session)
-    if sale.refunded:
+    if sale.refunded and not sale.is_by_bank:
         refuse_second_refund(pane.app, name, sums_text({sale.currency: sale.refunded}))
         return
     if not sale.amount:

@@ -12,7 +12,10 @@ money for some days. At the end, the kiosk *captures* the cost, and the bank rel
 | `payments` | moves the money of sales: `Payments` for bank cards and prepaid cards |
 | `payment_alerts` | the payments that need staff |
 | `refunds` | orders refunds, and follows them until they are paid |
-| `refund_shares` | compares ordered refunds with the money that a visitor has got |
+| `staff_refunds` | what `site refund` orders |
+| `repayments` | a copy of the provider's refunds and disputes |
+| `bookings` | compares that copy with a payment's credit notes |
+| `books` | reads the provider hourly, and issues the missing documents |
 | `page_check` | knows whether payment pages can be opened |
 | `account_check` | the doctor's check of key and account |
 | `sales` | opens payment pages, and begins a sale when its page is paid |

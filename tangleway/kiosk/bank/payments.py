@@ -12,11 +12,11 @@ A way out can take over the authorisation of a stuck sale (`move`). Its payment 
 *parts*: each sum is taken from the first one as far as that goes, and then from the next.
 
 A provider knows a test payment only under a test key. After a change of key, such a payment is
-closed and refunded in the journal alone.
+closed and refunded in the books alone.
 """
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from weakref import WeakValueDictionary
 
@@ -34,7 +34,8 @@ from tangleway.kiosk.bank.provider import (
     SumTooSmallError,
 )
 from tangleway.kiosk.bank.records import ARCHIVE_NOTE, PAYMENT_NOTE, BankPayment
-from tangleway.kiosk.bank.refunds import EXCESS, BankRefunds
+from tangleway.kiosk.bank.refunds import BankRefunds
+from tangleway.kiosk.bank.repayments import KnownRepayments
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import PaymentServiceUnavailableError, ReservationDeclinedError
 from tangleway.kiosk.payments import TakenPayment
@@ -65,24 +66,47 @@ class BankPayments:
 
     def __init__(self, runtime: Runtime, provider: BankProvider, cards: PrepaidCards) -> None:
         self.provider = provider
-        self.refunds = BankRefunds(runtime, provider)
+        self.repayments = KnownRepayments(provider)
+        self.refunds = BankRefunds(runtime, provider, self.repayments)
         self._cards = cards
         self._journal = runtime.journal
         self._clock = runtime.clock
         self._log = runtime.log
         self.records = JournalNotes(runtime.journal, PAYMENT_NOTE, BankPayment)
-        self._archive = JournalNotes(runtime.journal, ARCHIVE_NOTE, BankPayment)
+        self.archive = JournalNotes(runtime.journal, ARCHIVE_NOTE, BankPayment)
         self._locks = WeakValueDictionary[str, asyncio.Lock]()
         self.problems = PaymentAlerts(runtime.clock)
 
     async def load(self) -> None:
         """Load the refunds and losses of earlier starts."""
-        saved = await self.records.all()
-        for payment in saved.values():
+        for payment in (await self.records.all()).values():
             if payment.lost:
                 self.problems.note_loss(payment)
-        parts = (part for each in saved.values() for part in each.parts)
-        await self.refunds.load(without={it.payment_id for it in parts if self.is_left_test(it)})
+        parts = (part for _, part in (await self.all_parts()).values())
+        await self.refunds.load({it.payment_id: it for it in parts if not self.is_left_test(it)})
+
+    async def all_parts(self) -> dict[str, tuple[str, BankPayment]]:
+        """Return each authorisation with the number of its sale, by the provider's id."""
+        recent = await self.records.all()  # First, because a payment may move to the archive.
+        return {
+            part.payment_id: (number, part)
+            for number, payment in (await self.archive.all() | recent).items()
+            for part in payment.parts
+            if part.payment_id and not payment.passed_to
+        }
+
+    async def any_record(self, sale: str) -> BankPayment | None:
+        """Return a sale's payment, even if the sale was deleted."""
+        return await self.records.get(sale) or await self.archive.get(sale)
+
+    async def note_booked(self, sale: str, refunds: Sequence[tuple[int, int]]) -> None:
+        """Save the time and the sum of each credit note and correction of a sale's payment."""
+        async with self._lock(sale):
+            notes = self.records if await self.records.get(sale) else self.archive
+            payment = await notes.get(sale)
+            if payment is not None and payment.refunds != tuple(refunds):
+                refunded = sum(amount for _, amount in refunds)
+                await notes.set(sale, replace(payment, refunded=refunded, refunds=tuple(refunds)))
 
     @property
     def alerts(self) -> Faults:
@@ -132,31 +156,31 @@ class BankPayments:
                 raise PaymentServiceUnavailableError(
                     "the provider has not completed the payment yet"
                 )
-            elif (total := min(amount, payment.taken)) > payment.refunded:
-                with self.problems.backing_off(payment, "refund", total - payment.refunded):
-                    for part, share, purpose in self._refund_shares(payment, total):
-                        await self.refunds.order(part, share, purpose=purpose)
-                refunds = (*payment.refunds, (self._clock.now_us(), total - payment.refunded))
-                await self._save(replace(payment, refunded=total, refunds=refunds))
+            elif self.is_left_test(payment):
+                if (more := min(amount, payment.taken) - payment.refunded) > 0:
+                    self.repayments.add_test_refund(payment, more, name=f"test refund {amount}")
+            else:
+                with self.problems.backing_off(payment, "refund", min(amount, payment.taken)):
+                    for part, total in self._refund_totals(payment, amount):
+                        await self.refunds.order(part, total)
 
     async def is_refunded(self, sale: str, amount: int) -> bool:
         """See `ExternalRefundPayments`."""
         if (payment := await self.records.get(sale)) is None:
             return False
-        for part, share, purpose in self._refund_shares(payment, min(amount, payment.taken)):
-            if not await self.refunds.is_returned(part, share, purpose=purpose):
+        for part, total in self._refund_totals(payment, amount):
+            if (await self.repayments.fetch(part)).returned < total:
                 return False
         return True
 
-    def _refund_shares(
-        self, payment: BankPayment, total: int
-    ) -> Iterator[tuple[BankPayment, int, str]]:
-        """Yield each part that has to refund more for a total, with the sum and its purpose."""
-        limits = [each.taken for each in payment.parts]
-        shares = zip(_split(payment.refunded, limits), _split(total, limits), strict=True)
-        for part, (before, after) in zip(payment.parts, shares, strict=True):
-            if after > before and not self.is_left_test(part):
-                yield part, after - before, f"refund after {before}" if before else "refund"
+    def _refund_totals(
+        self, payment: BankPayment, amount: int
+    ) -> Iterator[tuple[BankPayment, int]]:
+        """Yield each part that has a share in a refund, with all that it should give back."""
+        shares = split(amount, [each.taken for each in payment.parts])
+        for part, share in zip(payment.parts, shares, strict=True):
+            if share and not self.is_left_test(part):
+                yield part, part.own_excess + share
 
     async def forget(self, sale: str) -> None:
         """See `ForgettingPayments`. A payment with a cost moves to the archive."""
@@ -164,7 +188,7 @@ class BankPayments:
             if (payment := await self.records.get(sale)) is None:
                 await self._cards.forget(sale)
             elif payment.closed_us or not payment.payment_id:
-                kept = self._archive.change(sale, payment) if payment.cost or payment.taken else {}
+                kept = self.archive.change(sale, payment) if payment.cost or payment.taken else {}
                 await self._journal.note_all(kept | self.records.change(sale, None))
                 self.problems.forget(sale)
 
@@ -334,7 +358,7 @@ class BankPayments:
     async def _refund_excess(self, payment: BankPayment, due: int) -> int:
         """Refund money that was captured but is not due; return what the kiosk keeps."""
         if payment.captured > due and not self.is_left_test(payment):
-            await self.refunds.order(payment, payment.captured - due, purpose=EXCESS)
+            await self.refunds.order(replace(payment, taken=due), payment.captured - due)
         return min(payment.captured, due)
 
     async def _save(self, payment: BankPayment) -> BankPayment:
@@ -363,9 +387,9 @@ def _reserved(payment: BankPayment, amount: int) -> int:
 def _shares(payment: BankPayment, amount: int) -> list[tuple[BankPayment, int]]:
     """Return each part of a payment with its share of an amount. [base units]"""
     parts = payment.parts
-    return list(zip(parts, _split(amount, [_limit(each) for each in parts]), strict=True))
+    return list(zip(parts, split(amount, [_limit(each) for each in parts]), strict=True))
 
 
-def _split(amount: int, limits: list[int]) -> list[int]:
+def split(amount: int, limits: list[int]) -> list[int]:
     """Divide an amount so that each share is full before the next begins. [base units]"""
     return [max(0, min(limit, amount - sum(limits[:index]))) for index, limit in enumerate(limits)]

@@ -22,6 +22,9 @@ PAGE_US = 35 * S_PER_MINUTE * US_PER_S
 PAID_PAGE = "page"
 """The query parameter with which a visitor returns from a link: the id of the page that is paid."""
 
+EXCESS = "excess"
+"""The purpose of a refund of money that was captured but not due. It has no credit note."""
+
 
 class ProviderError(PaymentServiceUnavailableError):
     """The provider has answered with an error. Unlike a lost request, that uses up its limits."""
@@ -90,22 +93,61 @@ class RefundStatus(StrEnum):
 class ListedRefund(msgspec.Struct, frozen=True, kw_only=True):
     """A refund that a provider has."""
 
+    id: str
+    payment_id: str
     amount: int
     """[base units]"""
     status: RefundStatus
     purpose: str
     """Empty if staff have made it in the provider's dashboard."""
+    has_reason: bool = False
+    """Whether a person has chosen a reason for it."""
+    created_us: int = 0
+    """By the provider's clock. [µs since the Unix epoch]"""
+
+    @property
+    def paid(self) -> int:
+        """What the visitor has got, or is about to get. [base units]"""
+        return 0 if self.status is RefundStatus.FAILED else self.amount
+
+
+class ListedDispute(msgspec.Struct, frozen=True, kw_only=True):
+    """A dispute of a payment by the visitor's bank. Sums are in base units, without fees."""
+
+    id: str
+    payment_id: str
+    amount: int
+    """The disputed sum."""
+    withdrawn: int
+    """What has left the operator's account, and has not come back."""
+    ever_withdrawn: int
+    is_open: bool
+    needs_answer: bool
+    allows_refund: bool
+    created_us: int
+    """By the provider's clock. [µs since the Unix epoch]"""
 
 
 class Repayments(msgspec.Struct, frozen=True, kw_only=True):
-    """All money that has gone back to the visitor of a captured payment."""
+    """All money that has gone back to the visitor of a captured payment, oldest first."""
 
     refunds: tuple[ListedRefund, ...]
-    disputed: int | None = 0
-    """What the visitor's bank has taken back; None if a dispute's sum is unknown. [base units]"""
-    is_dispute_open: bool = False
-    """Whether the operator may still get that sum back."""
-    may_read_disputes: bool = True
+    disputes: tuple[ListedDispute, ...] = ()
+    has_unread_disputes: bool = False
+    """Whether there may be disputes that the key may not read."""
+
+    @property
+    def refunded(self) -> int:
+        return sum(each.paid for each in self.refunds)
+
+    @property
+    def withdrawn(self) -> int:
+        return sum(each.withdrawn for each in self.disputes)
+
+    @property
+    def returned(self) -> int:
+        """All that the visitor has back now. [base units]"""
+        return self.refunded + self.withdrawn
 
 
 class PaymentState(msgspec.Struct, frozen=True, kw_only=True):
@@ -173,9 +215,11 @@ class BankProvider(Protocol):
     async def refund(self, payment_id: str, amount: int, *, purpose: str) -> RefundStatus:
         """Order a refund. Within a day, a second order with the same purpose moves no money."""
 
-    async def repayments(self, payment_id: str, *, may_list_rest: bool) -> Repayments:
-        """Return the refunds and disputes of a payment, whoever has made them.
+    async def repayments(self, payment_id: str) -> Repayments:
+        """Return the refunds and disputes of a payment, whoever has made them."""
 
-        Args:
-            may_list_rest: See `BankPayment`.
-        """
+    async def refunds_since(self, since_us: int) -> list[ListedRefund]:
+        """Return the account's refunds since a time by the provider's clock, oldest first."""
+
+    async def disputes_since(self, since_us: int) -> list[ListedDispute] | None:
+        """Return the same for disputes; None if the key may not read them."""

@@ -58,9 +58,9 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
     """What the visitor has paid when the sale ended: `captured`, less a refunded excess. It is less
     than `due` if the bank has not paid."""
     refunded: int = 0
-    """What the visitor has got back since."""
+    """What the books show as given back since. The book of receipts is the original."""
     refunds: tuple[tuple[int, int], ...] = ()
-    """The time and the sum of each part of `refunded`, for the accounts."""
+    """The time and the sum of each part of `refunded`; negative if money has come back."""
     dialogues: tuple[str, ...] = ()
     """The dialogues with the seller that the payment was for."""
 
@@ -75,6 +75,16 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
         """The authorisations that pay the sale, in the order in which they are captured."""
         own_taken = self.taken - sum(each.taken for each in self.earlier)
         return (msgspec.structs.replace(self, earlier=(), taken=own_taken), *self.earlier)
+
+    @property
+    def own_excess(self) -> int:
+        """For one of the `parts` of a closed payment: what was captured, but was not due."""
+        return max(0, self.captured - self.taken)
+
+    @property
+    def excess(self) -> int:
+        """The same for all its parts."""
+        return sum(each.own_excess for each in self.parts)
 
     @property
     def has_test_money(self) -> bool:

@@ -1,253 +1,333 @@
-"""Orders refunds at the provider, and follows each one, so that staff learn if it is not paid.
+"""Orders refunds at the provider, and follows each order, so that staff learn if it is not paid.
 
-A refund counts as made once the provider has answered, even with a refusal or a server error. So no
-sale waits for it, and each gets its credit note. Whatever the visitor lacks then is an alert.
+An order names the *total* that a payment's visitor should have back, in whichever way. The provider
+says what has gone back, and only the difference is requested. An order books nothing: see `books`.
 
-An unconfirmed request is repeated only while the provider remembers its idempotency key. Nothing
-else is ever ordered a second time, because staff may have paid it in cash.
+An order is saved before its request is sent. An unconfirmed request is repeated only while the
+provider remembers its idempotency key. One that has failed is repeated only by staff, who may have
+paid it in cash. Money that a dispute has taken counts for an order even after the dispute is won.
 """
 
 import asyncio
-from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
+from enum import StrEnum
 from weakref import WeakValueDictionary
 
-from sqlalchemy import Connection, Executable, inspect, select, text
+from sqlalchemy import Connection, Executable, inspect, select
 from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel
 
 from ledger_core import UnavailableError
-from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
+from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds import bank as kinds
-from tangleway.kiosk.bank.provider import BankProvider, RefundStatus
+from tangleway.kiosk.bank.provider import EXCESS, BankProvider, RefundStatus, Repayments
 from tangleway.kiosk.bank.records import BankPayment
-from tangleway.kiosk.bank.refund_shares import OrderStatus, RefundOrder, compared
+from tangleway.kiosk.bank.repayments import REFUND_FAILS_US, KnownRepayments
+from tangleway.kiosk.old_names.refund_rows import take_released_orders
 from tangleway.runtime import Runtime, SqlJournal
-from tangleway.runtime.accounts import KIOSK_REFUNDS_US
 
 REPEATED_US = 23 * S_PER_HOUR * US_PER_S
-"""How long an unconfirmed refund is ordered again: Stripe keeps a key for a day. [µs]"""
+"""How long an unconfirmed refund is requested again: Stripe keeps a key for a day. [µs]"""
 
-FOLLOWED_US = KIOSK_REFUNDS_US
-"""How long a refund is followed: a bank can send it back, and its sale can get another. [µs]"""
+FORGOTTEN_US = 25 * S_PER_HOUR * US_PER_S
+"""How long it keeps staff from ordering another one in its place. [µs]"""
 
 ALERT_US = 7 * US_PER_DAY
 """How long money that is left to staff is an alert: the kiosk sees no payment in cash. [µs]"""
 
-# A refund is checked again after a quarter of its age, because a provider limits reads. The maximum
-# applies only while it is an alert, or rests on a dispute. [µs]
+# An order is checked again after a quarter of its age, because a provider limits reads. Once that
+# is longer than the maximum, the hourly reading of all refunds is enough. [µs]
 CHECK_SHARE = 4
 CHECK_MIN_US = 10 * US_PER_S
 CHECK_MAX_US = S_PER_HOUR * US_PER_S
-DISPUTE_CHECK_MAX_US = US_PER_DAY
+
+RETRY_MAX_US = 10 * S_PER_MINUTE * US_PER_S
+"""The longest pause after a check that has failed. [µs]"""
+
+
+class OrderStatus(StrEnum):
+    """The status of an ordered refund. It has all values of `RefundStatus`."""
+
+    UNKNOWN = "unknown"
+    """Its request has not been sent, or is not confirmed."""
+    PENDING = "pending"
+    PAID = "paid"
+    FAILED = "failed"
+    DISPUTED = "disputed"
+    """Its request waits for a dispute that is open, or that the key may not read."""
+
 
 PROBLEMS = {
     OrderStatus.UNKNOWN: kinds.REFUND_UNCONFIRMED,
     OrderStatus.PENDING: kinds.REFUND_WAITS,
     OrderStatus.FAILED: kinds.REFUND_FAILED,
-    OrderStatus.BLOCKED: kinds.REFUND_BLOCKED,
-    OrderStatus.UNVERIFIED: kinds.DISPUTE_UNREAD,
-    OrderStatus.EXCEEDED: kinds.REFUND_UNBOOKED,
+    OrderStatus.DISPUTED: kinds.REFUND_BLOCKED,
 }
-PROBLEMS_AFTER_CREDIT_NOTE = PROBLEMS | {OrderStatus.EXCEEDED: kinds.REFUND_UNBOOKABLE}
 
-EXCESS = "excess"
-"""The purpose of a refund of money that was captured but not due. It has no credit note."""
-
-_WAITING = frozenset({OrderStatus.PENDING, OrderStatus.BLOCKED, OrderStatus.UNVERIFIED})
+_WAITING = frozenset({OrderStatus.PENDING, OrderStatus.DISPUTED})
 """The problems whose end the kiosk sees."""
-
-_NEW_COLUMNS = {"difference": "INTEGER", "may_list_rest": "BOOLEAN NOT NULL DEFAULT 1"}
-"""The columns that the table of releases up to 0.10.0 lacks."""
 
 
 class _Row(SQLModel, registry=registry()):
     """The base class of tables that only a kiosk with bank cards has."""
 
 
-class _BankRefund(_Row, table=True):
-    """A refund that is followed. Times are µs since 1970."""
+class _Order(_Row, table=True):
+    """The latest order for one authorisation. Times are µs since 1970, and sums base units."""
 
-    __tablename__ = "bank_refund"
+    __tablename__ = "bank_order"
 
     payment_id: str = Field(primary_key=True)
-    purpose: str = Field(primary_key=True)
-    amount: int
-    """[base units]"""
-    status: str
-    """An `OrderStatus`."""
+    total: int
+    """What the visitor should have back, including the excess of the capture."""
+    purpose: str = ""
+    """The mark and the idempotency key of its request; empty before that is chosen."""
+    status: str = OrderStatus.UNKNOWN
     since_us: int
     """When it has got this status."""
     checked_us: int = 0
     """0 before the first check."""
-    difference: int | None = None
-    """See `RefundOrder`; None in rows of earlier releases."""
-    may_list_rest: bool = True
-    """See `BankPayment`."""
-
-    def as_order(self) -> RefundOrder:
-        status = OrderStatus(self.status)
-        return RefundOrder(self.purpose, self.amount, status, self.difference or self.amount)
+    difference: int = 0
+    """The sum that the status is about: what is missing, or pending."""
+    disputed: int | None = 0
+    """The most that disputes have held since the order; None until an old order is checked."""
 
 
-_TABLE = _Row.metadata.tables["bank_refund"]
+_TABLE = _Row.metadata.tables["bank_order"]
 
 
 class BankRefunds:
-    """The recent refunds of a kiosk's bank payments."""
+    """The recent orders for refunds of a kiosk's bank payments."""
 
-    def __init__(self, runtime: Runtime, provider: BankProvider) -> None:
+    def __init__(self, runtime: Runtime, provider: BankProvider, known: KnownRepayments) -> None:
         self._runtime = runtime
         self._clock = runtime.clock
         self._provider = provider
-        self._followed: dict[str, list[_BankRefund]] = {}
-        """The refunds of each payment, oldest first."""
+        self._known = known
+        self._orders: dict[str, _Order] = {}
+        self._parts: dict[str, BankPayment] = {}
+        self._compared: dict[str, Repayments] = {}
+        """What the provider had when each order was last checked. All three are by payment id."""
         self._locks = WeakValueDictionary[str, asyncio.Lock]()
 
     @property
     def alerts(self) -> Faults:
-        """The problems of each payment whose visitor has not got exactly what was ordered."""
+        """The problem of each payment whose visitor lacks a part of what was ordered."""
         alerts = Faults()
-        for payment_id, refunds in self._followed.items():
-            sums = Counter[OrderStatus]()
-            for order in (each.as_order() for each in refunds if self._is_alert(each)):
-                sums[order.status] += order.difference
-            is_booked = any(each.purpose != EXCESS for each in refunds)
-            problems = PROBLEMS_AFTER_CREDIT_NOTE if is_booked else PROBLEMS
-            for status, amount in sums.items():
-                shown = self._runtime.currency.format_sum(amount)
-                problem = problems[status](amount=shown, payment=payment_id)
-                alerts.add(f"refund {payment_id}", problem)
+        for order in filter(self._is_alert, self._orders.values()):
+            amount = self._runtime.currency.format_sum(order.difference)
+            problem = PROBLEMS[OrderStatus(order.status)](amount=amount, payment=order.payment_id)
+            alerts.add(f"refund {order.payment_id}", problem)
         return alerts
 
-    async def load(self, *, without: Collection[str] = ()) -> None:
-        """Load the refunds of earlier starts, except those of some payments."""
+    async def load(self, parts: Mapping[str, BankPayment]) -> None:
+        """Load the orders of earlier starts for some authorisations, which are by payment id."""
 
-        def read(file: Connection) -> list[_BankRefund]:
+        def read(file: Connection) -> list[_Order]:
+            for values in take_released_orders(file):
+                _write(file, _saving(_Order(**values)))
             if not inspect(file).has_table(_TABLE.name):
                 return []
-            present = {each["name"] for each in inspect(file).get_columns(_TABLE.name)}
-            for name, kind in _NEW_COLUMNS.items():
-                if name not in present:
-                    file.execute(text(f"ALTER TABLE {_TABLE.name} ADD {name} {kind}")).close()
-            return [_BankRefund(**row._asdict()) for row in file.execute(select(_TABLE))]
+            return [_Order(**row._asdict()) for row in file.execute(select(_TABLE))]
 
         if isinstance(journal := self._runtime.journal, SqlJournal):
-            # The purposes are "excess", "refund", and "refund after" a sum that grows.
             stored = await journal.transact(read)
-            for each in sorted(stored, key=lambda each: (len(each.purpose), each.purpose)):
-                if each.payment_id not in without:
-                    self._followed.setdefault(each.payment_id, []).append(each)
+            self._orders = {it.payment_id: it for it in stored if it.payment_id in parts}
+            self._parts = {name: parts[name] for name in self._orders}
 
-    async def order(self, payment: BankPayment, amount: int, *, purpose: str) -> None:
-        """Order as much of a refund as the visitor has not got yet, once for each purpose.
+    async def order(self, part: BankPayment, total: int) -> None:
+        """Order what the visitor lacks of a total, unless that much has been ordered before.
 
         Raises:
             PaymentServiceUnavailableError: The order must be repeated.
         """
-        async with self._locks.setdefault(payment.payment_id, asyncio.Lock()):
-            refunds = self._followed.get(payment.payment_id, [])
-            if all(each.purpose != purpose for each in refunds):
-                refunds = [*refunds, self._new_refund(payment, amount, purpose)]
-                await self._update(refunds)
-                await self._save(refunds)
+        async with self._lock(part.payment_id):
+            before = self._orders.get(part.payment_id)
+            if before is None or before.total < total or self._is_unconfirmed(before):
+                await self._place(part, max(total, before.total if before else 0))
 
-    async def is_returned(self, payment: BankPayment, amount: int, *, purpose: str) -> bool:
-        """Return whether the visitor has got a refund in some way, without ordering it."""
-        earlier = [it for it in self._followed.get(payment.payment_id, []) if it.purpose != purpose]
-        refunds = [*earlier, self._new_refund(payment, amount, purpose)]
-        order = (await self._compare(refunds, [each.as_order() for each in refunds]))[-1]
-        return order.status in {OrderStatus.PAID, OrderStatus.DISPUTED, OrderStatus.EXCEEDED}
+    async def order_again(self, part: BankPayment, total: int) -> OrderStatus:
+        """Order what the visitor lacks of a total, even if an earlier order has failed.
+
+        Raises:
+            PaymentServiceUnavailableError: The provider has not answered.
+        """
+        async with self._lock(part.payment_id):
+            return await self._place(part, total)
+
+    async def note_failure(self, part: BankPayment, total: int) -> None:
+        """Follow the total of some refunds, of which one has failed, unless an order is unpaid."""
+        async with self._lock(part.payment_id):
+            found = self._known.of(part)
+            before = self._orders.get(part.payment_id)
+            if before is None or before.total <= found.refunded + (before.disputed or 0):
+                order = self._new_order(part, total, found)
+                order.status = OrderStatus.FAILED
+                self._compare(order, found)  # The visitor may have disputed the payment instead.
+                await self._save(order)
 
     async def check_next(self) -> None:
-        """Ask the provider about one payment whose check is due."""
-        due = (name for name, refunds in self._followed.items() if any(map(self._is_due, refunds)))
-        if (payment_id := next(due, None)) is None:
+        """Ask the provider about one order whose check is due."""
+        if (due := next(filter(self._is_due, self._orders.values()), None)) is None:
             return
-        async with self._locks.setdefault(payment_id, asyncio.Lock()):
-            refunds = self._followed[payment_id]
-            before = self.alerts
+        name = due.payment_id
+        async with self._lock(name):
+            order = self._orders[name]
+            before = order.status, self._is_alert(order)
+            if self._is_over(order):
+                await self._execute(_TABLE.delete().filter_by(payment_id=name))
+                del self._orders[name], self._parts[name]
+                self._compared.pop(name, None)
+                return
+            self._compared.pop(name, None)
             with suppress(UnavailableError):
-                await self._update(refunds)
-            for each in refunds:
-                each.checked_us = self._clock.now_us()
+                await self._advance(order, await self._known.fetch(self._parts[name]))
+            order.checked_us = self._clock.now_us()
+            await self._save(order)
+        if self._is_alert(order) and before != (order.status, True):
+            self._runtime.log.warning(
+                "a refund has not reached its visitor", payment=name, reason=order.status
+            )
 
-            if all(map(self._is_over, refunds)):
-                await self._execute(_TABLE.delete().filter_by(payment_id=payment_id))
-                del self._followed[payment_id]
-            else:
-                await self._save(refunds)
-        for problem in set(self.alerts.values()) - set(before.values()):
-            self._runtime.log.warning("a refund has not reached its visitor", reason=problem)
+    async def _place(self, part: BankPayment, total: int) -> OrderStatus:
+        found = await self._known.fetch(part)
+        before = self._orders.get(part.payment_id)
+        order = self._new_order(part, total, found)
+        if before is not None and self._is_unconfirmed(before):  # It may still be paid.
+            order.purpose = before.purpose
+            order.since_us = before.since_us
+            order.checked_us = before.checked_us
+        else:
+            order.purpose = _next_purpose(
+                order, part, found, after=before.purpose if before else ""
+            )
+        await self._advance(order, found)
+        await self._save(order)
+        return OrderStatus(order.status)
 
-    def _new_refund(self, payment: BankPayment, amount: int, purpose: str) -> _BankRefund:
-        return _BankRefund(
-            payment_id=payment.payment_id,
-            purpose=purpose,
-            amount=amount,
-            status=OrderStatus.UNKNOWN,
-            since_us=self._clock.now_us(),
-            may_list_rest=payment.may_list_rest,
+    def _new_order(self, part: BankPayment, total: int, found: Repayments) -> _Order:
+        self._parts[part.payment_id] = part
+        now_us = self._clock.now_us()
+        return _Order(
+            payment_id=part.payment_id, total=total, since_us=now_us, disputed=found.withdrawn
         )
 
-    async def _update(self, refunds: Sequence[_BankRefund]) -> None:
-        """Read the status of a payment's refunds, and request those that the provider lacks."""
-        orders = await self._compare(refunds, [each.as_order() for each in refunds])
-        now_us = self._clock.now_us()
-        is_refused = False
-        for index, (refund, order) in enumerate(zip(refunds, orders, strict=True)):
-            if order.status == OrderStatus.UNKNOWN and now_us < refund.since_us + REPEATED_US:
-                answer = await self._provider.refund(
-                    refund.payment_id, order.difference, purpose=order.purpose
-                )
-                orders[index] = order._replace(status=OrderStatus(answer))
-                is_refused |= answer in {RefundStatus.FAILED, RefundStatus.DISPUTED}
-        if is_refused:  # The money may have gone back in another way just now.
-            orders = await self._compare(refunds, orders)
+    async def _advance(self, order: _Order, found: Repayments) -> None:
+        """Update an order with what the provider has, and send its request if that is due."""
+        part = self._parts[order.payment_id]
+        self._compare(order, found)
+        is_repeatable = self._clock.now_us() < order.since_us + REPEATED_US
+        if order.status == OrderStatus.UNKNOWN and is_repeatable:
+            if not order.purpose or any(each.purpose == order.purpose for each in found.refunds):
+                order.purpose = _next_purpose(order, part, found, after=order.purpose)
+                order.since_us = self._clock.now_us()
+            await self._save(order)
+            answer = await self._provider.refund(
+                order.payment_id, order.difference, purpose=order.purpose
+            )
+            self._set_status(order, OrderStatus(answer))
+            with suppress(UnavailableError):  # The money may have gone back in another way, too.
+                self._compare(order, await self._known.fetch(part), is_answered=True)
 
-        for refund, order in zip(refunds, orders, strict=True):
-            if order.status != refund.status:
-                refund.status = order.status
-                refund.since_us = now_us
-            refund.difference = order.difference
+    def _compare(self, order: _Order, found: Repayments, *, is_answered: bool = False) -> None:
+        self._compared[order.payment_id] = self._known.of(self._parts[order.payment_id])
+        if order.disputed is None and not found.has_unread_disputes:
+            order.disputed = sum(each.ever_withdrawn for each in found.disputes)
+        if order.disputed is not None:
+            order.disputed = max(order.disputed, found.withdrawn)
+        missing = order.total - found.refunded - (order.disputed or 0)
+        pending = sum(it.amount for it in found.refunds if it.status is RefundStatus.PENDING)
+        order.difference = missing if missing > 0 else pending
 
-    async def _compare(
-        self, refunds: Sequence[_BankRefund], orders: Sequence[RefundOrder]
-    ) -> list[RefundOrder]:
-        first = refunds[0]
-        found = await self._provider.repayments(first.payment_id, may_list_rest=first.may_list_rest)
-        return compared(orders, found)
+        own = [each for each in found.refunds if each.purpose and each.purpose == order.purpose]
+        has_failed = any(each.status is RefundStatus.FAILED for each in own)
+        is_unsent = order.status in {OrderStatus.UNKNOWN, OrderStatus.DISPUTED} and not has_failed
+        if missing <= 0:
+            status = OrderStatus.PENDING if pending else OrderStatus.PAID
+        elif found.has_unread_disputes and not is_unsent:
+            status = OrderStatus(order.status)  # The visitor may have the money.
+        elif not is_unsent:
+            status = OrderStatus.FAILED
+        elif found.has_unread_disputes or any(
+            it.is_open and not it.allows_refund for it in found.disputes
+        ):
+            status = OrderStatus.DISPUTED
+        elif is_answered and order.status == OrderStatus.DISPUTED:  # The dispute is lost.
+            status = OrderStatus.FAILED
+        else:
+            status = OrderStatus.UNKNOWN
+        self._set_status(order, status)
 
-    def _is_alert(self, refund: _BankRefund) -> bool:
-        if refund.status in {OrderStatus.UNKNOWN, OrderStatus.PENDING} and not refund.checked_us:
+    def _set_status(self, order: _Order, status: OrderStatus) -> None:
+        if status != order.status:
+            order.status = status
+            order.since_us = self._clock.now_us()
+
+    def _is_unconfirmed(self, order: _Order) -> bool:
+        is_recent = self._clock.now_us() < order.since_us + FORGOTTEN_US
+        return order.status == OrderStatus.UNKNOWN and is_recent
+
+    def _is_alert(self, order: _Order) -> bool:
+        if order.status in {OrderStatus.UNKNOWN, OrderStatus.PENDING} and not order.checked_us:
             return False  # That is usual for some seconds.
-        is_recent = self._clock.now_us() < refund.since_us + ALERT_US
-        return refund.status in _WAITING or (refund.status in PROBLEMS and is_recent)
+        if order.status == OrderStatus.FAILED and order.disputed is None:
+            return False  # Releases up to 0.11.0 have taken a won dispute for a failed refund.
+        is_recent = self._clock.now_us() < order.since_us + ALERT_US
+        return order.status in _WAITING or (order.status in PROBLEMS and is_recent)
 
-    def _is_due(self, refund: _BankRefund) -> bool:
-        latest_us = max(refund.checked_us, refund.since_us)
-        pause_us = max(CHECK_MIN_US, (latest_us - refund.since_us) // CHECK_SHARE)
-        if refund.status in {OrderStatus.DISPUTED, OrderStatus.BLOCKED}:
-            pause_us = min(pause_us, DISPUTE_CHECK_MAX_US)
-        elif self._is_alert(refund):
-            pause_us = min(pause_us, CHECK_MAX_US)
-        return abs(self._clock.now_us() - latest_us) >= pause_us
+    def _is_due(self, order: _Order) -> bool:
+        latest_us = max(order.checked_us, order.since_us)
+        pause_us = max(CHECK_MIN_US, (latest_us - order.since_us) // CHECK_SHARE)
+        waited_us = abs(self._clock.now_us() - latest_us)
+        is_polled = order.status == OrderStatus.UNKNOWN or pause_us < CHECK_MAX_US
+        if is_polled and waited_us >= pause_us:
+            return True
+        if self._is_over(order):
+            return True
 
-    def _is_over(self, refund: _BankRefund) -> bool:
-        is_open = refund.status in {*_WAITING, OrderStatus.DISPUTED}
-        return not is_open and self._clock.now_us() >= refund.since_us + FOLLOWED_US
+        name = order.payment_id
+        is_paid = order.status == OrderStatus.PAID and order.disputed is not None
+        if is_paid and not self._known.has_unpaid_refund(name):
+            return False
+        if name not in self._compared:  # The kiosk has started, or the last check has failed.
+            return waited_us >= min(pause_us, RETRY_MAX_US)
+        return self._compared[name] != self._known.of(self._parts[name])
 
-    async def _save(self, refunds: list[_BankRefund]) -> None:
-        rows = [each.model_dump() for each in refunds]
-        await self._execute(_TABLE.insert().prefix_with("OR REPLACE").values(rows))
-        self._followed[refunds[0].payment_id] = refunds
+    def _is_over(self, order: _Order) -> bool:
+        is_old = self._clock.now_us() >= order.since_us + REFUND_FAILS_US
+        return is_old and order.status not in _WAITING
+
+    def _lock(self, payment_id: str) -> asyncio.Lock:
+        return self._locks.setdefault(payment_id, asyncio.Lock())
+
+    async def _save(self, order: _Order) -> None:
+        await self._execute(_saving(order))
+        self._orders[order.payment_id] = order
 
     async def _execute(self, statement: Executable) -> None:
-        def write(file: Connection) -> None:
-            _Row.metadata.create_all(file)
-            file.execute(statement).close()
-
         if isinstance(journal := self._runtime.journal, SqlJournal):  # A simulation has no file.
-            await journal.transact(write)
+            await journal.transact(lambda file: _write(file, statement))
+
+
+def _next_purpose(order: _Order, part: BankPayment, found: Repayments, *, after: str) -> str:
+    """Return the mark of a new request.
+
+    It follows from what the provider lists. So if a restored journal has lost an unconfirmed
+    request, the same order gets the same idempotency key again.
+    """
+    if order.total == part.own_excess and not (after or found.refunds):
+        return EXCESS
+    purpose = f"refund {len(found.refunds) + 1}"
+    # The provider has refused the last request without listing it, and would repeat its answer.
+    return f"{after}+" if after.rstrip("+") == purpose else purpose
+
+
+def _saving(order: _Order) -> Executable:
+    return _TABLE.insert().prefix_with("OR REPLACE").values(order.model_dump())
+
+
+def _write(file: Connection, statement: Executable) -> None:
+    _Row.metadata.create_all(file)
+    file.execute(statement).close()

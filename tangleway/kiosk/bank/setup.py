@@ -9,6 +9,7 @@ from aiohttp import ClientSession
 
 from ledger_core import Currency, InputError
 from tangleway.alerts.kinds.bank import TEST_KEY
+from tangleway.kiosk.bank.books import BankBooks
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.bank.provider import KeyMode
 from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
@@ -18,7 +19,10 @@ from tangleway.kiosk.bank.stripe_key import is_test_key, read_stripe_key
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.settings import KioskSettings
+from tangleway.records import RecordSettings
 from tangleway.runtime import JournalNotes, Runtime, end_tasks
+from tangleway.runtime.accounts import ReceiptBook
+from tangleway.settings import load
 
 
 def check_currency(currency: Currency) -> None:
@@ -86,3 +90,22 @@ async def bank_sales(
         yield None if payments.provider.mode is KeyMode.NO_KEY else sales
     finally:
         await end_tasks(watching)
+
+
+@asynccontextmanager
+async def bank_books(
+    kiosk: Kiosk, payments: BankPayments | None, runtime: Runtime, *, settings: KioskSettings
+) -> AsyncIterator[BankBooks | None]:
+    """Book refunds and disputes during an `async with` block; yield None without a provider."""
+    if payments is None:
+        yield None
+        return
+
+    book = ReceiptBook(Path(settings.data, "receipts"))
+    zone = load(settings.records, RecordSettings).zone if settings.records else None
+    books = BankBooks(runtime, payments, book, zone=zone, on_booked=kiosk.note_refunded)
+    booking = asyncio.create_task(books.run())
+    try:
+        yield books
+    finally:
+        await end_tasks(booking)

@@ -44,11 +44,13 @@ class ReceiptPage:
         """Show the receipt or the credit notes, or a page that reloads itself until they exist."""
         sale = await self._sale(request)
         is_credit = request.match_info["kind"] != "receipt"
-        if not (sale.refunded if is_credit else sale.paid):
+        documents = await self.issuer.documents_of(sale)
+        shown = documents[1:] if is_credit else documents[:1]
+        if not ((sale.refunded or shown) if is_credit else sale.paid):
             raise web.HTTPNotFound
 
         words = self._layout.wording(request)
-        if not (documents := await self.issuer.documents_of(sale)):
+        if not shown:
             text = words.gettext(
                 "Your receipt appears here as soon as the payment is confirmed. You can also open"
                 " this page again later."
@@ -59,7 +61,7 @@ class ReceiptPage:
             page.set_status(HTTPStatus.ACCEPTED)
             return page
 
-        receipt, *credit_notes = documents
+        receipt = documents[0]
         return self._layout.render(
             request,
             "receipt",
@@ -68,7 +70,7 @@ class ReceiptPage:
             ids=[each[:RECEIPT_NUMBER_DIGITS] for each in receipt.sessions],
             is_credit=is_credit,
             is_on_account=receipt.card == ON_ACCOUNT,
-            documents=credit_notes if is_credit else [receipt],
+            documents=shown,
             is_lost_ticket=receipt.content.place == LOST_TICKET,
             line_name=line_name,
             line_quantity=line_quantity,

@@ -9,7 +9,7 @@ from .documents import (
     KIOSK_REFUNDS_US as KIOSK_REFUNDS_US,
     ON_ACCOUNT as ON_ACCOUNT,
     TEST_CARD as TEST_CARD,
-    Booking as Booking,
+    CreditBooking as CreditBooking,
     SaleDocument as SaleDocument,
     after_refunds as after_refunds,
     completed_copies as completed_copies,

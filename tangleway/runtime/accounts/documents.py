@@ -96,7 +96,7 @@ class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
         return tuple(_tax_rate(tax.name, f"{tax.percentage:f}") for tax in self.content.taxes)
 
 
-class Booking(NamedTuple):
+class CreditBooking(NamedTuple):
     """The content of a new credit note or correction; see `SaleDocument`."""
 
     amount: int
@@ -186,7 +186,9 @@ def credit_note(earlier: list[SaleDocument], refunded: int, at: dt.datetime) -> 
     return replace(note, is_amendment=refunded < before or earlier[-1].is_amendment)
 
 
-def booked_note(earlier: list[SaleDocument], booking: Booking, at: dt.datetime) -> SaleDocument:
+def booked_note(
+    earlier: list[SaleDocument], booking: CreditBooking, at: dt.datetime
+) -> SaleDocument:
     """Return the next credit note of a sale, or a correction; see `credit_note`."""
     note = credit_note(earlier, earlier[-1].refunded + booking.amount, at)
     return replace(
@@ -224,6 +226,6 @@ def completed_copies(documents: list[SaleDocument], seller: RecordSettings) -> l
     )
     copies = [replace(receipt, content=content, running_number=0)]
     for each in credit_notes:
-        booking = Booking(-each.content.total, each.payment_id, each.provider_id, each.reason)
+        booking = CreditBooking(-each.content.total, each.payment_id, each.provider_id, each.reason)
         copies.append(booked_note(copies, booking, each.dated))
     return copies

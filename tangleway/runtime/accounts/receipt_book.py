@@ -48,7 +48,7 @@ from tangleway.runtime.accounts.book_database import (
 )
 from tangleway.runtime.accounts.documents import (
     TEST_CARD,
-    Booking,
+    CreditBooking,
     SaleDocument,
     booked_note,
     credit_note,
@@ -107,7 +107,11 @@ class ReceiptBook:
         return documents
 
     def book(
-        self, sale: str, missing: Callable[[list[SaleDocument]], list[Booking]], *, at: dt.datetime
+        self,
+        sale: str,
+        missing: Callable[[list[SaleDocument]], list[CreditBooking]],
+        *,
+        at: dt.datetime,
     ) -> list[SaleDocument]:
         """Add credit notes and corrections to a receipt, and return all documents of its sale.
 

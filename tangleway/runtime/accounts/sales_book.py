@@ -6,7 +6,7 @@ They are counted by the `rules`, so the dashboard shows the same sums as the exp
 import asyncio
 import datetime as dt
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -16,6 +16,7 @@ import msgspec
 from ledger_core import currency_in_use
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import VIA, DamagedMemoryError, DialogueState, State, unearned
+from tangleway.runtime.accounts.documents import SaleDocument
 from tangleway.runtime.accounts.proved import proved_sales, write_given_back
 from tangleway.runtime.accounts.rules import (
     ACCOUNT_NOTES,
@@ -77,6 +78,8 @@ class SalesBook:
         self._refunds: dict[str, _Sum] = {}
         self.test_sales: frozenset[str] = frozenset()
         """The dialogues that a kiosk's visitors have paid with test money. They count in no sum."""
+        self.bank_notes: Sequence[SaleDocument] = ()
+        """The credit notes and corrections of bank payments. They replace the ledger's refunds."""
         self.receipt_fault = ""
         """Why a receipt cannot be issued now, for staff; empty if nothing is wrong."""
         self.on_refund: Callable[[DialogueState], None] = lambda _: None
@@ -180,9 +183,20 @@ class SalesBook:
                 for place in places
             },
         }
-        if refunds := self._real(self._refunds):
-            news["refunded"] = _count_and_sum(refunds, midnight_us)[1], _count_and_sum(refunds)[1]
+        if refunds := self._real_refunds():
+            sums = [_count_and_sum(refunds, since)[1] for since in (midnight_us, monday_us)]
+            news["refunded"] = tuple(max(0, each) for each in sums)
+            # Dashboards read no negative sums, so more money back than refunded counts as sold.
+            sold = {"today": _count_and_sum(today), "week": self.week}
+            for (name, (count, amount)), refunded in zip(sold.items(), sums, strict=True):
+                news[name] = count, amount - min(0, refunded)
         return news
+
+    def _real_refunds(self) -> list[_Sum]:
+        replaced = {session for each in self.bank_notes for session in each.sessions}
+        on_ledger = {name: each for name, each in self._refunds.items() if name not in replaced}
+        by_bank = (each for each in self.bank_notes if not each.is_test)
+        return [*self._real(on_ledger), *(_Sum(-it.content.total, it.dated_us) for it in by_bank)]
 
     def _real(self, sums: dict[str, _Sum]) -> list[_Sum]:
         return [each for name, each in sums.items() if name not in self.test_sales]

@@ -40,10 +40,10 @@ BUYER_WAITS_S = 3.0
 RETRY_S = 5.0
 """The interval at which parked cars are checked, and failed documents are tried again. [real s]"""
 
-TESTS_READ_S = 2.0
-"""The interval at which the book is searched for the kiosk's sales with test money. [real s]"""
+KIOSK_READ_S = 2.0
+"""The interval at which the book is searched for test money and for banks' refunds. [real s]"""
 
-TESTS_READ_US = 8 * US_PER_DAY
+KIOSK_READ_US = 8 * US_PER_DAY
 """How far back that search goes: the seller's sums cover up to a week. [µs]"""
 
 
@@ -66,6 +66,8 @@ class AccountReceipts:
         """The dialogues that may lack a document, oldest first."""
         self._unissued: dict[tuple[bytes, bytes], dict[bytes, FinishedSession]] = {}
         """The payments without a receipt, by their buyer and stay, and by their dialogue."""
+        self._is_own: dict[str, bool] = {}
+        """Whether this seller has sold each session that a bank has refunded."""
         self._is_due = asyncio.Event()
         self._knows_stays = asyncio.Event()
         self._one_at_a_time = asyncio.Lock()
@@ -118,15 +120,30 @@ class AccountReceipts:
                 async with self._runtime.clock.timeout(RETRY_S):
                     await self._is_due.wait()
 
-    async def follow_test_sales(self) -> None:
-        """Keep test money out of the seller's sums, until cancelled. Only the kiosk knows it."""
+    async def follow_kiosk(self) -> None:
+        """Give the seller's sums what only its kiosk knows, until cancelled.
+
+        That is test money, and the refunds and disputes of bank payments.
+        """
         clock = self._runtime.clock
+        sales = self._runtime.sales
         while self._kiosk is not None:
+            since_us = clock.now_us() - KIOSK_READ_US
             with suppress(TanglewayError):  # Whoever issues a receipt reports a broken book.
-                self._runtime.sales.test_sales = await asyncio.to_thread(
-                    self._book.test_sessions, since_us=clock.now_us() - TESTS_READ_US
+                sales.test_sales = await asyncio.to_thread(
+                    self._book.test_sessions, since_us=since_us
                 )
-            await clock.sleep(TESTS_READ_S)
+                found = await asyncio.to_thread(self._book.with_bank_refunds, since_us=since_us)
+                sales.bank_notes = [each for each in found if await self._is_own_note(each)]
+            await clock.sleep(KIOSK_READ_S)
+
+    async def _is_own_note(self, document: SaleDocument) -> bool:
+        """Return whether a document corrects a receipt of this seller, among those of its site."""
+        if document.is_receipt:
+            return False
+        if (session := document.sessions[-1]) not in self._is_own:
+            self._is_own[session] = await self._runtime.journal.session(session) is not None
+        return self._is_own[session]
 
     async def _issue_due(self) -> str:
         """Issue all documents that are due; return the last problem, if there was one."""

@@ -45,7 +45,7 @@ async def refund_receipt(
     cost = sum(each.cost for each in parts)
     if total is not None and total < money.round(cost):
         cost = total
-    amount = _amount_to_refund(typed, cost, money)
+    amount = amount_to_refund(typed, cost, money)
 
     # If the site was killed between two parts, the same command refunds the others.
     shares = zip(parts, _split(amount, parts), strict=True)
@@ -110,7 +110,7 @@ async def _part_of(runtime: Runtime, entry: Entry) -> _Part:
     return _Part(entry, entry.paid - advance, refunded)
 
 
-def _amount_to_refund(typed: str, cost: int, money: Currency) -> int:
+def amount_to_refund(typed: str, cost: int, money: Currency) -> int:
     """Return the amount on the ledger. The receipt's total means all, with its fraction of a cent.
 
     Raises:

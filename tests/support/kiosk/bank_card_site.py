@@ -66,3 +66,9 @@ def table(owner, command):
 
 def alerts(owner):
     return re.findall(r'"kind": "(bank-[a-z-]+)"', owner.attempt("status --json").stdout)
+
+
+def kept_in_books(owner):
+    """Return the sum of all lines in the totals by month."""
+    months = table(owner, "sessions export --by month")
+    return sum(Decimal(each["EUR"]) - Decimal(each["given back"]) for each in months)
