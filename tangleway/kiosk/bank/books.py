@@ -226,6 +226,9 @@ class BankBooks:
                 number=each.number,
                 amount=-each.content.total,
             )
+        if sum(each.content.total for each in new) <= 0:
+            return  # Whatever has failed was replaced.
+
         booked = {each.provider_id for each in before}
         failed = {it.provider_id for it in new if it.is_correction} & booked
         for part in payment.parts:
@@ -234,4 +237,6 @@ class BankBooks:
                 # Newer refunds may replace it, so they do not add to what the visitor is owed.
                 promised = (it for it in refunds if it.id in booked or it.purpose == EXCESS)
                 total = sum(each.amount if each.id in failed else each.paid for each in promised)
-                await self.payments.refunds.note_failure(part, total)
+                await self.payments.refunds.note_failure(
+                    part, min(total, part.taken + part.own_excess)
+                )
