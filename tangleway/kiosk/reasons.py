@@ -157,6 +157,13 @@ class Reason(StrEnum):
         "the exit has opened for this car: call the staff if it is still inside"
     )
     INTERRUPTED = translatable("the connection to the site was interrupted")
+    PLACE_CHANGED = translatable(
+        "the operator has removed or changed this place: you pay only what you got until then"
+    )
+    CAR_PARK_REMOVED = translatable(
+        "the operator has closed this car park for good: ask the staff to open the exit"
+    )
+    LEDGER_MOVED = translatable("the site has had to replace its payment system")
     REFUSED = translatable("the site cannot sell this now: try again, or tell its staff")
 
 
@@ -209,7 +216,7 @@ _CAUSES = {
     Cause.NO_MONEY: Reason.NO_MONEY,
     Cause.ASK_AGAIN: Reason.NO_ANSWER,
     Cause.INTERRUPTED: Reason.INTERRUPTED,
-    Cause.PLACE_CHANGED: Reason.ENDED,
+    Cause.PLACE_CHANGED: Reason.PLACE_CHANGED,
 }
 """The `Reason` for each `Cause`."""
 

@@ -105,7 +105,8 @@ def _broken_stickers(site: PartSettings) -> Iterator[str]:
         if (seller := site.sellers.get(part)) is None:
             yield f"the stickers of the {kind.label} {name} no longer work: remove them"
         elif name != seller.name and not will_follow(site.kiosk, name, to=seller.name):
-            yield f"the stickers with the name {name} no longer work: {PRINT}"
+            cars = ", and let parked cars out by hand" if part == "car_park" else ""
+            yield f"the stickers with the name {name} no longer work: {PRINT}{cars}"
     if site.charger is not None:
         yield from _outlet_stickers(site.charger, last_start(site, "charger"))
 

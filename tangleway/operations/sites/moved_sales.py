@@ -29,7 +29,7 @@ async def _end_dialogues(journal: SqlJournal) -> None:
         if memory.awaits_ledger:  # The old ledger may have paid it, and its balances have moved.
             continue
         memory.state = State.FAILED
-        memory.reason = load_add_on("kiosk", "reasons").Reason.ENDED.value
+        memory.reason = load_add_on("kiosk", "reasons").Reason.LEDGER_MOVED.value
         memory.cause = None
         if memory.role is Role.BUYER:
             memory.ending = Ending.AT_DEVICE  # As after a stop by staff, it buys nothing more.

@@ -29,7 +29,7 @@ RESTART = "restart"
 LAST_RELEASE = "00e2073c"
 TIME_TARIFF = r'\[\{ kind = "time".*\]'
 FLAT_TARIFF = '[{ kind = "flat", price = "5" }]'
-PLACE_CHANGED = "site has ended it"
+PLACE_CHANGED = "operator has removed or changed this place"
 
 
 class Procedure(NamedTuple):
@@ -330,7 +330,7 @@ async def remove_car_park_after_crash(site):
 
 async def _expect_removed_car_park(site):
     site.expected.ended.add("parker")
-    site.expected.parking_reason = "site is closed"
+    site.expected.parking_reason = "ask the staff to open the exit"
     site.expected.unavailable.add("entry")
     site.expected.alerts.add("sales-displaced")
     assert "open the exit by hand" in " ".join(await site.until_alert("sales-displaced"))
@@ -482,7 +482,7 @@ async def move_ledger(site):
     await site.start()
     site.expected.ended |= {"visitor", "member"}
     site.expected.are_ended_free = True
-    site.expected.reason = "Nothing was paid .*site has ended it"
+    site.expected.reason = "Nothing was paid .*replace its payment system"
 
 
 @procedure("operating/service.md")

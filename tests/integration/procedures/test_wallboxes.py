@@ -91,6 +91,6 @@ async def test_charge_ends_if_the_new_address_has_another_car(tmp_path):
         site.edit('"012341"', '"used"')
         await site.apply_edits()
 
-        assert await site.shows(phone, "site has ended it"), phone
+        assert await site.shows(phone, "operator has removed or changed this place"), phone
         assert await cost_of(site, phone) <= paid.outlet.energy_wh / 1000 * KWH + ROUNDING
         assert "outlet 1" in (await site.until_alert("sales-displaced"))[0]
