@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from ledger_core import TOKEN
+from tangleway.cli.receipt import refundable
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, Checkout, checkout_in_thread
 from tests.support.patience import until
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop, new_shop
@@ -93,7 +94,7 @@ def has_refund_begun(shop: Shop) -> bool:
 
 
 def test_prepaid_card_bank_card_and_account_are_each_refunded_once_despite_crashes(
-    tmp_path: Path, stripe: Checkout
+    tmp_path: Path, stripe: Checkout, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The site is killed during the first refund, the kiosk during the second, and VAT rises."""
     run = stripe.wait_for
@@ -132,7 +133,10 @@ def test_prepaid_card_bank_card_and_account_are_each_refunded_once_despite_crash
         assert shop.ask(REFUND.format(f"{account} '0.40 €'"))["amount"] == 400_000
         assert "check that it runs" in shop.attempt(REFUND.format(f"{bank} 0,60")).stderr
         shop.start(START_KIOSK)
-        assert "Visa •••• 4242 already has 0.60 €" in shop.do(REFUND.format(f"{bank} 0,60"))
+        with monkeypatch.context() as later:  # The sales are now too old for the ledger's way.
+            later.setattr(refundable, "KIOSK_REFUNDS_US", 0)
+            assert "pay the visitor yourself" in shop.attempt(REFUND.format(prepaid)).stderr
+            assert "Visa •••• 4242 already has 0.60 €" in shop.do(REFUND.format(f"{bank} 0,60"))
 
         notes = [run(document(shop, f"{each}/credit-note")) for each in sales]
         assert f"This corrects receipt 2 ({bank})" in notes[1]

@@ -13,6 +13,7 @@ from parking_agent.errors import SiteClosedError
 from parking_agent.gates.toll_seller import TollGateSeller
 from parking_agent.operator_console import (
     ALL_BARRIERS,
+    ORDER_NOTE,
     OperatorCommand,
     OperatorConsole,
     SiteStanding,
@@ -202,6 +203,20 @@ async def test_malformed_command_is_refused_and_not_recorded(site: Site, questio
     reply = json.loads(await site.hand.answer(question, NOBODY))
     assert (reply["exit_code"], reply["text"][:15]) == (2, "invalid command")
     assert not await site.journal.notes("order/")
+
+
+async def test_kiosk_of_a_refund_is_not_stored_so_that_0_11_0_can_read_the_command() -> None:
+    journal = MemoryJournal()
+    await Site(journal).order(Verb.REFUND, who="3f9a12c4", reason="stuck", kiosk="kiosk.sock")
+    (stored,) = (await journal.notes(ORDER_NOTE)).values()
+    assert json.loads(stored)["order"].keys() == {
+        "verb",
+        "barrier",
+        "who",
+        "amount",
+        "by",
+        "reason",
+    }
 
 
 async def test_refund_is_refused_until_the_node_has_answered(site: Site) -> None:
