@@ -40,7 +40,7 @@ from tangleway.kiosk.bank.staff_refunds import StaffRefunds
 from tangleway.kiosk.cards.book import number_of
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
-from tangleway.kiosk.members.member_file import MemberFile
+from tangleway.kiosk.members.member_file import MemberFile, member_problems
 from tangleway.kiosk.members.on_account import FREE_PAYER, OnAccountPayments
 from tangleway.kiosk.members.own_outlets import OwnOutlets
 from tangleway.kiosk.reasons import Reason, reason_of
@@ -287,16 +287,11 @@ class SiteStaffDesk:
         )
 
     def _member_problems(self) -> list[str]:
-        content = self._payments.members.content()
-        unknown_groups = [
-            f"row {row} ({each.name}): the site has no group {each.group!r}, so the public price"
-            " applies: correct it"
-            for each, row in content.rows.items()
-            if each.group and not self._payments.group_named(each.group)
-        ]
-        name = self._payments.members.path.name
-        problems = (*content.problems, *unknown_groups, *self._own_outlets.problems())
-        return [f"{name}, {each}" for each in problems]
+        return member_problems(
+            self._payments.members,
+            groups=[group for each in self._payments.site_groups.values() for group in each],
+            outlets_by_site=self._own_outlets.outlets_by_site,
+        )
 
     # Badges.
 

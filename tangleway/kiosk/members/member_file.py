@@ -11,7 +11,7 @@ used, the member still charges: at once, or with a tap.
 import csv
 import io
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -135,6 +135,43 @@ class MemberFile:
             for problem in self._content.problems:
                 self._log.warning("a member cannot charge", file=str(self.path), reason=problem)
         return self._content
+
+
+def member_problems(
+    file: MemberFile, *, groups: Iterable[str], outlets_by_site: Mapping[str, Sequence[str]]
+) -> list[str]:
+    """Return a sentence for each unusable row, and each group or own outlet that no site has.
+
+    Args:
+        groups: The names of the sites' price groups.
+        outlets_by_site: The names of their outlets; empty if none are known yet.
+    """
+    content = file.content()
+    known = {"", *map(str.casefold, groups)}
+    problems = list(content.problems)
+    problems += (
+        f"row {row} ({each.name}): the site has no group {each.group!r}, so the public price"
+        " applies: correct it"
+        for each, row in content.rows.items()
+        if each.group.casefold() not in known
+    )
+    for name, member in content.own_outlets.items() if outlets_by_site else ():
+        if not (found := outlets_named(name, outlets_by_site)):
+            problems.append(f"{member}'s own outlet {name!r} does not exist: correct it")
+        elif len(found) > 1:
+            advice = f"write it like {'/'.join(found[0])}"
+            problems.append(f"{member}'s own outlet {name!r} is at several sites: {advice}")
+    return [f"{file.path.name}, {each}" for each in problems]
+
+
+def outlets_named(name: str, outlets_by_site: Mapping[str, Sequence[str]]) -> list[tuple[str, str]]:
+    """Return each site and outlet that a member's own outlet may mean."""
+    return [
+        (site, outlet)
+        for site, outlets in outlets_by_site.items()
+        for outlet in outlets
+        if name in {outlet.casefold(), f"{site}/{outlet}".casefold()}
+    ]
 
 
 def read_members(text: str, currency: Currency) -> MemberList:

@@ -6,7 +6,6 @@ Each cable is bought once: a charge that was stopped stays stopped.
 
 import asyncio
 import secrets
-from collections.abc import Iterator
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -15,7 +14,7 @@ from ledger_core import RefusedError
 from ledger_core.units import US_PER_S
 from tangleway.alerts.staff_link import UnsoldCables
 from tangleway.kiosk.kiosk import Kiosk
-from tangleway.kiosk.members.member_file import MemberFile
+from tangleway.kiosk.members.member_file import MemberFile, outlets_named
 from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, OWN_OUTLET_ID, PLUG_SLACK_US
 
 NUMBER_SIZE = 16
@@ -28,7 +27,7 @@ class OwnOutlets:
     def __init__(self, kiosk: Kiosk, members: MemberFile) -> None:
         self._kiosk = kiosk
         self._members = members
-        self._outlets_by_site: dict[str, tuple[str, ...]] = {}
+        self.outlets_by_site: dict[str, tuple[str, ...]] = {}
         self._buying = asyncio.Lock()
 
     async def buy_for(self, cables: UnsoldCables) -> None:
@@ -39,11 +38,11 @@ class OwnOutlets:
         """
         if not self._kiosk.sells_at(cables.seller):
             return
-        self._outlets_by_site[cables.seller] = cables.outlets
+        self.outlets_by_site[cables.seller] = cables.outlets
         now_us = self._kiosk.now_us()
         async with self._buying:
             for name, member in self._members.content().own_outlets.items():
-                match self._outlets_named(name):
+                match outlets_named(name, self.outlets_by_site):
                     case [(cables.seller, outlet)] if outlet in cables.plugged_s:
                         since_us = now_us - cables.plugged_s[outlet] * US_PER_S
                         await self._buy(member, cables.seller, outlet, since_us=since_us)
@@ -67,22 +66,3 @@ class OwnOutlets:
                 cable_window_us=(kiosk.now_us(), kiosk.now_us() + PLUG_SLACK_US),
                 id_hash=OWN_OUTLET_ID + price.outlet,
             )
-
-    def problems(self) -> Iterator[str]:
-        """Yield a sentence for each own outlet that no site has, or that several have."""
-        if not self._outlets_by_site:
-            return
-        for name, member in self._members.content().own_outlets.items():
-            if not (found := self._outlets_named(name)):
-                yield f"{member}'s own outlet {name!r} does not exist: correct it"
-            elif len(found) > 1:
-                example = "/".join(found[0])
-                yield f"{member}'s own outlet {name!r} is at several sites: write it like {example}"
-
-    def _outlets_named(self, name: str) -> list[tuple[str, str]]:
-        return [
-            (site, outlet)
-            for site, outlets in self._outlets_by_site.items()
-            for outlet in outlets
-            if name in {outlet.casefold(), f"{site}/{outlet}".casefold()}
-        ]
