@@ -5,7 +5,7 @@ start. A sale that has lost its socket is *displaced*: it ends at its last readi
 only has a new address may still have the same car, so its device decides that.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from hashlib import sha256
 from typing import Self, TypeAlias
 
@@ -103,6 +103,7 @@ class OutletChanges:
         self._now = sockets_in(settings)
         self._before: Sockets | None = None
         self._saved = _Saved()
+        self._outlets_of_sales: dict[str, str] = {}
         self._replaced_at_us: dict[str, int] = {}
 
     async def load(self, journal: Journal, *, now_us: int) -> None:
@@ -119,6 +120,7 @@ class OutletChanges:
             for each in entries
             if each.role == Role.SELLER and each.agreed.get("place")
         }
+        self._outlets_of_sales = places
         displaced = {
             dialogue: place
             for dialogue, place in places.items()
@@ -137,6 +139,17 @@ class OutletChanges:
             )
             cars = dict.fromkeys(OCCUPANCY_NOTE + name for name in others)
             await journal.note_all(notes.change("", self._saved) | cars)
+
+    @property
+    def sold(self) -> list[str]:
+        """The outlets whose sales go on after this start, from the oldest sale on."""
+        sales = self._outlets_of_sales.items()
+        return [outlet for dialogue, outlet in sales if dialogue not in self._saved.displaced]
+
+    def displace_sales_at(self, outlets: Collection[str]) -> None:
+        """End the sales of outlets that leave their device to another one."""
+        sales = {key: each for key, each in self._outlets_of_sales.items() if each in outlets}
+        self._saved = msgspec.structs.replace(self._saved, displaced=self._saved.displaced | sales)
 
     def is_displaced(self, dialogue: bytes) -> bool:
         return dialogue.hex() in self._saved.displaced

@@ -23,11 +23,13 @@ from charger_agent.drivers import (
 )
 from charger_agent.drivers.ocpp.learned_quirks import NOTE as QUIRKS_NOTE
 from charger_agent.drivers.ocpp.states.reported_states import NOTE as STATES_NOTE
+from charger_agent.duplicate_outlets import duplicates_in
 from charger_agent.power.grid_connection import connection_parts
 from charger_agent.power.limit_check import UnkeptLimit, unkept_limits
 from charger_agent.power.meter_trial import MeterTrial
 from charger_agent.settings import ChargerSettings, OutletSettings
 from charger_agent.site import Site
+from tangleway.alerts.problem import Problem
 from tangleway.capacity import ImportCapacity
 from tangleway.runtime import (
     Clock,
@@ -81,6 +83,9 @@ async def check_up(
     # The other drivers only tell their phases. They share no listener, so their stations stay out.
     drivers = new_drivers(settings, ports, only=left_alone)
     drivers |= new_drivers(settings, ports, shared, only=[each.name for each in tested])
+    duplicates = duplicates_in(drivers, clock)
+    drivers |= duplicates
+    tested = tuple(each for each in tested if each.name not in duplicates)
     for endpoint in shared.doors:
         tell(f"stations can now connect to {endpoint.url}<station>")
 
@@ -112,9 +117,17 @@ async def check_up(
     connect_outlets(settings, site, drivers)
     unkept = tuple(unkept_limits(settings, site, drivers))
     results = {each.name: done.result() for each, done in zip(tested, checkups, strict=True)}
+    for each in settings.outlets:
+        if each.name in duplicates:
+            results[each.name] = _duplicate(each, duplicates[each.name].latest_problem)
     found = (results.get(each.name) or _skipped(each, left_alone) for each in settings.outlets)
     first, *others = (_add_limit_checks(each, unkept) for each in found)
     return (_add_meter_checks(first, trial) if trial else first, *others)
+
+
+def _duplicate(outlet: OutletSettings, problem: Problem) -> OutletCheckup:
+    check = Check(name="reach", verdict=CheckVerdict.FAILED, text=str(problem))
+    return OutletCheckup(outlet=outlet.name, driver=outlet.driver, checks=(check,))
 
 
 def _skipped(outlet: OutletSettings, reasons: Mapping[str, str]) -> OutletCheckup:

@@ -11,6 +11,7 @@ from parking_agent.barriers import (
     join_barriers,
     let_through,
     reports_open,
+    shared_relay_alerts,
     vehicle_seen,
     wiring_alert,
 )
@@ -23,7 +24,7 @@ from parking_agent.car_parks.way_in import WayIn
 from parking_agent.drivers import GateDriver
 from parking_agent.settings import ENTRY, EXIT, BarrierSettings
 from parking_agent.stuck_cars import StuckCars
-from tangleway.alerts.problem import Problem
+from tangleway.alerts.faults import Faults
 from tangleway.runtime import DriverError
 
 
@@ -38,6 +39,7 @@ class SiteBarriers:
         self.connections = shared
         self.entry = join_barriers(settings.ways_in, ports, is_exit=False, connections=shared)
         self.exit = join_barriers(settings.ways_out, ports, is_exit=True, connections=shared)
+        self._shared_relays = shared_relay_alerts(self.gates)
         # The first lane's settings stand for all; `Lanes` itself uses each lane's opening time.
         self._entry_settings = next(iter(settings.ways_in.values()))
         self.exit_settings = next(iter(settings.ways_out.values()))
@@ -104,11 +106,12 @@ class SiteBarriers:
         return {**barriers_of(self.entry, ENTRY), **barriers_of(self.exit, EXIT)}
 
     @property
-    def wiring_alerts(self) -> dict[str, Problem | None]:
-        """An alert for each exit whose wiring is unknown."""
+    def wiring_alerts(self) -> Faults:
+        """An alert for each exit whose wiring is unknown, and for each relay that two share."""
         exits = self._site.settings.ways_out
         gates = barriers_of(self.exit, next(iter(exits)))
-        return {name: wiring_alert(exits[name], gate) for name, gate in gates.items()}
+        unknown = {name: wiring_alert(exits[name], gate) for name, gate in gates.items()}
+        return Faults(self._shared_relays, unknown)
 
     @property
     def has_exit_sensor(self) -> bool:

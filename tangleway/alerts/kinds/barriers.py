@@ -73,6 +73,18 @@ CROSSINGS_NOT_SAVED = AlertKind(
     steps="Check the file that the alert names, its owner and its disk.",
 )
 
+RELAY_SHARED = AlertKind(
+    code="relay-shared",
+    severity=Severity.WARNING,
+    sales=Sales.GO_ON,
+    cause="{other} also uses {device}, so both open the same barrier",
+    remedy="give each barrier its own relay in the settings, and restart the site",
+    meaning="The settings of two barriers name the same relay. A driver who pays at one of them"
+    " may find it closed.",
+    steps="Compare the options of the two, and correct the device's name or the number of its"
+    " relay. Then restart the site.",
+)
+
 WIRING_UNKNOWN = AlertKind(
     code="wiring-unknown",
     severity=Severity.SOON,

@@ -98,6 +98,22 @@ METER_DEAD = METER_WRONG.worded(
     "unless the car is full, close the outlet, and have it checked",
 )
 
+DEVICE_SHARED = AlertKind(
+    code="device-shared",
+    sales=Sales.STOP_THERE,
+    cause="outlet {other} also uses {device}, so only that outlet sells",
+    remedy="give each outlet its own device in the settings, and restart the site",
+    meaning="The settings of two outlets name the same wallbox, connector or meter, whose energy"
+    " would be billed twice. The outlet with an open sale keeps the device, or else the first."
+    " If the building's meter is an outlet's, that outlet goes on selling.",
+    steps="Compare the options of the two, and correct the address, the topic, or the number of"
+    " the unit, connector or loadpoint. Then restart the site.",
+)
+METER_SHARED = DEVICE_SHARED.worded(
+    "outlet {other} also uses {device}, so the building's load is not measured",
+    "name the meter at the grid connection in the settings, and restart the site",
+)
+
 CERTIFICATE_EXPIRES = AlertKind(
     code="certificate-expires",
     severity=Severity.SOON,

@@ -25,6 +25,7 @@ from parking_agent.drivers.plate_cameras import FrigateCamera, PlateCamera
 from parking_agent.drivers.relay_gate import RelayGate
 from parking_agent.drivers.relay_loops import RelayLoop
 from parking_agent.errors import DriverSilentError, GateOpenError
+from tangleway.devices.device_address import shared_devices
 
 Ask = Callable[[str], Awaitable[bool | None]]
 """Asks the installer a question; returns None if it is skipped."""
@@ -144,10 +145,8 @@ class LaneCheckup:
             listed = ", ".join(f"{name} from {old} to {new}" for name, (old, new) in changes)
             self._add("settings", OK, f"the site will change {listed}" if listed else "suitable")
 
-        own = (self.settings.driver, self.settings.options)
         for other in others:
-            is_same = (other.settings.driver, other.settings.options) == own
-            if is_same and isinstance(self._driver, RelayGate):
+            if shared_devices({other.name: other._driver, self.name: self._driver}):  # noqa: SLF001
                 self._add("settings", FAILED, f"{other.name} has the same relay: correct one")
         if self.is_exit and (alert := wiring_alert(self.settings, self._driver)):
             self._add("wiring", WARNING, str(alert))

@@ -34,7 +34,6 @@ from tangleway.runtime import (
     EndpointInUseError,
     SystemClock,
     end_tasks,
-    is_loopback,
     local_broker,
 )
 
@@ -123,6 +122,8 @@ class SiteRunner:
             warn(warning)
         removed = removed_sellers(site)
         self._watch.report_removed(removed)
+        for key, problem in site.shared_relays().items():
+            warn(f"{key}: {problem}")
         if site.layout.has_own_ledger:
             await self._runner.start(running, [local_ledger.node_part(data)])
             await local_ledger.check_against_ledger(site.sellers[founder], folder=data)
@@ -165,7 +166,7 @@ class SiteRunner:
         broker = self._site.common.broker
         if "broker" not in layout.table:
             await running.enter_async_context(local_broker(broker.port))
-        elif layout.has_own_ledger and is_loopback(broker.host) and not broker.user:
+        elif self._site.starts_broker:
             try:
                 await running.enter_async_context(local_broker(broker.port))
             except BrokerUnavailableError:

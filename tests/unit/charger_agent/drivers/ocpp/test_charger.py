@@ -320,7 +320,7 @@ async def test_two_outlets_share_one_station_connection_but_not_one_connector() 
         assert first.listener is second.listener
         assert first._station is second._station
         with pytest.raises(UnknownDriverError, match="two outlets use connector 2"):
-            driver(shared=shared, connector=2)
+            await driver(shared=shared, connector=2).open()
         async with point_at(first):
             assert (await first.status()).limit_w == 0
 
