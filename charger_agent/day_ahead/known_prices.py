@@ -81,6 +81,11 @@ class KnownPrices:
         return {at_s: price for at_s, price in self.latest.items() if at_s not in self._secondary}
 
     @property
+    def awaits_first_fetch(self) -> bool:
+        """Whether the source has not been tried yet."""
+        return False
+
+    @property
     def alert(self) -> str:
         """What is wrong with the prices, and what the owner can do; empty if all is well."""
         return self._present_fault or (self._warning and f"{self._name} {self._warning}")

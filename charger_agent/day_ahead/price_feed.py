@@ -59,6 +59,10 @@ class PriceFeed(KnownPrices):
             await self._clock.sleep(min(max(pause_s, self._retry_after_s), FETCH_INTERVAL_S))
 
     @property
+    def awaits_first_fetch(self) -> bool:
+        return not self._has_tried
+
+    @property
     def alert(self) -> str:
         if not self._has_tried:
             return ""

@@ -3,7 +3,6 @@
 import os
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import chdir, nullcontext
 from itertools import chain
 from pathlib import Path
 from typing import Annotated
@@ -12,14 +11,12 @@ import msgspec
 import typer
 from typer import Option
 
-from ledger_core import InputError
-from tangleway.basics.add_ons import load_add_on
+from ledger_core import EngineName, InputError
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.cli.arguments.lazy_verbs import lazy_group
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.doctor import environment_checks as place_checks, machine_checks
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
-from tangleway.cli.doctor.settings_checks import settings_file_warnings
 from tangleway.cli.wallet.commands import usual_keystore
 from tangleway.dashboard import state_folder
 from tangleway.operations.networks.addresses import check_broker_address
@@ -33,7 +30,7 @@ BROKER = "TANGLEWAY_BROKER_URL"
 LABELS = {"descriptors": "open files", "bank": "bank cards"}
 """The names that people read, where they differ from the keys in `--json`."""
 
-ALWAYS_SHOWN = frozenset({"processor", "bank"})
+ALWAYS_SHOWN = frozenset({"processor", "bank", "notify"})
 
 EXIT_CODES = {CheckStatus.AWAY: 3, CheckStatus.FAILED: 6}
 """Exit code for each result of a check; the others count as 0. The highest code is used."""
@@ -64,8 +61,11 @@ def machine(
     *,
     verbose: Annotated[bool, Option("-v", "--verbose", help="Show passed checks, too.")] = False,
     site: Annotated[
-        Path | None, Option(metavar="DIR", help="Also check this site's file, data and bank cards.")
+        Path | None, Option(metavar="DIR", help="Also check whether this site would sell.")
     ] = None,
+    test_notification: Annotated[
+        bool, Option("--test-notification", help="Send a test to the site's notify address.")
+    ] = False,
     json: Json = False,
 ) -> int:
     """Check this machine, or the chargers or barriers of a site.
@@ -74,66 +74,55 @@ def machine(
     broker, processor, and processes left by old runs. Shows problems with their remedies, and the
     engine that verifies signatures. Uses the built-in broker, or that of TANGLEWAY_BROKER_URL. Name
     a device to check that instead.
+
+    For a site, it also reads the members, prices and certificate, tries each port and address, and
+    ends with a summary to compare with reality. It commands no device, and sends no heartbeat.
     """
     if context.invoked_subcommand is not None:
         return 0
     broker = os.environ.get(BROKER)
     if broker is not None:
         check_broker_address(broker, given=BROKER)
+    if test_notification and site is None:
+        raise InputError("a test notification needs a site: name its folder")
+    checks = findings(broker)
+    summary: dict[str, str] = {}
+    if site is not None:
+        from tangleway.cli.doctor.site_checks import SiteCheck  # It loads all sellers.
+
+        checked = SiteCheck(site, sends_test=test_notification)
+        checks = chain(checked.findings(), findings(broker, engine=checked.engine))
+        summary = checked.summary
+
     found = []
-    for finding in chain(_site_findings(site), findings(broker)):
+    for finding in checks:
         found.append(finding)
         is_notable = finding.standing is not CheckStatus.OK or finding.name in ALWAYS_SHOWN
         if not json and (verbose or is_notable):
             _show(finding)
             sys.stdout.flush()
     if json:
-        checks = [{"name": each.name, **msgspec.to_builtins(each)} for each in found]
         document = {
             "schema": SCHEMA,
             "noun": "machine",
             "ok": _exit_code(found) == 0,
-            "checks": checks,
+            "checks": [{"name": each.name, **msgspec.to_builtins(each)} for each in found],
         }
-        say_json(document, indent=2)
+        say_json(document | ({"summary": summary} if summary else {}), indent=2)
     else:
+        if summary:
+            lines = (f"  {label:12} {text}" for label, text in summary.items())
+            say("", "Compare this with reality:", *lines, "")
         say(conclusion(found, is_verbose=verbose))
     return _exit_code(found)
 
 
-def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
-    """Yield the mistakes and warnings in a site's file and data, without starting anything."""
-    if path is None:
-        return
-    from tangleway.cli.site.stickers import reach_problem
-    from tangleway.operations.sites.edits import edit_warnings
-    from tangleway.operations.sites.preparing import checked_site
-
-    try:
-        with chdir(Path.cwd()) if os.access(Path(), os.X_OK) else nullcontext():
-            site = checked_site(path)
-    except InputError as error:
-        yield MachineFinding(name="site", standing=CheckStatus.FAILED, text=str(error))
-        return
-    yield MachineFinding(name="site", standing=CheckStatus.OK, text=f"{site.layout.file} is valid")
-    sellers = (
-        warning
-        for seller in site.sellers.values()
-        for warning in settings_file_warnings(seller, site.layout.file)
-    )
-    page = reach_problem(site.kiosk) if site.kiosk else ""
-    for warning in filter(None, [*sellers, *site.settings_warnings(), *edit_warnings(site), page]):
-        yield MachineFinding(name="site", standing=CheckStatus.WARNING, text=warning)
-    if site.kiosk and site.kiosk.stripe_key_file:
-        bank = load_add_on("kiosk", "bank").check_account(site.kiosk, site.layout.currency)
-        yield MachineFinding(bank.text, bank.advice, CheckStatus(bank.standing), name="bank")
-
-
-def findings(broker: str | None) -> Iterator[MachineFinding]:
+def findings(broker: str | None, *, engine: EngineName = "auto") -> Iterator[MachineFinding]:
     """Run all checks, and yield the result of each as soon as it is known.
 
     Args:
         broker: An MQTT broker's URL; None for the built-in one.
+        engine: The setting of the node that will verify signatures.
     """
     folder = state_folder(os.environ)
     checks: dict[str, Callable[[], MachineFinding]] = {
@@ -147,7 +136,7 @@ def findings(broker: str | None) -> Iterator[MachineFinding]:
         "ports": place_checks.check_ports,
         "runs": lambda: place_checks.check_runs(folder),
         "broker": lambda: place_checks.check_broker(broker),
-        "processor": machine_checks.check_processor,
+        "processor": lambda: machine_checks.check_processor(engine),
     }
     for name, check in checks.items():
         yield msgspec.structs.replace(check(), name=name)

@@ -18,7 +18,7 @@ from importlib import metadata
 
 import msgspec
 
-from ledger_core import EngineChoice
+from ledger_core import EngineChoice, EngineName
 from tangleway.node.process import EngineStart
 
 # Size of the smallest terminal on which every screen of the dashboard shows everything.
@@ -99,13 +99,19 @@ def _is_installed(name: str) -> bool:
     return True
 
 
-def check_processor() -> MachineFinding:
-    """Report which engine will verify signatures: our own code, or libsodium."""
+def check_processor(engine: EngineName = "auto") -> MachineFinding:
+    """Report which engine will verify signatures: our own code, or libsodium.
+
+    Args:
+        engine: The node's setting.
+    """
+    cores = f"{os.cpu_count()} cores"
+    if engine == "sodium":
+        return MachineFinding(f"{cores}; signatures are verified by libsodium")
     reported: list[EngineChoice] = []
     with EngineStart("auto", on_choice=reported.append) as start:
         start.wait_briefly()
         choices = list(reported)
-    cores = f"{os.cpu_count()} cores"
     if not choices:
         text = (
             "libsodium verifies signatures until the first node or large batch has compiled the"

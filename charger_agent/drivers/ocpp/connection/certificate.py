@@ -54,6 +54,9 @@ class ServerCertificate:
         self._refresh()
         return self._context
 
+    def has_expired(self, now_us: int) -> bool:
+        return self._expires.timestamp() * US_PER_S <= now_us
+
     def alert(self, now_us: int) -> Problem | None:
         """Return what is wrong with the certificate, if anything."""
         self._refresh()

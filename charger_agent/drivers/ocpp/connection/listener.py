@@ -147,6 +147,10 @@ class StationListener:
         """The identities of the stations that may connect."""
         return tuple(sorted(self._stations))
 
+    @property
+    def has_expired_certificate(self) -> bool:
+        return self._tls is not None and self._tls.has_expired(self._clock.now_us())
+
     def faults(self) -> dict[str, Problem]:
         """Return an alert if the certificate expires soon, or its new files cannot be loaded."""
         alert = self._tls.alert(self._clock.now_us()) if self._tls else None
