@@ -4,7 +4,7 @@ import pytest
 
 from charger_agent.drivers import SessionBounds
 from charger_agent.drivers.ocpp.charger import OcppCharger
-from charger_agent.drivers.ocpp.transactions.transaction_control import FRESH_S
+from charger_agent.drivers.ocpp.transactions.meter_requests import FRESH_S
 from tangleway.negotiation import StopReason
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation

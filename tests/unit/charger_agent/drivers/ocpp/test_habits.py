@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from charger_agent import MemoryNotes, StopReason
-from charger_agent.drivers.ocpp.transactions import transaction_control
+from charger_agent.drivers.ocpp.transactions import transaction_control, transaction_start
 from tangleway.runtime import DriverRefusedError
 from tests.support.ocpp.socket_point import CONFIGURATION, NOW, TOKEN, open_driver, point_at
 from tests.support.patience import until
@@ -164,7 +164,7 @@ async def test_configured_id_tag_is_used_for_the_remote_start():
 @pytest.mark.heavy
 async def test_session_waits_for_a_car_that_is_plugged_in_after_the_remote_start(monkeypatch):
     """Until the transaction begins, it shows a car and no energy."""
-    monkeypatch.setattr(transaction_control, "START_S", 0.0)
+    monkeypatch.setattr(transaction_start, "START_S", 0.0)
     async with open_driver() as charger, point_at(charger) as point:
         await charger.begin(TOKEN)
         await charger.set_limit(11_000, valid_for_s=60)
@@ -182,8 +182,8 @@ async def test_session_waits_for_a_car_that_is_plugged_in_after_the_remote_start
 async def test_session_ends_if_its_transaction_never_starts_and_a_late_start_is_refused(
     monkeypatch,
 ):
-    monkeypatch.setattr(transaction_control, "START_S", 0.0)
-    monkeypatch.setattr(transaction_control, "START_SLACK_S", -60.0)
+    monkeypatch.setattr(transaction_start, "START_S", 0.0)
+    monkeypatch.setattr(transaction_start, "START_SLACK_S", -60.0)
     async with open_driver() as charger, point_at(charger) as point:
         await charger.begin(TOKEN)
         await charger.enable(True)
