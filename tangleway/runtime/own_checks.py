@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from ledger_core import RefusedError, TanglewayError, UnavailableError
 from ledger_core.units import US_PER_S
-from tangleway.alerts.kinds.network import NO_BROKER, NO_NODE, SELLER_UNREACHABLE
+from tangleway.alerts.kinds.network import NO_BROKER, NO_NODE, NO_SITES_BROKER, SELLER_UNREACHABLE
 from tangleway.alerts.town_findings import TownFindings, unreachable_alert
 from tangleway.basics.heartbeat import has_runner
 from tangleway.runtime.disk_watch import DiskSample, disk_problem, saved_samples, unusable_disk
@@ -37,8 +37,11 @@ class OwnChecks:
         self._lacked_broker: dict[str, bool] = {}
         self._samples: list[DiskSample] = []
         self._samples_read_us = 0
+        self._no_broker = NO_BROKER
         if endpoint and runtime.follower is not None and runtime.follower.node:
             runtime.discovery.follow_findings(self._take_findings)
+        elif endpoint:  # A seller outside a town has no invitation.
+            self._no_broker = NO_SITES_BROKER
 
     async def run(self) -> None:
         """Check until cancelled."""
@@ -78,7 +81,8 @@ class OwnChecks:
         """Report a broker that is missing at two checks, so that a start is no fault."""
         is_missing = not on.discovery.has_broker
         was_missing = self._lacked_broker.get(about)
-        self._runtime.faults.replace(about, NO_BROKER() if is_missing and was_missing else None)
+        problem = self._no_broker() if is_missing and was_missing else None
+        self._runtime.faults.replace(about, problem)
         self._lacked_broker[about] = is_missing
 
     async def _check_node(self, about: str, on: Runtime) -> None:

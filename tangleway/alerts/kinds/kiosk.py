@@ -9,7 +9,7 @@ KIOSK_DOWN = AlertKind(
     cause="it is down, so visitors cannot pay, and their charges may pause",
     remedy="start it",
     meaning="The kiosk does not answer its charging site. Cars with their own agent can still pay.",
-    steps="Start the kiosk with `tangleway kiosk run`. If it runs, read its log.",
+    steps="Start the kiosk with `tangleway kiosk run FILE`. If it runs, read its log.",
 )
 
 KIOSK_MONEY_LOW = AlertKind(

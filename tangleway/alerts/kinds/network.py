@@ -25,8 +25,9 @@ BROKER_OFFLINE = AlertKind(
     remedy="check that it runs, and the network",
     meaning="Sellers advertise and report through the MQTT broker. Without it, running sessions go"
     " on, but cars find no sellers, and dashboards see little.",
-    steps="Check that the broker runs, and the network to it. If it has a new password, join again"
-    " with the new invitation, or renew the card.",
+    steps="Check that the broker runs, and the network to it. If it has a new password, a"
+    " network's member joins again with the new invitation, or renews the card. A site without a"
+    " network needs the password in `broker.url`, and a restart.",
 )
 BROKER_REFUSES = BROKER_OFFLINE.worded(
     "refuses the password{place}", "start this again with the new invitation or card"
@@ -35,6 +36,13 @@ NO_BROKER = BROKER_OFFLINE.worded(
     "the broker does not answer, so cars find no sellers",
     "check that it runs; if it has a new password, join again with the new invitation, or renew"
     " the card",
+)
+SITES_BROKER_REFUSES = BROKER_OFFLINE.worded(
+    BROKER_REFUSES.cause, "correct user and password in broker.url, and restart the site"
+)
+NO_SITES_BROKER = BROKER_OFFLINE.worded(
+    NO_BROKER.cause,
+    "check that it runs, or correct address and password in broker.url, and restart the site",
 )
 
 AGENT_SILENT = AlertKind(
@@ -64,7 +72,7 @@ SELLER_UNREACHABLE = AlertKind(
     meaning="The seller runs, but has failed three handshakes in a row at the address that it"
     " advertises.",
     steps="Check the settings `listen` and `public_endpoint`, the router's port forwarding, and the"
-    " firewall.",
+    " firewall. After a change of the settings, restart the seller.",
 )
 
 VALIDATOR_SILENT = AlertKind(
@@ -125,7 +133,8 @@ NAME_IN_USE = AlertKind(
     cause="{reason}",
     remedy="give one of them another name",
     meaning="Another agent uses this seller's name on the broker, so cars may not find this one.",
-    steps="Stop the other agent, or give one of them another `name`.",
+    steps="Stop the other agent, or give one of them another `name`, and restart it. If it is a"
+    " copy of this one, it also needs a key of its own.",
 )
 
 LEDGER_BEHIND = AlertKind(

@@ -96,6 +96,8 @@ NOTIFY_FAILS = AlertKind(
     remedy="check the setting notify, and the internet connection",
     meaning="The service does not accept notifications, so no alert reaches your phone. They are"
     " retried. After ten minutes, the heartbeat pauses until they work again.",
+    steps="Check the address in `notify`, and the internet connection. After a change of the"
+    " address, restart the program.",
 )
 
 NOTIFY_NEEDS_EXTRA = AlertKind(

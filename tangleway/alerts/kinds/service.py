@@ -35,4 +35,6 @@ HEARTBEAT_FAILS = AlertKind(
     remedy="check the address in heartbeat, and the internet connection",
     meaning="For five minutes, the monitoring service has accepted no heartbeat. So it cannot tell"
     " whether this machine is running.",
+    steps="Check the address in `heartbeat`, and the internet connection. After a change of the"
+    " address, restart the program.",
 )
