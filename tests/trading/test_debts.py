@@ -82,6 +82,7 @@ async def sell_a_toll(town: Town) -> None:
 
 
 @pytest.mark.alerts("debts-overdue")
+@pytest.mark.cures("debts-overdue")
 async def test_toll_refund_refused_by_the_node_is_shown_as_a_debt_until_it_is_paid(
     town: Town,
 ) -> None:

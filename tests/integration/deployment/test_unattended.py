@@ -146,6 +146,7 @@ def test_heartbeats_stop_while_the_site_or_its_node_is_down_and_resume(owner, se
 
 
 @pytest.mark.alerts("heartbeat-fails", in_process=False)
+@pytest.mark.cures("heartbeat-fails", in_process=False)
 def test_refused_heartbeats_raise_an_alert_and_their_address_stays_secret(owner, service, tmp_path):
     service.status = 404
     start_site(owner)
@@ -160,6 +161,11 @@ def test_refused_heartbeats_raise_an_alert_and_their_address_stays_secret(owner,
 
     service.status = 200
     wait_for(lambda: not alert_kinds(owner.folder), "the alert's end")
+
+    owner.edit(SECRET, "other-pony")
+    owner.stop()
+    start_site(owner)
+    wait_for(lambda: "/other-pony?status=up" in service.beats, "a heartbeat at the new address")
 
 
 def test_site_sells_and_stops_while_its_heartbeats_receiver_hangs(owner, service):
@@ -202,6 +208,7 @@ def test_network_sends_heartbeats_while_its_node_serves_and_reports_its_backups(
         process.wait(END_S)
 
 
+@pytest.mark.cures("backup-fails", in_process=False)
 def test_failing_backup_is_posted_and_status_shows_the_age_of_the_last_one(owner, tmp_path):
     command = f"backup {tmp_path} -o {tmp_path / 'backup'}"
     with alert_phone() as (address, posts):

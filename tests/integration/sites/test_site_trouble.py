@@ -102,6 +102,7 @@ def a_reboot_after_quiet_days(owner, machine):
     until_notified(owner, "Ended: clock")
 
 
+@pytest.mark.cures("clock-unconfirmed", in_process=False)
 def test_full_disk_crash_loop_and_reboot_send_notifications(owner, machine, tmp_path):
     owner.start(env=machine)
 
