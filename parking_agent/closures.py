@@ -3,6 +3,7 @@
 from parking_agent.operator_commands import SiteStanding
 from tangleway.alerts.kinds.barriers import ALL_HELD_OPEN, SITE_CLOSED
 from tangleway.alerts.problem import Problem, quoted
+from tangleway.basics.commands import command_line
 from tangleway.negotiation import Cause, CodedReason, without_cause
 
 TURNED_AWAY = {
@@ -24,15 +25,20 @@ class StaffClosure(CodedReason):
     alert: Problem
 
 
-def closure_of(standing: SiteStanding, reason: str) -> str:
+def closure_of(standing: SiteStanding, reason: str, *, seller: str) -> str:
     """Return why no car can enter in a state; `reason` is what staff have given for it."""
     for_drivers = TURNED_AWAY[standing]
     if not isinstance(for_drivers, CodedReason):
         return for_drivers
     closure = StaffClosure(without_cause(for_drivers), for_drivers.cause)
     why = f" ({reason})" if reason else ""
-    closure.alert = STAFF_ALERTS[standing](why=why)
+    closure.alert = STAFF_ALERTS[standing](why=why, command=resume_command(seller))
     return closure
+
+
+def resume_command(seller: str) -> str:
+    """Return the command that lets this seller sell again, and no other of its site."""
+    return command_line("gate", "resume", "--seller", seller)
 
 
 def closure_alert(turned_away: str) -> Problem | None:

@@ -34,7 +34,7 @@ from ledger_core import (
     format_sum,
 )
 from parking_agent.car_parks.occupancy import OccupancyLog
-from parking_agent.closures import TURNED_AWAY as TURNED_AWAY, closure_of
+from parking_agent.closures import TURNED_AWAY as TURNED_AWAY, closure_of, resume_command
 from parking_agent.drivers import GateDriver
 from parking_agent.drivers.sensing import last_value_of
 from parking_agent.gantries.gantry import GantrySeller
@@ -153,7 +153,13 @@ class OperatorConsole:
     """
 
     def __init__(
-        self, site: OperatedSite, *, clock: Clock, journal: Journal, log: FilteringBoundLogger
+        self,
+        site: OperatedSite,
+        *,
+        name: str,
+        clock: Clock,
+        journal: Journal,
+        log: FilteringBoundLogger,
     ) -> None:
         self.refunds: Refunds | None = None
         """Makes refunds; None until the node has answered for the first time."""
@@ -162,6 +168,7 @@ class OperatorConsole:
         self.held = HeldOpen(clock=clock, log=log)
         """The barriers that are held open."""
         self._site = site
+        self._name = name
         self._clock = clock
         self._journal = journal
         self._log = log
@@ -269,7 +276,8 @@ class OperatorConsole:
                 return Reply(text=await self._site.clear_lines(order.verb, order.who.split()))
             case Verb.CLOSE if self.standing is SiteStanding.ALL_OPEN:
                 raise RefusedError(
-                    "all barriers stay open and nothing is sold: run `tangleway gate resume` first"
+                    "all barriers stay open and nothing is sold: first run"
+                    f" {resume_command(self._name)}"
                 )
             case Verb.CLOSE:
                 await self._set_and_save_standing(SiteStanding.CLOSED, order.reason)
@@ -303,7 +311,7 @@ class OperatorConsole:
 
     def _set_standing(self, standing: SiteStanding, reason: str = "") -> None:
         self.standing = standing
-        self._site.turned_away = closure_of(standing, reason)
+        self._site.turned_away = closure_of(standing, reason, seller=self._name)
         if standing is SiteStanding.ALL_OPEN:
             self.held.begin(self._site.gates)
 

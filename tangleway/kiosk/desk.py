@@ -197,7 +197,8 @@ class Desk:
         if limit is not None and request.amount > limit and not request.may_be_uncovered:
             raise InputError(
                 f"the kiosk's account covers only {format_money(max(0, limit))} more on"
-                " cards: check the amount, fill the account with tangleway ledger credit, or add"
+                " cards: check the amount, fill the account with tangleway ledger credit FOLDER"
+                " ADDRESS AMOUNT, or add"
                 " --uncovered"
             )
 

@@ -35,6 +35,7 @@ def hand_of(bench):
     seller, runtime = bench.backend, bench.runtime
     hand = OperatorConsole(
         ParkingByHand(seller),
+        name="square",
         clock=seller._site.clock,
         journal=runtime.journal,
         log=structlog.get_logger(),
@@ -140,7 +141,7 @@ def test_a_closed_site_lets_nobody_in_and_everybody_out():
         await order(bench, Verb.CLOSE)
         await hand_of(bench).resume()  # as after a restart
         alert = "this site is closed by staff (test): to sell again, run tangleway gate resume"
-        assert bench.backend.faults["site"] == alert
+        assert bench.backend.faults["site"] == f"{alert} --seller square"
         await bench.until(lambda: bench.exits)
         await bench.until(lambda: inside(bench) == (0, []), within_s=1)
         await bench.sleep(60)

@@ -90,42 +90,37 @@ WIRING_UNKNOWN = AlertKind(
     severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="its settings omit `opens_on_fault`, so it may close when a driver pays",
-    remedy="set that to true if the barrier opens while its relay has no power, or else to false",
+    remedy="set that to true if the barrier opens while its relay has no power, or else to false,"
+    " and restart the site",
     meaning="The site does not know which state of the relay opens this exit.",
     steps="Cut the relay's power. If the barrier opens, set `opens_on_fault = true` for this exit,"
     " or else `false`. Then restart the site.",
 )
 
-_ONLY_ONE = (
-    " At a site with a car park and a toll gate, that resumes both, unless you add"
-    " `--seller parking` or `--seller toll`."
-)
+_ONLY_ONE = " Without `--seller`, a site's car park and its toll gate would both sell again."
 
 SITE_CLOSED = AlertKind(
     code="site-closed",
     severity=Severity.SOON,
     sales=Sales.STOP_THERE,
     cause="this site is closed by staff{why}",
-    remedy="to sell again, run tangleway gate resume",
+    remedy="to sell again, run {command}",
     meaning="Staff have closed an outlet, a car park or a gate. This lasts through restarts. The"
     " faults of a closed outlet are hidden, and do not count as repaired.",
     steps="When the reason is gone, run `tangleway site resume OUTLET --reason TEXT` for an outlet,"
-    " and otherwise `tangleway gate resume --reason TEXT`." + _ONLY_ONE,
+    " and otherwise `tangleway gate resume --seller NAME`." + _ONLY_ONE,
     impersonal="this place is closed by staff: to sell again, resume it",
 )
-OUTLET_CLOSED = SITE_CLOSED.worded(
-    "it is closed by staff{why}", "to sell again, run tangleway site resume {outlet}"
-)
+OUTLET_CLOSED = SITE_CLOSED.worded("it is closed by staff{why}", "to sell again, run {command}")
 
 ALL_HELD_OPEN = AlertKind(
     code="barriers-held-open",
     sales=Sales.STOP_THERE,
     cause="staff hold all barriers open in an emergency{why}",
-    remedy="to sell again, run tangleway gate resume",
+    remedy="to sell again, run {command}",
     meaning="Staff have opened all barriers, so cars pass for free. This lasts through restarts.",
-    steps="When the emergency is over, run `tangleway gate resume --reason TEXT`." + _ONLY_ONE,
-    impersonal="staff hold all barriers open in an emergency: to sell again, run tangleway gate"
-    " resume",
+    steps="When the emergency is over, run `tangleway gate resume --seller NAME`." + _ONLY_ONE,
+    impersonal="staff hold all barriers open in an emergency: see tangleway gate show",
 )
 
 CARS_TO_CHECK = AlertKind(
@@ -137,7 +132,7 @@ CARS_TO_CHECK = AlertKind(
     meaning="The car park's list may not match the cars inside: a car has probably left without"
     " paying, or has not paid for a long time.",
     steps="Press `0` in the dashboard, or run `tangleway gate show`. Look at the bays, and confirm"
-    " each car that is gone with `g` or `tangleway gate left`.",
+    " each car that is gone with `g` or `tangleway gate left BAY`.",
 )
 
 HOLIDAYS_UNUSED = AlertKind(
@@ -163,10 +158,10 @@ UNEXPLAINED_CARS = AlertKind(
     remedy="see the dashboard (key 0) or tangleway gate show",
     meaning="A car has followed another, or has used a second opening or a lost ticket. It is"
     " not known which car, so a free bay may seem taken.",
-    steps="If you know the car, end its session with `tangleway gate left`. Otherwise run"
-    " `tangleway gate dismiss`, or select the line in the dashboard and press `g`. After a lost"
-    " ticket, the car's session goes on paying until you end it. Then refund that session with"
-    " `tangleway gate refund`, because the ticket has paid for its time.",
+    steps="If you know the car, end its session with `tangleway gate left BAY`. Otherwise run"
+    " `tangleway gate dismiss TIME`, or select the line in the dashboard and press `g`. After a"
+    " lost ticket, the car's session goes on paying until you end it. Then refund that session with"
+    " `tangleway gate refund RECEIPT`, because the ticket has paid for its time.",
 )
 
 UNMATCHED_TOLLS = AlertKind(
@@ -178,6 +173,6 @@ UNMATCHED_TOLLS = AlertKind(
     meaning="A visitor has paid a gantry by phone for a plate without an unpaid crossing. The plate"
     " may be mistyped or misread, or its toll was paid twice.",
     steps="`tangleway gate unpaid` lists these payments. If one was meant for a listed crossing,"
-    " run `tangleway gate settle` for that plate, and `tangleway gate dismiss` for the payment."
-    " Otherwise refund it with `tangleway gate refund`.",
+    " run `tangleway gate settle PLATE`, and `tangleway gate dismiss ID` for the payment."
+    " Otherwise refund it with `tangleway gate refund RECEIPT`.",
 )

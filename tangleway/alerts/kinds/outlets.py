@@ -22,7 +22,7 @@ OUTLET_FAULT = AlertKind(
     meaning="A charger reports a fault, refuses a command, or gives no power. The site tests it"
     " again at least every five minutes.",
     steps="Follow the alert's text. Otherwise, unplug the car and restart the charger; a station"
-    " restarts with `tangleway site reset`. If the fault stays, have it repaired.",
+    " restarts with `tangleway site reset STATION`. If the fault stays, have it repaired.",
 )
 
 ELECTRICAL_FAULT = AlertKind(
@@ -33,7 +33,7 @@ ELECTRICAL_FAULT = AlertKind(
     meaning="A charger has reported a second ground or overcurrent fault with the same cable. The"
     " site does not try again by itself.",
     steps="Unplug the car, and have cable and charger checked. A new cable, or"
-    " `tangleway site resume`, ends the alert.",
+    " `tangleway site resume OUTLET`, ends the alert.",
 )
 
 CHARGE_NOT_STARTED = AlertKind(
@@ -91,11 +91,12 @@ METER_WRONG = AlertKind(
     remedy="have the meter and its units checked",
     meaning="An outlet's meter stands still, shows impossible values, or disagrees with its power.",
     steps="Check the meter's units in the settings, and have the meter checked. Until then, close"
-    " the outlet with `tangleway site close`.",
+    " the outlet with `tangleway site close OUTLET`. That lets a running charge go on, so also end"
+    " it with `tangleway site stop OUTLET`.",
 )
 METER_DEAD = METER_WRONG.worded(
     "its meter is not counting, so the car may charge for free",
-    "unless the car is full, close the outlet, and have it checked",
+    "unless the car is full, run {closing}, then {stopping}, and have the meter checked",
 )
 
 DEVICE_SHARED = AlertKind(

@@ -46,7 +46,7 @@ STOPPING = (signal.SIGINT, signal.SIGTERM, *HANGUP_SIGNALS)
 """Signals that end a purchase; the delivered part is paid even if the terminal is closed."""
 
 COMPLETED_LATER = (
-    "you pay only for what was delivered, and your next tangleway buy with this card completes this"
+    "you pay only for what was delivered, and your next `buy` with this card completes this"
     " purchase"
 )
 STILL_PARKED = "if the exit is still shut, run this command again, and press Ctrl+C there"

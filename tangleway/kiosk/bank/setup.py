@@ -34,6 +34,7 @@ def check_currency(currency: Currency) -> None:
     if not currency:
         raise InputError(
             "bank cards need a network with a currency: set one with tangleway ledger currency"
+            " FOLDER CODE"
         )
     if currency.code in WITHOUT_CENTS:
         raise InputError(f"Stripe counts {currency.code} without cents: remove stripe_key_file")

@@ -155,7 +155,7 @@ class BookDatabase:
         if self._has_existed and not self.exists():  # A new one would repeat its numbers.
             raise UnavailableError(
                 f"the book of receipts {self._file} is lost: stop the site and run"
-                " tangleway restore"
+                " tangleway restore BACKUP"
             )
         try:
             if may_write:

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from ledger_core import Currency, InputError, RefusedError
+from tangleway.basics.commands import command_line
 from tangleway.negotiation import DialogueState, unearned
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime.debts import DebtKind
@@ -99,9 +100,10 @@ async def _pay(refunds: Refunds, shares: list[tuple[_Part, int]]) -> list[str]:
 
 
 async def _part_of(runtime: Runtime, entry: Entry) -> _Part:
-    if not entry.ended:
-        raise RefusedError("this charge is not paid yet: stop it first with tangleway site stop")
     memory = DialogueState.decode(entry.snapshot)
+    if not entry.ended:
+        command = command_line("site", "stop", memory.terms.place if memory.terms else "OUTLET")
+        raise RefusedError(f"this charge is not paid yet: stop it first with {command}")
     advance = unearned(memory)
     refunded = max(0, memory.credited - advance)
     debt = await runtime.debts.load(DebtKind.REFUND, entry.dialogue)

@@ -67,6 +67,7 @@ async def test_gate_show_command_lists_unpaid_cars_and_unexplained_exits(park: S
     await park.clock.advance(DAY_S)
     console = OperatorConsole(
         ParkingByHand(park.backend),
+        name="square",
         clock=park.clock,
         journal=MemoryJournal(),
         log=park.backend._site.log,

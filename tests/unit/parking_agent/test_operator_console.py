@@ -37,7 +37,11 @@ class Site:
         ports = DevicePorts(clock=self.clock, random=random.Random(1))
         self.backend = TollGateSeller(gate(), ports, account=bytes(32))
         self.hand = OperatorConsole(
-            self.backend, clock=self.clock, journal=self.journal, log=structlog.get_logger()
+            self.backend,
+            name="bridge",
+            clock=self.clock,
+            journal=self.journal,
+            log=structlog.get_logger(),
         )
 
     async def order(self, verb: Verb, barrier: str = "", **fields: str) -> str:
@@ -112,7 +116,7 @@ async def test_emergency_opening_holds_all_barriers_open_and_stops_sales_until_r
 async def test_close_command_is_refused_during_an_emergency_opening(site: Site) -> None:
     """No barrier may close in front of people who flee."""
     await site.order(Verb.OPEN, ALL_BARRIERS)
-    assert "run `tangleway gate resume` first" in await site.order(Verb.CLOSE, reason="fire")
+    assert "gate resume --seller bridge" in await site.order(Verb.CLOSE, reason="fire")
     await site.clock.advance(70)
     assert await site.position() is Position.OPEN
     assert site.hand.standing is SiteStanding.ALL_OPEN

@@ -225,9 +225,9 @@ async def test_trace_of_a_site_closure_omits_the_free_text_reason_that_staff_typ
     tmp_path, standing
 ):
     site = Site(tmp_path)
-    alert = closure_alert(closure_of(standing, "Ada (B-XY 4711): on the ramp"))
+    alert = closure_alert(closure_of(standing, "Ada (B-XY 4711): on the ramp", seller="square"))
 
     AlertTracer(site.traces.device("alerts")).update([alert_of(alert, about="site")])
 
     recorded = (await site.traces.latest("alerts"))[-1].text
-    assert recorded == KINDS[closure_alert(closure_of(standing, "")).kind].impersonal
+    assert recorded == KINDS[alert.kind].impersonal

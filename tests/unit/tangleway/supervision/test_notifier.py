@@ -178,7 +178,7 @@ async def test_closing_a_faulty_outlet_is_no_all_clear(bench):
     assert bench.headers["Priority"] == "high"
 
     bench.faults.clear()
-    bench.raise_alert("2", closed := OUTLET_CLOSED(outlet="2", why=""))
+    bench.raise_alert("2", closed := OUTLET_CLOSED(command="tangleway site resume 2", why=""))
     await bench.wait(3600)
     bench.restart()
     bench.raise_alert("2", closed)
