@@ -3,13 +3,13 @@
 import datetime as dt
 
 import pytest
-from tangleway.lab.benchmarks.commuter_weeks import commuters
 
 import tangleway as tw
 from charger_agent.sale.overview import SiteOverview
 from scenarios.simulation.site_changes import SiteChanges
 from tangleway.alerts.faults import Faults
-from tangleway.alerts.kinds.outlets import METER_DEAD
+from tangleway.alerts.kinds.outlets import UNSOLD_POWER
+from tangleway.lab.benchmarks.commuter_weeks import commuters
 from vehicle_agent.simulated.agent import VehicleAgent
 
 CHARGE = {"step": "charge", "energy_wh": "11 kWh"}
@@ -47,13 +47,13 @@ def test_alert_of_one_hour_at_an_idle_site_is_a_warning(tmp_path):
 
 def test_alert_that_a_short_sale_leaves_behind_is_a_warning(monkeypatch):
     def faults(site):
-        return Faults({"1": METER_DEAD() if site.delivered_wh else None})
+        return Faults({"1": UNSOLD_POWER() if site.delivered_wh else None})
 
     monkeypatch.setattr(SiteOverview, "faults", property(faults))
     short = {"starts_s": "125 min", "itinerary": [CHARGE | {"energy_wh": "1 kWh"}]}
     scenario = {"charger": [SITE], "vehicle": [short, {"starts_s": "3 h"}]}
 
-    with pytest.warns(UserWarning, match=METER_DEAD().cause):
+    with pytest.warns(UserWarning, match=UNSOLD_POWER().cause):
         tw.simulate(scenario)
 
 

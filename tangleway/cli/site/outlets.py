@@ -68,5 +68,8 @@ def resume(
 def dismiss(
     outlet: OutletName, *, reason: Reason = "", site: SitePath = None, json: Json = False
 ) -> int:
-    """End the alerts about an outlet's shortfalls. A closed outlet stays closed."""
+    """End the alerts about an outlet's shortfalls.
+
+    A closed outlet stays closed.
+    """
     return act(site, "dismiss", target=outlet, reason=reason, json=json)

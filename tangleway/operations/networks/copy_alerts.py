@@ -3,8 +3,8 @@
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
+from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.network import LEDGER_BEHIND
-from tangleway.alerts.problem import Problem
 from tangleway.node.store import Doubt, DoubtReason, longest_ledgers
 from tangleway.operations.machines.machine import DATABASE, is_machine
 from tangleway.operations.machines.restoring import rebuilding_command, validators_beside
@@ -41,7 +41,7 @@ class CopyAlert:
 
     def present(
         self, doubts: Collection[Doubt], now_s: float, *, awaited: Sequence[str] | None = None
-    ) -> dict[str, Problem]:
+    ) -> Faults:
         """Return the problem by its subject, which stays the same until a longer ledger is known.
 
         Args:
@@ -50,7 +50,7 @@ class CopyAlert:
         if not awaited and all(each.reason is DoubtReason.STARTING for each in doubts):
             self._longest_size = None
             self._problems = {}
-            return {}
+            return Faults()
 
         longest = longest_ledgers(doubts)
         if (size := longest[0].size if longest else 0) != self._longest_size:
@@ -63,7 +63,7 @@ class CopyAlert:
         if self._is_reported and not size:
             missing = f" (missing: {', '.join(awaited)})" if awaited else ""
             self._problems = {"ledger": WAITING.format(missing=missing)}
-        return {about: LEDGER_BEHIND.quoting(text) for about, text in self._problems.items()}
+        return Faults({about: LEDGER_BEHIND.quoting(it) for about, it in self._problems.items()})
 
     def _old_copy_problem(self, longest: list[Doubt]) -> dict[str, str]:
         beside = validators_beside(self._folder)

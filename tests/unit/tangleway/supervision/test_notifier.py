@@ -16,6 +16,8 @@ from tangleway.basics.http_requests import HttpAnswer, HttpRequester
 
 ADDRESS = "https://joe:p%40ss@ntfy.example/topic"
 
+DEAD_METER = METER_DEAD(closing="close", stopping="stop")
+
 
 class Bench:
     """A notifier whose time and faults the test sets."""
@@ -173,7 +175,7 @@ async def test_clock_that_is_set_loses_no_alert(bench, jump_s):
 
 
 async def test_closing_a_faulty_outlet_is_no_all_clear(bench):
-    bench.raise_alert("2", METER_DEAD())
+    bench.raise_alert("2", DEAD_METER)
     await bench.wait(300)
     assert bench.headers["Priority"] == "high"
 
@@ -188,7 +190,7 @@ async def test_closing_a_faulty_outlet_is_no_all_clear(bench):
 
     bench.faults.clear()
     await bench.wait(300)
-    assert bench.posts[2:] == [f"Ended: outlet 2: {METER_DEAD()}\nEnded: outlet 2: {closed}"]
+    assert bench.posts[2:] == [f"Ended: outlet 2: {DEAD_METER}\nEnded: outlet 2: {closed}"]
 
 
 async def test_a_restart_neither_ends_nor_repeats_an_alert(bench):
@@ -246,35 +248,35 @@ async def test_webhook_retries_back_off_until_one_succeeds(bench, failure, pause
 
 
 async def test_two_alerts_of_one_outlet_end_apart_also_after_a_restart(bench):
-    bench.raise_alert("1", METER_DEAD())
+    bench.raise_alert("1", DEAD_METER)
     bench.raise_alert("1", UNSOLD_POWER())
     await bench.wait(300)
     bench.restart()
-    bench.raise_alert("1", METER_DEAD())
+    bench.raise_alert("1", DEAD_METER)
     await bench.wait(300)
 
     assert bench.posts == [
-        f"outlet 1: {METER_DEAD()}\noutlet 1: {UNSOLD_POWER()}",
+        f"outlet 1: {DEAD_METER}\noutlet 1: {UNSOLD_POWER()}",
         f"Ended: outlet 1: {UNSOLD_POWER()}",
     ]
 
 
 async def test_problem_that_keeps_changing_its_kind_is_sent_in_time(bench):
-    for problem in (METER_DEAD(), UNSOLD_POWER(), METER_DEAD()):
+    for problem in (DEAD_METER, UNSOLD_POWER(), DEAD_METER):
         bench.faults.clear()
         bench.raise_alert("1", problem)
         await bench.wait(45)
 
-    assert bench.posts == [f"outlet 1: {METER_DEAD()}"]
+    assert bench.posts == [f"outlet 1: {DEAD_METER}"]
 
 
 async def test_alert_that_was_sent_without_a_kind_is_not_repeated_after_an_upgrade(bench):
-    bench.fail("1", str(METER_DEAD()))
+    bench.fail("1", str(DEAD_METER))
     await bench.wait(300)
     bench.restart()
-    bench.raise_alert("1", METER_DEAD())
+    bench.raise_alert("1", DEAD_METER)
     await bench.wait(300)
     bench.faults.clear()
     await bench.wait(300)
 
-    assert bench.posts == [f"outlet 1: {METER_DEAD()}", f"Ended: outlet 1: {METER_DEAD()}"]
+    assert bench.posts == [f"outlet 1: {DEAD_METER}", f"Ended: outlet 1: {DEAD_METER}"]
