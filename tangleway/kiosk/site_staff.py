@@ -35,6 +35,7 @@ from tangleway.alerts.staff_link import (
     StopPurchases,
     UnsoldCables,
 )
+from tangleway.basics.commands import command_line
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.bank.staff_refunds import StaffRefunds
 from tangleway.kiosk.cards.book import number_of
@@ -347,7 +348,10 @@ def shortfalls_of(kiosk: Kiosk, seller: str | None = None) -> dict[str, Problem]
     """Return an alert for each recent charge whose payer has not paid the whole bill."""
     return {
         f"shortfall {sale.dialogue[:8]}": SHORTFALL(
-            payer=_payer_text(sale), amount=format_money(sale.shortfall), outlet=sale.quote.place
+            payer=_payer_text(sale),
+            amount=format_money(sale.shortfall),
+            outlet=sale.quote.place,
+            command=command_line("site", "dismiss", sale.quote.place),
         )
         for sale in islice(_sales_with_shortfall(kiosk, seller), PROBLEMS_REPORTED_MAX)
     }

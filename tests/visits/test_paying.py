@@ -304,7 +304,7 @@ async def check_that_staff_can_dismiss_the_shortfall(site):
     await staff.closures.load()
     await staff.kiosk.refresh()
     (alert,) = staff.kiosk.report.alerts.values()
-    assert alert.endswith(f"tangleway site resume {outlet}")
+    assert alert.endswith(f"tangleway site dismiss {outlet}")
 
     reply = await resume(staff, SiteCommand(verb="resume", target=outlet))
     assert reply.text.endswith("its shortfalls are dismissed")

@@ -202,7 +202,7 @@ async def test_outlet_rated_above_the_site_limit_is_not_sold_if_it_takes_no_prof
     second = await arrive(site, 1, kw=22, timer_s=4)
     await wait(3 * MINUTE)
     assert (second.got_wh, seen.overload_s) == (0, 0)
-    assert any("in the device, and lower power_w_max" in each for each in alerts_of(site).values())
+    assert any("in the device, lower power_w_max" in each for each in alerts_of(site).values())
 
 
 @visit(usual=4, drivers=["ocpp16"])

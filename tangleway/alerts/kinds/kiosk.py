@@ -52,9 +52,9 @@ SHORTFALL = AlertKind(
     sales=Sales.GO_ON,
     cause="{payer} has paid {amount} less than the bill at outlet {outlet} after an outage, and the"
     " kiosk's account has paid that",
-    remedy="dismiss this with tangleway site resume {outlet}",
+    remedy="dismiss this with {command}",
     meaning="A car charged during an outage for more than its driver's card covered.",
-    steps="Ask the driver for the difference if you want it. Then run `tangleway site resume` with"
-    " the outlet's name.",
+    steps="Ask the driver for the difference if you want it. Then run"
+    " `tangleway site dismiss OUTLET`.",
     impersonal="a driver has paid less than the bill after an outage: see tangleway site show",
 )

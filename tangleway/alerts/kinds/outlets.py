@@ -22,7 +22,8 @@ OUTLET_FAULT = AlertKind(
     meaning="A charger reports a fault, refuses a command, or gives no power. The site tests it"
     " again at least every five minutes.",
     steps="Follow the alert's text. Otherwise, unplug the car and restart the charger; a station"
-    " restarts with `tangleway site reset STATION`. If the fault stays, have it repaired.",
+    " restarts with `tangleway site reset STATION`. That interrupts the charges at its other"
+    " outlets, and some stations end them. If the fault stays, have it repaired.",
 )
 
 ELECTRICAL_FAULT = AlertKind(
@@ -70,7 +71,7 @@ OUTLET_TOO_LARGE = AlertKind(
     sales=Sales.STOP_THERE,
     cause="its station cannot be limited, and its rating is more than the site has, so it is not"
     " sold",
-    remedy="limit the current in the device, and lower power_w_max",
+    remedy="limit the current in the device, lower power_w_max, and restart the site",
     meaning="The site can only switch this outlet on or off, and its full power would overload the"
     " connection.",
 )

@@ -64,7 +64,9 @@ async def publishing_kiosk(folder, monkeypatch):
     telemetry = SimpleNamespace(publish=lambda kind, **fields: sent.append((kind, fields)))
     monkeypatch.setattr(own_alerts, "public_telemetry", lambda _: telemetry)
     async with Town(speed=1).runtime(charger(), "charger") as runtime:
-        runtime.faults.add("shortfall 1f", SHORTFALL(payer="Anna", amount="2 €", outlet="1"))
+        command = "tangleway site dismiss 1"
+        shortfall = SHORTFALL(payer="Anna", amount="2 €", outlet="1", command=command)
+        runtime.faults.add("shortfall 1f", shortfall)
         async with beside(own_alerts.KioskAlerts(runtime).publish(folder)):
             await wait_until(lambda: sent)
             yield sent[0]
