@@ -1,6 +1,7 @@
 """The doctor checks stations side by side, and passes only what it has seen."""
 
 import pytest
+from msgspec.structs import replace
 
 from charger_agent import CheckVerdict, OutletSettings, check_up
 from charger_agent.devices import DRIVER_NOTE
@@ -115,3 +116,16 @@ async def test_station_that_ignores_trigger_requests_fails_no_check(site):
     (outlet,) = await check_up(settings, site.clock)
     assert CheckVerdict.FAILED not in verdicts(outlet).values()
     assert verdicts(outlet)["clock"] is CheckVerdict.SKIPPED
+
+
+@visit(usual=0, drivers=["ocpp16"])
+async def test_outlet_with_the_connector_of_another_fails_and_disturbs_no_test(site):
+    settings, (station,) = open_stations(site, 1)
+    station.plug_in(1, 11_000)
+    outlets = (*settings.outlets, replace(settings.outlets[0], name="again"))
+
+    first, again = await check_up(replace(settings, outlets=outlets), site.clock)
+
+    assert (verdicts(first)["limit"], first.has_failed) == (CheckVerdict.OK, False)
+    assert again.has_failed
+    assert "outlet 0/1 also uses connector 1 of station CP0" in again.checks[0].text
