@@ -130,6 +130,10 @@ class StationOutlet(Protocol):
         """Whether a transaction without a sale is known to run."""
 
     @property
+    def reports_no_transaction(self) -> bool:
+        """Whether the station's state rules out a transaction; in OCPP 2, only without a cable."""
+
+    @property
     def stopped_at_us(self) -> int:
         """When the latest session ended, if that was reported late; else 0. [µs since 1970]"""
 

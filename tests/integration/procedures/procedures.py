@@ -286,6 +286,7 @@ async def replace_station(site):
     site.station_tasks["CP1"].cancel()
     site.edit('"CP1"', '"CP9"')
     site.connect("CP9")
+    await site.at("CP9", "plug 1")
     before_wh = site.meter_wh("CP9", 1)
     await site.apply_edits()
     assert await site.shows(site.visitor, "Charge again"), site.visitor
@@ -293,7 +294,6 @@ async def replace_station(site):
     site.expected.reason = PLACE_CHANGED
     site.expected.alerts.add("sales-displaced")
 
-    await site.at("CP9", "plug 1")
     assert await site.shows(await site.phone(), "Charge for up to", "1")
     assert site.meter_wh("CP9", 1) == before_wh
 
