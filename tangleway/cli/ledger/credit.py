@@ -1,5 +1,6 @@
 """The verbs `ledger credit` and `ledger supply`: issue prepaid credit, count all tokens."""
 
+import asyncio
 import shlex
 import sys
 from functools import partial
@@ -19,7 +20,7 @@ from tangleway.cli.wallet.finality import NoWait
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
 from tangleway.operations.folders.network_currency import adopt_currency, provisional_amount
-from tangleway.operations.folders.network_folder import TREASURY
+from tangleway.operations.folders.network_folder import TREASURY, current_broker
 from tangleway.operations.folders.owners_network import network_at, site_at
 from tangleway.operations.folders.treasury_keys import (
     TREASURY_KEYS,
@@ -27,6 +28,7 @@ from tangleway.operations.folders.treasury_keys import (
     treasury_keys,
 )
 from tangleway.operations.networks.account_names import AccountNames, is_address
+from tangleway.operations.networks.advertised_names import advertised_names
 from tangleway.operations.networks.current_keys import CurrentKey, CurrentKeys
 from tangleway.settings import read_key
 from tangleway.wallet import (
@@ -78,7 +80,7 @@ def credit(
     payer = read_treasury(folder, treasury)
     asks = not yes and sys.stdin is not None and sys.stdin.isatty()
     if not is_address(payee.strip(), network=network.name):
-        is_advertised = AccountNames(folder).all()[account].search_name is None
+        named = AccountNames(folder).all()[account]
         find = partial(_current_key, key=account, folder=folder)
         current = run_with_node(network.node, network.name, find)
         if current.is_assumed_card:
@@ -95,7 +97,10 @@ def credit(
                 "tangleway: this account's key was replaced, so the credit goes to its successor"
             )
         account = current.key
-        if is_advertised:
+        if named.search_name is None:
+            online = asyncio.run(advertised_names(current_broker(folder, network), network.name))
+            others = [name for key, name in online.items() if key not in {named.key, account}]
+            _check_unmistakable(named.name, folder, others=others)
             _confirm_advertised(payee, encode_address(account, network=network.name), asks=asks)
     if asks:
         _confirm_if_large(provisional_amount(amount), payee)
@@ -115,6 +120,21 @@ def _uncertain_key_text(name: str, folder: Path, *, address: str) -> str:
         f" ask its owner for the current address, run {shlex.join([*command, name, '--forget'])}"
         f" and {shlex.join([*command, 'ADDRESS', name])}, then try again"
     )
+
+
+def _check_unmistakable(name: str, folder: Path, *, others: list[str]) -> None:
+    """Refuse a name from an advert if the treasurer may mean somebody else.
+
+    Args:
+        others: The names of the other sellers that are online.
+    """
+    advice = "ask your seller for its address, and give that"
+    if given := AccountNames(folder).given_like(name):
+        raise InputError(
+            f"{name!r} is known only from an advert: did you mean {given!r}? If not, {advice}"
+        )
+    if name.casefold() in map(str.casefold, others):
+        raise InputError(f"another seller advertises as {name!r} too: {advice}")
 
 
 def _confirm_advertised(payee: str, address: str, *, asks: bool) -> None:

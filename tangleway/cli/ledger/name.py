@@ -46,9 +46,15 @@ def name(
         say(f"{address} has no name")
     else:
         owner = checked_name(new_name, network=network.name)
+        is_by_address = is_address(account.strip(), network=network.name)
+        if not is_by_address and names.all()[key].search_name is None:
+            raise InputError(
+                f"{account!r} is known only from an advert: ask your seller for its address, and"
+                " give that"
+            )
         is_card = None if key in names.all() else False  # Renaming does not change what it is.
         names.give(key, owner, AccountKind.SELLER if seller else None)
-        if is_address(account.strip(), network=network.name):
+        if is_by_address:
             check = names.key_checks().get(key) or KeyCheck(key=key, is_card=is_card)
             check.confirmed_us = SystemClock().now_us()
             names.save_check(check)

@@ -3,8 +3,6 @@
 import asyncio
 import calendar
 import datetime as dt
-from collections.abc import Collection
-from contextlib import aclosing, suppress
 from functools import partial
 from pathlib import Path
 from typing import Annotated
@@ -12,7 +10,7 @@ from typing import Annotated
 import typer
 from typer import Option
 
-from ledger_core import InputError, Policy, RefusedError, TanglewayError, log_key, parse_records
+from ledger_core import InputError, Policy, RefusedError, log_key, parse_records
 from tangleway.accounting.month_books import PRUNED, MonthBooks
 from tangleway.accounting.sold_sessions import Days
 from tangleway.basics.terminal_lines import remark, say, say_json
@@ -35,13 +33,10 @@ from tangleway.operations.folders.network_folder import current_broker
 from tangleway.operations.folders.owners_network import network_at
 from tangleway.operations.folders.treasury_keys import treasury_keys
 from tangleway.operations.networks.account_names import AccountKind, AccountNames
+from tangleway.operations.networks.advertised_names import advertised_names
 from tangleway.operations.networks.current_keys import CurrentKeys
-from tangleway.runtime import Advert, BrokerNews, watch_network
 from tangleway.runtime.accounts import zone_named
 from tangleway.wallet import Teller
-
-ADVERTS_S = 2.0
-"""How long to listen for the adverts that name new sellers. [s]"""
 
 verbs = typer.Typer(rich_markup_mode=None)
 
@@ -81,7 +76,7 @@ def statement(
     if unnamed := {*map(books.current_key, books.sellers)} - names.all().keys():
         broker = current_broker(folder, network)
         try:
-            names.add_advertised(asyncio.run(_advertised(unnamed, broker, network.name)))
+            names.add_advertised(asyncio.run(advertised_names(broker, network.name, only=unnamed)))
         except InputError as error:
             remark(f"tangleway: new sellers have no names: {error}")
 
@@ -153,17 +148,3 @@ async def _read_books(
             f" {unsigned}"
         )
     return books
-
-
-async def _advertised(keys: Collection[bytes], broker: str, network: str) -> dict[bytes, str]:
-    """Return the names under which some accounts advertise now."""
-    found: dict[bytes, str] = {}
-    watch = watch_network(broker, network=network, hears_telemetry=False)
-    with suppress(TimeoutError, TanglewayError):
-        async with asyncio.timeout(ADVERTS_S), aclosing(watch):
-            async for news in watch:
-                if isinstance(news, Advert) and news.public_key in keys:
-                    found[news.public_key] = news.agent
-                if len(found) == len(keys) or (isinstance(news, BrokerNews) and not news.is_up):
-                    break
-    return found

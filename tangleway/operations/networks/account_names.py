@@ -131,10 +131,14 @@ class AccountNames:
             return keys.pop()
 
         known = {each.name.casefold(): each.name for each in accounts.values()}
-        similar = [each for each in known if wanted in each]
-        similar = similar or difflib.get_close_matches(wanted, known)
-        hint = f"did you mean {known[similar[0]]!r}?" if similar else "give the address"
+        similar = self.given_like(name) or _most_similar(wanted, known)
+        hint = f"did you mean {similar!r}?" if similar else "give the address"
         raise InputError(f"{self._file.parent} knows no account with the name {name!r}: {hint}")
+
+    def given_like(self, name: str) -> str:
+        """Return a given name that a shortened or mistyped one may mean; empty if none."""
+        given = {each.search_name: each.name for each in self.all().values() if each.search_name}
+        return _most_similar(_normal(name).casefold(), given)
 
     def give(self, key: bytes, name: str, kind: AccountKind | None = None) -> None:
         """Give an account a `checked_name` that no other has. Without `kind`, it keeps its kind."""
@@ -178,6 +182,11 @@ class AccountNames:
             raise InputError(
                 f"cannot use {self._file} ({error.orig}): check its permissions, or restore it"
             ) from error
+
+
+def _most_similar(wanted: str, names: Mapping[str, str]) -> str:
+    similar = [each for each in names if wanted in each] or difflib.get_close_matches(wanted, names)
+    return names[similar[0]] if similar else ""
 
 
 def _normal(name: str) -> str:

@@ -128,6 +128,26 @@ def test_top_up_takes_a_sellers_name_from_the_statement_unless_two_have_it(town,
     assert sum(each["credit"] for each in rows if each["name"] == "bridge") == 2 * EURO
 
 
+def test_top_up_never_goes_to_an_advert_that_resembles_a_known_name_or_seller(town):
+    def refusal(line):
+        done = attempt(line)
+        assert done.returncode == 2, done.stdout
+        return done.stderr
+
+    town.type('ledger card street 20 -o anna.toml --name "Anna Berg"')
+    town.type("toll --name bridge --price 1 --join street/invitation.toml &")
+    wait_for(lambda: "bridge" in run_here("buy", "--card", "anna.toml").stdout, "its advert")
+    # The real gate has sold nothing yet, so a statement has saved only the others' names.
+    others = {KeyPair.generate().public_key: name for name in ("anna", "Anna Burg", "bridge")}
+    AccountNames(Path("street")).add_advertised(others)
+
+    assert "did you mean 'Anna Berg'?" in refusal("ledger credit street Anna 2 --yes")
+    assert "did you mean 'Anna Berg'?" in refusal('ledger credit street "Anna Burg" 2 --yes')
+    assert "another seller advertises" in refusal("ledger credit street bridge 2 --yes")
+    assert "only from an advert" in refusal("ledger name street bridge Bridge")
+    assert town.facts("ledger supply street")["handed_out"] == 20 * EURO
+
+
 def test_after_ctrl_c_each_payment_is_named_with_a_command_that_looks_it_up(tmp_path, monkeypatch):
     def balance(card):
         return town.facts(f"wallet show --card {card}")["balance"]
