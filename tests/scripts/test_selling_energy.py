@@ -209,6 +209,18 @@ def test_setpoints_that_fit_the_site_limit_only_if_export_offsets_import_are_cut
     assert run.steps[1]["kwh"] == pytest.approx(kwh, abs=0.1)
 
 
+@pytest.mark.cures("flow-not-netted")
+def test_setpoints_whose_net_flow_fits_apply_once_the_site_limit_is_raised():
+    with pytest.warns(UserWarning, match="raise site_power_w|visitor: it lacked"):
+        cut = buffered(30_000, -10_000)
+
+    run = buffered(30_000, -10_000, site_power_w="30 kW")
+
+    assert [each.steps[1]["kwh"] for each in (cut, run)] == pytest.approx([20, 30], abs=0.1)
+    assert run.warnings == ()
+    assert max(each["kw"] for each in run.power) == pytest.approx(20, abs=0.1)
+
+
 @pytest.mark.parametrize(("visitor_w", "battery_w"), [(20_000, -20_000), (50_000, -10_000)])
 def test_warning_about_export_offsetting_import_is_omitted_if_offsetting_would_not_matter(
     visitor_w, battery_w
