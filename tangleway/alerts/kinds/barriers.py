@@ -20,8 +20,8 @@ EXIT_SHUT = AlertKind(
     cause="does not open for cars that may leave ({bays})",
     remedy="go there",
     meaning="A driver has paid, and cannot leave the car park.",
-    steps="Go to the exit, and let the car out: `tangleway gate open exit`, or at the barrier"
-    " itself. Then check the barrier and its sensor.",
+    steps="Go to the exit, and let the car out: `tangleway gate open exit --who BAY`, or at the"
+    " barrier itself. Then check the barrier and its sensor.",
 )
 DRIVER_LOCKED_IN = EXIT_SHUT.worded(
     "a driver who has paid gets no opening", "go there, and check the car"
@@ -35,7 +35,8 @@ EXIT_BLOCKED = AlertKind(
     meaning="A car has stood at the exit for minutes without a payment, and blocks the others. Its"
     " driver may be unable to pay.",
     steps="Go to the exit, and help the driver to pay, or let the car out with"
-    " `tangleway gate open exit`. Check that the kiosk's page opens.",
+    " `tangleway gate open exit --who BAY`; `tangleway gate show` lists the bays. Without `--who`,"
+    " the car's session may go on paying. Check that the kiosk's page opens.",
 )
 
 SENSOR_FAULT = AlertKind(
@@ -132,7 +133,8 @@ CARS_TO_CHECK = AlertKind(
     meaning="The car park's list may not match the cars inside: a car has probably left without"
     " paying, or has not paid for a long time.",
     steps="Press `0` in the dashboard, or run `tangleway gate show`. Look at the bays, and confirm"
-    " each car that is gone with `g` or `tangleway gate left BAY`.",
+    " each car that is gone with `g` or `tangleway gate left SESSION`. Name it by the id in its"
+    " line, because its bay may have another car by now.",
 )
 
 HOLIDAYS_UNUSED = AlertKind(

@@ -16,10 +16,11 @@ KIOSK_MONEY_LOW = AlertKind(
     code="kiosk-money-low",
     sales=Sales.GO_ON,
     cause="the kiosk's account holds only {balance}, and without money it sells nothing",
-    remedy="have {amount} or more paid to {address} (tangleway ledger credit)",
+    remedy="have {amount} or more paid to {address}",
     meaning="The kiosk pays sellers from its account on the ledger, which covers fewer than ten"
     " purchases. When it is empty, visitors cannot buy.",
-    steps="Ask the ledger's operator to credit the address in the alert.",
+    steps="Ask the ledger's operator to credit the address in the alert, with"
+    " `tangleway ledger credit FOLDER ADDRESS AMOUNT`.",
 )
 
 MEMBERS_INVALID = AlertKind(
