@@ -160,6 +160,7 @@ def test_connector_that_is_named_twice_sells_at_one_outlet(tmp_path):
 
 
 @pytest.mark.alerts("relay-shared", in_process=False)
+@pytest.mark.cures("relay-shared", in_process=False)
 def test_barriers_that_share_a_relay_keep_working(tmp_path, servers):
     broker = DEVICES.format(**servers.ports)
     with (

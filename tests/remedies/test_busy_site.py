@@ -8,11 +8,13 @@ import pytest
 
 from tangleway.runtime import local_broker
 from tests.integration.support.alert_phone import alert_phone
-from tests.remedies.advice import printed
+from tests.remedies.advice import REASON, printed
 from tests.support.owners.busy_site import busy_site
-from tests.support.owners.judge import harms
+from tests.support.owners.judge import harms, harms_so_far
 from tests.support.owners.terminal import COMMAND_POLL_S
 from tests.support.processes.servers import free_port
+
+BADGE = "9F00C1D2"
 
 
 async def alert_with(site, kind, words=""):
@@ -26,6 +28,44 @@ async def alert_with(site, kind, words=""):
     return texts[0]
 
 
+async def standings(site):
+    gates = [await site.ask(f"gate show --seller {each}") for each in ("parking", "toll")]
+    return [each["standing"] for each in gates]
+
+
+async def reopen_outlet(site):
+    await site.do("site close 3 --reason cleaning")
+    await site.do(printed(await alert_with(site, "site-closed", "cleaning")) + REASON)
+
+
+async def end_fire_drill_beside_damaged_toll_gate(site):
+    await site.do("gate close --seller toll --reason 'bent boom'")
+    await site.do("gate open all --seller parking --reason drill")
+    await site.do(printed(await alert_with(site, "barriers-held-open")) + REASON)
+    assert await standings(site) == ["open", "closed"]
+    assert await site.shows(site.later, "This site is closed", "toll")
+
+    await site.do("gate close --seller parking --reason flood")
+    await site.do(printed(await alert_with(site, "site-closed", "bent boom")) + REASON)
+    assert await standings(site) == ["closed", "open"]
+    await site.do(printed(await alert_with(site, "site-closed", "flood")) + REASON)
+
+
+async def correct_members_row(site):
+    site.edit(r"\Z", f"Flat 8,{BADGE},,much\n", "members.csv")
+    await site.until_alert("members-invalid")
+    assert "much" in await site.do("site show")
+
+    site.edit("much", "100", "members.csv")
+    assert await harms_so_far(site) == []
+    before_wh = site.meter_wh("CP2", 1)
+    await site.at("CP2", "plug 1")
+    await site.at("CP2", f"tap 1 {BADGE}")
+    assert await site.draws("CP2", 1)
+    await site.at("CP2", "unplug 1")
+    site.first_wh["member"] -= site.meter_wh("CP2", 1) - before_wh  # The judge adds up members.
+
+
 async def holiday_prices(site, day):
     return await site.do(f"gate prices --seller parking --at '{day} 12:00' --stay '1 h'")
 
@@ -36,9 +76,12 @@ async def holiday_prices(site, day):
     "notify-fails",
     "broker-offline",
     "agent-silent",
+    "site-closed",
+    "barriers-held-open",
+    "members-invalid",
     in_process=False,
 )
-async def test_corrected_settings_work_after_a_restart(tmp_path):
+async def test_corrected_settings_and_staff_commands_undo_only_what_each_alert_names(tmp_path):
     holiday = dt.datetime.now(dt.UTC).date() + dt.timedelta(days=30)
     port = free_port()
 
@@ -77,4 +120,9 @@ async def test_corrected_settings_work_after_a_restart(tmp_path):
 
             assert "3.00" in await holiday_prices(site, holiday)
             assert await site.until(lambda: "damaged cable" in "".join(posts))
+            assert await harms_so_far(site) == []
+
+            await reopen_outlet(site)
+            await end_fire_drill_beside_damaged_toll_gate(site)
+            await correct_members_row(site)
             assert await harms(site) == []

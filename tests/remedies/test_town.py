@@ -1,20 +1,26 @@
 """The remedies for a town's sellers, ledger and kiosks let cars buy again."""
 
+import asyncio
 import json
 import re
 import signal
 import socket
 from contextlib import chdir
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from ledger_core import TOKEN
+from tangleway.dashboard.model import take
+from tangleway.dashboard.observed import AlarmRaised
 from tangleway.operations.networks import town_memory
 from tangleway.operations.networks.known_sellers import KnownSellers
+from tangleway.operations.sites.kiosk_money import KioskMoney
 from tests.integration.support.town_owners import owners_in
 from tests.integration.support.whole_site import wait_for
-from tests.remedies.advice import printed
+from tests.remedies.advice import printed, step
+from tests.support.dashboard.received import at
 from tests.support.dashboard.town_watch import Watch
 from tests.support.processes.running_command import run_here
 from tests.support.processes.servers import four_ports
@@ -58,43 +64,60 @@ def cross(town, gate):
     town.type(f"buy {gate} --yes --card anna.toml")
 
 
-@pytest.mark.cures("seller-unreachable", "agent-silent", in_process=False)
-def test_gate_sells_at_its_corrected_address_and_only_one_that_has_left_is_forgotten(town):
-    open_gate(town, "bridge")
-    open_gate(town, "ring")
+@pytest.mark.cures("seller-unreachable", "name-in-use", "agent-silent", in_process=False)
+def test_gates_sell_with_a_corrected_address_or_name_and_one_that_has_left_is_forgotten(town):
+    """The gates share a town, because each of their alerts takes a while."""
+    folders = ("bridge", "ring", "tunnel")
+    for each in folders:
+        open_gate(town, each)
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         nowhere = f"tcp://127.0.0.1:{closed.getsockname()[1]}"
         address = f"tcp://127.0.0.1:{four_ports()}"
         wrong = f'listen = "{address}"\npublic_endpoint = "{nowhere}"'
         restart_gate(town, "bridge", "^listen = .*", wrong)
+        restart_gate(town, "tunnel", '^name = "tunnel"', 'name = "ring"')
         assert nowhere in until_alert("street", "seller-unreachable")
+        until_alert("ring", "name-in-use")
 
     restart_gate(town, "bridge", nowhere, address)
-    cross(town, "bridge")
+    restart_gate(town, "tunnel", '^name = "ring"', 'name = "tunnel"')
+    for each in folders:
+        cross(town, each)
+        assert town.facts(f"wallet show --key-file {each}/toll.key")["balance"] == TOKEN // 4
 
     town.stop("ring", number=signal.SIGKILL)
     until_alert("street", "agent-silent")
-    town.type(
-        printed(re.search("(?m)^alert .*is silent.*", run_here("status", "street").stdout)[0])
-    )
+    line = re.compile("(?m)^alert .*ring: is silent.*")
+    wait_for(lambda: line.search(run_here("status", "street").stdout), "the silent gate")
+    town.type(printed(line.search(run_here("status", "street").stdout)[0]))
     wait_for(lambda: not alerts_of("street"), "a town without alerts")
-    assert [each.name for each in KnownSellers(Path("street")).all()] == ["bridge"]
+    assert {each.name for each in KnownSellers(Path("street")).all()} == {"bridge", "tunnel"}
 
 
-@pytest.mark.cures("name-in-use", in_process=False)
-def test_both_gates_sell_after_one_has_got_another_name(town):
-    open_gate(town, "bridge")
-    open_gate(town, "ring")
-    restart_gate(town, "ring", '^name = "ring"', 'name = "bridge"')
-    until_alert("bridge", "name-in-use")
+@pytest.mark.cures("kiosk-money-low", "ledger-wrong")
+def test_operator_credits_a_kiosk_and_clears_evidence_after_an_audit(town):
+    kiosk = SimpleNamespace(card="anna.toml", up_to=50 * TOKEN, data="street")
+    money = KioskMoney(kiosk, treasury=None, warn=lambda _: None)
+    asyncio.run(money.check())
+    amount, address = re.search(r"have (\S+).* paid to (\w+)", money.problem.remedy).groups()
 
-    restart_gate(town, "ring", '^name = "bridge"', 'name = "north"')
+    words = {"FOLDER": "street", "ADDRESS": address, "AMOUNT": amount}
+    town.type(step("kiosk-money-low", "ledger credit", **words))
+    asyncio.run(money.check())
+    assert money.problem is None
+    assert town.facts("wallet show --card anna.toml")["balance"] == 520 * TOKEN
 
-    for gate in ("bridge", "north"):
-        cross(town, gate)
-    keys = [f"--key-file {folder}/toll.key" for folder in ("bridge", "ring")]
-    assert [town.facts(f"wallet show {each}")["balance"] for each in keys] == [TOKEN // 4] * 2
+    town.stop("street")
+    watch = Watch(Path("street"))
+    take(watch.model, AlarmRaised(at_us=at(0), by="node", about="city"))
+    watch.alerts()
+    town.type("ledger run street &")
+    until_alert("street", "ledger-wrong")
+    with chdir("street"):
+        town.type(step("ledger-wrong", "ledger verify", DIR="."))
+        town.type(step("ledger-wrong", "ledger forget"))
+    wait_for(lambda: not alerts_of("street"), "a town without alerts")
 
 
 @pytest.mark.cures("sellers-not-saved")

@@ -94,6 +94,7 @@ def a_reboot_after_quiet_days(owner, machine):
     assert command in owner.attempt("site show").stderr
     [alert] = re.findall(r"(?m)^alert .*", owner.attempt("status . --timeout 0.5").stdout)
     assert command in alert
+    assert "clock-unconfirmed" in owner.attempt("status . --timeout 0.5 --json").stdout
     assert "is open" not in owner.said
 
     owner.do(command)
