@@ -24,7 +24,7 @@ from charger_agent.drivers.phases import has_assumed_phases
 from charger_agent.policy import LIVES_PER_SLICE
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import Outlet, Site
-from ledger_core.units import W_PER_KW
+from tangleway.basics.quantity_text import kw_text
 
 
 class UnkeptLimit(NamedTuple):
@@ -64,7 +64,7 @@ def unkept_limits(
 def _unknown_phases(outlet: Outlet) -> str:
     assumed = "one phase is" if outlet.phases == 1 else "three phases are"
     return (
-        f"{assumed} only assumed for its {outlet.power_w_max / W_PER_KW:g} kW: set phases = 1 or"
+        f"{assumed} only assumed for its {kw_text(outlet.power_w_max)} kW: set phases = 1 or"
         " phases = 3 in its options"
     )
 
@@ -77,8 +77,8 @@ def _too_little_current(outlet: Outlet, settings: ChargerSettings, driver: Charg
         key = "power_w_max" if most_w == outlet.power_w_max else "site_power_w"
         other_way = ", or set phases = 1 if it has one phase" if outlet.wiring.phases > 1 else ""
         return (
-            f"no car charges here, because 6 A need {least_w / W_PER_KW:g} kW and {key} is"
-            f" {most_w / W_PER_KW:g} kW: check that value{other_way}"
+            f"no car charges here, because 6 A need {kw_text(least_w)} kW and {key} is"
+            f" {kw_text(most_w)} kW: check that value{other_way}"
         )
     return ""
 
@@ -86,7 +86,7 @@ def _too_little_current(outlet: Outlet, settings: ChargerSettings, driver: Charg
 def _too_little_power(outlet: Outlet, site: Site, driver: ChargerDriver) -> str:
     """Return why an outlet cannot always charge as its rating promises; empty if it can."""
     best_w = site.alone_w(outlet.name)  # Its share while no other car charges.
-    rated = f"{outlet.power_w_max / W_PER_KW:g} kW"
+    rated = f"{kw_text(outlet.power_w_max)} kW"
     if not keeps_limits(driver):
         if best_w < outlet.power_w_max:
             return (
@@ -97,7 +97,7 @@ def _too_little_power(outlet: Outlet, site: Site, driver: ChargerDriver) -> str:
 
     if outlet.wiring.phases == 1 and best_w < min(outlet.power_w_max, site.power_w_max):
         return (
-            f"it gets {best_w / W_PER_KW:.3g} kW of its {rated}, because its only"
+            f"it gets {kw_text(best_w)} kW of its {rated}, because its only"
             " phase carries no more: if the connection has a single phase, set site_phases = 1"
         )
     return ""
@@ -135,6 +135,6 @@ def _too_high_fallbacks(fallbacks_w: dict[str, int], settings: ChargerSettings, 
     else:
         return ""
     return (
-        f"without the agent, {', '.join(fallbacks_w)} use up to {total_w / W_PER_KW:g} kW"
+        f"without the agent, {', '.join(fallbacks_w)} use up to {kw_text(total_w)} kW"
         f" together, more than {limit}: lower their fallback_w"
     )

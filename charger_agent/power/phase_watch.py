@@ -22,9 +22,9 @@ from charger_agent.drivers.phases import (
     shown_phases,
 )
 from charger_agent.station_outlet import OutletLoad
-from ledger_core.units import W_PER_KW
 from tangleway.alerts.kinds.grid import PHASES_UNKNOWN, PHASES_UNMEASURED, PHASES_WRONG
 from tangleway.alerts.problem import Problem
+from tangleway.basics.quantity_text import kw_text
 
 SETTLES_S = {1: 20.0, THREE_PHASES: 5.0}
 """How long a meter must show a number of phases. A car that is starting may use one phase first,
@@ -107,9 +107,9 @@ class PhaseWatch:
     @property
     def alert(self) -> Problem | None:
         """What the owner should set, if anything."""
-        rated_kw = self._rated_w / W_PER_KW
+        rated_kw = kw_text(self._rated_w)
         if self._first_phases == 1 and self.measured == THREE_PHASES:
-            return PHASES_WRONG(rated_kw=rated_kw, drawn_kw=self._drawn_w / W_PER_KW)
+            return PHASES_WRONG(rated_kw=rated_kw, drawn_kw=kw_text(self._drawn_w))
         is_unmeasured = self._is_assumed and metered_phases_of(self._driver)
         if is_unmeasured and self._first_phases == THREE_PHASES:
             return PHASES_UNMEASURED(rated_kw=rated_kw)

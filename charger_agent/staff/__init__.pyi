@@ -38,11 +38,9 @@ from .report import (
 from .running_site import RunningSite as RunningSite
 from .wording import (
     event_words as event_words,
-    kw_text as kw_text,
     kwh_text as kwh_text,
     moment_text as moment_text,
     natural_order as natural_order,
     power_text as power_text,
-    span_text as span_text,
     why_text as why_text,
 )

@@ -6,9 +6,10 @@ from sqlalchemy import Connection, inspect, select
 from sqlmodel import Field
 
 from charger_agent.staff.events import StaffRow
-from charger_agent.staff.wording import kwh_text, span_text
+from charger_agent.staff.wording import kwh_text
 from ledger_core import format_sum
 from ledger_core.units import US_PER_S
+from tangleway.basics.quantity_text import compact_duration
 from tangleway.negotiation.messages import CableGap
 
 
@@ -44,7 +45,7 @@ class SaleMark(NamedTuple):
 
     @property
     def text(self) -> str:
-        span = span_text((self.until_us - self.from_us) / US_PER_S)
+        span = compact_duration((self.until_us - self.from_us) / US_PER_S)
         billed = f"{kwh_text(self.energy_wh)} kWh, {format_sum(self.cost)}"
         return f"cable unseen for {span}, billed since: {billed}"
 

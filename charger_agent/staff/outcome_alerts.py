@@ -12,11 +12,11 @@ from charger_agent.staff.limit_reasons import limit_text
 from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.outlet_states import kept_share_note, waits_for_kiosk
 from charger_agent.staff.running_site import RunningSite
-from charger_agent.staff.wording import kw_text
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.outcomes import NO_POWER, OVERLOAD
 from tangleway.alerts.problem import Problem, Severity
 from tangleway.basics.commands import command_line
+from tangleway.basics.quantity_text import kw_text
 from tangleway.capacity import CapacitySource
 from tangleway.runtime.sessions.seller_status import SellerStatus
 

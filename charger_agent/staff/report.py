@@ -14,8 +14,9 @@ import msgspec
 
 from charger_agent.staff.events import events_of_period, read_stored
 from charger_agent.staff.messages import STARTED, OutletCondition, SiteEvent, SiteEventKind
-from charger_agent.staff.wording import natural_order, span_text
+from charger_agent.staff.wording import natural_order
 from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.basics.quantity_text import compact_duration
 from tangleway.basics.text_table import table_lines
 
 RETRY_WITHIN_US = 10 * S_PER_MINUTE * US_PER_S
@@ -165,7 +166,7 @@ def report_lines(figures: SiteReport) -> list[str]:
         (
             each.outlet,
             _percent(each.uptime),
-            span_text(each.known_s - each.up_s) if each.known_s > each.up_s else "-",
+            compact_duration(each.known_s - each.up_s) if each.known_s > each.up_s else "-",
             str(each.attempts),
             str(each.started),
             _percent(each.first_try_share),

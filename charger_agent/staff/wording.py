@@ -5,8 +5,9 @@ import re
 
 from charger_agent.staff.messages import STARTED, OutletView, SiteEvent, SiteEventKind, SiteView
 from ledger_core import format_sum
-from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S, W_PER_KW, WH_PER_KWH
+from ledger_core.units import US_PER_S, WH_PER_KWH
 from tangleway.alerts.alert import Alert
+from tangleway.basics.quantity_text import kw_text
 from tangleway.basics.staff_text import staff_text
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 
@@ -40,19 +41,10 @@ def event_words(event: SiteEvent) -> tuple[str, str]:
             return "site", "started"
 
 
-def kw_text(power_w: float) -> str:
-    """Return a rating or a limit in kW, without the unit.
-
-    >>> kw_text(22_080), kw_text(50_000)
-    ('22.1', '50')
-    """
-    return f"{power_w / W_PER_KW:z.1f}".removesuffix(".0")
-
-
 def power_text(view: SiteView) -> str:
     """Return what a site draws with its building, and its limit if that is known."""
     limit_w = (view.capacity_w or None) if view.limit_w is None else view.limit_w
-    total = f"{(view.power_w + (view.building_w or 0)) / W_PER_KW:z.1f}"
+    total = kw_text(view.power_w + (view.building_w or 0))
     return f"{total} kW" if limit_w is None else f"{total} of {kw_text(limit_w)} kW"
 
 
@@ -78,22 +70,6 @@ def moment_text(
     moment, now = (dt.datetime.fromtimestamp(each // US_PER_S, zone) for each in (at_us, now_us))
     clock = f"{moment:%H:%M:%S}" if has_seconds else f"{moment:%H:%M}"
     return clock if moment.date() == now.date() else f"{moment:%d %b} {clock}"
-
-
-def span_text(span_s: float) -> str:
-    """Return a duration in its two largest units.
-
-    >>> span_text(42), span_text(600), span_text(4_000), span_text(200_000)
-    ('42s', '10m', '1h06m', '2d07h')
-    """
-    days, rest_s = divmod(max(0, int(span_s)), S_PER_DAY)
-    hours, rest_s = divmod(rest_s, S_PER_HOUR)
-    minutes, seconds = divmod(rest_s, S_PER_MINUTE)
-    if days:
-        return f"{days}d{hours:02}h"
-    if hours:
-        return f"{hours}h{minutes:02}m"
-    return f"{minutes}m" if minutes else f"{seconds}s"
 
 
 def natural_order(name: str) -> list[tuple[int, str]]:

@@ -15,6 +15,7 @@ from scenarios.reporting.figures import Figure, seconds, time_axis
 from scenarios.reporting.picture import Picture
 from scenarios.reporting.rows import Row, step_rows
 from scenarios.reporting.words import safe
+from tangleway.basics.quantity_text import kw_text
 from tangleway.dashboard.headless import count
 from tangleway.negotiation import ElementKind
 
@@ -59,11 +60,15 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
             chart.steps([*line, (last_s, line[-1][1])], look=look, filled=look == "capacity")
         prices = [(x(quarter), price / TOKEN) for quarter, price in _prices(picture, name, shown)]
         lowest_kw = min(map(_kw, loads))
-        fed = f" Below zero, cars sell energy: up to {-lowest_kw:,.1f} kW." if lowest_kw < 0 else ""
+        fed = (
+            f" Below zero, cars sell energy: up to {kw_text(-lowest_kw * W_PER_KW)} kW."
+            if lowest_kw < 0
+            else ""
+        )
         yield Figure(
             f"Load and limit of {name} [kW]",
-            f"Means of quarter hours, by the meters: at most {max(0, *map(_kw, loads)):,.1f} kW."
-            + fed,
+            f"Means of quarter hours, by the meters: at most"
+            f" {kw_text(max(0, *map(_kw, loads)) * W_PER_KW)} kW." + fed,
             chart.svg() + _price_chart(picture, prices),
             (("limit", "limit"), ("capacity", "load")),
         )
@@ -115,7 +120,7 @@ def _load_text(picture: Picture) -> str:
     among = f", the nearest to its limit of {len(sites):,} sites in use" if sites[1:] else ""
     source = " from cars" if _kw(peak) < 0 else ""
     return (
-        f"up to {abs(_kw(peak)):,.1f} of {peak.limit_w / W_PER_KW:,.1f} kW{source} at"
+        f"up to {kw_text(abs(_kw(peak)) * W_PER_KW)} of {kw_text(peak.limit_w)} kW{source} at"
         f" {safe(sites[0])}{among}."
     )
 

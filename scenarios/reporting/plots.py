@@ -10,6 +10,7 @@ from scenarios.reporting.axes import linear_axis, log_axis
 from scenarios.reporting.figures import Figure, chart_over_time, seconds
 from scenarios.reporting.picture import Picture, SessionPicture
 from scenarios.reporting.words import tokens
+from tangleway.basics.quantity_text import kw_text
 from tangleway.dashboard.headless import count
 from tangleway.negotiation import SERVICES, Service
 
@@ -98,7 +99,8 @@ def power(picture: Picture) -> Figure | None:
     sold = " Below zero is the power that cars have sold." if fed else ""
     return Figure(
         "Power delivered [kW]",
-        f"{energy_kwh:,.1f} kWh by the sellers' meters, at most {highest_kw:,.0f} kW at a time."
+        f"{energy_kwh:,.1f} kWh by the sellers' meters, at most"
+        f" {kw_text(highest_kw * W_PER_KW)} kW at a time."
         f" Between two readings, the chart shows the average.{sold}",
         chart.svg(),
     )
@@ -122,7 +124,8 @@ def feeder_figures(picture: Picture) -> Iterator[Figure]:
         crossed = f"above the limit {above} times" if above else "never above the limit"
         yield Figure(
             f"Limit and load of {feeder.name} [kW]",
-            f"Homes, firms and charging sites together: at most {highest:,.0f} kW, {crossed} in"
+            f"Homes, firms and charging sites together: at most"
+            f" {kw_text(highest * W_PER_KW)} kW, {crossed} in"
             f" {len(feeder.loads_w):,} measurements.",
             chart.svg(),
             (("limit", "limit"), ("capacity", "load")),

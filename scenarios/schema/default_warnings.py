@@ -7,6 +7,7 @@ from charger_agent.drivers import VOLTAGE_V
 from ledger_core import format_sum
 from scenarios.schema.document import Scenario
 from scenarios.schema.sites import SIMULATED, has_one_phase
+from tangleway.basics.quantity_text import kw_text
 from tangleway.negotiation.exposure import PHASES, THREE_PHASE_W
 from vehicle_agent import BatteryModel, Charge, SpendingLimits
 
@@ -67,8 +68,8 @@ def _curve_warnings(scenario: Scenario) -> Iterator[str]:
             yield (
                 f"vehicle[{number}].battery has {capacity_wh / 1e3:g} kWh but the curve of a"
                 f" compact car, which falls from {usual.power_w_max / 1e3:g} to"
-                f" {usual.curve[-1].power_w / 1e3:g} kW: give large batteries a battery.curve, such"
-                f' as [{{percent = 0, power_w = "{outlet_w // 1000} kW"}},'
+                f" {kw_text(usual.curve[-1].power_w)} kW: give large batteries a battery.curve,"
+                f' such as [{{percent = 0, power_w = "{outlet_w // 1000} kW"}},'
                 f' {{percent = 100, power_w = "{outlet_w // 2000} kW"}}]'
             )
             return

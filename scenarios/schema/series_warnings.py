@@ -6,10 +6,12 @@ from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from typing import Any
 
-from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE
+from ledger_core.units import S_PER_DAY, S_PER_MINUTE
 from scenarios.schema.document import Scenario
 from scenarios.schema.sites import SiteProfile
+from tangleway.basics.quantity_text import exact_duration
 from tangleway.capacity import QUARTERS_A_DAY
+from tangleway.negotiation.terms import duration_text
 from tangleway.runtime import UTC, place_time
 
 # The lengths of calendar periods. [days]
@@ -81,8 +83,11 @@ def _index_warning(scenario: Scenario, times: list[dt.datetime], step_s: int) ->
     if len(steps_s) > 1:
         return "has gaps or repeated times in its index: resample it to step_s"
     if steps_s != {step_s}:
-        step = _duration(steps_s.pop())
-        return f'has a value every {step}, but step_s is {_duration(step_s)}: set step_s = "{step}"'
+        found_s = steps_s.pop()
+        return (
+            f"has a value every {exact_duration(found_s)}, but step_s is {exact_duration(step_s)}:"
+            f' set step_s = "{duration_text(round(found_s))}"'
+        )
     if first.time() != dt.time() or not (is_one_day or scenario.first_day in {None, first.date()}):
         return (
             f"begins at {first:%Y-%m-%d %H:%M}, but is read from the midnight before begins_at"
@@ -107,9 +112,12 @@ def _length_warning(scenario: Scenario, count: int, step_s: int, *, has_step: bo
     for name, lengths in (("day", (1,)), ("week", WEEK), ("year", YEAR)):
         for minutes in USUAL_STEPS_MIN:
             if count * minutes * S_PER_MINUTE / S_PER_DAY in lengths:
-                remedy = f'for one {name}, set step_s = "{_duration(minutes * S_PER_MINUTE)}"'
+                remedy = (
+                    f'for one {name}, set step_s = "{duration_text(round(minutes * S_PER_MINUTE))}"'
+                )
     return (
-        f"has {count} values at a step_s of {_duration(step_s)}, so it covers {_duration(span_s)}"
+        f"has {count} values at a step_s of {exact_duration(step_s)}, so it covers"
+        f" {exact_duration(span_s)}"
         f" from midnight and then repeats: {remedy}"
     )
 
@@ -139,8 +147,3 @@ def _end_s(scenario: Scenario) -> float:
     return scenario.begins_s + max(
         (it.planned_s for it in scenario.vehicle if it.steps), default=0.0
     )
-
-
-def _duration(seconds: float) -> str:
-    is_short = seconds < S_PER_HOUR
-    return f"{seconds / S_PER_MINUTE:g} min" if is_short else f"{seconds / S_PER_HOUR:g} h"

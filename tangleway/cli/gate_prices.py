@@ -10,6 +10,7 @@ from ledger_core import InputError, currency_in_use, format_money, format_price
 from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S
 from parking_agent import ParkingPricing, ParkingSettings, TollPricing, toll_tariff
 from parking_agent.car_parks.stay_prices import booked_price, visitor_price
+from tangleway.basics.quantity_text import exact_duration
 from tangleway.basics.terminal_lines import remark, say, say_json
 from tangleway.basics.time_of_day import time_after
 from tangleway.negotiation import Usage
@@ -124,7 +125,9 @@ def _parking_lines(facts: Facts, begins: dt.datetime) -> list[str]:
     rows = [("stay", "until", "price")]
     for stay in facts["stays"]:
         ends = time_after(begins, stay["stay_s"])
-        rows.append((_length(stay["stay_s"]), f"{ends:%a %Y-%m-%d %H:%M}", _price(stay["price"])))
+        rows.append(
+            (exact_duration(stay["stay_s"]), f"{ends:%a %Y-%m-%d %H:%M}", _price(stay["price"]))
+        )
     rows.append(("lost ticket", "", _price(facts["lost_ticket"])))
     return _table(rows, names=2)
 
@@ -174,15 +177,6 @@ def _price(amount: int) -> str:
     if not amount:
         return "free"
     return format_money(amount) if currency_in_use() else format_price(amount)
-
-
-def _length(stay_s: int) -> str:
-    parts = []
-    for size_s, unit in ((S_PER_DAY, "d"), (S_PER_HOUR, "h"), (S_PER_MINUTE, "min"), (1, "s")):
-        count, stay_s = divmod(stay_s, size_s)
-        if count:
-            parts.append(f"{count} {unit}")
-    return " ".join(parts)
 
 
 def _table(rows: Sequence[Sequence[str]], *, names: int) -> list[str]:

@@ -4,9 +4,9 @@ from collections import Counter
 from collections.abc import Iterator
 
 from ledger_core import format_sum
-from ledger_core.units import W_PER_KW
+from tangleway.basics.quantity_text import kw_text, rough_duration
 from tangleway.dashboard.drawing.sales_lines import unreported_text
-from tangleway.dashboard.drawing.words import age_in_words, latest_outcome
+from tangleway.dashboard.drawing.words import latest_outcome
 from tangleway.dashboard.model import (
     Model,
     SourceState,
@@ -106,7 +106,7 @@ def _car_lines(model: Model) -> Iterator[str]:
             "" if car.balance is None else f"balance {format_sum(car.balance)}",
             "" if car.limit_left is None else f"{format_sum(car.limit_left)} left of its limit",
             car.activity,
-            "no signal yet" if age_s is None else f"last signal {age_in_words(age_s)} ago",
+            "no signal yet" if age_s is None else f"last signal {rough_duration(round(age_s))} ago",
             latest_outcome(car.latest, age_us=model.now_us - car.latest_us),
         )
         yield f"car       {car.name}: {'; '.join(filter(None, facts))}"
@@ -120,15 +120,11 @@ def _agent_count_text(number: int, role: str) -> str:
 
 def _power_lines(model: Model) -> Iterator[str]:
     """Yield the power and the limit of each charging site that is online."""
-
-    def kw(power_w: float) -> str:
-        return f"{power_w / W_PER_KW:z.1f}"
-
     for site in model.agents.values():
         if site.role == "charger" and site.places and site.state(model.now_us) is SourceState.LIVE:
-            total = kw(site.power_w + (site.building_w or 0))
-            limit = "" if site.limit_w is None else f" of {kw(site.limit_w).removesuffix('.0')}"
-            parts = f" (cars {kw(site.power_w)}, building {kw(site.building_w or 0)})"
+            total = kw_text(site.power_w + (site.building_w or 0))
+            limit = "" if site.limit_w is None else f" of {kw_text(site.limit_w)}"
+            parts = f" (cars {kw_text(site.power_w)}, building {kw_text(site.building_w or 0)})"
             yield f"power     {site.name}: {total}{limit} kW{parts * (site.building_w is not None)}"
 
 

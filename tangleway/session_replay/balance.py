@@ -5,6 +5,7 @@ from dataclasses import dataclass
 import msgspec
 
 from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
+from tangleway.basics.quantity_text import kw_text
 from tangleway.session_replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite, WayOutcome
 from tangleway.session_replay.ways import ALONE, AT_ONCE, BOOKED, FAIR, PlayedPast
 from tangleway.table_readers import PastSessions, is_same_currency
@@ -172,7 +173,8 @@ def peaks_verdict(played: PlayedPast) -> str:
 
     change = "rise" if more_kw > 0 else "fall"
     summary = (
-        f"The highest quarter hours of all months {change} by {abs(more_kw):,.0f} kW in total; they"
+        f"The highest quarter hours of all months {change} by"
+        f" {kw_text(abs(more_kw) * W_PER_KW)} kW in total; they"
         f" are higher in {higher} of {len(peaks_kw)} months."
     )
 

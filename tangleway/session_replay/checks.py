@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from statistics import median
 
 from ledger_core.units import S_PER_HOUR
+from tangleway.basics.quantity_text import kw_text
 from tangleway.session_replay.estimates import may_be_too_low
 from tangleway.session_replay.playing import PastSite
 from tangleway.table_readers import PER_EURO, PastSessions, looks_like_watts
@@ -71,7 +72,7 @@ def power_warnings(site: PastSite, *, max_w: int) -> Iterator[str]:
     if too_fast:
         yield (
             f"{too_fast} of {len(sessions)} sessions need more than the default of"
-            f" {USUAL_W / 1_000:g} kW: check that their energy is in kWh, or set max_kw"
+            f" {kw_text(USUAL_W)} kW: check that their energy is in kWh, or set max_kw"
         )
 
 

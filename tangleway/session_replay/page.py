@@ -7,6 +7,7 @@ from pathlib import Path
 from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
 from scenarios.checks.result import write_file
 from scenarios.reporting import STYLE, Axis, Chart, linear_axis, safe
+from tangleway.basics.quantity_text import kw_text
 from tangleway.session_replay.balance import (
     balance_of,
     best_strategy,
@@ -99,7 +100,7 @@ def _main_results(played: PlayedPast) -> str:
     return (
         "<header><h1>Your charging site's past, played again</h1>"
         f"<p>{len(site.sessions):,} sessions from {since} to {until}, {energy_kwh:,.0f} kWh,"
-        f" behind a connection of {site.limit_w / W_PER_KW:g} kW.</p>"
+        f" behind a connection of {kw_text(site.limit_w)} kW.</p>"
         f'<div class="verdict {mood}"><b>{safe(verdict(played))}</b>'
         f" {safe(peaks_verdict(played))}</div>{warning}</header>"
     )
@@ -111,7 +112,7 @@ def _strategies_table(played: PlayedPast) -> str:
     heads = ["Energy costs", "Highest load", above, "Energy missed"]
     overloads = overload_remark(played) or (
         "Strategies that exceed the limit at any time need a connection of more than"
-        f" {played.site.limit_w / W_PER_KW:g} kW."
+        f" {kw_text(played.site.limit_w)} kW."
     )
     if played.peak_price:
         heads.insert(1, "Peaks cost")
@@ -138,7 +139,7 @@ def _strategy_cells(played: PlayedPast, strategy: str) -> Iterable[str]:
     yield _money_text(played, balance.energy)
     if played.peak_price:
         yield _money_text(played, balance.peaks)
-    yield _power_text(outcome.highest_w)
+    yield f"{kw_text(outcome.highest_w)} kW"
     over = f"{outcome.over_s / S_PER_HOUR:,.0f} h"
     yield f'<span class="sign bad">{over}</span>' if outcome.over_s else over
     yield f"{missed_percent(outcome):.2f} %"
@@ -201,7 +202,7 @@ def _load_chart(
     for strategy, values in loads.items():
         chart.steps([(float(at), value) for at, value in enumerate(values)], look=LOOKS[strategy])
     if limit_w is not None:
-        chart.rule(limit_kw, f"limit {limit_kw:g} kW")
+        chart.rule(limit_kw, f"limit {kw_text(limit_kw * W_PER_KW)} kW")
     return chart.svg()
 
 
@@ -232,7 +233,7 @@ def _months_table(played: PlayedPast) -> str:
         f"<tr><td>{month}</td>"
         + _number_cells(
             [
-                *(f"{peaks_kw[month]:,.1f} kW" for peaks_kw in peaks),
+                *(f"{kw_text(peaks_kw[month] * W_PER_KW)} kW" for peaks_kw in peaks),
                 *(_money_text(played, by_month[month]) for by_month in costs),
             ]
         )
@@ -283,10 +284,6 @@ def _loads_kw(outcome: WayOutcome, first: int, last: int) -> list[float]:
         energy_wh * S_PER_HOUR / QUARTER_S / W_PER_KW
         for energy_wh in outcome.quarters_wh[first:last]
     ]
-
-
-def _power_text(power_w: int) -> str:
-    return f"{power_w / W_PER_KW:,.1f} kW"
 
 
 def _day_text(site: PastSite, at: int, *, short: bool = False) -> str:

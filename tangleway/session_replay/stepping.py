@@ -6,6 +6,7 @@ from typing import Any, Self
 
 from charger_agent import SiteState, WattsCheck
 from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
+from tangleway.basics.quantity_text import kw_text
 from tangleway.session_replay.own_rules import OwnRules
 from tangleway.session_replay.playing import QUARTER_S, PastSite, paid_price, quarters_of
 
@@ -52,7 +53,7 @@ class SteppedRules(OwnRules):
         warnings = [*super().warnings, *filter(None, [self._check.warning])]
         if self._overload_w:
             warnings.append(
-                f"other_kw has brought the connection to {self._overload_w / W_PER_KW:g} kW, which"
+                f"other_kw has brought the connection to {kw_text(self._overload_w)} kW, which"
                 " is beyond limit_kw: keep your own load within the limit, and give it in kW"
             )
         return warnings

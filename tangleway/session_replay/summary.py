@@ -3,7 +3,8 @@
 from textwrap import wrap
 from typing import Any
 
-from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
+from ledger_core.units import S_PER_HOUR, WH_PER_KWH
+from tangleway.basics.quantity_text import kw_text
 from tangleway.basics.text_table import table_lines
 from tangleway.session_replay.balance import (
     balance_of,
@@ -113,7 +114,7 @@ def summary_document(played: PlayedPast) -> dict[str, Any]:
 
 def _strategy_cells(outcome: WayOutcome) -> tuple[str, ...]:
     return (
-        f"{outcome.highest_w / W_PER_KW:,.1f} kW",
+        f"{kw_text(outcome.highest_w)} kW",
         f"{outcome.over_s / S_PER_HOUR:,.0f} h",
         f"{missed_percent(outcome):.2f} %",
         f"{outcome.cost:,.0f}",

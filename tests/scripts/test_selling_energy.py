@@ -80,7 +80,7 @@ def test_the_report_shows_the_cars_income(evening, tmp_path):
     assert "depot 1 7.13 0.00" in text
     assert "van 1 5.20 0.00" in text
     assert "Missing energy: none of 12.0 kWh" in text
-    assert "Below zero, cars sell energy: up to 7.0 kW" in text
+    assert "Below zero, cars sell energy: up to 7 kW" in text
 
 
 @pytest.mark.heavy

@@ -46,7 +46,7 @@ PHASES_UNKNOWN = AlertKind(
     code="phases-unknown",
     severity=Severity.WARNING,
     sales=Sales.GO_ON,
-    cause="its {rated_kw:g} kW fit one phase as well as three",
+    cause="its {rated_kw} kW fit one phase as well as three",
     remedy="set phases = 1 or phases = 3 in the outlet's options, and restart the site",
     meaning=(
         "The settings do not name the outlet's phases. Each car starts as if there were three, and"
@@ -60,7 +60,7 @@ PHASES_UNMEASURED = AlertKind(
     code="phases-unmeasured",
     severity=Severity.SOON,
     sales=Sales.GO_ON,
-    cause="its {rated_kw:g} kW count as three phases, but it measures and bills only one",
+    cause="its {rated_kw} kW count as three phases, but it measures and bills only one",
     remedy="set phases = 1 or phases = 3 in the outlet's options, and restart the site",
     meaning=(
         "An OpenEVSE measures one phase, and the settings do not name how many it has. Its limits"
@@ -74,7 +74,7 @@ PHASES_WRONG = AlertKind(
     code="phases-wrong",
     severity=Severity.SOON,
     sales=Sales.LIMITED,
-    cause="it counts as one phase of {rated_kw:g} kW, but has drawn {drawn_kw:.1f} kW",
+    cause="it counts as one phase of {rated_kw} kW, but has drawn {drawn_kw} kW",
     remedy="if it has three phases, set phases = 3 in its options, check power_w_max, restart the"
     " site, and ask the driver to start a new charge",
     meaning=(

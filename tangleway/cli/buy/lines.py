@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from ledger_core import currency_in_use, format_cost, format_price
 from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S, WH_PER_KWH, ceil_div
+from tangleway.basics.quantity_text import exact_duration, kw_text
 from tangleway.basics.text_table import table_lines
 from tangleway.buying import (
     KEY_DIGITS,
@@ -124,7 +125,7 @@ def progress_line(progress: PurchaseProgress, service: Service) -> str:
     if progress.waits_until_us:
         return f"  {energy}   {cost}   starts at about {_time(progress.waits_until_us)}"
     left = "" if progress.left_s is None else f"   {duration(progress.left_s)} left"
-    return f"  {energy}   {cost}   {progress.power_w / WH_PER_KWH:.1f} kW{left}"
+    return f"  {energy}   {cost}   {kw_text(progress.power_w)} kW{left}"
 
 
 def result_lines(result: PurchaseResult, receipt: Path | None) -> list[str]:
@@ -151,11 +152,9 @@ def result_lines(result: PurchaseResult, receipt: Path | None) -> list[str]:
 
 
 def duration(seconds: int) -> str:
-    """Return a duration as text, in hours and minutes, or seconds. [s]"""
-    if seconds < 2 * S_PER_MINUTE:
-        return f"{seconds} s"
-    hours, minutes = divmod(seconds // S_PER_MINUTE, S_PER_MINUTE)
-    return f"{hours} h {minutes} min" if hours else f"{minutes} min"
+    """Return the length of a purchase, from two minutes on in whole minutes."""
+    is_short = seconds < 2 * S_PER_MINUTE
+    return exact_duration(seconds if is_short else seconds - seconds % S_PER_MINUTE)
 
 
 def format_amount_short(amount: int) -> str:

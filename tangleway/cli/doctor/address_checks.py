@@ -20,9 +20,9 @@ from urllib.parse import urlsplit
 
 from charger_agent import ChargerSettings
 from ledger_core import TanglewayError
-from ledger_core.units import W_PER_KW
 from parking_agent import ParkingSettings
 from tangleway.basics.daemon_executor import DaemonExecutor
+from tangleway.basics.quantity_text import kw_text
 from tangleway.capacity.drivers import ConnectionSetup, load_meter
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
 from tangleway.cli.doctor.seller_checks import SellerFindings, WarningLog, fetch_prices
@@ -286,6 +286,6 @@ def _read_meter(kind: str, options: Mapping[str, Any], *, subject: str) -> Machi
         return values_w[0]
 
     try:
-        return MachineFinding(f"{subject} reads {asyncio.run(first_value_w()) / W_PER_KW:.1f} kW")
+        return MachineFinding(f"{subject} reads {kw_text(asyncio.run(first_value_w()))} kW")
     except Exception as error:  # A custom driver may raise anything.
         raise ConnectionError(str(error) or repr(error)) from error

@@ -7,6 +7,7 @@ from urllib.parse import urlsplit
 from charger_agent import ChargerSettings
 from ledger_core.units import W_PER_KW
 from parking_agent import ParkingSettings, TollSettings
+from tangleway.basics.quantity_text import kw_text
 from tangleway.negotiation import HourPrice
 from tangleway.operations.sites.seller_kinds import SELLER_KINDS
 from tangleway.operations.sites.site_file import PartSettings, SellerSettings
@@ -67,7 +68,7 @@ def _power(charger: ChargerSettings) -> str:
     ratings_w = sorted({each.power_w_max for each in charger.outlets})
     ratings = " or ".join(f"{each / W_PER_KW:g}" for each in ratings_w)
     outlets = f"{len(charger.outlets)} outlet{'s' if len(charger.outlets) > 1 else ''}"
-    return f"{charger.site_power_w / W_PER_KW:g} kW for {outlets} of {ratings} kW"
+    return f"{kw_text(charger.site_power_w)} kW for {outlets} of {ratings} kW"
 
 
 def _unreal_parts(site: PartSettings) -> Iterator[str]:

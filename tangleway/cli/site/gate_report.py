@@ -6,9 +6,9 @@ from functools import partial
 
 import msgspec
 
-from charger_agent.staff.wording import span_text
 from ledger_core import format_money
 from parking_agent.gates.free_crossings import free_crossings
+from tangleway.basics.quantity_text import compact_duration
 from tangleway.basics.text_table import table_lines
 from tangleway.cli.sessions.reading import ListedFiles
 from tangleway.negotiation import Service
@@ -77,4 +77,4 @@ def _barrier_row(barrier: BarrierReport) -> tuple[str, str, str]:
     """Return a barrier's figures. Its uptime is rounded down, so that 100 % means always."""
     uptime = "-" if barrier.uptime is None else f"{math.floor(barrier.uptime * 1_000) / 10:.1f} %"
     down_s = barrier.known_s - barrier.up_s
-    return barrier.barrier, uptime, span_text(down_s) if down_s > 0 else "-"
+    return barrier.barrier, uptime, compact_duration(down_s) if down_s > 0 else "-"

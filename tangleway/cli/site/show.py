@@ -17,7 +17,6 @@ from charger_agent.staff import (
     SiteView,
     event_words,
     expired_links,
-    kw_text,
     kwh_text,
     moment_text,
     power_text,
@@ -27,6 +26,7 @@ from ledger_core import Currency, currency_in_use, format_sum
 from ledger_core.units import W_PER_KW
 from tangleway.alerts.alert import without_gates
 from tangleway.alerts.local_reports import read_local_report, report_file
+from tangleway.basics.quantity_text import kw_text
 from tangleway.basics.terminal_lines import say, say_json
 from tangleway.basics.text_table import table_lines
 from tangleway.cli.arguments.options import Json

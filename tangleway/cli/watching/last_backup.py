@@ -3,7 +3,9 @@
 import os
 from pathlib import Path
 
-from tangleway.operations.backups.backup_history import age_text, read_history
+from ledger_core.units import US_PER_S
+from tangleway.basics.quantity_text import rough_duration
+from tangleway.operations.backups.backup_history import read_history
 from tangleway.operations.folders.site_folder import NODE_SETTINGS, noted_folder
 from tangleway.operations.networks.operators import node_folder
 from tangleway.operations.sites.layout import whole_site
@@ -22,4 +24,8 @@ def last_backup_us(path: Path) -> int | None:
 
 def backup_line(made_at_us: int, *, now_us: int) -> str:
     """Return the line of `status`."""
-    return f"backup    {age_text(now_us - made_at_us)} ago" if made_at_us else "backup    none yet"
+    return (
+        f"backup    {rough_duration((now_us - made_at_us) // US_PER_S)} ago"
+        if made_at_us
+        else "backup    none yet"
+    )

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from itertools import chain, islice
 
 from tangleway.alerts.alert import Alert
+from tangleway.basics.quantity_text import kw_text
 from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.bar import seen_since
 from tangleway.dashboard.drawing.bars import bars, bars_below
@@ -117,7 +118,7 @@ def _telemetry_texts(agent: ShownAgent) -> Iterator[str]:
     if agent.charge_percent is not None:
         yield f"{agent.charge_percent:.1f} % charged"
     if agent.power_w:
-        yield f"{agent.power_w / 1000:.1f} kW"
+        yield f"{kw_text(agent.power_w)} kW"
 
 
 def _debt_lines(model: Model, agent: ShownAgent) -> Iterator[Line]:
@@ -170,10 +171,10 @@ def _recent_chart_lines(model: Model, agent: ShownAgent, look: Look) -> Iterator
         limits = _fill_gaps(agent.limits.window(model.now_s, seconds))
         feeder_labels = [
             "limit",
-            f"{(agent.limits.last or 0) / 1000:.0f} kW",
+            f"{kw_text(agent.limits.last or 0)} kW",
             *[""] * (FEEDER_ROWS - 4),
         ]
-        feeder_labels += ["load", f"{agent.power_w / 1000:.0f} kW"]
+        feeder_labels += ["load", f"{kw_text(agent.power_w)} kW"]
         curve = bars_below(
             _fill_gaps(values), limits, columns=columns, rows=FEEDER_ROWS, signs=look.signs
         )
@@ -181,7 +182,7 @@ def _recent_chart_lines(model: Model, agent: ShownAgent, look: Look) -> Iterator
         return
 
     lines = bars(_fill_gaps(values), columns=columns, rows=CURVE_ROWS, signs=look.signs, top=top)
-    labels = ("charge", "to 100 %") if is_vehicle else ("power", f"to {highest / 1000:.1f} kW")
+    labels = ("charge", "to 100 %") if is_vehicle else ("power", f"to {kw_text(highest)} kW")
     for label, line in zip(labels, lines, strict=True):
         yield row(label, Span(line, Tone.BAR))
 

@@ -6,11 +6,11 @@ from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.alerts.alert import Alert, Level
 from tangleway.alerts.catalogue import KINDS
 from tangleway.alerts.problem import GENERAL
+from tangleway.basics.quantity_text import rough_duration
 from tangleway.basics.text_width import cell_len, wrapped_text
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.signs import SOURCES, Sign, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut_line
-from tangleway.dashboard.drawing.words import age_in_words
 from tangleway.dashboard.model import Model, SourceState, count
 
 WARNING = Sign("!", "!", Tone.WARN)
@@ -106,7 +106,7 @@ def _start_text(model: Model, alert: Alert) -> str:
     age_us = model.now_us - alert.at_us
     if age_us < US_PER_DAY:
         return shown_time(model, alert.at_us)[:MINUTES]
-    return age_in_words(age_us / US_PER_S)
+    return rough_duration(round(age_us / US_PER_S))
 
 
 def _capitalised(text: str) -> str:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import NamedTuple
 
-from charger_agent.staff import moment_text, natural_order, span_text
+from charger_agent.staff import moment_text, natural_order
 from ledger_core.units import US_PER_S
 from parking_agent.gate_view import (
     UNCOLLECTED,
@@ -16,6 +16,7 @@ from parking_agent.gate_view import (
     LaneView,
     ParkedCarState,
 )
+from tangleway.basics.quantity_text import compact_duration
 from tangleway.dashboard.drawing import gate_lines
 from tangleway.dashboard.drawing.booked_sales import TIME_FORMAT, booked_columns, time_text
 from tangleway.dashboard.drawing.session_columns import SessionColumn
@@ -152,7 +153,7 @@ def car_columns(view: Callable[[], GateView]) -> tuple[Column[CarView], ...]:
         column(
             name="for",
             width=6,
-            text=lambda car: span_text((view().as_of_us - car.since_us) / US_PER_S),
+            text=lambda car: compact_duration((view().as_of_us - car.since_us) / US_PER_S),
             key=lambda car: -car.since_us,
             right=True,
             rank=2,

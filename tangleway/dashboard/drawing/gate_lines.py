@@ -1,10 +1,11 @@
 """The words for a car park or a toll gate, which its own screen and the overview share."""
 
-from charger_agent.staff import moment_text, span_text
+from charger_agent.staff import moment_text
 from ledger_core.units import US_PER_S
 from parking_agent.gate_view import CheckView, GateView, LaneView
 from parking_agent.operator_commands import SiteStanding
 from tangleway.alerts.free_text import cause_and_remedy, without_subject
+from tangleway.basics.quantity_text import compact_duration
 from tangleway.basics.text_width import cell_len
 from tangleway.dashboard.drawing.bar import clock
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, fit
@@ -44,7 +45,7 @@ def lane_car(view: GateView, lane: LaneView) -> Span:
         return Span("no car", Tone.DIM)
     waited_us = view.as_of_us - lane.car_since_us
     tone = Tone.WARN if waited_us >= LONG_WAIT_US else Tone.INFO
-    return Span(f"car waits {span_text(waited_us / US_PER_S)}", tone)
+    return Span(f"car waits {compact_duration(waited_us / US_PER_S)}", tone)
 
 
 def lane_problem(view: GateView, lane: LaneView) -> str:

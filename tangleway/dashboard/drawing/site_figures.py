@@ -4,8 +4,9 @@ import datetime as dt
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from charger_agent.staff import QUARTER_US, SiteHistory, SiteView, kw_text, kwh_text
-from ledger_core.units import W_PER_KW, WH_PER_KWH
+from charger_agent.staff import QUARTER_US, SiteHistory, SiteView, kwh_text
+from ledger_core.units import WH_PER_KWH
+from tangleway.basics.quantity_text import kw_text
 from tangleway.dashboard.drawing.bar import MINUTES, clock
 from tangleway.dashboard.drawing.bars import gauge
 from tangleway.dashboard.drawing.signs import Signs
@@ -24,15 +25,15 @@ WHOLE_KWH_FROM_WH = 100_000
 def power_title(view: SiteView) -> Line:
     """Return the site's power, its limit, and how much is reserved and free."""
     now = present_column(view)
-    total = Span(f"Power {_kw(now.total_w)}", Tone.STRONG)
+    total = Span(f"Power {kw_text(now.total_w)}", Tone.STRONG)
     if now.limit_w is None:
         return total, Span(" kW")
     reserved_w, free_w = _reserved_and_free_w(view)
-    reserved = f"{_kw(reserved_w)} reserved, " if reserved_w else ""
-    free = Span(f"{_kw(free_w)} kW free", Tone.STRONG)
+    reserved = f"{kw_text(reserved_w)} reserved, " if reserved_w else ""
+    free = Span(f"{kw_text(free_w)} kW free", Tone.STRONG)
     if now.is_overloaded:
         reserved = ""
-        free = Span(f"{_kw(now.total_w - now.limit_w)} kW too much", Tone.ERROR)
+        free = Span(f"{kw_text(now.total_w - now.limit_w)} kW too much", Tone.ERROR)
     return total, Span(f" of {kw_text(now.limit_w)} kW, {reserved}"), free
 
 
@@ -53,7 +54,7 @@ def limit_note(view: SiteView) -> Line:
     if name := LIMIT_NAMES.get(view.limit_source):
         tone = Tone.DIM if view.limit_source == "connection" else Tone.WARN
         return (Span(f"limit: {name}", tone),)
-    return (Span(f"limit: {_kw(view.capacity_w)} kW", Tone.DIM),) if view.capacity_w else ()
+    return (Span(f"limit: {kw_text(view.capacity_w)} kW", Tone.DIM),) if view.capacity_w else ()
 
 
 def now_lines(view: SiteView, signs: Signs, *, columns: int) -> list[Line]:
@@ -72,7 +73,7 @@ def now_lines(view: SiteView, signs: Signs, *, columns: int) -> list[Line]:
         ("Free", None if now.limit_w is None else free_w, Tone.PLAIN),
     ):
         if power_w is not None:
-            figure = _figure(name, _kw(power_w), "kW  ")
+            figure = _figure(name, kw_text(power_w), "kW  ")
             room = columns - width(figure) if now.limit_w else 0
             bar = gauge(abs(power_w), now.limit_w or 0, columns=room, signs=signs, tone=tone)
             lines.append((*figure, *bar))
@@ -110,7 +111,7 @@ def today_lines(
     ]
     if history is not None:
         peak_w = history.peak_today_w if view.peak_w is None else view.peak_w
-        peak = f"peak {peak_w / W_PER_KW:.0f} kW"
+        peak = f"peak {kw_text(peak_w)} kW"
         rows.insert(0, ("Energy", _kwh(history.energy_today_wh), "kWh", peak))
         if history.solar_today_percent is not None:
             rows.insert(1, ("Solar", str(history.solar_today_percent), "%", "of the energy"))
@@ -180,10 +181,6 @@ def _success(history: SiteHistory) -> tuple[str, str]:
 
 def _figure(name: str, value: str, unit: str) -> Line:
     return Span(f"{name:{LABEL_COLUMNS}}", Tone.DIM), Span(f"{value:>7} ", Tone.STRONG), Span(unit)
-
-
-def _kw(power_w: float) -> str:
-    return f"{power_w / W_PER_KW:z.1f}"
 
 
 def _kwh(energy_wh: int) -> str:

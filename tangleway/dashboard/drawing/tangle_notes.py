@@ -1,11 +1,13 @@
 """The lines around the drawing of the Tangle: its legend, and the selected transaction."""
 
+from ledger_core.units import US_PER_S
+from tangleway.basics.quantity_text import rough_duration
 from tangleway.dashboard.drawing.bar import seen_since
 from tangleway.dashboard.drawing.ledger_lines import WITHOUT_VALIDATORS, own_supply_lines
 from tangleway.dashboard.drawing.signs import STANDINGS, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.transaction_words import brief, checkpoint_of, followers, short
-from tangleway.dashboard.drawing.words import duration, moment, rate
+from tangleway.dashboard.drawing.words import moment, rate
 from tangleway.dashboard.model import Model, TransactionStage, Tx
 
 
@@ -52,7 +54,7 @@ def _finality_rule(model: Model) -> str:
         return " No data from the node yet."
     if not ledger.quorum:
         return f" {WITHOUT_VALIDATORS}"
-    final = "" if half_ms is None else f" (p50 {duration(round(half_ms * 1000))})"
+    final = "" if half_ms is None else f" (p50 {rough_duration(half_ms / 1_000)})"
     return f" It is final once {ledger.quorum} validators have checked and signed it{final}."
 
 
@@ -80,7 +82,8 @@ def _progress_line(model: Model, tx: Tx) -> Line:
     text = f"   accepted {moment(model, tx.at_us)}" if tx.position >= 0 else "   refused"
     checkpoint = checkpoint_of(model.tangle, tx)
     if checkpoint is not None:
-        text += f", final {duration(tx.final_us - tx.at_us)} later: {', '.join(checkpoint.names)}"
+        delay = rough_duration((tx.final_us - tx.at_us) / US_PER_S)
+        text += f", final {delay} later: {', '.join(checkpoint.names)}"
     return (Span(text),)
 
 

@@ -4,6 +4,8 @@ from collections.abc import Iterator, Sequence
 from itertools import chain
 
 from ledger_core import currency_in_use
+from ledger_core.units import US_PER_S
+from tangleway.basics.quantity_text import rough_duration
 from tangleway.dashboard.drawing.canvas import Canvas
 from tangleway.dashboard.drawing.page import Look, row
 from tangleway.dashboard.drawing.signs import STANDINGS
@@ -15,7 +17,7 @@ from tangleway.dashboard.drawing.transaction_words import (
     followers,
     short,
 )
-from tangleway.dashboard.drawing.words import duration, moment
+from tangleway.dashboard.drawing.words import moment
 from tangleway.dashboard.model import (
     Model,
     ShownSession,
@@ -79,7 +81,11 @@ def _field_lines(model: Model, tx: Tx) -> Iterator[Line]:
         yield row("session", Span(text, Tone.PLAIN, PageLink("session", session.dialogue)))
 
     yield row("issued", Span(moment(model, tx.issued_at_us)))
-    delay = f"   {duration(tx.at_us - tx.issued_at_us)} later" if tx.issued_at_us else ""
+    delay = (
+        f"   {rough_duration((tx.at_us - tx.issued_at_us) / US_PER_S)} later"
+        if tx.issued_at_us
+        else ""
+    )
     yield row("accepted", Span(f"{moment(model, tx.at_us)}{delay}, at position {tx.position}"))
 
 
@@ -93,7 +99,7 @@ def _confirmation_lines(model: Model, tx: Tx) -> Iterator[Line]:
     tangle = model.tangle
     checkpoint = checkpoint_of(tangle, tx)
     if checkpoint is not None:
-        delay = duration(tx.final_us - tx.at_us)
+        delay = rough_duration((tx.final_us - tx.at_us) / US_PER_S)
         yield row(
             "final",
             Span(f"{moment(model, tx.final_us)}   {delay} later, by checkpoint {checkpoint.size}"),

@@ -1,5 +1,6 @@
 """Formats numbers and ages for screens."""
 
+from tangleway.basics.quantity_text import compact_duration, rough_duration
 from tangleway.dashboard.drawing.bar import shown_time
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.model import Model, ShownSession, price as in_tokens
@@ -17,23 +18,12 @@ HOUR_S = 6_000
 
 def age(seconds: float) -> str:
     """Return an age in at most four characters."""
-    if seconds < MINUTE_S:
-        return f"{seconds:.0f}s"
-    return f"{seconds / 60:.0f}m" if seconds < HOUR_S else f"{seconds / 3600:.0f}h"
+    return compact_duration(round(seconds), is_narrow=True)
 
 
 def latest_outcome(line: str, *, age_us: int) -> str:
     """Return the line about a car's latest purchase or refusal with its age, if there is one."""
-    return f"{age_in_words(age_us / 1e6)} ago: {line}" if line else ""
-
-
-def age_in_words(seconds: float) -> str:
-    """Return an age such as `41 min`, in at most six characters."""
-    if seconds < MINUTE_S:
-        return f"{max(0, seconds):.0f} s"
-    if seconds < HOUR_S:
-        return f"{seconds / 60:.0f} min"
-    return f"{hours:.0f} h" if (hours := seconds / 3600) < 48 else f"{hours / 24:.0f} d"
+    return f"{rough_duration(round(age_us / 1e6))} ago: {line}" if line else ""
 
 
 def moment(model: Model, at_us: int) -> str:
@@ -42,17 +32,6 @@ def moment(model: Model, at_us: int) -> str:
         return "-"
     text = shown_time(model, at_us)
     return text if model.run.has_clock else f"{text}.{at_us // 1_000 % 1_000:03}"
-
-
-def duration(span_us: int) -> str:
-    """Return a duration as `18 ms`, `1.4 s` or `12 min`.
-
-    Args:
-        span_us: The duration. [µs]
-    """
-    if span_us < 1_000_000:
-        return f"{span_us / 1_000:.0f} ms"
-    return f"{span_us / 1e6:.1f} s" if span_us < 100_000_000 else f"{span_us / 6e7:.0f} min"
 
 
 def price_cell(session: ShownSession) -> str:

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 
 from tangleway.alerts.alert import Alert
+from tangleway.basics.quantity_text import kw_text
 from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.dashboard.model.amounts import count
 from tangleway.dashboard.model.numbers import number, whole
@@ -285,7 +286,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             fed_w = islice(_as_mapping(fields.get("fed_w")).items(), PLACES_KEPT)
             self.fed_w = {plain(name, NAME_LENGTH_MAX): whole(power) for name, power in fed_w}
             if self.fed_w:
-                self.doing += f", buys {sum(self.fed_w.values()) / 1000:.0f} kW"
+                self.doing += f", buys {kw_text(sum(self.fed_w.values()))} kW"
             self.power_w = sum(number(power) for power in powers.values())
             self.limit_w, self.building_w = (
                 None if fields.get(key) is None else number(fields[key])
@@ -297,7 +298,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             self.power_w = number(fields.get("load_w"))
             self.limits.add(at_us // 1_000_000, limit_w)
             self.powers.add(at_us // 1_000_000, self.power_w)
-            self.doing = f"carries {self.power_w / 1000:.0f} of {limit_w / 1000:.0f} kW"
+            self.doing = f"carries {kw_text(self.power_w)} of {kw_text(limit_w)} kW"
         elif "bays_total" in fields:
             total, out = (int(number(fields.get(key))) for key in ("bays_total", "bays_out"))
             self._update_places(total, taken=len(bays), out=out, nouns="bays")

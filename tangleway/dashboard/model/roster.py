@@ -5,6 +5,7 @@ from collections.abc import Iterator
 import msgspec
 
 from tangleway.alerts.alert import Alert, AlertCode
+from tangleway.basics.quantity_text import kw_text
 from tangleway.dashboard.model.agents import ShownAgent
 from tangleway.dashboard.model.amounts import count
 from tangleway.dashboard.model.model import BROKER, LEDGER, Model
@@ -123,7 +124,7 @@ def _seller_rows(model: Model) -> Iterator[RosterRow]:
 
 def _activity(agent: ShownAgent) -> str:
     if agent.power_w and agent.places:
-        return f"{agent.places_taken} of {agent.places} taken, {agent.power_w / 1_000:.0f} kW"
+        return f"{agent.places_taken} of {agent.places} taken, {kw_text(agent.power_w)} kW"
     return agent.doing or agent.status or "online"
 
 

@@ -10,6 +10,7 @@ from textual.binding import Binding, BindingType
 
 from ledger_core import TanglewayError, currency_in_use, format_sum
 from tangleway.alerts.alert import AlertCode
+from tangleway.basics.quantity_text import rough_duration
 from tangleway.basics.text_width import cell_len
 from tangleway.basics.visible_text import visible
 from tangleway.dashboard.drawing.alert_texts import alert_lines, explanation, sign_of
@@ -17,7 +18,7 @@ from tangleway.dashboard.drawing.alerts_bar import alerts_bar, is_informed
 from tangleway.dashboard.drawing.query import parse
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.table import Column, SortedTable
-from tangleway.dashboard.drawing.words import age_in_words, latest_outcome
+from tangleway.dashboard.drawing.words import latest_outcome
 from tangleway.dashboard.model import WELL, RosterRow, roster_of, tokens, urgency
 from tangleway.dashboard.screens.alert_places import PLACE_KEYS, AlertPlace, PlacesPane, place_of
 from tangleway.dashboard.screens.confirm import ConfirmScreen
@@ -203,7 +204,11 @@ class AlertsPane(Pane):
             return Tone.PLAIN if row.state == WELL else sign_of(row.alert, is_known=False).tone
 
         def received(row: RosterRow) -> str:
-            return age_in_words((self.model.now_us - row.heard_us) / 1e6) if row.heard_us else "-"
+            return (
+                rough_duration(round((self.model.now_us - row.heard_us) / 1e6))
+                if row.heard_us
+                else "-"
+            )
 
         column = Column[RosterRow]
         is_fleet = self.model.is_fleet

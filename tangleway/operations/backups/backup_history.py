@@ -13,6 +13,7 @@ import msgspec
 from ledger_core.units import US_PER_S
 from tangleway.alerts.kinds.service import BACKUP_FAILS, BACKUP_OVERDUE
 from tangleway.alerts.problem import Problem
+from tangleway.basics.quantity_text import rough_duration
 from tangleway.basics.whole_files import write_whole
 
 HISTORY_FILE = "backups.json"
@@ -129,7 +130,7 @@ def backup_faults(folder: Path, now_us: int) -> dict[str, Problem]:
     if history.failure:
         return {BACKUP: BACKUP_FAILS(reason=history.failure)}
     if history.is_overdue(now_us) and uptime_s() > CATCH_UP_S:
-        age = age_text(now_us - history.latest_us)
+        age = rough_duration((now_us - history.latest_us) // US_PER_S)
         return {BACKUP: BACKUP_OVERDUE(age=age, file=folder / HISTORY_FILE)}
     return {}
 
@@ -137,19 +138,6 @@ def backup_faults(folder: Path, now_us: int) -> dict[str, Problem]:
 def uptime_s() -> float:
     """Return the time since the machine has started."""
     return time.monotonic()  # On Linux, this clock begins there.
-
-
-def age_text(age_us: int) -> str:
-    """Return an age in the largest unit that fits it twice.
-
-    >>> [age_text(minutes * 60_000_000) for minutes in (0, 119, 120, 2_880)]
-    ['0 min', '119 min', '2 hours', '2 days']
-    """
-    minutes = max(0, age_us) // (60 * US_PER_S)
-    for unit, size in (("days", 24 * 60), ("hours", 60)):
-        if minutes >= 2 * size:
-            return f"{minutes // size} {unit}"
-    return f"{minutes} min"
 
 
 @contextmanager

@@ -217,7 +217,7 @@ def test_failing_backup_is_posted_and_status_shows_the_age_of_the_last_one(owner
         assert "backup    none yet\n" in owner.do("status")
         for _ in range(2):
             owner.do(command)
-        assert "backup    0 min ago\n" in owner.do("status")
+        assert re.search(r"backup    \d+ (s|min) ago\n", owner.do("status"))
         assert owner.ask("status")["backup_at_us"] == pytest.approx(time.time() * 1e6, abs=60e6)
 
         (broken := tmp_path / "node.toml").write_text('genesis_file = "a"\ndata = 1')

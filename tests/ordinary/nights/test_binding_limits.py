@@ -77,7 +77,7 @@ def test_staff_view_names_circuit_station_or_car_as_the_binding_limit():
         view,
         history,
         *[("circuit", "5.5 of 11 kW: circuit east limit shared by 2 cars")] * 2,
-        ("station", "11.0 of 11 kW: station's maximum"),
+        ("station", "11 of 11 kW: station's maximum"),
         ("car", "9.7 of 11 kW: the car takes no more"),
         ("car", "3.7 of 11 kW: the car takes no more"),
     )
@@ -178,9 +178,7 @@ def test_staff_view_shows_that_a_station_has_not_applied_its_limit(monkeypatch):
     view, history, _ = observed(night, hour=22.192)
 
     first = replace(view, outlets=view.outlets[:1])
-    assert_shown(
-        first, history, ("unconfirmed", "11.0 of 11 kW: station has not applied its limit")
-    )
+    assert_shown(first, history, ("unconfirmed", "11 of 11 kW: station has not applied its limit"))
 
 
 def test_staff_view_shows_that_the_sharing_function_prioritises_other_cars():
@@ -190,7 +188,7 @@ def test_staff_view_shows_that_the_sharing_function_prioritises_other_cars():
     assert_shown(
         view,
         history,
-        ("station", "11.0 of 11 kW: station's maximum"),
+        ("station", "11 of 11 kW: station's maximum"),
         ("site", "5.5 of 11 kW: site limit shared by 2 cars, others first"),
     )
 
@@ -218,11 +216,11 @@ def test_staff_view_shows_power_that_a_car_leaves_unused_as_reserved_not_free():
     view, history, _ = observed(Night([car(1, timer=23)], outlets=2, site_a=48))
 
     assert (view.power_w, view.outlets[1].reserved_w) == (0, 0)
-    title = "Power 0.0 of 33.1 kW, 11.0 reserved, 22.1 kW free"
+    title = "Power 0 of 33.1 kW, 11 reserved, 22.1 kW free"
     picture = asyncio.run(site_picture(view, history, (80, 24)))
     assert title in picture
     assert "; 11 kW reserved" in next(each for each in picture.splitlines() if "CP1/1" in each)
-    assert "0.0 of 33.1 kW, 11 kW reserved" in site_lines(view)[0]
+    assert "0 of 33.1 kW, 11 kW reserved" in site_lines(view)[0]
 
 
 def test_daily_peak_power_survives_charge_end_and_restart_and_resets_at_midnight():

@@ -103,7 +103,7 @@ def test_staff_view_shows_whether_control_function_pauses_a_car_or_is_overruled(
         reasons = watch(Night(stays), observe, control=name)
     assert reasons == [
         PAUSED,
-        "11.0 of 11 kW: station's maximum; control function overruled: no departure time",
+        "11 of 11 kW: station's maximum; control function overruled: no departure time",
     ]
 
 

@@ -143,4 +143,4 @@ def test_faulty_building_meter_raises_an_alert_and_causes_no_overload(
 def test_alert_is_raised_if_the_grid_operator_has_never_answered():
     operator = Operator(Period(0, 1), silence=Period(-1e6, 1e9))
     [alert] = Seen("ocpp16", 1, operator=operator, for_s=180, poll_s=5).alerts
-    assert alert.startswith("grid operator: it does not answer, so the outlets get at most 4.14 kW")
+    assert alert.startswith("grid operator: it does not answer, so the outlets get at most 4.1 kW")

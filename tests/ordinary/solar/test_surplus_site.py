@@ -107,8 +107,8 @@ def test_staff_view_shows_why_a_car_does_not_wait_for_solar_power():
         return await reasons(garage)
 
     assert watch(Night(stays, site_a=40), observe, control="surplus", meter=METER) == [
-        "11.0 of 11 kW: station's maximum; not waiting for the sun: no departure time",
-        "11.0 of 11 kW: station's maximum; not waiting for the sun: minimum charge first",
+        "11 of 11 kW: station's maximum; not waiting for the sun: no departure time",
+        "11 of 11 kW: station's maximum; not waiting for the sun: minimum charge first",
     ]
 
 

@@ -219,7 +219,7 @@ class KeepsLimitsFor10S(SimulatedCharger):
             {"site_power_w": 7_360, "site_phases": 3},
             {"power_w_max": 7_360, "options": {"phases": 1}},
             CheckVerdict.WARNING,
-            "it gets 2.45 kW of its 7.36 kW, .* set site_phases = 1",
+            "it gets 2.5 kW of its 7.4 kW, .* set site_phases = 1",
         ),
         ({"site_power_w": 7_360, "site_phases": 1}, {"options": {"phases": 1}}, None, ""),
         ({"site_power_w": 7_360}, {"power_w_max": 7_360, "options": {"phases": 1}}, None, ""),

@@ -34,7 +34,7 @@ def findings(device, outlet, **site):
             ONE_PHASE,
             3_700,
             {"site_power_w": 1_000},
-            "1.38 kW and site_power_w is 1 kW: check that value",
+            "1.4 kW and site_power_w is 1 kW: check that value",
         ),
         (ONE_PHASE, 7_360, {}, ""),
         (ONE_PHASE, 7_360, {"site_power_w": 15_000}, "set site_phases = 1"),

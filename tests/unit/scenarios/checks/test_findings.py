@@ -113,7 +113,7 @@ def test_scenario_stopped_at_its_time_limit_fails(
 ) -> None:
     [ended, must] = scenario_findings(one_charge, evidence, in_time=False)
     assert (ended.name, ended.ok) == ("story_ended", False)
-    assert "after 2 hours of simulated time, before all vehicles had arrived" in ended.detail
+    assert "after 2 h of simulated time, before all vehicles had arrived" in ended.detail
     assert (must.name, must.ok, must.detail) == ("must_charge", True, "1 settled, 1 expected")
 
 

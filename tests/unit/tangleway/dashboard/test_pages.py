@@ -85,7 +85,7 @@ def test_agent_page_shows_status_balance_chart_and_sessions() -> None:
     model = city()
     take(model, AccountSeen(at_us=at(6), key=key("berta"), balance=12_017_400_000))
     words = text(lines_of(model, PageLink("agent", "berta")))
-    for reported in ("1 of 1 outlets taken", "11.0 kW", "12 017.40 tokens", "█", "charge anna"):
+    for reported in ("1 of 1 outlets taken", "11 kW", "12 017.40 tokens", "█", "charge anna"):
         assert reported in words
     assert "charging at berta" in text(lines_of(model, PageLink("agent", "anna")))
 

@@ -105,7 +105,7 @@ def test_grid_export_is_shown_as_negative_power_in_title_and_chart():
     )
     rows = power_rows(answers)
 
-    assert text([power_title(view)]) == "Power -4.0 of 22 kW, 11.0 kW free"
+    assert text([power_title(view)]) == "Power -4 of 22 kW, 11 kW free"
     assert "peak 3 kW" in text(today_lines(view, history, [], columns=40))
     assert rows[-1].split()[0] == "-15"
     assert rows[first_row(rows, "v") - 1].split()[0] == "0"

@@ -74,7 +74,7 @@ def test_replay_writes_a_self_contained_html_report_without_injected_markup(
     assert "capacity booked" in page
     assert "<b>carl" not in page
     assert "http" not in page.replace("http-equiv", "")
-    assert "11.0 kW" in capsys.readouterr().out
+    assert "11 kW" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
