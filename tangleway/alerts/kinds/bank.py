@@ -51,12 +51,12 @@ REFUND_FAILED = AlertKind(
     severity=Severity.SOON,
     sales=Sales.GO_ON,
     cause="the refund of {amount} for the payment {payment} has failed at Stripe",
-    remedy="refund this sum in its dashboard, or repeat tangleway site refund RECEIPT",
+    remedy="refund this sum in its dashboard",
     meaning="Stripe or the visitor's bank has refused the refund, so the visitor lacks this sum,"
     " and your books keep it. The alert ends when Stripe has the refund, or after a week.",
-    steps="Refund this sum in Stripe's dashboard, or run `tangleway site refund RECEIPT` again"
-    " with the whole sum. If the card is closed, pay the visitor in another way, and tell your"
-    " accountant.",
+    steps="Refund this sum in Stripe's dashboard, or run `tangleway site refund RECEIPT AMOUNT`,"
+    " where AMOUNT is all that the visitor should have back, including earlier refunds. If the card"
+    " is closed, pay the visitor in another way, and tell your accountant.",
 )
 
 REFUND_UNCONFIRMED = AlertKind(
