@@ -104,6 +104,7 @@ async def test_closed_dispute_is_booked_by_its_balance_transactions(
 
 
 @pytest.mark.alerts("bank-dispute-open")
+@pytest.mark.cures("bank-dispute-open")
 @pytest.mark.parametrize("answer", ["under_review", "lost"])
 async def test_dispute_is_an_alert_until_it_is_answered_or_accepted(
     office, stripe, payment, answer
@@ -152,11 +153,13 @@ async def test_corrections_keep_their_sale_and_numbers_when_books_are_joined(
     ]
 
 
+@pytest.mark.cures("bank-refund-failed")
 @pytest.mark.parametrize("is_by_staff", [False, True])
 @pytest.mark.parametrize("remedy", ["site refund", "dashboard"])
 async def test_failed_refund_gets_a_correction_and_either_remedy_ends_its_alert(
     office, stripe, payment, is_by_staff, remedy
 ):
+    other = await office.sell(200)
     if is_by_staff:
         await office.refund(payment, cents=100)
     else:
@@ -174,6 +177,7 @@ async def test_failed_refund_gets_a_correction_and_either_remedy_ends_its_alert(
     await office.wait()
     assert [total for _, total in office.documents(payment)] == [250, -100, 100, -100]
     assert (payment.kept, office.alerts()) == (150, {})
+    assert (other.kept, office.booked(other)) == (200, 200)
 
 
 async def test_failed_refund_that_was_replaced_meanwhile_raises_no_alert(office, stripe, payment):
@@ -219,6 +223,7 @@ async def test_receipt_with_several_payments_keeps_what_0_11_0_has_booked_for_ea
 
 
 @pytest.mark.alerts("bank-disputes-unread")
+@pytest.mark.cures("bank-disputes-unread")
 async def test_key_that_may_not_read_disputes_gives_one_warning_and_refunds_are_booked(
     office, stripe, payment
 ):
@@ -241,6 +246,7 @@ async def test_key_that_may_not_read_disputes_gives_one_warning_and_refunds_are_
 
 
 @pytest.mark.alerts("bank-books-behind")
+@pytest.mark.cures("bank-books-behind")
 async def test_hour_with_an_expired_key_is_an_alert_until_a_new_one_is_saved(
     office, stripe, payment
 ):

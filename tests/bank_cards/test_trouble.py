@@ -1,10 +1,13 @@
 """Trouble with bank money raises an alert, and tells the visitor what to do instead."""
 
+import re
+
 import msgspec
 import pytest
 
+from charger_agent import OutletSettings
 from ledger_core import TOKEN
-from tests.support.kiosk.bank_card_town import SQUARE, open_street
+from tests.support.kiosk.bank_card_town import CENT, MILL, SQUARE, open_street
 from tests.support.kiosk.stripe_checkout import KEY, TEST_KEY
 
 
@@ -84,8 +87,23 @@ async def test_capture_that_keeps_failing_is_an_alert_but_one_failure_is_not(str
     assert (street.alerts(), street.stripe.latest.kept) == ({}, street.earned())
 
 
-async def test_new_key_and_a_restart_end_the_alerts_about_an_expired_one(street):
+@pytest.fixture
+async def two_outlets(tmp_path):
+    outlets = (*MILL.outlets, OutletSettings(name="right"))
+    async with open_street(tmp_path, msgspec.structs.replace(MILL, outlets=outlets)) as street:
+        yield street
+
+
+@pytest.mark.cures("bank-cards-unavailable", "bank-payment-stuck")
+async def test_new_key_and_a_restart_end_the_alerts_about_an_expired_one(two_outlets):
+    """A neighbour charges with a prepaid card all the while."""
+    street = two_outlets
     visitor = await charging(street)
+    neighbour = await street.visitor()
+    await neighbour.load("/at/mill/right")
+    await neighbour.tap("Charge for", code=await street.cards.issue(30 * TOKEN))
+    await street.plug(outlet="right")
+    await neighbour.until("kWh")
     street.stripe.keys = {"rk_live_new"}
     await visitor.tap("Stop")
     await street.until(street.alerts)
@@ -95,9 +113,16 @@ async def test_new_key_and_a_restart_end_the_alerts_about_an_expired_one(street)
     assert all("stripe_key_file" in each for each in street.alerts().values())
 
     await restart_with(street, "rk_live_new")
-    await street.until_ended()
+    await street.until(lambda: not street.alerts())
     await street.town.clock.sleep(60)
-    assert (street.alerts(), street.stripe.latest.kept) == ({}, street.earned())
+    assert street.alerts() == {}
+    assert street.stripe.latest.kept == (await street.sale()).paid // CENT > 0
+    before = await neighbour.load()
+    await street.town.clock.sleep(30)
+    after = await neighbour.load()
+    energies = [float(re.search(r"([\d.]+)\skWh", each)[1]) for each in (before, after)]
+    assert energies[0] < energies[1]
+    assert "Checkout" in await (await street.visitor()).choose_bank()
 
 
 @pytest.mark.alerts("bank-payment-lost")

@@ -155,10 +155,10 @@ class Street:
         numbers = [each.number for each in payments.values() if each.page.id == page]
         return await self.kiosk.sale(numbers[0]) if numbers else None
 
-    async def plug(self, *, is_in: bool = True) -> None:
-        driver = self.shop.backend.drivers["left"]
+    async def plug(self, *, is_in: bool = True, outlet: str = "left") -> None:
+        driver = self.shop.backend.drivers[outlet]
         driver.plug_in(11_000) if is_in else driver.unplug()
-        await self.shop.backend._handle_status("left", await driver.status())
+        await self.shop.backend._handle_status(outlet, await driver.status())
 
     async def until_cost(self, cents: int) -> None:
         await self.until(
