@@ -139,5 +139,6 @@ async def test_lost_limit_is_noticed_at_its_read_address_and_written_again():
 def test_repeated_values_never_keep_an_idle_keba_from_being_read():
     """A KEBA needs five seconds between two writes."""
     box = sell("keba", KebaP30, cars=(900,), limit_s=300).charger.box
-    times_s = [at_s for at_s, _ in box.asked if at_s > 30]
+    # The site's start and its stop write several values in a row.
+    times_s = [at_s for at_s, _ in box.asked if 30 < at_s < 300]
     assert max(after - before for before, after in pairwise(times_s)) < 4
