@@ -77,7 +77,7 @@ def distinct_drivers(
     """Return the drivers of all outlets, of which no two use the same device.
 
     Args:
-        sold: The outlets that have an open sale, from the oldest sale on.
+        sold: The outlets that have an open sale; the earlier one keeps a shared device.
     """
     ranks = {name: rank for rank, name in enumerate(dict.fromkeys(sold))}
     outlets = sorted(settings.outlets, key=lambda each: ranks.get(each.name, len(ranks)))

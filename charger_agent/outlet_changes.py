@@ -16,7 +16,7 @@ from charger_agent.settings import ChargerSettings, OutletSettings
 from ledger_core.units import US_PER_DAY
 from tangleway.alerts.kinds.edits import SALES_DISPLACED
 from tangleway.alerts.problem import Problem
-from tangleway.negotiation import Role
+from tangleway.negotiation import Role, State
 from tangleway.runtime import Journal, JournalNotes, JournalReader
 from tangleway.runtime.places.access import OCCUPANCY_NOTE
 
@@ -27,6 +27,9 @@ ADDRESS_OPTIONS = ("station", "address", "broker", "base_topic", "topic", "evse_
 
 SOCKET_OPTIONS = {"connector": 1, "loadpoint": 1, "unit": None, "serial": None}
 """The options that tell sockets apart, with their defaults."""
+
+CLAIMS: dict[str, int] = {State.DELIVERING: 0, State.STOPPING: 2, State.CLOSING: 2}
+"""The rank of a sale's claim to its device, by its state. One that has not begun has rank 1."""
 
 SHOWN_US = US_PER_DAY
 """How long an alert names displaced sales: staff may restart the site and go home. [µs]"""
@@ -117,7 +120,7 @@ class OutletChanges:
         entries = await journal.open_dialogues()
         places = {
             each.dialogue: str(each.agreed["place"])
-            for each in entries
+            for each in sorted(entries, key=lambda it: CLAIMS.get(it.state, 1))
             if each.role == Role.SELLER and each.agreed.get("place")
         }
         self._outlets_of_sales = places
@@ -142,7 +145,7 @@ class OutletChanges:
 
     @property
     def sold(self) -> list[str]:
-        """The outlets whose sales go on after this start, from the oldest sale on."""
+        """The outlets whose sales go on after this start, by `CLAIMS` and then by age."""
         sales = self._outlets_of_sales.items()
         return [outlet for dialogue, outlet in sales if dialogue not in self._saved.displaced]
 

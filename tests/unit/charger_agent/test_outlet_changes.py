@@ -3,7 +3,8 @@
 import pytest
 
 from charger_agent import OutletSettings
-from charger_agent.outlet_changes import is_displaced, sockets_in
+from charger_agent.outlet_changes import OutletChanges, is_displaced, sockets_in
+from tangleway.runtime import Entry, MemoryJournal
 from tests.support.town.shops import charger
 
 
@@ -42,6 +43,20 @@ GOE = {"broker": "mqtt://me:secret@10.0.0.1", "serial": "012345"}
 def test_sale_ends_only_if_its_outlet_leads_to_another_socket(driver, before, now, is_ended):
     saved = sockets_in(site(driver, *before))
     assert is_displaced("1", site(driver, *now), before=saved) is is_ended
+
+
+async def test_running_charge_has_the_first_claim_to_a_device_that_two_outlets_name():
+    journal = MemoryJournal()
+    for number, state in enumerate(["closing", "agreed", "delivering", "delivering"], 1):
+        sale = {"role": "seller", "service": "charge", "partner": "", "state": state}
+        times = {"opened_at_us": number, "changed_at_us": number}
+        await journal.save(
+            Entry(dialogue=f"0{number}", agreed={"place": str(number)}, **sale, **times)
+        )
+
+    changes = OutletChanges(site("modbus", *[HERE] * 4))
+    await changes.load(journal, now_us=5)
+    assert changes.sold == ["3", "4", "2", "1"]
 
 
 def test_saved_socket_has_no_password():
