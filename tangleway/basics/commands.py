@@ -64,10 +64,12 @@ def with_site(line: str) -> str:
     if not (site := _SITE.get()) or "tangleway " not in line:
         return line
     folder = shlex.quote(site)
+    own = re.compile(rf" {re.escape(folder)}(?=[.,;:`)]*(?:\s|$))")
 
     def complete(command: re.Match[str]) -> str:
         word = found[1] if (found := _NEXT_WORD.match(line, command.end())) else ""
-        has_site = word in _WITHOUT_FOLDER or word == folder or _is_path(word.strip("'"))
+        is_named = own.match(line, command.end())
+        has_site = is_named or word in _WITHOUT_FOLDER or _is_path(word.strip("'"))
         return command[0] if has_site else f"{command[0]} {folder}"
 
     return _FOR_SITE.sub(complete, _WITH_DOT.sub(lambda it: f"{it[1]} {folder}", line))

@@ -181,18 +181,20 @@ def status(
     model = asyncio.run(collect(source.targets(), timeout_s=timeout, clock=SystemClock()))
     backup_us = None
     further = []
+    paths = {}
     if config:
         # A run needs no site.
         from tangleway.cli.watching.last_backup import backup_line, last_backup_us
-        from tangleway.cli.watching.own_reports import add_site_alerts
+        from tangleway.cli.watching.own_reports import add_site_alerts, paths_of_sellers
 
         add_site_alerts(model, config)
+        paths = paths_of_sellers(config) if len(config) > 1 else {}
         if (backup_us := last_backup_us(config[0])) is not None:
             further.append(backup_line(backup_us, now_us=model.now_us))
     if json:
         _print_status(model, as_line=False, backup_us=backup_us)
     else:
-        say(*summary(model, *further))
+        say(*summary(model, *further, paths=paths))
     found = status_of(model)
     if not is_sound(found):
         return CheckFailedError.exit_code

@@ -1,9 +1,10 @@
 """The status as a few lines of text."""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from ledger_core import format_sum
+from tangleway.basics.commands import naming_site, with_site
 from tangleway.basics.quantity_text import kw_text, rough_duration
 from tangleway.dashboard.drawing.sales_lines import unreported_text
 from tangleway.dashboard.drawing.words import latest_outcome
@@ -20,8 +21,17 @@ from tangleway.dashboard.status import car_statuses
 from tangleway.negotiation import SELLERS
 
 
-def summary(model: Model, *further: str) -> Iterator[str]:
-    """Yield the lines of a short status report, with further ones before the alerts."""
+def summary(model: Model, *further: str, paths: Mapping[str, str] | None = None) -> Iterator[str]:
+    """Yield the lines of a short status report, with further ones before the alerts.
+
+    Args:
+        paths: The folder or file that the commands in each seller's alerts need, by its name.
+    """
+
+    def text_about(subject: str, text: str) -> str:
+        with naming_site((paths or {}).get(subject, "")):
+            return f"{subject}: {with_site(text)}"
+
     if model.run.title:
         yield f"run       {model.run.title}  {model.run.clock}  {model.run.step}".rstrip()
     for source in model.sources.values():
@@ -71,9 +81,10 @@ def summary(model: Model, *further: str) -> Iterator[str]:
     yield from _car_lines(model)
     yield from further
     for alert in model.alerts.open:
-        yield f"alert     {alert.id} {alert.level} {alert.subject}: {model.site.text_of(alert)}"
+        text = text_about(alert.subject, model.site.text_of(alert))
+        yield f"alert     {alert.id} {alert.level} {text}"
     for warning in model.shown_warnings():
-        yield f"warning   {warning.subject}: {warning.text}"
+        yield f"warning   {text_about(warning.subject, warning.text)}"
     if not model.shown_alerts():
         yield "alerts    none"
 

@@ -73,6 +73,9 @@ READ_OWN_FOLDER = {("doctor",), ("site", "*")}
 BEFORE_SETTINGS = {"--config", "--with-ledger", "--again", "--json"}
 """After any other option, a folder is that option's own value."""
 
+BEFORE_SITE = {"--config", "--site", "--data", "--check", "--json"}
+"""The options after which a path names the command's site."""
+
 
 def with_site_folder(arguments: Sequence[str]) -> list[str]:
     """Return a command line in which a folder, if it means one, is given as the command expects.
@@ -89,18 +92,23 @@ def with_site_folder(arguments: Sequence[str]) -> list[str]:
 
 
 def named_site(arguments: Sequence[str]) -> str:
-    """Return the site, town or seller that a command names, unless that is the current one."""
+    """Return the site, town or seller that a command names, unless that is the current one.
+
+    A command that watches several has none: a message about one must not get another's folder.
+    """
     words = [part for each in arguments for part in each.split("=", 1)]
     if words[:1] not in (["kiosk"], ["site"], ["ledger"]) and not any(
         _begins_with(words, it) for it in OPTIONS
     ):
         return ""
-    for before, word in pairwise(words):
-        if before.startswith("-") and before not in {"--config", "--site", "--data", "--check"}:
-            continue
-        if _has_settings(word, ("site",)):
-            return "" if Path(word).absolute() in {Path.cwd(), Path.cwd() / SITE_FILE} else word
-    return ""
+    paths = [
+        word
+        for before, word in pairwise(words)
+        if (not before.startswith("-") or before in BEFORE_SITE) and _has_settings(word, ("site",))
+    ]
+    if not paths or (OPTIONS.get((words[0],)) is SOURCES and len(paths) > 1):
+        return ""
+    return "" if Path(paths[0]).absolute() in {Path.cwd(), Path.cwd() / SITE_FILE} else paths[0]
 
 
 def missing_site(arguments: Sequence[str]) -> str:

@@ -69,6 +69,11 @@ def report_readers(paths: Sequence[Path]) -> dict[str, Callable[[], LocalReport]
     return readers
 
 
+def paths_of_sellers(paths: Sequence[Path]) -> dict[str, str]:
+    """Return the path that has each seller's settings, by the seller's name."""
+    return {each.name: str(path) for path in paths for each in own_sellers(path) if each.network}
+
+
 def first_site(paths: Sequence[Path]) -> FoundSite | None:
     """Return the first charging site among the settings of `--config`."""
     for path in paths:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tangleway.basics.commands import naming_site, with_site
+from tangleway.basics.commands import command_line, naming_site, with_site
 
 
 @pytest.mark.parametrize(
@@ -30,3 +30,11 @@ def test_command_for_a_site_names_its_folder_once(line, shown, tmp_path, monkeyp
     with naming_site("my mill"):
         assert with_site(line) == (shown or line)
     assert with_site(line) == line
+
+
+@pytest.mark.parametrize("folder", ["mill", "Anna's mill", "mill,north", "mill (2)"])
+@pytest.mark.parametrize("end", ["", ".", ", then wait", "`."])
+def test_folder_that_a_command_has_already_is_not_repeated(folder, end):
+    line = command_line("site", "run", folder) + end
+    with naming_site(folder):
+        assert with_site(line) == with_site(f"tangleway site run{end}") == line
