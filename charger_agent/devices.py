@@ -136,7 +136,7 @@ def _connect_phases(
     for each in settings.outlets:
         if phases[each.name]:
             site.outlets[each.name].connect(phases[each.name], each.phase_rotation)
-    if _may_be_three_phase_fuse(settings):  # A car with one phase says nothing about that fuse.
+    if _may_be_three_phase_fuse(settings):  # A single-phase car cannot test that fuse.
         phases = {**phases, **dict.fromkeys(measured, THREE_PHASES)}
     site.wires = settings.wire_limit(phases)
 

@@ -1,6 +1,6 @@
 """Finds cars that stay at a barrier after a paid opening, whatever the cause. It moves nothing.
 
-Most relays cannot tell whether their barrier has moved, so only the lane's sensor shows a jam.
+Most relays cannot detect whether their barrier has moved, so only the lane's sensor shows a jam.
 """
 
 import asyncio

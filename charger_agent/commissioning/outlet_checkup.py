@@ -111,7 +111,7 @@ class Checkup:
             site=site,
             ask_power_cut=ask_power_cut,
             shared=self._shared,
-            tell=self._tell,
+            show_progress=self._tell,
         )
 
     async def open(self) -> None:

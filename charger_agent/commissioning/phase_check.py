@@ -19,7 +19,7 @@ from charger_agent.station_outlet import station_of
 
 
 class PhaseFinding(NamedTuple):
-    """What a test charge says about the setting `phases`."""
+    """The result of a test charge for the setting `phases`."""
 
     verdict: Literal["ok", "warning", "failed"]
     text: str

@@ -132,7 +132,7 @@ class PoweredTests:
         site: ChargerSettings | None,
         ask_power_cut: Callable[[str], None] | None,
         shared: SharedChecks,
-        tell: Callable[[str], None],
+        show_progress: Callable[[str], None],
     ) -> None:
         self._outlet = outlet
         self._driver = driver
@@ -146,7 +146,7 @@ class PoweredTests:
         self._site = site
         self._ask_power_cut = ask_power_cut
         self._shared = shared
-        self._tell = tell
+        self._show_progress = show_progress
         self._has_charged = False
         self._token = session_token(f"doctor {outlet}".encode())
         self._interval_s = RARE_VALUE_S if runs_alone(driver) else 0.0  # until it is measured
@@ -286,7 +286,7 @@ class PoweredTests:
             return
         with contextlib.suppress(TanglewayError):  # The outlet's own checks report its faults.
             if (await self._driver.status()).connection is not ConnectionState.AVAILABLE:
-                self._tell("testing the building's meter, for up to five minutes")
+                self._show_progress("testing the building's meter, for up to five minutes")
                 await trial.measure(self._power_switched_on(charges_again=True), car_w)
 
     async def test_limits(self) -> None:
@@ -308,7 +308,7 @@ class PoweredTests:
             return
 
         async with self._power_switched_on():
-            self._tell("power flows; watching the meter")
+            self._show_progress("power flows; watching the meter")
             if not (await self._stays_within_phases() and await self._watch_meter()):
                 return
             if not await self._check_phases():
@@ -319,7 +319,7 @@ class PoweredTests:
                 return
             await self._restart_withheld_power()
             flowing_w = (await self._driver.meter()).power_w
-            self._tell("testing a lower limit, and its expiry")
+            self._show_progress("testing a lower limit, and its expiry")
             # With a much lower limit, the car might stop charging.
             half_w = min(self._carried_w, max(least_w or self._carried_w // 4, flowing_w // 2))
             await self._test_lower_limit(half_w, flowing_w=flowing_w)
@@ -344,7 +344,7 @@ class PoweredTests:
             text = f"the car takes only {flowing_w} W, too little to show a stop"
             self._report.add("watchdog", CheckVerdict.SKIPPED, text)
             return
-        self._tell("testing whether it stops without the site")
+        self._show_progress("testing whether it stops without the site")
         charge = await feeder.stay_silent(extra_s=REACTION_MAX_S)
         found = watchdog_finding(charge, flowing_w=flowing_w, stopped_w=stopped_w)
         self._report.add("watchdog", CheckVerdict(found.verdict), found.text)
@@ -457,7 +457,7 @@ class PoweredTests:
         if (await driver.status()).connection is ConnectionState.AVAILABLE:
             return
 
-        self._tell("testing a second start with the same cable")
+        self._show_progress("testing a second start with the same cable")
         async with self._shared.power_for(self._outlet):
             await self._switch_off()  # The meter's test may have left a paused transaction.
             try:
@@ -564,7 +564,7 @@ class PoweredTests:
             return power_w > 0
 
         async with self._shared.power_for(self._outlet):
-            self._tell("switching the power on")
+            self._show_progress("switching the power on")
             is_paused = False
             try:
                 await self._switch_on()

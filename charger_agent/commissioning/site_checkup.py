@@ -80,7 +80,7 @@ async def check_up(
     left_alone = left_alone or {}
     tested = tuple(each for each in settings.outlets if each.name not in left_alone)
     shared = SharedParts()
-    # The other drivers only tell their phases. They share no listener, so their stations stay out.
+    # The other drivers only report their phases. They share no listener, so no station connects.
     drivers = new_drivers(settings, ports, only=left_alone)
     drivers |= new_drivers(settings, ports, shared, only=[each.name for each in tested])
     duplicates = duplicates_in(drivers, clock)

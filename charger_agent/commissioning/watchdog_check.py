@@ -20,7 +20,7 @@ class WatchdogFeeder(Protocol):
 
 
 class WatchdogFinding(NamedTuple):
-    """What a silence says about the watchdog."""
+    """The result of testing the watchdog with a silence."""
 
     verdict: Literal["ok", "warning", "skipped"]
     text: str

@@ -63,8 +63,8 @@ class BarrierRequests:
 
     def _resume_marked_car(self, memory: DialogueState, call: Cfp) -> Opening | None:
         """Resume the stay of a car that was marked as gone, but asks for the exit."""
-        says_more = call.has_no_ticket or call.needs.has_left
-        if call.stay is None or says_more or self._departures.is_open_by_hand:
+        has_own_request = call.has_no_ticket or call.needs.has_left
+        if call.stay is None or has_own_request or self._departures.is_open_by_hand:
             return None
         parked = self._site.find_recorded_car(memory.partner, call.stay)
         parked = parked or self._site.stays.latest_of(memory.partner)
@@ -120,10 +120,10 @@ class BarrierRequests:
 
     def _open_exit_again(self, memory: DialogueState, call: Cfp) -> Opening | None:
         """Open the exit for a driver whose stay has ended, but who was too slow."""
-        says_more = call.has_no_ticket or call.needs.has_left or call.needs.is_inside
+        has_own_request = call.has_no_ticket or call.needs.has_left or call.needs.is_inside
         if (
             call.stay is None
-            or says_more
+            or has_own_request
             or self._site.find_recorded_car(memory.partner, call.stay)
         ):
             return None

@@ -1,6 +1,6 @@
 """Finds the cars that have paid at the entry, but have never got in, and refunds their stays.
 
-A relay cannot tell whether its barrier has moved. But a car that is still on the sensor after the
+A relay cannot detect whether its barrier has moved. But a car that is still on the sensor after the
 barrier must have closed, and then leaves it without another opening, has backed off. Its stay is
 marked as gone, so it resumes if the car is inside after all.
 """

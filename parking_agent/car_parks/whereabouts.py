@@ -47,7 +47,7 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
     is_presumed_gone: bool = False
     """Whether the stay has ended only by a guess. Its bay is free, but its debt grows."""
     said_left_us: int | None = None
-    """When the car has left, if only its driver or staff say so; otherwise None. [µs since 1970]"""
+    """When the car has left, if only its driver or staff report it; else None. [µs since 1970]"""
     is_word_unconfirmed: bool = False
     """Whether staff should check that, because the exit has not opened for this stay."""
     is_marked_gone: bool = False

@@ -30,7 +30,7 @@ class _Turn:
     service_s: float
     vehicle_class: str
     is_late: bool
-    """Whether the gate has heard of the arrival only afterwards."""
+    """Whether the gate received the arrival only afterwards."""
     start_s: float = math.nan
 
 

@@ -1,4 +1,4 @@
-"""Tells a simulation's checks which charging sites may have changed, so that idle ones are free.
+"""Finds the charging sites that may have changed, so that checks can skip the idle ones.
 
 If nothing fails, a site changes only when another agent sends it a message, and during the sales
 that follow. Some settings add changes by the clock, and such a site is always checked.

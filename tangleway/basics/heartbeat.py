@@ -46,7 +46,7 @@ def start_heartbeat() -> None:
 
 
 def report_waiting() -> None:
-    """Tell systemd or the runner that this program has started, and waits for its node."""
+    """Notify systemd or the runner that this program has started, and waits for its node."""
     report_started(WAITING)
     if has_runner():
         _print(f'{{"event": "{WAITING}"}}\n'.encode())

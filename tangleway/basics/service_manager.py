@@ -1,4 +1,4 @@
-"""Tells systemd that a program has started, and feeds its watchdog; see sd_notify(3).
+"""Notifies systemd that a program has started, and feeds its watchdog; see sd_notify(3).
 
 Without a unit of `Type=notify`, nothing is sent. This module imports little, because each command
 loads it.

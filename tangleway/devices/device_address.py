@@ -23,7 +23,7 @@ class DeviceAddress:
     port: int
     """The port; 0 for a serial line."""
     part: tuple[str | int, ...]
-    """What tells it from others at that host, such as a topic, or a unit and a register."""
+    """What distinguishes it from others at that host, such as a topic, or a unit and a register."""
     words: str = field(compare=False)
     """What people call it, such as `relay 1 of shelly2pm`."""
 

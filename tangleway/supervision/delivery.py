@@ -151,7 +151,7 @@ def _post_text(address: str, message: Message, now_us: Callable[[], int]) -> Fai
 
 
 def _header_text(text: str) -> str:
-    """Encode a text as RFC 2047 says, unless a receiver would read it unchanged."""
+    """Encode a text by RFC 2047, unless a receiver would read it unchanged."""
     if text.isascii() and "=?" not in text:
         return text
     return f"=?UTF-8?B?{base64.b64encode(text.encode()).decode()}?="

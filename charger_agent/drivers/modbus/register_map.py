@@ -63,7 +63,7 @@ class WrittenRegister(ModbusRegister, frozen=True, kw_only=True):
     """The table from which the value is read back; None if that is `table`."""
     repeat_s: Seconds = 0.0
     """The interval at which the register is written again, for devices that forget its value; 0
-    means only as `readable` says. [s]"""
+    means only as `readable` allows. [s]"""
     stored: bool = False
     """Whether the device keeps the value without power. It is then written only if it differs,
     because such memory wears out."""

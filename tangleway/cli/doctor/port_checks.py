@@ -71,7 +71,7 @@ def _listeners(site: PartSettings) -> Iterator[tuple[str, str]]:
 
 
 def _ports_of_last_start(site: PartSettings) -> set[int]:
-    """Return the ports that a running site may hold itself, whatever its file says by now."""
+    """Return the ports that a running site may hold itself, even if its file has changed since."""
     ports = set(OCPP_PORTS.values())
     for file in site.layout.run_folder.glob("*.toml"):
         with suppress(OSError):

@@ -81,7 +81,7 @@ async def create_parts(site: PartSettings) -> SellerFindings:
 
 
 def _ports(log: WarningLog) -> DevicePorts:
-    chance = random.Random(0)  # noqa: S311 (the sellers are thrown away)
+    chance = random.Random(0)  # noqa: S311 (the sellers are discarded)
     return DevicePorts(clock=SystemClock(), random=chance, log=log.logger, journal=MemoryJournal())
 
 

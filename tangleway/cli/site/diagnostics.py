@@ -75,13 +75,13 @@ def diagnostics(
         say_json({"schema": "tangleway.diagnostics/1", **facts})
         return
     width = max(len(each.name) for each in written.contents)
-    tell = remark if is_printed else say
+    show = remark if is_printed else say
     size = "" if is_printed else f" ({target.stat().st_size / 1_000:,.0f} kB)"
-    tell(f"Wrote {target}{size} with:", "")
+    show(f"Wrote {target}{size} with:", "")
     for name, lines in written.contents:
-        tell(f"  {name:{width}}  {lines:>7,} {'line' if lines == 1 else 'lines'}")
-    tell("", *(f"Note: {each}" for each in written.notes))
-    tell(
+        show(f"  {name:{width}}  {lines:>7,} {'line' if lines == 1 else 'lines'}")
+    show("", *(f"Note: {each}" for each in written.notes))
+    show(
         "Keys, passwords, tokens, card codes, badges, plates and members' names are left out.",
         "Nothing was sent. The files are plain text, so you can read them first.",
     )

@@ -358,7 +358,7 @@ class SiteDraft(msgspec.Struct):
         wiring = {"": "", "dc": ', phases = "dc"'}.get(phases, f", phases = {phases}")
         by_rating = phases_by_rating(watts(power), voltage_v=self._voltage_v)
         if phases == "3" and not by_rating.is_assumed:
-            wiring = ""  # The rating says it.
+            wiring = ""  # The rating implies it.
         for word in self.value("station").replace(",", " ").split():
             name, _, count = word.partition(":")
             if (count or "1") not in map(str, range(1, CONNECTORS_MAX + 1)):

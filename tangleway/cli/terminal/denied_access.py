@@ -10,7 +10,7 @@ PATH = re.compile(r"[^\s'\"(),;:]*/[^\s'\"(),;:]*[^\s'\"(),;:.]")
 """Matches a path in a sentence. SQLite and a command's other processes report only texts."""
 
 SIGNS = re.compile("Permission denied|unable to open database|readonly database")
-"""Matches what Linux and SQLite say about a lack of rights."""
+"""Matches the errors of Linux and SQLite about missing permissions."""
 
 
 def with_owner_and_remedy(sentence: str, error: BaseException, arguments: Sequence[str]) -> str:

@@ -70,7 +70,7 @@ def explanation(alert: Alert, *, columns: int) -> list[Line]:
     """Return an alert's entry in the catalogue; nothing if this release does not know its kind."""
     kind = KINDS.get(alert.kind)
     if kind is None or (kind.code == GENERAL and alert.level is not Level.ERROR):
-        return []  # A warning in free text, such as an unknown badge, says everything itself.
+        return []  # A warning in free text, such as an unknown badge, needs no explanation.
     paragraphs = ((f"{kind.meaning} {kind.sales}", Tone.DIM), (kind.advice, Tone.PLAIN))
     return [
         (Span(line, tone),)

@@ -230,7 +230,7 @@ class MeterMap(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
     @property
     def channel(self) -> tuple[MeasuredRegister, ...]:
-        """The register that tells this meter from others in the same unit, if it has any."""
+        """The register that distinguishes this meter from others in the same unit, if any."""
         return (self.energy or self.power or self.phase_power)[:1]
 
 

@@ -1,7 +1,7 @@
 """What a publisher signs beside a slice's note: its place in the channel, topics and absences.
 
 Released readers refuse a note with further lines, so these facts travel as a message of their own.
-The latest annex is retained, which tells a returning reader what it has missed.
+The latest annex is retained, so that a returning reader can find out what it has missed.
 """
 
 import struct
@@ -116,7 +116,7 @@ class Annex:
 def seal_topics(
     channel: Channel, key: SliceKey, topics: Sequence[str], *, absences: Sequence[Absence] = ()
 ) -> bytes:
-    """Encrypt the MQTT topics of a slice's messages; return nothing if there is nothing to tell.
+    """Encrypt the MQTT topics of a slice's messages; return nothing if they have none.
 
     The absences follow the last topic, where readers that do not know them never look.
     """

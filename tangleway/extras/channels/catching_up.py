@@ -31,7 +31,7 @@ class CatchUp:
     Args:
         reader: The reader's keys; None can only read public channels.
         save_receipt: Is called with each resent receipt.
-        told: Is called with a sentence if the publisher does not answer.
+        on_problem: Is called with a sentence if the publisher does not answer.
     """
 
     def __init__(
@@ -43,14 +43,14 @@ class CatchUp:
         link: Link,
         clock: Clock,
         save_receipt: Callable[[ReceiptEvidence], None],
-        told: Callable[[str], None],
+        on_problem: Callable[[str], None],
     ) -> None:
         self._channel = channel
         self._order = order
         self._link = link
         self._clock = clock
         self._save_receipt = save_receipt
-        self._on_problem = told
+        self._on_problem = on_problem
         self._key_reader = KeyReader(reader)
         key = NO_KEY if reader is None else reader.public_key
         self._request = HistoryRequest(bindings.randombytes(NAME_SIZE), key, 0)

@@ -177,7 +177,7 @@ class DataSeller(BaseSeller):
         return not unpaid or unpaid + slice_cost <= subscription.terms.slice_amount
 
     def record_absence(self, publisher: Publisher) -> None:
-        """Tell the present buyers that the source was interrupted; later ones miss nothing."""
+        """Notify the present buyers that the source was interrupted; later ones miss nothing."""
         if self._subscriptions:
             publisher.record_absence()
 

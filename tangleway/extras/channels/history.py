@@ -43,21 +43,21 @@ class SliceHistory:
 
     Args:
         size_mb: The limit of both files together. [MB]
-        told: Is called with a sentence if old slices are deleted, or if the disk is full.
+        on_problem: Is called with a sentence if old slices are deleted, or if the disk is full.
 
     Raises:
         ChannelError: The file cannot be written.
     """
 
     def __init__(
-        self, path: Path, channel: Channel, *, size_mb: float, told: Callable[[str], None]
+        self, path: Path, channel: Channel, *, size_mb: float, on_problem: Callable[[str], None]
     ) -> None:
         self._file = EvidenceFile(path)
         self._path = path
         self._old_path = path.with_name(f"{path.name}.old")
         self._channel = channel
         self._file_size_max = size_mb * BYTES_PER_MB / 2
-        self._on_problem = told
+        self._on_problem = on_problem
         self._complaint = ""
 
     def add(self, evidence: Evidence) -> None:

@@ -142,7 +142,7 @@ class DataPurchase:
         self._has_arrived.set()
 
     def _count(self) -> None:
-        """Tell the dialogue what has arrived; a bill may come before the signature."""
+        """Report the received messages to the dialogue; a bill may come before the signature."""
         self._arrived_us = self._runtime.clock.now_us()
         self._first_us = self._first_us or self._arrived_us
         self._silent_checks = 0

@@ -49,7 +49,7 @@ class SliceNumbers:
     def save_annex(self, annex: bytes) -> None:
         """Save the latest annex, which the first slice after a restart continues."""
         if self._path is not None:
-            with suppress(OSError):  # On a full disk, the next slice cannot begin, and says why.
+            with suppress(OSError):  # On a full disk, the next slice cannot begin, and reports why.
                 write_whole(self._path.with_suffix(".last"), annex)
 
     def take(self) -> int:

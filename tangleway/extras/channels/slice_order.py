@@ -31,14 +31,14 @@ class SliceOrder:
 
     Args:
         deliver: Is called with each slice.
-        told: Is called with a sentence for each gap.
+        on_problem: Is called with a sentence for each gap.
     """
 
     def __init__(
-        self, *, deliver: Callable[[CheckedSlice], None], told: Callable[[str], None]
+        self, *, deliver: Callable[[CheckedSlice], None], on_problem: Callable[[str], None]
     ) -> None:
         self._deliver = deliver
-        self._on_gap = told
+        self._on_gap = on_problem
         self.position: SlicePosition | None = None
         """Everything up to this slice was delivered, reported as missing, or is not wanted."""
         self._delivered: SlicePosition | None = None

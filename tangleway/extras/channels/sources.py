@@ -83,7 +83,7 @@ async def messages_from(
     if topic is None or link is None:
         messages = _input_lines(told)
     else:
-        messages = _live(topic, link, told=told, missed=missed)
+        messages = _live(topic, link, on_skipped=told, missed=missed)
     async for message in messages:
         yield message
         count += 1
@@ -92,7 +92,7 @@ async def messages_from(
 
 
 async def _live(
-    topics: str, link: Link, *, told: Callable[[str], None], missed: Callable[[], None]
+    topics: str, link: Link, *, on_skipped: Callable[[str], None], missed: Callable[[], None]
 ) -> AsyncIterator[bytes]:
     """Yield the new messages of a filter. A retained one may be days old, so it is not signed."""
     check_filter(topics)
@@ -120,13 +120,13 @@ async def _live(
     while True:
         message = await waiting.get()
         if dropped:
-            told(f"{dropped} messages of {topics} came faster than they could be sent")
+            on_skipped(f"{dropped} messages of {topics} came faster than they could be sent")
             dropped = 0
             missed()
         yield message
 
 
-async def _input_lines(told: Callable[[str], None]) -> AsyncIterator[bytes]:
+async def _input_lines(on_skipped: Callable[[str], None]) -> AsyncIterator[bytes]:
     """Yield the lines of standard input, except those that are too long to hold in memory."""
     rest = b""
     is_skipping = False
@@ -139,7 +139,7 @@ async def _input_lines(told: Callable[[str], None]) -> AsyncIterator[bytes]:
             yield line.removesuffix(b"\r")
         if len(rest) > BLOCK_SIZE and not is_skipping:
             is_skipping = True
-            told(f"a line has more than {BLOCK_SIZE} bytes: keep it under {MESSAGE_SIZE_MAX}")
+            on_skipped(f"a line has more than {BLOCK_SIZE} bytes: keep it under {MESSAGE_SIZE_MAX}")
         if is_skipping:
             rest = b""
     if rest:

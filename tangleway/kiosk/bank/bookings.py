@@ -1,7 +1,7 @@
 """Compares the documents of a bank payment with what the provider has paid back.
 
 Each refund and each closed dispute is booked under its own id, with the money that has really gone.
-If that money comes back, a correction under the same id follows. The documents themselves say what
+If that money comes back, a correction under the same id follows. The documents themselves show what
 is booked, so a repeated comparison, a crash or a restored backup books nothing twice.
 
 Some money that has gone back is *covered*, and needs no new credit note: the excess of a capture,

@@ -1,7 +1,7 @@
 """Orders refunds at the provider, and follows each order, so that staff learn if it is not paid.
 
 An order names the *total* that a payment's visitor should have back, in whichever way. The provider
-says what has gone back, and only the difference is requested. An order books nothing: see `books`.
+lists what has gone back, and only the difference is requested. An order books nothing: see `books`.
 
 An order is saved before its request is sent. An unconfirmed request is repeated only while the
 provider remembers its idempotency key. One that has failed is repeated only by staff, who may have

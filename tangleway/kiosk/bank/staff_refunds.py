@@ -1,6 +1,6 @@
 """Refunds a receipt that bank cards have paid, as often as staff want, up to its sum.
 
-Staff name the whole sum that the visitor should have back. The provider says what the visitor has,
+Staff name the whole sum that the visitor should have back. The provider lists what the visitor has,
 so only the difference is ordered, and a repeated command pays nothing. The ledger takes no part:
 the money leaves the provider's account.
 """

@@ -614,7 +614,7 @@ def is_exit_free(error: object) -> bool:
 
 
 def is_marked_gone(error: TanglewayError) -> bool:
-    """Return whether nothing is due only because the car park's staff say that a car is gone."""
+    """Return whether nothing is due only because the car park's staff have marked a car as gone."""
     return is_exit_free(error) and cause_of(error) is Cause.LET_OUT
 
 

@@ -37,7 +37,7 @@ class ChargeForm(msgspec.Struct, frozen=True):
         """Return the form for a toll with a plate's hash: each plate is a sale of its own.
 
         The button Back shows the same form again, and the visitor may correct the plate there.
-        The new number tells nothing about the plate, because the form's own is in no address.
+        The new number reveals nothing of the plate, because the form's own is in no address.
         """
         digest = sha256(self.number.encode() + quote.plate_hash).hexdigest()
         return ChargeForm(digest[: 2 * NUMBER_SIZE], quote)

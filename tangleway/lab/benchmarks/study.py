@@ -258,7 +258,7 @@ def _loaded(
         with process:
             try:
                 assert process.stdout is not None, "it is a pipe"
-                process.stdout.readline()  # If the program has failed, `figures` says so.
+                process.stdout.readline()  # If the program has failed, `figures` reports that.
                 yield figures
             finally:
                 process.kill()

@@ -7,7 +7,7 @@ habits matter to a seller:
 - Each interval reads the power of all loadpoints, and gives one of them its *turn*. Only in its
   turn are a loadpoint's meter and cable read and its settings applied. A changed `mode` or
   `limitEnergy` causes an extra turn; a changed `maxCurrent` does not.
-- A wallbox with a fault ends its turn after the meter's values. No message says so.
+- A wallbox with a fault ends its turn after the meter's values. No message reports it.
 - A setting that is refused, or has that value already, gets no answer.
 - evcc sets the loadpoint's default mode when a car leaves and when it starts, and a known car's own
   mode when it recognises that car.

@@ -130,8 +130,8 @@ class ReplicaCopy:
         address = servers.address(primary, login)
         with psycopg.connect(address, password=login.password, autocommit=True) as session:
             session.execute("CHECKPOINT")  # Until then, its files name the former timeline.
-        said = self._run("pg_rewind", "--source-server", address, login=login)
-        if "no rewind required" in said:  # Then it has fetched nothing, not even the log.
+        output = self._run("pg_rewind", "--source-server", address, login=login)
+        if "no rewind required" in output:  # Then it has fetched nothing, not even the log.
             raise UnavailableError("pg_rewind has found no fork in the two histories")
         return True
 
@@ -154,10 +154,10 @@ class ReplicaCopy:
             )
         except subprocess.TimeoutExpired as error:
             raise UnavailableError(f"{program} has not finished") from error
-        said = done.stderr.decode(errors="replace").strip()
+        output = done.stderr.decode(errors="replace").strip()
         if done.returncode:
-            raise UnavailableError(said.partition("\n")[0] or f"{program} has failed")
-        return said
+            raise UnavailableError(output.partition("\n")[0] or f"{program} has failed")
+        return output
 
     @contextmanager
     def _started(self) -> Iterator[psycopg.Connection[Any]]:

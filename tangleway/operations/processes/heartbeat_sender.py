@@ -1,6 +1,6 @@
 """Fetches an address every minute while a site or a network is open.
 
-A monitoring service, such as Healthchecks or Uptime Kuma, tells the owner when that stops. So this
+A monitoring service, such as Healthchecks or Uptime Kuma, warns the owner when that stops. So this
 also covers what no alert can report: a machine that has died, or has lost its internet, and
 notifications that fail.
 """
@@ -49,7 +49,7 @@ class HeartbeatSender:
     async def run(
         self, is_open: Callable[[], Awaitable[bool]], *, do_notifications_fail: Callable[[], bool]
     ) -> None:
-        """Send heartbeats until cancelled. A pause tells the owner that notifications fail."""
+        """Send heartbeats until cancelled. A pause warns the owner that notifications fail."""
         if not self._url:
             await asyncio.Event().wait()
         while True:

@@ -177,7 +177,7 @@ class BaseSeller(ABC):
         """Reserve a dialogue's place again after a restart, if the site still has that place."""
 
     def _is_displaced(self, dialogue: bytes) -> bool:
-        """Return whether an edit of the settings has taken a restored sale's place away."""
+        """Return whether an edit of the settings has removed a restored sale's place."""
         return False
 
     async def watch(self) -> None:

@@ -1,4 +1,4 @@
-"""Connects a command to a broker or a publisher, and says why if that fails."""
+"""Connects a command to a broker or a publisher, and reports why that fails."""
 
 import asyncio
 import random

@@ -38,7 +38,7 @@ def message_facts(message: ChannelMessage) -> dict[str, Any]:
 
 
 class CommandStop:
-    """Tells a running command to end: after a signal, or because its output has failed."""
+    """Ends a running command: after a signal, or because its output has failed."""
 
     def __init__(self) -> None:
         self.event = asyncio.Event()
