@@ -7,7 +7,7 @@ from tangleway.negotiation import DialogueState
 from tangleway.runtime.journal.session_summary import SessionSummary
 from tangleway.runtime.runtime import Runtime
 from tangleway.runtime.sessions.sale import SellerSession
-from tangleway.runtime.sessions.session import run_until_error
+from tangleway.runtime.tasks import run_until_error
 
 INTERRUPTIONS_MAX = 5
 """After so many errors in the program without a voucher in between, a session waits until the
