@@ -12,6 +12,7 @@ from parking_agent import ParkingPricing, ParkingSettings, TollPricing, toll_tar
 from parking_agent.car_parks.stay_prices import booked_price, visitor_price
 from tangleway.basics.quantity_text import exact_duration
 from tangleway.basics.terminal_lines import remark, say, say_json
+from tangleway.basics.text_table import table_lines
 from tangleway.basics.time_of_day import time_after
 from tangleway.negotiation import Usage
 from tangleway.operations.folders.network_currency import (
@@ -129,7 +130,7 @@ def _parking_lines(facts: Facts, begins: dt.datetime) -> list[str]:
             (exact_duration(stay["stay_s"]), f"{ends:%a %Y-%m-%d %H:%M}", _price(stay["price"]))
         )
     rows.append(("lost ticket", "", _price(facts["lost_ticket"])))
-    return _table(rows, names=2)
+    return table_lines(rows, numbers=rows[0][2:])
 
 
 def _crossings(pricing: TollPricing, begins: dt.datetime) -> list[Facts]:
@@ -158,7 +159,7 @@ def _toll_lines(crossings: Sequence[Facts]) -> list[str]:
     for each in crossings:
         moment = dt.datetime.fromisoformat(each["from"])
         rows.append((f"{moment:%a %H:%M}", *map(_price, each["prices"].values())))
-    return _table(rows, names=1)
+    return table_lines(rows, numbers=rows[0][1:])
 
 
 def _left_out(pricing: ParkingPricing | TollPricing) -> list[str]:
@@ -177,15 +178,3 @@ def _price(amount: int) -> str:
     if not amount:
         return "free"
     return format_money(amount) if currency_in_use() else format_price(amount)
-
-
-def _table(rows: Sequence[Sequence[str]], *, names: int) -> list[str]:
-    """Return rows as lines; the columns after the first `names` are aligned to the right."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return [
-        "  ".join(
-            cell.ljust(width) if column < names else cell.rjust(width)
-            for column, (cell, width) in enumerate(zip(row, widths, strict=True))
-        )
-        for row in rows
-    ]
