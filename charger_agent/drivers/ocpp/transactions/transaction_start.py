@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from dataclasses import replace
+from collections.abc import Callable
 
 from structlog.typing import FilteringBoundLogger
 
@@ -10,6 +10,7 @@ from charger_agent.drivers.agent_ports import DriverClock
 from charger_agent.drivers.contract import ConnectionState
 from charger_agent.drivers.ocpp.connection.wire import QUEUE_S
 from charger_agent.drivers.ocpp.connector import Connector
+from charger_agent.drivers.ocpp.limits.possible_limits import PowerLimit
 from charger_agent.drivers.ocpp.station import Station
 from charger_agent.drivers.ocpp.transactions.sessions import TransactionPhase, TransactionStep
 from charger_agent.errors import StartRefusedError
@@ -41,6 +42,7 @@ class TransactionStart:
     """The requests to start a transaction at one connector.
 
     Args:
+        extend_limit: Lets a limit expire some simulated seconds later.
         name: The connector's name in messages.
     """
 
@@ -49,6 +51,7 @@ class TransactionStart:
         station: Station,
         connector: Connector,
         *,
+        extend_limit: Callable[[PowerLimit, float], None],
         name: str,
         clock: DriverClock,
         log: FilteringBoundLogger,
@@ -56,6 +59,7 @@ class TransactionStart:
         self._station = station
         self._connector = connector
         self._meter = connector.meter
+        self._extend_limit = extend_limit
         self._name = name
         self._clock = clock
         self._log = log
@@ -76,6 +80,7 @@ class TransactionStart:
             DriverSilentError: The station cannot be configured.
         """
         connector = self._connector
+        connector.session.start_requested_at_us = self._clock.now_us()
         self._has_reopened = False
         self._begin_starting(reopens=connector.starts_once and connector.state.is_start_used)
         await connector.wait_until(
@@ -171,9 +176,8 @@ class TransactionStart:
                 return
 
         # The limit's duration counts from the moment when power may flow.
-        if limit is not None and connector.session.limit is limit:
-            waited_s = self._clock.story_s() - requested_s
-            connector.session.limit = replace(limit, until_s=limit.until_s + waited_s)
+        if limit is not None:
+            self._extend_limit(limit, self._clock.story_s() - requested_s)
         is_in_doubt = self._has_plug_in_timed_out or self._has_reopened
         self._cable_wait_s = START_S if is_in_doubt else self._station.plug_in_s
         connector.session.start_requested_at_us = self._clock.now_us()
