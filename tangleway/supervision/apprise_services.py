@@ -4,6 +4,7 @@ Alerts quote stations and members. Apprise escapes the body for most services, b
 not every title, and no `@name`.
 """
 
+import html
 import logging
 import re
 
@@ -103,7 +104,12 @@ def _texts_for(service: NotifyBase, message: Message) -> tuple[str, str]:
         title, *lines = (each.replace("@", "@\N{ZERO WIDTH SPACE}") for each in (title, *lines))
 
     room = max(BODY_SIZE_MIN, min(BODY_SIZE_MAX, service.body_maxlen - len(f"{title}\r\n")))
-    return title, message._replace(lines=lines).body(room, lambda text: len(text.encode())).strip()
+    return title, message._replace(lines=lines).body(room, _sent_size).strip()
+
+
+def _sent_size(text: str) -> int:
+    """Return a text's size after Apprise has escaped it, as it does for Slack. [bytes]"""
+    return len(html.escape(text, quote=False).encode())
 
 
 def _escaped(text: str) -> str:

@@ -3,9 +3,10 @@
 The chat services are stand-ins that refuse what their documents say is refused:
 
 - Slack, "Sending messages using incoming webhooks": a JSON object with `text`, `blocks` or
-  `attachments`, answered with `ok`; otherwise 400 with `invalid_payload` or `no_text`.
-- Discord, "Execute Webhook": JSON with `content` of at most 2,000 characters, or `embeds`,
-  answered with 204; otherwise 400.
+  at most 100 `attachments`, answered with `ok`; otherwise 400. "Block Kit": a header has at most
+  150 characters of plain text, and a section 3,000.
+- Discord, "Execute Webhook" and "Embed Limits": JSON with `content` of at most 2,000 characters, or
+  at most ten `embeds` within their limits, answered with 204; otherwise 400.
 - A workflow of Teams answers 202 to anything, and shows only an Adaptive Card.
 - Telegram, "sendMessage": `chat_id`, and `text` of at most 4,096 characters.
 - Gotify, "createMessage": JSON with `message`, and the token in a header.
@@ -42,17 +43,53 @@ TELEGRAM = f"tgram://123456789:{SECRET}/4711"
 GOTIFY = f"gotifys://gotify.example/{SECRET}"
 
 
+SLACK_BLOCK_LENGTH_MAX = {"header": 150, "section": 3_000}
+
+
 def slack(payload):
     if payload is None:
         return 400, "invalid_payload"
-    has_text = any(payload.get(key) for key in ("text", "blocks", "attachments"))
+    attachments = payload.get("attachments", [])
+    if len(attachments) > 100:
+        return 400, "too_many_attachments"
+    blocks = [block for each in (payload, *attachments) for block in each.get("blocks", [])]
+    if not all(map(_is_valid_block, blocks)):
+        return 400, "invalid_payload"
+    has_text = blocks or any(each.get("text") for each in (payload, *attachments))
     return (200, "ok") if has_text else (400, "no_text")
 
 
+def _is_valid_block(block):
+    if block["type"] not in SLACK_BLOCK_LENGTH_MAX:
+        return True
+    if block["type"] == "header" and block["text"]["type"] != "plain_text":
+        return False
+    return 0 < len(block["text"]["text"]) <= SLACK_BLOCK_LENGTH_MAX[block["type"]]
+
+
 def discord(payload):
-    content = (payload or {}).get("content", "")
-    is_valid = len(content) <= 2_000 and (content or (payload or {}).get("embeds"))
+    content, embeds = (payload or {}).get("content", ""), (payload or {}).get("embeds", [])
+    texts = [pair for each in embeds for pair in _texts_of_embed(each)]
+    is_valid = (
+        (content or embeds)
+        and len(content) <= 2_000
+        and len(embeds) <= 10
+        and all(len(each.get("fields", [])) <= 25 for each in embeds)
+        and all(len(text) <= length_max for text, length_max in texts)
+        and sum(len(text) for text, _ in texts) <= 6_000
+    )
     return (204, "") if is_valid else (400, '{"code": 50035}')
+
+
+def _texts_of_embed(embed):
+    """Yield each text with its maximum length."""
+    yield embed.get("title", ""), 256
+    yield embed.get("description", ""), 4_096
+    yield embed.get("author", {}).get("name", ""), 256
+    yield embed.get("footer", {}).get("text", ""), 2_048
+    for field in embed.get("fields", []):
+        yield field["name"], 256
+        yield field["value"], 1_024
 
 
 def telegram(payload):

@@ -35,7 +35,9 @@ from tests.support.processes.servers import free_port
 CHATS = {
     "Slack": SLACK,
     "Slack by scheme": f"slack://T0001/B0001/{SECRET}",
+    "Slack with blocks": f"{SLACK}?blocks=yes",
     "Discord": DISCORD,
+    "Discord with embeds": f"{DISCORD}?format=markdown",
     "Teams": TEAMS,
     "Telegram": TELEGRAM,
     "Gotify": GOTIFY,
@@ -131,9 +133,10 @@ def test_chat_shows_an_alert_and_its_end(chat, shown):
     assert f"Ended: outlet {FAULT.text}" in end
 
 
+@pytest.mark.parametrize("signs", ["*_~", "&<>@"])
 @pytest.mark.parametrize("chat", CHATS)
-def test_many_alerts_fit_into_one_message_that_counts_the_rest(chat, shown):
-    send(CHATS[chat], *(Alert(about=f"g{it}", problem=f"*_~ {it}" * 9) for it in range(300)))
+def test_many_alerts_fit_into_one_message_that_counts_the_rest(chat, signs, shown):
+    send(CHATS[chat], *(Alert(about=f"g{it}", problem=f"{signs} {it}" * 19) for it in range(300)))
 
     (payload,) = shown
     assert re.search(r"and \d+ more: see tangleway status", text_of(payload))
