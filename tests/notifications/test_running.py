@@ -3,6 +3,7 @@
 import asyncio
 import sys
 from contextlib import asynccontextmanager
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -14,14 +15,19 @@ from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds.operations import NOTIFY_FAILS
 from tangleway.alerts.local_reports import LocalReport, report_file, write_report
 from tangleway.basics.http_requests import HttpAnswer, HttpRequester
+from tangleway.operations.networks import town_services
+from tangleway.operations.networks.alert_service import AlertService
 from tangleway.operations.processes import runner_watch
 from tangleway.operations.sites.layout import whole_site
 from tangleway.operations.sites.site_file import read_parts
 from tangleway.runtime import end_tasks
+from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import Notifier, Recipient
 from tests.integration.support.whole_site import owner_in
 from tests.ordinary.nights.plan import Night, Stay
 from tests.ordinary.nights.staffed_garage import watch
+from tests.released.releases import record_file
+from tests.released.sites import put_folders_back
 from tests.visits.virtual_time import SkippingLoop, wait
 
 NTFY = "http://127.0.0.1:1/topic"
@@ -52,6 +58,11 @@ class Internet:
             self.titles.append(headers["Title"])
         return HttpAnswer(self.status)
 
+    async def beats_within(self, seconds):
+        before = self.beats
+        await wait(seconds)
+        return self.beats - before
+
 
 @pytest.fixture
 def internet(monkeypatch):
@@ -62,10 +73,6 @@ def internet(monkeypatch):
 @pytest.fixture
 def site(tmp_path, monkeypatch):
     """The settings of a site for whose `site run` time is virtual, and whose node serves."""
-
-    async def is_serving(*_):
-        return True
-
     with owner_in(tmp_path) as owner:
         owner.create()
         owner.edit("^emulated = true", f'notify = "{NTFY}"\nheartbeat = "{HEARTBEAT}"')
@@ -88,6 +95,10 @@ async def beside(work):
         yield
     finally:
         await end_tasks(task)
+
+
+async def is_serving(*_):
+    return True
 
 
 def notifier_for(address):
@@ -178,11 +189,6 @@ def test_exception_does_not_end_the_notifications_of_site_run(site, internet):
 def test_heartbeat_pauses_after_ten_minutes_of_failed_notifications(sender, site, internet):
     report = report_file(Path(site.charger.journal).parent, "mill")
 
-    async def beats_within(seconds):
-        before = internet.beats
-        await wait(seconds)
-        return internet.beats - before
-
     async def play():
         runner = runner_watch.RunnerWatch(site)
         runner._running = {"charger", "kiosk"}
@@ -192,13 +198,49 @@ def test_heartbeat_pauses_after_ten_minutes_of_failed_notifications(sender, site
             await wait(125)
             if sender == "charger":
                 write_report(report, LocalReport.of(Faults({"notify": NOTIFY_FAILS(reason="")})))
-            assert await beats_within(540) == 9
+            assert await internet.beats_within(540) == 9
             await wait(120)
-            assert await beats_within(3_600) == 0
+            assert await internet.beats_within(3_600) == 0
 
             internet.status = 200
             write_report(report, LocalReport())
             await wait(1_800)
-            assert await beats_within(600) == 10
+            assert await internet.beats_within(600) == 10
 
     in_virtual_time(play)
+
+
+def test_heartbeat_of_ledger_run_pauses_too(tmp_path, monkeypatch, internet):
+    class WatchWithoutSockets:
+        def __init__(self, *_, service, **__):
+            self.run = partial(service.notifier.run, lambda: [FAULT])
+
+    put_folders_back(record_file("town", "53238072"), tmp_path, home=tmp_path)
+    folder = tmp_path / "street"
+    monkeypatch.setattr(town_services, "SystemClock", LoopClock)
+    monkeypatch.setattr(town_services, "is_node_serving", is_serving)
+    monkeypatch.setattr(town_services, "TownWatch", WatchWithoutSockets)
+    monkeypatch.setattr(town_services, "INVITATION_INTERVAL_S", 600)
+
+    async def play():
+        book, has_broker = NotificationBook(folder, "town"), asyncio.Event()
+        service = AlertService(Recipient("street", NTFY, 120), book, LoopClock())
+        has_broker.set()
+        internet.status = 400
+        async with beside(
+            town_services.watch_town(
+                folder, service, Faults, has_broker=has_broker, heartbeat=HEARTBEAT
+            )
+        ):
+            await wait(125)
+            assert await internet.beats_within(540) == 9
+            await wait(120)
+            assert await internet.beats_within(3_600) == 0
+
+            internet.status = 200
+            await wait(1_800)
+            assert await internet.beats_within(600) == 10
+
+    in_virtual_time(play)
+
+    assert internet.titles == ["street: kiosk: it is down"]
