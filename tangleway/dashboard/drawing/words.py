@@ -9,12 +9,6 @@ from tangleway.dashboard.model.purchase_steps import SHORT_UNITS
 from tangleway.dashboard.model.sessions import BROKEN
 from tangleway.negotiation import describe
 
-MINUTE_S = 100
-"""Ages of at least this length are shown in minutes. [s]"""
-
-HOUR_S = 6_000
-"""Shortest age that is shown in hours. [s]"""
-
 
 def age(seconds: float) -> str:
     """Return an age in at most four characters."""
