@@ -14,6 +14,7 @@ from tests.integration.support.whole_site import owner_in, released_sources, wai
 from tests.released.alerts import reported
 from tests.released.releases import recorded
 from tests.support.processes.running_command import run_here
+from tests.support.shares import slow_after
 
 RELEASED = recorded("alerts")
 """Recorded by `alerts.py`."""
@@ -64,9 +65,15 @@ def test_released_recording_shows_its_alert(name, tmp_path):
     assert re.search(r"mill.*station 'CP1' is not connected", done.stdout)
 
 
-def test_released_status_shows_the_alerts_of_a_charger_a_car_park_and_a_kiosk(tmp_path):
-    """`status` has the dashboard's sources and rules."""
-    sources = released_sources("a54fc366", tmp_path / "sources")
+@pytest.mark.parametrize(
+    ("site", "viewer"), slow_after(2, [("", "00e2073c"), ("00e2073c", ""), ("", "a54fc366")])
+)
+def test_status_shows_the_alerts_of_another_releases_charger_car_park_and_kiosk(
+    site, viewer, tmp_path
+):
+    """`status` has the dashboard's sources and rules. An empty release is today's code."""
+    sources = released_sources(site or viewer, tmp_path / "sources")
+    released = os.environ | {"PYTHONPATH": str(sources)}
     with owner_in(tmp_path) as owner:
         owner.create()
         owner.edit("^emulated = true", "")  # So its station never connects.
@@ -74,22 +81,25 @@ def test_released_status_shows_the_alerts_of_a_charger_a_car_park_and_a_kiosk(tm
         (owner.folder / "members.csv").write_text(
             "name,badge,group,monthly limit\nAl,04A1B2C3,,x\n"
         )
-        owner.start()
+        owner.start(**({"env": released} if site else {}))
         owner.do("gate close --reason resurfacing")
         wait_for(lambda: len(owner.ask("site show")["alerts"]) == 3, "three alerts")
 
         done = subprocess.run(
             [sys.executable, "-m", "tangleway", "status", owner.folder, "--check", "--json"],
-            cwd=sources,
-            env=os.environ | {"PYTHONPATH": str(sources)},
+            cwd=sources if viewer else tmp_path,
+            env=released if viewer else None,
             capture_output=True,
             check=False,
         )
 
     assert done.returncode == 6, done.stderr
     alerts = json.loads(done.stdout)["alerts"]
-    assert not any("kind" in each for each in alerts), "it is the release that has answered"
+    kinds = {each.get("kind") for each in alerts}
+    expected = {"outlet-offline", "members-invalid", "site-closed"}
+    assert kinds == ({None} if viewer == "a54fc366" else expected)
     texts = {(each["subject"], each["about"]): each["text"] for each in alerts}
     assert "station 'CP1' is not connected" in texts["mill", "1, 2"]
     assert "monthly limit 'x'" in texts["mill", "members"]
     assert "resurfacing" in texts["mill-parking", "site"]
+    assert ("--seller" in texts["mill-parking", "site"]) is (not site), "which release is the site"
