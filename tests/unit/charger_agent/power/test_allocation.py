@@ -111,6 +111,7 @@ def test_no_phase_is_overloaded_and_each_share_is_0_or_at_least_6_a(seed):
                 step_w=230 * each.phases,
                 limit_w=chance.choice([0, 6, 13]) * 230 * each.phases,
                 is_resting=chance.random() < 0.3,
+                rank=chance.choice([MINIMUM_RANK, 0]) if seed % 2 else 0,
                 switched_s=chance.uniform(0, 5_000),
             )
             for name, each in wirings.items()
@@ -182,3 +183,25 @@ def test_minimum_charge_keeps_a_circuit_for_one_car_although_the_site_has_room_f
     power = SharedLimit(power_w=32 * AMPERE_W, outlets=("outside",), below=(circuit,))
     shares_w = allocate(claims, SiteLimits(power=power), 0)
     assert shares_w == {"outside": 22 * AMPERE_W, "member": 10 * AMPERE_W, "visitor": 0}
+
+
+def test_minimum_charges_leave_a_turn_on_each_circuit_that_they_would_fill():
+    claims = {name: minimum() for name in "ab"} | {name: car() for name in "cdef"}
+    circuits = (SharedLimit(power_w=16 * AMPERE_W, outlets=tuple(it)) for it in ("acd", "bef"))
+    power = SharedLimit(power_w=63 * AMPERE_W, below=tuple(circuits))
+    shares_w = allocate(claims, SiteLimits(power=power), 0)
+    assert [shares_w[name] / AMPERE_W for name in claims] == [10, 10, 6, 0, 6, 0]
+
+
+def test_minimum_charges_leave_a_turn_on_each_phase_that_they_would_fill():
+    rotations = {"a": "RST", "b": "STR", "c": "TRS", "d": "RST", "e": "STR", "f": "STR"}
+    wirings = {name: Wiring(phases=1, rotation=each) for name, each in rotations.items()}
+    claims = {
+        name: PowerClaim(
+            most_w=32 * 230, least_w=6 * 230, step_w=230, rank=MINIMUM_RANK * (name in "ab")
+        )
+        for name in wirings
+    }
+    power = SharedLimit(power_w=20 * AMPERE_W, outlets=tuple(claims))
+    shares_w = allocate(claims, SiteLimits(power=power, wirings=wirings), 0)
+    assert [shares_w[name] / 230 for name in claims] == [14, 14, 20, 6, 6, 0]
