@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from ledger_core import RECORD_SIZE
-from scenarios.simulation.disk import FORGETFUL_S, SYNC_S, Disk, SimulatedJournal
+from scenarios.simulation.disk import FIRST_START_NOTES, FORGETFUL_S, SYNC_S, Disk, SimulatedJournal
 from scenarios.simulation.ledger_disk import SimulatedLog
 from scenarios.simulation.loop import VirtualLoop
 from tangleway.node.errors import LogWriteError
@@ -37,6 +37,17 @@ def test_completed_save_survives_a_power_loss(loop: VirtualLoop) -> None:
     disk.lose_power()
     assert loop.run_until_complete(journal.sessions()) == [ENTRY]
     assert loop.time() >= SYNC_S[0]
+
+
+@pytest.mark.parametrize("name", sorted(FIRST_START_NOTES))
+def test_entry_of_a_first_start_shifts_no_later_duration(loop: VirtualLoop, name: str) -> None:
+    journal = SimulatedJournal()
+    journal.disk = Disk(Random(1))
+    loop.run_until_complete(journal.note(name, b"created"))
+    assert loop.run_until_complete(journal.notes(name)) == {name: b"created"}
+
+    loop.run_until_complete(journal.note(name, b"changed"))
+    assert loop.time() == pytest.approx(Random(1).uniform(*SYNC_S), abs=1e-6)
 
 
 def save_in_a_crash(loop: VirtualLoop, chance: int) -> list[str]:
