@@ -76,9 +76,9 @@ def _too_little_current(outlet: Outlet, settings: ChargerSettings, driver: Charg
     if whole_ampere_w(driver) and keeps_limits(driver) and most_w < least_w:
         key = "power_w_max" if most_w == outlet.power_w_max else "site_power_w"
         other_way = ", or set phases = 1 if it has one phase" if outlet.wiring.phases > 1 else ""
-        return (
-            f"no car charges here, because 6 A need {kw_text(least_w)} kW and {key} is"
-            f" {kw_text(most_w)} kW: check that value{other_way}"
+        return (  # In kW, 4,100 and 4,140 W would look the same.
+            f"no car charges here, because 6 A need {least_w:,.0f} W and {key} is"
+            f" {most_w:,} W: check that value{other_way}"
         )
     return ""
 

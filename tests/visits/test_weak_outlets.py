@@ -35,9 +35,10 @@ async def test_car_stays_within_the_sites_16_a_beside_a_low_rated_single_phase_s
     ("rated_w", "site_w", "options", "warning"),
     [
         (3_700, 11_000, {}, "one phase is only assumed for its 3.7 kW: set phases = 1"),
-        (3_700, 11_000, {"phases": 3}, "6 A need 4.14 kW and power_w_max is 3.7 kW"),
-        (11_000, 3_700, {}, "6 A need 4.14 kW and site_power_w is 3.7 kW"),
-        (1_200, 11_000, {"phases": 1}, "6 A need 1.38 kW and power_w_max is 1.2 kW"),
+        (3_700, 11_000, {"phases": 3}, "6 A need 4,140 W and power_w_max is 3,700 W"),
+        (4_100, 11_000, {"phases": 3}, "6 A need 4,140 W and power_w_max is 4,100 W"),
+        (11_000, 3_700, {}, "6 A need 4,140 W and site_power_w is 3,700 W"),
+        (1_200, 11_000, {"phases": 1}, "6 A need 1,380 W and power_w_max is 1,200 W"),
         (3_700, 11_000, {"phases": 1}, None),
         (4_140, 11_000, {"phases": 3}, None),
     ],
