@@ -285,7 +285,7 @@ class Checkup:
             self._report.add("clock", CheckVerdict.SKIPPED, text)
             return
         is_right = abs(facts.clock_off_s) <= CLOCK_OFF_MAX_S
-        text = f"its clock is wrong by {facts.clock_off_s:+.1f} s" + (
+        text = f"its clock is wrong by {facts.clock_off_s:+z.1f} s" + (
             "" if is_right else ": set up NTP"
         )
         self._report.add_measured("clock", is_right, text=text, measured=facts.clock_off_s)

@@ -22,8 +22,9 @@ OUTLET_FAULT = AlertKind(
     meaning="A charger reports a fault, refuses a command, or gives no power. The site tests it"
     " again at least every five minutes.",
     steps="Follow the alert's text. Otherwise, unplug the car and restart the charger; a station"
-    " restarts with `tangleway site reset STATION`. That interrupts the charges at its other"
-    " outlets, and some stations end them. If the fault stays, have it repaired.",
+    " restarts with `R` in the dashboard, or `tangleway site reset STATION`. That interrupts the"
+    " charges at its other outlets, and some stations end them. If the fault stays, have it"
+    " repaired.",
 )
 
 ELECTRICAL_FAULT = AlertKind(

@@ -57,7 +57,7 @@ class ConfirmScreen(ModalScreen[bool]):
         self._is_sending = False
         self._fields = {"amount": "Amount; leave it empty for all"} if asks_amount else {}
         if send is not None:
-            self._fields["reason"] = "Reason, for the record"
+            self._fields["reason"] = "Reason (required)"
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""

@@ -219,7 +219,8 @@ RELEASED_EVENTS = {
     ),
     "cannot exchange trip tokens now; trying again later": ("tokens have to wait"),
     "trip tokens have expired": ("tokens are worth nothing any more"),
-    "unknown station refused: set its CSMS address to one of those listed": (
+    "unknown station refused: set its CSMS address to one of those listed, or add it to the"
+    " settings and restart": (
         "a stranger is refused: let it call at one of the addresses that are known"
     ),
     "unknown transaction refused: no paid session": ("a transaction of nobody's"),

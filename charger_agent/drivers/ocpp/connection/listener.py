@@ -273,7 +273,8 @@ class StationListener:
         if station is None:
             self._refusals.write(
                 self._log.warning,
-                "unknown station refused: set its CSMS address to one of those listed",
+                "unknown station refused: set its CSMS address to one of those listed, or add it to"
+                " the settings and restart",
                 path=request.path[:100],
                 known=[f"{self.url}{name}" for name in self.identities[:LISTED_MAX]],
                 peer=where,
