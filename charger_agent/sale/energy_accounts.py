@@ -14,8 +14,17 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from charger_agent.drivers import ChargerDriver, ChargerStatus, ConnectionState, budget_of, cable_of
+from charger_agent.drivers import (
+    ChargerDriver,
+    ChargerStatus,
+    ConnectionState,
+    budget_of,
+    cable_of,
+    metered_phases_of,
+    phases_of,
+)
 from charger_agent.drivers.followed_register import FollowedRegister
+from charger_agent.drivers.phases import has_assumed_phases
 from charger_agent.outlet_meter import REGISTER_MAX_WH, rounded_down
 from charger_agent.power.unsold_power import LATE_VALUE_S
 from charger_agent.sale.register_check import RegisterCheck
@@ -81,6 +90,14 @@ class EnergyAccount:
         """Whether a restart would lose nothing."""
 
     # The register's side.
+
+    def counted_w(self, power_w: float) -> int:
+        """Return the part of a power that the register counts. [W]
+
+        Phases that are neither measured nor named in the settings are not billed.
+        """
+        metered = has_assumed_phases(self._driver) and metered_phases_of(self._driver)
+        return int(power_w * metered / phases_of(self._driver) if metered else power_w)
 
     def count(self, driver_wh: float | None = None) -> float:
         """Add what the register has counted since the last call, and return that.
@@ -248,7 +265,7 @@ class EnergyAccounts:
         if visit.is_power_estimated:
             account.check.begin_again()
         else:
-            account.check.add(rise_wh, int(visit.power_w), at_s=self._clock.story_s())
+            account.check.add(rise_wh, account.counted_w(visit.power_w), at_s=self._clock.story_s())
 
     def record_sale(self, visit: ChargingVisit) -> None:
         """Deduct the energy of a sale that is over."""

@@ -316,6 +316,7 @@ def test_openevse_of_11_kw_without_the_key_keeps_the_fuse_and_bills_one_phase(
             amperes = [bay.cable.power_w / 690 for bay in stage.bays.values()]
             assert min(amperes) >= 6
             assert site_a - 1 < sum(amperes) <= site_a
+        await wait(300)  # By then, its register has been compared with its power.
         view = await stage._show()
         assert (view.warnings, {ASKS in each.text for each in view.alerts}) == ((), {True})
 
