@@ -186,7 +186,7 @@ class BaseSeller(ABC):
 
     @property
     def status(self) -> dict[str, object]:
-        """The telemetry, ready for JSON."""
+        """The telemetry, ready for JSON. Its `faults` are sentences by part, or a `Faults`."""
         return {}
 
     async def close(self) -> None:

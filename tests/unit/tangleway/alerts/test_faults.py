@@ -83,4 +83,5 @@ def test_custom_code_still_reads_and_writes_the_runtimes_problems_as_sentences()
     assert kinds(faults) == [("exit", "general"), ("exit", "jam"), ("pump", "general")]
 
     problems["exit"] = ""
-    assert dict(problems) == {"pump": "it is dry: fill it"}
+    assert problems | {} == {"pump": "it is dry: fill it", "exit": ""}
+    assert kinds(faults) == [("pump", "general")]
