@@ -12,18 +12,20 @@ from typing import Self, TypeAlias
 import msgspec
 
 from charger_agent.drivers.loading import DRIVERS
+from charger_agent.drivers.modbus.register_map import ChargerMap
 from charger_agent.settings import ChargerSettings, OutletSettings
 from ledger_core.units import US_PER_DAY
 from tangleway.alerts.kinds.edits import SALES_DISPLACED
 from tangleway.alerts.problem import Problem
+from tangleway.devices.modbus import load_map
 from tangleway.negotiation import Role, State
 from tangleway.runtime import Journal, JournalNotes, JournalReader
 from tangleway.runtime.places.access import OCCUPANCY_NOTE
 
 NOTE = "outlet sockets"
 
-ADDRESS_OPTIONS = ("station", "address", "broker", "base_topic", "topic", "evse_manager")
-"""The options that say where a device is. They can change while it keeps its car."""
+ADDRESS_OPTIONS = ("station", "address", "broker", "base_topic", "topic", "evse_manager", "serial")
+"""The options that say where a device is. All but `serial` can change while it keeps its car."""
 
 SOCKET_OPTIONS = {"connector": 1, "loadpoint": 1, "unit": None, "serial": None}
 """The options that tell sockets apart, with their defaults."""
@@ -49,12 +51,22 @@ class OutletSocket(msgspec.Struct, frozen=True, kw_only=True):
             own = repr(sorted(outlet.options.items()) or outlet.name)
             return cls(driver=outlet.driver, address=sha256(own.encode()).hexdigest(), number="")
 
+        if outlet.driver == "modbus" and options.get("unit") is None:
+            options["unit"] = _unit_of_map(str(options.get("map", "")))
         places = (str(options.get(key, "")).removeprefix("mqtt://") for key in ADDRESS_OPTIONS)
         return cls(
             driver=outlet.driver,
             address=" ".join(each.rpartition("@")[2] for each in places if each),
             number=" ".join(str(options.get(*each)) for each in SOCKET_OPTIONS.items()),
         )
+
+
+def _unit_of_map(name: str) -> int | None:
+    """Return the unit id of a Modbus outlet that names none; None if its map is invalid."""
+    try:
+        return load_map(name, ChargerMap, package="charger_agent.drivers.modbus").link.unit
+    except ValueError:
+        return None
 
 
 Sockets: TypeAlias = Mapping[str, OutletSocket]
@@ -89,7 +101,7 @@ def has_other_socket(outlet: str, *, before: Sockets, now: Sockets) -> bool:
         return True
     # The address is new. Either the device has moved, or the outlet has passed to another device.
     was_known = any(each.address == new.address for each in before.values())
-    return was_known or old in now.values()
+    return was_known or bool(new_names(outlet, before=before, now=now))
 
 
 def is_displaced(outlet: str, settings: ChargerSettings, *, before: Sockets) -> bool:

@@ -19,6 +19,8 @@ def site(driver, *options):
 A1, A2, B1 = {"station": "A"}, {"station": "A", "connector": 2}, {"station": "B"}
 HERE, THERE = {"address": "tcp://10.0.0.1"}, {"address": "tcp://10.0.0.2"}
 GOE = {"broker": "mqtt://me:secret@10.0.0.1", "serial": "012345"}
+OTHER_GOE = {"broker": "mqtt://10.0.0.2", "serial": "543210"}
+KEBA = HERE | {"map": "keba"}
 
 
 @pytest.mark.parametrize(
@@ -34,9 +36,13 @@ GOE = {"broker": "mqtt://me:secret@10.0.0.1", "serial": "012345"}
         ("modbus", [HERE], [THERE, HERE], True),
         ("modbus", [HERE | {"unit": 1}], [HERE | {"unit": 2}], True),
         ("goe", [GOE], [GOE | {"broker": "mqtt://me:other@10.0.0.9"}], False),
+        ("modbus", [KEBA], [KEBA | {"unit": 255}], False),  # That is the unit of its map.
+        ("modbus", [KEBA], [KEBA | {"unit": 2}], True),
+        ("goe", [GOE, OTHER_GOE], [GOE | {"broker": OTHER_GOE["broker"]}, OTHER_GOE], False),
         ("goe", [GOE], [GOE | {"serial": "012346"}], True),
         ("evcc", [{"loadpoint": 1}, {"loadpoint": 2}], [{"loadpoint": 2}, {}], True),
         ("own:Box", [{"port": 1}, {"port": 2}], [{"port": 1, "speed": 9}, {"port": 2}], False),
+        ("own:Box", [{"speed": 1}, {"speed": 1}], [{"speed": 9}, {"speed": 1}], False),
         ("own:Box", [{"port": 1}, {"port": 2}], [{"port": 2}, {"port": 1}], True),
     ],
 )
