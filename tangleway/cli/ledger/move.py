@@ -9,6 +9,7 @@ that nobody mistakes one ledger for the other. The old folder is not changed.
 import asyncio
 import os
 import shutil
+import sys
 from collections import Counter
 from contextlib import suppress
 from pathlib import Path
@@ -107,7 +108,7 @@ def move(
     """Move a stopped network to a new ledger, with the balances of the old one.
 
     Use this after a thief has had the treasury's key. The old folder stays as it is. If a site has
-    open sales, the command names them and asks, because they end unpaid.
+    open sales, the command names them, because they end unpaid. In a terminal, it asks first.
     """
     log_to_stderr()
     if is_machine(folder) or is_machine(folder / member_name(1)):
@@ -126,8 +127,8 @@ def move(
     left_out = [decode_address(address, network=network.name) for address in without or ()]
     carried = _carried_over(balances, _treasury_keys(folder, node), left_out, network=network.name)
 
-    if site.is_site_folder(folder) and not yes:
-        _confirm_end_of_sales(folder)
+    if site.is_site_folder(folder):
+        _confirm_end_of_sales(folder, yes=yes)
 
     with create_folder_atomically(to, option="--to") as draft:
         _write_network(draft, draft / node_folder, old=folder, old_node=node)
@@ -169,8 +170,8 @@ def renew(
         say(f"{file} now pays on the ledger of {folder}")
 
 
-def _confirm_end_of_sales(folder: Path) -> None:
-    """Ask before open sales are given up: their money is on hold only on the old ledger.
+def _confirm_end_of_sales(folder: Path, *, yes: bool) -> None:
+    """Name the sales that are given up, and ask in a terminal: the new ledger lacks their holds.
 
     Raises:
         RefusedError: The owner has not agreed.
@@ -179,6 +180,8 @@ def _confirm_end_of_sales(folder: Path) -> None:
         return
     say(f"The site still has {sales}.")
     say("Open sales end unpaid, and their money is released. Parked cars pay at the exit.")
+    if yes or sys.stdin is None or not sys.stdin.isatty():
+        return
     with suppress(typer.Abort):  # There is no answer.
         if typer.confirm("Move anyway?"):
             return

@@ -473,12 +473,9 @@ async def treasury_key(site):
 @procedure("operating/keys.md")
 async def move_ledger(site):
     await site.stop()
-    refused = await site.attempt("ledger move data --to data-2", typed="n\n")
-    assert "charges at outlets 1, 2 and 1 parked car" in refused.stdout
-    assert refused.returncode
-    assert not (site.folder / "data-2").exists()
+    said = await site.do("ledger move data --to data-2")
+    assert "charges at outlets 1, 2 and 1 parked car" in said
 
-    await site.do("ledger move data --to data-2", typed="y\n")
     await site.start()
     site.expected.ended |= {"visitor", "member"}
     site.expected.are_ended_free = True
