@@ -155,10 +155,9 @@ def alerts_on_the_phone(site, notifications):
     assert site.outlet("1")["state"] == "offline"
     assert "nothing was done" in site.attempt("tangleway site unlock 1 --reason stuck").stderr
     assert site.attempt("tangleway status --config site.toml --check").returncode == 6
-    assert (
-        "site messages STATION"
-        in site.attempt("tangleway doctor charger --config site.toml").stderr
-    )
+    refused = site.attempt("tangleway doctor charger --config site.toml")
+    assert refused.returncode == 3
+    assert "mill is running, and controls its devices" in refused.stderr
 
     site.start(START_KIOSK)
     site.connect("CP1")

@@ -91,6 +91,18 @@ async def test_lasting_fault_and_its_end_are_each_notified_once(bench):
     assert bench.headers["Authorization"] == "Basic am9lOnBAc3M="
 
 
+async def test_outlets_of_one_station_share_a_notification_although_one_was_offline_before(bench):
+    bench.fail("2", "is offline")
+    await bench.wait(60)
+    bench.faults.clear()
+    await bench.wait(60)
+    for name in "12":
+        bench.fail(name, "is offline")
+    await bench.wait(600)
+
+    assert bench.posts == ["outlet 1, 2: is offline"]
+
+
 async def test_fault_that_returns_within_its_wait_is_not_notified_as_ended(bench):
     bench.fail("kiosk", "it is down")
     await bench.wait(120)
