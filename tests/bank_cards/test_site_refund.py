@@ -13,9 +13,10 @@ import pytest
 
 from ledger_core import TOKEN
 from tangleway.cli.receipt import refundable
+from tests.integration.support.town_owners import owners_in
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, Checkout, checkout_in_thread
 from tests.support.patience import until
-from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop, new_shop
+from tests.support.processes.owners_business import KIOSK, START_KIOSK, START_SITE, Shop, new_shop
 
 RECORDS = 'operator = "Mill"\naddress = "Weir 1, Brook"\ntaxes = [{{ percentage = {} }}]\n'
 
@@ -128,7 +129,7 @@ def test_prepaid_card_bank_card_and_account_are_each_refunded_once_despite_crash
         assert "only once" in shop.attempt(REFUND.format(prepaid)).stderr
 
         stripe.faults.append(("lost", "refunds"))
-        assert "safe to repeat" in shop.attempt(REFUND.format(f"{bank} 0,60")).stderr
+        assert "is saved" in shop.do(REFUND.format(f"{bank} 0,60"))
         kill(shop, "kiosk")
         assert shop.ask(REFUND.format(f"{account} '0.40 €'"))["amount"] == 400_000
         assert "check that it runs" in shop.attempt(REFUND.format(f"{bank} 0,60")).stderr
@@ -174,7 +175,7 @@ def check_the_books(shop: Shop, cents_at_stripe: int, documents: list[str]) -> N
 
     kept = sum(Decimal(each["EUR"]) - Decimal(each["given back"]) for each in (month, rounding))
     spent = 120 * TOKEN - left - book["account"]
-    assert kept + back[1] == round(Decimal(spent) / TOKEN, 2), "the bank's refund is on no ledger"
+    assert kept == round(Decimal(spent) / TOKEN, 2)
 
     # The site shows the kiosk's receipt, and a backup has the book.
     shown = shop.ask(f"tangleway receipt show {rows[1]['receipt']} --data site.toml")
@@ -182,3 +183,62 @@ def check_the_books(shop: Shop, cents_at_stripe: int, documents: list[str]) -> N
     assert shown["receipt"]["total"] == paid[1] * TOKEN == shown["total"] + 600_000
     shop.do("tangleway backup . -o ../backup")
     assert len(list(shop.folder.parent.glob("backup/**/issued.db"))) == 1
+
+
+async def pay_toll(shop: Shop) -> str:
+    """Pay with a bank card, and return the address of the sale."""
+    async with shop._phone() as phone:
+        await phone.load("/at/bridge")
+        await phone.until('name="bank"')
+        form = {"seal": re.search('name="seal" value="([^"]*)"', phone.text)[1], "bank": ""}
+        origin = f"http://127.0.0.1:{shop.ports['page']}"
+        answer = await phone.session.post(phone.address, data=form, headers={"Origin": origin})
+        page = answer.headers["Refresh"].partition("url=")[2]
+        answer = await phone.session.post(page, data={"number": GOOD_CARD})
+        await phone.load(answer.url.path_qs)
+        await phone.until("/sale/")
+        return f"/sale/{answer.url.name}"
+
+
+@pytest.mark.timeout(300)
+def test_separate_gate_refunds_a_bank_card_while_its_kiosk_is_down_and_after_a_cash_out(
+    tmp_path: Path, stripe: Checkout, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run = stripe.wait_for
+    refund = "tangleway gate refund {} --config bridge/toll.toml --reason test"
+    with new_shop(tmp_path / "town") as shop, owners_in(shop.folder, monkeypatch) as town:
+        (shop.folder / "site.toml").unlink()
+        town.found("city")
+        town.type("toll --name bridge --price 2.50 --join street/invitation.toml &")
+        town.type("ledger card street 100 -o bridge/kiosk-money.toml --kiosk")
+        sellers = [f"bridge@{shop.key('bridge/toll.key').hex()[:12]}"]
+        (shop.folder / "bridge/records.toml").write_text(RECORDS.format(19))
+        more = stripe.settings(shop.folder / "bridge") | {"records": "records.toml"}
+        (shop.folder / "bridge/kiosk.toml").write_text(
+            KIOSK.format(sellers=sellers, **shop.ports)
+            + "".join(f'{key} = "{value}"\n' for key, value in more.items())
+        )
+        (shop.folder / "kiosk.toml").symlink_to("bridge/kiosk.toml")
+        start_kiosk = "tangleway kiosk run bridge/kiosk.toml"
+        shop.start(start_kiosk)
+        sales = []
+        for _ in range(2):
+            sales.append(run(pay_toll(shop)))
+            run(document(shop, f"{sales[-1]}/receipt"))
+
+        shop.stop("kiosk")
+        assert "is saved" in shop.do(refund.format("1 0.50"))
+        town.type("ledger cash-out bridge")
+        assert "check that it runs" in shop.attempt(refund.format("2")).stderr
+        shop.start(start_kiosk)
+        run(document(shop, f"{sales[0]}/credit-note"))
+        assert "nothing is due" in shop.do(refund.format("1 0.50"))
+        first, second = stripe.payments.values()
+        stripe.refund(second, 30)
+        assert "which already had 0.50 € back" in shop.do(refund.format("1 1.50"))
+        run(document(shop, f"{sales[1]}/credit-note"))
+
+        assert (first.kept, second.kept) == (100, 220)
+        rows = table(shop, "sessions export --data bridge/toll.toml")
+        assert sorted(each["given back"] for each in rows[2:]) == ["0.30", "0.50", "1.00"]
+        shop.stop()

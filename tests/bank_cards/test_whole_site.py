@@ -214,3 +214,30 @@ def test_money_that_stripe_returns_after_a_ledger_move_is_in_all_totals_and_docu
     page = document(owner, f"{pages[5]}/credit-note")
     assert re.search("Credit note .* Total -2.50 € .* Refund reversed .* Total 2.50 €", page)
     assert "Total -2.50 €" in document(owner, f"{pages[0]}/credit-note")
+
+
+@pytest.mark.timeout(300)
+def test_refund_during_an_outage_of_stripe_is_paid_later_and_counts_once(owner):
+    create(owner, "--emulated", *TOLL)
+    owner.start()
+    stripe = owner.stripe
+    for _ in range(2):
+        owner.do("site drive gate")
+        document(owner, f"{pay(owner, 'mill-toll')}/receipt")
+    first, second = stripe.payments.values()
+
+    stripe.is_offline = True
+    assert "only 2.50 € were paid" in owner.attempt("site refund 1 3 --reason outage").stderr
+    assert "1.00 € of 2.50 € for receipt" in owner.do("site refund 1 1 --reason outage")
+    assert "nothing was refunded" in owner.attempt("site refund 1 1 --reason outage").stderr
+    stripe.is_offline = False
+    wait_for(lambda: first.kept == 150, "the saved refund")
+
+    stripe.refund(second, 30)
+    assert owner.ask("site refund 1 1.50 --reason more")["ordered"] == 500_000
+    wait_for(lambda: kept_in_books(owner) == Decimal("3.20"), "the right totals")
+    assert (first.kept, second.kept, alerts(owner)) == (100, 220, [])
+    notes = sorted(each["given back"] for each in owner.sales() if each["kind"] == "refund")
+    assert notes == ["0.30", "0.50", "1.00"]
+    sums = r"today 5\.00 € in 2 sales.*\nrefunded +today 1\.80 €"
+    wait_for(lambda: re.search(sums, owner.attempt("status").stdout), "the sums of the status")

@@ -1,7 +1,8 @@
 """Passes a refund on to the seller's kiosk if a bank card has paid the sale.
 
 Such a refund leaves the account at the bank cards' provider, and not the ledger. So the ledger's
-rule of one refund for each payment does not apply to it.
+rule of one refund for each payment does not apply to it. Only while the kiosk or its provider does
+not answer, a receipt's first refund is paid on the ledger, where the kiosk finds it later.
 """
 
 import asyncio
@@ -16,9 +17,10 @@ from ledger_core import Currency, InputError, RefusedError, TanglewayError, Unav
 from ledger_core.units import US_PER_S
 from tangleway.alerts.staff_link import KIOSK_SOCKET, BankRefund, KioskReport, RefundBankPayment
 from tangleway.records import RECEIPT_NUMBER_DIGITS
-from tangleway.runtime.accounts import ReceiptBook
+from tangleway.runtime.accounts import KIOSK_REFUNDS_US, ReceiptBook, SaleDocument
 from tangleway.runtime.clock import SystemClock
 from tangleway.runtime.links.operator_socket import ask_agent_async
+from tangleway.runtime.sessions.receipt_refunds import amount_to_refund, refund_receipt
 from tangleway.runtime.sessions.refunds import Refunds
 
 KIOSK_TIMEOUT_S = 25.0
@@ -38,7 +40,7 @@ async def refund_bank_payment(
     Raises:
         InputError: The amount or an id is invalid.
         RefusedError: Less was paid, the payment is disputed, or the provider refuses.
-        UnavailableError: The kiosk or its provider does not answer.
+        UnavailableError: The kiosk or its provider does not answer, and the refund cannot wait.
     """
     runtime = refunds.runtime
     book = runtime.settings.receipt_book
@@ -46,8 +48,8 @@ async def refund_bank_payment(
     if not socket:
         return None
     sessions = tuple(dict.fromkeys([(await refunds.find(each)).dialogue for each in ids]))
-    is_by_bank = await asyncio.to_thread(_is_by_bank, socket.with_name("receipts"), sessions)
-    if not sessions or is_by_bank is False:
+    documents = await asyncio.to_thread(_documents, socket.with_name("receipts"), sessions)
+    if not sessions or (documents and not documents[0].payment_id):
         return None
 
     until_us = SystemClock().now_us() + round(KIOSK_TIMEOUT_S * US_PER_S)
@@ -59,8 +61,10 @@ async def refund_bank_payment(
             socket, msgspec.json.encode(request), within_s=KIOSK_TIMEOUT_S
         )
     except UnavailableError as error:
-        if is_by_bank is None:
+        if not documents:
             return None  # The kiosk passes the ledger's refund on, and pays nothing twice.
+        if saved := await _leave_on_ledger(refunds, sessions, typed, documents=documents):
+            return saved
         raise UnavailableError(
             "the kiosk, which refunds bank cards, does not answer: check that it runs, and repeat"
             " this command; nothing is paid twice"
@@ -68,8 +72,12 @@ async def refund_bank_payment(
 
     report = msgspec.json.decode(answer, type=KioskReport)
     if report.exit_code:  # A kiosk of an earlier release sends none.
-        raise _ERRORS.get(report.exit_code, UnavailableError)(report.error)
-    if is_by_bank and not report.takes_bank_cards:
+        if report.exit_code in _ERRORS:
+            raise _ERRORS[report.exit_code](report.error)
+        if saved := await _leave_on_ledger(refunds, sessions, typed, documents=documents):
+            return saved
+        raise UnavailableError(report.error)
+    if documents and not report.takes_bank_cards:
         raise RefusedError(
             "bank cards are turned off: set stripe_key_file and restart, so that the kiosk can"
             " refund and book this payment"
@@ -79,13 +87,37 @@ async def refund_bank_payment(
     return _outcome(report.bank_refund, sessions[-1], runtime.currency)
 
 
-def _is_by_bank(receipts: Path, sessions: Sequence[str]) -> bool | None:
-    """Return whether a receipt names a bank payment; None without one that this user can read."""
+def _documents(receipts: Path, sessions: Sequence[str]) -> list[SaleDocument]:
+    """Return a receipt with its credit notes; nothing without one that this user can read."""
     with suppress(TanglewayError, OSError):
-        book = ReceiptBook(receipts)
-        for documents in filter(None, map(book.of_session, sessions[-1:])):
-            return bool(documents[0].payment_id)
-    return None
+        return ReceiptBook(receipts).of_session(sessions[-1]) if sessions else []
+    return []
+
+
+async def _leave_on_ledger(
+    refunds: Refunds, sessions: Sequence[str], typed: str, *, documents: Sequence[SaleDocument]
+) -> tuple[str, dict[str, Any]] | None:
+    """Pay a receipt's first refund to the kiosk's account; return None if that is impossible.
+
+    The kiosk takes it for the whole sum that its visitor should have back, so it pays nothing twice
+    even if it has carried out the request.
+    """
+    runtime = refunds.runtime
+    if len(documents) != 1 or runtime.clock.now_us() > documents[0].dated_us + KIOSK_REFUNDS_US:
+        return None
+    total = documents[0].content.total
+    amount_to_refund(typed, total, runtime.currency)  # A wrong amount gets its own message.
+    try:
+        _, facts = await refund_receipt(refunds, sessions, typed, total=total)
+    except RefusedError:  # Its remedies are for accounts.
+        return None
+    amount, paid = map(runtime.currency.format_sum, (facts["amount"], facts["paid"]))
+    text = (
+        f"the refund of {amount} of {paid} for receipt {facts['receipt']} is saved: the bank card"
+        " gets what it lacks of that as soon as the kiosk runs and reaches Stripe"
+    )
+    transaction = facts["transactions"][-1]
+    return text, facts | {"dialogue": sessions[-1], "ordered": 0, "transaction": transaction}
 
 
 def _outcome(refund: BankRefund, session: str, money: Currency) -> tuple[str, dict[str, Any]]:
