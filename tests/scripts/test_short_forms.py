@@ -284,5 +284,5 @@ def test_short_durations_from_a_function_warn_only_if_they_look_like_hours(unit_
 def test_endless_itinerary_is_stopped_by_a_limit_on_simulated_time():
     car = {"itinerary": lambda car: {"step": "drive", "depart_s": car.time_s + 86_400}}
 
-    with pytest.raises(CheckFailedError, match=r"after 8 d of simulated time.*return None"):
+    with pytest.raises(CheckFailedError, match=r"after 8 d 10 h of simulated time.*return None"):
         tw.simulate({"vehicle": [car]})
