@@ -157,7 +157,7 @@ def test_report_begins_with_peak_power_waits_missing_energy_and_late_charges(tmp
     top = (tmp_path / "page.html").read_text().partition("checks passed")[0]
     assert "22 of 22 kW at mine" in top
     assert "the longest 30 min" in top
-    assert "5 of 29.0 kWh; 1 of 3 charges ended short. 1 charge was late." in top
+    assert "5.0 of 29.0 kWh; 1 of 3 charges ended short. 1 charge was late." in top
 
 
 @pytest.mark.parametrize("slice_wh", [0, 1_000, 20_000])

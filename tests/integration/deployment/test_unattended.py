@@ -199,7 +199,9 @@ def test_network_sends_heartbeats_while_its_node_serves_and_reports_its_backups(
 
         for _ in range(2):
             assert run_here("backup", street, "-o", backup).returncode == 0
-        assert re.search("^backup +. min ago$", run_here("status", street).stdout, re.MULTILINE)
+        assert re.search(
+            r"^backup +\d+ (s|min) ago$", run_here("status", street).stdout, re.MULTILINE
+        )
         (backup / "backup.json").write_text("{")
         assert run_here("backup", street, "-o", backup).returncode == 5
         wait_for(lambda: "backup-fails" in alert_kinds(street), "the alert")
