@@ -16,6 +16,7 @@ from parking_agent.plates import Plate
 from tangleway.dashboard.drawing.query import parse as parse_query
 from tangleway.devices import fields_of
 from tangleway.extras.channels import Channel
+from tangleway.extras.channels.absences import Absence, parse_absences
 from tangleway.extras.channels.annex import SIGNATURE_SIZE, Annex, seal_topics, sign_payload
 from tangleway.extras.channels.evidence import (
     ReceiptEvidence,
@@ -163,15 +164,20 @@ def _channel_history() -> list[Target]:
         for each in requests
     ]
 
-    def annex_topics(payload: bytes) -> list[str]:
+    def annex_topics(payload: bytes) -> tuple[list[str], list[Absence]]:
         data = sign_payload(CHANNEL, TOWN, payload, kind="annex")
-        return Annex.parse(CHANNEL, data).topics(CHANNEL, key)
+        entries = Annex.parse(CHANNEL, data).topics(CHANNEL, key)
+        return entries, parse_absences(entries)
+
+    def absence(payload: bytes) -> list[Absence]:
+        return parse_absences([payload.decode(errors="replace")])
 
     def page(payload: bytes) -> HistoryPage:
         data = sign_payload(CHANNEL, TOWN, payload, kind="history")
         return HistoryPage.parse(CHANNEL, data, KeyReader(TOWN))
 
     return [
+        Target(name="absence", read=absence, samples=[Absence(1, 2).encode().encode()]),
         Target(name="annex of a slice", read=annex_topics, samples=[annex[:-SIGNATURE_SIZE]]),
         Target(
             name="request for slices", read=HistoryRequest.parse,

@@ -204,12 +204,12 @@ def test_send_exits_with_3_if_the_node_is_unreachable(script: Script) -> None:
     script.check_secrets()
 
 
-def test_ctrl_c_during_a_payment_warns_to_check_before_paying_again(script: Script) -> None:
+def test_ctrl_c_before_the_node_answers_says_that_nothing_was_sent(script: Script) -> None:
     with on_a_terminal("wallet", "send", own(1), "0.1", *NOWHERE) as typist:
         typist.wait_for("waiting for the node")
         typist.interrupt()
         assert typist.end() == (130, "")
-        shown = typist.wait_for("before you pay again")
+        shown = typist.wait_for("before this payment was sent")
     assert "Traceback" not in shown
 
 

@@ -145,7 +145,7 @@ async def test_certificate_expiry_and_a_renewal_with_a_mismatched_key_raise_aler
     served = ServerCertificate(str(certificate), str(key), structlog.get_logger())
 
     def alert(day):
-        return served.alert(round((time.time() + day * 86_400) * 1e6))
+        return str(served.alert(round((time.time() + day * 86_400) * 1e6)) or "")
 
     assert not alert(0.9)
     assert "certificate.pem expires on" in alert(1.1)
@@ -162,7 +162,7 @@ def test_a_short_lived_certificate_alerts_only_after_its_renewal_was_due(tmp_pat
     served = ServerCertificate(*map(str, files), structlog.get_logger())
 
     def alert(share):
-        return served.alert(round((time.time() + share * lifetime_days * 86_400) * 1e6))
+        return str(served.alert(round((time.time() + share * lifetime_days * 86_400) * 1e6)) or "")
 
     assert not alert(0)
     assert not alert(0.7)

@@ -177,7 +177,7 @@ def test_car_gets_the_power_set_by_the_control_function_on_any_number_of_phases(
         await garage.until(22.25)
         assert bool(garage.seller.trade.site.draws["1"].value.current_a) == has_currents
         assert sum(garage.bays[1].outlet.currents_a) * 230 == pytest.approx(watts, abs=100)
-        assert f"limited to {watts / 1_000:.1f} kW" in garage.seller.trade.control.note("1")
+        assert f"limited to {round(watts / 1_000, 1):g} kW" in garage.seller.trade.control.note("1")
 
     stay = Stay(1, "member", 22, 22.3, 8, ready=31, named_kwh=8, minimum_kwh=0, phases=phases)
     night = Night([stay], site_a=15 if has_currents else 32)  # A roomy site asks for no currents.
