@@ -10,11 +10,9 @@ NO_POWER = AlertKind(
     remedy="{remedy}",
     meaning="A paid car has had no power for 15 minutes, and no urgent alert explains that. Full"
     " cars, timers, planned waits and fair turns do not count.",
-    steps="If the text names a limit, compare it with reality: the site's and the circuit's power,"
-    " the meter's unit, or the grid operator's order. Restart the site after a correction. A"
-    " running charge keeps the outlet's old `power_w_max`, so after raising that, ask the driver to"
-    " start a new one. If other cars keep the power, stop one of their charges. Otherwise, look at"
-    " the charger, and read its messages with `tangleway site messages OUTLET`.",
+    steps="If the text names a limit, correct it if it is wrong, and restart the site. A higher"
+    " `power_w_max` applies only to a new charge. If other cars keep the power, stop one of their"
+    " charges. Otherwise, look at the charger, and run `tangleway site messages OUTLET`.",
 )
 
 OVERLOAD = AlertKind(
