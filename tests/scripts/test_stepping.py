@@ -259,7 +259,7 @@ def test_invalid_replay_site_arguments_are_refused(arguments, words):
         ({"whole_days": True, "prices": dict.fromkeys(range(12), 1)}, {}, "the last midnight"),
         ({}, {"watts": {"a": 11}}, "pass watts, not kilowatts"),
         ({"limit_kw": 20}, {"other_kw": 25}, "connection to 25 kW"),
-        ({"limit_kw": 20}, {"other_kw": -30_000}, "connection to -29950 kW"),
+        ({"limit_kw": 20}, {"other_kw": -30_000}, "connection to -29,950 kW"),
     ],
 )
 def test_probable_mistake_warns_once_and_points_to_the_callers_file(arguments, step, words):

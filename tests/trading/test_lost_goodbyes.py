@@ -15,6 +15,7 @@ from tangleway.negotiation import Service
 from tangleway.runtime import BaseSeller, Runtime
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
+from tests.support.patience import beside
 from tests.support.town import shops
 from tests.support.town.cars import SQUARE, car
 from tests.support.town.shopper import CHARGE, shopper
@@ -57,13 +58,20 @@ async def town() -> Town:
 
 
 @asynccontextmanager
+async def open_car_park(town: Town) -> AsyncIterator[shops.Shop]:
+    """Open the car park. It records until when it was online, as it does in its agent."""
+    async with open_shop(town, CAR_PARK) as shop, beside(shop.backend.watch()):
+        yield shop
+
+
+@asynccontextmanager
 async def restarting(town: Town, square: AsyncExitStack) -> AsyncIterator[None]:
     """Lose all messages during a block, and longer than a car park waits; then restart it."""
     with mock.patch.object(town.network, "carry"):
         yield
         await town.clock.sleep(180)
         await square.aclose()
-        await square.enter_async_context(open_shop(town, CAR_PARK))
+        await square.enter_async_context(open_car_park(town))
 
 
 def check_paid(town: Town, paid: int, *, stayed_s: float) -> None:
@@ -86,7 +94,7 @@ async def test_visitor_can_leave_within_a_minute_if_the_exit_request_is_lost_in_
         at.phones(tmp_path) as settings,
         phone_of(settings) as phone,
     ):
-        await square.enter_async_context(open_shop(town, CAR_PARK))
+        await square.enter_async_context(open_car_park(town))
         code = await at.cards.issue(GRANT)
         await phone.load("/at/square")
         await phone.tap(code=code, remember="on")
@@ -116,7 +124,7 @@ async def test_car_can_leave_within_a_minute_if_its_exit_request_is_lost_in_a_si
     """It asks for the price of the time since, and pays that."""
     mine = car(place="square", ledger=LONG, itinerary=(Park(duration_s=600, budget=GRANT),))
     async with town.playing(limit_s=7_200, step_s=0.25), AsyncExitStack() as square:
-        shop = await square.enter_async_context(open_shop(town, CAR_PARK))
+        shop = await square.enter_async_context(open_car_park(town))
         async with town.runtime(mine, "vehicle") as runtime:
             life = asyncio.create_task(VehicleAgent(mine, runtime).run())
             while not shop.backend.cars:

@@ -175,6 +175,7 @@ async def test_refund_is_shown_on_the_parking_sessions_page(
         await anna.load("/at/square")
         await anna.tap(code=anna.code)
         await anna.until("I am at the exit")
+        await square.agent._runtime.clock.sleep(10)  # A stay under a second costs nothing.
         await anna.tap(do="stop")
         await anna.until("Receipt")
         stay = anna.address

@@ -135,9 +135,9 @@ def test_invalid_options_are_refused_and_create_no_files(options, advice):
         ("change street/machine-1 --validator city", 3, "nothing was changed"),
         ("currency street/machine-1 EUR", 3, "nothing was changed"),
         ("forget street/machine-1 --silent", 3, "nothing was changed"),
-        ("change street/machine-1 --host d", 2, "ledger new --from"),
-        ("move street --to other", 2, "--from and one --host"),
-        ("restore backup --config street/machine-1/node.toml", 2, "ledger new --from"),
+        ("change street/machine-1 --host d", 2, "ledger new NAME --from"),
+        ("move street --to other", 2, "--from FOLDER --host HOST"),
+        ("restore backup --config street/machine-1/node.toml", 2, "ledger new NAME --from"),
         ("prune street/machine-1", 2, "cannot prune"),
     ],
 )
