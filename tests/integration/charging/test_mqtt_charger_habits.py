@@ -59,8 +59,12 @@ async def test_openevse_delivers_no_energy_after_being_disabled(firmware: str, u
 
 @pytest.mark.parametrize("firmware", FIRMWARES)
 async def test_openevse_resumes_when_an_expired_limit_is_renewed(firmware: str, url: str) -> None:
-    """A renewal that came late interrupts the power, not the sale, nor the next one."""
-    rig = new_rig("openevse", url, f"late {firmware}", fake_options={"firmware": firmware})
+    """A renewal that came late interrupts the power, not the sale, nor the next one.
+
+    It arrives before the gateway has looked at its limit again.
+    """
+    options = {"firmware": firmware, "look": "0.2"}
+    rig = new_rig("openevse", url, f"late {firmware}", fake_options=options)
     async with on_bench(rig):
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=LIFE_S)
         most_wh = rig.power_w_max * LIFE_S / 3_600
