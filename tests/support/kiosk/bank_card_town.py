@@ -20,7 +20,7 @@ from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
 from tangleway.kiosk.bank.setup import bank_payments, bank_sales
 from tangleway.kiosk.web.pages import Pages
 from tangleway.kiosk.web.server import serve_pages
-from tangleway.runtime import JournalNotes, SystemClock
+from tangleway.runtime import JournalNotes
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, Checkout, checkout
 from tests.support.kiosk.town_kiosk import KilledError
 from tests.support.patience import beside
@@ -182,9 +182,7 @@ class Street:
 
     async def pass_time(self) -> None:
         """Let time pass until this is cancelled."""
-        while True:
-            await SystemClock().sleep(0)
-            await self.town.clock.advance(STEP_S)
+        await self.town.pass_time(step_s=STEP_S)
 
     @asynccontextmanager
     async def _kiosk(self) -> AsyncIterator[None]:
