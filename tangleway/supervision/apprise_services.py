@@ -30,6 +30,11 @@ PRIORITIES: dict[str, tuple[object, object]] = {
 WITHOUT_MENTIONS = frozenset({"NotifyEmail", *PRIORITIES})
 """The services in which `@name` notifies nobody."""
 
+DISCORD_API = re.compile(
+    r"^https?://(canary\.|ptb\.)?discord(app)?\.com/api/(v\d+/)?", re.IGNORECASE
+)
+"""Matches the start of a webhook as Discord's apps copy it. Apprise knows only the usual form."""
+
 MARKDOWN_SIGN = re.compile(r"[\\`*_~|<>\[\]#]")
 
 BODY_SIZE_MAX = 3_000
@@ -52,7 +57,7 @@ def service_at(address: str) -> NotifyBase | None:
         image_url_logo="",
         async_mode=False,
     )
-    return Apprise.instantiate(address, asset=asset)
+    return Apprise.instantiate(DISCORD_API.sub("https://discord.com/api/", address), asset=asset)
 
 
 def send(service: NotifyBase, message: Message, *, sets_priority: bool) -> tuple[str, bool] | None:

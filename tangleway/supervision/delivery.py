@@ -31,7 +31,7 @@ APPRISE_TIMEOUT_S = 60.0
 
 WEBHOOK = re.compile(
     r"https?://(hooks\.slack(-gov)?\.com/(services|workflows|triggers)/"
-    r"|discord(app)?\.com/api/webhooks/\d+/[\w-]+/?(\?|$)"
+    r"|((canary|ptb)\.)?discord(app)?\.com/api/(v\d+/)?webhooks/\d+/[\w-]+/?(\?|$)"
     r"|[\w.-]+\.(logic\.azure|powerplatform|appsplatform)\.[\w.:-]+/(.*/)?workflows/)",
     re.IGNORECASE,
 )

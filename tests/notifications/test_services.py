@@ -38,6 +38,8 @@ CHATS = {
     "Slack with blocks": f"{SLACK}?blocks=yes",
     "Discord": DISCORD,
     "Discord with embeds": f"{DISCORD}?format=markdown",
+    "Discord's test app": DISCORD.replace("//", "//canary."),
+    "Discord with a version": DISCORD.replace("/api/", "/api/v10/"),
     "Teams": TEAMS,
     "Telegram": TELEGRAM,
     "Gotify": GOTIFY,
