@@ -137,6 +137,8 @@ class NoPowerWatch:
         shares_w = {each: it.limit_w for each, it in site.claims.items() if it.limit_w}
         if claim.limit_w or not shares_w or not site.demands_w.get(name):
             return False
+        if is_underrated(site.outlets[name]):  # No turn would let it charge.
+            return False
 
         kept_w = dict(site.fallbacks_w)
         if not self._is_idle(name):  # An idle car has no claim to a turn.

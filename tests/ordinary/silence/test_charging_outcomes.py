@@ -59,6 +59,13 @@ def test_alert_names_the_limit_that_leaves_a_car_no_power(mistake, words):
     assert words in first(play("ocpp201", mistake), "no-power").text
 
 
+def test_wait_for_a_turn_does_not_delay_the_alert_about_a_rating_below_6_a():
+    run = play("ocpp201", "mistyped rating", cars=2, site_a=6)
+
+    alert = first(run, "no-power")
+    assert (alert.place, alert.at_s) == ("1", pytest.approx(990, abs=40))
+
+
 def test_alert_that_names_the_cause_is_the_only_one():
     run = play("own", troubles=[Trouble("link down", 1, 60, 1_100)], for_s=120)
 
