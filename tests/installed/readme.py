@@ -142,7 +142,9 @@ def main(wheel, uv, *, with_examples):
         for script in sorted(Path("town").glob("*.py")):
             if script.name not in {*sold, *NEED_MORE}:
                 run(f"cd town && python {script.name}")
-        run("python -m ledger_core.engines.compiled_code")  # The ledger example has started it.
+
+        run(shlex.join(["pip", "install", "--quiet", f"{wheel}[fast]"]))
+        run("python -m ledger_core.engines.compiled_code")
         assert "lanes" in run("python ledger/*.py"), "large batches get the compiled engine"
 
 
