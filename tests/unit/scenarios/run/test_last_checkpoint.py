@@ -2,10 +2,8 @@
 
 from typing import cast
 
-import pytest
-
-from scenarios.run import last_checkpoint as module
 from scenarios.run.last_checkpoint import wait_for_last_checkpoint
+from scenarios.simulation.loop import VirtualLoop
 from tangleway.node import Finality, LedgerClient, NodeSilentError
 from tests.unit.scenarios.signed_trees import signed
 
@@ -33,28 +31,24 @@ def state(final_size: int, note: bytes) -> Finality:
     )
 
 
-async def ended(*said: Finality | Exception) -> Finality | None:
-    """Wait for the end with a node that says these things."""
-    return await wait_for_last_checkpoint(cast("LedgerClient", Reported(*said)), HONEST)
+def ended(*said: Finality | Exception) -> Finality | None:
+    """Wait in virtual time for the end, with a node that says these things."""
+    loop = VirtualLoop()
+    try:
+        client = cast("LedgerClient", Reported(*said))
+        return loop.run_until_complete(wait_for_last_checkpoint(client, HONEST))
+    finally:
+        loop.end()
 
 
-@pytest.fixture(autouse=True)
-def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let a look follow the other at once."""
-    monkeypatch.setattr(module, "POLL_INTERVAL_S", 0.001)
-
-
-async def test_run_waits_until_all_honest_validators_have_signed_the_whole_ledger() -> None:
+def test_run_waits_until_all_honest_validators_have_signed_the_whole_ledger() -> None:
     early = state(8, signed(8, tuple(HONEST)))
     few = state(9, signed(9, ("city", "toll", "auditor")))
     whole = state(9, signed(9, ("auditor", "city", "operator")))
-    assert await ended(NodeSilentError("away"), early, state(9, b"?"), few, whole) == whole
+    assert ended(NodeSilentError("away"), early, state(9, b"?"), few, whole) == whole
 
 
-async def test_wait_for_signatures_times_out_and_returns_the_last_state(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr(module, "PATIENCE_S", 0.02)
+def test_wait_for_signatures_times_out_and_returns_the_last_state() -> None:
     early = state(8, signed(8))
-    assert await ended(early) == early
-    assert await ended(NodeSilentError("away")) is None
+    assert ended(early) == early
+    assert ended(NodeSilentError("away")) is None
