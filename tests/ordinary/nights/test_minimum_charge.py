@@ -1,5 +1,7 @@
 """A minimum charge comes before the energy of other cars, but never shuts them out."""
 
+import math
+
 import pytest
 
 from tests.ordinary.nights.garage import play
@@ -88,10 +90,29 @@ def test_wait_behind_a_minimum_charge_raises_an_alert_if_only_one_car_fits():
     assert "no power for 15 minutes" in alert
 
 
-def test_planned_car_that_needs_8_a_is_not_reported_as_asleep_when_it_gets_only_6_a():
-    night = generated_night(810169, has_plain_stations=True)
+@pytest.mark.parametrize(
+    ("seed", "is_plain"), [(810169, True), (760029, False)], ids=["probe on time", "probe late"]
+)
+def test_planned_car_that_needs_8_a_is_not_reported_as_asleep_when_it_gets_only_6_a(seed, is_plain):
+    night = generated_night(seed, has_plain_stations=is_plain)
 
     assert failures(night, play(night)) == []
+
+
+def test_planned_car_that_sleeps_beside_minimum_charges_is_reported():
+    sleeper = Stay(8, "visitor", 21.5, 24, 10, ready=24, named_kwh=10, wakes_s=math.inf)
+    habit = {"ready": 31, "named_kwh": 30, "minimum_kwh": 30}
+    others = [Stay(outlet, "member", 21.8, 24, 30, **habit) for outlet in (1, 2, 3)]
+
+    outcome = play(Night([*others, sleeper]))[sleeper]
+
+    assert any("may be asleep" in each for each in outcome.alerts)
+
+
+def test_pause_between_two_rare_meter_values_is_not_taken_for_a_dead_meter():
+    night = generated_night(760002)
+
+    assert [each for each in failures(night, play(night)) if each.cause == "false alert"] == []
 
 
 def test_probes_of_a_car_with_a_timer_do_not_count_as_its_minimum_charge():
