@@ -42,6 +42,19 @@ def test_with_enough_power_even_idle_and_slow_cars_get_their_full_rating():
     assert amperes(64, [car(is_resting=True), car(enough_w=AMPERE_W)]) == [32, 32]
 
 
+def test_share_that_keeps_changing_does_not_postpone_the_verdict_on_a_car_that_takes_nothing():
+    claim = car()
+    claim.grant(6 * AMPERE_W, 0)
+    for now_s in (10, 300):
+        claim.observe(0, now_s, ampere_w=AMPERE_W)
+    assert claim.may_need_more_until_s == 300 + 1_800
+
+    for now_s in range(400, 4_000, 240):
+        claim.grant(10 * AMPERE_W, now_s)
+        claim.grant(8 * AMPERE_W, now_s + 120)
+    assert claim.may_need_more_until_s == 400 + 270
+
+
 def idle(limit_a=0, **known):
     return car(is_resting=True, has_charged=True, limit_w=limit_a * AMPERE_W, **known)
 
