@@ -62,6 +62,7 @@ class Scene:
     street: Street
     charger: FakeCharger
     broker: MosquittoServer
+    replugging: asyncio.Task[None]
 
     async def at_rest(self) -> None:
         """Wait until nothing flows."""
@@ -130,7 +131,7 @@ async def scene(
         ):
             await obey(f"plug {CAR_W}", live.fake.controls)
             replugging = asyncio.create_task(replug(live.fake))
-            yield Scene(street, live.fake, broker)
+            yield Scene(street, live.fake, broker, replugging)
             await end_tasks(replugging)
 
 
@@ -195,6 +196,7 @@ async def test_sale_ends_at_the_agreed_amount_without_ending_everests_transactio
 async def test_manual_stop_at_the_charger_ends_and_settles_the_sale(scene: Scene) -> None:
     """What flowed until then is paid, and neither time nor energy is sold afterwards."""
     by_hand = {FakeOpenEvse: "hand off", FakeGoe: "app off", FakeEverest: "card"}
+    await end_tasks(scene.replugging)  # Or a busy site would see the pulled cable first.
     needs = Needs(energy_wh=ENDLESS_WH, power_w_max=CAR_W)
     buying = asyncio.create_task(scene.street.buy_for(ENDLESS_WH // 1_000 * ENERGY_PRICE, needs))
     await scene.street.delivered(ENERGY_WH // 4)
