@@ -16,11 +16,8 @@ The modules and packages are:
   and plans which cars wait;
 - `drivers` has one interface for chargers, a simulated one, and drivers for real ones;
 - `staff` and `commissioning` serve `tangleway site` and `tangleway doctor charger`;
-- `old_names` only serves programs of earlier releases.
 """
 
 from tangleway.basics.lazy_package import attach_stub
-from tangleway.basics.old_names.packages import keep_old_names
 
 __getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
-keep_old_names(__name__)

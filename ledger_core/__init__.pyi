@@ -183,7 +183,6 @@ from .state import (
     Archive as Archive,
     EmptyArchive as EmptyArchive,
     PlainLedger as PlainLedger,
-    State as State,
 )
 from .tips import Chance as Chance, TipPool as TipPool
 from .transactions import (

@@ -16,7 +16,5 @@ The other modules are shared: prices (`policy`), `settings`, the staff's command
 """
 
 from tangleway.basics.lazy_package import attach_stub
-from tangleway.basics.old_names.packages import keep_old_names
 
 __getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
-keep_old_names(__name__)

@@ -61,16 +61,6 @@ from .gates.toll_seller import (
     TollCrossing as TollCrossing,
     TollGate as TollGate,
 )
-from .old_names.aliases import (
-    BayState as BayState,
-    BayTakenError as BayTakenError,
-    Inside as Inside,
-    Order as Order,
-    Presence as Presence,
-    TollPassage as TollPassage,
-    UnknownPassageError as UnknownPassageError,
-    door_of as door_of,
-)
 from .operator_commands import (
     ALL_BARRIERS as ALL_BARRIERS,
     NotedOrder as NotedOrder,

@@ -7,12 +7,16 @@ and the exit opens (`is_passing`). A second opening takes the same steps after t
 If no device has seen a car go, its stay can resume: see `parking_agent.car_parks.staff_list`.
 """
 
-from parking_agent.old_names.stays import ReleasedStay
+from typing import Any
+
+import msgspec
 
 
-class StayWhereabouts(ReleasedStay, kw_only=True):
+class StayWhereabouts(msgspec.Struct, kw_only=True):
     """Where a car is, and what the barriers have done for it."""
 
+    place: dict[str, Any] | None = None
+    """What journals of earlier releases have instead of the fields below."""
     is_in: bool = False
     """Whether the entry has opened for the car."""
     is_out: bool = False
@@ -55,6 +59,15 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
     unless it appears."""
     revoked_exit_by_us: int = 0
     """The `exit_by_us` of such a car, whose pass is valid again if it appears. [µs since 1970]"""
+
+    def __post_init__(self) -> None:
+        place, self.place = self.place or {}, None
+        if place.get("type") == "SaidLeft":
+            self.said_left_us = place["at_us"]
+            self.is_word_unconfirmed = place.get("departure", "claimed") == "claimed"
+        elif place.get("type") in {"InDoubt", "PresumedGone"}:
+            self.may_have_left_us = place["at_us"]
+            self.is_presumed_gone = place["type"] == "PresumedGone"
 
     @property
     def has_left(self) -> bool:
@@ -100,9 +113,8 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
         """Record that the car's pass, if any, no longer opens the exit."""
         self.exit_by_us = 0
 
-    def note_delay(self, *, pass_us: int, excused_us: int = 0) -> None:
+    def note_delay(self, *, pass_us: int) -> None:
         """Let the car's pass, if any, last longer. [µs]"""
-        self._excuse(excused_us)
         if self.exit_by_us:
             self.exit_by_us += pass_us
 
@@ -188,7 +200,6 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
         if self.may_have_left_us is not None:
             self.is_out = True
             self.is_presumed_gone = True
-            self.counted_within_us = None
 
     def note_said_left(self) -> None:
         """End the stay of a car that may have left, by its driver's word."""
@@ -196,8 +207,6 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
             self.note_gone()
             self.said_left_us = left_us
             self.is_word_unconfirmed = True
-            if self.may_have_used_own_opening:
-                self.counted_within_us = self.unclear_us
 
     def note_marked_gone(self, now_us: int) -> None:
         """End the stay of a car that no device has seen go, and waive its debt."""
@@ -214,7 +223,6 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
             self.may_have_left_us, self.said_left_us = self.said_left_us, None
             self.out_since_us = 0  # It waits at no exit, so its time costs money.
         self.is_word_unconfirmed = self.said_left_us is not None
-        self.counted_within_us = None
         self.note_presumed_gone()
 
     def note_resumed(self) -> None:
@@ -222,5 +230,4 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
         if self.is_presumed_gone:
             self.is_out = False
             self.is_presumed_gone = False
-            self.counted_within_us = None
             self.seen_leaving_us = None

@@ -20,7 +20,6 @@ from .loading import (
     load_driver as load_driver,
     load_sensor as load_sensor,
 )
-from .old_names import DriverSetup as DriverSetup
 from .sensing import (
     SensedGate as SensedGate,
     SensorSetup as SensorSetup,

@@ -1,32 +1,24 @@
 """Packages that load a name only when it is first used; a stub file lists the names."""
 
-from collections.abc import Callable, Mapping, Sequence
-from types import MappingProxyType
+from collections.abc import Callable
 from typing import Any
 
 import lazy_loader  # type: ignore[import-untyped]
-
-from tangleway.basics.old_names.packages import with_moved_names
 
 
 def attach_stub(
     package: str,
     file: str,
-    *,
-    moved: Mapping[str, str] = MappingProxyType({}),
-    old: Sequence[str] = (),
 ) -> tuple[Callable[[str], Any], Callable[[], list[str]], list[str]]:
     """Return `__getattr__`, `__dir__` and `__all__` for a package.
 
     Python understands every AttributeError from `__getattr__` as a missing name. An AttributeError
     from inside a module would be hidden behind "cannot import name", so it is raised as another
-    error. Our own packages pass neither `moved` nor `old`, but call `keep_old_names`.
+    error.
 
     Args:
         package: The package's `__name__`.
         file: The package's `__file__`; the stub is in the same folder.
-        moved: Names that have moved, each with the package that has it now.
-        old: Old names of modules; a folder on the package's path has a module for each.
     """
     find, directory, names = lazy_loader.attach_stub(package, file)
 
@@ -38,6 +30,4 @@ def attach_stub(
                 raise
             raise ImportError(f"{package}.{name} cannot be loaded: {error}") from error
 
-    if moved or old:
-        return with_moved_names(package, load, moved=moved, old=old), directory, [*names, *old]
     return load, directory, [*names]

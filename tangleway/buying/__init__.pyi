@@ -19,7 +19,6 @@ from .errors import (
     SellerNameError as SellerNameError,
     SellerUnavailableError as SellerUnavailableError,
 )
-from .old_names import SellerAwayError as SellerAwayError, trip_purse as trip_purse
 from .orders import (
     InterruptedPurchase as InterruptedPurchase,
     PricedOffer as PricedOffer,

@@ -8,7 +8,6 @@ from typing import Annotated
 import msgspec
 
 from ledger_core import RefusedError, UnavailableError
-from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.capacity.reported_power import PowerOptions, ReportedPower
 from tangleway.devices import HttpClient
@@ -25,7 +24,6 @@ class HttpMeterOptions(PowerOptions, frozen=True, kw_only=True, forbid_unknown_f
     """The interval between two readings. [real s]"""
 
 
-@with_old_names
 class HttpMeter:
     """A meter that is read by HTTP.
 

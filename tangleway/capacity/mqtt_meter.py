@@ -9,7 +9,6 @@ from typing import Annotated
 
 import msgspec
 
-from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.capacity.reported_power import PowerOptions, ReportedPower
 from tangleway.devices import DeviceLink, DeviceMessage
@@ -70,7 +69,6 @@ class _Topics:
         }
 
 
-@with_old_names
 class MqttMeter:
     """A meter on an MQTT topic.
 

@@ -6,7 +6,6 @@ from typing import Annotated
 import msgspec
 
 from ledger_core.units import S_PER_HOUR
-from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.runtime import driver_options
 
@@ -38,7 +37,6 @@ class SimulatedMeterOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_un
         return self.building_w[int(at_s // self.step_s) % len(self.building_w)]
 
 
-@with_old_names
 class SimulatedMeter:
     """A simulated meter of a building's power, which does not count the charging outlets.
 

@@ -20,7 +20,6 @@ from .observed import (
     read_line as read_line,
     write_line as write_line,
 )
-from .old_names import Place as Place
 from .run_files import (
     CARD_FILE as CARD_FILE,
     HAPPENINGS_FILE as HAPPENINGS_FILE,

@@ -6,7 +6,6 @@ from .http_client import (
     BadRequestError as BadRequestError,
     HttpClient as HttpClient,
 )
-from .old_names import Message as Message
 from .payloads import (
     UNREADABLE as UNREADABLE,
     document_of as document_of,

@@ -20,7 +20,6 @@ from paho.mqtt.properties import Properties
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core import TanglewayError
-from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.runtime import (
     BROKER_OFFLINE_ERRORS,
     BrokerSettings,
@@ -106,7 +105,6 @@ async def _send_nothing() -> None:
     """
 
 
-@with_old_names
 class DeviceLink:
     """A driver's connection to its device.
 

@@ -6,7 +6,4 @@
 - `community`: solar power that neighbours share.
 """
 
-from tangleway.basics.old_names.packages import keep_old_names
-
 __all__: list[str] = []
-keep_old_names(__name__)

@@ -37,7 +37,6 @@ from .offers.quotes import (
     ShownPrice as ShownPrice,
 )
 from .old_copy import stored_gaps as stored_gaps
-from .old_names.aliases import PaymentServiceAwayError as PaymentServiceAwayError
 from .payments import (
     ForgettingPayments as ForgettingPayments,
     Payments as Payments,

@@ -15,7 +15,7 @@ from tangleway.buying import (
     SellerNameError,
     SellerUnavailableError,
 )
-from tangleway.kiosk.old_names.sentences import obstacle_in, reason_named_in
+from tangleway.kiosk.uncoded_reasons import obstacle_in, reason_named_in
 from tangleway.negotiation import Cause, Ending, StopReason, cause_of
 
 

@@ -1,7 +1,7 @@
 """Reads the codes of the reason in a partner's message.
 
 A code of a later version counts as none. Where an earlier release sends no code,
-`old_names.sentences` supplies it.
+`uncoded_reasons` supplies it.
 """
 
 from msgspec import UNSET, UnsetType
@@ -15,7 +15,7 @@ from tangleway.negotiation.messages import (
     Reject,
     StopReason,
 )
-from tangleway.negotiation.old_names.sentences import detail_in, ending_in, means_no_money
+from tangleway.negotiation.uncoded_reasons import detail_in, ending_in, means_no_money
 
 OF_SELLERS = frozenset({*BY_OPENING.values(), Ending.PLACE_TAKEN, Ending.CAR_GONE})
 """What a closing message can report. A seller cannot claim that its buyer has `STOPPED`."""

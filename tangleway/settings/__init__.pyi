@@ -23,7 +23,6 @@ from .loading import (
 from .log_lines import (
     log_renderer as log_renderer,
 )
-from .old_names.aliases import doubts as doubts
 from .origins import (
     DEFAULT as DEFAULT,
     Setting as Setting,

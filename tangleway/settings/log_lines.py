@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from ledger_core import currency_in_use
 from tangleway.basics.visible_text import visible, visible_json
-from tangleway.settings.old_names.released_events import RELEASED_EVENTS
+from tangleway.settings.log_events import RELEASED_EVENTS
 
 if TYPE_CHECKING:  # --help needs no log
     from structlog.typing import EventDict, Processor, WrappedLogger

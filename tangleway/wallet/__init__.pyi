@@ -52,13 +52,6 @@ from .keystore import (
 from .ledger_port import (
     WalletLedger as WalletLedger,
 )
-from .old_names import (
-    Entry as Entry,
-    LedgerPort as LedgerPort,
-    NetworkMismatchError as NetworkMismatchError,
-    PaymentRefusedError as PaymentRefusedError,
-    Purse as Purse,
-)
 from .passwords import (
     check_new_password as check_new_password,
     password_bytes as password_bytes,

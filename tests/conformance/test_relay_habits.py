@@ -30,7 +30,8 @@ from parking_agent.drivers import (
 from tangleway.lab.fakes import obey
 from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
 from tangleway.lab.fakes.tasmota import FakeTasmota
-from tangleway.runtime import BrokerSettings, DeviceUnansweredError, embedded_broker, settle
+from tangleway.runtime import BrokerSettings, DeviceUnansweredError, embedded_broker
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.drivers.relay_rig import LeapingClock, RelayRig, on_bench
 from tests.support.patience import until
 from tests.support.processes.servers import free_port

@@ -20,11 +20,10 @@ from tangleway.negotiation import (
     State,
     bill,
     buyer,
-    next_state,
     terms,
 )
 from tangleway.negotiation.dialogue import MOVES
-from tangleway.negotiation.old_names.state_tables import label
+from tests.documentation.state_tables import label, next_state
 from tests.support.manual_pages import ROOT, cells
 
 PAGE = ROOT / "docs" / "formats/protocol.md"

@@ -22,7 +22,6 @@ from scenarios.simulation import client
 from scenarios.simulation.client import SimulatedClient
 from scenarios.simulation.network import SimulatedNetwork
 from tangleway.negotiation import (
-    TABLES,
     Body,
     BuyerDialogue,
     EventKind,
@@ -35,6 +34,7 @@ from tangleway.negotiation.dialogue import Dialogue
 from tangleway.negotiation.messages import unseal_own
 from tangleway.node import RequestRefusedError
 from tangleway.runtime import Wallet
+from tests.documentation.state_tables import TABLES
 from tests.harm_search.fields import INVALID_MESSAGE, other_arguments, simplest, with_planned_fields
 from tests.harm_search.plan import Plan
 

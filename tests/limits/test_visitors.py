@@ -8,7 +8,8 @@ from tangleway.basics.limits import KIOSK_SHARED_FOR_EXITS
 from tangleway.kiosk import LinkedIds, SaleStage
 from tangleway.kiosk.offers.seller_offers import QUOTE_S
 from tangleway.kiosk.rfid.readers import CardReaders
-from tangleway.runtime import ManualClock, MemoryJournal, SeenCars
+from tangleway.runtime import ManualClock, MemoryJournal
+from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.limits.repeating import repeated
 from tests.support.kiosk.link_requests import AT, OUTLET, TAG, confirm
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids

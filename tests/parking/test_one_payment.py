@@ -8,7 +8,8 @@ from ledger_core.units import S_PER_DAY, S_PER_HOUR
 from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
 from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs, State
-from tangleway.runtime import end_tasks, settle
+from tangleway.runtime import end_tasks
+from tangleway.runtime.clock import pass_turns as settle
 from tests.parking.real_cars import (
     INSIDE,
     LEFT,

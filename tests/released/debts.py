@@ -12,7 +12,6 @@ from functools import partial
 from pathlib import Path
 
 import msgspec
-from vehicle_agent.agent import VehicleAgent
 
 from charger_agent import OutletSettings
 from ledger_core import Kind, UnavailableError
@@ -28,6 +27,7 @@ from tests.support.town.shops import car_park, charger, gate, open_shop
 from tests.support.town.till import open_till, token_store, trip
 from tests.support.town.town import Town, key_of
 from vehicle_agent import Park
+from vehicle_agent.simulated.agent import VehicleAgent
 
 FOREVER = 10**9
 

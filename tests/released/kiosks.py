@@ -15,7 +15,7 @@ from unittest.mock import patch
 
 from ledger_core import UnavailableError
 from tangleway.kiosk import CardReaders, SaleStage
-from tangleway.runtime import SeenCars
+from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.released.debts import KilledError, kill, open_car_park, until
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
 from tests.support.kiosk.town_kiosk import town_kiosk

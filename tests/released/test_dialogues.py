@@ -6,7 +6,8 @@ import json
 import msgspec
 import pytest
 
-from tangleway.negotiation import BuyerDialogue, Memory, Role, SellerDialogue
+from tangleway.negotiation import BuyerDialogue, Role, SellerDialogue
+from tangleway.negotiation.memory import DialogueState as Memory
 from tests.released.dialogues import resumed
 from tests.released.releases import record_files
 from tests.support.dialogues.cast import BUYER, SELLER, toll_transfer

@@ -3,7 +3,8 @@
 import msgspec
 import pytest
 
-from tangleway.negotiation import Chunk, Memory, Reading, missing_chunks
+from tangleway.negotiation import Chunk, Reading, missing_chunks
+from tangleway.negotiation.memory import DialogueState as Memory
 from tangleway.runtime import SqlJournal
 from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.journal.writer import JournalWriter

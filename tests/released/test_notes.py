@@ -9,11 +9,12 @@ import pytest
 from charger_agent.drivers.ocpp import learned_quirks
 from charger_agent.drivers.ocpp.v16.transaction_book import StartedTransaction
 from charger_agent.power import power_sharing
-from parking_agent import stays
+from parking_agent.car_parks import stays
 from tangleway.extras.grid import agent as feeder
 from tangleway.extras.till import token_store
 from tangleway.extras.till.messages import Token
-from tangleway.negotiation import Memory, SignedValue
+from tangleway.negotiation import SignedValue
+from tangleway.negotiation.memory import DialogueState as Memory
 from tangleway.runtime.journal import journal, receipt_notes
 from tangleway.runtime.sessions import customers, refunds
 from tests.released.releases import record_file

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from tangleway.capacity import ImportCapacity, OperatorSettings
-from tangleway.extras.grid import QUARTER_S, BookingSettings, CapacityBuyer, granted
+from tangleway.capacity import QUARTER_S, ImportCapacity, OperatorSettings
+from tangleway.extras.grid import BookingSettings, CapacityBuyer, granted
 from tangleway.extras.grid.agent import CREDIT_NOTE
 from tangleway.negotiation import State
 from tangleway.runtime import (

@@ -3,8 +3,8 @@
 from contextlib import asynccontextmanager
 
 from charger_agent.power.grid_connection import connection_alerts
-from tangleway.capacity import ImportCapacity
-from tangleway.extras.grid import QUARTER_S, BookingSettings, CapacityBuyer
+from tangleway.capacity import QUARTER_S, ImportCapacity
+from tangleway.extras.grid import BookingSettings, CapacityBuyer
 from tangleway.runtime import AgentSettings, ClockSettings
 from tests.support.patience import beside
 from tests.support.town.town import LEDGER, Town

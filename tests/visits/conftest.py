@@ -2,7 +2,7 @@
 
 import pytest
 
-from tangleway.kiosk.old_names import sentences
+from tangleway.kiosk import uncoded_reasons as sentences
 
 
 @pytest.fixture(autouse=True)

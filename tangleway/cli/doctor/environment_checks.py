@@ -18,11 +18,12 @@ import msgspec
 import structlog
 
 from ledger_core import TanglewayError
-from scenarios import PROCESSES_FILE, ProcessRow, choose_ports
+from scenarios import PROCESSES_FILE, ProcessRow
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
 from tangleway.dashboard import CARD_FILE, RunCard, read_card
 from tangleway.runtime import BrokerLink, BrokerSettings, SystemClock, embedded_broker
 from tangleway.supervision.port_holders import port_holder
+from tangleway.supervision.ports import choose_ports
 
 SPACE_MIN_BYTES = 100_000_000
 """Minimum free disk space: a short scenario writes a few megabytes, and a node needs room for its

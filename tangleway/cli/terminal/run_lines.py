@@ -4,9 +4,10 @@ import time
 from collections.abc import Iterator
 
 from ledger_core.units import NS_PER_US
-from scenarios import AgentSaid, LieFound, ProcessReady, RunEvent, ScenarioBegan, observed
+from scenarios import AgentSaid, RunEvent, ScenarioBegan, observed
 from tangleway.dashboard import AgentNews, AlarmRaised, Observation, RunBegan
 from tangleway.dashboard.model import new_model, take
+from tangleway.supervision.events import LieFound, ProcessReady
 
 
 class RunLines:

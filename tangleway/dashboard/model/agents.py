@@ -11,7 +11,7 @@ from tangleway.basics.quantity_text import kw_text
 from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.dashboard.model.amounts import count
 from tangleway.dashboard.model.numbers import number, whole
-from tangleway.dashboard.model.old_names import activity_in
+from tangleway.dashboard.model.recorded_activities import activity_in
 from tangleway.dashboard.model.reported_alerts import alerts_in
 from tangleway.dashboard.model.series import Series
 from tangleway.dashboard.model.sources import SourceState

@@ -45,7 +45,6 @@ from .frames import (
     open_message as open_message,
     split_messages as split_messages,
 )
-from .old_names.aliases import DataTrade as DataTrade, tells_of_bays as tells_of_bays
 from .publisher import (
     Publisher as Publisher,
     SliceNumbers as SliceNumbers,

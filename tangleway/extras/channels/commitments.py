@@ -11,7 +11,6 @@ from hashlib import sha256
 from itertools import islice
 
 from ledger_core import KeyPair, Records, TanglewayError, Verdict, data, money_noun, record_ids
-from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.extras.channels.errors import ChannelError
 from tangleway.extras.channels.frames import HASH_SIZE, Channel
 from tangleway.extras.channels.topics import ChannelTopic, topic_of
@@ -60,7 +59,7 @@ class Commitments:
         self._channels = channels
         self._key_pair = key_pair
         self._ledger = ledger
-        self._link = with_new_names(link)
+        self._link = link
         self._clock = clock
         self._waiting: deque[bytes] = deque(maxlen=WAITING_MAX)
         self.complaint = ""

@@ -9,7 +9,6 @@ from concurrent.futures import CancelledError
 from contextlib import suppress
 from typing import Self
 
-from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.extras.channels.errors import ChannelError
 from tangleway.extras.channels.frames import MESSAGE_SIZE_MAX
 from tangleway.runtime import BrokerLink, Link, MemoryLink, ZmqPublisher, matches
@@ -77,7 +76,7 @@ async def messages_from(
         ChannelError: The topic is invalid.
     """
     count = 0
-    carrier = with_new_names(speaker or link)
+    carrier = speaker or link
     assert carrier is not None, "messages go somewhere"
     assert topic is None or link is not None, "a topic is on a broker"
     if topic is None or link is None:

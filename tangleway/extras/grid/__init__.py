@@ -5,7 +5,5 @@ minimums; `CapacityBuyer` books it for a site, and limits the site to it.
 """
 
 from tangleway.basics.lazy_package import attach_stub
-from tangleway.basics.old_names.packages import keep_old_names
 
 __getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
-keep_old_names(__name__)

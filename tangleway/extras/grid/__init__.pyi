@@ -13,7 +13,6 @@ from .capacity_seller import (
 from .feeder import (
     Feeder as Feeder,
 )
-from .old_names import CapacityTrade as CapacityTrade
 from .policy import (
     CapacityPricing as CapacityPricing,
     booking_tariff as booking_tariff,

@@ -2,7 +2,6 @@ from .errors import (
     ForgedTokenError as ForgedTokenError,
     SpentTokenError as SpentTokenError,
 )
-from .old_names import Cover as Cover, TokenPurse as TokenPurse, cover_of as cover_of
 from .reserves import (
     TillReserves as TillReserves,
     till_reserves as till_reserves,

@@ -22,10 +22,10 @@ from ledger_core import UnavailableError
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kinds import bank as kinds
+from tangleway.kiosk.bank.former_refund_rows import take_released_orders
 from tangleway.kiosk.bank.provider import EXCESS, BankProvider, RefundStatus, Repayments
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.repayments import REFUND_FAILS_US, KnownRepayments
-from tangleway.kiosk.old_names.refund_rows import take_released_orders
 from tangleway.runtime import Runtime, SqlJournal
 
 REPEATED_US = 23 * S_PER_HOUR * US_PER_S

@@ -36,7 +36,6 @@ from charger_agent import (
 )
 from charger_agent.drivers import budget_of, meant_w
 from tangleway.lab.driver_suite.bench_clocks import WireClock
-from tangleway.lab.driver_suite.old_names import with_old_test_names
 
 TOKEN = session_token(bytes(16))
 """Token of the session in these tests."""
@@ -218,7 +217,6 @@ def assert_about(
     )
 
 
-@with_old_test_names
 class ChargerDriverSuite:
     """Tests for the contract in `charger_agent.drivers.contract`."""
 

@@ -17,7 +17,6 @@ from parking_agent import (
     Position,
     lane_of,
 )
-from tangleway.lab.driver_suite.old_names import with_old_test_names
 
 PULSE_S_MAX = 60.0
 """Longest opening time that every gate driver must accept. [simulated s]"""
@@ -60,7 +59,6 @@ class GateRig(ABC):
         assert self.seen() in (position, None)
 
 
-@with_old_test_names
 class GateDriverSuite:
     """Tests for the contract in `parking_agent.drivers.contract`."""
 

@@ -17,7 +17,6 @@ from .errors import (
     FakeOptionError as FakeOptionError,
     UnknownFakeError as UnknownFakeError,
 )
-from .old_names import FakeAwayError as FakeAwayError, Tell as Tell
 from .outlet_physics import (
     OutletPhysics as OutletPhysics,
     Timer as Timer,

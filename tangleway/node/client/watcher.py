@@ -14,7 +14,6 @@ import msgspec
 import zmq
 
 from ledger_core import RECORD_SIZE, KeyPair, Policy, TanglewayError, UnavailableError
-from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.node.client.connection import NodeConnection
 from tangleway.node.client.host_names import end_context
 from tangleway.node.client.pending import RETRY_AFTER_S
@@ -63,7 +62,6 @@ latest final one."""
 _T = TypeVar("_T")
 
 
-@with_old_names
 class Watcher:
     """A read-only client of one node; an asynchronous context manager.
 

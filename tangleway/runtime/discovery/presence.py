@@ -13,7 +13,6 @@ import msgspec
 
 from ledger_core import KeyPair
 from ledger_core.units import US_PER_S
-from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.discovery.advert_files import write_advert
 from tangleway.runtime.discovery.adverts import Advert, seal, unseal
@@ -97,7 +96,7 @@ class Presence:
         log: "FilteringBoundLogger",
         is_hidden: bool = False,
     ) -> None:
-        self._link = with_new_names(link)
+        self._link = link
         self._is_hidden = is_hidden
         self.address = address
         """The agent's address in topics."""

@@ -2,7 +2,6 @@
 
 from typing import Self
 
-from tangleway.basics.old_names.renamed import with_new_names, with_old_names
 from tangleway.runtime.links.link import Receiver, matches
 
 
@@ -16,7 +15,6 @@ class MemoryBroker:
 
     def join(self, link: "MemoryLink") -> None:
         """Connect a link, and send it the retained messages."""
-        link = with_new_names(link)
         self._links.append(link)
         for topic, payload in list(self.kept.items()):
             link.receive(topic, payload)
@@ -48,7 +46,6 @@ class MemoryBroker:
             link.receive(topic, payload)
 
 
-@with_old_names
 class MemoryLink:
     """An agent's connection to a `MemoryBroker`."""
 

@@ -10,7 +10,6 @@ from collections.abc import Callable
 from typing import Generic, Self, TypeVar
 
 from ledger_core import KeyPair
-from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.basics.python_versions import time_limit
 from tangleway.runtime.errors import (
     ConnectionClosedError,
@@ -116,7 +115,6 @@ class MemoryNetwork:
         self.changed = asyncio.Event()
 
 
-@with_old_names
 class MemoryListener:
     """A seller's listener on a `MemoryNetwork`; created by `MemoryTransport.listen`.
 

@@ -19,7 +19,6 @@ from zmq.utils.monitor import parse_monitor_message
 
 from ledger_core import KeyPair
 from tangleway.basics.connections import allow_sockets, allowed_files
-from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.basics.silence import SilenceWatch
 from tangleway.node.client import end_context, is_address
 from tangleway.runtime.clock import pass_turns
@@ -126,7 +125,6 @@ def _new_socket(context: "zmq.Context[zmq.Socket[bytes]]", kind: int) -> "zmq.So
     return socket
 
 
-@with_old_names
 class ZmqPublisher:
     """Publishes to all connected subscribers; a context manager.
 
@@ -208,7 +206,6 @@ class ZmqPublisher:
         await asyncio.to_thread(self._context.term)
 
 
-@with_old_names
 class ZmqSubscriber:
     """Receives the messages of one `ZmqPublisher`, and reconnects forever; a context manager.
 

@@ -38,7 +38,6 @@ from tangleway.negotiation import (
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.errors import PlaceTakenError
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
-from tangleway.runtime.old_names.results import with_released_method
 from tangleway.runtime.places.places import PlaceState, PlaceT, ServicePlace
 
 PRESENT_KEPT_S = 30
@@ -99,7 +98,6 @@ class _AbsentBuyer:
     """Since when its place had waited for the car; infinite if the car had come. [real s]"""
 
 
-@with_released_method("choices")
 class PlaceAccess:
     """The records of a site's places, with the rules for who may reserve and use them.
 

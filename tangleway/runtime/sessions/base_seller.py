@@ -20,8 +20,6 @@ from tangleway.negotiation import (
     StopReason,
     Terms,
 )
-from tangleway.runtime.old_names.protocols import find_protocol as __getattr__  # noqa: F401
-from tangleway.runtime.old_names.results import with_released_seller_methods
 from tangleway.runtime.places.places import ServicePlace
 from tangleway.runtime.sessions.meter_polling import MeterPace
 from tangleway.runtime.sessions.sale_history import SaleHistory
@@ -73,7 +71,6 @@ class DeliveryState(NamedTuple):
     """The start and the end of the gap that marks a charge; see `CableGap`. [µs since 1970]"""
 
 
-@with_released_seller_methods
 class BaseSeller(ABC):
     """A seller's decisions and devices. Only `offer_or_refuse`, `deliver` and `read` are needed.
 

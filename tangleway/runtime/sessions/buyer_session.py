@@ -38,7 +38,6 @@ from ledger_core import (
     record_ids,
 )
 from ledger_core.units import US_PER_S
-from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.negotiation import (
     COUNTERS_MAX,
     PACE_SLACK_S,
@@ -120,7 +119,6 @@ TRANSFER_VALID_S = 30
 """How long a toll's signed transfer is valid, unless the terms require more. [s]"""
 
 
-@with_old_names
 class BuyerSession(Session):
     """One dialogue of a buyer.
 

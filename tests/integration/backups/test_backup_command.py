@@ -14,7 +14,6 @@ from pathlib import Path
 import pytest
 
 from ledger_core import TOKEN, KeyPair, data
-from scenarios import Grant, fund
 from tangleway.buying import read_card
 from tangleway.cli import key as key_verbs
 from tangleway.node import LedgerClient, read_policy, write_policy
@@ -32,6 +31,7 @@ from tangleway.runtime import (
 from tangleway.scripting.checkout import folder_of
 from tangleway.settings import load, read_key, write_key
 from tangleway.wallet import encode_address
+from tangleway.wallet.funding import Grant, fund
 from tests.support.processes.owners_business import Shop, new_shop
 from tests.support.processes.postgres_server import PostgresServer, store_of
 from tests.support.processes.servers import free_port, two_ports

@@ -9,13 +9,8 @@ import aiomqtt
 import pytest
 
 from tangleway.devices import DeviceMessage
-from tangleway.runtime import (
-    BrokerSettings,
-    DeviceUnansweredError,
-    LinkDownError,
-    embedded_broker,
-    settle,
-)
+from tangleway.runtime import BrokerSettings, DeviceUnansweredError, LinkDownError, embedded_broker
+from tangleway.runtime.clock import pass_turns as settle
 from tests.integration.brokers.broker_links import cut
 from tests.integration.brokers.device_links import link_to
 from tests.support.patience import until

@@ -21,7 +21,8 @@ from tangleway.buying import (
 )
 from tangleway.cli.buy import steps as buy_steps
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import BuyerSessions, SeenCars
+from tangleway.runtime import BuyerSessions
+from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.integration.support.charging_street import ENERGY_PRICE, SLICE_WH
 from tests.integration.support.mill import CAR_W, Mill
 from tests.integration.support.terminal import on_a_terminal

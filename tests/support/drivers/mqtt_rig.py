@@ -13,7 +13,8 @@ from tangleway.lab.driver_suite.charger_suite import ChargerRig
 from tangleway.lab.fakes import FakeDevice, OutletPhysics, find_fake, obey
 from tangleway.lab.fakes.broker_connection import BrokerConnection
 from tangleway.lab.fakes.device import POWER_W
-from tangleway.runtime import Clock, end_tasks, settle
+from tangleway.runtime import Clock, end_tasks
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.drivers.setups import driver_setup, fake_setup
 from tests.support.patience import PATIENCE_S, until
 

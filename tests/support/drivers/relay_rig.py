@@ -24,7 +24,8 @@ from tangleway.lab.driver_suite.gate_suite import GateRig
 from tangleway.lab.fakes import FakeDevice, find_fake, obey
 from tangleway.lab.fakes.broker_connection import BrokerConnection
 from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
-from tangleway.runtime import BrokerSettings, SystemClock, embedded_broker, settle
+from tangleway.runtime import BrokerSettings, SystemClock, embedded_broker
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.drivers.setups import fake_setup
 from tests.support.patience import PATIENCE_S
 

@@ -11,10 +11,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ledger_core import TOKEN, KeyPair, genesis
-from scenarios import choose_ports
 from tangleway.node import write_genesis
-from tangleway.runtime import SystemClock, settle
+from tangleway.runtime import SystemClock
+from tangleway.runtime.clock import pass_turns as settle
 from tangleway.settings import write_key
+from tangleway.supervision.ports import choose_ports
 from tests.support.patience import PATIENCE_S
 from tests.support.processes.forked_process import template
 

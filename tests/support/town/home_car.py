@@ -7,7 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from tangleway.runtime import Clock, Entry, SeenCars
+from tangleway.runtime import Clock, Entry
+from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.support.patience import beside
 from tests.support.town.town import GRANT, LEDGER, Town
 from vehicle_agent import VehicleSettings

@@ -4,7 +4,8 @@ from collections.abc import Callable
 
 import pytest
 
-from charger_agent import Outlet, OutletState, OutletTakenError, Site, share_power
+from charger_agent import Outlet, Site, share_power
+from tangleway.runtime import PlaceState as OutletState, PlaceTakenError as OutletTakenError
 
 ADA, BOB = b"a" * 16, b"b" * 16
 

@@ -12,7 +12,8 @@ from parking_agent.agent import ParkingAgent, parking_device_host
 from parking_agent.drivers.simulated import SimulatedGate
 from parking_agent.toll import TollAgent
 from tangleway.negotiation import Needs, Service, State
-from tangleway.runtime import EarlyPorts, MemoryJournal, SystemClock, settle
+from tangleway.runtime import EarlyPorts, MemoryJournal, SystemClock
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.town.shopper import PARK, shopper
 from tests.support.town.shops import TOLL, car_park, gate
 from tests.support.town.town import Town

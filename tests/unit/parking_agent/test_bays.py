@@ -2,8 +2,9 @@
 
 import pytest
 
-from parking_agent import Bay, BayState, BayTakenError, CarPark, Stay
+from parking_agent import Bay, CarPark, Stay
 from tangleway.negotiation import Reading
+from tangleway.runtime import PlaceState as BayState, PlaceTakenError as BayTakenError
 
 ADA, BOB, EVE = b"a" * 16, b"b" * 16, b"e" * 16
 

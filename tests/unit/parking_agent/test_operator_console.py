@@ -20,7 +20,8 @@ from parking_agent.operator_console import (
     Verb,
 )
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import DriverSilentError, ManualClock, MemoryJournal, settle
+from tangleway.runtime import DriverSilentError, ManualClock, MemoryJournal
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.dialogues.memories import call_of, memory_of
 from tests.support.town.shops import gate
 

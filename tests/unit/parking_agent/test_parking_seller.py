@@ -5,7 +5,6 @@ import pytest
 
 from parking_agent import (
     BarrierSettings,
-    BayTakenError,
     DriverFaultedError,
     DriverSilentError,
     ParkingPricing,
@@ -17,7 +16,8 @@ from parking_agent.barrier_connections import RETRY_DELAY_S
 from parking_agent.car_parks.billing import PAY_WITHIN_S
 from tangleway.negotiation import Cfp, Needs, Service, State, StopReason, Terms, Usage
 from tangleway.negotiation.bill import Bill, next_chunk
-from tangleway.runtime import MemoryJournal, settle
+from tangleway.runtime import MemoryJournal, PlaceTakenError as BayTakenError
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.parking.park_bench import NEEDS, SPEED, Park
 from tests.support.town.shops import HOUR_PRICE, tariff

@@ -10,7 +10,8 @@ from parking_agent.barrier_connections import RETRY_DELAY_S, START_WAIT_S
 from parking_agent.barriers import has_sensor, new_gate, vehicle_seen
 from parking_agent.drivers.simple_barrier import CHECK_INTERVAL_S
 from parking_agent.parking_seller import ParkingSeller
-from tangleway.runtime import ManualClock, settle
+from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.town.shops import car_park
 
 

@@ -23,7 +23,8 @@ from tangleway.negotiation import (
     Terms,
     Usage,
 )
-from tangleway.runtime import DriverSilentError, MemoryJournal, end_tasks, settle
+from tangleway.runtime import DriverSilentError, MemoryJournal, end_tasks
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.dialogues.memories import agreed, memory_of
 from tests.support.parking.loop_gate import RELAY_GATE
 from tests.support.parking.park_bench import (

@@ -3,12 +3,10 @@
 import asyncio
 import dataclasses
 from types import SimpleNamespace
-from unittest import mock
 
 import pytest
 from msgspec.structs import replace
 
-from charger_agent.power.forecast import CarLoad
 from charger_agent.power.planner import PlannedCar, Planner
 from charger_agent.visit import CarIdentity
 from tangleway.negotiation import CarDetails, Cfp, Needs, Schedule, Service, Tariff
@@ -229,18 +227,3 @@ def test_adding_a_sale_twice_or_without_the_buyers_request_does_not_change_the_p
     site.planner.add(visit, Cfp(service=Service.CHARGE, needs=Needs()), demand_w=1)
     site.planner.add(site.visit("b"), None, demand_w=1)
     assert site.site.waiting == {"a"}
-
-
-async def test_list_of_cars_supplied_by_custom_code_is_planned_again_every_five_minutes():
-    site = PlannedSite()
-    site.planner.supply = SUPPLY
-    for name in "ab":
-        site.plan(site.visit(name))
-    own = mock.Mock(wraps=site.power, site=site.site, cars=[CarLoad(11_000, 1_000, 30_000, "a")])
-    site.planner.follow_overrides(own)
-    running = asyncio.create_task(site.planner.run())
-    await pass_turns()
-    own.cars = [CarLoad(11_000, 1_000, 0, "a")]
-    await site.clock.advance(600)
-    await end_tasks(running)
-    assert [call.args[0] for call in own.defer_charging.call_args_list] == [{"a"}, set(), set()]

@@ -14,7 +14,8 @@ from charger_agent.power.power_sharing import FOLLOW_TIMEOUT_S, PowerSharing
 from charger_agent.power.power_state import PowerState
 from charger_agent.power.site_power import SitePower
 from charger_agent.site import SiteLimits
-from tangleway.runtime import DevicePorts, ManualClock, settle
+from tangleway.runtime import DevicePorts, ManualClock
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.town.shops import charger
 
 

@@ -5,13 +5,7 @@ import asyncio
 import pytest
 from msgspec.structs import replace
 
-from charger_agent import (
-    DriverFaultedError,
-    DriverSilentError,
-    OutletSettings,
-    OutletTakenError,
-    Pricing,
-)
+from charger_agent import DriverFaultedError, DriverSilentError, OutletSettings, Pricing
 from charger_agent.drivers import Capability, ChargerStatus, ConnectionState
 from charger_agent.drivers.simulated import SimulatedCharger
 from charger_agent.sale.outlet_watch import RETRY_S
@@ -19,7 +13,13 @@ from charger_agent.staff.closures import Closures
 from charger_agent.staff.events import EventLog
 from tangleway.capacity import CapacitySource
 from tangleway.negotiation import Needs, Reading, Service, State, Terms
-from tangleway.runtime import MemoryJournal, SqlJournal, end_tasks, pass_turns
+from tangleway.runtime import (
+    MemoryJournal,
+    PlaceTakenError as OutletTakenError,
+    SqlJournal,
+    end_tasks,
+    pass_turns,
+)
 from tangleway.runtime.journal.session_summary import SessionSummary
 from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.town.shops import tariff

@@ -36,7 +36,8 @@ from charger_agent.outlet_meter import (
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import WATCH_S
 from tangleway.negotiation import Bill, Chunk, DialogueState, Needs, Reading, Service, State, Terms
-from tangleway.runtime import DeliveryOverError, DevicePorts, ManualClock, driver_class, settle
+from tangleway.runtime import DeliveryOverError, DevicePorts, ManualClock, driver_class
+from tangleway.runtime.clock import pass_turns as settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
 

@@ -11,7 +11,7 @@ from charger_agent.sale.outlet_reservations import TAKE_OVER_S
 from charger_agent.visit import PAUSED_MAX_S
 from tangleway.negotiation import DialogueState, Ending, StopReason
 from tangleway.negotiation.endings import ending_to_send
-from tangleway.negotiation.old_names.sentences import ending_in
+from tangleway.negotiation.uncoded_reasons import ending_in
 from tangleway.runtime import DeliveryOverError, DriverSilentError, PlaceTakenError
 from tangleway.runtime.places.access import ACCOUNTS_MAX
 from tests.support.town.town import key_of

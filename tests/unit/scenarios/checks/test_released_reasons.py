@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.old_names.released_reasons import RELEASED_REASONS, released_words, wordings
+from scenarios.checks.former_reasons import RELEASED_REASONS, released_words, wordings
 
 ROOT = Path(__file__).parents[4]
 

@@ -3,15 +3,13 @@
 from scenarios import (
     FinalityMoved,
     LieBegan,
-    LieFound,
-    ProcessDied,
     ProcessFaultInjected,
-    ProcessReady,
     RunEvent,
     ScenarioStepBegan,
     TimeIsUp,
 )
 from scenarios.reporting import Chronicle, PlotPoint
+from tangleway.supervision.events import LieFound, ProcessDied, ProcessReady
 
 
 def test_faults_crashes_lies_and_alarms_are_listed_in_time_order() -> None:

@@ -6,7 +6,6 @@ from tangleway.alerts.alert import fault_alerts
 from tangleway.alerts.faults import Faults
 from tangleway.alerts.kind import AlertKind, Sales
 from tangleway.alerts.problem import Severity, quoted
-from tangleway.runtime.old_names.problems import ProblemSentences
 
 JAM = AlertKind(
     code="jam", sales=Sales.STOP, cause="{count} cars wait", remedy="call: 112", meaning="A jam."
@@ -72,16 +71,3 @@ def test_drivers_sentence_gives_cause_and_remedy_without_the_parts_name(text, sh
     [alert] = fault_alerts(Faults.quoting({"2": text}))
 
     assert (alert.cause, alert.remedy) == shown
-
-
-def test_custom_code_still_reads_and_writes_the_runtimes_problems_as_sentences():
-    faults = Faults({"exit": JAM(count=2)})
-    problems = ProblemSentences(faults)
-
-    problems["pump"] = "it is dry: fill it"
-    problems.add("exit", "it is hot")
-    assert kinds(faults) == [("exit", "general"), ("exit", "jam"), ("pump", "general")]
-
-    problems["exit"] = ""
-    assert problems | {} == {"pump": "it is dry: fill it", "exit": ""}
-    assert kinds(faults) == [("pump", "general")]

@@ -19,7 +19,8 @@ from tangleway.buying import (
 )
 from tangleway.cli.buy import steps as buy_steps
 from tangleway.negotiation import PAY_LATER, Performative, StopReason
-from tangleway.runtime import BuyerSession, SeenCars
+from tangleway.runtime import BuyerSession
+from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.support.dialogues.bought import bought
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town

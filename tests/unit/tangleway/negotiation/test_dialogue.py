@@ -6,7 +6,6 @@ import pytest
 
 from tangleway.negotiation import (
     ENDS,
-    TABLES,
     Bill,
     Command,
     DamagedMemoryError,
@@ -21,6 +20,7 @@ from tangleway.negotiation import (
 )
 from tangleway.negotiation.bill import CHUNKS_MAX
 from tangleway.negotiation.dialogue import sentence
+from tests.documentation.state_tables import TABLES
 from tests.support.dialogues.cast import (
     ENERGY,
     HOLD,

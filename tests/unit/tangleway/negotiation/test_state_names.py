@@ -8,7 +8,6 @@ import pytest
 
 from tangleway.negotiation import (
     ENDS,
-    TABLES,
     DialogueState,
     EventKind,
     ExternalEvent,
@@ -16,11 +15,10 @@ from tangleway.negotiation import (
     Performative,
     Role,
     State,
-    next_state,
-    state_diagram,
 )
 from tangleway.negotiation.dialogue import CLOSING_MESSAGES
 from tangleway.negotiation.states import Happening
+from tests.documentation.state_tables import TABLES, next_state, state_diagram
 from tests.support.dialogues.cast import buyer, seller
 from tests.support.dialogues.scenes import BUYERS, SELLERS, settled_seller
 

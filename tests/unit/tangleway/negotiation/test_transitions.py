@@ -3,7 +3,6 @@
 import pytest
 
 from tangleway.negotiation import (
-    TABLES,
     DialogueState,
     EventKind,
     ExternalEvent,
@@ -14,6 +13,7 @@ from tangleway.negotiation import (
 )
 from tangleway.negotiation.dialogue import MOVES, next_phase
 from tangleway.negotiation.states import Happening, receives, sees, sends
+from tests.documentation.state_tables import TABLES
 from tests.support.dialogues.cast import buyer, seller
 from tests.support.dialogues.scenes import BUYERS, SELLERS, settled_seller
 

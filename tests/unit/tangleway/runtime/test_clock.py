@@ -14,8 +14,8 @@ from tangleway.runtime import (
     check_zone,
     clock_us,
     place_time,
-    settle,
 )
+from tangleway.runtime.clock import pass_turns as settle
 
 
 def test_simulated_time_counts_from_the_epoch_at_the_configured_speed() -> None:

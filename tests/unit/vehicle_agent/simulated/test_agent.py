@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from charger_agent import OutletSettings, OutletState
+from charger_agent import OutletSettings
 from charger_agent.sale.charging_seller import ChargingSeller
 from tangleway.negotiation import Instant, SellerDialogue, State
-from tangleway.runtime import BuyerSession
+from tangleway.runtime import BuyerSession, PlaceState as OutletState
 from tangleway.wallet import decode_address
 from tests.support.town.cars import FAR, MILL, car
 from tests.support.town.shops import Settings, Shop, charger, open_shop

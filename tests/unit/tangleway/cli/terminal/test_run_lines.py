@@ -10,18 +10,20 @@ from scenarios import (
     DatabaseFollowed,
     FinalityMoved,
     LieBegan,
-    LieFound,
-    NodeTookOver,
-    ProcessDied,
-    ProcessEnded,
     ProcessFaultInjected,
-    ProcessReady,
-    ProcessRestarts,
     ScenarioBegan,
     ScenarioStepBegan,
     TimeIsUp,
 )
 from tangleway.cli.terminal.run_lines import RunLines
+from tangleway.supervision.events import (
+    LieFound,
+    NodeTookOver,
+    ProcessDied,
+    ProcessEnded,
+    ProcessReady,
+    ProcessRestarts,
+)
 
 ANNA, MILL = "aa" * 32, "bb" * 32
 

@@ -11,7 +11,7 @@ from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.kiosk.rfid.linked_ids import LinkedId, LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sales.ended import REFUSED_KEPT_US
-from tangleway.runtime import SeenCars
+from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.support.kiosk.linked_cards import TAP, link, linked_ids
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import charger, open_shop

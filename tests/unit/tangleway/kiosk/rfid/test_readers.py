@@ -12,7 +12,7 @@ from tangleway.kiosk import DeskAnswer, FreeId
 from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.offers.seller_offers import QUOTE_S
 from tangleway.kiosk.rfid.readers import RECENT_US, CardReaders
-from tangleway.runtime import SeenCars
+from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of

@@ -12,7 +12,7 @@ from ledger_core import RefusedError
 from ledger_core.units import US_PER_S
 from tangleway.kiosk import CardReaders, KioskSettings, LinkedIds
 from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US
-from tangleway.runtime import SeenCars
+from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.kiosk.visitor_phone import Phone, phone_of

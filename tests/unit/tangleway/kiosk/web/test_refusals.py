@@ -6,7 +6,7 @@ import pytest
 
 from charger_agent import OutletSettings
 from parking_agent.operator_console import TURNED_AWAY, SiteStanding
-from tangleway.kiosk.old_names import sentences
+from tangleway.kiosk import uncoded_reasons as sentences
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.negotiation import Cause, CodedReason
 from tangleway.negotiation.dialogue import CodesForBuyer

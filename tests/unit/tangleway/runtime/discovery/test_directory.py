@@ -24,8 +24,8 @@ from tangleway.runtime import (
     Presence,
     Telemetry,
     TopicKind,
-    settle,
 )
+from tangleway.runtime.clock import pass_turns as settle
 from tangleway.runtime.discovery.adverts import CLOCK_SKEW_S, LIFETIME_S, seal, unseal
 from tangleway.runtime.discovery.directory import ABSENT_MAX
 from tangleway.runtime.discovery.discovery import CHECK_S, REFRESH_S, SILENCE_S, UNUSED_S

@@ -8,7 +8,7 @@ from unittest.mock import AsyncMock
 import msgspec
 import pytest
 
-from charger_agent import DriverFaultedError, DriverSilentError, OutletTakenError
+from charger_agent import DriverFaultedError, DriverSilentError
 from ledger_core import KeyPair, Kind
 from tangleway.negotiation import (
     Accept,
@@ -28,7 +28,14 @@ from tangleway.negotiation import (
     seal,
     unseal,
 )
-from tangleway.runtime import BuyerSession, Connection, ManualClock, MemoryJournal, settle
+from tangleway.runtime import (
+    BuyerSession,
+    Connection,
+    ManualClock,
+    MemoryJournal,
+    PlaceTakenError as OutletTakenError,
+)
+from tangleway.runtime.clock import pass_turns as settle
 from tangleway.runtime.errors import JournalDamagedError
 from tangleway.runtime.sessions import crowds, offers, place_reservation
 from tangleway.runtime.sessions.crowds import BUYER_DIALOGUES_MAX

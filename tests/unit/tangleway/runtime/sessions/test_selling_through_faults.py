@@ -12,13 +12,8 @@ from charger_agent import DriverFaultedError, DriverImplausibleError, OutletSett
 from ledger_core import RefusedError
 from parking_agent.settings import OfflineSettings
 from tangleway.negotiation import DialogueState, Needs, Reading, SellerDialogue, Service, State
-from tangleway.runtime import (
-    DeliveryOverError,
-    DriverError,
-    JournalDamagedError,
-    MemoryJournal,
-    settle,
-)
+from tangleway.runtime import DeliveryOverError, DriverError, JournalDamagedError, MemoryJournal
+from tangleway.runtime.clock import pass_turns as settle
 from tangleway.runtime.sessions.interruptions import INTERRUPTIONS_MAX
 from tests.support.shares import one_in
 from tests.support.town.shopper import CHARGE, PARK, Shopper, shopper

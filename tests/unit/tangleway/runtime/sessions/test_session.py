@@ -32,8 +32,8 @@ from tangleway.runtime import (
     JournalDamagedError,
     MemoryJournal,
     Runtime,
-    settle,
 )
+from tangleway.runtime.clock import pass_turns as settle
 from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.sessions.session import INBOX_LENGTH_MAX, MESSAGES_MAX
 from tests.support.dialogues.memories import agreed, call_of, memory_of

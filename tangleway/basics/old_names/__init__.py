@@ -1,1 +1,0 @@
-"""What only serves programs that were written against a release."""

@@ -1,1 +1,0 @@
-"""What only serves the programs and the data of earlier releases."""

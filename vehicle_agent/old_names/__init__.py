@@ -1,1 +1,0 @@
-"""What only serves programs of earlier releases; its modules are on the package's path."""

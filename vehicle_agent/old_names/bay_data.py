@@ -1,8 +1,0 @@
-"""The old name of `tangleway.extras.channels.bay_data`."""
-
-import sys
-from importlib import import_module
-
-from tangleway.basics.add_ons import ADD_ONS
-
-sys.modules[__name__] = import_module(ADD_ONS["channels"]["vehicle"])
