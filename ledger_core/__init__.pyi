@@ -16,7 +16,6 @@ from .engine_choice import (
     TABLE_BYTES as TABLE_BYTES,
     EngineChoice as EngineChoice,
     EngineName as EngineName,
-    JudgingName as JudgingName,
     engine_in_use as engine_in_use,
     judging_in_use as judging_in_use,
     remembered_signatures as remembered_signatures,
@@ -26,10 +25,8 @@ from .engine_choice import (
 from .engines.plain_batch import SMALL_BATCH_MAX as SMALL_BATCH_MAX
 from .errors import (
     AmountError as AmountError,
-    BatchError as BatchError,
     CheckFailedError as CheckFailedError,
     CheckpointFormatError as CheckpointFormatError,
-    ConsistencyError as ConsistencyError,
     DamagedError as DamagedError,
     DamagedFrontierError as DamagedFrontierError,
     EngineError as EngineError,
@@ -42,14 +39,11 @@ from .errors import (
     NoteFormatError as NoteFormatError,
     NoteSignatureError as NoteSignatureError,
     PolicyError as PolicyError,
-    QuorumError as QuorumError,
     ReceiptError as ReceiptError,
     ReceiptFormatError as ReceiptFormatError,
-    RecordFieldError as RecordFieldError,
     RefusedError as RefusedError,
     SnapshotFormatError as SnapshotFormatError,
     TanglewayError as TanglewayError,
-    TreeSizeError as TreeSizeError,
     UnavailableError as UnavailableError,
     UntrustedLogError as UntrustedLogError,
 )
@@ -62,12 +56,7 @@ from .keys import (
     verify_signature as verify_signature,
 )
 from .ledger import Ledger as Ledger
-from .limits import (
-    BATCH_MAX as BATCH_MAX,
-    CLOCK_SKEW_MAX_US as CLOCK_SKEW_MAX_US,
-    MICROSECONDS as MICROSECONDS,
-    WINDOW as WINDOW,
-)
+from .limits import BATCH_MAX as BATCH_MAX, CLOCK_SKEW_MAX_US as CLOCK_SKEW_MAX_US, WINDOW as WINDOW
 from .money_texts import (
     currency_in_use as currency_in_use,
     format_cost as format_cost,
@@ -88,22 +77,16 @@ from .proofs.checkpoints import (
     validator_key as validator_key,
     verify_cosignature as verify_cosignature,
 )
-from .proofs.log_proofs import LogProof as LogProof, verify_log_proof as verify_log_proof
 from .proofs.merkle import Frontier as Frontier, node_hash as node_hash
 from .proofs.merkle_proofs import (
-    ReadSubtree as ReadSubtree,
-    consistency_proof as consistency_proof,
     inclusion_proof as inclusion_proof,
     root_at as root_at,
-    verify_consistency as verify_consistency,
     verify_inclusion as verify_inclusion,
 )
 from .proofs.notes import (
-    NOTE_SIZE_MAX as NOTE_SIZE_MAX,
     SIGNATURES_MAX as SIGNATURES_MAX,
     Note as Note,
     NoteSignature as NoteSignature,
-    SignatureType as SignatureType,
     VerifierKey as VerifierKey,
     base64_text as base64_text,
     from_base64 as from_base64,
@@ -126,16 +109,12 @@ from .proofs.policy_changes import (
     sign_policy_change as sign_policy_change,
 )
 from .proofs.receipts import (
-    BOUND_SIZE_MAX as BOUND_SIZE_MAX,
-    RECEIPT_SIZE as RECEIPT_SIZE,
     Receipt as Receipt,
     VerifiedReceipt as VerifiedReceipt,
     verify_receipt as verify_receipt,
 )
 from .proofs.snapshot_notes import (
-    SignedSnapshot as SignedSnapshot,
     SnapshotHead as SnapshotHead,
-    check_snapshot_note as check_snapshot_note,
     has_signed_snapshot as has_signed_snapshot,
     sign_snapshot as sign_snapshot,
     snapshot_signatures as snapshot_signatures,
@@ -154,8 +133,6 @@ from .proofs.tiles import (
     entry_bundle as entry_bundle,
     parse_entry_bundle as parse_entry_bundle,
     read_from_tiles as read_from_tiles,
-    tile_content as tile_content,
-    tiles_between as tiles_between,
 )
 from .record_form import (
     EMPTY_ROOT as EMPTY_ROOT,
@@ -179,11 +156,7 @@ from .records import (
 from .rules import apply_one as apply_one
 from .signatures import verify_batch as verify_batch
 from .sodium_check import check_libsodium as check_libsodium
-from .state import (
-    Archive as Archive,
-    EmptyArchive as EmptyArchive,
-    PlainLedger as PlainLedger,
-)
+from .state import PlainLedger as PlainLedger
 from .tips import Chance as Chance, TipPool as TipPool
 from .transactions import (
     data as data,

@@ -17,7 +17,6 @@ from .messages import (
     SiteEventKind as SiteEventKind,
     SiteHistory as SiteHistory,
     SiteMinute as SiteMinute,
-    SiteQuarter as SiteQuarter,
     SiteReply as SiteReply,
     SiteView as SiteView,
     ask_site as ask_site,
@@ -26,12 +25,10 @@ from .messages import (
 from .notifications import (
     notification_event as notification_event,
     notifications_in as notifications_in,
-    site_notifier as site_notifier,
 )
 from .releasing import release_without_site as release_without_site
 from .report import (
     OutletReport as OutletReport,
-    SiteReport as SiteReport,
     report_lines as report_lines,
     site_report as site_report,
 )

@@ -262,11 +262,6 @@ class ParkedCar(StayWhereabouts, kw_only=True):
         return not (self.is_out or self.exit_by_us) and (is_unpaid_ticket or not self.is_in)
 
     @property
-    def has_no_account(self) -> bool:
-        """Whether nobody has ever paid for the car: `car` is then a random number."""
-        return self.car.startswith(self.stay)
-
-    @property
     def bill_ends_us(self) -> int | None:
         """Until when the dialogue in `billed_in` may count; None for no end. [µs since 1970]
 

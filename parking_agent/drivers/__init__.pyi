@@ -1,8 +1,3 @@
-from . import (
-    contract as contract,
-    sensing as sensing,
-    simulated as simulated,
-)
 from .contract import (
     PULSE_S_MAX as PULSE_S_MAX,
     Capability as Capability,
@@ -14,8 +9,6 @@ from .contract import (
     trouble_of as trouble_of,
 )
 from .loading import (
-    DRIVERS as DRIVERS,
-    SENSORS as SENSORS,
     load_camera as load_camera,
     load_driver as load_driver,
     load_sensor as load_sensor,

@@ -1,13 +1,3 @@
-from . import (
-    trouble as trouble,
-    world as world,
-)
-from .errors import (
-    DeadlockError as DeadlockError,
-)
-from .injected_bugs import (
-    Plant as Plant,
-)
 from .loop import (
     VirtualLoop as VirtualLoop,
 )

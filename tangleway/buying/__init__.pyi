@@ -6,12 +6,7 @@ from .cards import (
     read_card as read_card,
     write_card as write_card,
 )
-from .endings import (
-    CAR_IS_FULL as CAR_IS_FULL,
-    NOT_OUR_CAR as NOT_OUR_CAR,
-    Ending as Ending,
-    ending_of as ending_of,
-)
+from .endings import NOT_OUR_CAR as NOT_OUR_CAR, Ending as Ending, ending_of as ending_of
 from .errors import (
     EmptyCardError as EmptyCardError,
     OfferRefusedError as OfferRefusedError,

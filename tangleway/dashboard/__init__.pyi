@@ -1,8 +1,4 @@
-from . import (
-    headless as headless,
-    site_link as site_link,
-    terminal as terminal,
-)
+from . import headless as headless, terminal as terminal
 from .drawing.streets import (
     Streets as Streets,
 )

@@ -9,9 +9,6 @@ from .cards.book import (
     ListedCard as ListedCard,
     stored_card_book as stored_card_book,
 )
-from .cards.prepaid import (
-    PrepaidCards as PrepaidCards,
-)
 from .desk import (
     BlockCard as BlockCard,
     CheckBook as CheckBook,
@@ -25,38 +22,10 @@ from .desk import (
     PayOutCard as PayOutCard,
     desk_socket as desk_socket,
 )
-from .errors import (
-    PaymentServiceUnavailableError as PaymentServiceUnavailableError,
-    ReservationDeclinedError as ReservationDeclinedError,
-)
-from .kiosk import (
-    Kiosk as Kiosk,
-)
 from .moved_ledger import has_open_business as has_open_business
-from .offers.quotes import (
-    ShownPrice as ShownPrice,
-)
 from .old_copy import stored_gaps as stored_gaps
-from .payments import (
-    ForgettingPayments as ForgettingPayments,
-    Payments as Payments,
-    RefundingPayments as RefundingPayments,
-)
 from .process import (
     run_kiosk as run_kiosk,
-)
-from .rfid.linked_ids import (
-    LinkedIds as LinkedIds,
-)
-from .rfid.presented_ids import (
-    PresentedId as PresentedId,
-)
-from .rfid.readers import (
-    CardReaders as CardReaders,
-)
-from .sales.saved_sales import (
-    SaleStage as SaleStage,
-    VisitorSale as VisitorSale,
 )
 from .settings import (
     KioskSettings as KioskSettings,

@@ -10,39 +10,19 @@ from .client import (
     HoldStatus as HoldStatus,
     LedgerClient as LedgerClient,
     LostEvents as LostEvents,
-    MetricsEvent as MetricsEvent,
     NodeInfo as NodeInfo,
     RefusedEvent as RefusedEvent,
     Transaction as Transaction,
     Watcher as Watcher,
 )
-from .cosigning import (
-    PolicySettings as PolicySettings,
-    read_policy as read_policy,
-    write_policy as write_policy,
-)
+from .cosigning import read_policy as read_policy, write_policy as write_policy
 from .errors import (
-    CheckpointDamagedError as CheckpointDamagedError,
     CheckpointMismatchError as CheckpointMismatchError,
-    DataInUseError as DataInUseError,
     DivergedError as DivergedError,
-    EndpointError as EndpointError,
-    ForgedRecordError as ForgedRecordError,
-    GenesisFileError as GenesisFileError,
-    IndexDamagedError as IndexDamagedError,
-    LedgerMismatchError as LedgerMismatchError,
-    LogDamagedError as LogDamagedError,
     LogWriteError as LogWriteError,
     NodeClosedError as NodeClosedError,
-    NodeOverloadedError as NodeOverloadedError,
     NodeSilentError as NodeSilentError,
-    NotFinalError as NotFinalError,
-    OtherTreeError as OtherTreeError,
-    PolicyFileError as PolicyFileError,
-    PortInUseError as PortInUseError,
     PrunedError as PrunedError,
-    RequestError as RequestError,
-    RequestRefusedError as RequestRefusedError,
     WrongClockError as WrongClockError,
 )
 from .protocol import (
@@ -55,7 +35,6 @@ from .protocol import (
 )
 from .settings import (
     FollowedNode as FollowedNode,
-    LimitSettings as LimitSettings,
     NodeSettings as NodeSettings,
     PruneSettings as PruneSettings,
     ValidatorSettings as ValidatorSettings,

@@ -1,9 +1,6 @@
 from .dumping import (
     dump as dump,
 )
-from .environment import (
-    variables as variables,
-)
 from .errors import (
     EndpointError as EndpointError,
     KeyFileError as KeyFileError,
@@ -14,20 +11,11 @@ from .key_files import (
     read_key as read_key,
     write_key as write_key,
 )
-from .loading import (
-    FILE_SIZE_MAX as FILE_SIZE_MAX,
-    from_table as from_table,
-    load as load,
-    read_table as read_table,
-)
+from .loading import from_table as from_table, load as load, read_table as read_table
 from .log_lines import (
     log_renderer as log_renderer,
 )
-from .origins import (
-    DEFAULT as DEFAULT,
-    Setting as Setting,
-    settings_with_origins as settings_with_origins,
-)
+from .origins import Setting as Setting, settings_with_origins as settings_with_origins
 from .passwords import (
     read_password as read_password,
     without_secrets as without_secrets,

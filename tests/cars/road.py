@@ -14,8 +14,9 @@ from pathlib import Path
 from unittest.mock import patch
 
 import tangleway as tw
-from charger_agent import OutletSettings, Pricing
+from charger_agent import OutletSettings
 from charger_agent.agent import ChargerAgent
+from charger_agent.policy import Pricing
 from ledger_core import TOKEN
 from parking_agent import BarrierSettings, ParkingPricing, TollPricing
 from parking_agent.agent import ParkingAgent

@@ -6,7 +6,8 @@ Each ends by itself when it has nothing more to buy.
 from unittest import mock
 
 from tangleway.buying import CardBuyer, PurchaseOrder
-from tangleway.kiosk import Kiosk, PrepaidCards
+from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.kiosk import Kiosk
 from tangleway.runtime import BuyerSessions
 from tests.support.patience import beside
 from tests.support.town.home_car import CarData

@@ -4,7 +4,7 @@ from unittest import mock
 
 import pytest
 
-from tangleway.kiosk import Kiosk
+from tangleway.kiosk.kiosk import Kiosk
 from tests.charging_outages.buyers import kiosk
 from tests.charging_outages.outlet import play
 

@@ -5,7 +5,8 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from parking_agent import GateDriverSetup, lane_of, load_driver
+from parking_agent import lane_of, load_driver
+from parking_agent.drivers import GateDriverSetup
 from tangleway.lab.driver_suite.gate_suite import GateDriverSuite, GateRig
 from tests.support.bench_clock import BenchClock
 

@@ -7,8 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from charger_agent import CheckVerdict
-from parking_agent import SensorSettings
-from parking_agent.settings import CameraSettings
+from parking_agent.settings import CameraSettings, SensorSettings
 from tangleway.cli.doctor import lane_checks
 from tangleway.cli.doctor.lane_checks import LaneCheckup, check_lanes
 from tangleway.runtime import BrokerSettings

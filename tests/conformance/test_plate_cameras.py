@@ -10,9 +10,10 @@ import aiomqtt
 import msgspec
 import pytest
 
-from parking_agent import BarrierSettings, DevicePorts, SensorSetup, UnknownDriverError
+from parking_agent import BarrierSettings, DevicePorts, SensorSetup
 from parking_agent.drivers import load_camera
 from parking_agent.drivers.plate_cameras import PlateCamera
+from parking_agent.errors import UnknownDriverError
 from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import CameraSettings
 from tangleway.negotiation import Needs, Service, State, Terms

@@ -11,22 +11,17 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 import aiomqtt
 import pytest
 
-from parking_agent import (
-    DriverFaultedError,
-    DriverSilentError,
-    GateDriverSetup,
-    RetainedCommandError,
-    UnknownDriverError,
-    load_driver,
-)
+from parking_agent import DriverFaultedError, load_driver
 from parking_agent.drivers import (
     PULSE_S_MAX,
+    GateDriverSetup,
     SensedGate,
     SensorSetup,
     load_sensor,
     relay_gate,
     trouble_of,
 )
+from parking_agent.errors import DriverSilentError, RetainedCommandError, UnknownDriverError
 from tangleway.lab.fakes import obey
 from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
 from tangleway.lab.fakes.tasmota import FakeTasmota

@@ -5,10 +5,11 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from parking_agent import DriverError, SensorSettings
+from parking_agent import DriverError
 from parking_agent.barriers import vehicle_seen
 from parking_agent.drivers import relay_loops, trouble_of
 from parking_agent.held_open import CLOSES_AGAIN, HeldOpen
+from parking_agent.settings import SensorSettings
 from tangleway.capacity.relay_contact import TasmotaContact
 from tests.support.drivers.relay_bench import DETACHED, do, relay_bench
 from tests.support.drivers.relay_rig import NORMALLY_CLOSED, OPTION

@@ -12,7 +12,6 @@ from tangleway import negotiation
 from tangleway.negotiation import (
     ElementKind,
     Envelope,
-    EventKind,
     ExternalEvent,
     Performative,
     Phase,
@@ -23,6 +22,7 @@ from tangleway.negotiation import (
     terms,
 )
 from tangleway.negotiation.dialogue import MOVES
+from tangleway.negotiation.states import EventKind
 from tests.documentation.state_tables import label, next_state
 from tests.support.manual_pages import ROOT, cells
 

@@ -2,8 +2,9 @@
 
 import re
 
-from tangleway.wallet import MODERATE, address_prefix, decode_address
+from tangleway.wallet import address_prefix, decode_address
 from tangleway.wallet.derivation import COIN_TYPE
+from tangleway.wallet.sealing import MODERATE
 from tests.support.manual_pages import ROOT
 
 GUIDE = (ROOT / "docs" / "visitors/buying.md").read_text("utf-8")

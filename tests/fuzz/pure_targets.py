@@ -10,7 +10,6 @@ from ledger_core import (
     Frontier,
     KeyPair,
     Ledger,
-    LogProof,
     Note,
     NoteSignature,
     Receipt,
@@ -22,6 +21,7 @@ from ledger_core import (
     record_ids,
     verify_checkpoint,
 )
+from ledger_core.proofs.log_proofs import LogProof
 from ledger_core.proofs.tiles import parse_entry_bundle
 from tangleway.negotiation import (
     DialogueState,
@@ -46,11 +46,10 @@ from tangleway.node.protocol import (
     Topic,
     Verdicts,
     decode_reply,
-    decode_request,
     encode as encode_header,
     encode_event,
-    request_number,
 )
+from tangleway.node.protocol.codec import decode_request, request_number
 from tangleway.node.store import parse_store
 from tangleway.node.store.grpc_link import decode_fields, encode_fields
 from tangleway.runtime import Advert

@@ -11,7 +11,6 @@ import msgspec
 import pytest
 
 from tangleway.negotiation import (
-    VERSION,
     Accept,
     Bill,
     Body,
@@ -38,6 +37,7 @@ from tangleway.negotiation import (
     seal,
     unseal,
 )
+from tangleway.negotiation.messages import VERSION
 from tests.support.dialogues.cast import (
     BUYER,
     DIALOGUE,

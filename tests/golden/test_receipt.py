@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from ledger_core import RECEIPT_SIZE, Receipt, VerifierKey, verify_receipt
+from ledger_core import Receipt, VerifierKey, verify_receipt
+from ledger_core.proofs.receipts import RECEIPT_SIZE
 from tangleway.node import read_policy
 from tests.golden.stranger import verify
 from tests.support.ledger.operators import POLICY

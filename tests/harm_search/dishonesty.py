@@ -21,18 +21,11 @@ from ledger_core import Kind, UnavailableError
 from scenarios.simulation import client
 from scenarios.simulation.client import SimulatedClient
 from scenarios.simulation.network import SimulatedNetwork
-from tangleway.negotiation import (
-    Body,
-    BuyerDialogue,
-    EventKind,
-    Reading,
-    SellerDialogue,
-    Tariff,
-    Terms,
-)
+from tangleway.negotiation import Body, BuyerDialogue, Reading, SellerDialogue, Tariff, Terms
 from tangleway.negotiation.dialogue import Dialogue
 from tangleway.negotiation.messages import unseal_own
-from tangleway.node import RequestRefusedError
+from tangleway.negotiation.states import EventKind
+from tangleway.node.errors import RequestRefusedError
 from tangleway.runtime import Wallet
 from tests.documentation.state_tables import TABLES
 from tests.harm_search.fields import INVALID_MESSAGE, other_arguments, simplest, with_planned_fields

@@ -5,7 +5,8 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from tangleway.negotiation import EventKind, Role
+from tangleway.negotiation import Role
+from tangleway.negotiation.states import EventKind
 from tests.documentation.state_tables import TABLES
 from tests.harm_search.causes import Causes, Find
 from tests.harm_search.growth import PlanGrowth

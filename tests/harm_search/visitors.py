@@ -14,7 +14,8 @@ from typing import Any
 from ledger_core import TanglewayError
 from scenarios.simulation.errors import PowerLostError
 from tangleway.buying import CardBuyer
-from tangleway.kiosk import Kiosk, PrepaidCards
+from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import BuyerSessions, Runtime, end_tasks

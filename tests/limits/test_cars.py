@@ -8,9 +8,10 @@ from structlog.testing import capture_logs
 
 from tangleway.basics import limits
 from tangleway.negotiation import Service
-from tangleway.runtime import Directory, TopicKind
+from tangleway.runtime import TopicKind
 from tangleway.runtime.discovery import directory
 from tangleway.runtime.discovery.adverts import seal
+from tangleway.runtime.discovery.directory import Directory
 from tests.limits.repeating import key, repeated
 from tests.support.adverts import NOW_US, SELLER, advert, state
 from tests.support.town.cars import MILL, SQUARE

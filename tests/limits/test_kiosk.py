@@ -17,7 +17,8 @@ from tangleway.kiosk.offers import questions
 from tangleway.kiosk.offers.seller_offers import SellerOffers
 from tangleway.kiosk.sales import ended as past_sales
 from tangleway.kiosk.web import server as page_server
-from tangleway.runtime import ManualClock, MemoryJournal, PlaceState, Telemetry
+from tangleway.runtime import MemoryJournal, PlaceState, Telemetry
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.sessions import buyer_session, meter_polling, receipts, selling
 from tests.limits.repeating import repeated
 from tests.limits.strangers import lower

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 from hypothesis import given, strategies as st
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from ledger_core.units import S_PER_DAY
 from tangleway.basics.limits import ACCOUNT_PLACE_MINUTES, STRANGERS_PLACE_MINUTES, WAITING_FRAMES
 from tangleway.negotiation import (
@@ -18,7 +18,8 @@ from tangleway.negotiation import (
     State,
 )
 from tangleway.negotiation.messages import TICKET_MARK, attach_ticket, detach_ticket
-from tangleway.runtime import ManualClock, PlaceState
+from tangleway.runtime import PlaceState
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.places import PlaceAllowance
 from tangleway.runtime.sessions.crowds import WaitingFrames
 from tangleway.runtime.sessions.customers import CustomerNote

@@ -11,14 +11,14 @@ import structlog
 from structlog.testing import capture_logs
 from websockets.asyncio.client import connect
 
-from charger_agent import Pricing
 from charger_agent.drivers.ocpp.connection import listener
 from charger_agent.drivers.ocpp.connection.dialects import OCPP16
+from charger_agent.policy import Pricing
 from tangleway.basics import limits
 from tangleway.basics.connections import allow_many_files
 from tangleway.negotiation import Cancel, Cfp, Confirm, Needs, Service, State
-from tangleway.runtime import PlaceState, SystemClock, ZmqTransport
-from tangleway.runtime.links import MemoryListener, zmq_transport
+from tangleway.runtime import PlaceState, SystemClock
+from tangleway.runtime.links import MemoryListener, ZmqTransport, zmq_transport
 from tangleway.runtime.places import places
 from tangleway.runtime.sessions import (
     crowds,

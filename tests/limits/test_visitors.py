@@ -5,10 +5,12 @@ from contextlib import aclosing
 import msgspec
 
 from tangleway.basics.limits import KIOSK_SHARED_FOR_EXITS
-from tangleway.kiosk import LinkedIds, SaleStage
 from tangleway.kiosk.offers.seller_offers import QUOTE_S
+from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders
-from tangleway.runtime import ManualClock, MemoryJournal
+from tangleway.kiosk.sales.saved_sales import SaleStage
+from tangleway.runtime import MemoryJournal
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.limits.repeating import repeated
 from tests.support.kiosk.link_requests import AT, OUTLET, TAG, confirm

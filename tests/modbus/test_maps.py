@@ -9,7 +9,8 @@ import pytest
 
 from charger_agent import UnknownDriverError, load_driver
 from charger_agent.drivers.modbus.register_map import ChargerMap, WrittenRegister
-from tangleway.devices.modbus import MeterMap, ModbusRegister, known_maps, load_map
+from tangleway.devices.modbus import MeterMap, ModbusRegister, load_map
+from tangleway.devices.modbus.register_map import known_maps
 from tests.support.drivers.setups import driver_setup
 from tests.support.modbus.device import words_of
 

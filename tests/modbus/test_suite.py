@@ -2,7 +2,7 @@
 
 import pytest
 
-from tangleway.lab.driver_suite import ChargerDriverSuite
+from tangleway.lab.driver_suite.charger_suite import ChargerDriverSuite
 from tests.modbus.rig import BoxRig
 from tests.support.modbus.boxes import BOXES
 

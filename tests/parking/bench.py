@@ -10,8 +10,8 @@ from typing import ClassVar
 import msgspec
 
 from ledger_core import remembered_signatures
-from parking_agent import DriverSilentError
 from parking_agent.drivers.simulated import SimulatedGate
+from parking_agent.errors import DriverSilentError
 from scenarios.checks.invariants import check_all
 from scenarios.schema.document import Scenario
 from scenarios.simulation.loop import VirtualLoop

@@ -9,8 +9,9 @@ from contextlib import asynccontextmanager
 import structlog
 
 from ledger_core import KeyPair
-from parking_agent import DriverSilentError, ParkingSettings, TollSettings
+from parking_agent import ParkingSettings, TollSettings
 from parking_agent.agent import parking_device_host
+from parking_agent.errors import DriverSilentError
 from parking_agent.toll import KIND
 from tangleway.cli.watching.own_gates import gate_links
 from tangleway.dashboard.app import DashboardApp

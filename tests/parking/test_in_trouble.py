@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.schema.loading import load_scenario
-from scenarios.simulation import Plant
+from scenarios.simulation.injected_bugs import Plant
 from scenarios.simulation.play import simulate
 from tests.support.shares import slow_after
 

@@ -6,15 +6,8 @@ from msgspec.structs import replace
 
 from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
 from parking_agent.parking_seller import ParkingSeller
-from tangleway.negotiation import (
-    PAID_LATER,
-    PAY_LATER,
-    UNKNOWN_STAY,
-    WAY_IS_FREE,
-    Cfp,
-    DialogueState,
-    Needs,
-)
+from tangleway.negotiation import PAID_LATER, UNKNOWN_STAY, WAY_IS_FREE, Cfp, DialogueState, Needs
+from tangleway.negotiation.messages import PAY_LATER
 from tests.parking import bench
 from tests.parking.real_cars import LEFT, PASS_S, Car, RealPark, Start, debtor, fee, unknown_exit
 from tests.support.parking.loop_gate import LOOP_GATE, RELAY_GATE

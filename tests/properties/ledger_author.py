@@ -12,7 +12,6 @@ import numpy as np
 from hypothesis import strategies as st
 
 from ledger_core import (
-    MICROSECONDS,
     RECORD,
     SUPPLY_MAX,
     KeyPair,
@@ -28,6 +27,7 @@ from ledger_core import (
     settle,
     transfer,
 )
+from ledger_core.limits import MICROSECONDS
 
 NETWORK = 7
 SUPPLY = 10_000

@@ -18,12 +18,8 @@ from tangleway.negotiation import (
     Tariff,
     Terms,
     Usage,
-    check_chunk,
-    check_step,
-    cost_at,
-    extend,
-    next_chunk,
 )
+from tangleway.negotiation.bill import check_chunk, check_step, cost_at, extend, next_chunk
 from tests.support.dialogues.cast import TERMS
 
 POWER_W = TERMS.limits.power_w_max

@@ -21,7 +21,6 @@ from tangleway.negotiation import (
     Dialogue,
     Element,
     ElementKind,
-    EventKind,
     ExternalEvent,
     Limits,
     Performative,
@@ -35,7 +34,7 @@ from tangleway.negotiation import (
     exposure,
 )
 from tangleway.negotiation.dialogue import BUYER, Transition
-from tangleway.negotiation.states import sends
+from tangleway.negotiation.states import EventKind, sends
 from tests.properties.dialogue_invariants import World, check, check_exposure
 from tests.properties.dialogue_world import (
     RATED_W,

@@ -20,7 +20,6 @@ from hypothesis.stateful import (
 )
 
 from ledger_core import (
-    MICROSECONDS,
     KeyPair,
     Ledger,
     PlainLedger,
@@ -35,6 +34,7 @@ from ledger_core import (
     settle,
     transfer,
 )
+from ledger_core.limits import MICROSECONDS
 from tests.support.ledger.signing import signed
 
 SUPPLY = 1_000

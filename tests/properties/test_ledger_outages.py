@@ -12,17 +12,8 @@ from shutil import copytree, rmtree
 
 import pytest
 
-from ledger_core import (
-    MICROSECONDS,
-    SIGNATURES_MAX,
-    KeyPair,
-    Note,
-    Records,
-    Verdict,
-    cosign,
-    hold,
-    settle,
-)
+from ledger_core import SIGNATURES_MAX, KeyPair, Note, Records, Verdict, cosign, hold, settle
+from ledger_core.limits import MICROSECONDS
 from tangleway.node.cosigning import OldCopyGuard
 from tangleway.node.server import Node
 from tangleway.node.server.service_gate import SELLERS_FIRST_US

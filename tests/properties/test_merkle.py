@@ -7,18 +7,16 @@ from hypothesis import assume, given, strategies as st
 
 from ledger_core import (
     CheckFailedError,
-    ConsistencyError,
     Frontier,
     InclusionError,
-    consistency_proof,
     inclusion_proof,
     read_from_tiles,
     root_at,
-    tile_content,
-    tiles_between,
-    verify_consistency,
     verify_inclusion,
 )
+from ledger_core.errors import ConsistencyError
+from ledger_core.proofs.merkle_proofs import consistency_proof, verify_consistency
+from ledger_core.proofs.tiles import tile_content, tiles_between
 from tests.support.ledger.stored_tree import StoredTree, numbered, rows_of, tree_of
 
 SIZE_MAX = 700

@@ -15,23 +15,26 @@ from itertools import pairwise
 import msgspec
 from hypothesis import given, strategies as st
 
-from charger_agent import OutletStay as ChargingStay, Pricing, present_tariff, share_power
+from charger_agent import OutletStay as ChargingStay, share_power
 from charger_agent.drivers.simulated import SimulatedCharger
-from parking_agent import Barrier, ParkingPricing, Stay as ParkingStay, parking_tariff
-from tangleway.negotiation import Element, ElementKind, Tariff, check_step, conceded_tariff
+from charger_agent.policy import Pricing, present_tariff
+from parking_agent import ParkingPricing
+from parking_agent.car_parks.bays import Stay as ParkingStay
+from parking_agent.drivers.simulated import Barrier
+from parking_agent.policy import parking_tariff
+from tangleway.negotiation import Element, ElementKind, Tariff, conceded_tariff
+from tangleway.negotiation.bill import check_step
 from tests.support.bench_clock import BenchClock
 from tests.support.drivers.setups import driver_setup
-from vehicle_agent import (
+from vehicle_agent import BatteryModel, load_policy
+from vehicle_agent.battery import Battery, CurvePoint
+from vehicle_agent.simulated.market.policy import (
     POLICIES,
-    Battery,
-    BatteryModel,
-    CurvePoint,
     Offer,
     OfferConditions,
     choose,
     counter_offer,
     is_acceptable,
-    load_policy,
 )
 
 seconds = st.floats(0, 5_000, allow_nan=False)

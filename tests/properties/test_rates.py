@@ -5,7 +5,8 @@ import zoneinfo
 
 from hypothesis import given, strategies as st
 
-from tangleway.negotiation import Element, ElementKind, Rate, Tariff, Usage, laid_along, rate_at
+from tangleway.negotiation import Element, ElementKind, Rate, Tariff, Usage, rate_at
+from tangleway.negotiation.rates import laid_along
 from tangleway.negotiation.terms import BANDS_MAX
 
 BERLIN = zoneinfo.ZoneInfo("Europe/Berlin")

@@ -7,7 +7,6 @@ import numpy as np
 from hypothesis import given, settings, strategies as st
 
 from ledger_core import (
-    MICROSECONDS,
     Frontier,
     Ledger,
     PlainLedger,
@@ -18,6 +17,7 @@ from ledger_core import (
     record_ids,
 )
 from ledger_core.engines.numpy_judging import NumpyJudging
+from ledger_core.limits import MICROSECONDS
 from ledger_core.validator import Judging
 from tests.properties.ledger_author import GENESIS, PRELUDE, START_US, STEPS, Author, Step, as_batch
 from tests.properties.memory_archive import MemoryArchive

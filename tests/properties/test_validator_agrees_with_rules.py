@@ -8,7 +8,6 @@ import pytest
 from hypothesis import given, settings, strategies as st
 
 from ledger_core import (
-    MICROSECONDS,
     Ledger,
     PlainLedger,
     Records,
@@ -19,6 +18,7 @@ from ledger_core import (
     verify_batch,
 )
 from ledger_core.engines.numpy_judging import NumpyJudging
+from ledger_core.limits import MICROSECONDS
 from tests.properties.ledger_author import (
     GENESIS,
     PRELUDE,

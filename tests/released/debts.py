@@ -16,9 +16,10 @@ import msgspec
 from charger_agent import OutletSettings
 from ledger_core import Kind, UnavailableError
 from parking_agent.agent import ParkingAgent
-from tangleway.kiosk import SaleStage
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import DeviceFailedError, Refunds
+from tangleway.runtime import Refunds
+from tangleway.runtime.errors import DeviceFailedError
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.patience import beside
 from tests.support.town.cars import SQUARE, car

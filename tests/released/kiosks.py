@@ -14,7 +14,8 @@ from pathlib import Path
 from unittest.mock import patch
 
 from ledger_core import UnavailableError
-from tangleway.kiosk import CardReaders, SaleStage
+from tangleway.kiosk.rfid.readers import CardReaders
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.released.debts import KilledError, kill, open_car_park, until
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids

@@ -17,7 +17,8 @@ from pathlib import Path
 import psycopg
 
 from tangleway.node import NodeSettings
-from tangleway.node.store import HEAD, Etcd
+from tangleway.node.store import Etcd
+from tangleway.node.store.head import HEAD
 from tangleway.operations.machines.database_roles import create_roles
 from tangleway.operations.machines.database_servers import DatabaseServers
 from tangleway.operations.machines.machine import TownMachine

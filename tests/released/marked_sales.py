@@ -12,7 +12,7 @@ from pathlib import Path
 
 from structlog import get_logger
 
-from charger_agent import MemoryNotes
+from charger_agent.drivers import MemoryNotes
 from charger_agent.drivers.ocpp.learned_quirks import NOTE, LearnedQuirksStore
 from tests.integration.support.marked_sale import store_marked_sale
 from tests.released.debts import KilledError, kill

@@ -12,7 +12,8 @@ from pathlib import Path
 
 from tangleway.capacity import BuildingMeter, ConnectionSetup, ImportCapacity
 from tangleway.capacity.building_load import PhasePowers
-from tangleway.runtime import ManualClock, MemoryJournal, end_tasks, pass_turns
+from tangleway.runtime import MemoryJournal, end_tasks, pass_turns
+from tangleway.runtime.clock import ManualClock
 from tests.released.marks import METER
 
 FUSE_A = 25

@@ -5,7 +5,7 @@ import json
 import pytest
 from structlog import get_logger
 
-from charger_agent import MemoryNotes
+from charger_agent.drivers import MemoryNotes
 from charger_agent.drivers.ocpp.learned_quirks import LearnedQuirksStore
 from ledger_core import TOKENS, using_currency
 from ledger_core.units import US_PER_S

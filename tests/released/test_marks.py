@@ -9,7 +9,8 @@ from tangleway.capacity import BuildingMeter, ConnectionSetup, ImportCapacity
 from tangleway.capacity.building_load import PhasePowers
 from tangleway.node.store.copy_mark import CopyMark
 from tangleway.node.store.data_directory import DataDirectory
-from tangleway.runtime import ManualClock, MemoryJournal, pass_turns
+from tangleway.runtime import MemoryJournal, pass_turns
+from tangleway.runtime.clock import ManualClock
 from tests.released.marks import CONNECTION_W, DOUBTS, METER
 from tests.released.releases import recorded
 from tests.support.patience import beside

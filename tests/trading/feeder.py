@@ -3,13 +3,9 @@
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from tangleway.extras.grid import (
-    FEEDER_ROLE,
-    CapacityPricing,
-    FeederAgent,
-    FeederSettings,
-    FeederSite,
-)
+from tangleway.extras.grid import FeederAgent, FeederSettings, FeederSite
+from tangleway.extras.grid.agent import FEEDER_ROLE
+from tangleway.extras.grid.policy import CapacityPricing
 from tangleway.negotiation import Booking, Needs, Service
 from tangleway.runtime import BuyerSession, ClockSettings
 from tests.support.patience import beside

@@ -10,7 +10,8 @@ from datetime import UTC, datetime
 
 import structlog
 
-from charger_agent import OutletSettings, Pricing, SharedParts
+from charger_agent import OutletSettings, SharedParts
+from charger_agent.policy import Pricing
 from charger_agent.sale.charging_seller import ChargingSeller
 from ledger_core.units import US_PER_S
 from tangleway.runtime import DevicePorts, SellerSessions

@@ -5,8 +5,9 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from charger_agent import OutletSettings, Pricing
+from charger_agent import OutletSettings
 from charger_agent.drivers.simulated import SimulatedCharger
+from charger_agent.policy import Pricing
 from charger_agent.sale.between_bills import UNPLUG_S
 from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason
 from tangleway.runtime import BuyerSession, DriverSilentError

@@ -6,13 +6,15 @@ from typing import Any
 
 import pytest
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from charger_agent.sale.charging_seller import ChargingSeller
 from parking_agent import ParkingPricing, TollPricing
 from parking_agent.gates.toll_seller import TollGateSeller
 from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import HourPrice, Needs, Service
-from tangleway.runtime import DevicePorts, EarlyArrivalError, ManualClock
+from tangleway.runtime import DevicePorts
+from tangleway.runtime.clock import ManualClock
+from tangleway.runtime.errors import EarlyArrivalError
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import TOLL, car_park, charger, gate, tariff
 

@@ -2,7 +2,7 @@
 
 from unittest import mock
 
-from tangleway.extras.grid import granted
+from tangleway.extras.grid.buyer import granted
 from tangleway.negotiation import Needs, Service, State
 from tangleway.runtime import BuyerSession, ClockSettings
 from tests.support.town.shopper import shopper

@@ -8,16 +8,8 @@ from unittest import mock
 import pytest
 
 from charger_agent import OutletSettings
-from tangleway.negotiation import (
-    Envelope,
-    Meter,
-    Reading,
-    SellerDialogue,
-    Service,
-    State,
-    next_chunk,
-    seal,
-)
+from tangleway.negotiation import Envelope, Meter, Reading, SellerDialogue, Service, State, seal
+from tangleway.negotiation.bill import next_chunk
 from tangleway.runtime import BuyerSession, CorrectedClock, DriverSilentError, PlaceState
 from tangleway.runtime.sessions.interruptions import RESUMPTIONS_MAX
 from tangleway.runtime.sessions.pause_watch import PAUSED_LOOK_S

@@ -19,10 +19,10 @@ from tangleway.extras.till.sold_tokens import TokenSale, notes_of_sale
 from tangleway.extras.till.spent_tokens import SpentTokens
 from tangleway.extras.till.token_store import HELD_NOTE
 from tangleway.negotiation import Service
-from tangleway.node import Answer, RequestRefusedError
+from tangleway.node import Answer
+from tangleway.node.errors import RequestRefusedError
 from tangleway.runtime import (
     Address,
-    DeviceFailedError,
     JournalDamagedError,
     LedgerUnavailableError,
     MemoryLink,
@@ -31,6 +31,7 @@ from tangleway.runtime import (
     read_news,
 )
 from tangleway.runtime.debts import DEBT_NOTE
+from tangleway.runtime.errors import DeviceFailedError
 from tangleway.runtime.sessions.receipts import ReceiptFetcher
 from tests.support.dashboard.page_text import lines_of, text
 from tests.support.dashboard.received import at, model_of, news

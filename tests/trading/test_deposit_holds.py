@@ -6,7 +6,7 @@ from unittest import mock
 import msgspec
 import pytest
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from ledger_core import Hold
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import Cancel, Chunk, Failure, Service, Start, State, Terms

@@ -7,8 +7,9 @@ from copy import deepcopy
 
 import pytest
 
-from charger_agent import OutletSettings, Pricing
+from charger_agent import OutletSettings
 from charger_agent.drivers import cable_of
+from charger_agent.policy import Pricing
 from ledger_core import Verdict
 from tangleway.negotiation import (
     SLICES_TO_KNOW,

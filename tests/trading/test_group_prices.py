@@ -7,12 +7,13 @@ import msgspec
 import pytest
 from structlog.testing import capture_logs
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from parking_agent import ParkingPricing, TollPricing
 from tangleway.basics.own_code import lent_name
 from tangleway.buying import CardBuyer, PurchaseOrder
 from tangleway.negotiation import Element, ElementKind, Service, Tariff
-from tangleway.pricing import PriceGroup, discounted
+from tangleway.pricing.buyer_prices import discounted
+from tangleway.pricing.settings import PriceGroup
 from tangleway.runtime import AgentSettings, BuyerSessions
 from tangleway.settings import SettingsError
 from tangleway.wallet import encode_address

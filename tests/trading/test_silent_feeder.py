@@ -4,7 +4,7 @@ from contextlib import asynccontextmanager
 
 from charger_agent.power.grid_connection import connection_alerts
 from tangleway.capacity import QUARTER_S, ImportCapacity
-from tangleway.extras.grid import BookingSettings, CapacityBuyer
+from tangleway.extras.grid.buyer import BookingSettings, CapacityBuyer
 from tangleway.runtime import AgentSettings, ClockSettings
 from tests.support.patience import beside
 from tests.support.town.town import LEDGER, Town

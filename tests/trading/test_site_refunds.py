@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 from structlog.testing import capture_logs
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from charger_agent.staff import SiteCommand
 from charger_agent.staff.refunding import refund
 from ledger_core import InputError, RefusedError, format_amount

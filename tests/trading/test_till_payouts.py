@@ -6,8 +6,9 @@ from contextlib import contextmanager
 import pytest
 
 from ledger_core import Kind, Records, RefusedError, UnavailableError, transfer
-from tangleway.node import Answer, LimitSettings
+from tangleway.node import Answer
 from tangleway.node.server.admission import AdmissionLimits
+from tangleway.node.settings import LimitSettings
 from tangleway.runtime import MemoryJournal
 from tests.support.town.memory_ledger import NETWORK
 from tests.support.town.till import (

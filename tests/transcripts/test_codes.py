@@ -4,8 +4,6 @@ import msgspec
 import pytest
 
 from tangleway.negotiation import (
-    ENTRY_OPENS,
-    PAY_LATER,
     WAY_IS_FREE,
     Cancel,
     Cause,
@@ -18,7 +16,7 @@ from tangleway.negotiation import (
     unseal,
 )
 from tangleway.negotiation.endings import PlaceTakenReason
-from tangleway.negotiation.messages import ReasonDetail, only_asked
+from tangleway.negotiation.messages import ENTRY_OPENS, PAY_LATER, ReasonDetail, only_asked
 from tangleway.runtime import PlaceTakenError
 from tests.support.dialogues.cast import CALL
 from tests.support.dialogues.scenes import (

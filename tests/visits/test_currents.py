@@ -8,7 +8,7 @@ import random
 
 import pytest
 
-from charger_agent import CircuitSettings
+from charger_agent.settings import CircuitSettings
 from tangleway.capacity import MeterSettings
 from tests.visits.small_site import AMPERE_W, arrive, get_habit, open_stations
 from tests.visits.stage import visit

@@ -6,7 +6,8 @@ from msgspec.structs import replace
 from charger_agent import OutletSettings
 from charger_agent.devices import connect_outlets, new_drivers
 from charger_agent.power.limit_check import unkept_limits
-from tangleway.runtime import DevicePorts, ManualClock
+from tangleway.runtime import DevicePorts
+from tangleway.runtime.clock import ManualClock
 from tests.support.town.shops import charger
 from tests.visits.stage import visit
 

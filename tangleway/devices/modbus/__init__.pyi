@@ -14,9 +14,7 @@ from .register_map import (
     DeviceOptions as DeviceOptions,
     MeasuredRegister as MeasuredRegister,
     MeterMap as MeterMap,
-    ModbusLink as ModbusLink,
     ModbusRegister as ModbusRegister,
     Words as Words,
-    known_maps as known_maps,
     load_map as load_map,
 )

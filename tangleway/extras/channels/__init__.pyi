@@ -1,7 +1,3 @@
-from . import (
-    data_seller as data_seller,
-    readers as readers,
-)
 from .agents import (
     PUBLISHER_ROLE as PUBLISHER_ROLE,
     ChannelSettings as ChannelSettings,
@@ -19,23 +15,8 @@ from .commitments import (
     COMMIT_EVERY_S as COMMIT_EVERY_S,
     Commitments as Commitments,
 )
-from .data_seller import (
-    MESSAGES_PER_SLICE as MESSAGES_PER_SLICE,
-    DataSeller as DataSeller,
-)
-from .errors import (
-    ChannelError as ChannelError,
-    ChannelRefusedError as ChannelRefusedError,
-    ChannelStateError as ChannelStateError,
-    ForgedFrameError as ForgedFrameError,
-    MessageTooLargeError as MessageTooLargeError,
-)
-from .evidence import (
-    EvidenceFile as EvidenceFile,
-    ReceiptEvidence as ReceiptEvidence,
-    SliceEvidence as SliceEvidence,
-    read_evidence as read_evidence,
-)
+from .errors import ChannelRefusedError as ChannelRefusedError, ForgedFrameError as ForgedFrameError
+from .evidence import EvidenceFile as EvidenceFile
 from .frames import (
     Channel as Channel,
     KeyReader as KeyReader,
@@ -49,11 +30,6 @@ from .publisher import (
     Publisher as Publisher,
     SliceNumbers as SliceNumbers,
 )
-from .publishing import (
-    publish_each as publish_each,
-    ways_to_readers as ways_to_readers,
-    witnessed as witnessed,
-)
 from .readers import (
     AccessLog as AccessLog,
     Reader as Reader,
@@ -61,9 +37,6 @@ from .readers import (
 )
 from .reading import (
     read_and_pay as read_and_pay,
-)
-from .sources import (
-    messages_from as messages_from,
 )
 from .subscriber import (
     ChannelMessage as ChannelMessage,
@@ -73,8 +46,4 @@ from .topics import (
     ChannelTopic as ChannelTopic,
     topic_of as topic_of,
     topics_of_adverts as topics_of_adverts,
-)
-from .verification import (
-    Findings as Findings,
-    verify_evidence as verify_evidence,
 )

@@ -1,7 +1,3 @@
-from .errors import (
-    ForgedTokenError as ForgedTokenError,
-    SpentTokenError as SpentTokenError,
-)
 from .reserves import (
     TillReserves as TillReserves,
     till_reserves as till_reserves,
@@ -9,11 +5,7 @@ from .reserves import (
 from .spent_tokens import (
     SpentTokens as SpentTokens,
 )
-from .till import (
-    TILL_ROLE as TILL_ROLE,
-    TillAgent as TillAgent,
-    TillSettings as TillSettings,
-)
+from .till import TILL_ROLE as TILL_ROLE, TillAgent as TillAgent
 from .token_store import (
     TokenStore as TokenStore,
 )

@@ -93,25 +93,10 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
         """The latest time that the site may give for the owner's cable. [µs since 1970]"""
         return self.sent_us + CABLE_LAG_US
 
-    @property
-    def is_from_known_cable(self) -> bool:
-        """Whether a car has sent the id, and the station knows through which cable."""
-        return self.is_car and self.is_certain
-
     def cable_us(self, place: str) -> int:
         """Return when an outlet's cable came; 0 if that is unknown. [µs since the Unix epoch]"""
         before_s = self.plugged_before_s.get(place)
         return 0 if before_s is None else self.read_us - before_s * US_PER_S
-
-    def new_cables_us(self, *, beside: str) -> list[int]:
-        """Return the times of the cables that came within `PLUG_IN_US`. [µs since the Unix epoch]
-
-        Args:
-            beside: The outlet to leave out. If it is faulty, its cable has no name, and stays in.
-        """
-        named_s = (age_s for place, age_s in self.plugged_before_s.items() if place != beside)
-        ages_us = (age_s * US_PER_S for age_s in (*named_s, *self.other_cables_s))
-        return [self.read_us - age_us for age_us in ages_us if age_us <= PLUG_IN_US]
 
 
 async def price_for_waiting_car(kiosk: Kiosk, presented: PresentedId) -> ShownPrice:

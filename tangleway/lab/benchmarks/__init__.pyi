@@ -1,7 +1,4 @@
-from .catalogue import (
-    CATALOGUE as CATALOGUE,
-    measured as measured,
-)
+from .catalogue import measured as measured
 from .options import (
     RUNS as RUNS,
     RUNS_QUICK as RUNS_QUICK,
@@ -10,16 +7,4 @@ from .options import (
 from .page import (
     write_page as write_page,
 )
-from .report import (
-    SCHEMA as SCHEMA,
-    Document as Document,
-    Machine as Machine,
-    Peer as Peer,
-    Result as Result,
-    as_json as as_json,
-    encode as encode,
-    measure as measure,
-    summarize as summarize,
-    table as table,
-    this_machine as this_machine,
-)
+from .report import Document as Document, as_json as as_json, encode as encode, table as table

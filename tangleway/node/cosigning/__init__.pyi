@@ -1,5 +1,4 @@
 from .changes import (
-    FILE_ENDING as FILE_ENDING,
     PACKED_SIZE_MAX as PACKED_SIZE_MAX,
     follow_changes as follow_changes,
     former_logs as former_logs,

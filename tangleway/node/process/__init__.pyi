@@ -7,10 +7,8 @@ from .clock import (
     check_time as check_time,
     clock_warning as clock_warning,
     confirm_clock as confirm_clock,
-    is_synchronised as is_synchronised,
     local_time_text as local_time_text,
     now_us as now_us,
-    uptime_us as uptime_us,
 )
 from .engine_start import EngineStart as EngineStart
 from .exposition import NodeExposition as NodeExposition, ValidatorExposition as ValidatorExposition

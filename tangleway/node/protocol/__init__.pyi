@@ -1,11 +1,9 @@
 from .codec import (
     Message as Message,
     decode_reply as decode_reply,
-    decode_request as decode_request,
     encode as encode,
     receive_request as receive_request,
     refuse as refuse,
-    request_number as request_number,
 )
 from .events import (
     AcceptedHeader as AcceptedHeader,
@@ -20,7 +18,6 @@ from .events import (
     encode_event as encode_event,
 )
 from .limits import (
-    FRAMES_MAX as FRAMES_MAX,
     HISTORY_MAX as HISTORY_MAX,
     LOG_PART_BATCHES as LOG_PART_BATCHES,
     LOG_PART_RECORDS as LOG_PART_RECORDS,

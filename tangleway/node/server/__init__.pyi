@@ -1,7 +1,4 @@
-from . import (
-    late_vouchers as late_vouchers,
-    submission as submission,
-)
+from . import late_vouchers as late_vouchers
 from .admission import AdmissionQueue as AdmissionQueue
 from .announcer import Announcer as Announcer
 from .node import Node as Node

@@ -26,12 +26,7 @@ from .database import (
 )
 from .etcd import Etcd as Etcd, EtcdKey as EtcdKey
 from .genesis import read_genesis as read_genesis, write_genesis as write_genesis
-from .head import (
-    HEAD as HEAD,
-    HeadWriter as HeadWriter,
-    LedgerHead as LedgerHead,
-    claim_head as claim_head,
-)
+from .head import HeadWriter as HeadWriter, LedgerHead as LedgerHead, claim_head as claim_head
 from .ledger_place import check_place as check_place, note_place as note_place
 from .opening import (
     OpenedLedger as OpenedLedger,

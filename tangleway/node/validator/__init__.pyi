@@ -1,4 +1,3 @@
-from .__main__ import main as main
 from .follow import (
     Follower as Follower,
     follow_forever as follow_forever,

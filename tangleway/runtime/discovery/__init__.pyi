@@ -1,9 +1,6 @@
 from .adverts import (
     Advert as Advert,
 )
-from .directory import (
-    Directory as Directory,
-)
 from .discovery import (
     Discovery as Discovery,
 )
@@ -25,8 +22,4 @@ from .telemetry import (
     public_id as public_id,
     read_news as read_news,
 )
-from .watching import (
-    BrokerNews as BrokerNews,
-    watch_network as watch_network,
-    watch_telemetry as watch_telemetry,
-)
+from .watching import BrokerNews as BrokerNews, watch_network as watch_network

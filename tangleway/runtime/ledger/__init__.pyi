@@ -14,15 +14,12 @@ from .payment_fate import (
     ACCEPTED as ACCEPTED,
     PaymentFate as PaymentFate,
     PaymentPorts as PaymentPorts,
-    can_never_be_accepted as can_never_be_accepted,
     find_payment as find_payment,
     submit_payment as submit_payment,
 )
 from .port import (
     AccountLike as AccountLike,
     AnswerLike as AnswerLike,
-    BackwardLedger as BackwardLedger,
-    HoldStatusLike as HoldStatusLike,
     InstantBalances as InstantBalances,
     LedgerPort as LedgerPort,
     LinkedLedger as LinkedLedger,

@@ -55,7 +55,6 @@ from .topics import (
     subscription as subscription,
 )
 from .transport import (
-    FRAME_SIZE_MAX as FRAME_SIZE_MAX,
     Connection as Connection,
     Listener as Listener,
     SupportsAddresses as SupportsAddresses,

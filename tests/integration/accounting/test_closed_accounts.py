@@ -15,13 +15,14 @@ from ledger_core import TOKEN, Currency, using_currency
 from tangleway.cli.example import examples_folder
 from tangleway.negotiation import DialogueState
 from tangleway.operations.folders.own_sales import own_sellers
-from tangleway.runtime import ManualClock, SqlJournal
+from tangleway.runtime import SqlJournal
 from tangleway.runtime.accounts import (
     SalesBook,
     chosen_zone,
     save_period,
     with_chosen_utc,
 )
+from tangleway.runtime.clock import ManualClock
 from tangleway.settings import load
 from tests.integration.support.dated_sales import AMSTERDAM, SQUARE, at, refund, sell
 from tests.integration.support.exported_sales import SETTINGS, entry_of

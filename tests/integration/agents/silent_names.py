@@ -9,7 +9,7 @@ from pathlib import Path
 
 from ledger_core import KeyPair
 from tangleway.node.client import LedgerClient
-from tangleway.runtime import ZmqTransport
+from tangleway.runtime.links import ZmqTransport
 from tests.support.processes.servers import LiveNode, live_node
 
 KEY = KeyPair.from_seed(bytes(32))

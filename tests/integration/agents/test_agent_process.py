@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from ledger_core import KeyPair
-from tangleway.runtime import SystemClock, embedded_broker, watch_telemetry
+from tangleway.runtime import SystemClock, embedded_broker
+from tangleway.runtime.discovery.watching import watch_telemetry
 from tangleway.settings import write_key
 from tests.support.patience import until
 from tests.support.processes.forked_process import ForkedProcess, template

@@ -18,10 +18,12 @@ from ledger_core import (
 )
 from tangleway.negotiation import DialogueState, Service, verify_session_receipt
 from tangleway.node import PrunedError, Transaction
-from tangleway.runtime import BuyerSession, DeviceFailedError, ReceiptNote, ReceiptState, Refunds
+from tangleway.runtime import BuyerSession, Refunds
 from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
 from tangleway.runtime.debts import DEBT_NOTE
+from tangleway.runtime.errors import DeviceFailedError
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
+from tangleway.runtime.journal.receipt_notes import ReceiptNote, ReceiptState
 from tangleway.runtime.sessions.refunds import Refund
 from tests.support.town.memory_ledger import POLICY
 from tests.support.town.purchases import note, paid

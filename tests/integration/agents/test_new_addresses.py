@@ -12,7 +12,8 @@ import structlog
 
 from ledger_core import KeyPair
 from tangleway.alerts.faults import Faults
-from tangleway.runtime import MemoryJournal, SystemClock, ZmqTransport
+from tangleway.runtime import MemoryJournal, SystemClock
+from tangleway.runtime.links import ZmqTransport
 from tangleway.runtime.sessions import seller_sockets
 from tests.support.patience import PATIENCE_S, beside, until
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from ledger_core import Kind
 from tangleway.negotiation import Service, State, verify_session_receipt
 from tests.support.town.memory_ledger import POLICY

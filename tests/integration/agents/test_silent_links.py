@@ -8,7 +8,8 @@ import pytest
 from ledger_core import KeyPair
 from tangleway.basics import silence
 from tangleway.node import LedgerClient, NodeSilentError
-from tangleway.runtime import SystemClock, ZmqPublisher, ZmqSubscriber, ZmqTransport
+from tangleway.runtime import SystemClock, ZmqPublisher, ZmqSubscriber
+from tangleway.runtime.links import ZmqTransport
 from tests.support.node.street_server import NODE_PAIR, serving
 from tests.support.patience import PATIENCE_S, beside, until
 from tests.support.tunnel import Tunnel

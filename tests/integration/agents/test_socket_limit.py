@@ -9,7 +9,7 @@ import zmq
 
 from ledger_core import KeyPair
 from tangleway.basics.connections import SOCKETS_PER_AGENT, allow_many_files, allowed_files
-from tangleway.runtime import ZmqTransport
+from tangleway.runtime.links import ZmqTransport
 from tests.support.processes.servers import PATIENCE_S
 
 SELLER = KeyPair.from_seed(bytes([1] * 32))

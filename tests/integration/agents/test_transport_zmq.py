@@ -9,7 +9,9 @@ import zmq
 import zmq.asyncio
 
 from ledger_core import KeyPair, curve_public_key
-from tangleway.runtime import FRAME_SIZE_MAX, EndpointError, Listener, ZmqTransport
+from tangleway.runtime import EndpointError, Listener
+from tangleway.runtime.links import ZmqTransport
+from tangleway.runtime.links.transport import FRAME_SIZE_MAX
 from tests.support.processes.servers import PATIENCE_S
 
 SELLER = KeyPair.from_seed(bytes([1] * 32))

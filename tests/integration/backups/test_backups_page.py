@@ -22,7 +22,6 @@ from tangleway.buying import read_card
 from tangleway.cli.wallet import secrets as wallet_secrets
 from tangleway.operations.folders.in_use import is_ledger_in_use
 from tangleway.wallet import (
-    Cost,
     OpenWallet,
     Seed,
     WrongPasswordError,
@@ -31,6 +30,7 @@ from tangleway.wallet import (
     keystore,
     open_keystore,
 )
+from tangleway.wallet.sealing import Cost
 from tests.support.manual_pages import FENCE, ROOT
 from tests.support.patience import until
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop, new_shop

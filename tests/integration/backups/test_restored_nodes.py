@@ -11,7 +11,8 @@ import pytest
 from ledger_core import UnavailableError
 from tangleway.node import write_policy
 from tangleway.node.audit import audit
-from tangleway.node.process import is_synchronised, now_us, uptime_us
+from tangleway.node.process import now_us
+from tangleway.node.process.clock import is_synchronised, uptime_us
 from tests.integration.support.validator_processes import policy_of, validators
 from tests.support.patience import until
 from tests.support.processes.node_process import ANN, BEN, CLEO, END_S, NodeSite, running_node

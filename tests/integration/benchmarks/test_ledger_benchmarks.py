@@ -4,8 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.lab.benchmarks import Result, growth, latency, node, parts, stored, toll
+from tangleway.lab.benchmarks import growth, latency, node, parts, stored, toll
 from tangleway.lab.benchmarks.options import Options
+from tangleway.lab.benchmarks.report import Result
 from tangleway.lab.benchmarks.stored import EMPTY
 
 

@@ -19,8 +19,8 @@ from tangleway.runtime import (
     Presence,
     SystemClock,
     Telemetry,
-    watch_telemetry,
 )
+from tangleway.runtime.discovery.watching import watch_telemetry
 from tests.support.patience import LOOK_S, until
 from tests.support.processes.servers import PATIENCE_S, free_port, mosquitto
 

@@ -18,16 +18,16 @@ from tangleway.node import LedgerClient
 from tangleway.settings import read_key, write_key
 from tangleway.wallet import (
     AccountGroup,
-    Cost,
     Seed,
     Teller,
     check_words,
     create_keystore,
     encode_address,
-    next_fresh_index,
     statement,
     write_secret,
 )
+from tangleway.wallet.account_group import next_fresh_index
+from tangleway.wallet.sealing import Cost
 from tests.integration.support.terminal import on_a_terminal
 from tests.support.processes.node_process import ANN, BEN, NODE_PAIR, NodeSite, running_node
 from tests.support.processes.running_command import COMMAND, run_here

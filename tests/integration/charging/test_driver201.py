@@ -3,7 +3,8 @@
 import asyncio
 from contextlib import AsyncExitStack
 
-from charger_agent import DriverNotes, MemoryNotes, load_driver, session_token
+from charger_agent import load_driver, session_token
+from charger_agent.drivers import DriverNotes, MemoryNotes
 from charger_agent.drivers.ocpp.charger import OcppCharger
 from tangleway.runtime import SystemClock
 from tests.support.drivers.setups import driver_setup

@@ -8,17 +8,15 @@ import pytest
 
 from charger_agent import (
     ConnectionState,
-    CostChunk,
-    CostStatus,
     DriverError,
-    DriverImplausibleError,
     DriverRefusedError,
     DriverSilentError,
-    SessionCost,
     StopReason,
     cost_of,
     session_of,
 )
+from charger_agent.drivers import CostChunk, CostStatus, SessionCost
+from charger_agent.errors import DriverImplausibleError
 from tangleway.lab.driver_suite.charger_suite import TOKEN
 from tangleway.lab.fakes import obey
 from tangleway.lab.fakes.everest import FakeEverest

@@ -17,9 +17,9 @@ from tangleway.extras.channels import (
     Publisher,
     Reader,
     Subscriber,
-    read_evidence,
-    verify_evidence,
 )
+from tangleway.extras.channels.evidence import read_evidence
+from tangleway.extras.channels.verification import verify_evidence
 from tangleway.runtime import BrokerLink, BrokerSettings, SystemClock, embedded_broker
 from tangleway.settings import write_key
 from tests.support.patience import PATIENCE_S, until

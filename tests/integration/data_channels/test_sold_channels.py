@@ -8,7 +8,6 @@ import pytest
 
 from ledger_core import KeyPair, Policy, log_key
 from tangleway.extras.channels import (
-    MESSAGES_PER_SLICE,
     PUBLISHER_ROLE,
     Channel,
     ChannelSettings,
@@ -19,6 +18,7 @@ from tangleway.extras.channels import (
     SliceKey,
     Subscriber,
 )
+from tangleway.extras.channels.data_seller import MESSAGES_PER_SLICE
 from tangleway.extras.channels.scenario.gives_wrong_keys import KeepsKeys
 from tangleway.negotiation import DialogueState, State
 from tangleway.runtime import (

@@ -14,8 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from charger_agent import ChargerSettings, OutletSettings, Pricing
+from charger_agent import ChargerSettings, OutletSettings
 from charger_agent.agent import ChargerAgent
+from charger_agent.policy import Pricing
 from ledger_core import TOKEN
 from tangleway.buying import CardBuyer, PurchaseOrder, find_sellers
 from tangleway.runtime import ClockSettings, embedded_broker

@@ -11,13 +11,8 @@ from pathlib import Path
 import aiomqtt
 import pytest
 
-from parking_agent import (
-    DriverError,
-    DriverFaultedError,
-    DriverSilentError,
-    Position,
-    RetainedCommandError,
-)
+from parking_agent import DriverError, DriverFaultedError, Position
+from parking_agent.errors import DriverSilentError, RetainedCommandError
 from tangleway.lab.fakes import obey
 from tangleway.runtime import BrokerSettings, pass_turns
 from tests.support.drivers.relay_rig import PATIENCE_S, RelayRig, on_bench

@@ -15,21 +15,19 @@ import pytest
 from charger_agent.drivers.ocpp.transactions import card_starts, kiosk_link
 from ledger_core import TOKEN, RefusedError
 from tangleway.buying import OfferRefusedError
-from tangleway.kiosk import (
-    CardReaders,
-    Kiosk,
-    LinkedIds,
-    PaymentServiceUnavailableError,
-    PrepaidCards,
-    PresentedId,
-    SaleStage,
-)
+from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.desk import Desk
+from tangleway.kiosk.errors import PaymentServiceUnavailableError
+from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers import seller_offers
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.rfid import presented_ids
 from tangleway.kiosk.rfid.link_requests import LINK_S
+from tangleway.kiosk.rfid.linked_ids import LinkedIds
+from tangleway.kiosk.rfid.presented_ids import PresentedId
+from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sales import reserved_money as reservations
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.runtime import SystemClock, serve_operator_socket
 from tests.integration.support.charging_street import ENERGY_PRICE, Bank, simulation_speed
 from tests.integration.support.mill import CAR_W, Mill, open_mill

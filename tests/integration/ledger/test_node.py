@@ -15,14 +15,8 @@ import numpy as np
 import pytest
 
 from ledger_core import RECORD, KeyPair, Records, Verdict, data, hold, settle
-from tangleway.node import (
-    AcceptedEvent,
-    Event,
-    LedgerClient,
-    LostEvents,
-    MetricsEvent,
-    NodeSilentError,
-)
+from tangleway.node import AcceptedEvent, Event, LedgerClient, LostEvents, NodeSilentError
+from tangleway.node.client.replies import MetricsEvent
 from tangleway.node.log import LocalLog
 from tangleway.node.protocol import RECORDS_MAX
 from tangleway.node.store import DataDirectory

@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from ledger_core import KeyPair, Records, Verdict, verify_receipt
-from tangleway.node import DataInUseError, LedgerClient, NodeSettings
+from tangleway.node import LedgerClient, NodeSettings
 from tangleway.node.audit import audit, find_ledger, stored_receipt
+from tangleway.node.errors import DataInUseError
 from tangleway.node.store import DataDirectory, open_stores
 from tangleway.settings import load
 from tests.integration.ledger.command_results import checked, tangleway

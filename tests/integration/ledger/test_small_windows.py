@@ -9,7 +9,8 @@ import numpy as np
 from msgspec.structs import replace
 
 from ledger_core import record_ids
-from tangleway.node import LimitSettings, ValidatorSettings
+from tangleway.node import ValidatorSettings
+from tangleway.node.settings import LimitSettings
 from tangleway.settings import dump, load
 from tests.integration.support.validator_processes import Validator, policy_of, put_policy
 from tests.support.processes.node_process import ANN, BEN, END_S, NodeSite, running_node

@@ -24,8 +24,8 @@ from ledger_core import (
     verify_checkpoint,
     verify_receipt,
 )
-from tangleway.node import NotFinalError, RequestRefusedError
 from tangleway.node.client.replies import AlarmEvent
+from tangleway.node.errors import NotFinalError, RequestRefusedError
 from tangleway.node.log import FIRST_DIGEST
 from tests.integration.support.validator_processes import key_of, policy_of, put_policy, validators
 from tests.support.patience import until

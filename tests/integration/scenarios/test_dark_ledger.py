@@ -6,7 +6,8 @@ import pytest
 
 from scenarios import find_scenario, load_scenario
 from scenarios.schema.document import Scenario
-from scenarios.simulation import Plant, simulate
+from scenarios.simulation import simulate
+from scenarios.simulation.injected_bugs import Plant
 from tests.integration.scenarios.simulated_failures import failures
 from tests.support.shares import slow_after
 

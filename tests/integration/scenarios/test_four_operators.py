@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from scenarios import TRUST_CHECKS, find_scenario
+from scenarios import find_scenario
+from scenarios.checks.trust_invariants import TRUST_CHECKS
 from tangleway.node import read_policy, write_policy
 from tests.support.processes.running_command import run_command, run_here
 

@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from ledger_core import RECEIPT_SIZE, KeyPair, Policy, log_key
+from ledger_core import KeyPair, Policy, log_key
+from ledger_core.proofs.receipts import RECEIPT_SIZE
 from scenarios.errors import DatabaseMissingError
 from scenarios.run.database_pair import postgres_programs
 from tangleway.node import write_policy

@@ -18,12 +18,13 @@ from ledger_core.engines.lanes import open_lanes
 from ledger_core.signatures import VERIFYING, Verify, verify_by_sodium
 from scenarios import find_scenario, load_scenario
 from scenarios.schema.document import Must, Scenario, TroubleTable
-from scenarios.simulation import Plant, simulate
+from scenarios.simulation import simulate
 from scenarios.simulation.client import NODE
+from scenarios.simulation.injected_bugs import Plant
 from scenarios.simulation.trouble import Trouble
 from scenarios.simulation.world import World
-from tangleway.runtime import ReceiptNote, ReceiptState
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
+from tangleway.runtime.journal.receipt_notes import ReceiptNote, ReceiptState
 from tangleway.runtime.sessions.payment_collector import PaymentCollector
 from tangleway.runtime.sessions.receipts import LONGEST_PAUSE_S
 from tests.integration.scenarios.simulated_failures import failures

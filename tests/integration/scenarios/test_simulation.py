@@ -14,7 +14,8 @@ import pytest
 from scenarios import data_worth, find_scenario, load_scenario
 from scenarios.reporting.page import page_of
 from scenarios.schema.document import Must, Scenario, TroubleTable
-from scenarios.simulation import Plant, Worker, outcomes, simulate
+from scenarios.simulation import Worker, outcomes, simulate
+from scenarios.simulation.injected_bugs import Plant
 from scenarios.simulation.world import World
 from tests.integration.scenarios.simulated_failures import failures
 from tests.integration.scenarios.town_without_till import town_without_till

@@ -15,8 +15,9 @@ from typing import Any, Protocol
 
 import msgspec
 
-from charger_agent import ChargerSettings, OutletSettings, Pricing
+from charger_agent import ChargerSettings, OutletSettings
 from charger_agent.agent import ChargerAgent
+from charger_agent.policy import Pricing
 from ledger_core import TOKEN, KeyPair
 from tangleway.negotiation import (
     DialogueState,
@@ -36,10 +37,10 @@ from tangleway.runtime import (
     LedgerSettings,
     Runtime,
     SystemClock,
-    ZmqTransport,
     open_runtime,
 )
 from tangleway.runtime.journal.journal import Entry
+from tangleway.runtime.links import ZmqTransport
 from tangleway.runtime.settings import ClockSettings
 from tangleway.settings import write_key
 from tangleway.wallet.funding import Grant, fund

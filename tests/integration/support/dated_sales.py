@@ -7,11 +7,11 @@ from msgspec.structs import replace
 
 from ledger_core import parse_records
 from tangleway.negotiation import DialogueState, Service
-from tangleway.runtime import ManualClock
 from tangleway.runtime.accounts import (
     SalesBook,
     SellerPeriod,
 )
+from tangleway.runtime.clock import ManualClock
 from tests.integration.support.exported_sales import entry_of
 from tests.support.records.sold import PARKED, sold
 

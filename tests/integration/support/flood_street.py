@@ -13,7 +13,8 @@ from subprocess import PIPE, Popen
 
 from websockets.asyncio.client import connect
 
-from charger_agent import ChargerSettings, OutletSettings, Pricing
+from charger_agent import ChargerSettings, OutletSettings
+from charger_agent.policy import Pricing
 from ledger_core import TOKEN
 from tangleway.basics.limits import STAKE
 from tangleway.buying import CardBuyer, PurchaseOrder, write_card

@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from charger_agent import ChargerSettings, OutletSettings, Pricing
+from charger_agent import ChargerSettings, OutletSettings
 from charger_agent.agent import ChargerAgent
+from charger_agent.policy import Pricing
 from ledger_core import Policy, log_key
 from tangleway.buying import CardBuyer, PrepaidCard
 from tangleway.node import write_policy

@@ -8,7 +8,8 @@ import pytest
 
 from tangleway.buying import CardBuyer, TripAccounts
 from tangleway.node import Account, LedgerClient, Transaction
-from tangleway.runtime import embedded_broker, open_runtime, reclaim_lost_holds, watch_telemetry
+from tangleway.runtime import embedded_broker, open_runtime, reclaim_lost_holds
+from tangleway.runtime.discovery.watching import watch_telemetry
 from tangleway.settings import load
 from tests.integration.support.charging_street import Bank
 from tests.integration.support.funded_agents import CAR, settings

@@ -12,11 +12,12 @@ import structlog
 
 from charger_agent import OutletSettings
 from charger_agent.devices import connect_outlets
-from charger_agent.drivers import DeviceBudget
+from charger_agent.drivers.contract import DeviceBudget
 from charger_agent.power.site_power import SitePower
 from charger_agent.station_outlet import OutletLoad
 from tangleway.capacity import MeterSettings
-from tangleway.runtime import DevicePorts, ManualClock, end_tasks
+from tangleway.runtime import DevicePorts, end_tasks
+from tangleway.runtime.clock import ManualClock
 from tests.ordinary.buildings.judge import LEAST_A, Record
 from tests.ordinary.buildings.plan import LEAVES_S, RUN_S, VOLTS
 from tests.support.chargers import mqtt_site

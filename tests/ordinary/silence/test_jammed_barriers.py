@@ -10,7 +10,7 @@ from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.gates.toll_seller import TollGateSeller
 from tangleway.alerts.alert import fault_alerts
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tests.ordinary.silence import parking
 from tests.parking.real_cars import Car, RealPark
 from tests.support.dialogues.memories import agreed, call_of, memory_of

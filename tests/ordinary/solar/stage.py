@@ -19,7 +19,8 @@ from tangleway.basics.own_code import failures_to
 from tangleway.capacity import MeterSettings, QuarterClock
 from tangleway.capacity.building_load import PhasePowers
 from tangleway.negotiation import CarDetails, Needs
-from tangleway.runtime import DevicePorts, ManualClock, end_tasks
+from tangleway.runtime import DevicePorts, end_tasks
+from tangleway.runtime.clock import ManualClock
 from tests.ordinary.solar.physics import Cable, Connection
 from tests.ordinary.solar.plan import OUTLET_A, STEP_S
 from tests.support.dialogues.cast import CALL, LIMITS, TERMS

@@ -10,7 +10,7 @@ from ledger_core import TOKEN
 from parking_agent import DevicePorts, ParkingPricing
 from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import Cfp, Needs, Service, State, Tariff, Terms, Usage
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tangleway.settings import load
 from tests.ordinary.tariffs.signs import HOUR
 from tests.support.dialogues.memories import agreed, memory_of

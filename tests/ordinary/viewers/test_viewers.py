@@ -4,7 +4,8 @@ import pytest
 
 from tangleway.dashboard import past_sales
 from tangleway.dashboard.drawing import sessions_title
-from tangleway.dashboard.model import SalesTotal, ShownSession, ledger_reducer, totals
+from tangleway.dashboard.model import ShownSession, ledger_reducer, totals
+from tangleway.dashboard.model.totals import SalesTotal
 from tests.ordinary.viewers.judge import faults, shown_figures
 from tests.ordinary.viewers.play import VIEWS, play
 from tests.support.shares import slow_after

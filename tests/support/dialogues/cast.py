@@ -23,8 +23,8 @@ from tangleway.negotiation import (
     Tariff,
     Terms,
     Voucher,
-    cost_at,
 )
+from tangleway.negotiation.bill import cost_at
 
 NOW_US = 1_800_000_000_000_000
 """When every transcript begins. [µs since the Unix epoch]"""

@@ -5,9 +5,10 @@ import random
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import AsyncExitStack, asynccontextmanager
 
-from parking_agent import BarrierSettings, DevicePorts, SensorSettings
+from parking_agent import BarrierSettings, DevicePorts
 from parking_agent.barriers import new_gate
 from parking_agent.parking_seller import ParkingSeller
+from parking_agent.settings import SensorSettings
 from tangleway.lab.fakes import find_fake, obey
 from tangleway.runtime import embedded_broker
 from tests.support.drivers.relay_rig import OPTION, LeapingClock

@@ -11,15 +11,10 @@ from typing import Any, Protocol, Self
 import aiomqtt
 import msgspec
 
-from parking_agent import (
-    BarrierSettings,
-    DevicePorts,
-    DriverSilentError,
-    GateDriver,
-    Position,
-    SensorSettings,
-)
+from parking_agent import BarrierSettings, DevicePorts, GateDriver, Position
 from parking_agent.barriers import new_gate
+from parking_agent.errors import DriverSilentError
+from parking_agent.settings import SensorSettings
 from tangleway.lab.driver_suite.gate_suite import GateRig
 from tangleway.lab.fakes import FakeDevice, find_fake, obey
 from tangleway.lab.fakes.broker_connection import BrokerConnection

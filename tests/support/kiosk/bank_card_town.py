@@ -9,15 +9,19 @@ from unittest.mock import patch
 
 from aiohttp import ClientSession, CookieJar
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from ledger_core import TOKEN, Currency
 from parking_agent import ParkingPricing
 from tangleway.alerts.alert import fault_alerts
 from tangleway.alerts.faults import Faults
 from tangleway.buying import CardBuyer
-from tangleway.kiosk import Kiosk, KioskSettings, LinkedIds, PrepaidCards, VisitorSale
+from tangleway.kiosk import KioskSettings
 from tangleway.kiosk.bank.records import PAYMENT_NOTE, BankPayment
 from tangleway.kiosk.bank.setup import bank_payments, bank_sales
+from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.kiosk import Kiosk
+from tangleway.kiosk.rfid.linked_ids import LinkedIds
+from tangleway.kiosk.sales.saved_sales import VisitorSale
 from tangleway.kiosk.web.pages import Pages
 from tangleway.kiosk.web.server import serve_pages
 from tangleway.runtime import JournalNotes

@@ -9,9 +9,11 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from charger_agent import OutletSettings, Pricing
+from charger_agent import OutletSettings
 from charger_agent.drivers.simulated import SimulatedCharger
-from tangleway.kiosk import CardReaders, PresentedId
+from charger_agent.policy import Pricing
+from tangleway.kiosk.rfid.presented_ids import PresentedId
+from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sales.running import LiveSale
 from tests.support.kiosk.linked_cards import TAP, linked_ids
 from tests.support.kiosk.town_kiosk import TownKiosk

@@ -1,7 +1,7 @@
 """RFID cards and cars that are linked to a kiosk's prepaid cards."""
 
 from charger_agent import OutletSettings
-from tangleway.kiosk import LinkedIds
+from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders, PresentedId
 from tests.support.kiosk.town_kiosk import TownKiosk
 from tests.support.town.shops import charger

@@ -8,7 +8,7 @@ import pytest
 from ledger_core import Kind, Records
 from ledger_core.units import S_PER_MINUTE
 from parking_agent import BarrierSettings, ParkingSettings
-from tangleway.kiosk import SaleStage, VisitorSale
+from tangleway.kiosk.sales.saved_sales import SaleStage, VisitorSale
 from tangleway.runtime import DriverSilentError
 from tests.support.kiosk.town_kiosk import SAME_PRICE, TownKiosk, town_kiosk
 from tests.support.parking.loop_gate import LOOP_GATE

@@ -9,11 +9,14 @@ from typing import Any
 from ledger_core import TOKENS, Currency
 from parking_agent import ParkingPricing
 from tangleway.buying import CardBuyer
-from tangleway.kiosk import Kiosk, KioskSettings, LinkedIds, PrepaidCards
+from tangleway.kiosk import KioskSettings
+from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.kiosk import Kiosk
+from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.web.pages import Pages
 from tangleway.kiosk.web.server import serve_pages
-from tangleway.pricing import PriceGroup
+from tangleway.pricing.settings import PriceGroup
 from tangleway.wallet import encode_address
 from tests.support.processes.servers import free_port
 from tests.support.town.shopper import shopper

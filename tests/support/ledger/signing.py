@@ -4,7 +4,8 @@ from collections.abc import Callable, Mapping
 from functools import cache
 from inspect import signature
 
-from ledger_core import MICROSECONDS, ZERO, KeyPair, Records
+from ledger_core import ZERO, KeyPair, Records
+from ledger_core.limits import MICROSECONDS
 
 START_US = 1_800_000_000 * MICROSECONDS
 

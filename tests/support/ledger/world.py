@@ -10,9 +10,7 @@ from dataclasses import dataclass, field
 import numpy as np
 
 from ledger_core import (
-    MICROSECONDS,
     RECORD,
-    Archive,
     KeyPair,
     Ledger,
     PlainLedger,
@@ -29,6 +27,8 @@ from ledger_core import (
     transfer,
 )
 from ledger_core.engines.numpy_judging import NumpyJudging
+from ledger_core.limits import MICROSECONDS
+from ledger_core.state import Archive
 from ledger_core.validator import Judging
 from tests.support.ledger.signing import START_US, signed
 

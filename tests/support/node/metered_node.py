@@ -9,9 +9,9 @@ from pathlib import Path
 
 from ledger_core import KeyPair, Records, Verdict, data, hold
 from tangleway.basics.limits import STAKE
-from tangleway.node import LimitSettings
 from tangleway.node.server import AdmissionQueue, Node
 from tangleway.node.server.stakes import StakeMeter
+from tangleway.node.settings import LimitSettings
 from tests.support.node.street import (
     ANN,
     BEN,

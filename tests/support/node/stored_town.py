@@ -9,7 +9,6 @@ from hashlib import sha256
 from pathlib import Path
 
 from ledger_core import (
-    MICROSECONDS,
     Checkpoint,
     Frontier,
     KeyPair,
@@ -32,6 +31,7 @@ from ledger_core import (
     transfer,
     validator_key,
 )
+from ledger_core.limits import MICROSECONDS
 from tangleway.node.cosigning import CheckpointRole, CheckpointStore, Tree
 from tangleway.node.log import LocalLog, LogEntry
 from tangleway.node.snapshots import SnapshotFolder

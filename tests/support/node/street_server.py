@@ -10,11 +10,12 @@ from pathlib import Path
 import zmq
 
 from ledger_core import Policy
-from tangleway.node import LedgerClient, LimitSettings
+from tangleway.node import LedgerClient
 from tangleway.node.protocol import Socket, client_socket, connect
 from tangleway.node.server import AdmissionQueue, Node
 from tangleway.node.server.admission import AdmissionLimits
 from tangleway.node.server.server import Server
+from tangleway.node.settings import LimitSettings
 from tests.support.node.street import NODE_PAIR, HandClock, notary_of, opened
 from tests.support.patience import PATIENCE_MS, PATIENCE_S
 

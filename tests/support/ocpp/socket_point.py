@@ -9,7 +9,8 @@ from typing import Any, TypeAlias
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.typing import Subprotocol
 
-from charger_agent import DriverNotes, MemoryNotes, SharedParts
+from charger_agent import SharedParts
+from charger_agent.drivers import DriverNotes, MemoryNotes
 from charger_agent.drivers.ocpp.v16.charge_point import Ocpp16Charger
 from tests.support.drivers.setups import driver_setup
 from tests.support.patience import PATIENCE_S, beside

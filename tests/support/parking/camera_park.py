@@ -8,7 +8,8 @@ from parking_agent import BarrierSettings, SensorSetup
 from parking_agent.cameras import APPROACH_S, PASS_S
 from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
 from parking_agent.settings import CameraSettings
-from tangleway.negotiation import ENTRY_OPENS, Needs, State, Terms
+from tangleway.negotiation import Needs, State, Terms
+from tangleway.negotiation.messages import ENTRY_OPENS
 from tangleway.runtime import MemoryJournal, end_tasks
 from tests.support.parking.loop_gate import RELAY_GATE
 from tests.support.parking.park_bench import DAY_S, SensedPark

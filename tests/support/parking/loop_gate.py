@@ -1,6 +1,7 @@
 """A barrier with a loop: its sensor reports the cars that the test lets come and go."""
 
-from parking_agent import Capability, GateDriverSetup, Position
+from parking_agent import Capability, Position
+from parking_agent.drivers import GateDriverSetup
 from parking_agent.drivers.simulated import SimulatedGate
 
 LOOP_GATE = "tests.support.parking.loop_gate:LoopGate"

@@ -5,8 +5,8 @@ import random
 from parking_agent import BarrierSettings, DevicePorts, Position
 from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import Cfp, DialogueState, Needs, Reading, Service, State, Terms, Usage
-from tangleway.runtime import ManualClock, MemoryJournal
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import MemoryJournal
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.parking.loop_gate import LOOP_GATE, LoopGate
 from tests.support.town.shops import car_park

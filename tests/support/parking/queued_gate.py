@@ -3,7 +3,8 @@
 from collections import defaultdict
 from typing import ClassVar
 
-from parking_agent import Capability, GateDriverSetup, Position, SensorSetup
+from parking_agent import Capability, Position, SensorSetup
+from parking_agent.drivers import GateDriverSetup
 from tangleway.runtime import Clock
 
 QUEUED_GATE = "tests.support.parking.queued_gate:QueuedGate"

@@ -15,16 +15,10 @@ from tangleway.negotiation import (
     Service,
     Tariff,
     Terms,
-    next_chunk,
 )
-from tangleway.records import (
-    FinishedSession,
-    LocationSettings,
-    OutletRecord,
-    ParkingRecord,
-    RecordSettings,
-    TaxSettings,
-)
+from tangleway.negotiation.bill import next_chunk
+from tangleway.records import FinishedSession, RecordSettings, TaxSettings
+from tangleway.records.settings import LocationSettings, OutletRecord, ParkingRecord
 
 STARTED_US = 1_798_794_000_000_000
 """2027-01-01T09:00:00Z. [µs since 1970]"""

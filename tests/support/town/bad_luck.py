@@ -11,11 +11,12 @@ import msgspec
 import pytest
 import structlog
 
-from charger_agent import OutletSettings, Pricing
+from charger_agent import OutletSettings
+from charger_agent.policy import Pricing
 from ledger_core import TanglewayError
 from parking_agent import BarrierSettings
 from parking_agent.settings import CameraSettings
-from tangleway.kiosk import Kiosk
+from tangleway.kiosk.kiosk import Kiosk
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.parking.queued_gate import QUEUE_CAMERA, QUEUED_GATE, Lane, QueuedGate
 from tests.support.patience import beside

@@ -9,7 +9,8 @@ home --1 km-- mill --1 km-- square --2 km, a gate in the middle-- far
 from typing import Any
 
 from tests.support.town.town import LEDGER
-from vehicle_agent import BatteryModel, CurvePoint, Gate, Place, Road, RoadMap, VehicleSettings
+from vehicle_agent import BatteryModel, Gate, Place, Road, RoadMap, VehicleSettings
+from vehicle_agent.battery import CurvePoint
 
 FLAT = BatteryModel(capacity_wh=50_000, curve=(CurvePoint(0, 50_000), CurvePoint(100, 50_000)))
 """A battery that always takes 50 kW."""

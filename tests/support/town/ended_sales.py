@@ -4,7 +4,7 @@ import dataclasses
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from parking_agent import TollPricing
 from tangleway.negotiation import Needs, Service
 from tangleway.runtime import Entry, Refunds

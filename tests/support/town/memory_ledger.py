@@ -25,7 +25,7 @@ from ledger_core import (
     sign_checkpoint,
 )
 from tangleway.node import Account, Answer, HoldStatus, Transaction
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tests.support.ledger.signing import signed
 from tests.support.ledger.stored_tree import StoredTree, tree_of
 

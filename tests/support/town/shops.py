@@ -6,7 +6,8 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from charger_agent import ChargerSettings, OutletSettings, Pricing
+from charger_agent import ChargerSettings, OutletSettings
+from charger_agent.policy import Pricing
 from charger_agent.sale.charging_seller import ChargingSeller
 from parking_agent import (
     DevicePorts as GatePorts,

@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from tangleway.extras.channels import DataSeller, Publisher, Subscriber
-from tangleway.extras.channels.data_seller import MESSAGES_PER_SLICE
+from tangleway.extras.channels import Publisher, Subscriber
+from tangleway.extras.channels.data_seller import MESSAGES_PER_SLICE, DataSeller
 from tangleway.negotiation import Service
 from tangleway.runtime import AgentSettings, MemoryLink, SellerSessions
 from tests.support.town.town import LEDGER, Town, key_of

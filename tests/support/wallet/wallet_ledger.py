@@ -3,7 +3,8 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from ledger_core import MICROSECONDS, KeyPair, Records, Verdict, transfer
+from ledger_core import KeyPair, Records, Verdict, transfer
+from ledger_core.limits import MICROSECONDS
 from tangleway.node import Answer, NodeInfo, Transaction
 from tests.support.ledger import signing
 from tests.support.town import memory_ledger

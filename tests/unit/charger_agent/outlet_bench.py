@@ -6,17 +6,14 @@ from typing import Self
 
 import msgspec
 
-from charger_agent import (
-    DriverImplausibleError,
-    DriverRefusedError,
-    DriverSilentError,
-    OutletSettings,
-    Pricing,
-)
+from charger_agent import DriverRefusedError, DriverSilentError, OutletSettings
 from charger_agent.drivers import ChargerStatus, ConnectionState, DriverSetup, MeterValue
+from charger_agent.errors import DriverImplausibleError
+from charger_agent.policy import Pricing
 from charger_agent.sale.charging_seller import ChargingSeller
 from tangleway.negotiation import DialogueState, Needs, Reading, Service, State, Terms
-from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal, end_tasks
+from tangleway.runtime import DevicePorts, MemoryJournal, end_tasks
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.memories import call_of, memory_of
 from tests.support.town.shops import charger, tariff
 from tests.support.town.town import key_of

@@ -5,7 +5,8 @@ import random
 from charger_agent import OutletSettings
 from charger_agent.sale.charging_seller import ChargingSeller
 from tangleway.negotiation import DialogueState, Needs, Service, Terms, Usage
-from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal
+from tangleway.runtime import DevicePorts, MemoryJournal
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
 

@@ -6,8 +6,15 @@ from typing import Any
 import msgspec
 import pytest
 
-from charger_agent import Pricing, limit_life_s, present_tariff, session_limits, slice_worth
-from charger_agent.policy import agreed_slice, at_risk
+from charger_agent.policy import (
+    Pricing,
+    agreed_slice,
+    at_risk,
+    limit_life_s,
+    present_tariff,
+    session_limits,
+    slice_worth,
+)
 from tangleway.negotiation import (
     Element,
     ElementKind,

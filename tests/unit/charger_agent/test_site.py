@@ -4,7 +4,8 @@ from collections.abc import Callable
 
 import pytest
 
-from charger_agent import Outlet, Site, share_power
+from charger_agent import share_power
+from charger_agent.site import Outlet, Site
 from tangleway.runtime import PlaceState as OutletState, PlaceTakenError as OutletTakenError
 
 ADA, BOB = b"a" * 16, b"b" * 16

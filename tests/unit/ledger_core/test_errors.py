@@ -4,18 +4,17 @@ import pytest
 
 from ledger_core import (
     AmountError,
-    BatchError,
     CheckFailedError,
     DamagedError,
     GenesisError,
     InputError,
     KeyFormatError,
     MalformedRecordError,
-    RecordFieldError,
     RefusedError,
     TanglewayError,
     UnavailableError,
 )
+from ledger_core.errors import BatchError, RecordFieldError
 
 
 @pytest.mark.parametrize(

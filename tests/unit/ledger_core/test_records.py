@@ -9,12 +9,12 @@ from ledger_core import (
     RECORD,
     RECORD_SIZE,
     SIGNED_SIZE,
-    BatchError,
     MalformedRecordError,
     parse_records,
     record_ids,
     signed_parts,
 )
+from ledger_core.errors import BatchError
 from ledger_core.records import record_rows, row_bytes
 
 

@@ -12,7 +12,6 @@ from nacl import bindings
 from nacl.exceptions import BadSignatureError
 
 from ledger_core import (
-    BatchError,
     Bytes,
     EngineError,
     EngineMissingError,
@@ -28,6 +27,7 @@ from ledger_core.engine_choice import (
     OpenedLanes,
     Remembering,
 )
+from ledger_core.errors import BatchError
 from ledger_core.keys import verify_one_by_sodium
 from ledger_core.signatures import CHUNK, THREADS, verify_by_sodium
 from tests.unit.ledger_core.signature_vectors import needs_vectors, read_vectors

@@ -3,19 +3,10 @@
 import numpy as np
 import pytest
 
-from ledger_core import (
-    SUPPLY_MAX,
-    BatchError,
-    EmptyArchive,
-    GenesisError,
-    Ledger,
-    PlainLedger,
-    Records,
-    apply_one,
-    genesis,
-)
+from ledger_core import SUPPLY_MAX, GenesisError, Ledger, PlainLedger, Records, apply_one, genesis
+from ledger_core.errors import BatchError
 from ledger_core.limits import TIME_MAX_US, check_time
-from ledger_core.state import read_genesis
+from ledger_core.state import EmptyArchive, read_genesis
 from tests.support.ledger.world import (
     GENESIS,
     GENESIS_ID,

@@ -10,7 +10,6 @@ from ledger_core import (
     ZERO,
     KeyPair,
     Kind,
-    RecordFieldError,
     Records,
     data,
     genesis,
@@ -22,6 +21,7 @@ from ledger_core import (
     transfer,
     verify_batch,
 )
+from ledger_core.errors import RecordFieldError
 from tests.support.ledger.paid_session import Sent
 
 PAIR = KeyPair.from_seed(bytes([1]) * 32)

@@ -5,7 +5,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from ledger_core import CLOCK_SKEW_MAX_US, MICROSECONDS, RECORD, SUPPLY_MAX, Kind, Records, Verdict
+from ledger_core import CLOCK_SKEW_MAX_US, RECORD, SUPPLY_MAX, Kind, Records, Verdict
+from ledger_core.limits import MICROSECONDS
 from ledger_core.rules import RULES
 from tests.support.ledger.world import (
     BALANCE,

@@ -22,8 +22,8 @@ from parking_agent.barriers import (
 from parking_agent.operator_console import ParkingByHand
 from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import Capability, DriverFaultedError, DriverSilentError, ManualClock
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import Capability, DriverFaultedError, DriverSilentError
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tangleway.settings.log_lines import for_programs
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import car_park

@@ -2,7 +2,8 @@
 
 import pytest
 
-from parking_agent import Bay, CarPark, Stay
+from parking_agent import Bay
+from parking_agent.car_parks.bays import CarPark, Stay
 from tangleway.negotiation import Reading
 from tangleway.runtime import PlaceState as BayState, PlaceTakenError as BayTakenError
 

@@ -5,8 +5,8 @@ import pytest
 from ledger_core.units import US_PER_S
 from parking_agent.car_parks.stays import ONLINE_EVERY_S
 from tangleway.negotiation import State
-from tangleway.runtime import ManualClock, MemoryJournal
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import MemoryJournal
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tests.support.parking.park_bench import SPEED, Park, SensedPark
 
 HOUR_S = 3_600

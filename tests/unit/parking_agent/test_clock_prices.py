@@ -22,7 +22,7 @@ from tangleway.negotiation import (
     Terms,
     Usage,
 )
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.places import START_SLACK_S
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import car_park, gate, tariff

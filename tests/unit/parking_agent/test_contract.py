@@ -2,7 +2,8 @@
 
 import random
 
-from parking_agent import Capability, GateDriverSetup, lane_of
+from parking_agent import Capability, lane_of
+from parking_agent.drivers import GateDriverSetup
 from parking_agent.drivers.simulated import SimulatedGate
 from tests.support.bench_clock import BenchClock
 

@@ -20,8 +20,8 @@ from parking_agent.operator_console import (
     Verb,
 )
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import DriverSilentError, ManualClock, MemoryJournal
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import DriverSilentError, MemoryJournal
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tests.support.dialogues.memories import call_of, memory_of
 from tests.support.town.shops import gate
 

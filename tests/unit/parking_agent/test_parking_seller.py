@@ -3,17 +3,11 @@
 import msgspec
 import pytest
 
-from parking_agent import (
-    BarrierSettings,
-    DriverFaultedError,
-    DriverSilentError,
-    ParkingPricing,
-    Passback,
-    PassbackError,
-    Position,
-)
+from parking_agent import BarrierSettings, DriverFaultedError, ParkingPricing, Position
 from parking_agent.barrier_connections import RETRY_DELAY_S
 from parking_agent.car_parks.billing import PAY_WITHIN_S
+from parking_agent.car_parks.stays import Passback
+from parking_agent.errors import DriverSilentError, PassbackError
 from tangleway.negotiation import Cfp, Needs, Service, State, StopReason, Terms, Usage
 from tangleway.negotiation.bill import Bill, next_chunk
 from tangleway.runtime import MemoryJournal, PlaceTakenError as BayTakenError

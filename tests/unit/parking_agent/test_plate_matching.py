@@ -12,7 +12,7 @@ from parking_agent.gantries.unpaid_crossings import PaidCrossing, PhonePayment, 
 from parking_agent.plates import HASH_SIZE, Plate
 from tangleway.alerts.kinds.barriers import UNMATCHED_TOLLS
 from tangleway.basics.plate_text import plate_checksum, plate_hash
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 
 PLATE, NEIGHBOUR, PAYER = "M-TW 10", "M-TW 11", bytes(32)
 

@@ -2,15 +2,8 @@
 
 import pytest
 
-from parking_agent import (
-    ParkingPricing,
-    TollPricing,
-    parking_tariff,
-    slice_worth,
-    stay_limits,
-    toll_limits,
-    toll_tariff,
-)
+from parking_agent import ParkingPricing, TollPricing, toll_tariff
+from parking_agent.policy import parking_tariff, slice_worth, stay_limits, toll_limits
 from tangleway.negotiation import Element, ElementKind, HourPrice, Limits, Needs, Tariff
 
 

@@ -12,7 +12,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from parking_agent import ParkingPricing, TollPricing, parking_tariff, toll_tariff
+from parking_agent import ParkingPricing, TollPricing, toll_tariff
+from parking_agent.policy import parking_tariff
 from tangleway.negotiation import Tariff, Usage
 from tangleway.settings import load
 

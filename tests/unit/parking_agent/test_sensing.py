@@ -5,8 +5,8 @@ import random
 import pytest
 from structlog.testing import capture_logs
 
-from parking_agent import DriverFaultedError, GateDriverSetup, Position, load_driver
-from parking_agent.drivers import SensedGate, SensorSetup, trouble_of
+from parking_agent import DriverFaultedError, Position, load_driver
+from parking_agent.drivers import GateDriverSetup, SensedGate, SensorSetup, trouble_of
 from tangleway.runtime import DriverSilentError
 from tests.support.bench_clock import BenchClock
 

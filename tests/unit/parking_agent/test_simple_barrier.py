@@ -10,8 +10,7 @@ from parking_agent.barrier_connections import RETRY_DELAY_S, START_WAIT_S
 from parking_agent.barriers import has_sensor, new_gate, vehicle_seen
 from parking_agent.drivers.simple_barrier import CHECK_INTERVAL_S
 from parking_agent.parking_seller import ParkingSeller
-from tangleway.runtime import ManualClock
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tests.support.town.shops import car_park
 
 

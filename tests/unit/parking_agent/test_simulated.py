@@ -4,8 +4,10 @@ import random
 
 import pytest
 
-from parking_agent import Barrier, DriverFaultedError, GateDriverSetup, Position, UnknownDriverError
-from parking_agent.drivers.simulated import SimulatedGate
+from parking_agent import DriverFaultedError, Position
+from parking_agent.drivers import GateDriverSetup
+from parking_agent.drivers.simulated import Barrier, SimulatedGate
+from parking_agent.errors import UnknownDriverError
 from tests.support.bench_clock import BenchClock
 
 

@@ -3,15 +3,18 @@
 import pytest
 
 from ledger_core import DamagedError
-from parking_agent import AntiPassback, Passback, PassbackError, may_leave
 from parking_agent.car_parks.stays import (
     LEFT_MAX,
     PARKED_NOTE,
+    AntiPassback,
     ParkedCar,
+    Passback,
     StayBook,
     covered_s,
     debt_of,
+    may_leave,
 )
+from parking_agent.errors import PassbackError
 from tangleway.negotiation import Element, ElementKind, State, Tariff, Usage
 from tangleway.runtime import MemoryJournal
 

@@ -11,7 +11,8 @@ from ledger_core.units import US_PER_S
 from parking_agent import ParkingPricing
 from parking_agent.car_parks.billing import PAY_WITHIN_S
 from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
-from tangleway.negotiation import PAY_LATER, WAY_IS_FREE, Needs, Service, State, Terms, Usage
+from tangleway.negotiation import WAY_IS_FREE, Needs, Service, State, Terms, Usage
+from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import DeliveryOverError, DriverSilentError, MemoryJournal
 from tests.support.dialogues.memories import memory_of
 from tests.support.parking.park_bench import DAY_S, SPEED, SensedPark, books_a_minute

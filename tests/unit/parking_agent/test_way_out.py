@@ -12,17 +12,8 @@ from parking_agent.car_parks.stays import ONLINE_EVERY_S
 from parking_agent.car_parks.way_out import QUEUE_FREE_S, TOO_SLOW_S
 from parking_agent.operator_console import ParkingByHand
 from parking_agent.parking_seller import ParkingSeller
-from tangleway.negotiation import (
-    PAID_LATER,
-    PAY_LATER,
-    WAY_IS_FREE,
-    Cfp,
-    Needs,
-    Service,
-    State,
-    Terms,
-    Usage,
-)
+from tangleway.negotiation import PAID_LATER, WAY_IS_FREE, Cfp, Needs, Service, State, Terms, Usage
+from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import DriverSilentError, MemoryJournal, end_tasks
 from tangleway.runtime.clock import pass_turns as settle
 from tests.support.dialogues.memories import agreed, memory_of

@@ -6,7 +6,8 @@ from itertools import pairwise
 import msgspec
 import pytest
 
-from vehicle_agent import Battery, BatteryModel, CurvePoint
+from vehicle_agent import BatteryModel
+from vehicle_agent.battery import Battery, CurvePoint
 
 FLAT = BatteryModel(capacity_wh=10_000, curve=(CurvePoint(0, 5_000), CurvePoint(100, 5_000)))
 """Five kilowatts until full."""

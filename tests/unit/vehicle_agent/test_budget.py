@@ -6,8 +6,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from charger_agent import Pricing
-from tangleway.runtime import Entry, ManualClock
+from charger_agent.policy import Pricing
+from tangleway.runtime import Entry
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.bought import bought
 from tests.support.town.cars import FAR, MILL
 from tests.support.town.dishonest_sellers import KeepsSmallHolds, holds_of, lived, town_of

@@ -10,7 +10,8 @@ from charger_agent.policy import Pricing
 from charger_agent.sale.coming_prices import ComingPrices
 from tangleway.capacity import QuarterClock
 from tangleway.pricing import priced
-from tangleway.runtime import DevicePorts, ManualClock
+from tangleway.runtime import DevicePorts
+from tangleway.runtime.clock import ManualClock
 from tests.support.town.shops import charger
 from tests.unit.charger_agent.day_ahead.layouts import ZONE, eur_mwh, times
 

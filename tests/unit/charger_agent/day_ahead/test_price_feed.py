@@ -14,7 +14,8 @@ import structlog
 from charger_agent.day_ahead import price_feed
 from charger_agent.day_ahead.error_pages import stated_error
 from charger_agent.day_ahead.feed_address import FeedAddress
-from tangleway.runtime import ManualClock, SqlJournal
+from tangleway.runtime import SqlJournal
+from tangleway.runtime.clock import ManualClock
 from tests.support.project import ROOT
 from tests.unit.charger_agent.day_ahead import layouts
 from tests.unit.charger_agent.day_ahead.priced_site import (

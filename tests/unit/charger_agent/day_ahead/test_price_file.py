@@ -12,7 +12,8 @@ import structlog
 
 from charger_agent.day_ahead.price_file import PriceFile
 from tangleway.capacity import QuarterClock
-from tangleway.runtime import ClockSettings, ManualClock
+from tangleway.runtime import ClockSettings
+from tangleway.runtime.clock import ManualClock
 
 SCENARIO = ClockSettings(speed=60)
 AREAS = (("North", 50), ("South", 80))

@@ -1,7 +1,8 @@
 """What a driver can do besides is declared, never guessed."""
 
-from charger_agent import Capability, DeviceBudget, cable_of
+from charger_agent import Capability, cable_of
 from charger_agent.drivers import shortest_limit_s
+from charger_agent.drivers.contract import DeviceBudget
 from charger_agent.drivers.simulated import SimulatedCharger
 from tests.support.bench_clock import BenchClock
 from tests.support.drivers.setups import driver_setup

@@ -5,8 +5,8 @@ from itertools import pairwise
 import pytest
 from hypothesis import given, strategies as st
 
-from charger_agent import DriverImplausibleError
 from charger_agent.drivers.plausibility import COARSE_WH, PlausibleRegister, metered_w_max
+from charger_agent.errors import DriverImplausibleError
 
 RATED_W = 22_000
 METERED_W = metered_w_max(RATED_W)

@@ -4,8 +4,8 @@ import random
 
 import pytest
 
-from charger_agent import ConnectionState, DriverFaultedError, EnergyRegister, UnknownDriverError
-from charger_agent.drivers.simulated import SimulatedCharger
+from charger_agent import ConnectionState, DriverFaultedError, UnknownDriverError
+from charger_agent.drivers.simulated import EnergyRegister, SimulatedCharger
 from tests.support.bench_clock import BenchClock
 from tests.support.drivers.setups import driver_setup
 

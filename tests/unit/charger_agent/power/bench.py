@@ -8,20 +8,15 @@ from msgspec.structs import replace
 
 from charger_agent import OutletSettings
 from charger_agent.devices import connect_outlets
-from charger_agent.drivers import (
-    ChargerStatus,
-    ConnectionState,
-    DeviceBudget,
-    FailSafe,
-    LimitExpiry,
-    MeterValue,
-)
+from charger_agent.drivers import ChargerStatus, ConnectionState, FailSafe, LimitExpiry, MeterValue
+from charger_agent.drivers.contract import DeviceBudget
 from charger_agent.outlet_meter import OutletMeter
 from charger_agent.power.site_power import SitePower
 from charger_agent.station_outlet import OutletLoad
 from charger_agent.visit import AgreedCharge, CarIdentity, ChargingVisit, Stage
 from tangleway.capacity import MeterSettings, OperatorSettings
-from tangleway.runtime import DevicePorts, ManualClock, SteadyTime, pass_turns
+from tangleway.runtime import DevicePorts, SteadyTime, pass_turns
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.cast import TERMS
 from tests.support.town.shops import charger
 

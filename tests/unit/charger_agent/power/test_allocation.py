@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from charger_agent import Outlet, Site
 from charger_agent.power.allocation import MINIMUM_RANK, PowerClaim, allocate
 from charger_agent.power.wiring import SharedLimit, SiteLimits, Wiring
+from charger_agent.site import Outlet, Site
 from tests.support.shares import slow_after
 from tests.unit.charger_agent.power.garage import (
     AMPERE_W,

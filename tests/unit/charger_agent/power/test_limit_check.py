@@ -4,7 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from charger_agent import OutletSettings
-from charger_agent.drivers import DeviceBudget, LimitExpiry
+from charger_agent.drivers import LimitExpiry
+from charger_agent.drivers.contract import DeviceBudget
 from charger_agent.power.limit_check import unkept_limits
 from tests.unit.charger_agent.power.bench import NEVER_EXPIRES, OPERATOR, A, PowerBench, Wallbox
 

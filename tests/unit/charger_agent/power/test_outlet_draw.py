@@ -2,7 +2,7 @@
 
 import pytest
 
-from charger_agent.drivers import DeviceBudget
+from charger_agent.drivers.contract import DeviceBudget
 from charger_agent.power.outlet_draw import OutletDraw
 from charger_agent.station_outlet import OutletLoad
 from tests.support.bench_clock import BenchClock

@@ -10,7 +10,8 @@ from msgspec.structs import replace
 from charger_agent.power.planner import PlannedCar, Planner
 from charger_agent.visit import CarIdentity
 from tangleway.negotiation import CarDetails, Cfp, Needs, Schedule, Service, Tariff
-from tangleway.runtime import ManualClock, end_tasks, pass_turns
+from tangleway.runtime import end_tasks, pass_turns
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.cast import ENERGY, TERMS, bill, reading
 from tests.support.dialogues.memories import memory_of
 from tests.unit.charger_agent.power.bench import A, PowerBench

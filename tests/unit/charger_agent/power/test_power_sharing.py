@@ -8,14 +8,15 @@ from typing import Any
 
 import pytest
 
-from charger_agent import CircuitSettings, DriverFaultedError, OutletSettings, SharedLimit
+from charger_agent import DriverFaultedError, OutletSettings, SharedLimit
 from charger_agent.drivers import DriverNotes, MemoryNotes
 from charger_agent.power.power_sharing import FOLLOW_TIMEOUT_S, PowerSharing
 from charger_agent.power.power_state import PowerState
 from charger_agent.power.site_power import SitePower
+from charger_agent.settings import CircuitSettings
 from charger_agent.site import SiteLimits
-from tangleway.runtime import DevicePorts, ManualClock
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import DevicePorts
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tests.support.town.shops import charger
 
 

@@ -5,12 +5,14 @@ import math
 
 import pytest
 
-from charger_agent.drivers import DeviceBudget, MemoryNotes
+from charger_agent.drivers import MemoryNotes
+from charger_agent.drivers.contract import DeviceBudget
 from charger_agent.power.outlet_limit import LimitDuration
 from charger_agent.power.power_sharing import PowerSharing
 from charger_agent.power.power_state import PowerState
 from charger_agent.power.wiring import SharedLimit, SiteLimits
-from tangleway.runtime import DriverRefusedError, DriverSilentError, ManualClock, pass_turns
+from tangleway.runtime import DriverRefusedError, DriverSilentError, pass_turns
+from tangleway.runtime.clock import ManualClock
 from tests.unit.charger_agent.power.bench import NEVER_EXPIRES, A, Station, Wallbox
 
 SILENT, REFUSED = DriverSilentError("away"), DriverRefusedError("no")

@@ -16,7 +16,8 @@ from charger_agent.site import WIRES, Rotation, SiteLimits, Wiring, by_wire
 from tangleway.capacity import CapacitySource, MeterSettings
 from tangleway.capacity.reported_power import PowerOptions, ReportedPower
 from tangleway.negotiation import Needs, Terms
-from tangleway.runtime import ManualClock, end_tasks
+from tangleway.runtime import end_tasks
+from tangleway.runtime.clock import ManualClock
 from tests.unit.charger_agent.site_bench import Site
 
 FUSE_A = 32

@@ -5,9 +5,10 @@ import asyncio
 import pytest
 from msgspec.structs import replace
 
-from charger_agent import DriverFaultedError, DriverSilentError, OutletSettings, Pricing
+from charger_agent import DriverFaultedError, DriverSilentError, OutletSettings
 from charger_agent.drivers import Capability, ChargerStatus, ConnectionState
 from charger_agent.drivers.simulated import SimulatedCharger
+from charger_agent.policy import Pricing
 from charger_agent.sale.outlet_watch import RETRY_S
 from charger_agent.staff.closures import Closures
 from charger_agent.staff.events import EventLog

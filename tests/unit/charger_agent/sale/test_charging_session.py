@@ -11,18 +11,17 @@ import pytest
 from charger_agent import (
     Capability,
     ChargerDriver,
-    DriverImplausibleError,
     DriverSetup,
     DriverSilentError,
     OutletSettings,
     OutletStay,
-    SessionCost,
-    SignedValue,
     StopReason,
     session_token,
 )
-from charger_agent.drivers import MeterValue, loading
+from charger_agent.drivers import MeterValue, SessionCost, loading
+from charger_agent.drivers.contract import SignedValue
 from charger_agent.drivers.simulated import SimulatedCharger
+from charger_agent.errors import DriverImplausibleError
 from charger_agent.outlet_meter import (
     BEGINS_S,
     BILLED_PAUSE_S,
@@ -36,8 +35,8 @@ from charger_agent.outlet_meter import (
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import WATCH_S
 from tangleway.negotiation import Bill, Chunk, DialogueState, Needs, Reading, Service, State, Terms
-from tangleway.runtime import DeliveryOverError, DevicePorts, ManualClock, driver_class
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import DeliveryOverError, DevicePorts, driver_class
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
 

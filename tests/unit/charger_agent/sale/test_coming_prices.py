@@ -12,7 +12,8 @@ from tangleway.capacity import QuarterClock
 from tangleway.kiosk.offers.quotes import is_more_expensive
 from tangleway.negotiation import Element, ElementKind, HourPrice, Tariff
 from tangleway.pricing import priced
-from tangleway.runtime import DevicePorts, ManualClock
+from tangleway.runtime import DevicePorts
+from tangleway.runtime.clock import ManualClock
 from tangleway.settings import settings_warnings
 from tests.support.town.shops import charger
 

@@ -24,8 +24,8 @@ from charger_agent.sale.outlet_watch import (
 )
 from charger_agent.suspicions import BACK_OFFS_S, CABLES_NOTE
 from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
-from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal, SystemClock
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import DevicePorts, MemoryJournal, SystemClock
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tangleway.settings.log_lines import for_programs
 from tangleway.supervision.part_logs import PartLog
 from tests.support.dialogues.memories import agreed, call_of, memory_of

@@ -12,13 +12,8 @@ from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import WATCH_S
 from charger_agent.visit import PLUG_IN_TIMEOUT_S
 from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
-from tangleway.runtime import (
-    DeliveryOverError,
-    DevicePorts,
-    ManualClock,
-    MemoryJournal,
-    PlaceTakenError,
-)
+from tangleway.runtime import DeliveryOverError, DevicePorts, MemoryJournal, PlaceTakenError
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.access import LEFT_S, PRESENT_KEPT_S
 from tangleway.wallet import encode_address
 from tests.support.dialogues.memories import call_of, memory_of

@@ -8,7 +8,8 @@ from msgspec.structs import replace
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.start_fees import SIMULATED_REST_S, StartFees
 from tangleway.negotiation import Element, ElementKind, Tariff
-from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal
+from tangleway.runtime import DevicePorts, MemoryJournal
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.cast import TERMS
 from tests.support.town.shops import charger
 

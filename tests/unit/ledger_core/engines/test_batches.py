@@ -6,7 +6,8 @@ import numpy as np
 import numpy.typing as npt
 import pytest
 
-from ledger_core import MICROSECONDS, Bytes, KeyPair, Verdict
+from ledger_core import Bytes, KeyPair, Verdict
+from ledger_core.limits import MICROSECONDS
 from tests.support.ledger.world import (
     BALANCE,
     GENESIS_ID,

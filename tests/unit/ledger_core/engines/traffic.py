@@ -4,7 +4,8 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from ledger_core import MICROSECONDS, RECORD, KeyPair, Kind, Records, genesis, record_ids
+from ledger_core import RECORD, KeyPair, Kind, Records, genesis, record_ids
+from ledger_core.limits import MICROSECONDS
 
 PAIRS = [KeyPair.from_seed(number.to_bytes(32, "big")) for number in range(1, 101)]
 KEYS = np.stack([np.frombuffer(pair.public_key, np.uint8) for pair in PAIRS])

@@ -6,16 +6,19 @@ import pytest
 
 from ledger_core import (
     InclusionError,
-    LogProof,
     Note,
     NoteFormatError,
     NoteSignature,
-    QuorumError,
     ReceiptFormatError,
     inclusion_proof,
+)
+from ledger_core.errors import QuorumError
+from ledger_core.proofs.log_proofs import (
+    PATH_LENGTH_MAX,
+    PROOF_SIZE_MAX,
+    LogProof,
     verify_log_proof,
 )
-from ledger_core.proofs.log_proofs import PATH_LENGTH_MAX, PROOF_SIZE_MAX
 from tests.support.ledger.operators import POLICY, cosigned, log_note
 from tests.support.ledger.stored_tree import LEAVES, ROOTS, tree_of
 

@@ -5,7 +5,8 @@ from itertools import pairwise
 import numpy as np
 import pytest
 
-from ledger_core import EMPTY_ROOT, BatchError, DamagedFrontierError, Frontier, node_hash
+from ledger_core import EMPTY_ROOT, DamagedFrontierError, Frontier, node_hash
+from ledger_core.errors import BatchError
 from tests.support.ledger.stored_tree import LEAVES, ROOTS, numbered, rows_of, tree_of
 
 EMPTY_ROOT_PUBLISHED = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"

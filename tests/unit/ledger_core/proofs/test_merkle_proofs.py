@@ -2,16 +2,9 @@
 
 import pytest
 
-from ledger_core import (
-    ConsistencyError,
-    InclusionError,
-    TreeSizeError,
-    consistency_proof,
-    inclusion_proof,
-    root_at,
-    verify_consistency,
-    verify_inclusion,
-)
+from ledger_core import InclusionError, inclusion_proof, root_at, verify_inclusion
+from ledger_core.errors import ConsistencyError, TreeSizeError
+from ledger_core.proofs.merkle_proofs import consistency_proof, verify_consistency
 from tests.support.ledger.stored_tree import LEAVES, ROOTS, tree_of
 
 TREE = tree_of(LEAVES)

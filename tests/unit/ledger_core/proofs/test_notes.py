@@ -3,18 +3,23 @@
 import pytest
 
 from ledger_core import (
-    NOTE_SIZE_MAX,
     SIGNATURES_MAX,
     KeyFormatError,
     KeyPair,
     Note,
     NoteFormatError,
     NoteSignature,
-    SignatureType,
     VerifierKey,
 )
 from ledger_core.limits import SIZE_MAX
-from ledger_core.proofs.notes import base64_text, from_base64, from_decimal, is_name
+from ledger_core.proofs.notes import (
+    NOTE_SIZE_MAX,
+    SignatureType,
+    base64_text,
+    from_base64,
+    from_decimal,
+    is_name,
+)
 
 EXAMPLE = (
     "This is an example message.\n\n— example.com/foo "

@@ -12,7 +12,6 @@ from ledger_core import (
     NoteSignatureError,
     Policy,
     PolicyError,
-    QuorumError,
     VerifierKey,
     check_checkpoint,
     cosign,
@@ -20,6 +19,7 @@ from ledger_core import (
     validator_key,
     verify_checkpoint,
 )
+from ledger_core.errors import QuorumError
 from tests.support.ledger.operators import AT_S, LOG, NAMES, POLICY, VALIDATORS, cosigned, log_note
 
 NOTE = log_note(7, bytes(32))

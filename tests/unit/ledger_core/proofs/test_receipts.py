@@ -8,15 +8,11 @@ import numpy as np
 import pytest
 
 from ledger_core import (
-    BOUND_SIZE_MAX,
-    RECEIPT_SIZE,
     CheckFailedError,
     InclusionError,
-    LogProof,
     Note,
     NoteSignatureError,
     Policy,
-    QuorumError,
     Receipt,
     ReceiptError,
     ReceiptFormatError,
@@ -27,6 +23,9 @@ from ledger_core import (
     settle,
     verify_receipt,
 )
+from ledger_core.errors import QuorumError
+from ledger_core.proofs.log_proofs import LogProof
+from ledger_core.proofs.receipts import BOUND_SIZE_MAX, RECEIPT_SIZE
 from tests.support.ledger.operators import AT_S, LOG, NAMES, POLICY, cosigned, log_note
 from tests.support.ledger.paid_session import (
     BILL,

@@ -7,11 +7,9 @@ from ledger_core import (
     CheckpointFormatError,
     Note,
     NoteSignatureError,
-    QuorumError,
     SnapshotFormatError,
     SnapshotHead,
     check_checkpoint,
-    check_snapshot_note,
     cosign,
     has_signed_snapshot,
     network_origin,
@@ -19,6 +17,8 @@ from ledger_core import (
     verify_cosignature,
     verify_snapshot_note,
 )
+from ledger_core.errors import QuorumError
+from ledger_core.proofs.snapshot_notes import check_snapshot_note
 from tests.support.ledger.operators import (
     AT_S,
     LOG,

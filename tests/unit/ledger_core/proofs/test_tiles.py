@@ -7,14 +7,13 @@ from ledger_core import (
     RECORD,
     MalformedRecordError,
     Tile,
-    TreeSizeError,
     entry_bundle,
     node_hash,
     parse_entry_bundle,
     read_from_tiles,
-    tile_content,
-    tiles_between,
 )
+from ledger_core.errors import TreeSizeError
+from ledger_core.proofs.tiles import tile_content, tiles_between
 from tests.support.ledger.stored_tree import LEAVES, numbered, tree_of
 
 RECORDS = np.frombuffer(bytes(range(256)) * 2 + bytes(256), RECORD)

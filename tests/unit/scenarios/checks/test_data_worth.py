@@ -1,6 +1,7 @@
 """What data was worth is told from what parking has cost, and from nothing else."""
 
-from scenarios import DataWorth, SessionRow, data_worth
+from scenarios import SessionRow, data_worth
+from scenarios.checks.data_worth import DataWorth
 from scenarios.checks.result import Delivered
 
 

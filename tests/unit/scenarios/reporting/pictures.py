@@ -1,10 +1,12 @@
 """A small picture with everything in it, for tests of what is drawn."""
 
-from scenarios import Delivered, Finding, SessionRow
-from scenarios.reporting import (
+from scenarios import SessionRow
+from scenarios.checks.invariants import Finding
+from scenarios.checks.result import Delivered
+from scenarios.reporting import Picture
+from scenarios.reporting.picture import (
     Incident,
     MeterInterval,
-    Picture,
     PlotPoint,
     SessionPicture,
     TranscriptLine,

@@ -1,14 +1,15 @@
 """The chronicle: what struck, with its end, and the first alarm of each kind."""
 
-from scenarios import (
+from scenarios import RunEvent
+from scenarios.reporting import Chronicle
+from scenarios.reporting.picture import PlotPoint
+from scenarios.run.events import (
     FinalityMoved,
     LieBegan,
     ProcessFaultInjected,
-    RunEvent,
     ScenarioStepBegan,
     TimeIsUp,
 )
-from scenarios.reporting import Chronicle, PlotPoint
 from tangleway.supervision.events import LieFound, ProcessDied, ProcessReady
 
 

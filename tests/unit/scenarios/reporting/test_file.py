@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios import ResultFileError
+from scenarios.errors import ResultFileError
 from scenarios.reporting import check_report_file, result_file, write_report
 from tests.unit.scenarios.reporting.pictures import picture
 

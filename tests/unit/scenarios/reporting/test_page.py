@@ -6,7 +6,8 @@ from html.parser import HTMLParser
 
 import msgspec
 
-from scenarios.reporting import Incident, SessionPicture, page_of
+from scenarios.reporting import page_of
+from scenarios.reporting.picture import Incident, SessionPicture
 from tests.unit.scenarios.reporting.pictures import BEGAN_US, S, picture, session
 
 VOID = {"meta", "br"}

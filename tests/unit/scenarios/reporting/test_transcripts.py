@@ -1,7 +1,7 @@
 """Transcripts: each message once, in the order in which both sides have them."""
 
 from ledger_core import KeyPair
-from scenarios.reporting import JournalPage
+from scenarios.reporting.books import JournalPage
 from scenarios.reporting.transcripts import LINES_MAX, transcript
 from tangleway.negotiation import Cancel, DialogueState, Envelope, Role, Service, seal
 from tangleway.runtime import Entry, JournalMessage

@@ -6,7 +6,7 @@ from unittest import mock
 import msgspec
 import pytest
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from ledger_core.units import S_PER_DAY
 from parking_agent import ParkingPricing
 from tangleway.buying import (
@@ -18,7 +18,8 @@ from tangleway.buying import (
     purchase as purchase_module,
 )
 from tangleway.cli.buy import steps as buy_steps
-from tangleway.negotiation import PAY_LATER, Performative, StopReason
+from tangleway.negotiation import Performative, StopReason
+from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import BuyerSession
 from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.support.dialogues.bought import bought

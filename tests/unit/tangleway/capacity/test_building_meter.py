@@ -6,7 +6,8 @@ import random
 from structlog.testing import capture_logs
 
 from tangleway.capacity import BuildingMeter, ConnectionSetup, ImportCapacity, MeterSettings
-from tangleway.runtime import ManualClock, end_tasks, pass_turns
+from tangleway.runtime import end_tasks, pass_turns
+from tangleway.runtime.clock import ManualClock
 
 
 async def test_silent_meter_falls_back_to_the_safe_limit_and_logs_one_warning() -> None:

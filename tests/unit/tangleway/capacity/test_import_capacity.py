@@ -3,7 +3,8 @@
 import asyncio
 
 from tangleway.capacity import CapacityInterval, CapacitySource, ImportCapacity
-from tangleway.runtime import ManualClock, pass_turns
+from tangleway.runtime import pass_turns
+from tangleway.runtime.clock import ManualClock
 
 BOOKED, OPERATOR = CapacitySource.BOOKED, CapacitySource.OPERATOR
 

@@ -11,7 +11,8 @@ from structlog.testing import capture_logs
 
 from charger_agent.power.grid_connection import connection_alerts
 from tangleway.capacity import BuildingMeter, ConnectionSetup, ImportCapacity, MeterSettings
-from tangleway.runtime import ManualClock, MemoryJournal, end_tasks, pass_turns
+from tangleway.runtime import MemoryJournal, end_tasks, pass_turns
+from tangleway.runtime.clock import ManualClock
 from tests.support.chargers import mqtt_site
 from tests.support.chargers.memory_broker import MemoryBroker, cut_client
 

@@ -17,7 +17,6 @@ from tangleway.capacity import (
     ImportCapacity,
     OperatorLink,
     OperatorSettings,
-    OperatorState,
     openadr,
 )
 from tangleway.capacity.openadr_events import (
@@ -31,6 +30,7 @@ from tangleway.capacity.openadr_events import (
     applies_to,
     unreadable_values,
 )
+from tangleway.capacity.operator_limits import OperatorState
 from tangleway.lab.fakes.openadr import LIMIT, SUBSCRIPTION, FakeOpenAdr
 from tangleway.runtime import SystemClock, UnknownDriverError, end_tasks
 from tests.support.drivers.setups import fake_setup

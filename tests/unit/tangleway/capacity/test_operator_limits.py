@@ -12,20 +12,21 @@ from tangleway.capacity import (
     CapacitySource,
     ConnectionSetup,
     ImportCapacity,
-    OperatorLimitState,
     OperatorLink,
-    OperatorRules,
     OperatorSettings,
-    OperatorState,
 )
 from tangleway.capacity.operator_limits import (
+    OperatorLimitState,
+    OperatorRules,
+    OperatorState,
     advance_to,
     after_heartbeat,
     after_limit,
     allowed_w,
     expected_limits,
 )
-from tangleway.runtime import ManualClock, end_tasks, pass_turns
+from tangleway.runtime import end_tasks, pass_turns
+from tangleway.runtime.clock import ManualClock
 
 RULES = OperatorRules(guaranteed_w=4_200, failsafe_w=10_000, autonomous_w=6_000)
 FAILSAFE, AUTONOMOUS = OperatorState.FAILSAFE, OperatorState.AUTONOMOUS

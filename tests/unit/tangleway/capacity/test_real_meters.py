@@ -17,7 +17,8 @@ from tangleway.capacity.building_load import (
 )
 from tangleway.capacity.free_power import FreePower
 from tangleway.capacity.saved_direction import DIRECTION_NOTE
-from tangleway.runtime import ManualClock, MemoryJournal, end_tasks, pass_turns
+from tangleway.runtime import MemoryJournal, end_tasks, pass_turns
+from tangleway.runtime.clock import ManualClock
 
 VOLTS, A = 230, 690
 STEP_S = 5

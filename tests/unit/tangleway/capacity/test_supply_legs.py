@@ -9,7 +9,8 @@ from charger_agent import OutletSettings
 from charger_agent.power.grid_connection import connection_parts
 from tangleway.capacity import ImportCapacity, MeterSettings
 from tangleway.capacity.building_load import PhasePowers
-from tangleway.runtime import DevicePorts, ManualClock
+from tangleway.runtime import DevicePorts
+from tangleway.runtime.clock import ManualClock
 from tests.support.town.shops import charger
 
 AC = OutletSettings(name="a", power_w_max=6_656)

@@ -1,15 +1,8 @@
 """Results of a run, for what prints them."""
 
-from scenarios import (
-    Delivered,
-    Finding,
-    Latency,
-    ProcessRow,
-    RunResult,
-    SessionRow,
-    Supply,
-    UnsoldDialogueRow,
-)
+from scenarios import ProcessRow, RunResult, SessionRow
+from scenarios.checks.invariants import Finding
+from scenarios.checks.result import Delivered, Latency, Supply, UnsoldDialogueRow
 
 
 def session(state: str = "settled", reason: str = "") -> SessionRow:

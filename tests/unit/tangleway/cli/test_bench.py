@@ -11,8 +11,10 @@ from ledger_core import DamagedError
 from tangleway.cli import bench
 from tangleway.cli.bench import MEASURED, BenchmarkProgress
 from tangleway.cli.command import run_command
-from tangleway.lab.benchmarks import CATALOGUE, Options, Result, crash, summarize
+from tangleway.lab.benchmarks import Options, crash
+from tangleway.lab.benchmarks.catalogue import CATALOGUE
 from tangleway.lab.benchmarks.crash import CrashReport
+from tangleway.lab.benchmarks.report import Result, summarize
 
 REPORT = CrashReport(
     ok=True,

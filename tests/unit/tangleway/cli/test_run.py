@@ -7,8 +7,9 @@ from typing import NoReturn
 
 import pytest
 
-from scenarios import Reporter, RunOptions, RunResult, Scenario
+from scenarios import RunOptions, RunResult, Scenario
 from scenarios.errors import ResultFileError
+from scenarios.run.events import Reporter
 from tangleway.cli.command import run_command
 from tests.unit.scenarios.reporting.pictures import picture
 from tests.unit.tangleway.cli.run_results import result, session

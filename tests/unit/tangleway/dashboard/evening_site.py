@@ -10,9 +10,9 @@ from charger_agent.staff import (
     SiteEvent,
     SiteEventKind,
     SiteHistory,
-    SiteQuarter,
     SiteView,
 )
+from charger_agent.staff.messages import SiteQuarter
 from tangleway.records.listed_sales import ListedSale
 
 MIDNIGHT_US = 1_800_057_600 * 10**6

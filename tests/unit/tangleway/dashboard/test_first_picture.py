@@ -9,7 +9,8 @@ import pytest
 import ledger_core
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.errors import RunFolderError
-from tangleway.dashboard.model import TOKEN, take
+from tangleway.dashboard.model import take
+from tangleway.dashboard.model.amounts import TOKEN
 from tangleway.dashboard.observed import RunEnded
 from tangleway.dashboard.viewer import OpeningViewer, Viewer
 from tests.support.dashboard.observed_town import town

@@ -12,7 +12,7 @@ from tangleway.dashboard.model import Model, advance, new_model, take
 from tangleway.dashboard.observed import Observation, read_line
 from tangleway.dashboard.recording import MARK, PIECE_S, Recorder, Recording
 from tangleway.dashboard.replaying import SPEEDS, ReplayViewer
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tests.support.dashboard.received import (
     BEGIN_US,
     alarm,

@@ -3,14 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from charger_agent.staff import (
-    MINUTE_US,
-    QUARTER_US,
-    SiteHistory,
-    SiteMinute,
-    SiteQuarter,
-    SiteView,
-)
+from charger_agent.staff import MINUTE_US, QUARTER_US, SiteHistory, SiteMinute, SiteView
+from charger_agent.staff.messages import SiteQuarter
 from tangleway.dashboard.drawing.signs import ASCII
 from tangleway.dashboard.drawing.site_charts import AXIS, power_chart, price_chart
 from tangleway.dashboard.drawing.site_day import SiteDay

@@ -15,7 +15,7 @@ from tangleway.dashboard.observed import Observation
 from tangleway.dashboard.recording import Recorder, Recording
 from tangleway.dashboard.replaying import ReplayViewer
 from tangleway.dashboard.view_app import WINDOWS_S
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tests.support.dashboard.received import BEGIN_US, at, began, metrics, model_of, news, until
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 

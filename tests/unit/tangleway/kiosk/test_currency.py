@@ -9,12 +9,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from ledger_core import Currency
 from parking_agent import ParkingPricing
-from tangleway.kiosk import CardReaders, DeskAnswer, KioskSettings, LinkedIds, NewCard
+from tangleway.kiosk import DeskAnswer, KioskSettings, NewCard
 from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.rfid.linked_ids import LinkedIds
+from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sale_receipts import ReceiptIssuer
 from tangleway.kiosk.sales import refunds
 from tangleway.kiosk.sales.running import LiveSale

@@ -4,8 +4,8 @@ import pytest
 from structlog.testing import capture_logs
 
 from parking_agent import ParkingPricing
-from tangleway.kiosk import SaleStage, VisitorSale
 from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.sales.saved_sales import SaleStage, VisitorSale
 from tangleway.negotiation import Element, ElementKind, Tariff
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.town.shops import HOUR_PRICE, car_park, open_shop

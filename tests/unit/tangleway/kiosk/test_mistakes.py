@@ -8,7 +8,7 @@ from typer.testing import CliRunner
 
 from tangleway import kiosk as kiosk_package
 from tangleway.cli.kiosk.commands import verbs
-from tangleway.kiosk import SaleStage
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.runtime import BuyerSession
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of

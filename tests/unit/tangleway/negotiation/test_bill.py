@@ -18,17 +18,17 @@ from tangleway.negotiation import (
     Service,
     Tariff,
     Usage,
-    check_chunk,
-    check_pace,
-    check_step,
-    extend,
 )
 from tangleway.negotiation.bill import (
     CHUNKS_MAX,
+    check_chunk,
     check_demand,
     check_deposit,
+    check_pace,
+    check_step,
     deposit_bill,
     deposit_for,
+    extend,
     is_fully_charged,
     with_reading,
 )

@@ -9,7 +9,6 @@ from hypothesis import example, given, settings, strategies as st
 from ledger_core import KeyPair
 from tangleway.negotiation import (
     FRAME_SIZE_MAX,
-    VERSION,
     Body,
     Cancel,
     Cfp,
@@ -27,6 +26,7 @@ from tangleway.negotiation import (
     seal,
     unseal,
 )
+from tangleway.negotiation.messages import VERSION
 from tests.support.dialogues.cast import (
     BUYER,
     DIALOGUE,

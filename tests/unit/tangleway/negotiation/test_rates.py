@@ -8,7 +8,6 @@ import pytest
 
 from ledger_core.units import S_PER_HOUR
 from tangleway.negotiation import (
-    Day,
     Element,
     ElementKind,
     Hours,
@@ -18,11 +17,11 @@ from tangleway.negotiation import (
     beyond,
     check_hours,
     check_lengths,
-    laid_along,
     rate_at,
     with_grace,
 )
-from tangleway.negotiation.terms import BANDS_MAX
+from tangleway.negotiation.rates import laid_along
+from tangleway.negotiation.terms import BANDS_MAX, Day
 
 BERLIN = zoneinfo.ZoneInfo("Europe/Berlin")
 

@@ -18,9 +18,9 @@ from tangleway.negotiation import (
     SessionReceipt,
     SessionReceiptError,
     Tariff,
-    next_chunk,
     paid_session,
 )
+from tangleway.negotiation.bill import next_chunk
 from tangleway.records import charge_records, sales_receipt
 from tests.support.dialogues import finished_sessions as finished
 from tests.support.dialogues.cast import NOW_US, TERMS, reading

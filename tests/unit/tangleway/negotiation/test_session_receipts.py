@@ -5,16 +5,8 @@ import json
 import msgspec
 import pytest
 
-from ledger_core import (
-    CheckFailedError,
-    KeyPair,
-    Policy,
-    QuorumError,
-    Receipt,
-    ReceiptError,
-    Records,
-    log_key,
-)
+from ledger_core import CheckFailedError, KeyPair, Policy, Receipt, ReceiptError, Records, log_key
+from ledger_core.errors import QuorumError
 from tangleway.negotiation import (
     Accept,
     Bill,

@@ -9,7 +9,6 @@ import pytest
 from tangleway.negotiation import (
     ENDS,
     DialogueState,
-    EventKind,
     ExternalEvent,
     IllegalMoveError,
     Performative,
@@ -17,7 +16,7 @@ from tangleway.negotiation import (
     State,
 )
 from tangleway.negotiation.dialogue import CLOSING_MESSAGES
-from tangleway.negotiation.states import Happening
+from tangleway.negotiation.states import EventKind, Happening
 from tests.documentation.state_tables import TABLES, next_state, state_diagram
 from tests.support.dialogues.cast import buyer, seller
 from tests.support.dialogues.scenes import BUYERS, SELLERS, settled_seller

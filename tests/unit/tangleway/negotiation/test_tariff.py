@@ -8,7 +8,6 @@ import pytest
 
 from ledger_core import SUPPLY_MAX
 from tangleway.negotiation import (
-    Day,
     Element,
     ElementKind,
     HourPrice,
@@ -21,6 +20,7 @@ from tangleway.negotiation import (
     scaled_tariff,
     share_of,
 )
+from tangleway.negotiation.terms import Day
 
 USAGE = Usage(energy_wh=2_500, time_s=5_400, idle_s=900, reserved_s=600)
 

@@ -4,7 +4,6 @@ import pytest
 
 from tangleway.negotiation import (
     DialogueState,
-    EventKind,
     ExternalEvent,
     IllegalMoveError,
     Performative,
@@ -12,7 +11,7 @@ from tangleway.negotiation import (
     Role,
 )
 from tangleway.negotiation.dialogue import MOVES, next_phase
-from tangleway.negotiation.states import Happening, receives, sees, sends
+from tangleway.negotiation.states import EventKind, Happening, receives, sees, sends
 from tests.documentation.state_tables import TABLES
 from tests.support.dialogues.cast import buyer, seller
 from tests.support.dialogues.scenes import BUYERS, SELLERS, settled_seller

@@ -6,18 +6,14 @@ import msgspec
 import pytest
 
 from ledger_core import RECORD_SIZE
-from tangleway.negotiation import (
-    ImplausibleError,
-    Shortfall,
-    ShortfallError,
-    VoucherDue,
-    check_hold,
-    check_transfer,
-    check_voucher,
-)
+from tangleway.negotiation import ImplausibleError, Shortfall, check_hold
+from tangleway.negotiation.errors import ShortfallError
 from tangleway.negotiation.vouchers import (
     CLOCK_SKEW_US,
     SHORTFALL_SIZE_MAX,
+    VoucherDue,
+    check_transfer,
+    check_voucher,
     is_hold_of,
     read_voucher,
 )

@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.node import LimitSettings, NodeSettings
+from tangleway.node import NodeSettings
+from tangleway.node.settings import LimitSettings
 from tangleway.settings import SettingsError, dump, load
 
 TEXT = 'network = "street"\nkey_file = "node.key"\ngenesis_file = "genesis"\ndata = "data"\n'

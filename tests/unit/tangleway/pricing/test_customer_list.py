@@ -4,9 +4,8 @@ import structlog
 from structlog.testing import capture_logs
 
 from ledger_core import KeyPair
-from tangleway.pricing import PriceGroup
 from tangleway.pricing.buyer_prices import CustomerList
-from tangleway.pricing.settings import CustomerPricing
+from tangleway.pricing.settings import CustomerPricing, PriceGroup
 from tangleway.wallet import encode_address
 
 

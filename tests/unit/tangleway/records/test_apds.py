@@ -7,7 +7,8 @@ import pytest
 from jsonschema import Draft202012Validator
 
 from tangleway.negotiation import ParkedTime, Service
-from tangleway.records import RecordSettingsError, parking_session
+from tangleway.records import parking_session
+from tangleway.records.errors import RecordSettingsError
 from tests.support.records.shapes import PARKING_SESSION
 from tests.support.records.sold import PARKED, SETTINGS, as_json, sold
 

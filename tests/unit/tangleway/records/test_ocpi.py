@@ -10,7 +10,8 @@ import pytest
 from jsonschema import Draft202012Validator
 
 from tangleway.negotiation import Element, ElementKind, Limits, SignedValue, Tariff
-from tangleway.records import RecordSettings, RecordSettingsError, TaxSettings, charge_records
+from tangleway.records import RecordSettings, TaxSettings, charge_records
+from tangleway.records.errors import RecordSettingsError
 from tangleway.records.ocpi import PARTS
 from tests.support.records.shapes import CDR
 from tests.support.records.sold import CHARGED, SETTINGS, as_json, reading, sold

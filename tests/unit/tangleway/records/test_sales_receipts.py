@@ -6,7 +6,8 @@ from hypothesis import given, strategies as st
 
 from ledger_core import TOKENS, Currency
 from tangleway.negotiation import Element, ElementKind, Tariff
-from tangleway.records import RecordSettings, RecordSettingsError, TaxSettings, sales_receipt
+from tangleway.records import RecordSettings, TaxSettings, sales_receipt
+from tangleway.records.errors import RecordSettingsError
 from tests.support.records.sold import SETTINGS, reading, sold
 
 EURO = Currency("EUR")

@@ -8,14 +8,13 @@ import pytest
 
 from tangleway.runtime import (
     ClockSettings,
-    ManualClock,
     ServiceTime,
     SystemClock,
     check_zone,
     clock_us,
     place_time,
 )
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 
 
 def test_simulated_time_counts_from_the_epoch_at_the_configured_speed() -> None:

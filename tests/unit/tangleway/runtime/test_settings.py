@@ -6,7 +6,8 @@ import pytest
 
 from ledger_core import KeyPair, Policy, log_key, validator_key
 from tangleway.node import write_policy
-from tangleway.runtime import AgentSettings, BrokerSettings, NetworkMismatchError
+from tangleway.runtime import AgentSettings, BrokerSettings
+from tangleway.runtime.errors import NetworkMismatchError
 from tangleway.runtime.runtime import trusted_policy
 from tangleway.settings import SettingsError, load
 

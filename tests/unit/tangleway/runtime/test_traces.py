@@ -14,7 +14,8 @@ from parking_agent.closures import closure_alert, closure_of
 from parking_agent.operator_commands import SiteStanding
 from tangleway.alerts.alert import alert_of, quoted_alerts
 from tangleway.alerts.catalogue import KINDS
-from tangleway.runtime import DriverSilentError, ManualClock
+from tangleway.runtime import DriverSilentError
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.settings import AgentSettings
 from tangleway.runtime.traces.alerts import AlertTracer
 from tangleway.runtime.traces.driver_calls import CallTracer, TracedMethods

@@ -16,8 +16,8 @@ from tangleway.negotiation import (
     State,
 )
 from tangleway.negotiation.dialogue import ANSWER_S
-from tangleway.runtime import AgentSettings, ManualClock, Runtime
-from tangleway.runtime.clock import pass_turns as settle, physics_s
+from tangleway.runtime import AgentSettings, Runtime
+from tangleway.runtime.clock import ManualClock, pass_turns as settle, physics_s
 from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.ledger.checks import ASK_AGAIN_S, UNSEEN_S, LedgerChecks
 from tests.support.patience import PATIENCE_S

@@ -3,18 +3,10 @@
 import msgspec
 import pytest
 
-from tangleway.session_replay import (
-    PastSite,
-    PlayedPast,
-    best_strategy,
-    gain_of,
-    replay,
-    replay_page,
-    summary_document,
-    summary_lines,
-    with_tariff,
-)
-from tangleway.session_replay.ways import AT_ONCE, BOOKED
+from tangleway.session_replay import PastSite, replay, summary_document, summary_lines, with_tariff
+from tangleway.session_replay.balance import best_strategy, gain_of
+from tangleway.session_replay.page import replay_page
+from tangleway.session_replay.ways import AT_ONCE, BOOKED, PlayedPast
 from tangleway.table_readers.left_out import RowFault
 from tests.unit.tangleway.session_replay.evenings import LIMIT_W, street
 

@@ -5,9 +5,9 @@ import pytest
 from scipy.optimize import linprog
 from scipy.sparse import coo_array
 
-from tangleway.session_replay import PastSite, PlayedPast, replay
+from tangleway.session_replay import PastSite, replay
 from tangleway.session_replay.playing import QUARTER_S, quarters_of
-from tangleway.session_replay.ways import ALONE, AT_ONCE, BOOKED, FAIR
+from tangleway.session_replay.ways import ALONE, AT_ONCE, BOOKED, FAIR, PlayedPast
 from tests.support.counted_work import count_calls
 from tests.unit.tangleway.session_replay.evenings import LIMIT_W, street
 

@@ -6,7 +6,8 @@ from typing import Annotated
 import msgspec
 import pytest
 
-from tangleway.settings import SettingsError, load, variables
+from tangleway.settings import SettingsError, load
+from tangleway.settings.environment import variables
 
 
 class Broker(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -6,7 +6,8 @@ from typing import Annotated, Literal
 import msgspec
 import pytest
 
-from tangleway.settings import FILE_SIZE_MAX, FilePath, SettingsError, load
+from tangleway.settings import FilePath, SettingsError, load
+from tangleway.settings.loading import FILE_SIZE_MAX
 
 
 class Clock(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from ledger_core import Currency, using_currency
 from parking_agent.policy import ParkingPricing, TollPricing
 from tangleway.cli.command import run_command

@@ -8,7 +8,8 @@ import pytest
 import structlog
 from structlog.testing import capture_logs
 
-from charger_agent.staff import notifications_in, site_notifier
+from charger_agent.staff import notifications_in
+from charger_agent.staff.notifications import site_notifier
 from tangleway.alerts.alert import Alert, alert_of
 from tangleway.alerts.kinds.barriers import OUTLET_CLOSED
 from tangleway.alerts.kinds.outlets import METER_DEAD, UNSOLD_POWER

@@ -4,7 +4,9 @@ import pytest
 from hypothesis import given, strategies as st
 
 from ledger_core import KeyPair
-from tangleway.wallet import AccountGroup, PathError, Seed, next_fresh_index
+from tangleway.wallet import AccountGroup, Seed
+from tangleway.wallet.account_group import next_fresh_index
+from tangleway.wallet.errors import PathError
 from tests.support.wallet.published import WORDS
 from tests.support.wallet.wallet_ledger import TREASURY, MemoryLedger
 

@@ -4,15 +4,10 @@ import pytest
 from hypothesis import given, strategies as st
 
 from ledger_core import KeyFormatError, KeyPair
-from tangleway.wallet import (
-    AddressError,
-    AddressNetworkError,
-    address_prefix,
-    decode_address,
-    encode_address,
-)
+from tangleway.wallet import address_prefix, decode_address, encode_address
 from tangleway.wallet.addresses import PREFIX_LENGTH_MAX
 from tangleway.wallet.bech32m import encode, to_symbols
+from tangleway.wallet.errors import AddressError, AddressNetworkError
 
 KEY = KeyPair.from_seed(bytes(32)).public_key
 ADDRESS = encode_address(KEY, network="commute")

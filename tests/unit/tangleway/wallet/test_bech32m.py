@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 from hypothesis import given, strategies as st
 
-from tangleway.wallet import AddressError
 from tangleway.wallet.bech32m import TEXT_LENGTH_MAX, decode, encode, from_symbols, to_symbols
+from tangleway.wallet.errors import AddressError
 from tests.support.wallet.published import vectors
 
 PUBLISHED = vectors("bip_0350")

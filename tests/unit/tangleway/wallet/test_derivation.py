@@ -4,8 +4,9 @@ from typing import Any
 
 import pytest
 
-from tangleway.wallet import PathError, Seed, account_path, path_text
-from tangleway.wallet.derivation import COIN_TYPE, HARDENED, Branch, derive
+from tangleway.wallet import Seed
+from tangleway.wallet.derivation import COIN_TYPE, HARDENED, Branch, account_path, derive, path_text
+from tangleway.wallet.errors import PathError
 from tests.support.wallet.published import WORDS, vectors
 
 PUBLISHED = vectors("slip_0010_ed25519")

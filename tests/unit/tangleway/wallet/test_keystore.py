@@ -15,22 +15,22 @@ from hypothesis import given, strategies as st
 
 from ledger_core import DamagedError, InputError, UnavailableError
 from tangleway.wallet import (
-    MODERATE,
-    AddressError,
-    Cost,
-    KeystoreDamagedError,
-    MemoryShortError,
     OpenWallet,
-    SecretFileExistsError,
-    SecretFileExposedError,
-    SecretFileMissingError,
     Seed,
     WrongPasswordError,
     create_keystore,
     keystore_network,
     open_keystore,
 )
-from tangleway.wallet.sealing import MEMORY_MAX, OPERATIONS_MAX, open_box, seal
+from tangleway.wallet.errors import (
+    AddressError,
+    KeystoreDamagedError,
+    MemoryShortError,
+    SecretFileExistsError,
+    SecretFileExposedError,
+    SecretFileMissingError,
+)
+from tangleway.wallet.sealing import MEMORY_MAX, MODERATE, OPERATIONS_MAX, Cost, open_box, seal
 from tests.support.wallet.published import PASSWORD, WORDS
 
 CHEAP = Cost(operations=1, memory_bytes=8192)

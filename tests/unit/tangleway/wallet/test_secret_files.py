@@ -7,14 +7,12 @@ from pathlib import Path
 import pytest
 
 from ledger_core import InputError
-from tangleway.wallet import (
+from tangleway.wallet import check_absent, read_secret, write_secret
+from tangleway.wallet.errors import (
     SecretFileError,
     SecretFileExistsError,
     SecretFileExposedError,
     SecretFileMissingError,
-    check_absent,
-    read_secret,
-    write_secret,
 )
 from tangleway.wallet.secret_files import SECRET_FILE_SIZE_MAX
 

@@ -14,7 +14,8 @@ from ledger_core import (
     release,
     settle,
 )
-from tangleway.wallet import Event, StatementLine, statement
+from tangleway.wallet import StatementLine, statement
+from tangleway.wallet.account_statement import Event
 from tests.support.wallet.wallet_ledger import NETWORK_KEY, SUPPLY, TREASURY, MemoryLedger
 
 ANN, BEN = (KeyPair.from_seed(bytes([number] * 32)) for number in (1, 2))

@@ -8,13 +8,8 @@ import pytest
 
 from ledger_core import KeyPair, Records, RefusedError, UnavailableError, Verdict
 from tangleway.node import Answer, PrunedError
-from tangleway.wallet import (
-    ForeignLedgerError,
-    NodeBusyError,
-    PaymentDeclinedError,
-    PaymentUnknownError,
-    Teller,
-)
+from tangleway.wallet import PaymentUnknownError, Teller
+from tangleway.wallet.errors import ForeignLedgerError, NodeBusyError, PaymentDeclinedError
 from tangleway.wallet.teller import RETRY_FOR_S, SIGNINGS_MAX, VALID_FOR_S
 from tests.support.wallet.wallet_ledger import NETWORK, SUPPLY, TREASURY, MemoryLedger
 

@@ -6,15 +6,8 @@ import pytest
 from hypothesis import given, strategies as st
 
 from ledger_core import InputError
-from tangleway.wallet import (
-    Seed,
-    UnknownWordError,
-    WordChecksumError,
-    WordCountError,
-    WordsError,
-    check_words,
-    new_words,
-)
+from tangleway.wallet import Seed, WordsError, check_words, new_words
+from tangleway.wallet.errors import UnknownWordError, WordChecksumError, WordCountError
 from tests.support.wallet.published import WORDS, vectors
 
 PUBLISHED = vectors("bip_0039_english")

@@ -11,7 +11,7 @@ from structlog.testing import capture_logs
 
 from tangleway.devices import DeviceMessage
 from tangleway.devices.device_link import matches
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tests.support.patience import beside
 from vehicle_agent.drivers import CarDataOptions, CarValue, MqttCar
 from vehicle_agent.drivers.readings import CarState, value_of

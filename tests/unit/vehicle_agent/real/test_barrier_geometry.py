@@ -5,7 +5,7 @@ import pytest
 from ledger_core import RefusedError
 from tangleway.basics.locations import BarrierLocation
 from tangleway.negotiation import Cause, CodedReason
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from vehicle_agent.drivers import CarSignals
 from vehicle_agent.real.barrier_geometry import BarrierGeometry
 from vehicle_agent.real.queueing import BarrierTurn

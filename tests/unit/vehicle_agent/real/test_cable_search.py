@@ -5,7 +5,7 @@ import pytest
 from charger_agent.sale.cable_search import NO_CABLE, find_cable
 from charger_agent.site import Outlet
 from tangleway.negotiation import CarDetails
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.access import PlaceAccess, RefusalTexts
 from tests.support.town.home_car import CarData
 from vehicle_agent.real.cable_search import CableSearch

@@ -10,7 +10,8 @@ import pytest
 
 from ledger_core import KeyPair
 from tangleway.negotiation import Reading
-from tangleway.runtime import Entry, ManualClock, MemoryJournal
+from tangleway.runtime import Entry, MemoryJournal
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.bought import bought
 from tests.support.town.town import LEDGER
 from vehicle_agent import VehicleSettings

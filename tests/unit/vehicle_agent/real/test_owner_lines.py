@@ -4,7 +4,7 @@ import pytest
 
 from ledger_core import RefusedError, UnavailableError
 from tangleway.buying import EmptyCardError, OverLimitError
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from vehicle_agent.real.owner_lines import OwnerLines
 from vehicle_agent.real.troubles import LowCardError
 

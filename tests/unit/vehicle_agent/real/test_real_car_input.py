@@ -8,7 +8,7 @@ import pytest
 
 from ledger_core import InputError
 from tangleway.cli.command import run_command
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from vehicle_agent.drivers import CarSignals, GpsdReceiver
 from vehicle_agent.real.listed_sellers import read_sellers
 

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.bought import bought
 from tests.support.town.home_car import CarData
 from vehicle_agent.real.requested_energy import CHARGE_AGE_S, RequestedEnergy

@@ -6,7 +6,8 @@ from typing import Any
 
 import pytest
 
-from tangleway.negotiation import PAY_LATER, Body, Cancel, Service
+from tangleway.negotiation import Body, Cancel, Service
+from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import MemoryJournal, end_tasks
 from tests.support.town.cars import FAR, MILL, SQUARE, car
 from tests.support.town.dishonest_sellers import KeepsHolds, lived, town_of
@@ -14,10 +15,11 @@ from tests.support.town.scripted_seller import Dialogue, ScriptedSeller, scripte
 from tests.support.town.shops import TOLL, car_park, charger, gate, open_shop, tariff
 from tests.support.town.town import GRANT
 from tests.support.town.villains import living
-from vehicle_agent import Charge, Drive, Leave, Park
+from vehicle_agent import Charge, Drive, Park
 from vehicle_agent.errors import LockedInError
 from vehicle_agent.settings import BayDataLimits
 from vehicle_agent.simulated.market.sellers import SELLERS_ASKED_MAX
+from vehicle_agent.simulated.needs import Leave
 from vehicle_agent.simulated.steps.charge_watch import STANDSTILL_S
 
 pytestmark = pytest.mark.heavy

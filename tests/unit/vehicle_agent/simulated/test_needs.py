@@ -6,17 +6,17 @@ import msgspec
 import pytest
 
 from vehicle_agent import (
-    Battery,
     BatteryModel,
     Charge,
     Drive,
     Itinerary,
     Park,
-    Pass,
-    RouteCrossing,
     SpendingLimits,
     destination_after,
 )
+from vehicle_agent.battery import Battery
+from vehicle_agent.simulated.needs import Pass
+from vehicle_agent.simulated.roads.road import RouteCrossing
 
 STEPS: list[dict[str, Any]] = [
     {"step": "drive", "to": "mall", "depart_s": 60},

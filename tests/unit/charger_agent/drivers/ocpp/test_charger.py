@@ -10,11 +10,11 @@ from charger_agent import (
     DriverFaultedError,
     DriverRefusedError,
     DriverSilentError,
-    MemoryNotes,
     SharedParts,
     StopReason,
     UnknownDriverError,
 )
+from charger_agent.drivers import MemoryNotes
 from charger_agent.drivers.ocpp.transactions import transaction_control
 from charger_agent.drivers.ocpp.v16.charge_point import Ocpp16Charger
 from tests.support.ocpp.socket_point import NOW, TOKEN, Point, driver, open_driver, point_at

@@ -10,7 +10,7 @@ import pytest
 from websockets.asyncio.server import ServerConnection, serve
 from websockets.typing import Subprotocol
 
-from charger_agent import MemoryNotes
+from charger_agent.drivers import MemoryNotes
 from charger_agent.drivers.ocpp.connection import csms_proxy
 from tangleway.runtime import DriverFaultedError
 from tests.support.ocpp.socket_point import NOW, PATIENCE_S, TOKEN, open_driver, point_at

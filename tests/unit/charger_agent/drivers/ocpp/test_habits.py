@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 
-from charger_agent import MemoryNotes, StopReason
+from charger_agent import StopReason
+from charger_agent.drivers import MemoryNotes
 from charger_agent.drivers.ocpp.transactions import transaction_control, transaction_start
 from tangleway.runtime import DriverRefusedError
 from tests.support.ocpp.socket_point import CONFIGURATION, NOW, TOKEN, open_driver, point_at

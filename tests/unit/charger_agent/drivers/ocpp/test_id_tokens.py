@@ -4,7 +4,7 @@ import asyncio
 
 from structlog.testing import capture_logs
 
-from charger_agent import MemoryNotes
+from charger_agent.drivers import MemoryNotes
 from tests.support.ocpp.socket_point import TOKEN, open_driver, point_at
 
 CARD = "04656B82EB2CDD"

@@ -3,7 +3,7 @@
 import msgspec
 from structlog import get_logger
 
-from charger_agent import MemoryNotes
+from charger_agent.drivers import MemoryNotes
 from charger_agent.drivers.ocpp.learned_quirks import NOTE, LearnedQuirksStore
 from charger_agent.drivers.ocpp.limits.limit_ways import WAYS, Dated, LimitWay
 from charger_agent.drivers.ocpp.v16.transaction_book import TransactionBook

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from scenarios import LedgerMoved, ScenarioBegan, ScenarioStepBegan
+from scenarios import ScenarioBegan
+from scenarios.run.events import LedgerMoved, ScenarioStepBegan
 from tangleway.cli.terminal import progress
 from tangleway.cli.terminal.progress import EventLines, Window
 from tangleway.dashboard.run_window import STOP_THE_RUN

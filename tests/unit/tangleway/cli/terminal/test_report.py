@@ -6,7 +6,9 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from scenarios import Alarm, Latency, RunFinality, RunResult, ValidatorRow
+from scenarios import RunResult
+from scenarios.checks.result import Latency, RunFinality, ValidatorRow
+from scenarios.run.event_log import Alarm
 from tangleway.cli.terminal.report import plain_lines, print_report, summary_lines
 from tests.unit.tangleway.cli.run_results import result, session
 

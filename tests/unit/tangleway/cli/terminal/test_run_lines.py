@@ -4,14 +4,13 @@ from pathlib import Path
 
 import pytest
 
-from scenarios import (
-    AgentSaid,
+from scenarios import AgentSaid, ScenarioBegan
+from scenarios.run.events import (
     DatabaseFaultInjected,
     DatabaseFollowed,
     FinalityMoved,
     LieBegan,
     ProcessFaultInjected,
-    ScenarioBegan,
     ScenarioStepBegan,
     TimeIsUp,
 )

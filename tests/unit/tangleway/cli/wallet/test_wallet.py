@@ -15,7 +15,8 @@ from ledger_core import KeyPair
 from tangleway.cli.command import run_command
 from tangleway.cli.wallet import commands as wallet_verbs, secrets as wallet_secrets
 from tangleway.settings import read_key
-from tangleway.wallet import AccountGroup, Cost, Seed, create_keystore, encode_address, write_secret
+from tangleway.wallet import AccountGroup, Seed, create_keystore, encode_address, write_secret
+from tangleway.wallet.sealing import Cost
 from tests.support.wallet.published import WORDS
 
 PASSWORD = "correct horse battery"

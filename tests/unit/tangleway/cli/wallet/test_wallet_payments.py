@@ -17,13 +17,13 @@ from tangleway.operations.networks.addresses import node_address
 from tangleway.settings import write_key
 from tangleway.wallet import (
     AccountGroup,
-    Cost,
     Seed,
     Teller,
     create_keystore,
     encode_address,
     write_secret,
 )
+from tangleway.wallet.sealing import Cost
 from tests.support.patience import PATIENCE_S
 from tests.support.wallet.published import WORDS
 from tests.support.wallet.wallet_ledger import NETWORK, TREASURY, MemoryLedger

@@ -5,7 +5,7 @@ import pytest
 
 from tangleway.alerts.alert import Alert, AlertCode, fault_alerts
 from tangleway.alerts.faults import Faults
-from tangleway.dashboard.model import Alerts
+from tangleway.dashboard.model.alerts import Alerts
 
 
 def test_an_alert_keeps_its_id_and_start_until_it_is_over():

@@ -1,6 +1,6 @@
 """Curves: one value a second, gaps where nothing was heard."""
 
-from tangleway.dashboard.model import SECONDS_KEPT, Series
+from tangleway.dashboard.model.series import SECONDS_KEPT, Series
 
 
 def test_seconds_without_a_value_are_none_and_not_filled_in() -> None:

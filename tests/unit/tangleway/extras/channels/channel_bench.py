@@ -12,10 +12,11 @@ from tangleway.extras.channels import (
     Reader,
     SliceNumbers,
     Subscriber,
-    read_evidence,
-    verify_evidence,
 )
-from tangleway.runtime import ManualClock, MemoryBroker, MemoryLink, SystemClock
+from tangleway.extras.channels.evidence import read_evidence
+from tangleway.extras.channels.verification import verify_evidence
+from tangleway.runtime import MemoryBroker, MemoryLink, SystemClock
+from tangleway.runtime.clock import ManualClock
 from tests.support.patience import beside
 
 TOWN, CITY, STRANGER = (KeyPair.from_seed(bytes([number]) * 32) for number in (1, 2, 3))

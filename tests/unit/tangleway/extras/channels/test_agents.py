@@ -4,10 +4,12 @@ import asyncio
 
 import pytest
 
-from tangleway.extras.channels import Channel, ChannelError
+from tangleway.extras.channels import Channel
 from tangleway.extras.channels.agents import slice_numbers
+from tangleway.extras.channels.errors import ChannelError
 from tangleway.extras.channels.sources import WAITING_MAX, messages_from
-from tangleway.runtime import AgentSettings, ManualClock, MemoryBroker, MemoryJournal, MemoryLink
+from tangleway.runtime import AgentSettings, MemoryBroker, MemoryJournal, MemoryLink
+from tangleway.runtime.clock import ManualClock
 from tests.support.town.town import LEDGER, Town, key_of
 
 pytestmark = pytest.mark.heavy

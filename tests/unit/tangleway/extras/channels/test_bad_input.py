@@ -8,16 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.extras.channels import (
-    ChannelError,
-    EvidenceFile,
-    MessageTooLargeError,
-    SliceKey,
-    SliceNumbers,
-    read_evidence,
-    verify_evidence,
-)
+from tangleway.extras.channels import EvidenceFile, SliceKey, SliceNumbers
+from tangleway.extras.channels.errors import ChannelError, MessageTooLargeError
+from tangleway.extras.channels.evidence import read_evidence
 from tangleway.extras.channels.frames import joined_messages, seal_message
+from tangleway.extras.channels.verification import verify_evidence
 from tangleway.runtime import MemoryBroker, MemoryLink
 from tests.unit.tangleway.extras.channels.channel_bench import (
     CHANNEL,

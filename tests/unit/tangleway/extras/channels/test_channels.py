@@ -9,17 +9,16 @@ from nacl import bindings, public
 
 from tangleway.extras.channels import (
     Channel,
-    ChannelError,
     EvidenceFile,
     KeyReader,
-    MessageTooLargeError,
     ReadersKey,
     SliceKey,
     SliceNumbers,
-    read_evidence,
-    verify_evidence,
 )
+from tangleway.extras.channels.errors import ChannelError, MessageTooLargeError
+from tangleway.extras.channels.evidence import read_evidence
 from tangleway.extras.channels.frames import seal_message
+from tangleway.extras.channels.verification import verify_evidence
 from tangleway.runtime import MemoryBroker, MemoryLink
 from tests.unit.tangleway.extras.channels.channel_bench import (
     CHANNEL,

@@ -5,12 +5,13 @@ import re
 
 import pytest
 
-from tangleway.extras.channels import MessageTooLargeError, ReaderFile, SliceKey
+from tangleway.extras.channels import ReaderFile, SliceKey
+from tangleway.extras.channels.errors import MessageTooLargeError
 from tangleway.extras.channels.frames import joined_messages, seal_message
 from tangleway.extras.channels.history_pages import NO_KEY, HistoryRequest
 from tangleway.extras.channels.publishing import publish_each
 from tangleway.extras.channels.sources import WAITING_MAX, messages_from
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tests.support.patience import beside
 from tests.support.shares import slow_after
 from tests.unit.tangleway.extras.channels.channel_bench import CHANNEL, CITY, STRANGER, Air

@@ -13,11 +13,14 @@ import structlog
 from charger_agent.sale.charging_seller import ChargingSeller
 from ledger_core import KeyPair
 from tangleway.capacity import OperatorLink, OperatorSettings
-from tangleway.extras.channels import Channel, Commitments, read_evidence, verify_evidence
+from tangleway.extras.channels import Channel, Commitments
+from tangleway.extras.channels.evidence import read_evidence
 from tangleway.extras.channels.frames import SealedMessage, SliceKey, open_message
 from tangleway.extras.channels.operator_record import OperatorRecord
+from tangleway.extras.channels.verification import verify_evidence
 from tangleway.node import LedgerClient
-from tangleway.runtime import DevicePorts, ManualClock, end_tasks, pass_turns
+from tangleway.runtime import DevicePorts, end_tasks, pass_turns
+from tangleway.runtime.clock import ManualClock
 from tests.support.patience import until
 from tests.support.town.shops import charger
 

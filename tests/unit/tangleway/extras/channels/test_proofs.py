@@ -13,15 +13,14 @@ from tangleway.extras.channels import (
     ForgedFrameError,
     KeyReader,
     Publisher,
-    SliceEvidence,
     SliceKey,
-    verify_evidence,
 )
 from tangleway.extras.channels.annex import Annex
-from tangleway.extras.channels.evidence import decode_line
+from tangleway.extras.channels.evidence import SliceEvidence, decode_line
 from tangleway.extras.channels.frames import SignedSlice, seal_message
 from tangleway.extras.channels.history_pages import HistoryPage, HistoryRequest
 from tangleway.extras.channels.sources import TopicMessage
+from tangleway.extras.channels.verification import verify_evidence
 from tangleway.runtime import MemoryLink
 from tests.support.processes.running_command import run_here
 from tests.unit.tangleway.extras.channels.channel_bench import CHANNEL, CITY, TOWN, Air

@@ -6,7 +6,7 @@ import pytest
 from tangleway.extras.grid import FeederSettings
 from tangleway.extras.grid.capacity_seller import CapacitySeller
 from tangleway.negotiation import Booking, Needs, Service, Terms
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.memories import memory_of
 from tests.unit.tangleway.extras.grid.feeder_settings import WHOLE
 

@@ -10,19 +10,19 @@ import pytest
 from ledger_core import TOKEN, InputError
 from tangleway.kiosk import (
     BlockCard,
-    CardReaders,
     CheckBook,
     CloseCard,
     DeskAnswer,
     KioskSettings,
-    LinkedIds,
     NewCard,
-    PrepaidCards,
-    ReservationDeclinedError,
     card_svg,
     sticker_svg,
 )
+from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.desk import Desk
+from tangleway.kiosk.errors import ReservationDeclinedError
+from tangleway.kiosk.rfid.linked_ids import LinkedIds
+from tangleway.kiosk.rfid.readers import CardReaders
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town

@@ -5,7 +5,7 @@ from urllib.parse import quote
 
 import pytest
 
-from tangleway.kiosk import SaleStage
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, open_shop

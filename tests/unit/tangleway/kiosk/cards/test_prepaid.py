@@ -5,8 +5,9 @@ import asyncio
 import pytest
 
 from ledger_core import InputError
-from tangleway.kiosk import PrepaidCards, ReservationDeclinedError
 from tangleway.kiosk.cards.book import RESERVATION_NOTE
+from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.errors import ReservationDeclinedError
 
 
 @pytest.fixture

@@ -10,7 +10,8 @@ import pytest
 import structlog
 
 from ledger_core import TOKEN, Currency, KeyPair
-from tangleway.kiosk import PrepaidCards, ReservationDeclinedError
+from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.members.charge_table import members_by_dialogue
 from tangleway.kiosk.members.member_file import ListedMember, MemberFile, read_members
 from tangleway.kiosk.members.on_account import OnAccountPayments

@@ -5,8 +5,8 @@ from contextlib import asynccontextmanager
 import msgspec
 import pytest
 
-from charger_agent import Pricing
 from charger_agent.drivers.simulated import SimulatedCharger
+from charger_agent.policy import Pricing
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.negotiation import Element, ElementKind, Tariff, Usage
 from tangleway.wallet import encode_address

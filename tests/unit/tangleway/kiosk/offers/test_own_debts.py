@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from tangleway.negotiation import DialogueState, SellerDialogue, State
 from tangleway.runtime import DebtKind
 from tangleway.runtime.sessions.customers import CustomerNote

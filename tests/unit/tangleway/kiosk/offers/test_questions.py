@@ -10,7 +10,7 @@ from charger_agent.agent import ChargerAgent
 from tangleway.buying import OfferRefusedError
 from tangleway.kiosk.offers.questions import RateLimit, SharedAnswers
 from tangleway.kiosk.web.server import client_of
-from tangleway.runtime import ManualClock
+from tangleway.runtime.clock import ManualClock
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.patience import beside
 from tests.support.town.shops import charger, open_shop

@@ -6,10 +6,9 @@ import msgspec
 import pytest
 
 from ledger_core.units import US_PER_DAY, US_PER_S
-from tangleway.kiosk import LinkedIds
 from tangleway.kiosk.rfid.link_requests import LINK_S
-from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US
-from tangleway.runtime import ManualClock
+from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US, LinkedIds
+from tangleway.runtime.clock import ManualClock
 from tests.support.kiosk.link_requests import AT, OUTLET, TAG, confirm
 
 

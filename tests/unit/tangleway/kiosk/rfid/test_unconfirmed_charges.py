@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from ledger_core import RefusedError
 from ledger_core.units import US_PER_S
-from tangleway.kiosk import PresentedId
+from tangleway.kiosk.rfid.presented_ids import PresentedId
 from tangleway.runtime import SystemClock
 from tests.support.kiosk import cables
 from tests.support.kiosk.cables import CAR, pay, plug, readers_with_links, until_paying, with_cables

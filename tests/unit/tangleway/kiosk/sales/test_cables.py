@@ -9,9 +9,9 @@ import pytest
 
 from ledger_core import RefusedError
 from tangleway.buying import Ending
-from tangleway.kiosk import CardReaders
 from tangleway.kiosk.offers.own_debts import debt_to
 from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sales.charges import OFFLINE_US
 from tangleway.kiosk.sales.refunds import CHECK_S
 from tangleway.kiosk.sales.running import LiveSale

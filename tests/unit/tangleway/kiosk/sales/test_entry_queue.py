@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from parking_agent import BarrierSettings, Passback
+from parking_agent import BarrierSettings
+from parking_agent.car_parks.stays import Passback
 from tests.support.kiosk.parked_visitors import SENSED
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of

@@ -5,7 +5,7 @@ from structlog.testing import capture_logs
 
 from ledger_core import Verdict, data, format_sum
 from tangleway.buying.seller_keys import SUCCESSOR_NOTE
-from tangleway.kiosk import PaymentServiceUnavailableError
+from tangleway.kiosk.errors import PaymentServiceUnavailableError
 from tangleway.kiosk.sales.refunds import BY_HAND, CHECK_S, UNKNOWN_SALE, watch_new_keys
 from tangleway.node.client import successor_channel
 from tangleway.runtime import BuyerSession, DebtKind, Wallet

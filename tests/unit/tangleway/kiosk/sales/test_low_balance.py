@@ -5,7 +5,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from tangleway.kiosk.reasons import Reason
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of

@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from charger_agent.drivers.simulated import SimulatedCharger
-from tangleway.kiosk import SaleStage
 from tangleway.kiosk.sales.running import LiveSale
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.runtime import PlaceState
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.town.shops import Shop, charger, open_shop

@@ -7,9 +7,10 @@ import pytest
 
 from charger_agent.drivers import MeterValue
 from charger_agent.drivers.simulated import SimulatedCharger
-from tangleway.kiosk import CardReaders, DeskAnswer
+from tangleway.kiosk import DeskAnswer
 from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sales import charges
 from tests.support.kiosk import cables
 from tests.support.kiosk.cables import MILL, pay, plug, until_charging

@@ -7,9 +7,9 @@ import pytest
 from structlog.testing import capture_logs
 
 from tangleway.buying import OfferRefusedError
-from tangleway.kiosk import SaleStage
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import deferred_payments
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.runtime import DebtKind, DriverSilentError
 from tests.support.kiosk.parked_visitors import (
     FOREVER,

@@ -3,9 +3,10 @@
 import pytest
 from structlog.testing import capture_logs
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from ledger_core import UnavailableError, Verdict
-from tangleway.kiosk import PaymentServiceUnavailableError, PrepaidCards
+from tangleway.kiosk.cards.prepaid import PrepaidCards
+from tangleway.kiosk.errors import PaymentServiceUnavailableError
 from tangleway.kiosk.sales import refunds
 from tangleway.runtime import DebtEntry, DebtKind, Refunds
 from tangleway.runtime.debts import DEBT_NOTE

@@ -7,8 +7,8 @@ import pytest
 from ledger_core import Kind
 from tangleway.buying import OfferRefusedError
 from tangleway.buying.trip_accounts import NOTE
-from tangleway.kiosk import SaleStage
 from tangleway.kiosk.offers.seller_offers import QUOTE_S
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tests.support.kiosk.parked_visitors import SENSED
 from tests.support.kiosk.refused_visitors import DAY_S, SQUARE
 from tests.support.kiosk.town_kiosk import SAME_PRICE, TownKiosk, town_kiosk

@@ -9,7 +9,7 @@ import pytest
 
 from ledger_core.units import S_PER_MINUTE
 from tangleway.buying import OfferRefusedError
-from tangleway.kiosk import SaleStage
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tests.support.kiosk.parked_visitors import (
     FOREVER,
     SENSED,

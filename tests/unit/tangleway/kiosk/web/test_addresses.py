@@ -9,7 +9,8 @@ import pytest
 from aiohttp import ClientSession
 from structlog.testing import capture_logs
 
-from tangleway.kiosk import KioskSettings, LinkedIds
+from tangleway.kiosk import KioskSettings
+from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.web.pages import Pages
 from tangleway.kiosk.web.server import serve_pages
 from tests.support.kiosk.town_kiosk import town_kiosk

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from charger_agent import Pricing
+from charger_agent.policy import Pricing
 from tests.support.kiosk.town_kiosk import SAME_PRICE, TownKiosk, town_kiosk
 from tests.support.kiosk.visitor_phone import Phone, phone_of
 from tests.support.town.shops import ENERGY_PRICE, Settings, car_park, charger, open_shop, tariff

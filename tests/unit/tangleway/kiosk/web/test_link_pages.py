@@ -10,8 +10,9 @@ from msgspec.structs import replace
 
 from ledger_core import RefusedError
 from ledger_core.units import US_PER_S
-from tangleway.kiosk import CardReaders, KioskSettings, LinkedIds
-from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US
+from tangleway.kiosk import KioskSettings
+from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US, LinkedIds
+from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.runtime.places.access import PlaceAccess as SeenCars
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk

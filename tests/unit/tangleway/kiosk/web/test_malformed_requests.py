@@ -9,7 +9,7 @@ import pytest
 from aiohttp import ClientSession
 from multidict import CIMultiDict
 
-from tangleway.kiosk import Kiosk
+from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.web.server import client_of
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import charger, open_shop

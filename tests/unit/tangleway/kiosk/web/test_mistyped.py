@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.kiosk import SaleStage
 from tangleway.kiosk.offers.quotes import FORM_US
+from tangleway.kiosk.sales.saved_sales import SaleStage
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.kiosk.visitor_phone import Phone, phone_of
 from tests.support.town.shops import car_park, open_shop

@@ -7,9 +7,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tangleway.lab.benchmarks import Document, Machine, Result, encode, summarize
+from tangleway.lab.benchmarks import Document, encode
 from tangleway.lab.benchmarks.bars import MEANINGS
 from tangleway.lab.benchmarks.page import BenchFileError, FigureNote, Notes, page_text, write_page
+from tangleway.lab.benchmarks.report import Machine, Result, summarize
 
 MACHINE = Machine(cpu="Abacus 3", vectors="AVX2", cores=2, python="CPython 3.11.7", os="Linux 6.1")
 

@@ -5,19 +5,17 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tangleway.lab.benchmarks import (
+from tangleway.lab.benchmarks import Document, encode, table
+from tangleway.lab.benchmarks.report import (
     SCHEMA,
-    Document,
     Machine,
     Peer,
     Result,
-    encode,
+    _cpu_name,
     measure,
     summarize,
-    table,
     this_machine,
 )
-from tangleway.lab.benchmarks.report import _cpu_name
 
 MACHINE = Machine(cpu="Abacus 3", cores=2, python="CPython 3.11.7", os="Linux 6.1")
 

@@ -10,7 +10,6 @@ import pytest
 from structlog.testing import capture_logs
 
 from ledger_core import (
-    MICROSECONDS,
     Bytes,
     EngineChoice,
     Frontier,
@@ -21,6 +20,7 @@ from ledger_core import (
     verify_batch,
 )
 from ledger_core.engines import compiled_code
+from ledger_core.limits import MICROSECONDS
 from tangleway.node.audit import inspection
 from tangleway.node.audit.inspection import Inspector, engine_for
 from tangleway.node.audit.snapshots import InspectionStart

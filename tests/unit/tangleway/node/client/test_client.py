@@ -12,7 +12,6 @@ import pytest
 import zmq
 
 from ledger_core import (
-    MICROSECONDS,
     RECORD_SIZE,
     Checkpoint,
     Hold,
@@ -27,22 +26,24 @@ from ledger_core import (
     sign_checkpoint,
     validator_key,
 )
+from ledger_core.limits import MICROSECONDS
 from tangleway.node import (
     Account,
     Answer,
-    EndpointError,
-    ForgedRecordError,
     HoldStatus,
     LedgerClient,
-    LimitSettings,
     NodeClosedError,
-    NodeOverloadedError,
     NodeSilentError,
+)
+from tangleway.node.client import Finality, kept_records
+from tangleway.node.errors import (
+    EndpointError,
+    ForgedRecordError,
+    NodeOverloadedError,
+    OldCopyError,
     RequestError,
     RequestRefusedError,
 )
-from tangleway.node.client import Finality, kept_records
-from tangleway.node.errors import OldCopyError
 from tangleway.node.protocol import (
     AccountState,
     AskInfo,
@@ -51,11 +52,12 @@ from tangleway.node.protocol import (
     Tips,
     TransactionState,
     bind,
-    decode_request,
     encode,
     server_socket,
 )
+from tangleway.node.protocol.codec import decode_request
 from tangleway.node.server import AdmissionQueue
+from tangleway.node.settings import LimitSettings
 from tangleway.runtime import SystemClock, Wallet
 from tests.support.node.street import (
     ANN,

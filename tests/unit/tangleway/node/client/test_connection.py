@@ -8,17 +8,11 @@ from contextlib import contextmanager
 import pytest
 import zmq
 
-from tangleway.node import NodeSilentError, PortInUseError
+from tangleway.node import NodeSilentError
 from tangleway.node.client.connection import NodeConnection
-from tangleway.node.protocol import (
-    AskInfo,
-    Socket,
-    Tips,
-    bind,
-    decode_request,
-    encode,
-    server_socket,
-)
+from tangleway.node.errors import PortInUseError
+from tangleway.node.protocol import AskInfo, Socket, Tips, bind, encode, server_socket
+from tangleway.node.protocol.codec import decode_request
 from tests.support.node.street_server import NODE_PAIR
 from tests.support.patience import PATIENCE_MS
 

@@ -10,15 +10,9 @@ import pytest
 from numpy.testing import assert_array_equal
 
 from ledger_core import Ledger, Verdict, record_ids
-from tangleway.node import (
-    AcceptedEvent,
-    Event,
-    LedgerClient,
-    LostEvents,
-    MetricsEvent,
-    RefusedEvent,
-)
+from tangleway.node import AcceptedEvent, Event, LedgerClient, LostEvents, RefusedEvent
 from tangleway.node.client.reading import read_event
+from tangleway.node.client.replies import MetricsEvent
 from tangleway.node.client.subscription import GapWatch
 from tangleway.node.client.watcher import reachable
 from tangleway.node.log import LogEntry

@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from ledger_core import (
-    MICROSECONDS,
     Checkpoint,
     KeyPair,
     Note,
@@ -19,6 +18,7 @@ from ledger_core import (
     record_ids,
     verify_checkpoint,
 )
+from ledger_core.limits import MICROSECONDS
 from tangleway.node.cosigning import notary
 from tangleway.node.cosigning.checkpoint_store import CheckpointRole, CheckpointStore
 from tangleway.node.cosigning.notary import HEARTBEAT_EVERY_S, Notary

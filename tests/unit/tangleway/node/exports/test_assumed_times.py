@@ -7,7 +7,6 @@ import pytest
 
 from ledger_core import (
     CLOCK_SKEW_MAX_US,
-    MICROSECONDS,
     Kind,
     Ledger,
     Records,
@@ -15,6 +14,7 @@ from ledger_core import (
     record_ids,
     transfer,
 )
+from ledger_core.limits import MICROSECONDS
 from tangleway.node.audit import Inspector
 from tangleway.node.exports.assumed_times import with_assumed_times
 from tangleway.node.log import LogEntry, Stored

@@ -18,9 +18,9 @@ from ledger_core import (
     parse_records,
     read_from_tiles,
     record_ids,
-    tiles_between,
     verify_inclusion,
 )
+from ledger_core.proofs.tiles import tiles_between
 from tangleway.node.errors import CheckpointMismatchError, ExportDamagedError, ExportError
 from tangleway.node.exports.tiles import PublishedTiles, TilePublisher
 from tangleway.node.log import LogEntry

@@ -14,10 +14,9 @@ from tangleway.node.process import (
     check_time,
     clock_warning,
     confirm_clock,
-    is_synchronised,
     now_us,
 )
-from tangleway.node.process.clock import LONG_GAP_US
+from tangleway.node.process.clock import LONG_GAP_US, is_synchronised
 
 SECOND_US = 1_000_000
 HOUR_S = 3_600

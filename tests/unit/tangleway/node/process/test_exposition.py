@@ -2,7 +2,8 @@
 
 from pathlib import Path
 
-from ledger_core import MICROSECONDS, Policy, Verdict, log_key, validator_key
+from ledger_core import Policy, Verdict, log_key, validator_key
+from ledger_core.limits import MICROSECONDS
 from tangleway.node.process.exposition import ValidatorExposition
 from tangleway.node.process.metrics import ValidatorCounts
 from tangleway.node.server import AdmissionQueue

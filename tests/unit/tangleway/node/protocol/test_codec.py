@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from tangleway.node import RequestRefusedError
+from tangleway.node.errors import RequestRefusedError
 from tangleway.node.protocol.codec import decode_reply, decode_request, encode, request_number
 from tangleway.node.protocol.limits import HEADER_SIZE_MAX
 from tangleway.node.protocol.messages import (

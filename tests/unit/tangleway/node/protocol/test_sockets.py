@@ -17,7 +17,7 @@ import zmq
 
 from ledger_core import KeyFormatError, KeyPair
 from tangleway.basics.connections import ZERO_COPY_RECV, copy_small_messages
-from tangleway.node import EndpointError, PortInUseError
+from tangleway.node.errors import EndpointError, PortInUseError
 from tangleway.node.protocol.limits import MESSAGE_SIZE_MAX
 from tangleway.node.protocol.sockets import (
     EVENTS_QUEUED_MAX,

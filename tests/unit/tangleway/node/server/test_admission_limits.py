@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from ledger_core import Records, Verdict, hold
-from tangleway.node import LimitSettings
 from tangleway.node.protocol import Refused, decode_reply
 from tangleway.node.server import AdmissionQueue, Node
 from tangleway.node.server.admission import AdmissionLimits
+from tangleway.node.settings import LimitSettings
 from tests.support.node.street import (
     ANN,
     BEN,

@@ -7,7 +7,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from ledger_core import MICROSECONDS, Records, Verdict, hold, reclaim, release, settle
+from ledger_core import Records, Verdict, hold, reclaim, release, settle
+from ledger_core.limits import MICROSECONDS
 from tangleway.node.protocol import PAYLOAD_SIZE_MAX, PAYLOADS_SIZE_MAX, AccountState, AskAccount
 from tangleway.node.server import Node
 from tangleway.node.server.service_gate import SELLERS_FIRST_US

@@ -11,7 +11,6 @@ from hypothesis import HealthCheck, given, settings, strategies as st
 from ledger_core import RECORD_SIZE, Verdict, parse_records
 from tangleway.node.errors import LogWriteError
 from tangleway.node.protocol import (
-    FRAMES_MAX,
     AcceptedHeader,
     AccountState,
     AskAccount,
@@ -25,6 +24,7 @@ from tangleway.node.protocol import (
     decode_reply,
     encode,
 )
+from tangleway.node.protocol.limits import FRAMES_MAX
 from tangleway.node.server.admission import AdmissionQueue
 from tangleway.node.settings import QUANTUM
 from tests.support.node.memory_log import Shelf

@@ -13,8 +13,9 @@ import pytest
 import zmq
 
 from ledger_core import RECORD_SIZE, Note, Verdict
-from tangleway.node import LogWriteError, PortInUseError
+from tangleway.node import LogWriteError
 from tangleway.node.cosigning import CheckpointRole, CheckpointStore
+from tangleway.node.errors import PortInUseError
 from tangleway.node.index import RUN_RECORDS
 from tangleway.node.protocol import (
     RECORDS_MAX,

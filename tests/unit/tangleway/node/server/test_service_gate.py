@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 from structlog.testing import capture_logs
 
-from ledger_core import MICROSECONDS, Records, Verdict, hold, settle
+from ledger_core import Records, Verdict, hold, settle
+from ledger_core.limits import MICROSECONDS
 from tangleway.node.server import AdmissionQueue, Node
 from tangleway.node.server.service_gate import UnsureClock
 from tests.support.node.street import (

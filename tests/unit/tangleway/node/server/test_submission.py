@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from ledger_core import RECORD_SIZE, Records, Verdict
-from tangleway.node import RequestRefusedError
+from tangleway.node.errors import RequestRefusedError
 from tangleway.node.protocol import (
     PAYLOAD_SIZE_MAX,
     PAYLOADS_SIZE_MAX,

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from ledger_core import RECORD_SIZE
-from tangleway.node import DataInUseError, LogWriteError
+from tangleway.node import LogWriteError
+from tangleway.node.errors import DataInUseError
 from tangleway.node.log.local_log import LocalLog
 from tangleway.node.log.port import LogEntry
 from tangleway.node.store.data_directory import RESERVE_BUDGET_MIN, WRITE_AHEAD_BYTES, DataDirectory

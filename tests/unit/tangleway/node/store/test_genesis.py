@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.node import GenesisFileError, read_genesis, write_genesis
+from tangleway.node import read_genesis, write_genesis
+from tangleway.node.errors import GenesisFileError
 from tests.support.node.street import ANN, BEN, GENESIS, pay
 
 

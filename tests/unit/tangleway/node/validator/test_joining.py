@@ -7,7 +7,8 @@ from typing import TypeVar, cast
 import pytest
 from structlog.testing import capture_logs
 
-from ledger_core import QuorumError, Verdict, genesis
+from ledger_core import Verdict, genesis
+from ledger_core.errors import QuorumError
 from tangleway.node.client import LedgerClient
 from tangleway.node.errors import ForgedRecordError, GenesisFileError, PrunedError
 from tangleway.node.log import LogEntry

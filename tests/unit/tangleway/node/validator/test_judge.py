@@ -8,7 +8,6 @@ import pytest
 
 from ledger_core import (
     CLOCK_SKEW_MAX_US,
-    MICROSECONDS,
     Note,
     Policy,
     Records,
@@ -18,6 +17,7 @@ from ledger_core import (
     validator_key,
     verify_cosignature,
 )
+from ledger_core.limits import MICROSECONDS
 from tangleway.node.cosigning import CheckpointRole, CheckpointStore
 from tangleway.node.errors import CheckpointMismatchError, DivergedError, LogDamagedError
 from tangleway.node.log import LogEntry

@@ -9,7 +9,8 @@ import pytest
 
 from tangleway.node.errors import StoreUnavailableError
 from tangleway.node.log import FIRST_DIGEST
-from tangleway.node.store import HEAD, EtcdKey, HeadWriter, LedgerHead, claim_head
+from tangleway.node.store import EtcdKey, HeadWriter, LedgerHead, claim_head
+from tangleway.node.store.head import HEAD
 from tangleway.operations.machines import first_head, head_keeper, promotion_gate
 from tangleway.operations.machines.database_programs import version_warning
 from tangleway.operations.machines.database_servers import Boundary, DatabaseServers, ServerState

@@ -4,9 +4,10 @@ import shutil
 
 import pytest
 
-from tangleway.runtime import ManualClock, SqlJournal
+from tangleway.runtime import SqlJournal
 from tangleway.runtime.accounts import ReceiptBook
 from tangleway.runtime.accounts.book_opening import FIRST_START_NOTE, join_books, open_book
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.missing_files import MissingFileError
 from tests.unit.tangleway.runtime.accounts.samples import NOW, draft, taxed
 

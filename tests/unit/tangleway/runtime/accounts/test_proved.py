@@ -6,10 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from tangleway.negotiation import Element, ElementKind, SessionReceipt, Tariff
-from tangleway.runtime import ManualClock, SqlJournal
+from tangleway.runtime import SqlJournal
 from tangleway.runtime.accounts import SalesBook
 from tangleway.runtime.accounts.proved import GIVEN_BACK_FILE, proved_sales, write_given_back
 from tangleway.runtime.accounts.rules import PaidRefund, SellerPeriod, save_period
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.journal.memory_journal import MemoryJournal
 from tests.support.dialogues.cast import bill, reading
 from tests.support.dialogues.finished_sessions import (

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from ledger_core import using_currency
 from tangleway.negotiation import DialogueState, Element, ElementKind, Role, Service, State, Tariff
-from tangleway.runtime import ManualClock
 from tangleway.runtime.accounts import SalesBook
 from tangleway.runtime.accounts.rules import OPEN_REFUND_NOTE, SellerPeriod, save_period
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.journal.journal import Entry, Journal
 from tangleway.runtime.journal.memory_journal import MemoryJournal
 from tangleway.runtime.journal.sql_journal import SqlJournal

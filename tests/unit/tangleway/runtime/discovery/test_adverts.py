@@ -6,8 +6,8 @@ import msgspec
 import pytest
 from hypothesis import given, strategies as st
 
-from tangleway.runtime import AdvertError
 from tangleway.runtime.discovery.adverts import LIFETIME_MAX_S, is_live, seal, unseal
+from tangleway.runtime.errors import AdvertError
 from tests.support.adverts import NOW_US, SECOND_US, SELLER, STRANGER, advert
 
 

@@ -16,18 +16,16 @@ from ledger_core import KeyPair
 from tangleway.runtime import (
     Address,
     Advert,
-    Directory,
     Discovery,
-    ManualClock,
     MemoryBroker,
     MemoryLink,
     Presence,
     Telemetry,
     TopicKind,
 )
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tangleway.runtime.discovery.adverts import CLOCK_SKEW_S, LIFETIME_S, seal, unseal
-from tangleway.runtime.discovery.directory import ABSENT_MAX
+from tangleway.runtime.discovery.directory import ABSENT_MAX, Directory
 from tangleway.runtime.discovery.discovery import CHECK_S, REFRESH_S, SILENCE_S, UNUSED_S
 from tangleway.runtime.discovery.presence import (
     FOREIGN_MESSAGES_MAX,

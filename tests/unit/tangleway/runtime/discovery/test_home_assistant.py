@@ -9,7 +9,7 @@ from typing import Any
 import jinja2
 import pytest
 
-from parking_agent import Outcome
+from parking_agent.gates.toll_seller import Outcome
 from tangleway.runtime import Address, MemoryBroker, MemoryLink, TopicKind
 from tangleway.runtime.discovery.home_assistant import (
     BIRTH_TOPIC,

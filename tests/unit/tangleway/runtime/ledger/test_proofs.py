@@ -18,8 +18,9 @@ from ledger_core import (
     log_key,
     record_ids,
 )
-from tangleway.runtime import ManualClock, Proofs, ReceiptFolder, ReceiptUnwritableError, Wallet
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import Proofs, ReceiptFolder, Wallet
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.errors import ReceiptUnwritableError
 from tangleway.runtime.ledger.proofs import FINAL_S
 from tests.support.town.memory_ledger import NETWORK, POLICY, TREASURY, MemoryLedger
 

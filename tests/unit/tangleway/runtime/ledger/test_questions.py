@@ -5,9 +5,10 @@ from pathlib import Path
 import pytest
 
 from ledger_core import RefusedError, UnavailableError
-from tangleway.node import PrunedError, RequestRefusedError
-from tangleway.node.errors import BusyRefusalError
-from tangleway.runtime import Absent, Forgotten, Found, ManualClock, PaymentFate, find_payment
+from tangleway.node import PrunedError
+from tangleway.node.errors import BusyRefusalError, RequestRefusedError
+from tangleway.runtime import Absent, Forgotten, Found, PaymentFate, find_payment
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.ledger import LedgerQuestions, payment_fate, questions
 from tests.support.node.street import id_of, payments
 from tests.support.node.street_server import serving

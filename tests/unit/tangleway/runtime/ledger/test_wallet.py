@@ -8,8 +8,8 @@ import pytest
 
 from ledger_core import KeyPair, Records, Verdict, record_ids
 from tangleway.node import Answer, HoldStatus
-from tangleway.runtime import LedgerChecks, LedgerUnavailableError, ManualClock, Wallet
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import LedgerChecks, LedgerUnavailableError, Wallet
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tangleway.runtime.ledger.checks import LOOK_S
 from tangleway.runtime.ledger.wallet import PATIENCE_S, TRY_AGAIN_S, VOUCHER_PARENTS_S
 from tests.support.town.memory_ledger import NETWORK, SUPPLY, TREASURY, MemoryLedger

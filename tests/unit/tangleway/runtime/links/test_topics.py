@@ -3,7 +3,8 @@
 import pytest
 
 from tangleway.negotiation.services import SERVICES
-from tangleway.runtime import Address, TopicKind, parse_topic, subscription
+from tangleway.runtime import Address, TopicKind, subscription
+from tangleway.runtime.links import parse_topic
 from tangleway.runtime.links.link import matches
 from tangleway.runtime.links.topics import PUBLISH_OPTIONS
 from tests.support.project import ROOT

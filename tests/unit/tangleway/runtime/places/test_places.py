@@ -3,7 +3,8 @@
 import pytest
 
 from tangleway.negotiation import OFFER_S, Limits, Needs, Service
-from tangleway.runtime import Deadlines, ManualClock, kept_until_s, terms_for
+from tangleway.runtime import Deadlines, kept_until_s, terms_for
+from tangleway.runtime.clock import ManualClock
 from tangleway.runtime.places.places import CLOSE_S, LATE_S, START_SLACK_S, RecentOffers
 from tests.support.dialogues.memories import memory_of
 from tests.support.town.shops import tariff

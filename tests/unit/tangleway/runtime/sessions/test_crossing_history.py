@@ -7,7 +7,8 @@ import pytest
 
 from ledger_core import TOKEN
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import ManualClock, SaleHistory
+from tangleway.runtime import SaleHistory
+from tangleway.runtime.clock import ManualClock
 from tests.support.dialogues.memories import memory_of
 
 

@@ -8,9 +8,10 @@ from structlog.testing import capture_logs
 from ledger_core import InputError, RefusedError, UnavailableError, Verdict
 from tangleway.negotiation import DialogueState
 from tangleway.node import Answer
-from tangleway.runtime import DebtKind, Entry, LedgerUnavailableError, PaymentRefusedError, Refunds
+from tangleway.runtime import DebtKind, Entry, LedgerUnavailableError, Refunds
 from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
 from tangleway.runtime.discovery import public_id
+from tangleway.runtime.errors import PaymentRefusedError
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 from tangleway.runtime.journal.receipt_notes import ReceiptNote, ReceiptState
 from tangleway.runtime.sessions.refunds import (

@@ -11,10 +11,11 @@ from ledger_core import InputError, Kind, RefusedError, Verdict
 from tangleway.negotiation import DialogueState, Service
 from tangleway.node import Transaction
 from tangleway.records import FinishedSession
-from tangleway.runtime import Entry, LedgerUnavailableError, PaymentRefusedError, Runtime, Wallet
+from tangleway.runtime import Entry, LedgerUnavailableError, Runtime, Wallet
 from tangleway.runtime.clock import pass_turns as settle
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.discovery import public_id
+from tangleway.runtime.errors import PaymentRefusedError
 from tangleway.runtime.ledger.wallet import ACCOUNT_NOTE
 from tangleway.runtime.sessions import credit_notes
 from tangleway.runtime.sessions.refunds import NUMBER_EVERY_S, Refunds

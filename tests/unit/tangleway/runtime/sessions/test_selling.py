@@ -31,11 +31,10 @@ from tangleway.negotiation import (
 from tangleway.runtime import (
     BuyerSession,
     Connection,
-    ManualClock,
     MemoryJournal,
     PlaceTakenError as OutletTakenError,
 )
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns as settle
 from tangleway.runtime.errors import JournalDamagedError
 from tangleway.runtime.sessions import crowds, offers, place_reservation
 from tangleway.runtime.sessions.crowds import BUYER_DIALOGUES_MAX

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 import structlog
 
-from charger_agent import DriverFaultedError, DriverImplausibleError, OutletSettings
+from charger_agent import DriverFaultedError, OutletSettings
+from charger_agent.errors import DriverImplausibleError
 from ledger_core import RefusedError
 from parking_agent.settings import OfflineSettings
 from tangleway.negotiation import DialogueState, Needs, Reading, SellerDialogue, Service, State

@@ -4,7 +4,8 @@ from typing import Any
 
 import pytest
 
-from charger_agent import OutletSettings, Pricing
+from charger_agent import OutletSettings
+from charger_agent.policy import Pricing
 from tangleway.negotiation import Element, ElementKind, Service, Tariff
 from tests.support.shares import slow_after
 from tests.support.town.cars import MILL, car

@@ -9,7 +9,8 @@ from itertools import pairwise
 
 import pytest
 
-from charger_agent import ChargerSettings, Pricing
+from charger_agent import ChargerSettings
+from charger_agent.policy import Pricing
 from tangleway.negotiation import Needs, Service, State
 from tangleway.runtime import BuyerSessions
 from tangleway.runtime.sessions.buying import OFFERS_S
@@ -24,10 +25,11 @@ from tests.support.town.shops import (
     tariff,
 )
 from tests.support.town.town import Town, key_of
-from vehicle_agent import BALANCED, CHEAPEST, BuyingPolicy, OfferConditions
+from vehicle_agent import BuyingPolicy
 from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.market.bargaining import Bargaining
 from vehicle_agent.simulated.market.patience import ROUNDS_MAX, SEEK_AGAIN_MAX_S, SEEK_BUSY_MAX_S
+from vehicle_agent.simulated.market.policy import BALANCED, CHEAPEST, OfferConditions
 from vehicle_agent.simulated.market.request import PurchaseRequest
 
 NOBODY: frozenset[bytes] = frozenset()

@@ -7,19 +7,18 @@ import pytest
 
 import vehicle_agent.simulated.market.policy
 from tangleway.negotiation import Element, ElementKind, Tariff
-from vehicle_agent import (
+from vehicle_agent import BuyingPolicy, load_policy
+from vehicle_agent.errors import UnknownPolicyError
+from vehicle_agent.simulated.market.policy import (
     BALANCED,
     CHEAPEST,
     FASTEST,
     POLICIES,
-    BuyingPolicy,
     Offer,
     OfferConditions,
-    UnknownPolicyError,
     choose,
     counter_offer,
     is_acceptable,
-    load_policy,
     ranked,
 )
 

@@ -2,20 +2,12 @@
 
 import pytest
 
-from vehicle_agent import (
-    Battery,
-    BatteryModel,
-    Consumption,
-    Gate,
-    Journey,
-    NotEnoughChargeError,
-    Place,
-    Road,
-    RoadMap,
-    RoadNetwork,
-    Whereabouts,
-    check_reach,
-)
+from vehicle_agent import BatteryModel, Gate, Place, Road, RoadMap
+from vehicle_agent.battery import Battery
+from vehicle_agent.errors import NotEnoughChargeError
+from vehicle_agent.simulated.roads.consumption import Consumption
+from vehicle_agent.simulated.roads.journey import Journey, Whereabouts, check_reach
+from vehicle_agent.simulated.roads.road import RoadNetwork
 
 ROADS = RoadNetwork(
     RoadMap(

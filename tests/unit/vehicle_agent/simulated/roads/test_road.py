@@ -2,16 +2,9 @@
 
 import pytest
 
-from vehicle_agent import (
-    Gate,
-    NoRouteError,
-    Place,
-    Road,
-    RoadMap,
-    RoadNetwork,
-    RouteCrossing,
-    UnknownPlaceError,
-)
+from vehicle_agent import Gate, Place, Road, RoadMap
+from vehicle_agent.errors import NoRouteError, UnknownPlaceError
+from vehicle_agent.simulated.roads.road import RoadNetwork, RouteCrossing
 
 TOWN = RoadMap(
     places=(

@@ -11,8 +11,8 @@ from tangleway.runtime import BuyerSessions
 from tests.support.town.cars import car
 from tests.support.town.shops import TOLL, gate, open_shop
 from tests.support.town.town import Town
-from vehicle_agent import Pass
 from vehicle_agent.simulated.car import Car
+from vehicle_agent.simulated.needs import Pass
 from vehicle_agent.simulated.roads.road import RouteCrossing
 from vehicle_agent.simulated.roads.tolls import Tolls
 
