@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.kiosk.bank import payment_links as payment_links, stripe
+from tangleway.kiosk.bank import payment_links, stripe
 from tests.support.kiosk.bank_card_town import MILL, SECRET, Street, Visitor, open_street
 from tests.support.kiosk.stripe_account import Session
 

@@ -26,7 +26,7 @@ from tangleway.lab.fakes import obey
 from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
 from tangleway.lab.fakes.tasmota import FakeTasmota
 from tangleway.runtime import BrokerSettings, DeviceUnansweredError, embedded_broker
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tests.support.drivers.relay_rig import LeapingClock, RelayRig, on_bench
 from tests.support.patience import until
 from tests.support.processes.servers import free_port
@@ -241,7 +241,7 @@ async def noticed_at_last(rig: RelayRig) -> None:
     """Let cars arrive until the driver has heard what a stranger has said."""
     while True:
         await rig.driver.vehicle_present()
-        await settle()
+        await pass_turns()
 
 
 @KINDS
@@ -272,7 +272,7 @@ async def delete_while_running(kind: str, url: str) -> None:
             try:
                 await rig.driver.pulse_open(1)
             except RetainedCommandError:
-                await settle()
+                await pass_turns()
             else:
                 break
 
@@ -289,7 +289,7 @@ async def test_exit_still_opens_despite_a_retained_command_and_reports_it(
         try:
             while not trouble_of(rig.driver):
                 await rig.driver.vehicle_present()
-                await settle()
+                await pass_turns()
             assert f"retains a command on '{topic}'" in trouble_of(rig.driver)
             await rig.driver.pulse_open(5)
             await rig.wait(MOVE_S)
@@ -379,10 +379,10 @@ async def test_state_query_by_another_program_does_not_leave_the_gate_open(
         await rig.driver.pulse_open(5)
         await say(mosquitto_url, f"cmnd/{rig.name}/POWER", b"", retain=False)
         while rig.fake.gate.remaining_s:
-            await settle()
+            await pass_turns()
         await rig.wait(60)
         while rig.fake.gate.is_on:
-            await settle()
+            await pass_turns()
         await rig.driver.pulse_open(5)
 
 
@@ -397,11 +397,11 @@ async def test_manually_opened_gate_is_reported_but_not_closed(
         await rig.wait(60)
         rig.fake.gate.switch(on=True)
         while "because somebody has switched its relay" not in trouble_of(rig.driver):
-            await settle()
+            await pass_turns()
         assert rig.fake.gate.is_on
         rig.fake.gate.switch(on=False)
         while trouble_of(rig.driver):
-            await settle()
+            await pass_turns()
 
 
 async def test_externally_changed_pulse_time_is_restored_before_the_next_opening(
@@ -411,7 +411,7 @@ async def test_externally_changed_pulse_time_is_restored_before_the_next_opening
     async with on_bench(rig):
         await say(mosquitto_url, f"cmnd/{rig.name}/PulseTime1", b"0", retain=False)
         while board_of(rig)._relays[0].pulse_time or rig.driver._is_prepared:
-            await settle()
+            await pass_turns()
         await rig.driver.pulse_open(5)
         await rig.wait(MOVE_S)
         assert rig.fake.gate.openness == 1
@@ -492,7 +492,7 @@ async def test_emulated_relay_prints_when_its_barrier_opens_and_closes(
         await rig.driver.pulse_open(10)
         await rig.wait(MOVE_S)
         while rig.said[-1] != f"{rig.name}: the barrier is open":
-            await settle()
+            await pass_turns()
         await rig.wait(10 + MOVE_S)
         while rig.said[-1] != f"{rig.name}: the barrier is shut":
-            await settle()
+            await pass_turns()

@@ -11,7 +11,7 @@ from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sales.saved_sales import SaleStage
 from tangleway.runtime import MemoryJournal
 from tangleway.runtime.clock import ManualClock
-from tangleway.runtime.places.access import PlaceAccess as SeenCars
+from tangleway.runtime.places.access import PlaceAccess
 from tests.limits.repeating import repeated
 from tests.support.kiosk.link_requests import AT, OUTLET, TAG, confirm
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
@@ -26,7 +26,7 @@ from tests.support.town.town import GRANT
 async def test_strangers_cannot_link_their_prepaid_card_to_a_car_already_linked_to_another(
     flood, town, monkeypatch
 ) -> None:
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     car, left = msgspec.structs.replace(TAP, is_car=True), {"seller": "mill", "place": "left"}
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)

@@ -9,7 +9,7 @@ from parking_agent.car_parks.exit_barrier import DRIVE_OFF_S
 from parking_agent.car_parks.pass_rules import NEXT_DRIVER_S
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs, State
 from tangleway.runtime import end_tasks
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tests.parking.real_cars import (
     INSIDE,
     LEFT,
@@ -220,7 +220,7 @@ async def test_hanging_entry_barrier_does_not_leave_a_bay_occupied(
     await park.backend.arrived(sale)
     monkeypatch.setattr(park.backend._entry, "pulse_open", lambda _: asyncio.Event().wait())
     opening = asyncio.create_task(park.backend.deliver(sale.terms, 0))
-    await settle()
+    await pass_turns()
     await end_tasks(opening)
     await park.backend.free(sale.terms, State.RELEASED)
     assert (park.backend.car_park.occupancy, list(park.backend._stays)) == (0, [])

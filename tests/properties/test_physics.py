@@ -19,7 +19,7 @@ from charger_agent import OutletStay as ChargingStay, share_power
 from charger_agent.drivers.simulated import SimulatedCharger
 from charger_agent.policy import Pricing, present_tariff
 from parking_agent import ParkingPricing
-from parking_agent.car_parks.bays import Stay as ParkingStay
+from parking_agent.car_parks.bays import Stay
 from parking_agent.drivers.simulated import Barrier
 from parking_agent.policy import parking_tariff
 from tangleway.negotiation import Element, ElementKind, Tariff, conceded_tariff
@@ -136,7 +136,7 @@ def test_parking_session_counts_each_second_once_as_booked_time_or_overstay(
     steps: list[float], booked_s: float
 ) -> None:
     """P1, P8: overstay begins after the booked time."""
-    stay = ParkingStay(started_s=10, booked_s=booked_s)
+    stay = Stay(started_s=10, booked_s=booked_s)
     now_s, before = 10.0, stay.opening(at_us=0)
     for step_s in steps:
         now_s += step_s

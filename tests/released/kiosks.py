@@ -16,7 +16,7 @@ from unittest.mock import patch
 from ledger_core import UnavailableError
 from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sales.saved_sales import SaleStage
-from tangleway.runtime.places.access import PlaceAccess as SeenCars
+from tangleway.runtime.places.access import PlaceAccess
 from tests.released.debts import KilledError, kill, open_car_park, until
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
 from tests.support.kiosk.town_kiosk import town_kiosk
@@ -28,7 +28,7 @@ from tests.support.town.town import GRANT, Town
 def cable_since(town, plugged_us):
     """Plug a cable into each outlet during a `with` block."""
     return patch.object(
-        SeenCars, "present_s", lambda *_: (town.clock.now_us() - plugged_us) // 1_000_000
+        PlaceAccess, "present_s", lambda *_: (town.clock.now_us() - plugged_us) // 1_000_000
     )
 
 

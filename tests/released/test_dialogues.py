@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from tangleway.negotiation import BuyerDialogue, Role, SellerDialogue
-from tangleway.negotiation.memory import DialogueState as Memory
+from tangleway.negotiation.memory import DialogueState
 from tests.released.dialogues import resumed
 from tests.released.releases import record_files
 from tests.support.dialogues.cast import BUYER, SELLER, toll_transfer
@@ -37,7 +37,7 @@ BETTER = {
 def test_negotiation_saved_by_an_old_release_resumes(name, snapshot, at_us, follows, state):
     """No saved field is lost, and the next commands are the same as in the release."""
     written = base64.b64decode(snapshot)
-    memory = Memory.decode(written)
+    memory = DialogueState.decode(written)
     kept = msgspec.msgpack.decode(memory.encode())
     known = msgspec.msgpack.decode(written)
     assert {name: kept[name] for name in known} == known

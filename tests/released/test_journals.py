@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from tangleway.negotiation import Chunk, Reading, missing_chunks
-from tangleway.negotiation.memory import DialogueState as Memory
+from tangleway.negotiation.memory import DialogueState
 from tangleway.runtime import SqlJournal
 from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.journal.writer import JournalWriter
@@ -28,7 +28,7 @@ async def test_bill_saved_by_an_old_release_can_be_continued(name, tmp_path):
     put_back(LEFT[name], tmp_path / "journal.db")
     journal, town = await SqlJournal.open(tmp_path / "journal.db"), Town()
     (entry,) = await journal.open_dialogues()
-    before, vouchers = Memory.decode(entry.snapshot), await journal.vouchers(entry.dialogue)
+    before, vouchers = DialogueState.decode(entry.snapshot), await journal.vouchers(entry.dialogue)
     assert before.vouched
     assert await bill_of(journal, entry.dialogue) == before.bill.chunks
 
@@ -45,7 +45,7 @@ async def test_bill_saved_by_an_old_release_can_be_continued(name, tmp_path):
 
     journal = await SqlJournal.open(tmp_path / "journal.db")
     (entry,) = await journal.open_dialogues()
-    assert Memory.decode(entry.snapshot) == memory
+    assert DialogueState.decode(entry.snapshot) == memory
     assert await bill_of(journal, entry.dialogue) == memory.bill.chunks
     assert await journal.vouchers(entry.dialogue) == vouchers
     assert not missing_chunks(entry.snapshot)

@@ -14,7 +14,7 @@ from tangleway.extras.grid import agent as feeder
 from tangleway.extras.till import token_store
 from tangleway.extras.till.messages import Token
 from tangleway.negotiation import SignedValue
-from tangleway.negotiation.memory import DialogueState as Memory
+from tangleway.negotiation.memory import DialogueState
 from tangleway.runtime.journal import journal, receipt_notes
 from tangleway.runtime.sessions import customers, refunds
 from tests.released.releases import record_file
@@ -26,7 +26,7 @@ KEPT = [
 """One value of each kind, recorded with 86395d08."""
 
 KINDS = {
-    "dialogue": Memory,
+    "dialogue": DialogueState,
     "ocpp16/": StartedTransaction,
     feeder.CREDIT_NOTE: dict[str, float],
     journal.FORGOTTEN_NOTE: journal.ForgottenSales,

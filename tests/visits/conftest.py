@@ -2,10 +2,10 @@
 
 import pytest
 
-from tangleway.kiosk import uncoded_reasons as sentences
+from tangleway.kiosk import uncoded_reasons
 
 
 @pytest.fixture(autouse=True)
 def only_codes(monkeypatch):
-    monkeypatch.setattr(sentences, "SITE_PHRASES", {})
-    monkeypatch.setattr(sentences, "OBSTACLES", {})
+    monkeypatch.setattr(uncoded_reasons, "SITE_PHRASES", {})
+    monkeypatch.setattr(uncoded_reasons, "OBSTACLES", {})

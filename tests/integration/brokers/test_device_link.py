@@ -10,7 +10,7 @@ import pytest
 
 from tangleway.devices import DeviceMessage
 from tangleway.runtime import BrokerSettings, DeviceUnansweredError, LinkDownError, embedded_broker
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tests.integration.brokers.broker_links import cut
 from tests.integration.brokers.device_links import link_to
 from tests.support.patience import until
@@ -161,7 +161,7 @@ async def test_after_a_failed_send_wait_up_waits_for_the_new_connection(
             broker.stop()
             broker.start()
             while lost._client.socket() is not None:  # Then it is known, and not told to all yet.
-                await settle(1)
+                await pass_turns(1)
             with pytest.raises(LinkDownError):
                 await link.send("device/do", b"1")
             await link.wait_up(PATIENCE_S)

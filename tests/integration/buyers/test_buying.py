@@ -22,7 +22,7 @@ from tangleway.buying import (
 from tangleway.cli.buy import steps as buy_steps
 from tangleway.negotiation import Needs, Service
 from tangleway.runtime import BuyerSessions
-from tangleway.runtime.places.access import PlaceAccess as SeenCars
+from tangleway.runtime.places.access import PlaceAccess
 from tests.integration.support.charging_street import ENERGY_PRICE, SLICE_WH
 from tests.integration.support.mill import CAR_W, Mill
 from tests.integration.support.terminal import on_a_terminal
@@ -142,7 +142,7 @@ async def test_buyer_asks_again_until_a_site_that_ignores_its_outlet_choice_offe
 ) -> None:
     """It ignores the field, and offers its strongest free outlet: each call gets another one."""
     everywhere = lambda _self, _buyer, _place, outlets: (list(outlets),)  # noqa: E731
-    monkeypatch.setattr(SeenCars, "choices", everywhere)
+    monkeypatch.setattr(PlaceAccess, "choices", everywhere)
     async with mill.buyer(mill.card()) as anna:
         for place in ("2", "1"):
             offer = await anna.ask(PurchaseOrder(seller=mill.name, place=place, energy_wh=200))

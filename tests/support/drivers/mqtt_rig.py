@@ -14,7 +14,7 @@ from tangleway.lab.fakes import FakeDevice, OutletPhysics, find_fake, obey
 from tangleway.lab.fakes.broker_connection import BrokerConnection
 from tangleway.lab.fakes.device import POWER_W
 from tangleway.runtime import Clock, end_tasks
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tests.support.drivers.setups import driver_setup, fake_setup
 from tests.support.patience import PATIENCE_S, until
 
@@ -161,7 +161,7 @@ class MqttRig(ChargerRig):
         until_s = self.clock.story_s() + story_s
         while (due_s := self.clock.next_due_s()) is not None and due_s <= until_s:
             self.clock.move_to(due_s)
-            await settle()
+            await pass_turns()
             async with self.driver._lock:
                 pass
         self.clock.move_to(until_s)

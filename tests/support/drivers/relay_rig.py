@@ -20,7 +20,7 @@ from tangleway.lab.fakes import FakeDevice, find_fake, obey
 from tangleway.lab.fakes.broker_connection import BrokerConnection
 from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
 from tangleway.runtime import BrokerSettings, SystemClock, embedded_broker
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tests.support.drivers.setups import fake_setup
 from tests.support.patience import PATIENCE_S
 
@@ -156,7 +156,7 @@ class RelayRig(GateRig):
     async def wait(self, story_s: float) -> None:
         """Let simulated time pass. [s]"""
         self.clock.leap(story_s)
-        await settle()
+        await pass_turns()
 
     async def vehicle_comes(self) -> None:
         await obey("vehicle", self.fake.controls)
@@ -187,7 +187,7 @@ class RelayRig(GateRig):
                     if await self.driver.vehicle_present() is present:
                         return
                 except DriverSilentError:
-                    await settle()  # its first word is on its way
+                    await pass_turns()  # its first word is on its way
 
     async def say(self, *, present: bool) -> None:
         """Publish what the sensor says."""

@@ -6,7 +6,7 @@ from parking_agent import BarrierSettings, DevicePorts, Position
 from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import Cfp, DialogueState, Needs, Reading, Service, State, Terms, Usage
 from tangleway.runtime import MemoryJournal
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.parking.loop_gate import LOOP_GATE, LoopGate
 from tests.support.town.shops import car_park
@@ -105,7 +105,7 @@ class SensedPark(Park):
 
     async def comes(self, *, waits_s: float = 1) -> int:
         """Let a car come to the exit and wait; return how often the exit has opened by then."""
-        await settle()
+        await pass_turns()
         self.exit.vehicle_comes()
         await self.clock.advance(waits_s)
         return self.exit.pulses
@@ -130,7 +130,7 @@ class SensedPark(Park):
         memory = memory_of(Service.PARK, needs, number)
         memory.partner, memory.call = terms.buyer, Cfp(service=Service.PARK, needs=needs, stay=stay)
         answer = answer_of(self.backend, memory)
-        await settle()
+        await pass_turns()
         if isinstance(answer, str):
             return answer
         offer = agreed(memory, answer)

@@ -13,7 +13,7 @@ from pathlib import Path
 from ledger_core import TOKEN, KeyPair, genesis
 from tangleway.node import write_genesis
 from tangleway.runtime import SystemClock
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tangleway.settings import write_key
 from tangleway.supervision.ports import choose_ports
 from tests.support.patience import PATIENCE_S
@@ -39,7 +39,7 @@ async def answering(port: int) -> None:
             try:
                 _, writer = await asyncio.open_connection("127.0.0.1", port)
             except OSError:
-                await settle(1)
+                await pass_turns(1)
             else:
                 writer.close()
                 await writer.wait_closed()

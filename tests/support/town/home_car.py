@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from tangleway.runtime import Clock, Entry
-from tangleway.runtime.places.access import PlaceAccess as SeenCars
+from tangleway.runtime.places.access import PlaceAccess
 from tests.support.patience import beside
 from tests.support.town.town import GRANT, LEDGER, Town
 from vehicle_agent import VehicleSettings
@@ -59,7 +59,7 @@ class HomeCar:
         self.plugged_us = town.clock.now_us()
         """When the cable was plugged in. [µs since the Unix epoch]"""
         patch.setattr(home_charging_agent, "MqttCar", lambda *_: self.data)
-        patch.setattr(SeenCars, "present_s", lambda *_: self._present_s())
+        patch.setattr(PlaceAccess, "present_s", lambda *_: self._present_s())
 
     def _present_s(self) -> int:
         return (self._town.clock.now_us() - self.plugged_us) // SECOND_US

@@ -6,7 +6,7 @@ import pytest
 
 from charger_agent import share_power
 from charger_agent.site import Outlet, Site
-from tangleway.runtime import PlaceState as OutletState, PlaceTakenError as OutletTakenError
+from tangleway.runtime import PlaceState, PlaceTakenError
 
 ADA, BOB = b"a" * 16, b"b" * 16
 
@@ -17,18 +17,18 @@ def outlet() -> Outlet:
     return Outlet("left", power_w_max=22_000)
 
 
-def picture(outlet: Outlet) -> tuple[OutletState, bytes, float, str]:
+def picture(outlet: Outlet) -> tuple[PlaceState, bytes, float, str]:
     """Return all that can be seen of an outlet."""
     return outlet.state, outlet.dialogue, outlet.until_s, outlet.fault
 
 
 def test_outlet_goes_from_free_to_reserved_to_occupied_to_free(outlet: Outlet) -> None:
     outlet.reserve(ADA, until_s=900)
-    assert picture(outlet) == (OutletState.RESERVED, ADA, 900, "")
+    assert picture(outlet) == (PlaceState.RESERVED, ADA, 900, "")
     outlet.occupy(ADA)
-    assert picture(outlet) == (OutletState.OCCUPIED, ADA, float("inf"), "")
+    assert picture(outlet) == (PlaceState.OCCUPIED, ADA, float("inf"), "")
     assert outlet.release(ADA)
-    assert picture(outlet) == (OutletState.FREE, b"", float("inf"), "")
+    assert picture(outlet) == (PlaceState.FREE, b"", float("inf"), "")
 
 
 def test_repeated_reserve_moves_the_deadline_and_repeated_occupy_changes_nothing(
@@ -45,7 +45,7 @@ def test_repeated_reserve_moves_the_deadline_and_repeated_occupy_changes_nothing
 
 def test_free_outlet_can_be_occupied_without_a_reservation(outlet: Outlet) -> None:
     outlet.occupy(ADA)
-    assert picture(outlet)[:2] == (OutletState.OCCUPIED, ADA)
+    assert picture(outlet)[:2] == (PlaceState.OCCUPIED, ADA)
 
 
 @pytest.mark.parametrize(
@@ -61,9 +61,9 @@ def test_reserved_occupied_or_faulted_outlet_is_refused_to_others(
 ) -> None:
     prepare(outlet)
     before = picture(outlet)
-    with pytest.raises(OutletTakenError, match=f"'left' is {why}"):
+    with pytest.raises(PlaceTakenError, match=f"'left' is {why}"):
         outlet.reserve(BOB, until_s=2)
-    with pytest.raises(OutletTakenError, match=f"'left' is {why}"):
+    with pytest.raises(PlaceTakenError, match=f"'left' is {why}"):
         outlet.occupy(BOB)
     assert not outlet.release(BOB)
     assert not outlet.release(b"")
@@ -73,16 +73,16 @@ def test_reserved_occupied_or_faulted_outlet_is_refused_to_others(
 def test_an_occupied_outlet_is_not_reserved_again(outlet: Outlet) -> None:
     """Not even by the car that stands there."""
     outlet.occupy(ADA)
-    with pytest.raises(OutletTakenError, match="is occupied"):
+    with pytest.raises(PlaceTakenError, match="is occupied"):
         outlet.reserve(ADA, until_s=900)
-    assert outlet.state is OutletState.OCCUPIED
+    assert outlet.state is PlaceState.OCCUPIED
 
 
 def test_reservation_expires_exactly_at_its_deadline(outlet: Outlet) -> None:
     outlet.reserve(ADA, until_s=900)
     assert outlet.expire(899.9) is None
     assert outlet.expire(900) == ADA
-    assert picture(outlet) == (OutletState.FREE, b"", float("inf"), "")
+    assert picture(outlet) == (PlaceState.FREE, b"", float("inf"), "")
     assert outlet.expire(901) is None
 
 
@@ -99,9 +99,9 @@ def test_fault_evicts_the_session_and_repair_frees_the_outlet(outlet: Outlet) ->
     outlet.repair()
     outlet.occupy(ADA)
     assert outlet.break_down("ground failure") == ADA
-    assert picture(outlet) == (OutletState.FAULTED, b"", float("inf"), "ground failure")
+    assert picture(outlet) == (PlaceState.FAULTED, b"", float("inf"), "ground failure")
     outlet.repair()
-    assert picture(outlet) == (OutletState.FREE, b"", float("inf"), "")
+    assert picture(outlet) == (PlaceState.FREE, b"", float("inf"), "")
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from parking_agent.drivers.simulated import SimulatedGate
 from parking_agent.toll import TollAgent
 from tangleway.negotiation import Needs, Service, State
 from tangleway.runtime import EarlyPorts, MemoryJournal, SystemClock
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tests.support.town.shopper import PARK, shopper
 from tests.support.town.shops import TOLL, car_park, gate
 from tests.support.town.town import Town
@@ -61,7 +61,7 @@ async def test_a_car_park_is_ready_only_when_its_barriers_are_connected(
     connected: list[SimulatedGate] = []
 
     async def connect_slowly(barrier: SimulatedGate) -> None:
-        await settle()
+        await pass_turns()
         connected.append(barrier)
 
     monkeypatch.setattr(SimulatedGate, "open", connect_slowly)

@@ -23,7 +23,7 @@ from parking_agent.operator_console import ParkingByHand
 from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import Needs, Service
 from tangleway.runtime import Capability, DriverFaultedError, DriverSilentError
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tangleway.settings.log_lines import for_programs
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import car_park
@@ -50,7 +50,7 @@ class Ways:
     async def play(self, doing: Awaitable[object]) -> None:
         """Let time pass until something is done."""
         task = asyncio.ensure_future(doing)
-        await settle()
+        await pass_turns()
         while not task.done():
             await self.clock.advance(0.5)
         task.result()
@@ -229,7 +229,7 @@ async def test_unconnected_barrier_reports_its_latest_connection_error() -> None
     clock, relay = ManualClock(), LateRelay()
     connections = BarrierConnections(DevicePorts(clock=clock, random=random.Random(1)))
     await connections.open(relay)
-    await settle()
+    await pass_turns()
 
     relay.reason = "the relay does not answer"
     await clock.advance(5)

@@ -5,7 +5,7 @@ import pytest
 from parking_agent import Bay
 from parking_agent.car_parks.bays import CarPark, Stay
 from tangleway.negotiation import Reading
-from tangleway.runtime import PlaceState as BayState, PlaceTakenError as BayTakenError
+from tangleway.runtime import PlaceState, PlaceTakenError
 
 ADA, BOB, EVE = b"a" * 16, b"b" * 16, b"e" * 16
 
@@ -20,13 +20,13 @@ def test_bay_goes_from_free_to_reserved_to_occupied_to_free(car_park: CarPark) -
     bay = car_park.bays["bay-1"]
     bay.reserve(ADA, until_s=900)
     bay.reserve(ADA, until_s=950)
-    assert (bay.state, bay.until_s) == (BayState.RESERVED, 950)
+    assert (bay.state, bay.until_s) == (PlaceState.RESERVED, 950)
     bay.occupy(ADA)
     bay.occupy(ADA)
-    assert (bay.state, bay.dialogue, bay.until_s) == (BayState.OCCUPIED, ADA, float("inf"))
+    assert (bay.state, bay.dialogue, bay.until_s) == (PlaceState.OCCUPIED, ADA, float("inf"))
     assert car_park.bay_of(ADA) is bay
     assert bay.release(ADA)
-    assert (bay.state, bay.dialogue) == (BayState.FREE, b"")
+    assert (bay.state, bay.dialogue) == (PlaceState.FREE, b"")
     assert car_park.bay_of(ADA) is None
 
 
@@ -43,13 +43,13 @@ def test_reserved_or_occupied_bay_is_refused_to_others(car_park: CarPark) -> Non
     occupied.occupy(BOB)
     for bay, why in ((reserved, "reserved"), (occupied, "occupied")):
         before = (bay.state, bay.dialogue, bay.until_s)
-        with pytest.raises(BayTakenError, match=f"{bay.name!r} is {why}"):
+        with pytest.raises(PlaceTakenError, match=f"{bay.name!r} is {why}"):
             bay.reserve(EVE, until_s=2)
-        with pytest.raises(BayTakenError, match=f"{bay.name!r} is {why}"):
+        with pytest.raises(PlaceTakenError, match=f"{bay.name!r} is {why}"):
             bay.occupy(EVE)
         assert not bay.release(EVE)
         assert (bay.state, bay.dialogue, bay.until_s) == before
-    with pytest.raises(BayTakenError, match="'bay-2' is occupied"):
+    with pytest.raises(PlaceTakenError, match="'bay-2' is occupied"):
         occupied.reserve(BOB, until_s=2)
 
 
@@ -60,7 +60,7 @@ def test_reservation_expires_at_its_deadline_unless_the_car_arrived(car_park: Ca
     second.occupy(BOB)
     assert car_park.expire(899) == ()
     assert car_park.expire(900) == (ADA,)
-    assert (first.state, second.state) == (BayState.FREE, BayState.OCCUPIED)
+    assert (first.state, second.state) == (PlaceState.FREE, PlaceState.OCCUPIED)
     assert car_park.bay_of(b"") is None
 
 

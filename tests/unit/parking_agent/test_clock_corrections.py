@@ -6,7 +6,7 @@ from ledger_core.units import US_PER_S
 from parking_agent.car_parks.stays import ONLINE_EVERY_S
 from tangleway.negotiation import State
 from tangleway.runtime import MemoryJournal
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.parking.park_bench import SPEED, Park, SensedPark
 
 HOUR_S = 3_600
@@ -20,7 +20,7 @@ def parked_for_us(park: Park) -> int:
 
 async def correct_clock(park: Park, *, by_us: int) -> None:
     park.backend.set_clock_right(lambda: -by_us)
-    await settle()
+    await pass_turns()
 
 
 async def park_with_a_debt(journal: MemoryJournal) -> Park:

@@ -21,7 +21,7 @@ from parking_agent.operator_console import (
 )
 from tangleway.negotiation import Needs, Service
 from tangleway.runtime import DriverSilentError, MemoryJournal
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.dialogues.memories import call_of, memory_of
 from tests.support.town.shops import gate
 
@@ -49,7 +49,7 @@ class Site:
         """Give an order, and return what came of it."""
         order = OperatorCommand(verb=verb, barrier=barrier, by="eva", **fields)
         doing = asyncio.create_task(self.hand.carry_out(order, user=NOBODY))
-        await settle()
+        await pass_turns()
         while not doing.done():
             await self.clock.advance(0.5)
         return doing.result().text
@@ -133,7 +133,7 @@ async def test_emergency_opening_and_closure_survive_a_restart(
     again = Site(site.journal)
     await again.backend.open()
     await again.hand.resume()
-    await settle()
+    await pass_turns()
     assert again.hand.standing is site.hand.standing is not SiteStanding.OPEN
     assert not again.offers()
     assert (await again.position() is Position.OPEN) == (barrier == ALL_BARRIERS)

@@ -10,8 +10,8 @@ from parking_agent.car_parks.stays import Passback
 from parking_agent.errors import DriverSilentError, PassbackError
 from tangleway.negotiation import Cfp, Needs, Service, State, StopReason, Terms, Usage
 from tangleway.negotiation.bill import Bill, next_chunk
-from tangleway.runtime import MemoryJournal, PlaceTakenError as BayTakenError
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime import MemoryJournal, PlaceTakenError
+from tangleway.runtime.clock import pass_turns
 from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.parking.park_bench import NEEDS, SPEED, Park
 from tests.support.town.shops import HOUR_PRICE, tariff
@@ -202,7 +202,7 @@ async def test_expired_reservation_is_given_to_another_car(park: Park) -> None:
     park.agree(2)
     await park.clock.advance((terms.start_by_us - park.clock.now_us()) / 1e6 + 60)
     park.agree(3)
-    with pytest.raises(BayTakenError):
+    with pytest.raises(PlaceTakenError):
         await park.backend.arrived(memory)
 
 
@@ -318,7 +318,7 @@ async def test_exit_reopens_once_for_a_driver_who_missed_the_opening(park: Park)
         memory = memory_of(Service.PARK, Needs(), number)
         memory.partner = terms.buyer
         park.backend.serve_at_barrier(memory, Cfp(service=Service.PARK, needs=Needs(), stay=b""))
-        await settle()
+        await pass_turns()
         positions.append(await park.exit_position())
         await park.pass_time(60)
     assert positions == [Position.OPEN, Position.CLOSED]
@@ -420,7 +420,7 @@ async def test_entry_offline_at_startup_is_out_of_service_until_it_connects() ->
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(gate, "open", offline)
         await park.backend.open()
-        await settle()
+        await pass_turns()
         assert park.backend.status["faults"] == {"entry": "the relay is away: see to its power"}
         refusal = park.backend.quote(memory, call_of(memory), None)
         assert refusal == "the entry is out of service: the relay is away"

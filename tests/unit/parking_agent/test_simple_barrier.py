@@ -10,7 +10,7 @@ from parking_agent.barrier_connections import RETRY_DELAY_S, START_WAIT_S
 from parking_agent.barriers import has_sensor, new_gate, vehicle_seen
 from parking_agent.drivers.simple_barrier import CHECK_INTERVAL_S
 from parking_agent.parking_seller import ParkingSeller
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.town.shops import car_park
 
 
@@ -68,7 +68,7 @@ async def park_with(ports):
 
 async def after_checks(ports, count):
     for _ in range(count):
-        await settle()
+        await pass_turns()
         await ports.clock.advance(CHECK_INTERVAL_S)
 
 
@@ -116,7 +116,7 @@ async def test_a_barrier_that_is_off_at_the_start_is_retried(ports, park_with):
     assert "does not answer" in park.faults["entry"]
     options.clear()
     await ports.clock.advance(RETRY_DELAY_S)
-    await settle()
+    await pass_turns()
     assert not park.faults
 
 
@@ -128,7 +128,7 @@ async def test_hanging_or_crashing_driver_does_not_block_site_startup(
 ):
     park = park_with({}, driver)
     opening = asyncio.create_task(park.open())
-    await settle()
+    await pass_turns()
     await ports.clock.advance(START_WAIT_S)
     await opening
     assert alert in park.faults["entry"]

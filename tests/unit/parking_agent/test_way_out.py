@@ -15,7 +15,7 @@ from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import PAID_LATER, WAY_IS_FREE, Cfp, Needs, Service, State, Terms, Usage
 from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import DriverSilentError, MemoryJournal, end_tasks
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tests.support.dialogues.memories import agreed, memory_of
 from tests.support.parking.loop_gate import RELAY_GATE
 from tests.support.parking.park_bench import (
@@ -231,7 +231,7 @@ async def test_car_allowed_to_pay_later_is_quoted_the_same_price_if_it_asks_agai
     promised = await park.asks_to_leave(terms, 2, stay=terms.dialogue)
     assert isinstance(promised, Terms)
     assert park.backend.grant_deferral(promised).notice == PAY_LATER
-    await settle()
+    await pass_turns()
     due = await park.asks_to_leave(terms, 3, stay=terms.dialogue)
     assert isinstance(due, Terms)
     assert due.tariff.cost(Usage()) == promised.tariff.cost(Usage()) > 0

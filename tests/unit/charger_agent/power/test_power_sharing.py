@@ -16,7 +16,7 @@ from charger_agent.power.site_power import SitePower
 from charger_agent.settings import CircuitSettings
 from charger_agent.site import SiteLimits
 from tangleway.runtime import DevicePorts
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.town.shops import charger
 
 
@@ -24,7 +24,7 @@ async def share(sharing: PowerSharing, allotments_w: Mapping[str, int], *names: 
     """Apply a new plan, and renew the limits of some outlets."""
     sharing.plan(allotments_w)
     await asyncio.gather(*(sharing.renew(name) for name in names))
-    await settle()
+    await pass_turns()
 
 
 class Device:
@@ -257,7 +257,7 @@ class Street(SlowDevices):
     async def lasts(self, work: Coroutine[Any, Any, None]) -> float:
         """Return how long something takes. [s]"""
         began_s, task = self.clock.story_s(), asyncio.create_task(work)
-        await settle()
+        await pass_turns()
         while not task.done():
             await self.clock.advance(0.05)
         await task
@@ -368,7 +368,7 @@ async def test_after_a_capacity_drop_other_outlets_make_room_for_an_offline_devi
         await street.renew_and_wait(street.names, 0.3)
     street.devices["003"].answer_s = 1_000.0
     street.power.share(site_power_w=50_000)
-    await settle()
+    await pass_turns()
     await street.clock.advance(0.3)
     assert {street.devices[name].limit_w for name in street.names} == {6_250, 12_500}
 

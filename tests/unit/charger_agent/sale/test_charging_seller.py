@@ -16,7 +16,7 @@ from tangleway.capacity import CapacitySource
 from tangleway.negotiation import Needs, Reading, Service, State, Terms
 from tangleway.runtime import (
     MemoryJournal,
-    PlaceTakenError as OutletTakenError,
+    PlaceTakenError,
     SqlJournal,
     end_tasks,
     pass_turns,
@@ -123,7 +123,7 @@ async def test_an_expired_reservation_frees_its_outlet(site: Site) -> None:
     await site.clock.advance((terms.start_by_us - site.clock.now_us()) / 1e6 + 60)
     _, other = site.agree(2)
     assert other.place == terms.place
-    with pytest.raises(OutletTakenError):
+    with pytest.raises(PlaceTakenError):
         await site.backend.arrived(memory)
 
 

@@ -36,7 +36,7 @@ from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import WATCH_S
 from tangleway.negotiation import Bill, Chunk, DialogueState, Needs, Reading, Service, State, Terms
 from tangleway.runtime import DeliveryOverError, DevicePorts, driver_class
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
 
@@ -367,7 +367,7 @@ async def rig(monkeypatch: pytest.MonkeyPatch) -> Rig:
 async def test_a_device_gets_the_commands_of_a_session_in_order(rig: Rig) -> None:
     """All have one token. The last has the reason of the end."""
     memory, terms = rig.agree()
-    await settle()
+    await pass_turns()
     token = session_token(memory.dialogue)
     assert rig.device.told == [("reserve", token, round(rig.backend.site.outlets["left"].until_s))]
     await rig.backend.arrived(memory)
@@ -411,7 +411,7 @@ async def test_the_status_shows_power_energy_and_state_of_charge(rig: Rig) -> No
 
 async def test_a_no_show_cancels_the_devices_reservation(rig: Rig) -> None:
     _, terms = rig.agree()
-    await settle()
+    await pass_turns()
     await rig.backend.free(terms, State.NO_SHOW)
     assert rig.device.told[-1] == "cancel"
 
@@ -443,7 +443,7 @@ async def test_late_payment_is_not_shown_on_the_display_during_the_next_cars_ses
     late.terms = agreed(late, rig.backend.offer_or_refuse(late, call_of(late), None))
     _, terms = rig.agree()
     await rig.backend.deliver(terms, 22_000)
-    await settle()
+    await pass_turns()
 
     reported = list(rig.device.told)
     await rig.backend.show(late)
@@ -494,7 +494,7 @@ async def test_an_outlet_is_out_of_service_only_while_its_device_is_offline(rig:
     watching = asyncio.create_task(rig.backend.watch())
     for is_far in (True, False, True, False):
         rig.device.is_away = is_far
-        await settle()
+        await pass_turns()
         await rig.clock.advance(WATCH_S)
         offer = rig.backend.quote(memory, call_of(memory), None)
         assert isinstance(offer, str) is is_far, offer
@@ -511,7 +511,7 @@ async def test_device_offline_at_startup_is_connected_later(
     memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000), 2)
     assert isinstance(late.backend.quote(memory, call_of(memory), None), str)
     watching = asyncio.create_task(late.backend.watch())
-    await settle()
+    await pass_turns()
     late.device.is_away = False
     await late.clock.advance(WATCH_S)
     assert isinstance(late.backend.offer_or_refuse(memory, call_of(memory), None), Terms)

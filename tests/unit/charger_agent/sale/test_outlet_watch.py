@@ -25,7 +25,7 @@ from charger_agent.sale.outlet_watch import (
 from charger_agent.suspicions import BACK_OFFS_S, CABLES_NOTE
 from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
 from tangleway.runtime import DevicePorts, MemoryJournal, SystemClock
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tangleway.settings.log_lines import for_programs
 from tangleway.supervision.part_logs import PartLog
 from tests.support.dialogues.memories import agreed, call_of, memory_of
@@ -66,7 +66,7 @@ class Site:
     async def lasts(self, work: Any) -> float:
         """Return how long something takes. [s]"""
         began_s, task = self.clock.story_s(), asyncio.create_task(work)
-        await settle()
+        await pass_turns()
         while not task.done():
             await self.clock.advance(0.05)
         await task

@@ -21,7 +21,7 @@ from tangleway.cli.buy import steps as buy_steps
 from tangleway.negotiation import Performative, StopReason
 from tangleway.negotiation.messages import PAY_LATER
 from tangleway.runtime import BuyerSession
-from tangleway.runtime.places.access import PlaceAccess as SeenCars
+from tangleway.runtime.places.access import PlaceAccess
 from tests.support.dialogues.bought import bought
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town
@@ -103,7 +103,7 @@ async def test_rest_of_an_interrupted_charge_is_bought_only_if_the_car_stayed_pl
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_same_cable: bool
 ) -> None:
     """As with an earlier seller, a lost connection ends the agreement."""
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000 if is_same_cable else 0)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 1_000 if is_same_cable else 0)
     async with town.playing(step_s=0.1), open_shop(town, charger()), anna(town) as buyer:
         visit, purchase = await begin(buyer)
         with mock.patch.object(purchase._session._connection, "send", mock.AsyncMock()):
@@ -125,7 +125,7 @@ async def test_rest_of_an_order_is_bought_after_a_fault_if_the_car_stayed_plugge
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_same_cable: bool
 ) -> None:
     """A site that cannot identify the car reports the charge's end as its plug-in time."""
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000 if is_same_cable else 0)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 1_000 if is_same_cable else 0)
     async with town.playing(step_s=0.1), open_shop(town, charger()) as shop, anna(town) as buyer:
         buyer.go_on_after_restarts()
         visit, purchase = await begin(buyer)
@@ -143,7 +143,7 @@ async def test_rest_of_an_order_is_bought_after_a_fault_if_the_car_stayed_plugge
 async def test_buyer_makes_a_limited_number_of_new_agreements_if_its_start_messages_are_lost(
     town: Town, monkeypatch: pytest.MonkeyPatch, lost: int
 ) -> None:
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 1_000)
     send = BuyerSession.send
 
     async def lose_starts(session: BuyerSession, frame: bytes) -> None:
@@ -166,7 +166,7 @@ async def test_buyer_makes_a_limited_number_of_new_agreements_if_its_start_messa
 async def test_buy_command_starts_the_order_afresh_if_the_car_was_unplugged_in_between(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_same_cable: bool
 ) -> None:
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 100_000 if is_same_cable else 0)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 100_000 if is_same_cable else 0)
     monkeypatch.setattr("tangleway.scripting.checkout.DRIVE_US", 10_000_000)
     async with town.playing(step_s=0.1), open_shop(town, charger()), anna(town) as buyer:
         visit, purchase = await begin(buyer)

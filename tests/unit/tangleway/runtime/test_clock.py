@@ -14,7 +14,7 @@ from tangleway.runtime import (
     clock_us,
     place_time,
 )
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 
 
 def test_simulated_time_counts_from_the_epoch_at_the_configured_speed() -> None:
@@ -57,7 +57,7 @@ async def test_system_clock_timeout_raises_only_when_exceeded() -> None:
         async with clock.timeout(0.01):
             await asyncio.Event().wait()
     async with clock.timeout(10):
-        await settle(1)
+        await pass_turns(1)
 
 
 async def test_manual_clock_wakes_sleepers_in_order_only_when_advanced() -> None:
@@ -69,7 +69,7 @@ async def test_manual_clock_wakes_sleepers_in_order_only_when_advanced() -> None
         woken.append((name, clock.story_s()))
 
     tasks = [asyncio.create_task(sleeper(*each)) for each in (("late", 20.0), ("early", 10.0))]
-    await settle()
+    await pass_turns()
     assert (woken, clock.sleepers) == ([], 2)
     await clock.advance(1.5)
     assert woken == [("early", 10.0)]
@@ -90,11 +90,11 @@ async def test_one_manual_clock_advance_runs_consecutive_sleeps() -> None:
             naps += 1
 
     task = asyncio.create_task(napper())
-    await settle()
+    await pass_turns()
     await clock.advance(5.5)
     assert naps == 5
     task.cancel()
-    await settle()
+    await pass_turns()
     assert clock.sleepers == 0
 
 
@@ -110,14 +110,14 @@ async def test_manual_clock_timeout_fires_when_advanced_past_it() -> None:
         return "never"
 
     task = asyncio.create_task(patient())
-    await settle()
+    await pass_turns()
     await clock.advance(4.9)
     assert not task.done()
     await clock.advance(0.2)
     assert await task == "over"
     async with clock.timeout(5):
-        await settle(1)
-    await settle()
+        await pass_turns(1)
+    await pass_turns()
     assert clock.sleepers == 0
 
 

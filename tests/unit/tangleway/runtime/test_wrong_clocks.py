@@ -17,7 +17,7 @@ from tangleway.negotiation import (
 )
 from tangleway.negotiation.dialogue import ANSWER_S
 from tangleway.runtime import AgentSettings, Runtime
-from tangleway.runtime.clock import ManualClock, pass_turns as settle, physics_s
+from tangleway.runtime.clock import ManualClock, pass_turns, physics_s
 from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.ledger.checks import ASK_AGAIN_S, UNSEEN_S, LedgerChecks
 from tests.support.patience import PATIENCE_S
@@ -76,7 +76,7 @@ def recorder(runtime: Runtime, memory: DialogueState | None = None) -> Recorder:
 async def died(session: Recorder) -> None:
     """Let a session call its seller, and let its process die."""
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
 
@@ -86,7 +86,7 @@ async def test_deadline_is_not_delayed_when_the_clock_is_set_back(
 ) -> None:
     session = recorder(runtime)
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
     clock.wrong_us = 0
     await clock.advance(ANSWER_S + 1)
     await running

@@ -9,7 +9,7 @@ import pytest
 from charger_agent import OutletSettings
 from charger_agent.sale.charging_seller import ChargingSeller
 from tangleway.negotiation import Instant, SellerDialogue, State
-from tangleway.runtime import BuyerSession, PlaceState as OutletState
+from tangleway.runtime import BuyerSession, PlaceState
 from tangleway.wallet import decode_address
 from tests.support.town.cars import FAR, MILL, car
 from tests.support.town.shops import Settings, Shop, charger, open_shop
@@ -92,7 +92,7 @@ async def test_car_finishes_at_another_charger_if_the_first_breaks_down(town: To
     assert len(paid) == 2
     assert sum(entry.quantity for entry in paid) == pytest.approx(5_000, rel=0.05)
     states = [outlet.state for shop in shops[:2] for outlet in shop.backend.site.outlets.values()]
-    assert OutletState.OCCUPIED not in states
+    assert PlaceState.OCCUPIED not in states
     await town.check_books(*NAMES)
 
 

@@ -11,7 +11,7 @@ from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.kiosk.rfid.linked_ids import LinkedId, LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders
 from tangleway.kiosk.sales.ended import REFUSED_KEPT_US
-from tangleway.runtime.places.access import PlaceAccess as SeenCars
+from tangleway.runtime.places.access import PlaceAccess
 from tests.support.kiosk.linked_cards import TAP, link, linked_ids
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import charger, open_shop
@@ -21,7 +21,7 @@ from tests.support.town.town import GRANT, LEDGER, STEP_S, Town
 async def test_after_a_restart_only_the_actual_cost_counts_against_the_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     async with town.playing(), open_shop(town, charger()):
         async with town_kiosk(town, "mill") as at:
             ids, card = linked_ids(at), await at.card()
@@ -45,7 +45,7 @@ async def test_same_id_read_at_two_sites_at_once_shares_one_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only the sale is saved; the link itself is unchanged."""
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     async with (
         town.playing(),
         open_shop(town, charger()),
@@ -65,7 +65,7 @@ async def test_same_id_read_at_two_sites_at_once_shares_one_daily_limit(
 async def test_charge_across_midnight_does_not_use_the_next_days_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     town.clock._now_us += -(town.clock.now_us() + 30 * US_PER_S) % US_PER_DAY
     async with town.playing(), open_shop(town, charger()), town_kiosk(town, "mill") as at:
         readers = CardReaders(at.kiosk, ids := linked_ids(at))
@@ -86,7 +86,7 @@ async def test_a_restart_before_the_first_energy_uses_up_no_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The refused sale's record is deleted before its driver comes back."""
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     async with town.playing(20_000, step_s=0.2), open_shop(town, charger()):
         async with town_kiosk(town, "mill") as at:
             ids = linked_ids(at)
@@ -94,12 +94,12 @@ async def test_a_restart_before_the_first_energy_uses_up_no_daily_limit(
                 await link(ids, readers, await at.card())
                 await readers.present(TAP)
                 number = at.kiosk.sale_at("mill", "left").number
-        monkeypatch.setattr(SeenCars, "present_s", lambda *_: None)  # Or the charge would go on.
+        monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: None)  # Or the charge would go on.
         await town.clock.sleep(10)
         async with town_kiosk(town, "mill") as at:
             while at.kiosk.live(number) is not None:
                 await town.clock.sleep(STEP_S)
-        monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+        monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
         await town.clock.sleep(REFUSED_KEPT_US / US_PER_S + 1)
         async with town_kiosk(town, "mill") as at:
             while await at.kiosk.sale(number) is not None:
@@ -125,7 +125,7 @@ async def test_charge_at_an_offline_site_does_not_use_up_the_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The site fails during the charge; the driver stops it and goes to another site."""
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     usual = msgspec.structs.replace(LEDGER, outage_s=2 * 86_400)
     async with (
         town.playing(100_000, step_s=0.5),
@@ -150,7 +150,7 @@ async def test_restarting_the_kiosk_during_a_charge_does_not_reset_the_daily_spe
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first site is still offline, so nobody knows what its charge has cost."""
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     usual = msgspec.structs.replace(LEDGER, outage_s=2 * 86_400)
     async with town.playing(100_000, step_s=0.5), open_shop(town, charger("grove", ledger=usual)):
         async with town_kiosk(town, "mill", "grove") as at:

@@ -12,7 +12,7 @@ from tangleway.kiosk import DeskAnswer, FreeId
 from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.offers.seller_offers import QUOTE_S
 from tangleway.kiosk.rfid.readers import RECENT_US, CardReaders
-from tangleway.runtime.places.access import PlaceAccess as SeenCars
+from tangleway.runtime.places.access import PlaceAccess
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
@@ -28,11 +28,11 @@ async def test_finished_car_at_the_next_outlet_does_not_block_an_rfid_payment(
     """Somebody else has paid for it, and it is still plugged in beside the card owner's car."""
     town, plugged_s = Town(speed=1.0), dict[str, float]()
 
-    def present_s(_: SeenCars, name: str) -> int | None:
+    def present_s(_: PlaceAccess, name: str) -> int | None:
         since_s = plugged_s.get(name)
         return None if since_s is None else int(town.clock.story_s() - since_s)
 
-    monkeypatch.setattr(SeenCars, "present_s", present_s)
+    monkeypatch.setattr(PlaceAccess, "present_s", present_s)
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
         async with aclosing(CardReaders(at.kiosk, ids)) as readers:
@@ -57,7 +57,7 @@ async def test_linked_id_starts_a_charge_despite_another_visitors_link_request(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_car: bool
 ) -> None:
     """The other visitor asks from far away; a car sends its id only once."""
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     tap, at_left = msgspec.structs.replace(TAP, is_car=is_car), {"seller": "mill", "place": "left"}
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
@@ -75,7 +75,7 @@ async def test_relinking_a_car_to_change_its_daily_limit_also_starts_a_charge(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The car sends its id once, for both."""
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     car = msgspec.structs.replace(TAP, is_car=True)
     async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
@@ -140,7 +140,7 @@ async def test_rfid_tap_is_refused_while_it_is_unclear_which_of_two_cars_it_shou
     If the car at the left has charged before, or stands there for hours, it is not the owner's.
     """
     town, ago_s = Town(speed=1.0), {"left": 200, "right": 30}
-    monkeypatch.setattr(SeenCars, "present_s", lambda _, name: ago_s[name])
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda _, name: ago_s[name])
     async with town.playing(3_000), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
         async with aclosing(CardReaders(at.kiosk, ids)) as readers:
@@ -161,7 +161,7 @@ async def test_second_rfid_tap_stops_the_charge_after_30_seconds_but_not_after_5
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     town = Town(speed=1.0)
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     async with town.playing(3_000), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
         async with aclosing(CardReaders(at.kiosk, ids)) as readers:
@@ -180,7 +180,7 @@ async def test_autocharge_starts_although_the_cached_quote_predates_the_plug_in(
 ) -> None:
     """Its driver has opened the page before plugging in; the station reads the id only once."""
     town, plugged = Town(speed=1.0), []
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1 if plugged else None)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 1 if plugged else None)
     car = msgspec.structs.replace(TAP, is_car=True, is_certain=True)
     async with town.playing(3_000), open_shop(town, TWO), town_kiosk(town, "mill") as at:
         ids = linked_ids(at)
@@ -197,7 +197,7 @@ async def test_typing_the_prepaid_cards_code_on_any_phone_shows_a_charge_started
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The phone does not know the prepaid card; another card shows nothing."""
-    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    monkeypatch.setattr(PlaceAccess, "present_s", lambda *_: 5)
     async with (
         town.playing(100_000),
         open_shop(town, TWO),

@@ -13,7 +13,7 @@ from ledger_core.units import US_PER_S
 from tangleway.kiosk import KioskSettings
 from tangleway.kiosk.rfid.linked_ids import LINK_KEPT_US, LinkedIds
 from tangleway.kiosk.rfid.readers import CardReaders
-from tangleway.runtime.places.access import PlaceAccess as SeenCars
+from tangleway.runtime.places.access import PlaceAccess
 from tests.support.kiosk.linked_cards import TAP, TWO, link, linked_ids
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.kiosk.visitor_phone import Phone, phone_of
@@ -47,10 +47,10 @@ class Street:
 async def street(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Street]:
     town, cables_s = Town(speed=1.0), dict[str, float]()
 
-    def present_s(_: SeenCars, name: str) -> int | None:
+    def present_s(_: PlaceAccess, name: str) -> int | None:
         return int(town.clock.story_s() - cables_s[name]) if name in cables_s else None
 
-    monkeypatch.setattr(SeenCars, "present_s", present_s)
+    monkeypatch.setattr(PlaceAccess, "present_s", present_s)
     async with (
         town.playing(10**8, step_s=0.05),
         open_shop(town, TWO),

@@ -6,7 +6,7 @@ import pytest
 
 from charger_agent import OutletSettings
 from parking_agent.operator_console import TURNED_AWAY, SiteStanding
-from tangleway.kiosk import uncoded_reasons as sentences
+from tangleway.kiosk import uncoded_reasons
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.negotiation import Cause, CodedReason
 from tangleway.negotiation.dialogue import CodesForBuyer
@@ -26,7 +26,7 @@ def visitor_at(request, monkeypatch, tmp_path):
     if request.param == "released site":
         monkeypatch.setattr(CodesForBuyer, "cause", lambda self, _: self._if_read(None))
     else:
-        monkeypatch.setattr(sentences, "SITE_PHRASES", {})
+        monkeypatch.setattr(uncoded_reasons, "SITE_PHRASES", {})
 
     @asynccontextmanager
     async def visit(site):

@@ -23,7 +23,7 @@ from tangleway.runtime import (
     Telemetry,
     TopicKind,
 )
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tangleway.runtime.discovery.adverts import CLOCK_SKEW_S, LIFETIME_S, seal, unseal
 from tangleway.runtime.discovery.directory import ABSENT_MAX, Directory
 from tangleway.runtime.discovery.discovery import CHECK_S, REFRESH_S, SILENCE_S, UNUSED_S
@@ -261,7 +261,7 @@ class World:
         await self.stack.enter_async_context(link)
         discovery = Discovery(link, presence=presence, clock=self.clock)
         await self.stack.enter_async_context(discovery)
-        await settle()
+        await pass_turns()
         telemetry = Telemetry(link, presence=presence, clock=self.clock, log=log)
         return Member(link, presence, discovery, telemetry)
 
@@ -293,7 +293,7 @@ class World:
     async def found(self, member: Member, role: str = "charger") -> list[str]:
         """Return the names that an agent finds while the clock moves on."""
         finding = asyncio.create_task(member.discovery.find(role, 2.0))
-        await settle()
+        await pass_turns()
         for _ in range(3):
             await self.clock.advance(1.0)
         return [advert.agent for advert in await finding]
@@ -327,11 +327,11 @@ async def test_buyer_finds_all_sellers_of_a_role_with_their_advertised_details(
 async def test_search_waits_for_the_first_advert_and_briefly_for_more(world: World) -> None:
     car = await world.member("car", role="vehicle")
     finding = asyncio.create_task(car.discovery.find("charger", 5.0))
-    await settle()
+    await pass_turns()
     await world.clock.advance(1.0)
     north = await world.member("north")
     await north.offer()
-    await settle()
+    await pass_turns()
     assert not finding.done()
     south = await world.member("south")
     await south.offer()
@@ -344,7 +344,7 @@ async def test_search_waits_for_the_first_advert_and_briefly_for_more(world: Wor
 async def test_search_without_sellers_returns_nothing_at_its_timeout(world: World) -> None:
     car = await world.member("car", role="vehicle")
     finding = asyncio.create_task(car.discovery.find("charger", 5.0))
-    await settle()
+    await pass_turns()
     await world.clock.advance(4.9)
     assert not finding.done()
     await world.clock.advance(0.2)
@@ -358,7 +358,7 @@ async def test_search_by_service_returns_only_sellers_of_that_service(world: Wor
     await world.found(car)
     assert len(await car.discovery.find("charger", 0.0, service="charge")) == 1
     finding = asyncio.create_task(car.discovery.find("charger", 0.5, service="park"))
-    await settle()
+    await pass_turns()
     await world.clock.advance(1.0)
     assert await finding == []
 
@@ -531,7 +531,7 @@ async def test_repeatedly_overwritten_advert_is_republished_after_a_short_delay(
     topic = north.presence.address.topic(TopicKind.ADVERT)
     for number in range(3):
         other.link.retain(topic, b"%d" % number)
-        await settle()
+        await pass_turns()
     assert world.broker.kept[topic] == b"2"
     await world.clock.advance(CHECK_S)
     assert world.advert(north).endpoint == "tcp://127.0.0.1:6000"

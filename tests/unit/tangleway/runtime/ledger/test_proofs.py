@@ -19,7 +19,7 @@ from ledger_core import (
     record_ids,
 )
 from tangleway.runtime import Proofs, ReceiptFolder, Wallet
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tangleway.runtime.errors import ReceiptUnwritableError
 from tangleway.runtime.ledger.proofs import FINAL_S
 from tests.support.town.memory_ledger import NETWORK, POLICY, TREASURY, MemoryLedger
@@ -109,7 +109,7 @@ async def ended(world: World, waiting: Awaitable[str], limit_s: float) -> str:
     """Return what a wait came to within a time. [real s]"""
     task = asyncio.ensure_future(waiting)
     for _ in range(int(limit_s * 10)):
-        await settle()
+        await pass_turns()
         if task.done():
             break
         await world.clock.advance(0.1)
@@ -120,7 +120,7 @@ async def ended(world: World, waiting: Awaitable[str], limit_s: float) -> str:
 async def test_wait_for_finality_succeeds_after_an_outage_and_a_late_quorum(world: World) -> None:
     world.ledger.final_size, world.ledger.offline = 1, 3
     waiting = asyncio.ensure_future(world.proofs().until_final(world.payment))
-    await settle()
+    await pass_turns()
     await world.clock.advance(2)
     world.ledger.final_size = None
     assert await ended(world, waiting, 1) == ""

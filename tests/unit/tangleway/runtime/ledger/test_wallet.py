@@ -9,7 +9,7 @@ import pytest
 from ledger_core import KeyPair, Records, Verdict, record_ids
 from tangleway.node import Answer, HoldStatus
 from tangleway.runtime import LedgerChecks, LedgerUnavailableError, Wallet
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tangleway.runtime.ledger.checks import LOOK_S
 from tangleway.runtime.ledger.wallet import PATIENCE_S, TRY_AGAIN_S, VOUCHER_PARENTS_S
 from tests.support.town.memory_ledger import NETWORK, SUPPLY, TREASURY, MemoryLedger
@@ -41,7 +41,7 @@ class World:
     async def patiently(self, work: Coroutine[Any, Any, ResultT]) -> ResultT:
         """Return what comes of some work, moving the clock while it waits."""
         task = asyncio.create_task(work)
-        await settle()
+        await pass_turns()
         while not task.done():
             await self.clock.advance(TRY_AGAIN_S)
         return await task
@@ -136,7 +136,7 @@ async def test_submit_honours_retry_after_when_rate_limited_or_busy(world: World
         Answer(Verdict.BUSY, None, retry_after_s=2.0),
     ]
     submitting = asyncio.create_task(world.buyer.submit(record, deadline_us=world.in_s(60)))
-    await settle()
+    await pass_turns()
     await world.clock.advance(2.9)
     assert len(world.node.submitted) == 1
     await world.clock.advance(0.2)
@@ -287,7 +287,7 @@ async def test_signing_vouchers_and_checking_the_hold_do_not_block_on_a_dead_nod
     await deliver()
     node.is_silent, node.trouble = True, trouble
     delivery = asyncio.create_task(deliver())
-    await settle()
+    await pass_turns()
     assert delivery.done() is not bool(waits_s)
     for _ in range(round(waits_s)):
         await clock.advance(1)

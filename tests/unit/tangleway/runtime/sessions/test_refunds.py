@@ -12,7 +12,7 @@ from tangleway.negotiation import DialogueState, Service
 from tangleway.node import Transaction
 from tangleway.records import FinishedSession
 from tangleway.runtime import Entry, LedgerUnavailableError, Runtime, Wallet
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.discovery import public_id
 from tangleway.runtime.errors import PaymentRefusedError
@@ -170,7 +170,7 @@ async def test_refund_with_a_lost_reply_is_paid_once_across_a_restart(town: Town
     async def asks(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         giving = asyncio.create_task(refunds.give_back(entry, 10, within_s=WITHIN_S))
         while not town.ledger.lost_answers < 3:
-            await settle()
+            await pass_turns()
         giving.cancel()
 
     await refunding(town, asks)
@@ -273,7 +273,7 @@ async def test_refund_that_the_node_has_pruned_is_not_repeated(town: Town) -> No
     async def asks(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         giving = asyncio.create_task(refunds.give_back(entry, 10, within_s=WITHIN_S))
         while town.ledger.lost_answers:
-            await settle()
+            await pass_turns()
         giving.cancel()
 
     await refunding(town, asks)

@@ -32,9 +32,9 @@ from tangleway.runtime import (
     BuyerSession,
     Connection,
     MemoryJournal,
-    PlaceTakenError as OutletTakenError,
+    PlaceTakenError,
 )
-from tangleway.runtime.clock import ManualClock, pass_turns as settle
+from tangleway.runtime.clock import ManualClock, pass_turns
 from tangleway.runtime.errors import JournalDamagedError
 from tangleway.runtime.sessions import crowds, offers, place_reservation
 from tangleway.runtime.sessions.crowds import BUYER_DIALOGUES_MAX
@@ -285,7 +285,7 @@ async def _strangers(_hold: bytes) -> tuple[bytes, bytes]:
 
 @pytest.mark.parametrize(
     "error",
-    [OutletTakenError("outlet 'left' is taken"), DriverFaultedError("ground failure")],
+    [PlaceTakenError("outlet 'left' is taken"), DriverFaultedError("ground failure")],
 )
 async def test_hold_is_released_at_once_if_the_outlet_is_taken_or_faulted(
     town: Town, error: Exception
@@ -602,7 +602,7 @@ async def test_next_meter_reading_waits_for_one_full_interval_of_delivery() -> N
     flow.begin()
     await clock.advance(5)
     waiting = asyncio.create_task(flow.wait(1))
-    await settle()
+    await pass_turns()
     await clock.advance(0.9)
     assert not waiting.done()
     await clock.advance(0.2)
@@ -614,7 +614,7 @@ async def test_pause_in_delivery_restarts_the_interval_until_the_next_meter_read
     flow = Flow(clock)
     flow.begin()
     waiting = asyncio.create_task(flow.wait(1))
-    await settle()
+    await pass_turns()
     await clock.advance(0.9)
     flow.pause()
     await clock.advance(10)

@@ -14,7 +14,7 @@ from ledger_core import RefusedError
 from parking_agent.settings import OfflineSettings
 from tangleway.negotiation import DialogueState, Needs, Reading, SellerDialogue, Service, State
 from tangleway.runtime import DeliveryOverError, DriverError, JournalDamagedError, MemoryJournal
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.sessions.interruptions import INTERRUPTIONS_MAX
 from tests.support.shares import one_in
 from tests.support.town.shopper import CHARGE, PARK, Shopper, shopper
@@ -382,7 +382,7 @@ async def test_toll_is_refunded_once_despite_a_restored_journal_or_a_pruned_ledg
 
     async def restarts() -> None:
         async with open_shop(town, gate()) as shop:
-            await settle()
+            await pass_turns()
             await town.until_idle(shop.desk)
 
     await town.play(pays())
@@ -418,7 +418,7 @@ async def test_session_whose_payment_was_pruned_counts_as_paid_after_a_journal_r
 
     async def restarts() -> None:
         async with open_shop(town, car_park()) as shop:
-            await settle()
+            await pass_turns()
             await town.until_idle(shop.desk)
 
     await town.play(parks())

@@ -33,7 +33,7 @@ from tangleway.runtime import (
     MemoryJournal,
     Runtime,
 )
-from tangleway.runtime.clock import pass_turns as settle
+from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.journal.reopening import open_dialogues
 from tangleway.runtime.sessions.session import INBOX_LENGTH_MAX, MESSAGES_MAX
 from tests.support.dialogues.memories import agreed, call_of, memory_of
@@ -86,7 +86,7 @@ def refusal(session: Recorder, number: int = 0) -> tuple[Envelope, bytes]:
 async def test_message_is_journalled_before_it_is_sent(town: Town, session: Recorder) -> None:
     """Received messages are stored as evidence too."""
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
     assert [unseal(frame).body.performative for frame in session.frames] == ["cfp"]
     assert session.known == [1]
     session.receive(*refusal(session))
@@ -103,7 +103,7 @@ async def test_reading_that_only_advances_the_time_is_not_journalled(
 ) -> None:
     """A parked car writes with each message, not each second."""
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
 
     def read(now: Instant) -> list[Command]:
         session.memory.latest = Reading(at_us=now.at_us, time_s=60)
@@ -126,7 +126,7 @@ async def test_running_count_of_delivered_messages_is_saved_at_most_once_a_secon
 ) -> None:
     """The disk is not synced for each reading. Any other step saves them too."""
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
 
     def read(now: Instant) -> list[Command]:
         session.memory.delivered += 1
@@ -164,7 +164,7 @@ async def test_telemetry_for_meter_readings_is_throttled(
 
     monkeypatch.setattr(runtime.telemetry, "publish", publish)
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
     reported.clear()
 
     def read(now: Instant) -> list[Command]:
@@ -189,7 +189,7 @@ async def test_telemetry_for_meter_readings_is_throttled(
 
 async def test_resent_message_is_journalled_only_once(town: Town, session: Recorder) -> None:
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
     await town.clock.advance(1.6)
     assert len(session.frames) == 4
     assert len(set(session.frames)) == 1
@@ -203,7 +203,7 @@ async def test_deadline_expires_despite_a_constant_stream_of_events(
     town: Town, session: Recorder
 ) -> None:
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
     for _ in range(30):
         for _ in range(50):
             session.post(lambda now: [])
@@ -280,7 +280,7 @@ async def test_session_end_cancels_endless_tasks_and_awaits_the_others(session: 
     done = []
 
     async def work() -> None:
-        await settle()
+        await pass_turns()
         done.append("work")
 
     async def wait() -> None:
@@ -288,7 +288,7 @@ async def test_session_end_cancels_endless_tasks_and_awaits_the_others(session: 
 
     session.standing.append(wait())
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
     session.start_task(work())
     session.receive(*refusal(session))
     await running
@@ -317,7 +317,7 @@ async def test_sellers_proposal_is_passed_to_the_buyers_code_as_an_offer_with_th
     town: Town, session: Recorder
 ) -> None:
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
     offer = memory_of(Service.CHARGE, Needs(energy_wh=1_000))
     offer.dialogue, offer.partner = session.memory.dialogue, key_of("anna").public_key
     account = SELLER.public_key
@@ -332,7 +332,7 @@ async def test_sellers_proposal_is_passed_to_the_buyers_code_as_an_offer_with_th
         body=Propose(terms=terms),
     )
     session.receive(envelope, seal(SELLER, envelope))
-    await settle()
+    await pass_turns()
     assert session.commands == [Offered(terms=terms)]
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
@@ -342,7 +342,7 @@ async def test_unfinished_sessions_are_loaded_from_the_journal_by_role(
     runtime: Runtime, session: Recorder
 ) -> None:
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
-    await settle()
+    await pass_turns()
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
     ((memory, summary),) = await open_dialogues(runtime.journal, runtime.clock, Role.BUYER)
